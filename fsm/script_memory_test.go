@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"runtime"
 	"testing"
 )
@@ -29,4 +30,35 @@ func heapInUse() int64 {
 	runtime.GC()
 	runtime.ReadMemStats(&s)
 	return int64(s.HeapAlloc)
+}
+
+// TestManyScripts: neither a new script nor a call of a function costs more because there are many.
+func TestManyScripts(t *testing.T) {
+	r := newRig(t)
+	const scripts, libraries = 10_000, 100
+	n := 0
+	load := func() { n++; r.run("SCRIPT", "LOAD", fmt.Sprint("return ", n)) }
+	first := allocatedBy(load, 100)
+	allocatedBy(load, scripts)
+	if last := allocatedBy(load, 100); last > 2*first {
+		t.Errorf("SCRIPT LOAD allocates %d bytes at first, and %d beside %d scripts", first, last, scripts)
+	}
+	for i := range libraries {
+		r.run("FUNCTION", "LOAD", fmt.Sprintf("#!lua name=l%d\nredis.register_function('f%[1]d', function() return 1 end)", i))
+	}
+	call := func() { n++; r.want("FCALL", r.run("FCALL", fmt.Sprint("f", n%libraries), "0"), ":1") }
+	if first, again := allocatedBy(call, libraries), allocatedBy(call, libraries); again > first/4 {
+		t.Errorf("FCALL allocates %d bytes with the loading of its library, and %d the next time", first, again)
+	}
+}
+
+// allocatedBy calls fn n times, and returns how many bytes one call allocates.
+func allocatedBy(fn func(), n int) int {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range n {
+		fn()
+	}
+	runtime.ReadMemStats(&after)
+	return int(after.TotalAlloc-before.TotalAlloc) / n
 }

@@ -21,8 +21,12 @@ func (c *Context) FCall(f *Function, call Call, w *resp.Writer) error {
 	return c.Runner.function(c.Host, f, call, w)
 }
 
-// mostLoaded is how many libraries a Runner keeps loaded.
-const mostLoaded = 16
+const (
+	// mostLoaded is how much memory the libraries may take that a Runner keeps loaded.
+	mostLoaded = 32 << 20
+	// stateSize is about what an interpreter takes before a library has run in it.
+	stateSize = 64 << 10
+)
 
 // function runs a function and writes what it returns, as run does.
 func (r *Runner) function(h Host, f *Function, c Call, w *resp.Writer) error {
@@ -58,9 +62,11 @@ func (r *Runner) loadedOf(lib *Library) (*loading, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(r.loaded) >= mostLoaded {
-		r.loaded = slices.Delete(r.loaded, 0, 1)
+	keep, size := len(r.loaded), l.size
+	for keep > 0 && size+r.loaded[keep-1].size <= mostLoaded {
+		keep--
+		size += r.loaded[keep].size
 	}
-	r.loaded = append(r.loaded, l)
+	r.loaded = append(slices.Delete(r.loaded, 0, keep), l)
 	return l, nil
 }

@@ -53,6 +53,7 @@ type loading struct {
 	functions []*Function
 	values    *lua.Table // the functions as values, in the same order
 	done      bool
+	size      int // bytes that it keeps in memory, at most
 }
 
 // load runs a library's code in a new State.
@@ -73,7 +74,8 @@ func (r *Runner) load(lib *Library) (*loading, error) {
 	if _, err := s.Run(lib.proto); err != nil {
 		return nil, err
 	}
-	l.done = true
+	_, allocated := s.Used()
+	l.done, l.size = true, stateSize+len(lib.Code)+allocated
 	s.Globals = inCalls
 	s.Limit(r.limits())
 	s.Keep()
@@ -132,6 +134,9 @@ func (l *loading) register(c *lua.Call) error {
 		return l.raise(errName)
 	}
 	f.folded, f.library, f.index = strings.ToLower(f.Name), l.library, len(l.functions)
+	if err := c.Step(len(f.Name) + len(l.functions)/16); err != nil {
+		return err
+	}
 	for _, other := range l.functions {
 		if other.folded == f.folded {
 			return l.raise("Function already exists in the library")

@@ -82,14 +82,9 @@ func (s *Script) cost() int { return len(s.Text) + scriptCost }
 // Catalog finds scripts by their name or text, and functions. It never changes: with a new script comes a new
 // one.
 type Catalog struct {
-	byName, byText []slot // in the order of their keys
+	byName, byText *index
+	count          int
 	Libraries      Libraries
-}
-
-// slot finds a script by a number that follows from its name or text.
-type slot struct {
-	key    uint64
-	script *Script
 }
 
 // NameLen is the length of a script's name.
@@ -121,21 +116,15 @@ func textKey(text []byte) uint64 {
 	return h
 }
 
-// search returns where a key's slots begin.
-func search(slots []slot, key uint64) int {
-	at, _ := slices.BinarySearchFunc(slots, key, func(s slot, key uint64) int { return cmp.Compare(s.key, key) })
-	return at
-}
-
 // Find returns the script with this name, nil if there is none.
 func (k Catalog) Find(name []byte) *Script {
 	key, ok := nameKey(name)
 	if !ok {
 		return nil
 	}
-	for at := search(k.byName, key); at < len(k.byName) && k.byName[at].key == key; at++ {
-		if s := k.byName[at].script; equalFold(name, s.Name) {
-			return s
+	for _, s := range k.byName.find(key) {
+		if string(name) == s.script.Name || equalFold(name, s.script.Name) {
+			return s.script
 		}
 	}
 	return nil
@@ -157,10 +146,9 @@ func equalFold(b []byte, name string) bool {
 
 // FindText returns the script with this text, nil if there is none.
 func (k Catalog) FindText(text []byte) *Script {
-	key := textKey(text)
-	for at := search(k.byText, key); at < len(k.byText) && k.byText[at].key == key; at++ {
-		if s := k.byText[at].script; bytes.Equal(text, s.Text) {
-			return s
+	for _, s := range k.byText.find(textKey(text)) {
+		if bytes.Equal(text, s.script.Text) {
+			return s.script
 		}
 	}
 	return nil
@@ -169,9 +157,9 @@ func (k Catalog) FindText(text []byte) *Script {
 // Known are the scripts that a cluster knows. They are replicated state.
 type Known struct {
 	Catalog
-	passing        int   // how many are not Loaded
-	passed, loaded int   // bytes of those that are not Loaded, and of those that are
-	evicted        int64 // forgotten since this process started
+	passing        []*Script // those that are not Loaded
+	passed, loaded int       // bytes of those that are not Loaded, and of those that are
+	evicted        int64     // forgotten since this process started
 	moment         int64
 }
 
@@ -210,7 +198,7 @@ func (k *Known) Learn(text []byte, at uint64) (*Script, error) {
 	if err != nil {
 		return nil, err
 	}
-	for k.passing >= mostPassing || k.passing > 0 && k.passed+s.cost() > passingBytes {
+	for len(k.passing) >= mostPassing || len(k.passing) > 0 && k.passed+s.cost() > passingBytes {
 		k.drop(k.oldest())
 		k.evicted++
 	}
@@ -228,53 +216,33 @@ func (s *Script) use(at uint64) {
 
 // oldest returns the script to forget first.
 func (k *Known) oldest() *Script {
-	var oldest *Script
-	for i := range k.byName { // ties go to the first in this order, which is the same everywhere
-		if s := k.byName[i].script; !s.Loaded && (oldest == nil || s.Used < oldest.Used) {
-			oldest = s
+	return slices.MinFunc(k.passing, func(a, b *Script) int {
+		if a.Used == b.Used { // a restored replica has them in another order
+			return cmp.Compare(a.Name, b.Name)
 		}
-	}
-	return oldest
+		return cmp.Compare(a.Used, b.Used)
+	})
 }
 
 func (k *Known) add(s *Script) {
 	key, _ := nameKey([]byte(s.Name))
-	k.byName, k.byText = insert(k.byName, key, s), insert(k.byText, textKey(s.Text), s)
-	k.count(s, 1)
-}
-
-// insert puts a script behind those with the same key, or between them by its name: their
-// order must not depend on who came first.
-func insert(slots []slot, key uint64, s *Script) []slot {
-	at := search(slots, key)
-	for at < len(slots) && slots[at].key == key && slots[at].script.Name < s.Name {
-		at++
-	}
-	return slices.Concat(slots[:at], []slot{{key, s}}, slots[at:])
-}
-
-// drop forgets a script that is known.
-func (k *Known) drop(s *Script) {
-	key, _ := nameKey([]byte(s.Name))
-	k.byName, k.byText = remove(k.byName, key, s), remove(k.byText, textKey(s.Text), s)
-	k.count(s, -1)
-}
-
-func remove(slots []slot, key uint64, s *Script) []slot {
-	at := search(slots, key)
-	for slots[at].script != s {
-		at++
-	}
-	return slices.Concat(slots[:at], slots[at+1:])
-}
-
-func (k *Known) count(s *Script, by int) {
+	k.byName, k.byText = k.byName.with(key, s), k.byText.with(textKey(s.Text), s)
+	k.count++
 	if s.Loaded {
-		k.loaded += by * s.cost()
+		k.loaded += s.cost()
 		return
 	}
-	k.passing += by
-	k.passed += by * s.cost()
+	k.passing = append(k.passing, s)
+	k.passed += s.cost()
+}
+
+// drop forgets a known script that is not Loaded.
+func (k *Known) drop(s *Script) {
+	key, _ := nameKey([]byte(s.Name))
+	k.byName, k.byText = k.byName.without(key, s), k.byText.without(textKey(s.Text), s)
+	k.count--
+	k.passing = slices.DeleteFunc(k.passing, func(other *Script) bool { return other == s })
+	k.passed -= s.cost()
 }
 
 // Flush forgets all scripts.
@@ -296,7 +264,7 @@ func (k *Known) Moment(now int64) int64 {
 func (k *Known) LastMoment() int64 { return k.moment }
 
 // Len is how many scripts are known.
-func (k Catalog) Len() int { return len(k.byName) }
+func (k Catalog) Len() int { return k.count }
 
 // Bytes is how much memory they take as text.
 func (k *Known) Bytes() int { return k.passed + k.loaded }
@@ -306,11 +274,7 @@ func (k *Known) Bytes() int { return k.passed + k.loaded }
 func (k *Known) Evicted() int64 { return k.evicted }
 
 // Each calls fn for all scripts, in an order that is the same on all replicas.
-func (k *Known) Each(fn func(*Script)) {
-	for i := range k.byName {
-		fn(k.byName[i].script)
-	}
-}
+func (k *Known) Each(fn func(*Script)) { k.byName.each(fn) }
 
 // RestoreMoment sets what Moment returned last.
 func (k *Known) RestoreMoment(last int64) { k.moment = last }
