@@ -50,6 +50,9 @@ func (g *generator) script() string {
 		}
 		fmt.Fprintf(&b, "r[#r + 1] = redis.%s(%s)\n", []string{"call", "pcall", "pcall"}[g.IntN(3)], strings.Join(words, ", "))
 	}
+	if b.Len()%2 == 0 { // in half of them, so that a reply that differs between replicas shows in their states
+		b.WriteString("redis.pcall('append', 'seen', redis.sha1hex(cmsgpack.pack(r)):sub(1, 4))\n")
+	}
 	b.WriteString("return r")
 	return b.String()
 }

@@ -95,6 +95,7 @@ type applier struct {
 	logged, local uint64
 	given         int // see keyspace.View
 	waiting       waiting
+	fuses         struct{ logged, local fuse } // of the running proposal
 }
 
 // proposal runs proposal i.
@@ -124,6 +125,7 @@ func (a *applier) run(p *entry.Proposal, w *resp.Writer, behind []entry.Proposal
 	case p.Atomic && !a.m.unchanged(p.Watches, a.now):
 		w.NullArray()
 	default:
+		a.fuses.logged, a.fuses.local = fuse{armed: p.Atomic}, fuse{armed: p.Atomic}
 		if p.Atomic {
 			w.Array(len(p.Commands))
 		}

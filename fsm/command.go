@@ -17,6 +17,7 @@ type command struct {
 	commands.Command
 	sub    *spec.Table[command] // a container's subcommands, otherwise nil
 	own    ownHandler           // of a command that only scripts call here, otherwise nil
+	walk   commands.Walk        // what a script pays before it runs, or nil
 	brief  bool                 // see isBrief
 	before *command             // what answers below From, or nil
 	turned *spec.Command        // the declaration with the other Kind, if calls can be of that (see commands.Command.Turns)
@@ -29,6 +30,7 @@ func newTable(list []commands.Command) *spec.Table[command] {
 	items := make([]command, len(list))
 	for i := range list {
 		items[i].Command, items[i].brief = list[i], isBrief(&list[i].Command)
+		items[i].walk = items[i].Walk()
 		if list[i].Turns != nil {
 			items[i].turned = turn(list[i].Command)
 		}
@@ -115,7 +117,7 @@ type finder struct {
 func (f *finder) find(args [][]byte, version uint64) (*command, error) {
 	if len(args) > 0 && f.n > 0 && string(args[0]) == string(f.name[:f.n]) && f.last.From <= version {
 		if !f.last.Accepts(len(args)) {
-			return nil, resp.WrongArity(f.last.FullName())
+			return f.last, resp.WrongArity(f.last.FullName())
 		}
 		return f.last, nil
 	}

@@ -78,6 +78,7 @@ type reader struct {
 
 	runner *script.Runner // nil until the first script
 	host   host
+	fuse   fuse
 }
 
 // readers are the idle ones. Each read needs one for a moment.
@@ -108,6 +109,7 @@ func (r *reader) unchanged(watches []entry.Watch) bool {
 func (r *reader) commands(p *entry.Proposal) {
 	v := &r.view
 	r.look(p.DB)
+	r.fuse = fuse{armed: p.Atomic}
 	for i := range p.Commands {
 		if p.Commands[i].Proto != 0 {
 			r.w.SetProto(int(p.Commands[i].Proto))

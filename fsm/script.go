@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math"
+	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -26,20 +27,22 @@ type scripting struct {
 
 // host runs the commands of one script: in its place of the log, or for a read.
 type host struct {
-	a      *applier // nil for a read
-	r      *reader  // nil in an entry
-	cmd    *entry.Command
-	rights callerRights
-	db     int
-	now    int64  // what TIME says, in microseconds
-	seed   uint64 // of the script's own random numbers
-	calls  uint64 // commands so far: each gets a seed of its own
-	wrote  bool
+	a       *applier // nil for a read
+	r       *reader  // nil in an entry
+	cmd     *entry.Command
+	rights  callerRights
+	db      int
+	now     int64  // what TIME says, in microseconds
+	seed    uint64 // of the script's own random numbers
+	calls   uint64 // commands so far: each gets a seed of its own
+	wrote   bool
+	written int // bytes that it has paid for
+	finder  finder
 }
 
 // begin prepares for a script.
 func (h *host) begin(cmd *entry.Command, db int, seed uint64, now int64) {
-	h.cmd, h.db, h.seed, h.now, h.calls, h.wrote = cmd, db, seed, now, 0, false
+	h.cmd, h.db, h.seed, h.now, h.calls, h.wrote, h.written = cmd, db, seed, now, 0, false, 0
 	h.rights.of(cmd.Caller)
 }
 
@@ -69,6 +72,14 @@ func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer)
 	if cmd.Read && !c.canRead() {
 		return errNotARead
 	}
+	// What only this node runs must not decide about what all nodes run.
+	fuse := &a.fuses.logged
+	if cmd.Read {
+		fuse = &a.fuses.local
+	}
+	if fuse.stops(c) {
+		return errAfterLimit
+	}
 	s, t := &a.m.scripts, a.in(db)
 	s.host.a = a
 	s.host.begin(cmd, db, t.Seed, t.Wall()*1000)
@@ -79,6 +90,7 @@ func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer)
 		s.runner.Steps, s.runner.Bytes = 0, 0 // not every command runs a script
 	}
 	err := c.Script(&ctx, cmd.Args, w)
+	fuse.note(err)
 	if !cmd.Read {
 		a.settle(err)
 		s.used = seed(s.used, uint64(s.runner.Steps)<<32^uint64(s.runner.Bytes))
@@ -92,13 +104,28 @@ func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer)
 
 // settle takes back what a script did if a limit has ended it.
 func (a *applier) settle(err error) {
-	if _, limited := errors.AsType[lua.Limit](err); limited {
+	if isLimit(err) {
 		a.m.keys.Undo()
 		a.txn = nil
 	} else {
 		a.m.keys.Keep()
 	}
 }
+
+func isLimit(err error) bool {
+	_, is := errors.AsType[lua.Limit](err)
+	return is
+}
+
+// fuse stops the scripts of a transaction once one of them has reached a limit. Nothing else could
+// end a transaction of a thousand endless loops, and all nodes would serve nobody for an hour.
+type fuse struct{ armed, blown bool }
+
+const errAfterLimit resp.Error = "ERR script was not run: an earlier one of this transaction has reached a limit"
+
+func (f *fuse) stops(c *command) bool { return f.blown && c.HasKeys() } // only those that run scripts have keys
+
+func (f *fuse) note(err error) { f.blown = f.blown || f.armed && isLimit(err) }
 
 func isFull(cmd *entry.Command) bool { return cmd.Caller != nil && cmd.Caller.Full }
 
@@ -119,8 +146,11 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 	if err != nil {
 		return err
 	}
-	if err := m.Step(h.cost(c, args)); err != nil {
-		return err
+	v := h.view()
+	if c.walk != nil {
+		if err := m.Step(c.walk(v, args)); err != nil {
+			return err
+		}
 	}
 	h.wrote = h.wrote || c.Kind == spec.Write
 	h.calls++
@@ -129,36 +159,27 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 	if witness != nil {
 		began = h.machine().begin(c, &timed)
 	}
-	if h.r != nil {
-		h.read(c, args, w)
-	} else {
-		h.write(c, args, w)
-	}
-	if witness != nil {
+	h.run(c, v, args, w)
+	if witness != nil && !w.Over() {
 		h.machine().end(&timed, began)
 		h.tell(witness, args, w, timed.Took)
 	}
-	return m.Step(memberCost * c.Removed(w.Bytes()))
+	if c.Kind == spec.Write {
+		if err := h.payWrites(m); err != nil {
+			return err
+		}
+	}
+	return m.Step(v.Searched)
 }
 
-// What commands cost a script besides the number and length of their arguments and replies, in
-// steps of 10 ns.
-const (
-	memberCost = 10 // for a member that a command goes through
-	growthPart = 16 // one for so many bytes that it copies, or fills with zeros
-)
-
-// cost returns what a command costs at most, before it runs.
-func (h *host) cost(c *command, args [][]byte) int {
-	if c.brief && c.Grows == nil {
-		return 0
+// payWrites charges the script for what its last command has written.
+func (h *host) payWrites(m *lua.Meter) error {
+	before := h.written
+	h.written = h.a.m.keys.Written()
+	if most := h.a.m.scripts.runner.MostWritten(); h.written > most {
+		return lua.Limit("script writes more than " + strconv.Itoa(most>>20) + " MB")
 	}
-	v := h.view()
-	n := memberCost * c.Walks(v, args)
-	if c.Grows != nil {
-		n += int(c.Grows(v, args)) / growthPart
-	}
-	return n
+	return m.Step((h.written - before) / 16)
 }
 
 // view returns the script's database as it is now.
@@ -188,7 +209,7 @@ func (h *host) find(args [][]byte) (*command, error) {
 	} else {
 		version = h.a.version()
 	}
-	c, err := find(args, version)
+	c, err := h.finder.find(args, version)
 	switch {
 	case err == nil && c.Flags&spec.NoScript != 0 && c.Waits == nil: // those that wait just don't
 		return nil, errNotFromScript
@@ -226,42 +247,25 @@ func (h *host) refuses(c *command, args [][]byte, f script.Flags) error {
 	return nil
 }
 
-// write runs a command in an entry.
-func (h *host) write(c *command, args [][]byte, w *resp.Writer) {
-	t := h.a.in(h.db)
-	t.Seed, t.Given, t.Uses = seed(h.seed, h.calls), 0, nil
-	t.Expect(nil, -1)
-	t.Scripted = true
-	defer func() { t.Scripted = false }() // the next command of the entry has the same Txn
-	mark := w.Mark()
+// run runs a command in the script's database, of which v is the view.
+func (h *host) run(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) {
+	if h.a != nil {
+		v.Seed, v.Given, v.Uses = seed(h.seed, h.calls), 0, nil
+		v.Expect(nil, -1)
+	}
+	v.Scripted, v.Searched = true, 0
 	var err error
 	switch {
 	case c.own != nil:
 		err = c.own(h, args, w)
-	case c.Write == nil:
-		err = c.read(&t.View, args, w)
-	default:
-		err = c.Write(t, args, w)
-	}
-	if err != nil {
-		writeError(w, mark, err)
-	}
-}
-
-// read runs a command for a read.
-func (h *host) read(c *command, args [][]byte, w *resp.Writer) {
-	v := h.view()
-	v.Scripted = true
-	defer func() { v.Scripted = false }()
-	mark := w.Mark()
-	var err error
-	if c.own != nil {
-		err = c.own(h, args, w)
-	} else {
+	case c.Write == nil || h.a == nil:
 		err = c.read(v, args, w)
+	default:
+		err = c.Write(h.a.txn, args, w)
 	}
+	v.Scripted = false // the next command of the entry has the same view
 	if err != nil {
-		writeError(w, mark, err)
+		writeError(w, 0, err)
 	}
 }
 

@@ -5,8 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/fsm/script"
+	"github.com/raftkv/raftkv/resp"
 )
 
 // TestScriptsEnd: whatever a script does, it ends soon with an error that names its limit, and
@@ -38,4 +40,24 @@ func TestScriptsEnd(t *testing.T) {
 	}
 	r.want("an error that is no limit keeps the writes", cutAfter(r.eval("redis.call('set', 'k', 'new') error('x')"), "@"), "user_script:1.")
 	r.want("they are there", r.do("GET k"), "$3 new")
+}
+
+// TestLimitInTransaction: a transaction reaches a limit once, however many scripts it has.
+func TestLimitInTransaction(t *testing.T) {
+	r := newRig(t)
+	const greedy, limit, stopped = "EVAL return('x'):rep(2^29) 0", "-ERR script takes more than 256 MB of memory ", "-" + string(errAfterLimit)
+	lines := []string{greedy, "EVAL return(1) 0", "PERSIST k"}
+	got := r.apply(entry.Proposal{Atomic: true, Commands: writes(lines...)}, entry.Proposal{Commands: writes(lines...)})
+	r.want("a transaction", got[0], "*3 "+limit+stopped+" :0")
+	r.want("a pipeline behind it", got[1], limit+":1 :0")
+
+	mixed := writes(greedy, greedy, "EVAL return(1) 0")
+	mixed[0].Read, mixed[1].Read = true, true
+	r.want("other nodes do not run reads", r.apply(entry.Proposal{Atomic: true, Commands: mixed})[0], "*3 "+limit+stopped+" :1")
+
+	w := resp.NewWriter(2, nil)
+	if err := r.m.Read(&entry.Proposal{Atomic: true, Commands: mixed[:2]}, r.now, w); err != nil {
+		t.Fatal(err)
+	}
+	r.want("a transaction of reads", short(w), "*2 "+limit+stopped)
 }

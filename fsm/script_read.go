@@ -13,6 +13,9 @@ func (r *reader) script(c *command, cmd *entry.Command) error {
 	if !c.canRead() {
 		return errNotARead
 	}
+	if r.fuse.stops(c) {
+		return errAfterLimit
+	}
 	if r.runner == nil {
 		r.runner = new(script.Runner)
 	}
@@ -21,6 +24,7 @@ func (r *reader) script(c *command, cmd *entry.Command) error {
 	r.host.begin(cmd, db, r.m.drawChance(), r.view.Wall()*1000)
 	ctx := script.Context{Host: &r.host, Runner: r.runner, Known: r.m.scripts.known, ReadOnly: true}
 	err := c.Script(&ctx, cmd.Args, r.w)
+	r.fuse.note(err)
 	r.host.r, r.host.cmd = nil, nil
 	if r.view.DB() != db {
 		r.done()

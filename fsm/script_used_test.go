@@ -11,6 +11,7 @@ func TestScriptsUseTheSame(t *testing.T) {
 		"redis.setresp(3) return redis.call('zrange', 'z', 0, -1, 'withscores')", "return coroutine.wrap(function() return 1 end)()",
 	}
 	use := func(r *rig, text string) (steps, bytes int) {
+		r.do("FLUSHALL") // a new key costs more than one that is there
 		r.eval(text)
 		return r.m.scripts.runner.Steps, r.m.scripts.runner.Bytes
 	}

@@ -16,6 +16,8 @@ type Writer struct {
 	buf   []byte
 	proto int  // 3, or anything else for 2
 	long  bool // see LongDoubles
+	limit int  // see Limit
+	over  bool // the limit was reached
 }
 
 // NewWriter returns a Writer of protocol 2 or 3 that appends to buf[:0].
@@ -34,8 +36,42 @@ func (w *Writer) Bytes() []byte {
 // Reset empties the Writer, keeps its buffer, and sets the protocol.
 func (w *Writer) Reset(proto int) {
 	if w != nil {
-		w.buf, w.proto = w.buf[:0], proto
+		w.buf, w.proto, w.over = w.buf[:0], proto, false
 	}
+}
+
+// Limit lets the Writer hold about n bytes, 0 for any number. Once more were written, it is Over:
+// what it holds is of no use, and it takes nothing long until Reset.
+func (w *Writer) Limit(n int) { w.limit = n }
+
+// Over says that more was written than the limit allows.
+func (w *Writer) Over() bool { return w != nil && w.over }
+
+// takes says whether n more bytes are to be written.
+func (w *Writer) takes(n int) bool {
+	if w == nil {
+		return false
+	}
+	if w.limit != 0 && len(w.buf)+n > w.limit {
+		w.over = true
+	}
+	return !w.over
+}
+
+// Part returns a Writer for elements whose number is only known at their end. Join appends them.
+func (w *Writer) Part() *Writer {
+	if w == nil {
+		return nil
+	}
+	return &Writer{proto: w.proto, long: w.long, limit: w.limit}
+}
+
+// Join appends what was written to a Part.
+func (w *Writer) Join(part *Writer) {
+	if part.Over() {
+		w.over = true
+	}
+	w.Raw(part.Bytes())
 }
 
 // Proto returns the protocol, 2 or 3.
@@ -71,14 +107,14 @@ func (w *Writer) Truncate(mark int) {
 // Grow makes room for n more bytes, so that data written in pieces is not copied again
 // and again.
 func (w *Writer) Grow(n int) {
-	if w != nil {
+	if w.takes(n) {
 		w.buf = growInSteps(w.buf, n)
 	}
 }
 
 // Raw appends bytes that are already in RESP form.
 func (w *Writer) Raw(b []byte) {
-	if w != nil {
+	if w.takes(len(b)) {
 		w.buf = AppendInSteps(w.buf, b)
 	}
 }
@@ -134,7 +170,7 @@ func (w *Writer) Bool(b bool) {
 
 // Bulk writes a bulk string.
 func (w *Writer) Bulk(b []byte) {
-	if w != nil {
+	if w.takes(len(b)) {
 		w.header('$', int64(len(b)))
 		w.buf = append(AppendInSteps(w.buf, b), '\r', '\n')
 	}
@@ -142,7 +178,7 @@ func (w *Writer) Bulk(b []byte) {
 
 // BulkString writes a bulk string.
 func (w *Writer) BulkString(s string) {
-	if w != nil {
+	if w.takes(len(s)) {
 		w.header('$', int64(len(s)))
 		w.buf = append(append(w.buf, s...), '\r', '\n')
 	}
@@ -173,7 +209,7 @@ func (w *Writer) Verbatim(format, s string) {
 // Double writes a double: ",3.1\r\n" in RESP3, a bulk string in RESP2, both in
 // Redis's own text form.
 func (w *Writer) Double(f float64) {
-	if w == nil {
+	if !w.takes(0) {
 		return
 	}
 	var tmp [32]byte
@@ -255,7 +291,7 @@ func (w *Writer) aggregate(kind byte, n, flat int) {
 }
 
 func (w *Writer) header(kind byte, n int64) {
-	if w == nil {
+	if !w.takes(0) {
 		return
 	}
 	w.buf = append(w.buf, kind)

@@ -49,6 +49,7 @@ func cmdBitCount(v *keyspace.View, args Args, w *resp.Writer) error {
 	default:
 		return resp.ErrSyntax
 	}
+	v.Searched += r.steps()
 	w.Int(countBits(text, r))
 	return nil
 }
@@ -88,7 +89,11 @@ func cmdBitPos(v *keyspace.View, args Args, w *resp.Writer) error {
 			return err
 		}
 	}
-	at := findBit(text, r, bit == 1)
+	at, searched := findBit(text, r, bit == 1), r
+	if at >= 0 {
+		searched.end = at
+	}
+	v.Searched += searched.steps()
 	if at < 0 && bit == 0 && len(args) < 5 && r.start < r.end {
 		at = r.end // without an end, zeros follow the string
 	}
@@ -310,3 +315,6 @@ func findBit(text keyspace.Text, r bitRange, set bool) int64 {
 	})
 	return found
 }
+
+// steps is what it takes to go through the range (see keyspace.View.Searched).
+func (r bitRange) steps() int { return int(max(0, r.end-r.start) / 512) }

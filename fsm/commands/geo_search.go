@@ -133,7 +133,7 @@ func readSearch(v *keyspace.View, args Args, w *resp.Writer, s geoSearch) error 
 	if err := s.parse(v, args); err != nil {
 		return err
 	}
-	s.write(w, s.run())
+	s.write(w, s.run(v))
 	return nil
 }
 
@@ -145,11 +145,11 @@ func writeSearch(t *keyspace.Txn, args Args, w *resp.Writer, s geoSearch) error 
 	}
 	if s.storeKey == nil {
 		if w != nil { // followers need not search
-			s.write(w, s.run())
+			s.write(w, s.run(&t.View))
 		}
 		return nil
 	}
-	found := s.run()
+	found := s.run(&t.View)
 	b := t.BuildZSet()
 	for _, f := range found {
 		score := f.score
@@ -175,7 +175,7 @@ type geoFound struct {
 }
 
 // run returns the members in the area, in order.
-func (s *geoSearch) run() (found []geoFound) {
+func (s *geoSearch) run(v *keyspace.View) (found []geoFound) {
 	if s.z == nil {
 		return nil
 	}
@@ -185,6 +185,7 @@ func (s *geoSearch) run() (found []geoFound) {
 		}
 		from, to := s.z.Between(zset.Bound{Score: r.Min}, zset.Bound{Score: r.Max, Open: true})
 		s.z.Ascend(from, to, func(member []byte, score float64) bool {
+			v.Searched += 2 * memberSteps
 			at := geo.FromScore(score)
 			if meters, inside := s.area.Distance(at); inside {
 				found = append(found, geoFound{member, score, at, meters})

@@ -80,7 +80,7 @@ func randomFields(v *keyspace.View, h keyspace.HashView, count int64, w fieldWri
 		w.begin(-count)
 		for range -count {
 			w.write(fields.At(int(chance.Below(uint64(fields.Len())))))
-			if w.Mark()-mark > w.most {
+			if w.Over() || w.Mark()-mark > w.most {
 				return resp.ErrReplyTooLong
 			}
 		}

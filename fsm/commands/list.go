@@ -84,6 +84,7 @@ func cmdLInsert(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		}
 		return !found
 	})
+	t.Searched += i
 	if !found {
 		w.Int(-1)
 		return nil
@@ -128,7 +129,7 @@ func cmdLPos(v *keyspace.View, args Args, w *resp.Writer) error {
 	}
 	var matches []int
 	if ok {
-		matches = o.find(l, args[2])
+		matches = o.find(v, l, args[2])
 	}
 	switch {
 	case o.many:
@@ -183,7 +184,7 @@ func parseLPosOptions(args Args) (o lposOptions, err error) {
 }
 
 // find returns the indexes of the matches in the order of the search.
-func (o *lposOptions) find(l keyspace.ListValue, element []byte) (matches []int) {
+func (o *lposOptions) find(v *keyspace.View, l keyspace.ListValue, element []byte) (matches []int) {
 	i, step := 0, 1
 	skip := o.rank - 1
 	if o.rank < 0 {
@@ -209,6 +210,7 @@ func (o *lposOptions) find(l keyspace.ListValue, element []byte) (matches []int)
 	} else {
 		l.Descend(i, visit)
 	}
+	v.Searched += int(looked)
 	return matches
 }
 
@@ -274,14 +276,18 @@ func cmdLRem(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	n := 0
 	if ok {
-		switch most := l.Len(); {
-		case count > 0:
-			n = l.Remove(args[3], int(min(count, int64(most))), false)
-		case count < 0:
-			n = l.Remove(args[3], int(min(uint64(-count), uint64(most))), true)
-		default:
-			n = l.Remove(args[3], most, false)
+		most, rank := l.Len(), int64(1)
+		if count > 0 {
+			most = int(min(count, int64(most)))
+		} else if count < 0 {
+			most, rank = int(min(uint64(-count), uint64(most))), -1
 		}
+		if most == l.Len() {
+			t.Searched += most
+		} else if t.Scripted { // Remove goes page by page, and the pages of replicas differ
+			(&lposOptions{rank: rank, count: int64(most)}).find(&t.View, l, args[3])
+		}
+		n = l.Remove(args[3], most, count < 0)
 	}
 	answerChanges(t, event{keyspace.Lists, "lrem", args[1]}, n, w)
 	return nil

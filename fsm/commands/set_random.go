@@ -154,7 +154,7 @@ func randomMembers(v *keyspace.View, s keyspace.SetValue, count int64, w *resp.W
 	}
 	w.Array(int(count))
 	rnd := v.Chance()
-	for range count {
+	for ; count > 0 && !w.Over(); count-- {
 		w.Bulk(s.At(int(rnd.Below(uint64(s.Len())))))
 	}
 	return nil

@@ -240,7 +240,7 @@ type span struct {
 
 // writeRange writes the entries of a range. If count is above 0, it writes at most count.
 func writeRange(w *resp.Writer, s keyspace.StreamValue, r span, count int64) {
-	if w == nil {
+	if w == nil || w.Over() {
 		return
 	}
 	n := s.Count(r.start, r.end)

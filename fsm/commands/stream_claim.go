@@ -153,6 +153,7 @@ func (c *claimer) walk(o autoClaim) (next stream.ID) {
 			found = append(found, p.ID)
 			return len(found) < piece
 		})
+		c.t.Searched += memberSteps * len(found)
 		for _, id := range found {
 			if attempts == 0 || int64(len(c.claimed)+len(c.deleted)) == o.count {
 				return id
@@ -382,9 +383,10 @@ func cmdXPending(v *keyspace.View, args Args, w *resp.Writer) error {
 	case !ok:
 		return resp.NoGroup(args[1], args[2])
 	case len(args) == 3:
+		v.Searched += memberSteps * g.Consumers()
 		writePendingSummary(w, g)
 	default:
-		writePendingRange(w, g, r, v.Now())
+		writePendingRange(v, w, g, r)
 	}
 	return nil
 }
@@ -418,12 +420,14 @@ func writePendingSummary(w *resp.Writer, g *stream.Group) {
 	})
 }
 
-func writePendingRange(w *resp.Writer, g *stream.Group, r pendingRange, now int64) {
+func writePendingRange(v *keyspace.View, w *resp.Writer, g *stream.Group, r pendingRange) {
+	now := v.Now()
 	var found []stream.Pending
 	add := func(p stream.Pending) bool {
 		if int64(len(found)) >= r.count || r.end.Less(p.ID) {
 			return false
 		}
+		v.Searched += memberSteps
 		if r.idle == 0 || now-p.Time >= r.idle {
 			found = append(found, p)
 		}

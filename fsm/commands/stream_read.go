@@ -222,11 +222,11 @@ func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		}
 	}
 	served := 0
-	var body *resp.Writer // the number of streams with entries is only known at the end
-	if w != nil {
-		body = resp.NewWriter(w.Proto(), nil)
-	}
+	body := w.Part() // the number of streams with entries is only known at the end
 	for i, key := range o.keys {
+		if body.Over() {
+			break // the script is undone
+		}
 		if o.read(t, key, after[i], body) {
 			served++
 		}
@@ -238,7 +238,7 @@ func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return nil
 	}
 	writeReadHead(w, served)
-	w.Raw(body.Bytes())
+	w.Join(body)
 	return nil
 }
 

@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"bytes"
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -9,64 +8,72 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// pieceOfString is how many bytes of a string are as much work as a member of a collection.
-const pieceOfString = 100
+// A script pays for its commands, so that it cannot take much longer than its limit says. Their
+// arguments, replies and writes tell most of that. This file has the commands that go through more.
+// Those that may end early count for themselves (keyspace.View.Searched). What removes members is
+// free: somebody has paid to add them.
 
-// Walks returns about how many members a call goes through besides those in its arguments and
-// its reply. A script pays for them, so that it cannot take much longer than its limit says.
-func (c *Command) Walks(v *keyspace.View, args Args) int {
+const (
+	// memberSteps is what it takes to go through a member of a collection, in steps of 10 ns.
+	memberSteps = 10
+	// pieceOfString is how many bytes of a string are as much work as a member.
+	pieceOfString = 100
+)
+
+// Walk returns how many steps a call takes to go through its keys, before it runs.
+type Walk func(*keyspace.View, Args) int
+
+// Walk returns the command's Walk, or nil if it needs none.
+func (c *Command) Walk() Walk {
 	switch c.Name {
 	case "KEYS":
-		return v.Len()
+		return func(v *keyspace.View, _ Args) int { return memberSteps * v.Len() }
 	case "SCAN":
-		return min(scanCount(args[2:]), v.Len())
+		return func(v *keyspace.View, args Args) int { return memberSteps * min(scanCount(args[2:]), v.Len()) }
 	case "HSCAN", "SSCAN", "ZSCAN":
-		return min(scanCount(args[3:]), c.weigh(v, args, plus))
+		return func(v *keyspace.View, args Args) int {
+			return memberSteps * min(scanCount(args[3:]), weight(v, args[1]))
+		}
 	case "LCS":
-		return weight(v, args[1]) * weight(v, args[2]) * pieceOfString
+		return func(v *keyspace.View, args Args) int {
+			return memberSteps * weight(v, args[1]) * weight(v, args[2]) * pieceOfString
+		}
+	case "RESTORE", "RESTORE-ASKING": // it may unpack much, and then fail
+		return func(v *keyspace.View, args Args) int { return int(growsByRestore(v, args)) / 16 }
 	case "SINTER", "SINTERCARD", "SINTERSTORE", "ZINTER", "ZINTERCARD", "ZINTERSTORE":
-		return c.weigh(v, args, least)
-	case "SORT", "SORT_RO":
-		return 4 * c.weigh(v, args, plus) // it compares, and may look up other keys
-	case "SUNION", "SUNIONSTORE", "SDIFF", "SDIFFSTORE", "ZUNION", "ZUNIONSTORE", "ZDIFF", "ZDIFFSTORE",
-		"LINSERT", "LPOS", "LREM", "BITCOUNT", "BITOP", "BITPOS", "PFCOUNT", "PFMERGE", "XPENDING",
-		"GEORADIUS", "GEORADIUS_RO", "GEORADIUSBYMEMBER", "GEORADIUSBYMEMBER_RO", "GEOSEARCH", "GEOSEARCHSTORE":
-		return c.weigh(v, args, plus)
+		return c.bySources(func(s sizes) int { return s.least * s.keys })
+	case "SDIFF", "SDIFFSTORE", "ZDIFF", "ZDIFFSTORE":
+		return c.bySources(func(s sizes) int { return min(s.first*s.keys, s.total) })
+	case "SORT", "SORT_RO": // it compares, and each option may look up another key
+		return func(v *keyspace.View, args Args) int { return memberSteps * weight(v, args[1]) * (2 + len(args)/2) }
+	case "SUNION", "SUNIONSTORE", "ZUNION", "ZUNIONSTORE", "BITOP", "DUMP", "PFCOUNT", "PFMERGE":
+		return c.bySources(func(s sizes) int { return s.total })
 	}
-	return 0
+	return nil
 }
 
-// Removed returns how many members a call has removed, by its reply. Only those that remove a
-// whole range say it: the others name each member.
-func (c *Command) Removed(reply []byte) int {
-	switch c.Name {
-	case "XTRIM", "ZREMRANGEBYLEX", "ZREMRANGEBYRANK", "ZREMRANGEBYSCORE":
-		if n, ok := decimal.ParseInt(bytes.TrimSuffix(reply[1:], []byte("\r\n"))); ok && reply[0] == ':' {
-			return int(n)
+// sizes are the numbers of members in the keys that a call reads.
+type sizes struct{ keys, first, least, total int }
+
+// bySources returns the Walk of a command that goes through so many members of the keys that it reads.
+func (c *Command) bySources(members func(sizes) int) Walk {
+	return func(v *keyspace.View, args Args) int {
+		var room [16]spec.KeyPos
+		keys, _ := spec.Keys(room[:0], &c.Command, args)
+		if c.Write != nil && len(keys) > 1 {
+			keys = keys[1:] // without the destination
 		}
-	}
-	return 0
-}
-
-// weigh adds up what the keys of a call hold.
-func (c *Command) weigh(v *keyspace.View, args Args, add func(a, b int) int) int {
-	var room [16]spec.KeyPos
-	keys, _ := spec.Keys(room[:0], &c.Command, args)
-	total := -1
-	for _, k := range keys {
-		if w := weight(v, args[k.Pos]); total < 0 {
-			total = w
-		} else {
-			total = add(total, w)
+		s := sizes{keys: len(keys)}
+		for i, k := range keys {
+			n := weight(v, args[k.Pos])
+			if i == 0 {
+				s.first, s.least = n, n
+			}
+			s.least, s.total = min(s.least, n), s.total+n
 		}
+		return memberSteps * members(s)
 	}
-	return max(0, total)
 }
-
-func plus(a, b int) int { return a + b }
-
-// least is for intersections: the smallest set decides.
-func least(a, b int) int { return min(a, b) }
 
 // weight is how many members a key holds.
 func weight(v *keyspace.View, key []byte) int {
@@ -83,9 +90,9 @@ func weight(v *keyspace.View, key []byte) int {
 	return 0
 }
 
-// scanCount returns the COUNT among the options of SCAN and its like.
+// scanCount returns the COUNT among the options of SCAN and its like. The last one counts.
 func scanCount(options Args) int {
-	for i := 0; i+1 < len(options); i++ {
+	for i := len(options) - 2; i >= 0; i-- {
 		if is(options[i], "COUNT") {
 			n, _ := decimal.ParseInt(options[i+1])
 			return int(min(max(n, 0), math.MaxInt32))

@@ -84,7 +84,7 @@ const (
 func zpicks(w *resp.Writer, count int64, pick func()) error {
 	start := w.Mark()
 	for range count {
-		if pick(); w.Mark()-start > maxRandom {
+		if pick(); w.Over() || w.Mark()-start > maxRandom {
 			return resp.ErrReplyTooLong
 		}
 	}

@@ -104,6 +104,7 @@ func (t *Txn) NotifyIn(db int, class Class, event string, key []byte) {
 // clients, once. Nobody can say how many those are, because nodes have to agree on what Apply
 // does.
 func (t *Txn) Publish(shard bool, channel, message []byte) {
+	t.space.written += len(channel) + len(message)
 	if t.space.notified == nil {
 		return
 	}
@@ -138,6 +139,7 @@ func (s *Space) TellReplaced() {
 
 // tell notes what happened to a key, where somebody listens.
 func (t *Txn) tell(kind Kind, key []byte) {
+	t.space.written += len(key)
 	if t.space.events != nil {
 		t.space.events.add(kind, t.index, key)
 	}

@@ -17,6 +17,7 @@ type before struct {
 func (s *Space) Begin() {
 	s.log.Begin()
 	s.epochs.Next()
+	s.written = 0
 	b := &s.before
 	b.given = s.given
 	for i, d := range s.dbs {
@@ -29,6 +30,17 @@ func (s *Space) Begin() {
 		b.notified = len(s.notified.notified)
 	}
 }
+
+// Written is about how much memory the writes since Begin have taken: keys, values, messages,
+// and what is noted of whole databases. What they free does not count, because Undo may need it.
+// It is the same on all replicas.
+func (s *Space) Written() int { return s.written }
+
+// What is noted takes about so many bytes: of a flush or a swap, and of a key's creation.
+const (
+	databasesCost = 2048
+	creationCost  = 128
+)
 
 // Keep lets the changes since Begin stay.
 func (s *Space) Keep() { s.log.Keep() }

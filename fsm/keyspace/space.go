@@ -46,6 +46,8 @@ type Space struct {
 	// (journal.go).
 	log    dict.Log
 	before before
+	// written counts the bytes that writes have taken since Begin (see Written).
+	written int
 	// events, where somebody listens, gathers what happens to keys (event.go).
 	events *Events
 	// signals, where somebody waits, gathers the keys that may have something for them.

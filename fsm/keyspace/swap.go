@@ -14,6 +14,7 @@ func (t *Txn) SwapDB(a, b int) {
 		return
 	}
 	s.noteDatabases()
+	s.written += databasesCost
 	da, db := s.dbs[a], s.dbs[b]
 	s.dbs[a], s.dbs[b] = db, da
 	version := s.nextVersion()

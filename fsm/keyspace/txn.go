@@ -85,11 +85,14 @@ func (t *Txn) Set(key []byte, value Value, expireAt Deadline) {
 func (t *Txn) expired(d Deadline) bool { return d != 0 && t.ByLog(d) <= t.at.Logged }
 
 func (t *Txn) newObject(v Value) *object {
-	return &object{value: v, epoch: t.space.epochs.Now(), size: v.Size()}
+	o := &object{value: v, epoch: t.space.epochs.Now(), size: v.Size()}
+	t.space.written += o.size
+	return o
 }
 
 func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
 	t.tell(Changed, key)
+	t.space.written += len(inline)
 	m := meta{version: t.space.nextVersion(), expireAt: expireAt}
 	at := t.place(key)
 	old, oldObj, replaced := t.data().put(at, key, content{m, inline, obj})
@@ -178,6 +181,7 @@ func (t *Txn) changed(key []byte, e Entry) {
 func (t *Txn) recount(key []byte, e Entry, version uint64) {
 	size := e.obj.value.Size()
 	t.data().bytes += int64(size - e.obj.size)
+	t.space.written += max(0, size-e.obj.size)
 	e.obj.size = size
 	m := meta{version: version, expireAt: e.ExpireAt()}
 	t.data().put(t.place(key), key, content{m, nil, e.obj})
@@ -217,6 +221,7 @@ func (t *Txn) WriteString(key []byte, offset int, data []byte) (n int, err error
 		t.store(key, nil, t.newObject(r), e.ExpireAt())
 	case exists && offset == old.Len():
 		t.tell(Changed, key)
+		t.space.written += len(data)
 		t.data().extend(key, meta{version: t.space.nextVersion(), expireAt: e.ExpireAt()}, data)
 	case exists && n == old.Len():
 		t.tell(Changed, key)
@@ -308,6 +313,7 @@ func (t *Txn) CopyTo(db int, from, to []byte) bool {
 		// Both keys get a clone, because the original must not change any more.
 		t.data().put(t.place(from), from, content{m, nil, t.newObject(obj.value.Clone())})
 		obj = t.newObject(obj.value.Clone())
+		t.space.written -= obj.size // only one of them is new data
 	}
 	t.in(db).storeAnew(to, inline, obj, m.expireAt)
 	return true
@@ -342,6 +348,7 @@ func (t *Txn) FlushAll() {
 
 func (s *Space) flush(db int) {
 	s.noteDatabases()
+	s.written += databasesCost
 	fresh, old := s.newDatabase(), s.dbs[db]
 	fresh.created, fresh.base = old.created, old.base // absent keys have not changed
 	s.dbs[db] = fresh

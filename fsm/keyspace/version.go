@@ -71,6 +71,7 @@ func (d *database) noteCreation(bucket, version uint64) {
 		at, old := &d.created[bucket], d.created[bucket]
 		log.Note(func() { *at = old })
 	}
+	d.space.written += creationCost
 	d.created[bucket] = version
 }
 

@@ -29,6 +29,9 @@ type View struct {
 	Given int
 	// Scripted says that a script runs the command. SORT gives it sets in a defined order.
 	Scripted bool
+	// Searched is what commands have spent on searches that may end early, in steps of 10 ns. A
+	// script pays for it, so it must not depend on how values lie in memory.
+	Searched int
 	// Empty is set by a command that can wait, if it found nothing. Its reply is a null then.
 	Empty bool
 	// Cache, if set, has what earlier reads computed from values.

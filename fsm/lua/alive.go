@@ -71,7 +71,10 @@ func (s *State) visit(c *census) {
 	}
 	for _, call := range s.calls[:s.natives] {
 		c.values(call.results)
+		clear(call.results[len(call.results):cap(call.results)])
 	}
+	clear(s.calls[s.natives:]) // with what Natives that have returned left in them
+	s.calls = s.calls[:s.natives]
 	for n := len(c.found); n > 0; n = len(c.found) {
 		if s.Meter.Step(4) != nil {
 			return
@@ -86,6 +89,7 @@ func (s *State) visit(c *census) {
 			c.function(o.fn)
 		case o.co != nil:
 			s.Meter.Step(o.co.high / 4)
+			c.bytes += int64(len(o.co.frames) * frameSize)
 			c.stack(o.co)
 		}
 	}
@@ -131,6 +135,9 @@ func (c *census) function(f *Function) {
 	for _, u := range f.upvalues {
 		c.bytes += upvalueSize
 		c.value(*u.value)
+		if t := u.owner; t != nil && t != &t.state.main {
+			c.value(Value{ref: &t.self})
+		}
 	}
 	if p := f.proto; p != nil && p.loaded && p.seen != c.mark {
 		p.seen = c.mark
@@ -140,13 +147,16 @@ func (c *census) function(f *Function) {
 
 // stack looks at the values of a coroutine, and forgets what has been left behind above them.
 func (c *census) stack(t *coroutine) {
-	c.bytes += int64(coroutineSize + max(0, t.room-first)*valueSize + t.depth*frameSize)
+	c.bytes += int64(coroutineSize + max(0, t.room-first)*valueSize)
 	end := t.top
 	if t.depth > 0 {
 		end = max(end, t.frames[t.depth-1].end)
 	}
 	end = min(end, t.high)
 	clear(t.stack[end:t.high])
+	for i := t.depth; i < len(t.frames); i++ {
+		t.frames[i].fn = nil
+	}
 	c.values(t.stack[:end])
 	c.value(t.body)
 }

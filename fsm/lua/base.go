@@ -208,7 +208,9 @@ func setMetatable(c *Call) error {
 }
 
 func rawEqual(c *Call) error {
-	c.Push(BooleanOf(c.Any(1).Equal(c.Any(2))))
+	a, b := c.Any(1), c.Any(2)
+	c.compares(a, b)
+	c.Push(BooleanOf(a.Equal(b)))
 	return c.err
 }
 
@@ -295,23 +297,30 @@ func toString(c *Call) error {
 	case String:
 		c.Push(v)
 	case Number:
-		c.Push(c.text(FormatNumber(v.num)))
+		return c.pushText(FormatNumber(v.num))
 	case Boolean:
-		c.Push(StringOf(strconv.FormatBool(v.Truth())))
+		return c.pushText(strconv.FormatBool(v.Truth()))
 	case Nil:
-		c.Push(StringOf("nil"))
+		return c.pushText("nil")
 	case Userdata:
-		c.Push(StringOf("userdata: (nil)"))
+		return c.pushText("userdata: (nil)")
 	default:
-		c.Push(StringOf(fmt.Sprintf("%s: 0x%012x", v.Kind(), c.number(v.ref))))
+		return c.pushText(fmt.Sprintf("%s: 0x%012x", v.Kind(), c.number(v.ref)))
 	}
 	return c.err
+}
+
+// pushText pushes a new string, and pays for it.
+func (c *Call) pushText(s string) error {
+	v, err := c.Meter.String(s)
+	c.Push(v)
+	return err
 }
 
 func toNumber(c *Call) error {
 	base := c.OptInt(2, 10)
 	if base == 10 {
-		if n, ok := c.convert(c.Any(1)); ok {
+		if n, ok := c.Convert(c.Any(1)); ok {
 			c.Push(NumberOf(n))
 		} else {
 			c.Push(Value{})
@@ -324,6 +333,9 @@ func toNumber(c *Call) error {
 	}
 	if c.err != nil {
 		return c.err
+	}
+	if err := c.Step(len(s) / 4); err != nil {
+		return err
 	}
 	if n, ok := parseInteger(s, base); ok {
 		c.Push(NumberOf(float64(n)))

@@ -85,7 +85,7 @@ func (c *Call) String(i int) string {
 
 // Number returns an argument that must be a number or a string that is one.
 func (c *Call) Number(i int) float64 {
-	n, ok := c.convert(c.Arg(i))
+	n, ok := c.Convert(c.Arg(i))
 	if !ok {
 		c.wrongType(i, "number")
 	}
@@ -142,7 +142,7 @@ func (c *Call) calledAs() (kind, name string) {
 	if f := c.thread.level(1); f != nil && f.fn.proto != nil {
 		switch i := &f.fn.proto.code[f.pc-1]; i.op {
 		case opCall, opTailCall, opIterate:
-			kind, name = f.variable(int(i.a), f.pc-1)
+			kind, name = f.variable(c.Meter, int(i.a), f.pc-1)
 		}
 	}
 	if kind == "" {

@@ -1,6 +1,9 @@
 package lua
 
-import "math"
+import (
+	"math"
+	"strings"
+)
 
 // compute executes an operator.
 func (t *coroutine) compute(f *frame, i *instruction, r *[window]Value) error {
@@ -30,8 +33,8 @@ func (t *coroutine) compute(f *frame, i *instruction, r *[window]Value) error {
 }
 
 func (t *coroutine) arithmetic(i *instruction, op opcode, a, b Value) error {
-	x, isNumber := t.state.Meter.convert(a)
-	y, both := t.state.Meter.convert(b)
+	x, isNumber := t.state.Meter.Convert(a)
+	y, both := t.state.Meter.Convert(b)
 	if isNumber && both {
 		if op == opPower {
 			t.state.Meter.Step(powerCost)
@@ -158,18 +161,17 @@ func (t *coroutine) join(values []Value) (Value, error) {
 	if len(values) == 2 {
 		return t.state.Meter.text(values[0].ref.text + values[1].ref.text), nil
 	}
-	joined := make([]byte, 0, total)
+	var joined strings.Builder
+	joined.Grow(total)
 	for _, v := range values {
-		joined = append(joined, v.ref.text...)
+		joined.WriteString(v.ref.text)
 	}
-	return t.state.Meter.text(string(joined)), nil
+	return t.state.Meter.text(joined.String()), nil
 }
 
 // compare is ==, < or <= with metamethods.
 func (t *coroutine) compare(op opcode, a, b Value) (bool, error) {
-	if a.Kind() == String && b.Kind() == String {
-		t.state.Meter.Step(min(len(a.ref.text), len(b.ref.text)) / longText)
-	}
+	t.state.Meter.compares(a, b)
 	switch op {
 	case opEqual:
 		if a.Equal(b) {

@@ -98,7 +98,7 @@ func (s *State) coroutines() *Table {
 	})
 	add("status", func(c *Call) error {
 		if co := c.coroutine(); co != nil {
-			c.Push(StringOf(string(co.status)))
+			return c.pushText(string(co.status))
 		}
 		return c.Err()
 	})

@@ -1,6 +1,7 @@
 package lua
 
 import (
+	"cmp"
 	"errors"
 	"strconv"
 )
@@ -28,8 +29,16 @@ var errYield = errors.New("coroutine yields")
 // textHandling is the error of those who raise errors while errors are handled.
 var textHandling = Constant("error in error handling")
 
-// raise returns an error with a value, raised by the running function.
+// errorCost is what an error takes besides its text, in steps.
+const errorCost = 30
+
+// raise returns an error with a value, raised by the running function. Its text may quote any
+// string of the script, and pcall hands it back. So all errors pay for it here.
 func (t *coroutine) raise(v Value) error {
+	text, _ := v.Text()
+	if err := cmp.Or(t.state.Meter.Step(errorCost+len(text)/16), t.state.Meter.Text(len(text))); err != nil {
+		return err
+	}
 	e := &Error{Value: v, Source: "=[C]", Line: -1}
 	f := t.level(0)
 	if f != nil && f.fn.proto == nil {
@@ -67,7 +76,7 @@ func (t *coroutine) fail(message string) error { return t.raise(StringOf(t.where
 func (t *coroutine) cannot(operation string, v Value, register int) error {
 	name := ""
 	if register >= 0 && t.depth > 0 {
-		name = t.frames[t.depth-1].describe(register)
+		name = t.frames[t.depth-1].describe(t.state.Meter, register)
 	}
 	if name == "" {
 		return t.fail("attempt to " + operation + " a " + v.Kind().String() + " value")
@@ -94,6 +103,7 @@ func (t *coroutine) where(level int) string {
 // level returns a running function: 0 is the last that was called, 1 its caller. It is nil for one
 // that has gone by a tail call, and if there is none.
 func (t *coroutine) level(n int) *frame {
+	t.state.Meter.Step(min(n, t.depth) / 8)
 	for i := t.depth - 1; i >= 0; i-- {
 		if n == 0 {
 			return &t.frames[i]

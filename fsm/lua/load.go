@@ -66,10 +66,10 @@ func (c *Call) refuse(err error) error {
 }
 
 func (c *Call) compile(name, source string) error {
-	if err := c.Step(100 + len(source)*loadCost/4); err != nil {
+	if err := c.Step(100 + len(name)/16 + len(source)*loadCost/4); err != nil {
 		return err
 	}
-	if err := c.Allocate(functionSize + len(source)*loadCost); err != nil {
+	if err := c.Allocate(functionSize + len(name) + len(source)*loadCost); err != nil {
 		return err
 	}
 	p, err := Compile(name, []byte(source))

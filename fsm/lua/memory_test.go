@@ -36,6 +36,11 @@ var greedy = []string{
 	`local t = {} for i = 1, 1e5 do t[i] = ("x"):rep(1000) end`,
 	`local s = ("x"):rep(1e6) string.gsub(s, "x", function() return s end)`,
 	`local t = {} for i = 1, 7000 do t[i] = ("x"):rep(100) end while true do t[#t + 1] = {unpack(t, 1, 7000)} end`,
+	`local s, t = ("x"):rep(1e6), {} for i = 1, 100 do t[i] = select(2, pcall(assert, false, s)) end`,
+	`local s = ("x"):rep(1e6) for i = 1, 60 do local dropped = s .. "y" end`,
+	`local s, t = ("x"):rep(1e6), {} for i = 1, 100 do t[i] = coroutine.wrap(function() local a, b = s .. i, 1 coroutine.yield(function() return b end) end)() end`,
+	`local function f(n) if n > 0 then f(n - 1) end end local t = {} for i = 1, 100 do t[i] = coroutine.wrap(function() f(16000) coroutine.yield() end) t[i]() end`,
+	`local s = ("x"):rep(1e6) for i = 100, 1, -1 do unpack({[i] = s .. i}, 1, i) end`,
 	`while true do pcall(string.rep, "x", 1e9) end`,
 	`local t = {} while true do t[#t + 1] = tostring(#t) .. "key" t[t[#t]] = #t end`,
 }

@@ -40,8 +40,15 @@ func (m *Meter) Step(n int) error {
 	return m.over
 }
 
+// What takes longer than an instruction, in steps. The next Step notices if they were the last.
+const (
+	allocationCost = 5
+	nativeCost     = 3
+)
+
 // Allocate pays for memory before it is taken.
 func (m *Meter) Allocate(bytes int) error {
+	m.steps -= allocationCost
 	if m.bytes -= int64(bytes); m.bytes < 0 && m.over == nil {
 		m.count(int64(bytes))
 	}
@@ -123,12 +130,19 @@ func (m *Meter) number(o *object) uint32 {
 	return o.hash
 }
 
-// convert is ToNumber, and pays for what takes long.
-func (m *Meter) convert(v Value) (n float64, ok bool) {
-	if s, is := v.Text(); is && len(s) > longText {
-		m.Step(len(s) / 4)
+// Convert is ToNumber, and pays for what takes long.
+func (m *Meter) Convert(v Value) (n float64, ok bool) {
+	if s, is := v.Text(); is && len(s) > longText && m.Step(len(s)/4) != nil {
+		return 0, false
 	}
 	return v.ToNumber()
+}
+
+// compares pays for comparing two values.
+func (m *Meter) compares(a, b Value) {
+	if a.Kind() == String && b.Kind() == String {
+		m.Step(min(len(a.ref.text), len(b.ref.text)) / longText)
+	}
 }
 
 // longText is how long a string may be that costs nothing to compare or to convert.

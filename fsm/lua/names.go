@@ -3,17 +3,17 @@ package lua
 // describe says what a register of the running function holds, as Lua's errors do: "global 'x'". It
 // is "" if there is no name for it. The name is that of the instruction that set the register last, if
 // one reads the code from its beginning and takes each jump forward.
-func (f *frame) describe(register int) string {
-	kind, name := f.variable(register, f.pc-1)
+func (f *frame) describe(m *Meter, register int) string {
+	kind, name := f.variable(m, register, f.pc-1)
 	if kind == "" {
 		return ""
 	}
 	return kind + " '" + name + "'"
 }
 
-func (f *frame) variable(register, pc int) (kind, name string) {
+func (f *frame) variable(m *Meter, register, pc int) (kind, name string) {
 	p := f.fn.proto
-	if p == nil || register >= int(p.registers) {
+	if p == nil || register >= int(p.registers) || m.Step((len(p.locals)+pc)/4) != nil {
 		return "", ""
 	}
 	for i := len(p.locals) - 1; i >= 0; i-- {
@@ -30,7 +30,7 @@ func (f *frame) variable(register, pc int) (kind, name string) {
 		return "global", p.constants[i.d].ref.text
 	case opMove:
 		if i.b < i.a {
-			return f.variable(int(i.b), last)
+			return f.variable(m, int(i.b), last)
 		}
 	case opUpvalue:
 		return "upvalue", p.captures[i.b].Name

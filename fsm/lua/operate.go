@@ -135,7 +135,7 @@ func (t *coroutine) variadic(f *frame, i *instruction) error {
 func (t *coroutine) prepare(f *frame, i *instruction, r *[window]Value) error {
 	for n, what := range [...]string{"initial value", "limit", "step"} {
 		v := &r[int(i.a)+n]
-		number, ok := t.state.Meter.convert(*v)
+		number, ok := t.state.Meter.Convert(*v)
 		if !ok {
 			return t.fail("'for' " + what + " must be a number")
 		}
@@ -174,7 +174,7 @@ func (t *coroutine) iterate(f *frame, i *instruction, r *[window]Value) error {
 
 // following is a step of ipairs.
 func following(t *Table, control Value) (key, value Value, ok bool) {
-	i, _ := control.ToNumber()
+	i, _ := t.meter.Convert(control)
 	i++
 	if value = t.GetInt(int(i)); value.IsNil() {
 		return Value{}, Value{}, true

@@ -5,7 +5,8 @@ package lua
 
 const (
 	reusedStrings = 64
-	reusedLists   = 2 // KEYS and ARGV
+	reusedText    = 1024 // a longer string would stay in memory after the script has dropped it
+	reusedLists   = 2    // KEYS and ARGV
 	reusedLength  = 32
 )
 
@@ -28,7 +29,7 @@ func (m *Meter) String(s string) (Value, error) {
 
 // text is String for what is paid.
 func (m *Meter) text(s string) Value {
-	if m.reused == nil || m.strings == reusedStrings {
+	if m.reused == nil || m.strings == reusedStrings || len(s) > reusedText {
 		return StringOf(s)
 	}
 	o := &m.reused.strings[m.strings]

@@ -42,7 +42,8 @@ type frame struct {
 type upvalue struct {
 	value *Value
 	own   Value
-	index int // in the stack
+	owner *coroutine // whose stack it keeps alive, until it is closed
+	index int        // in the stack
 	next  *upvalue
 	kept  bool // was there at Keep
 }
@@ -56,7 +57,12 @@ func (t *coroutine) push(end int) (*frame, error) {
 		if t.depth >= maxFrames {
 			return nil, t.fail("stack overflow")
 		}
-		t.frames = append(t.frames, make([]frame, max(8, t.depth))...)
+		more := max(8, t.depth)
+		// The script's own frames are free: an earlier run may have left them.
+		if m := t.state.Meter; t != &t.state.main && m.Allocate(more*frameSize) != nil {
+			return nil, m.over
+		}
+		t.frames = append(t.frames, make([]frame, more)...)
 	}
 	if err := t.reach(end); err != nil {
 		return nil, err
@@ -187,6 +193,7 @@ func (t *coroutine) callNative(fn *Function, at, n, want int) error {
 	c := t.state.newCall()
 	c.thread, c.args, c.results, c.err = t, t.stack[at+1:end:end], c.results[:0], nil
 	m := c.Meter
+	m.steps -= nativeCost
 	began := m.began
 	m.began = m.paid - m.bytes
 	err = fn.native(c)
@@ -292,7 +299,7 @@ func (t *coroutine) capture(index int) *upvalue {
 	if *at != nil && (*at).index == index {
 		return *at
 	}
-	*at = &upvalue{value: &t.stack[index], index: index, next: *at}
+	*at = &upvalue{value: &t.stack[index], owner: t, index: index, next: *at}
 	return *at
 }
 
@@ -300,7 +307,7 @@ func (t *coroutine) capture(index int) *upvalue {
 func (t *coroutine) close(index int) {
 	for u := t.open; u != nil && u.index >= index; u = t.open {
 		t.open = u.next
-		u.own, u.next = *u.value, nil
+		u.own, u.owner, u.next = *u.value, nil, nil
 		u.value = &u.own
 	}
 }

@@ -3,6 +3,7 @@ package script
 import (
 	"crypto/sha1"
 	"encoding/hex"
+	"slices"
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/lua"
@@ -51,26 +52,35 @@ func (r *Runner) object(m *lua.Meter) *lua.Table {
 	return t
 }
 
-// callCost is what every call of a command costs at least, in steps.
-const callCost = 150
+const (
+	// What every call of a command costs, and each of its words, in steps.
+	callCost     = 50
+	argumentCost = 10
+	// longestNumber is how long a number can be as an argument.
+	longestNumber = 32
+	// longestLine is where redis.log cuts a line, as Redis does.
+	longestLine = 1024
+)
 
 // command is redis.call, which raises errors, and redis.pcall, which returns them.
 func (r *Runner) command(c *lua.Call, raise bool) error {
+	defer r.dropBuffers()
 	if err := r.arguments(c); err != nil {
 		return refuse(c, r.plainError(err.Error()), raise)
 	}
-	if err := c.Step(callCost + len(r.text)/16); err != nil {
-		return err
-	}
 	r.reply.Truncate(0)
+	r.reply.Limit(r.limits().Memory / 2) // the script gets a copy
 	if err := r.host.Call(c.Meter, r.args, r.flags, &r.reply); err != nil {
 		if limit, is := err.(lua.Limit); is {
 			return limit
 		}
 		return refuse(c, r.failed(err.Error()), raise)
 	}
+	if r.reply.Over() {
+		return c.Allocate(2 * r.limits().Memory)
+	}
 	reply := r.reply.Bytes()
-	if err := c.Step(len(reply) / 16); err != nil {
+	if err := payBuffer(c, len(reply)); err != nil {
 		return err
 	}
 	value, _ := r.value(reply)
@@ -81,7 +91,17 @@ func (r *Runner) command(c *lua.Call, raise bool) error {
 	return nil
 }
 
-// refuse raises or returns why a command did not run.
+// payBuffer pays for the bytes of a command or of its reply. Few of them need no new memory.
+func payBuffer(c *lua.Call, bytes int) error {
+	if bytes > keptBytes {
+		if err := c.Allocate(bytes); err != nil {
+			return err
+		}
+	}
+	return c.Step(bytes / 16)
+}
+
+// refuse raises or returns why a command did not run, unless that was a limit.
 func refuse(c *lua.Call, why lua.Value, raise bool) error {
 	if err := c.Step(callCost); err != nil {
 		return err
@@ -112,24 +132,40 @@ func (r *Runner) failed(text string) lua.Value {
 	return v
 }
 
-// arguments puts the arguments of a call into r.args.
+// arguments puts the arguments of a call into r.args. It pays first: a script can pass one long
+// string thousands of times.
 func (r *Runner) arguments(c *lua.Call) error {
 	if c.Len() == 0 {
 		return resp.Error("ERR Please specify at least one argument for this redis lib call")
 	}
-	r.args, r.text = r.args[:0], r.text[:0]
+	size := 0
 	for i := 1; i <= c.Len(); i++ {
-		start := len(r.text)
-		v := c.Arg(i)
-		if n, ok := v.Number(); ok {
-			r.text = appendNumber(r.text, n)
-		} else if s, ok := v.Text(); ok {
-			r.text = append(r.text, s...)
+		if s, ok := c.Arg(i).Text(); ok {
+			size += len(s)
+		} else if _, ok := c.Arg(i).Number(); ok {
+			size += longestNumber
 		} else {
 			return resp.Error("ERR Lua redis lib command arguments must be strings or integers")
 		}
-		r.args = append(r.args, r.text[start:len(r.text):len(r.text)]) // where the memory moves, earlier ones stay in the old one
 	}
+	if err := payBuffer(c, size); err != nil {
+		return err
+	}
+	if err := c.Step(callCost + argumentCost*c.Len()); err != nil {
+		return err
+	}
+	args, text := r.args[:0], slices.Grow(r.text[:0], size)
+	for i := 1; i <= c.Len(); i++ {
+		start := len(text)
+		if s, ok := c.Arg(i).Text(); ok {
+			text = append(text, s...)
+		} else {
+			n, _ := c.Arg(i).Number()
+			text = appendNumber(text, n)
+		}
+		args = append(args, text[start:len(text):len(text)])
+	}
+	r.args, r.text = args, text
 	return nil
 }
 
@@ -137,7 +173,7 @@ func (r *Runner) log(c *lua.Call) error {
 	if c.Len() < 2 {
 		return r.raise("redis.log() requires two arguments or more.")
 	}
-	level, ok := c.Arg(1).ToNumber()
+	level, ok := c.Convert(c.Arg(1))
 	if !ok {
 		return r.raise("First argument must be a number (log level).")
 	}
@@ -145,26 +181,21 @@ func (r *Runner) log(c *lua.Call) error {
 	if n < 0 || n > 3 {
 		return r.raise("Invalid debug level.")
 	}
-	var words []string
-	size := 0
-	for i := 2; i <= c.Len(); i++ {
+	var line []byte
+	for i := 2; i <= c.Len() && len(line) < longestLine; i++ {
 		if s, ok := c.Arg(i).ToString(); ok {
-			words = append(words, s)
-			size += len(s) + 1
+			line = append(append(line, s[:min(len(s), longestLine-len(line))]...), ' ')
 		}
 	}
-	if err := c.Step(size / 16); err != nil {
-		return err
-	}
-	r.host.Log(int(n), strings.Join(words, " "))
-	return nil
+	r.host.Log(int(n), string(line[:max(0, len(line)-1)]))
+	return c.Step(callCost + c.Len())
 }
 
 func (r *Runner) setresp(c *lua.Call) error {
 	if c.Len() != 1 {
 		return r.raise("redis.setresp() requires one argument.")
 	}
-	n, _ := c.Arg(1).ToNumber()
+	n, _ := c.Convert(c.Arg(1))
 	if n := integer(n); n != 2 && n != 3 {
 		return r.raise("RESP version must be 2 or 3.")
 	} else {
@@ -192,6 +223,9 @@ func (r *Runner) errorReply(c *lua.Call) error {
 		c.Push(r.plainError("ERR wrong number or type of arguments"))
 		return nil
 	}
+	if err := c.Step(len(s) / 16); err != nil {
+		return err
+	}
 	s = strings.TrimPrefix(cText(s), "-")
 	code, text, ok := strings.Cut(s, " ")
 	if !ok {
@@ -217,13 +251,14 @@ func (r *Runner) setRepl(c *lua.Call) error {
 	if c.Len() != 1 {
 		return r.raise("redis.set_repl() requires one argument.")
 	}
-	if n, _ := c.Arg(1).ToNumber(); integer(n)&^3 != 0 {
+	if n, _ := c.Convert(c.Arg(1)); integer(n)&^3 != 0 {
 		return r.raise("Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
 	}
 	return nil
 }
 
 func (r *Runner) aclCheck(c *lua.Call) error {
+	defer r.dropBuffers()
 	if err := r.arguments(c); err != nil {
 		return &lua.Error{Value: r.plainError(err.Error())}
 	}

@@ -136,16 +136,7 @@ func (r *Runner) end(c Call, results []lua.Value, err error, w *resp.Writer) err
 	}
 	r.host = nil
 	r.Steps, r.Bytes = r.state.Used()
-	if cap(r.reply.Bytes()) > keptBytes {
-		r.reply = resp.Writer{}
-	}
-	if cap(r.text) > keptBytes {
-		r.text = nil
-	}
-	if cap(r.args) > keptBytes/64 {
-		r.args = nil
-	}
-	clear(r.args[:cap(r.args)])
+	r.dropBuffers()
 	err = failure(c.Name, err)
 	if _, bytes := r.state.Used(); bytes > keptBytes {
 		r.state.Release()
@@ -153,13 +144,23 @@ func (r *Runner) end(c Call, results []lua.Value, err error, w *resp.Writer) err
 	return err
 }
 
-// keptBytes is how much memory a Runner keeps for the next script.
+// dropBuffers forgets the memory of a command with long arguments or a long reply.
+func (r *Runner) dropBuffers() {
+	if cap(r.reply.Bytes()) > keptBytes {
+		r.reply = *resp.NewWriter(r.reply.Proto(), nil)
+	}
+	if cap(r.text) > keptBytes {
+		r.text, r.args = nil, nil
+	}
+}
+
+// keptBytes is how much memory a Runner keeps for the next command or script.
 const keptBytes = 64 << 10
 
 // failure returns the error that the client sees.
 func failure(name string, err error) error {
-	var raised *lua.Error
-	if !errors.As(err, &raised) {
+	raised, ok := errors.AsType[*lua.Error](err)
+	if !ok {
 		return err
 	}
 	text := "ERR " + tostring(raised.Value)

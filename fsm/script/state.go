@@ -22,6 +22,10 @@ func (r *Runner) limits() lua.Limits {
 	return usual
 }
 
+// MostWritten is how many bytes one run may write and publish. That is room for a string of the
+// greatest length.
+func (r *Runner) MostWritten() int { return 4 * r.limits().Memory }
+
 // newState returns an interpreter with all that scripts find in it. They can change none of it.
 func (r *Runner) newState() *lua.State {
 	s := lua.NewState(r.limits())

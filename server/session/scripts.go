@@ -38,6 +38,7 @@ type witness struct {
 	account *users.Account // whose commands they are
 	shows   bool           // there are monitors
 	shown   [][]byte       // lines for them, without a time
+	length  int            // of those lines
 	denied  []acl.Entry    // for ACL LOG
 	said    []said         // for the node's log
 	failure string         // the last error that a command gave the script
@@ -49,12 +50,12 @@ type said struct {
 	text  string
 }
 
-// How much is kept of one script: refusals for ACL LOG, lines for the node's log, and their length.
-// Redis's lines have that length, too.
+// How much is kept of one script: refusals for ACL LOG, lines for the node's log, and bytes for
+// monitors, who would be cut for more.
 const (
-	mostDenied  = 128
-	mostSaid    = 100
-	longestSaid = 1024
+	mostDenied = 128
+	mostSaid   = 100
+	mostShown  = 32 << 20
 )
 
 // calls returns the caller of a command that runs a script, and nil for other commands. rights are
@@ -116,8 +117,9 @@ func (w *witness) Ran(db int, args [][]byte, failure string, took uint32) {
 	if w.s.Slowlog.Slow(long) && decl.Flags&spec.SkipSlowlog == 0 {
 		w.s.Slowlog.Add(slowlog.Entry{At: w.s.Now().Unix(), Took: long.Microseconds()}, args) // of nobody, as in Redis
 	}
-	if w.shows && decl.Flags&(spec.Admin|spec.SkipMonitor) == 0 {
-		w.shown = append(w.shown, appendWords(fmt.Appendf(nil, "[%d lua]", db), slowlog.HideSecrets(args)))
+	if w.shows && w.length < mostShown && decl.Flags&(spec.Admin|spec.SkipMonitor) == 0 {
+		line := appendWords(fmt.Appendf(nil, "[%d lua]", db), slowlog.HideSecrets(args))
+		w.shown, w.length = append(w.shown, line), w.length+len(line)
 	}
 }
 
@@ -137,7 +139,7 @@ func (w *witness) Refused(args [][]byte) {
 func (w *witness) Logged(level int, text string) {
 	at := [...]slog.Level{slog.LevelDebug, settings.LevelVerbose, slog.LevelInfo, slog.LevelWarn}[level]
 	if len(w.said) < mostSaid && w.s.Log.Enabled(context.Background(), at) {
-		w.said = append(w.said, said{at, text[:min(len(text), longestSaid)]})
+		w.said = append(w.said, said{at, text})
 	}
 }
 

@@ -37,6 +37,13 @@ func newPattern(s string) string {
 	return s
 }
 
+// cString returns an argument up to its first zero byte, where it ends for C, and pays for the search.
+func cString(c *lua.Call, i int) string {
+	s := c.String(i)
+	c.Step(len(s) / 64)
+	return newPattern(s)
+}
+
 // at returns a byte of the pattern, and 0 behind its end.
 func (m *matcher) at(p int) byte {
 	if p < len(m.pattern) {

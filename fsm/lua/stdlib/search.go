@@ -71,7 +71,7 @@ func searchPlain(c *lua.Call, s, p string, start int) error {
 // stringGmatch returns a function that gives the next match at each call. Its position is in a
 // table, because the meter sees changes of tables that live longer than a run.
 func stringGmatch(c *lua.Call) error {
-	s, p := c.String(1), newPattern(c.String(2))
+	s, p := c.String(1), cString(c, 2)
 	if c.Err() != nil {
 		return c.Err()
 	}
@@ -103,7 +103,7 @@ func stringGmatch(c *lua.Call) error {
 }
 
 func stringGsub(c *lua.Call) error {
-	s, p := c.String(1), newPattern(c.String(2))
+	s, p := c.String(1), cString(c, 2)
 	limit := optInt(c, 4, int(int32(len(s)+1)))
 	replacement := c.Arg(3)
 	text, isText := replacement.ToString()

@@ -27,8 +27,7 @@ type layout struct {
 }
 
 func newLayout(c *lua.Call) *layout {
-	format, _, _ := strings.Cut(c.String(1), "\x00")
-	return &layout{call: c, format: format, align: 1}
+	return &layout{call: c, format: cString(c, 1), align: 1}
 }
 
 // next takes an option, and returns its size and how many bytes of padding come before it at this
@@ -309,7 +308,7 @@ func (u *unpacker) length(option byte, size uint64) (uint64, error) {
 	}
 	last := len(u.results) - 1
 	if last >= 0 {
-		if n, ok := u.results[last].ToNumber(); ok {
+		if n, ok := u.call.Convert(u.results[last]); ok {
 			size = toUint64(n)
 			u.results = u.results[:last]
 			return size, u.fits(size)

@@ -1,0 +1,141 @@
+package fsm
+
+import (
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/raftkv/raftkv/fsm/lua"
+	"github.com/raftkv/raftkv/fsm/script"
+)
+
+// Every node runs a script, and again after each restart. One that gets time or memory without
+// paying would take the whole cluster down for good. These tests look for such scripts.
+
+// spend runs a script, and returns its reply, its processor time and all that it allocated.
+func (r *rig) spend(text string, args ...string) (reply string, took time.Duration, allocated int) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	var began, ended unix.Timespec
+	allocated = allocatedBy(func() {
+		_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &began)
+		reply = r.run(append([]string{"EVAL", text, "0"}, args...)...)
+		_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &ended)
+	}, 1)
+	return reply, time.Duration(ended.Nano() - began.Nano()), allocated
+}
+
+// usualStep is how long a step of a harmless script takes. It should be 10 ns, but some machines are
+// slow, and so is the race detector.
+func usualStep(t testing.TB) time.Duration {
+	const steps = 1_000_000
+	r := newRig(t)
+	r.m.scripts.runner.Limits = lua.Limits{Steps: steps, Memory: 4 << 20}
+	_, took, _ := r.spend("while true do pcall(function() tostring({}) end) end")
+	return took / steps
+}
+
+// paysItsWay checks that a limit ends a script before it has had much more than the limits say.
+func (r *rig) paysItsWay(text string, args ...string) {
+	r.t.Helper()
+	const slack = 50
+	limits := r.m.scripts.runner.Limits
+	reply, took, allocated := r.spend(text, args...)
+	if !strings.HasPrefix(reply, "-ERR script ") {
+		r.t.Errorf("%.300s: got %.200q, want a limit", text, reply)
+	}
+	if perStep := took / time.Duration(limits.Steps); perStep > slack*10*time.Nanosecond && perStep > slack*usualStep(r.t) {
+		r.t.Errorf("%.300s: %v for each step", text, perStep)
+	}
+	if allocated > 12*limits.Memory+128*limits.Steps {
+		r.t.Errorf("%.300s: %d MB were allocated", text, allocated>>20)
+	}
+}
+
+// TestEveryFunctionPays calls all that scripts find with large arguments, again and again.
+func TestEveryFunctionPays(t *testing.T) {
+	r := newRig(t)
+	names := strings.Fields(r.eval(`
+		local names = {}
+		for name, v in pairs(_G) do
+			if type(v) == 'function' then names[#names + 1] = name end
+			for field, f in pairs(type(v) == 'table' and v ~= _G and v or {}) do
+				if type(f) == 'function' then names[#names + 1] = name .. '.' .. field end
+			end
+		end
+		return table.concat(names, ' ')`))[1:]
+	if len(names) < 100 {
+		t.Fatalf("only these functions were found: %v", names)
+	}
+	r.m.scripts.runner = script.Runner{Limits: lua.Limits{Steps: 100_000, Memory: 4 << 20}}
+	const large = "local t, s, same, z = {}, unpack(ARGV) for i = 1, 1000 do t[i] = s end "
+	letters, zeros := strings.Repeat("x", 400_000), strings.Repeat("0", 400_000)
+	for _, name := range names {
+		for _, args := range []string{"s", "z", "s, same", "z, 16", "false, s", "t", "t, s", "{err = s}", "1, unpack(t)", "'del', unpack(t)"} {
+			r.paysItsWay(large+"while true do pcall(function() "+name+"("+args+") end) end", letters, letters, zeros)
+		}
+	}
+}
+
+// TestErrorsPay: an error searches the code and the stack for names and lines.
+func TestErrorsPay(t *testing.T) {
+	r := newRig(t)
+	r.m.scripts.runner = script.Runner{Limits: lua.Limits{Steps: 1_000_000, Memory: 4 << 20}}
+	r.paysItsWay("local function f(n) if n > 0 then f(n - 1) end while true do pcall(error, 'x', 1e6) end end f(16000)")
+	r.paysItsWay("local function f(t) t." + strings.Repeat("x", 500_000) + "() end while true do pcall(f, {}) end")
+}
+
+// large makes keys of all types with 20,000 members each.
+const large = `
+	for i = 1, 20000 do
+		redis.call('sadd', 'set', i) redis.call('sadd', 'other', -i) redis.call('rpush', 'list', i) redis.call('hset', 'hash', i, i)
+		redis.call('geoadd', 'zset', i / 1000, 0, i) redis.call('xadd', 'stream', i, 'f', 'v') redis.call('set', i, i)
+	end
+	redis.call('xgroup', 'create', 'stream', 'g', 0) redis.call('xreadgroup', 'group', 'g', 'c', 'streams', 'stream', '>')
+	redis.call('setrange', 'text', 1e6, 'x') redis.call('hset', 'hash', 'long', redis.call('get', 'text'))
+	redis.call('sadd', 'small', 1)`
+
+// TestCommandsPay repeats commands that read, write or answer far more than they name.
+func TestCommandsPay(t *testing.T) {
+	r := newRig(t)
+	r.want("filling", r.eval(large), "$-1")
+	before := r.m.Bytes()
+	r.m.scripts.runner = script.Runner{Limits: lua.Limits{Steps: 3_000_000, Memory: 4 << 20}}
+	const helpers = "local s = ARGV[1] local function many(a, b) local t = {} for i = 1, 1000 do t[i] = i > 500 and b or a end return unpack(t) end "
+	for _, call := range []string{
+		"'mget', many('text')", "'hmget', 'hash', many('long')", "'xread', 'streams', many('stream', 0)",
+		"'xreadgroup', 'group', 'g', 'c', 'streams', many('stream', 0)",
+		"'srandmember', 'set', -1e7", "'hrandfield', 'hash', -1e7", "'zrandmember', 'zset', -1e7",
+		"'set', i, s", "'set', 'k', s", "'incr', s", "'setrange', i, 1e6, 'x'", "'setrange', 'text', 0, s", "'publish', 'c', s", "'rpush', 'list', s",
+		"'copy', 'set', -i", "'bitop', 'not', 'k', 'text'", "'zrangestore', 'k', 'zset', 0, -1", "'flushall'", "'swapdb', 0, 1",
+		"'sinterstore', 'k', 'set', 'other'", "'zinterstore', 'k', 2, 'zset', 'other'", "'sdiffstore', 'k', 'set', 'other', 'set'",
+		"'lrem', 'list', 1, 'x'", "'lrem', 'list', 0, 'x'", "'linsert', 'list', 'before', 'x', 'y'", "'lindex', 'list', 10000",
+		"'bitcount', 'text'", "'bitpos', 'text', 1", "'dump', 'text'", "'memory', 'usage', 'hash', 'samples', 0",
+		"'xpending', 'stream', 'g', 'idle', 1e9, '-', '+', 1", "'xautoclaim', 'stream', 'g', 'c', 1e9, 0, 'count', 1e5", "'xinfo', 'groups', 'stream'",
+		"'geosearch', 'zset', 'fromlonlat', 0, 0, 'byradius', 9000, 'km', 'count', 1", "'zrangebyscore', 'zset', '-inf', 'inf', 'limit', 19999, 1",
+		"'sort', 'list', 'limit', 0, 1", "'scan', 0, 'count', 1e6, 'match', 'x*'", "'scan', 0, 'count', 1, 'count', 1e6, 'match', 'x*'",
+	} {
+		r.paysItsWay(helpers+"for i = 1, 1e9 do redis.call("+call+") end", strings.Repeat("x", 1e6))
+		if now := r.m.Bytes(); now != before {
+			t.Fatalf("%s: the keys had %d bytes, and have %d now", call, before, now)
+		}
+	}
+	r.want("the limit of writes", r.eval("for i = 1, 20 do redis.call('setrange', i, 1e6, 'x') end"), "-ERR script writes more than 16 MB")
+}
+
+// TestQuickCommandsAreCheap: what ends early does not pay for the whole of a large key.
+func TestQuickCommandsAreCheap(t *testing.T) {
+	r := newRig(t)
+	r.want("filling", r.eval(large), "$-1")
+	r.m.scripts.runner = script.Runner{Limits: lua.Limits{Steps: 100_000, Memory: 4 << 20}}
+	for _, call := range []string{
+		"'lpos', 'list', 5", "'lrem', 'list', 1, i", "'lrem', 'list', -1, 20001 - i", "'linsert', 'list', 'after', 101, 'x'",
+		"'bitcount', 'text', 0, 7", "'bitpos', 'text', 0", "'xpending', 'stream', 'g'", "'xpending', 'stream', 'g', '-', '+', 1",
+		"'sdiff', 'small', 'set'", "'zrangestore', 'k', 'zset', 0, 1", "'geosearch', 'zset', 'fromlonlat', 1, 0, 'byradius', 100, 'm'",
+	} {
+		r.want(call, r.eval("for i = 1, 100 do redis.call("+call+") end"), "$-1")
+	}
+}
