@@ -18,12 +18,6 @@ const (
 	ByEvent = keyspace.ByEvent
 )
 
-// The classes of messages that a script has published.
-const (
-	Published      = keyspace.Published
-	ShardPublished = keyspace.ShardPublished
-)
-
 // ParseClasses reads the value of notify-keyspace-events.
 func ParseClasses(text string) (c Class, ok bool) { return keyspace.ParseClasses(text) }
 
@@ -35,8 +29,7 @@ type notifier struct {
 }
 
 // OnNotifications has a function told what commands do to keys, as far as the cluster's
-// setting notify-keyspace-events asks for it; the function gets that setting. It is also told of
-// all messages that scripts publish. It is called
+// setting notify-keyspace-events asks for it; the function gets that setting. It is called
 // after each entry, before anybody gets a reply, and after reads that did not find a key,
 // perhaps by several goroutines at once. It must not wait, nor call the Machine, nor keep the
 // keys. own is what counts until the cluster has a setting.

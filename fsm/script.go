@@ -27,22 +27,26 @@ type scripting struct {
 
 // host runs the commands of one script: in its place of the log, or for a read.
 type host struct {
-	a       *applier // nil for a read
-	r       *reader  // nil in an entry
-	cmd     *entry.Command
-	rights  callerRights
-	db      int
-	now     int64  // what TIME says, in microseconds
-	seed    uint64 // of the script's own random numbers
-	calls   uint64 // commands so far: each gets a seed of its own
-	wrote   bool
-	written int // bytes that it has paid for
-	finder  finder
+	a      *applier // nil for a read
+	r      *reader  // nil in an entry
+	cmd    *entry.Command
+	rights callerRights
+	db     int
+	now    int64  // what TIME says, in microseconds
+	seed   uint64 // of the script's own random numbers
+	calls  uint64 // commands so far: each gets a seed of its own
+	wrote  bool
+	finder finder
+
+	written   int       // bytes of writes and messages that the script has paid for
+	published int       // bytes of its messages
+	messages  []message // only where it has a witness
 }
 
 // begin prepares for a script.
 func (h *host) begin(cmd *entry.Command, db int, seed uint64, now int64) {
-	h.cmd, h.db, h.seed, h.now, h.calls, h.wrote, h.written = cmd, db, seed, now, 0, false, 0
+	h.cmd, h.db, h.seed, h.now, h.calls, h.wrote = cmd, db, seed, now, 0, false
+	h.written, h.published = 0, 0
 	h.rights.of(cmd.Caller)
 }
 
@@ -102,14 +106,19 @@ func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer)
 	return err
 }
 
-// settle takes back what a script did if a limit has ended it.
+// settle takes back what a script did if a limit has ended it. Otherwise its messages leave.
 func (a *applier) settle(err error) {
+	h := &a.m.scripts.host
 	if isLimit(err) {
 		a.m.keys.Undo()
 		a.txn = nil
 	} else {
 		a.m.keys.Keep()
+		for _, m := range h.messages {
+			h.witness().Published(m.shard, m.channel, m.payload)
+		}
 	}
+	h.messages = nil
 }
 
 func isLimit(err error) bool {
@@ -175,7 +184,7 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 // payWrites charges the script for what its last command has written.
 func (h *host) payWrites(m *lua.Meter) error {
 	before := h.written
-	h.written = h.a.m.keys.Written()
+	h.written = h.a.m.keys.Written() + h.published
 	if most := h.a.m.scripts.runner.MostWritten(); h.written > most {
 		return lua.Limit("script writes more than " + strconv.Itoa(most>>20) + " MB")
 	}

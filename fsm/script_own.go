@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"slices"
 	"strconv"
 	"strings"
@@ -57,11 +58,23 @@ func findOwn(args [][]byte) (*command, error) {
 	return nil, errNotInScripts
 }
 
-// publish declares PUBLISH or SPUBLISH. The message goes to the clients of all nodes when the entry
-// is applied there. The nodes have to agree on the reply, so it is always 0.
+// message is what a script has published. It waits for the script's end, because a limit may undo it.
+type message struct {
+	shard            bool
+	channel, payload []byte
+}
+
+// messageSize is what a message takes besides its bytes.
+const messageSize = 128
+
+// publish declares PUBLISH or SPUBLISH. The node that proposed the script sends the message on the
+// way of all others, so that they have one order. The nodes have to agree on the reply, so it is 0.
 func publish(name, syntax string, shard bool) command {
 	c := own(name, syntax, func(h *host, args [][]byte, w *resp.Writer) error {
-		h.a.in(h.db).Publish(shard, args[1], args[2])
+		h.published += len(args[1]) + len(args[2]) + messageSize
+		if h.witness() != nil {
+			h.messages = append(h.messages, message{shard, bytes.Clone(args[1]), bytes.Clone(args[2])})
+		}
 		w.Int(0)
 		return nil
 	})

@@ -107,9 +107,9 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 		},
 	})
 	s.shared.Notify.Listened = func() bool { return s.shared.PubSub.Clients() > 0 }
-	s.shared.Notify.Deliver, s.shared.Notify.DeliverShard = s.shared.PubSub.Deliver, s.shared.PubSub.DeliverShard
+	s.shared.Notify.Deliver = s.shared.PubSub.Deliver
 	s.shared.Notify.Lost = func(n int) {
-		o.Logger.Warn("keyspace notifications and messages of scripts are dropped: they come faster than they can be sent", "dropped", n)
+		o.Logger.Warn("keyspace notifications are dropped: changes come faster than they can be told", "dropped", n)
 	}
 	m.OnNotifications(o.Notify, s.shared.Notify.Tell)
 	s.shared.Evictor = eviction.New(m, o.Settings, o.Now)

@@ -112,6 +112,8 @@ type Witness interface {
 	// Logged is told of a line for the log. The levels are Redis's: 0 debug, 1 verbose, 2
 	// notice, 3 warning.
 	Logged(level int, text string)
+	// Published is told of the script's messages when it has ended, unless it was undone.
+	Published(shard bool, channel, payload []byte)
 }
 
 // In makes the command run in a database of its own.

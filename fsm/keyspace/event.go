@@ -100,21 +100,6 @@ func (t *Txn) NotifyIn(db int, class Class, event string, key []byte) {
 	}
 }
 
-// Publish sends a message to a channel as part of the entry: every node hands it to its own
-// clients, once. Nobody can say how many those are, because nodes have to agree on what Apply
-// does.
-func (t *Txn) Publish(shard bool, channel, message []byte) {
-	t.space.written += len(channel) + len(message)
-	if t.space.notified == nil {
-		return
-	}
-	class := Published
-	if shard {
-		class = ShardPublished
-	}
-	t.space.notified.notify(class, string(channel), t.index, message)
-}
-
 // notifyExpired notifies of a key that has expired at now and is not stored any more. m is
 // what it was stored with. Redis has no time for a hash as a whole whose fields all expire.
 func (s *Space) notifyExpired(db int, key []byte, m *meta, now int64) {

@@ -31,9 +31,9 @@ func (s *Space) Begin() {
 	}
 }
 
-// Written is about how much memory the writes since Begin have taken: keys, values, messages,
-// and what is noted of whole databases. What they free does not count, because Undo may need it.
-// It is the same on all replicas.
+// Written is about how much memory the writes since Begin have taken: keys, values, and what is
+// noted of whole databases. What they free does not count, because Undo may need it. It is
+// the same on all replicas.
 func (s *Space) Written() int { return s.written }
 
 // What is noted takes about so many bytes: of a flush or a swap, and of a key's creation.

@@ -15,7 +15,7 @@ type Notification struct {
 
 // Class is a kind of notifications, or several of them. The numbers are Redis's, and part
 // of the cluster's setting notify-keyspace-events.
-type Class uint32
+type Class uint16
 
 // The classes, with their letters in notify-keyspace-events. The first two are channels.
 const (
@@ -34,10 +34,6 @@ const (
 	_                           // only within Redis
 	Modules                     // d: Redis's modules; there are none here
 	Creations                   // n: a key came into being
-	// Not Redis's, and in no setting: messages that a script has published, to a channel or to a
-	// shard channel. Event is the channel, and Key the message.
-	Published
-	ShardPublished
 )
 
 // AllClasses are those of the letter A: all but Misses and Creations.

@@ -145,19 +145,3 @@ func reload(t *testing.T, s *Space) *Space {
 	}
 	return other
 }
-
-// What is published is told among the notifications, also if the setting asks for none.
-func TestPublish(t *testing.T) {
-	var events Events
-	s := newSpace()
-	tx := s.Txn(0, 1, 0)
-	tx.Publish(false, []byte("c"), []byte("m")) // nobody is told
-	s.Notifies(0, &events)
-	tx.Publish(true, []byte("c"), []byte("m"))
-	tx.Notify(Strings, "set", []byte("k"))
-	var got []Notification
-	events.Take(func(_ []Event, n []Notification) { got = append(got, n...) })
-	if len(got) != 1 || got[0].Class != ShardPublished || got[0].Event != "c" || string(got[0].Key) != "m" {
-		t.Errorf("got %+v", got)
-	}
-}

@@ -1,5 +1,5 @@
-// Package notify sends keyspace notifications and what scripts publish: it makes messages of what
-// the Machine tells, and hands them to this node's subscribers. It knows no commands.
+// Package notify sends keyspace notifications: it makes messages of what the Machine tells, and
+// hands them to this node's subscribers. It knows no commands.
 package notify
 
 import (
@@ -17,8 +17,6 @@ type Sender struct {
 	// Deliver hands a message to the subscribers of a channel. by is the client whose command
 	// caused it, or 0.
 	Deliver func(channel, message []byte, by int64) (receivers int)
-	// DeliverShard does the same for a shard channel.
-	DeliverShard func(channel, message []byte, by int64) (receivers int)
 	// Lost is called when notifications are dropped, because too many wait.
 	Lost func(n int)
 
@@ -41,7 +39,6 @@ type batch struct {
 
 // note is one notification. Its key is the next length bytes.
 type note struct {
-	class   fsm.Class
 	classes fsm.Class // whether it is sent by key, by event, or both
 	event   string
 	db      int
@@ -73,7 +70,7 @@ func (s *Sender) Tell(classes fsm.Class, told []fsm.Notification) {
 			s.lost += len(told) - i
 			break
 		}
-		s.waiting.list = append(s.waiting.list, note{n.Class, classes, n.Event, n.DB, len(n.Key), n.Client})
+		s.waiting.list = append(s.waiting.list, note{classes, n.Event, n.DB, len(n.Key), n.Client})
 		s.waiting.keys = append(s.waiting.keys, n.Key...)
 	}
 	if !s.sending {
@@ -115,14 +112,6 @@ func (s *Sender) Send() (more bool) {
 // send sends one notification. As in Redis, the message by key comes first.
 func (s *Sender) send(n *note, key []byte) {
 	s.word = append(s.word[:0], n.event...)
-	switch n.class {
-	case fsm.Published:
-		s.Deliver(s.word, key, n.client)
-		return
-	case fsm.ShardPublished:
-		s.DeliverShard(s.word, key, n.client)
-		return
-	}
 	if n.classes&fsm.ByKey != 0 {
 		s.text = append(s.channel("__keyspace@", n.db), key...)
 		s.Deliver(s.text, s.word, n.client)

@@ -63,20 +63,6 @@ func TestSenderKeepsOrder(t *testing.T) {
 	}
 }
 
-// What scripts publish goes to its channel in its place among the notifications, whatever the
-// setting says.
-func TestSenderPublishes(t *testing.T) {
-	var in inbox
-	s := Sender{Listened: func() bool { return true }, Deliver: in.deliver, DeliverShard: func(channel, message []byte, by int64) int {
-		return in.deliver(append([]byte("shard "), channel...), message, by)
-	}}
-	s.Tell(0, []fsm.Notification{{Class: fsm.Published, Event: "c", Key: []byte("m"), Client: 7}, {Class: fsm.ShardPublished, Event: "d", Key: []byte("n")}})
-	s.Send()
-	if want := []string{"c m 7", "shard d n 0"}; !slices.Equal(in.got, want) {
-		t.Errorf("got %q, want %q", in.got, want)
-	}
-}
-
 // What waits for slow hands has a limit. What is dropped is counted.
 func TestSenderDropsWhatIsTooMuch(t *testing.T) {
 	hold := make(chan struct{})

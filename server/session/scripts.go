@@ -143,6 +143,12 @@ func (w *witness) Logged(level int, text string) {
 	}
 }
 
+// Published sends a message of the script. It runs under the Machine's lock, so the message has its
+// place among the writes.
+func (w *witness) Published(shard bool, channel, payload []byte) {
+	w.s.Replicator.Post(api.Message{Shard: shard, Channel: channel, Payload: payload, Client: w.s.id})
+}
+
 // witness returns what was noted of the item's data command k; nil if that ran no script.
 func (it *item) witness(k int) *witness {
 	if k >= len(it.sent) || it.sent[k].Caller == nil {

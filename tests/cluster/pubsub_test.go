@@ -172,6 +172,44 @@ func TestMessagesInOneOrder(t *testing.T) {
 	wantOrder(t, listeners)
 }
 
+// What scripts and transactions publish has its place in the same order, and a script that a limit
+// has undone publishes nothing.
+func TestMessagesOfScriptsInTheSameOrder(t *testing.T) {
+	c := proc.StartCluster(t, 3)
+	listeners := listenEverywhere(t, c, "news")
+	const script = "redis.call('publish', 'news', ARGV[1])"
+	var want []string
+	next := func() string {
+		want = append(want, strconv.Itoa(len(want)))
+		return want[len(want)-1]
+	}
+	for round := range 30 {
+		n := c.Nodes[round%3] // followers forward scripts without keys
+		n.MustDo("EVAL", script+" return 1", 0, next())
+		n.MustDo("PUBLISH", "news", next())
+		if err := n.Client().Eval(ctx, script+" return ('x'):rep(2^29)", nil, "undone").Err(); !redis.HasErrorPrefix(err, "script takes more") {
+			t.Fatalf("got %v, want a limit", err)
+		}
+		_, err := c.Leader().Client().TxPipelined(ctx, func(p redis.Pipeliner) error {
+			p.Eval(ctx, script+" return 1", nil, next())
+			p.Publish(ctx, "news", next())
+			return nil
+		})
+		proc.Must(t, err)
+	}
+	for _, l := range listeners {
+		proc.Eventually(t, proc.Patience, "all messages", func() error {
+			if got := len(l.messages()); got < len(want) {
+				return fmt.Errorf("%s got %d of %d messages", l.node, got, len(want))
+			}
+			return nil
+		})
+		if got := l.messages(); !slices.Equal(got, want) {
+			t.Errorf("%s got %v", l.node, got)
+		}
+	}
+}
+
 // When leaders are killed, messages may be lost, but none comes twice or in another order.
 func TestMessagesWhileLeadersAreKilled(t *testing.T) {
 	c := proc.StartCluster(t, 3)
