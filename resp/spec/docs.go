@@ -58,8 +58,8 @@ func (c *Command) docFlags(deprecated bool) (flags []string) {
 	if deprecated {
 		flags = append(flags, "deprecated")
 	}
-	switch c.Name {
-	case "DEBUG", "PFDEBUG", "PFSELFTEST", "REPLCONF", "RESTORE-ASKING":
+	switch c.FullName() {
+	case "debug", "pfdebug", "pfselftest", "replconf", "restore-asking":
 		flags = append(flags, "syscmd")
 	}
 	return flags
