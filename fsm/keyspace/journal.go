@@ -8,6 +8,7 @@ package keyspace
 // before is what Undo needs besides the log.
 type before struct {
 	sums     [Databases]sums
+	counter  uint64
 	given    int
 	signals  int // how many had gathered
 	notified int
@@ -19,7 +20,7 @@ func (s *Space) Begin() {
 	s.epochs.Next()
 	s.written = 0
 	b := &s.before
-	b.given = s.given
+	b.given, b.counter = s.given, s.counter
 	for i, d := range s.dbs {
 		b.sums[i] = d.sums
 	}
@@ -36,7 +37,7 @@ func (s *Space) Begin() {
 // the same on all replicas.
 func (s *Space) Written() int { return s.written }
 
-// What is noted takes about so many bytes: of a flush or a swap, and of a key's creation.
+// What a flush or a swap counts for, and the creation of a key, in bytes.
 const (
 	databasesCost = 2048
 	creationCost  = 128

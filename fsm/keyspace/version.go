@@ -67,7 +67,7 @@ func (d *database) noteCreation(bucket, version uint64) {
 		d.space.noteDatabases()
 		d.created = make([]uint64, buckets)
 	}
-	if log := &d.space.log; log.On() {
+	if log := &d.space.log; log.On() && d.created[bucket] <= d.space.before.counter { // once is enough
 		at, old := &d.created[bucket], d.created[bucket]
 		log.Note(func() { *at = old })
 	}

@@ -54,7 +54,7 @@ func (r *Runner) object(m *lua.Meter) *lua.Table {
 
 const (
 	// What every call of a command costs, and each of its words, in steps.
-	callCost     = 50
+	callCost     = 100
 	argumentCost = 10
 	// longestNumber is how long a number can be as an argument.
 	longestNumber = 32
