@@ -52,6 +52,7 @@ var between = []apart{
 	{"lrem", "Valkey refuses the lowest count", []string{"LREM k -9223372036854775808 a"}, redis70, says("value is out of range"), true},
 	{"multi", "in Valkey, MULTI inside a transaction aborts it", []string{"MULTI", "MULTI"}, redis70, says("not allowed inside a transaction"), true},
 	{"watch", "in Valkey, WATCH inside a transaction aborts it", []string{"MULTI", "WATCH k"}, redis70, says("not allowed inside a transaction"), true},
+	{"evalsha evalsha_ro", "Valkey's error for an unknown script is shorter", []string{"EVALSHA x 0"}, redis70, unknownScript, false},
 	{"dump", "payloads have version 10, which 7.0 also accepts", []string{"SET k a", "DUMP k"}, redis70, nil, false},
 }
 
@@ -60,6 +61,10 @@ func always(*exchange) bool { return true }
 func tooLong(x *exchange) bool { return bytes.Contains(x.ours, []byte("timeout is out of range")) }
 
 func lowestRank(x *exchange) bool { return bytes.Contains(x.ours, []byte("value must between")) }
+
+func unknownScript(x *exchange) bool {
+	return says("NOSCRIPT")(x) && bytes.HasPrefix(x.ours, []byte("-NOSCRIPT"))
+}
 
 func cursor(x *exchange) bool { return says("invalid cursor")(x) || x.ours[0] == '-' }
 

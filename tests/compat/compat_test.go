@@ -37,7 +37,7 @@ func TestFindsDifferences(t *testing.T) {
 		only                       string   // the group or the command that is made
 		want                       []string // the commands of the script
 	}{
-		{"a number", "STRLEN", ":3\r\n", ":4\r\n", "string", []string{"3 bytes", "STRLEN"}},
+		{"a number", "STRLEN", ":1\r\n", ":2\r\n", "string", []string{"1 byte", "STRLEN"}},
 		{"a missing write", "APPEND", ":", ":1", "string", []string{"APPEND"}},
 		{"a kind", "HGETALL", "%", "*", "hash", []string{"HGETALL"}},
 		{"an order's member", "KEYS", "$2\r\nh0\r\n", "$2\r\nh7\r\n", "hash", []string{"h0", "KEYS"}},
