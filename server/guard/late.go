@@ -78,4 +78,7 @@ func (r *Reader) readLate() (ok bool, err error) {
 
 // Release gives the memory of the last Next's frames away, unless there is more in it. The
 // caller promises not to use them any more.
-func (r *Reader) Release() { r.shrink() }
+func (r *Reader) Release() {
+	clear(r.frames) // or they would keep it from the garbage collector
+	r.shrink()
+}

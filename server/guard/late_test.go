@@ -3,8 +3,10 @@ package guard
 import (
 	"bytes"
 	"io"
+	"runtime"
 	"strings"
 	"testing"
+	"weak"
 )
 
 // lateSource has nothing at first, whenever it is asked.
@@ -92,4 +94,23 @@ func TestFillKeepsFrames(t *testing.T) {
 			t.Errorf("then came %v, %v", frames, err)
 		}
 	}
+}
+
+// TestReleasedBufferIsFreed: a client that blocks for days holds on to nothing of its last input.
+func TestReleasedBufferIsFreed(t *testing.T) {
+	r := NewReader(&lateSource{parts: []string{"*1\r\n$4\r\nPING\r\n"}})
+	frames, err := r.Next(wide)
+	if err != nil {
+		t.Fatal(err)
+	}
+	buffer := weak.Make(&frames[0].Raw[0])
+	r.Release()
+	(*lender)(r).Return() // as when nothing more has arrived
+	for range 3 {         // a pool keeps it through one collection
+		runtime.GC()
+	}
+	if buffer.Value() != nil {
+		t.Error("the buffer is still in use")
+	}
+	runtime.KeepAlive(r)
 }
