@@ -46,9 +46,18 @@ func (c *courier) hold() {
 	c.mu.Unlock()
 }
 
+// release ends a hold. It may write to a client, but never waits for one.
 func (c *courier) release() {
 	c.mu.Lock()
 	c.holds--
+	if c.holds == 0 && c.workers == 0 && len(c.due)-c.first == 1 { // one write takes less than waking a thread for it
+		o := c.due[c.first]
+		c.due[c.first] = nil
+		c.due, c.first = c.due[:0], 0
+		c.mu.Unlock()
+		o.deliver()
+		return
+	}
 	c.startLocked()
 	c.mu.Unlock()
 }
