@@ -30,8 +30,13 @@ func (s Shape) Words() string {
 	if s.Command == mix {
 		words = "90 % GET, 10 % SET"
 	}
-	if s.Command == publish {
+	switch {
+	case s.Command == publish:
 		return fmt.Sprintf("%s, subscribers: %d", words, s.Conns)
+	case s.Command == handover && s.Conns > 1:
+		return fmt.Sprintf("%s, %d pairs", words, s.Conns)
+	case s.Part == "waiting":
+		return s.Name
 	}
 	switch s.Size {
 	case 4 << 10:
@@ -68,6 +73,7 @@ type Scale struct {
 	Rate      int           // of these writes, a second
 	Around    time.Duration // shown before and after a kill
 	Waiting   int           // clients that wait while nothing happens
+	Idle      time.Duration // for how long
 }
 
 // long is how long one measurement of a shape takes. It is shorter for the types, because
@@ -82,13 +88,13 @@ func (s *Scale) long(shape Shape) time.Duration {
 // FullScale has the sizes for which the goals are meant.
 var FullScale = Scale{
 	Long: 1500 * time.Millisecond, Keys: 100_000, Million: 1_000_000, Many: 5_000_000, Kills: 20, PeerKills: 5,
-	Window: 4 * time.Second, Rate: 4000, Around: 3 * time.Second, Waiting: 8000,
+	Window: 4 * time.Second, Rate: 4000, Around: 3 * time.Second, Waiting: 10_000, Idle: time.Minute,
 }
 
 // QuickScale is for development.
 var QuickScale = Scale{
 	Long: 300 * time.Millisecond, Keys: 10_000, Million: 50_000, Many: 200_000, Kills: 3, PeerKills: 2,
-	Window: time.Second, Rate: 2000, Around: 2 * time.Second, Waiting: 1000,
+	Window: time.Second, Rate: 2000, Around: 2 * time.Second, Waiting: 1000, Idle: 2 * time.Second,
 }
 
 // usual is the size of values.

@@ -70,7 +70,7 @@ func TestSmoke(t *testing.T) {
 		Out: &progress, RaftKV: proc.Build(t), Self: self, Work: disk(t), Rounds: 1, Without: []string{peers.Etcd, peers.RedisEverysec},
 		Scale: bench.Scale{
 			Long: 50 * time.Millisecond, Keys: 1000, Million: 2000, Many: 4000, Kills: 1, PeerKills: 1,
-			Window: 200 * time.Millisecond, Rate: 500, Around: 300 * time.Millisecond, Waiting: 20,
+			Window: 200 * time.Millisecond, Rate: 500, Around: 300 * time.Millisecond, Waiting: 20, Idle: 200 * time.Millisecond,
 		},
 	})
 	if err != nil {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"time"
 
 	"github.com/raftkv/raftkv/tests/bench/load"
 	"github.com/raftkv/raftkv/tests/bench/peers"
@@ -199,7 +198,6 @@ func (r *runner) blocked(ctx context.Context) error {
 }
 
 func (r *runner) blockedAt(ctx context.Context, s peers.Server) error {
-	const long = 5 * time.Second
 	addr, err := s.Addr(ctx)
 	if err != nil {
 		return err
@@ -212,7 +210,7 @@ func (r *runner) blockedAt(ctx context.Context, s peers.Server) error {
 	if err != nil {
 		return err
 	}
-	if w.Before, err = share(ctx, s.PIDs(), long); err != nil {
+	if w.Before, err = share(ctx, s.PIDs(), r.Scale.Idle/4); err != nil {
 		return err
 	}
 	done, err := load.Listen(ctx, addr, w.Clients, func(c *load.Conn, number int) error {
@@ -226,7 +224,7 @@ func (r *runner) blockedAt(ctx context.Context, s peers.Server) error {
 	if err := r.quiet(ctx, s); err != nil {
 		return err
 	}
-	if w.Busy, err = share(ctx, s.PIDs(), long); err != nil {
+	if w.Busy, err = share(ctx, s.PIDs(), r.Scale.Idle); err != nil {
 		return err
 	}
 	after, err := residentOf(s)

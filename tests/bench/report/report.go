@@ -127,7 +127,7 @@ func Speed(w io.Writer, res *bench.Results) {
 	t := &table{header: []string{"64 B values", "RaftKV, 3 nodes", "one Redis", "ratio", "etcd, 3 nodes", "ratio"}}
 	for _, shape := range shapesOf(res.Shapes, "") {
 		ours := bench.Find(res.Shapes, shape, peers.RaftKV)
-		if ours.PerSecond() == 0 {
+		if ours.PerSecond() == 0 || ours.Shape.Part == "waiting" {
 			continue
 		}
 		redis, etcd := bench.Find(res.Shapes, shape, peers.RedisAlways), bench.Find(res.Shapes, shape, peers.Etcd)
@@ -137,7 +137,12 @@ func Speed(w io.Writer, res *bench.Results) {
 		mark  string
 		table *table
 		lines []string
-	}{{"speed", t, inWords(res)}, {"speed of types", speedOfTypes(res), nil}, {"speed of scripts", speedOfScripts(res), scriptCosts(res)}} {
+	}{
+		{"speed", t, inWords(res)},
+		{"speed of types", speedOfTypes(res), nil},
+		{"speed of waiting", speedOfWaiting(res), waitingCosts(res)},
+		{"speed of scripts", speedOfScripts(res), scriptCosts(res)},
+	} {
 		if len(part.table.rows)+len(part.lines) == 0 {
 			continue
 		}
@@ -169,6 +174,33 @@ func speedOfTypes(res *bench.Results) *table {
 		t.add(ours.Shape.Group+": "+ours.Shape.Command, perSecond(ours), ratio(ours.Ratio(bench.Find(res.Shapes, shape, peers.RedisAlways))))
 	}
 	return t
+}
+
+// speedOfWaiting has a line for each load with clients that wait or listen.
+func speedOfWaiting(res *bench.Results) *table {
+	t := &table{header: []string{"load", "RaftKV, 3 nodes", "p50, p99 in ms", "one Redis", "p50, p99 in ms", "ratio"}}
+	latency := func(r *bench.ShapeResult) string {
+		if r == nil {
+			return none
+		}
+		return short(r.Median(func(r bench.Round) float64 { return r.P50 })) + ", " + short(r.Median(func(r bench.Round) float64 { return r.P99 }))
+	}
+	for _, shape := range shapesOf(res.Shapes, "") {
+		ours, redis := bench.Find(res.Shapes, shape, peers.RaftKV), bench.Find(res.Shapes, shape, peers.RedisAlways)
+		if ours != nil && ours.Shape.Part == "waiting" {
+			t.add(ours.Shape.Words(), perSecond(ours), latency(ours), perSecond(redis), latency(redis), ratio(ours.Ratio(redis)))
+		}
+	}
+	return t
+}
+
+// waitingCosts say what blocked clients take while nothing happens.
+func waitingCosts(res *bench.Results) (lines []string) {
+	for _, w := range res.Waiting {
+		lines = append(lines, fmt.Sprintf("%s blocked clients: %s %.1f KB each, %.1f %% of a core (%.1f %% without them)",
+			thousands(float64(w.Clients)), names[w.System], w.PerClient()/1024, 100*w.Busy, 100*w.Before))
+	}
+	return lines
 }
 
 // speedOfScripts has a line for each script, and for each command that scripts are compared with.

@@ -136,6 +136,22 @@ func TestSpeed(t *testing.T) {
 		"| lock | 300 (0.30) | – | 9,000 (0.90) |\n\n- memory of 10,000 known scripts of 500 bytes: RaftKV 15.0 MB, each node\n<!-- speed of scripts: end -->")
 }
 
+// TestSpeedOfWaiting: these loads are measured system by system, and still have one line each.
+func TestSpeedOfWaiting(t *testing.T) {
+	res := &bench.Results{Waiting: []bench.Waiting{{System: peers.RaftKV, Clients: 1000, Bytes: 4096_000, Before: 0.01, Busy: 0.02}}}
+	for i, system := range []string{peers.RaftKV, peers.RedisAlways} {
+		for _, name := range []string{"one", "two"} {
+			res.Shapes = append(res.Shapes, bench.ShapeResult{
+				Shape: bench.Shape{Name: name, Part: "waiting"}, System: system, Rounds: []bench.Round{{PerSecond: float64(100 * (i + 1)), P50: 1, P99: 2}},
+			})
+		}
+	}
+	var got bytes.Buffer
+	Speed(&got, res)
+	const row = " | 100 | 1.00, 2.00 | 200 | 1.00, 2.00 | 0.50 |\n"
+	lacks(t, got.String(), ":|\n| one"+row+"| two"+row+"\n- 1,000 blocked clients: RaftKV 4.0 KB each, 2.0 % of a core (1.0 % without them)\n")
+}
+
 func TestPictures(t *testing.T) {
 	dir := t.TempDir()
 	pictures, err := drawAll(dir, results())

@@ -4,6 +4,7 @@ package report
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/raftkv/raftkv/tests/bench"
 	"github.com/raftkv/raftkv/tests/bench/peers"
@@ -47,7 +48,7 @@ func throughput(res *bench.Results) *table {
 func shapesOf(results []bench.ShapeResult, part string) (names []string) {
 	for i := range results {
 		shape := &results[i].Shape
-		if (shape.Group == "" && part == "" || shape.Group != "" && shape.Part == part) && (len(names) == 0 || names[len(names)-1] != shape.Name) {
+		if (shape.Group == "" && part == "" || shape.Group != "" && shape.Part == part) && !slices.Contains(names, shape.Name) {
 			names = append(names, shape.Name)
 		}
 	}
