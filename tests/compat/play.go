@@ -36,6 +36,8 @@ type player struct {
 	// sorted says that SORT has run; shuffled, that small sets may have another order than in
 	// Redis; parted, that the rest of the sequence does not count.
 	sorted, shuffled, parted bool
+	// offered says that a command with XX has named a member that is too long for a listpack.
+	offered bool
 	// putBack says that a member that our SPOP took was added again, under the thresholds
 	// of that moment.
 	putBack bool
@@ -170,6 +172,7 @@ func (p *player) exchange(x *exchange, f form) (err error) {
 	x.open(ran)
 	p.count(x)
 	p.shuffled = p.shuffled || has(x.args[:1], "SPOP") || has(x.args[:1], "CONFIG")
+	p.offered = p.offered || has(x.args, "XX") && slices.ContainsFunc(x.args, func(a []byte) bool { return len(a) > 64 })
 	p.sorted = p.sorted || strings.HasPrefix(strings.ToUpper(string(x.args[0])), "SORT")
 	if strings.EqualFold(string(x.args[0]), "DUMP") && len(x.theirs) > 0 && x.theirs[0] == '$' && x.ours[0] == '$' {
 		p.keepDump(x.ours)

@@ -56,11 +56,21 @@ func (r *rig) sequence(seed, n uint64) *sequence {
 		case transactions && r.gen.IntN(12) == 0:
 			r.transaction(s)
 		default:
-			c, args := r.gen.Command()
+			c, args := r.command()
 			s.steps = append(s.steps, step{args: args, blocking: c.Flags&spec.Blocking != 0})
 		}
 	}
 	return s
+}
+
+// command makes one whose reply can be read. Valkey quotes an unknown argument of FUNCTION LIST
+// as it is, so a line end in it breaks the protocol.
+func (r *rig) command() (*spec.Command, [][]byte) {
+	for {
+		if c, args := r.gen.Command(); c.FullName() != "function|list" || !has(args, "\r\n") {
+			return c, args
+		}
+	}
 }
 
 func (s *sequence) add(list ...string) { s.steps = append(s.steps, step{args: words(list...)}) }
@@ -106,7 +116,7 @@ func (r *rig) transaction(s *sequence) {
 // state has changed since. Outside of a transaction it is not one that may block.
 func (r *rig) plain(s *sequence, queued bool) {
 	for {
-		c, args := r.gen.Command()
+		c, args := r.command()
 		name, blocks := c.FullName(), c.Flags&spec.Blocking != 0
 		if !asks(name) && (queued || !blocks) && name != "pfcount" && !(name == "xadd" && has(args, "*")) {
 			s.steps = append(s.steps, step{args: args, blocking: blocks})
