@@ -54,7 +54,7 @@ var between = []apart{
 	{"watch", "in Valkey, WATCH inside a transaction aborts it", []string{"MULTI", "WATCH k"}, redis70, says("not allowed inside a transaction"), true},
 	{"evalsha evalsha_ro", "Valkey's error for an unknown script is shorter", []string{"EVALSHA x 0"}, redis70, unknownScript, false},
 	{"object|encoding", "Valkey enlarges a sorted set for a long member that it does not add",
-		[]string{"ZADD k 1 a", "ZADD k XX 1 " + strings.Repeat("m", 65), "OBJECT ENCODING k"}, redis70, notAdded, false},
+		[]string{"ZADD k 1 a", "ZADD k XX 1 " + strings.Repeat("m", 65), "OBJECT ENCODING k"}, redis70, nil, false},
 	{"dump", "payloads have version 10, which 7.0 also accepts", []string{"SET k a", "DUMP k"}, redis70, nil, false},
 }
 
@@ -68,7 +68,11 @@ func unknownScript(x *exchange) bool {
 	return says("NOSCRIPT")(x) && bytes.HasPrefix(x.ours, []byte("-NOSCRIPT"))
 }
 
-func notAdded(x *exchange) bool { return x.player.offered && named("skiplist")(x) }
+// offersLong says whether a command may name a member that is too long for a listpack without adding it.
+func offersLong(args [][]byte) bool {
+	return (has(args[:1], "ZADD") || has(args[:1], "GEOADD")) && has(args, "XX") &&
+		slices.ContainsFunc(args, func(a []byte) bool { return len(a) > 64 })
+}
 
 func cursor(x *exchange) bool { return says("invalid cursor")(x) || x.ours[0] == '-' }
 

@@ -24,7 +24,7 @@ func sameDump(x *exchange, a, b resp.Value) bool {
 	}
 	switch ours.Kind {
 	case rdb.Hash, rdb.Set, rdb.ZSet:
-		if x.player.unordered(string(x.args[1])) || (x.player.sorted || x.player.shuffled) && ours.Kind == rdb.ZSet {
+		if x.player.unordered(string(x.args[1])) || (x.player.enlarged || x.player.shuffled) && ours.Kind == rdb.ZSet {
 			return slices.Equal(memberTexts(ours), memberTexts(theirs))
 		}
 	case rdb.List:

@@ -33,11 +33,9 @@ type player struct {
 	log     []exchange
 	// multi says that the next command to send is in a transaction.
 	multi bool
-	// sorted says that SORT has run; shuffled, that small sets may have another order than in
-	// Redis; parted, that the rest of the sequence does not count.
-	sorted, shuffled, parted bool
-	// offered says that a command with XX has named a member that is too long for a listpack.
-	offered bool
+	// enlarged says that a small sorted set may be a large one in Redis, as after SORT; shuffled, that
+	// small sets may have another order than in Redis; parted, that the rest of the sequence does not count.
+	enlarged, shuffled, parted bool
 	// putBack says that a member that our SPOP took was added again, under the thresholds
 	// of that moment.
 	putBack bool
@@ -172,8 +170,7 @@ func (p *player) exchange(x *exchange, f form) (err error) {
 	x.open(ran)
 	p.count(x)
 	p.shuffled = p.shuffled || has(x.args[:1], "SPOP") || has(x.args[:1], "CONFIG")
-	p.offered = p.offered || has(x.args, "XX") && slices.ContainsFunc(x.args, func(a []byte) bool { return len(a) > 64 })
-	p.sorted = p.sorted || strings.HasPrefix(strings.ToUpper(string(x.args[0])), "SORT")
+	p.enlarged = p.enlarged || strings.HasPrefix(strings.ToUpper(string(x.args[0])), "SORT") || p.ref == redis72 && offersLong(x.args)
 	if strings.EqualFold(string(x.args[0]), "DUMP") && len(x.theirs) > 0 && x.theirs[0] == '$' && x.ours[0] == '$' {
 		p.keepDump(x.ours)
 		p.keepDump(x.theirs)

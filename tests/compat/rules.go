@@ -184,7 +184,7 @@ func (x *exchange) matches(name string) bool {
 // sortedZero says whether SORT has run and the replies differ only in the sign of zeros.
 func sortedZero(x *exchange) bool {
 	unsigned := strings.NewReplacer("$2\r\n-0\r\n", "$1\r\n0\r\n", ",-0\r\n", ",0\r\n")
-	return x.player.sorted && unsigned.Replace(string(x.ours)) == unsigned.Replace(string(x.theirs))
+	return x.player.enlarged && unsigned.Replace(string(x.ours)) == unsigned.Replace(string(x.theirs))
 }
 
 func sortsTexts(x *exchange) bool {
@@ -283,7 +283,7 @@ func sameEncoding(x *exchange, a, b resp.Value) bool {
 			a.Text() == "hashtable" && b.Text() == "listpack" && x.player.putBack
 	}
 	if a.Text() == "listpack" && (b.Text() == "skiplist" || b.Text() == "hashtable") {
-		return x.player.sorted || x.player.shuffled && x.player.ref == redis72
+		return x.player.enlarged || x.player.shuffled && x.player.ref == redis72
 	}
 	return a.Kind == b.Kind && slices.Contains(ofStrings, a.Text()) && slices.Contains(ofStrings, b.Text())
 }

@@ -151,7 +151,7 @@ func (c *Conn) Send(args ...[]byte) error {
 		c.out.Write(a)
 		c.out.WriteString("\r\n")
 	}
-	return c.net.SetDeadline(time.Now().Add(time.Minute))
+	return c.net.SetDeadline(time.Now().Add(5 * time.Minute)) // a random BITOP of many long strings can take over a minute
 }
 
 // Flush sends what Send has kept back.
