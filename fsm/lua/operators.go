@@ -133,7 +133,10 @@ func (c *compiler) decide(e syntax.Expression, to int, want bool) (ends, rest []
 		return append(ends, more...), rest
 	}
 	if isCondition(e) {
-		rest = c.condition(e, !want)
+		// The first jump is the one that decides, as in Lua: errors follow it to name the value.
+		decided := c.condition(e, want)
+		rest = []int{c.jump(c.lastLine())}
+		c.land(decided...)
 		c.emit(instruction{op: opConstant, a: uint8(to), d: c.constant(want)}, c.lastLine())
 		return []int{c.jump(c.lastLine())}, rest
 	}
