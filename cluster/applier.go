@@ -62,8 +62,10 @@ func (a *applier) Apply(l *raft.Log) any {
 	marks := a.marks(l, b)
 	plant(b, f)
 	a.outbox.queue.Busy()
+	began := time.Now()
 	a.machine.Apply(at, b, writers)
-	a.outbox.queue.Idle(time.Now().Add(a.cfg.LeaderWait))
+	ended := time.Now()
+	a.outbox.queue.Idle(ended.Add(a.cfg.LeaderWait))
 	for _, m := range marks {
 		a.reach(m)
 	}
@@ -73,7 +75,7 @@ func (a *applier) Apply(l *raft.Log) any {
 	if f != nil {
 		a.reply(f)
 	}
-	a.snapshotter.recent.applied.bytes.Add(int64(len(l.Data)))
+	a.snapshotter.recent.applied.bytes.Add(a.snapshotter.cadence.Weight(len(l.Data), ended.Sub(began)))
 	a.applied.index.Store(l.Index)
 	if b.ID == a.terms.opening.Load() {
 		a.clock.Lead()

@@ -237,7 +237,7 @@ func writesIn(b *entry.Batch) (n int64) {
 	return n
 }
 
-// since returns how many bytes were applied after the snapshot.
+// since returns how many bytes were applied after the snapshot (see pace.Cadence.Weight).
 func (r *recent) since() int64 { return r.applied.bytes.Load() - r.covered.bytes.Load() }
 
 // begin notes that a snapshot is being written; the result notes its end.

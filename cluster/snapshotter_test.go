@@ -67,6 +67,18 @@ func TestSnapshotFallsDue(t *testing.T) {
 	}
 }
 
+// A slow script takes few bytes of the log, but each start would run it again.
+func TestSnapshotAfterSlowEntries(t *testing.T) {
+	tn := newNode(t, "n1")
+	tn.cadence = &pace.Cadence{Least: 1 << 20, Most: 1 << 20, Idle: 1 << 20, Tick: time.Millisecond, PerSecond: 100 << 20}
+	tn.run(t, "n1")
+	if _, err := tn.do(0, [][]byte{[]byte("EVAL"), []byte("for i = 1, 5e7 do end"), []byte("0")}); err != nil {
+		t.Fatal(err)
+	}
+	script := tn.machine.Applied().Index
+	eventually(t, "a snapshot after the script", func() bool { return tn.Status(t.Context()).SnapshotIndex >= script })
+}
+
 // What a node knows about its newest snapshot is right, also after a leader has sent it
 // one and after a start. It decides when the next one is due.
 func TestSnapshotIsKnownHoweverItCame(t *testing.T) {

@@ -19,13 +19,21 @@ type Cadence struct {
 	Idle  int64
 	Ticks int
 	Tick  time.Duration
+	// PerSecond is how many bytes a second of applying counts for at least. The call of a script
+	// is short, however long it runs.
+	PerSecond int64
 }
 
 // Usual is the Cadence of a normal node.
-var Usual = Cadence{Least: 32 << 20, Most: 1 << 30, Idle: 8 << 20, Ticks: 3, Tick: time.Second}
+var Usual = Cadence{Least: 32 << 20, Most: 1 << 30, Idle: 8 << 20, Ticks: 3, Tick: time.Second, PerSecond: 8 << 20}
 
 // Trickle is how many bytes a node may apply in a tick and still count as idle.
 const Trickle = 64 << 10
+
+// Weight returns how many bytes an entry of this size counts for, if it took so long to apply.
+func (c *Cadence) Weight(size int, took time.Duration) int64 {
+	return max(int64(size), int64(took.Seconds()*float64(c.PerSecond)))
+}
 
 // Enough returns after how many bytes a snapshot is due under load. size is that of the
 // last one.
