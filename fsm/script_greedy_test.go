@@ -113,7 +113,7 @@ func TestCommandsPay(t *testing.T) {
 		"'copy', 'set', -i", "'bitop', 'not', 'k', 'text'", "'zrangestore', 'k', 'zset', 0, -1", "'flushall'", "'swapdb', 0, 1",
 		"'sinterstore', 'k', 'set', 'other'", "'zinterstore', 'k', 2, 'zset', 'other'", "'sdiffstore', 'k', 'set', 'other', 'set'",
 		"'lrem', 'list', 1, 'x'", "'lrem', 'list', 0, 'x'", "'linsert', 'list', 'before', 'x', 'y'", "'lindex', 'list', 10000",
-		"'bitcount', 'text'", "'bitpos', 'text', 1", "'dump', 'text'", "'memory', 'usage', 'hash', 'samples', 0",
+		"'bitcount', 'text'", "'bitpos', 'text', 1", "'dump', 'text'", "'lcs', 'text', 20000", "'memory', 'usage', 'hash', 'samples', 0",
 		"'xpending', 'stream', 'g', 'idle', 1e9, '-', '+', 1", "'xautoclaim', 'stream', 'g', 'c', 1e9, 0, 'count', 1e5", "'xinfo', 'groups', 'stream'",
 		"'geosearch', 'zset', 'fromlonlat', 0, 0, 'byradius', 9000, 'km', 'count', 1", "'zrangebyscore', 'zset', '-inf', 'inf', 'limit', 19999, 1",
 		"'sort', 'list', 'limit', 0, 1", "'scan', 0, 'count', 1e6, 'match', 'x*'", "'scan', 0, 'count', 1, 'count', 1e6, 'match', 'x*'",

@@ -114,6 +114,8 @@ func TestEval(t *testing.T) {
 		{"return type", "$-1"},
 		{"redis.setresp(3) return {false, true}", "*2 :0 :1"},
 		{"redis.setresp(3) local d = redis.call('zscore', 'z', 'a') return type(d)", "$3 nil"},
+		{"redis.call('hset', 'h', 'a', 1, '1e2', 1, '9223372036854775808', 1, 14, 1, 4, 1) redis.setresp(3) return (next(redis.call('hgetall', 'h').map))", "$19 9223372036854775808"},
+		{"redis.call('setrange', 'long', 200000, 'x') return redis.pcall('lcs', 'long', 'long')", "-" + string(resp.ErrLCSMemory)},
 		{"return redis.call('ping')", "+PONG"},
 		{"return redis.call('echo', 'x')", "$1 x"},
 		{"redis.call('select', 1) redis.call('set', 'a', 1) redis.call('select', 0) return redis.call('exists', 'a')", ":0"},

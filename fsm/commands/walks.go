@@ -34,10 +34,6 @@ func (c *Command) Walk() Walk {
 		return func(v *keyspace.View, args Args) int {
 			return memberSteps * min(scanCount(args[3:]), weight(v, args[1]))
 		}
-	case "LCS":
-		return func(v *keyspace.View, args Args) int {
-			return memberSteps * weight(v, args[1]) * weight(v, args[2]) * pieceOfString
-		}
 	case "RESTORE", "RESTORE-ASKING": // it may unpack much, and then fail
 		return func(v *keyspace.View, args Args) int { return int(growsByRestore(v, args)) / 16 }
 	case "SINTER", "SINTERCARD", "SINTERSTORE", "ZINTER", "ZINTERCARD", "ZINTERSTORE":

@@ -68,7 +68,7 @@ func (r *Runner) value3(kind byte, line, rest []byte) (v lua.Value, after []byte
 	}
 	n := length(line)
 	_ = r.state.Meter.Step(2 * elementCost * n)
-	members := lua.NewTable(r.state.Meter, 0, n)
+	members := lua.NewTable(r.state.Meter, 0, 0) // it grows as in Redis, which shows in its order
 	for range n {
 		key, value := lua.Value{}, lua.True
 		if key, rest = r.value(rest); kind == '%' {
