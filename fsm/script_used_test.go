@@ -1,6 +1,9 @@
 package fsm
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // TestScriptsUseTheSame: what a script uses does not depend on what ran before it. Otherwise a node
 // that was restarted would reach a limit at another instruction.
@@ -23,6 +26,38 @@ func TestScriptsUseTheSame(t *testing.T) {
 			if s, b := use(r, script); s != steps || b != bytes {
 				t.Errorf("%s: %d steps and %d bytes, after %s %d and %d", script, steps, bytes, first, s, b)
 			}
+		}
+	}
+}
+
+// TestScriptsSeeNoLayout: large values lie differently in the memory of a node that was restored.
+// A script can store what it reads, so neither replies nor their prices may show that.
+func TestScriptsSeeNoLayout(t *testing.T) {
+	r := newRig(t)
+	r.want("filling", r.eval(large), "$-1")
+	r.want("making holes", r.eval(`for i = 1, 3000 do
+		local n = math.random(20000)
+		redis.call('srem', 'set', n) redis.call('hdel', 'hash', n) redis.call('zrem', 'zset', n) redis.call('xdel', 'stream', n) redis.call('del', n)
+		redis.call('lset', 'list', n - 1, ('x'):rep(i % 90)) redis.call('append', 'text', n) redis.call('pfadd', 'hll', n)
+		redis.call('hexpire', 'hash', n, 'fields', 1, i)
+	end redis.call('lrem', 'list', 0, 'x')`), "$-1")
+	r.readArgs("PFCOUNT", "hll") // only this node has it in its cache
+	restored := &rig{t: t, m: r.copy(), index: r.index, now: r.now}
+	calls := []string{
+		"randomkey", "scan 0 count 50", "sscan set 0", "hscan hash 0", "zscan zset 0", "srandmember set 9", "srandmember set -9", "hrandfield hash 9",
+		"zrandmember zset 9", "spop set 500", "xinfo stream stream", "xinfo stream stream full", "xtrim stream maxlen ~ 9000", "pfcount hll",
+		"lrem list 20 xx", "lrem list -20 xxx", "linsert list before xxxx y", "sunionstore union set other", "setrange text 70000 x", "append text x",
+	}
+	for _, key := range []string{"set", "list", "hash", "zset", "stream", "text", "hll"} {
+		calls = append(calls, "dump "+key, "memory usage "+key, "object encoding "+key, "copy "+key+" copy replace")
+	}
+	for _, call := range calls {
+		args := append([]string{"EVAL", "return redis.call(unpack(ARGV))", "0"}, strings.Fields(call)...)
+		if a, b := r.run(args...), restored.run(args...); a != b || a[0] == '-' {
+			t.Errorf("%s: %.200q, and after a restore %.200q", call, a, b)
+		}
+		if a, b := r.m.scripts.runner.Steps, restored.m.scripts.runner.Steps; a != b {
+			t.Errorf("%s: %d steps, and after a restore %d", call, a, b)
 		}
 	}
 }
