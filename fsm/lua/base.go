@@ -357,7 +357,8 @@ func parseInteger(s string, base int) (n uint64, ok bool) {
 	if base == 16 && len(s) > 2 && strings.EqualFold(s[:2], "0x") {
 		s = s[2:]
 	}
-	if strings.ContainsAny(s, "+-_") {
+	digits := "0123456789abcdefghijklmnopqrstuvwxyz"[:base]
+	if strings.Trim(s, digits+strings.ToUpper(digits)) != "" { // ParseUint stops looking at an overflow
 		return 0, false
 	}
 	n, err := strconv.ParseUint(s, base, 64)

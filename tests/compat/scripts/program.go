@@ -22,6 +22,7 @@ local function str(v) return type(v) == 'table' and 'table' or tostring(v) end
 -- a line's end in an error would end the reply, and C's functions may be off in the last digit
 local function near(n) return tonumber(string.format('%.9g', n)) end
 local function plain(v) return (string.gsub(str(v), '%c', '?')) end
+local function key(v) return (type(v) == 'table' or type(v) == 'function') and type(v) or v end -- addresses have no order
 local function put(...)
   for i = 1, select('#', ...) do out[#out + 1] = show((select(i, ...))) end
 end`
@@ -236,7 +237,7 @@ func (m *maker) changeTable() {
 		return
 	}
 	if m.chance(3) {
-		m.line("%s[ %s] = %s", name, m.pick(m.value(text), m.value(number), "true"), m.simple())
+		m.line("%s[key(%s)] = %s", name, m.pick(m.value(text), m.value(number), "true"), m.simple())
 		return
 	}
 	m.line("%s.%s = %s", name, m.field(), m.pick(m.simple(), "nil"))
