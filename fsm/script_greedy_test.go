@@ -3,10 +3,9 @@ package fsm
 import (
 	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/fsm/script"
@@ -19,13 +18,18 @@ import (
 func (r *rig) spend(text string, args ...string) (reply string, took time.Duration, allocated int) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	var began, ended unix.Timespec
 	allocated = allocatedBy(func() {
-		_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &began)
+		began := threadTime()
 		reply = r.run(append([]string{"EVAL", text, "0"}, args...)...)
-		_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &ended)
+		took = threadTime() - began
 	}, 1)
-	return reply, time.Duration(ended.Nano() - began.Nano()), allocated
+	return reply, took, allocated
+}
+
+func threadTime() time.Duration {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(1, &u) // RUSAGE_THREAD
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // usualStep is how long a step of a harmless script takes. It should be 10 ns, but some machines are
