@@ -190,3 +190,16 @@ func TestPiecesAreDropped(t *testing.T) {
 		})
 	}
 }
+
+// All nodes have to know who calls a script, also if it comes in pieces.
+func TestPiecesKeepTheCaller(t *testing.T) {
+	caller := &entry.Caller{Full: true, Rights: []byte("few")}
+	p := &entry.Proposal{Commands: []entry.Command{{Args: args("EVAL", "return 1", "0"), Caller: caller}}}
+	joined, err := pieces.Join(pieces.Cut(p, 1, entry.Version).Next(1000).Data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := joined.Commands[0].Caller; got == nil || !got.Full || string(got.Rights) != "few" {
+		t.Errorf("got the caller %+v, want %+v", got, caller)
+	}
+}

@@ -43,7 +43,7 @@ func Cut(p *entry.Proposal, id uint64, version uint16) *Cutter {
 			continue
 		}
 		c.logged = append(c.logged, *cmd)
-		bare.Commands = append(bare.Commands, entry.Command{Elsewhere: cmd.Elsewhere, OwnDB: cmd.OwnDB})
+		bare.Commands = append(bare.Commands, entry.Command{Elsewhere: cmd.Elsewhere, OwnDB: cmd.OwnDB, Caller: cmd.Caller})
 		c.size += numberSize(len(cmd.Args))
 		for _, a := range cmd.Args {
 			c.size += numberSize(len(a)) + len(a)
