@@ -44,12 +44,8 @@ func benchSession(b *testing.B, cmd string, depth int) {
 	m.Apply(fsm.Position{Index: 1, Term: 1}, &entry.Batch{Version: entry.Version, Now: 1, Proposals: []entry.Proposal{{Commands: []entry.Command{set}}}}, nil)
 	s := New(Options{NodeID: "node1", Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}, rep, m)
 	here, there := net.Pipe()
-	session := s.shared.Accept(here)
 	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		session.Serve()
-	}()
+	s.shared.Serve(here, func() { close(ended) })
 	one, replyLen := "*2\r\n$3\r\nGET\r\n$16\r\nkey:000000000001\r\n", len("$64\r\n")+64+2
 	if cmd == "SET" {
 		one, replyLen = "*3\r\n$3\r\nSET\r\n$16\r\nkey:000000000001\r\n$64\r\n"+string(value)+"\r\n", 5

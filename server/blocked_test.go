@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -335,5 +336,27 @@ func TestBlockedClientKeepsNoMemory(t *testing.T) {
 	c.expect("$1\r\na\r\n")
 	if n := s.shared.Reserved(); n != 0 {
 		t.Errorf("%d bytes are reserved afterwards", n)
+	}
+}
+
+// TestBlockedClientHasSmallStack: the stack that ran the command is kept for the wait only if the
+// pipeline goes on.
+func TestBlockedClientHasSmallStack(t *testing.T) {
+	const clients = 200
+	s := newTestServer(t)
+	stack := func(pipeline string) int {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for range clients {
+			s.blocks(s.dial(), pipeline)
+		}
+		runtime.ReadMemStats(&after)
+		return int(after.StackInuse-before.StackInuse) / clients
+	}
+	stack("BLPOP nothing 0\r\n")
+	runtime.GC() // sets the size of new stacks to what the present ones use
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	if last, within := stack("BLPOP nothing 0\r\n"), stack("BLPOP nothing 0\r\nPING\r\n"); last > within*3/4 {
+		t.Errorf("a blocked client has a stack of %d bytes, and of %d within a pipeline", last, within)
 	}
 }

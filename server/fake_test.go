@@ -349,10 +349,7 @@ func (s *testServer) dial() *client {
 func (s *testServer) meet() *client {
 	here, there := net.Pipe()
 	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		s.shared.Accept(there).Serve()
-	}()
+	s.shared.Serve(there, func() { close(ended) })
 	s.t.Cleanup(func() {
 		here.Close()
 		<-ended

@@ -202,11 +202,7 @@ func (s *Server) welcome(conn net.Conn) {
 	s.work.Add(1)
 	s.mu.Unlock()
 	s.shared.Stats.Connections.Add(1)
-	client := s.shared.Accept(conn)
-	go func() {
-		defer s.work.Done()
-		client.Serve()
-	}()
+	s.shared.Serve(conn, s.work.Done)
 }
 
 // turnAway closes an accepted connection with an error that says why.

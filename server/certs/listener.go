@@ -70,19 +70,27 @@ type plainConn struct {
 // TCP returns the connection itself, for its socket options.
 func (c *plainConn) TCP() *net.TCPConn { return c.TCPConn }
 
-// Read implements net.Conn. If the first bytes are those of a TLS handshake (its record
-// type, then major version 3), it refuses the client.
+// Read implements net.Conn.
 func (c *plainConn) Read(b []byte) (int, error) {
 	n, err := c.TCPConn.Read(b)
 	if c.heard || n == 0 {
 		return n, err
 	}
-	c.heard = true
-	if n >= 2 && b[0] == 0x16 && b[1] == 0x03 {
-		c.port.refuse(c.TCPConn, c.port.words.NoTLS, "a client uses TLS on a port without TLS")
-		return 0, errWrongLanguage
+	if err := c.Vet(b[:n]); err != nil {
+		return 0, err
 	}
 	return n, err
+}
+
+// Vet refuses the client if its first bytes are those of a TLS handshake: its record type, then
+// major version 3. Who reads them from the socket, and not with Read, calls it.
+func (c *plainConn) Vet(first []byte) error {
+	c.heard = true
+	if bytes.HasPrefix(first, []byte{0x16, 0x03}) {
+		c.port.refuse(c.TCPConn, c.port.words.NoTLS, "a client uses TLS on a port without TLS")
+		return errWrongLanguage
+	}
+	return nil
 }
 
 var errWrongLanguage = errors.New("TLS on a plaintext port, or plaintext on a TLS port")

@@ -81,4 +81,8 @@ func (r *Reader) readLate() (ok bool, err error) {
 func (r *Reader) Release() {
 	clear(r.frames) // or they would keep it from the garbage collector
 	r.shrink()
+	if len(r.buf) == 0 && cap(r.buf) <= steadyBuffer {
+		(*lender)(r).Return()
+		r.tell()
+	}
 }

@@ -105,8 +105,7 @@ func TestReleasedBufferIsFreed(t *testing.T) {
 	}
 	buffer := weak.Make(&frames[0].Raw[0])
 	r.Release()
-	(*lender)(r).Return() // as when nothing more has arrived
-	for range 3 {         // a pool keeps it through one collection
+	for range 3 { // a pool keeps it through one collection
 		runtime.GC()
 	}
 	if buffer.Value() != nil {

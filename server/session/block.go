@@ -50,8 +50,8 @@ func (s *Session) runBlocking(args [][]byte, decl *spec.Command, limit time.Dura
 	g.blocks = false
 }
 
-// park prepares the segment's only command for its wait, which the pipeline begins: there little
-// of the stack is in use, and the stack is most of what a blocked client takes.
+// park prepares the segment's only command for its wait. The pipeline begins the wait, because
+// it may hand it to another goroutine.
 func (g *segment) park(ps []api.Proposal) {
 	s, it := g.s, &g.items[0]
 	if s.flushBeforeWait() != nil {
@@ -67,12 +67,18 @@ func (g *segment) park(ps []api.Proposal) {
 	g.parked = ps
 }
 
-// awaitParked hands the parked command to the leader's list of waiters, and answers it.
-func (s *Session) awaitParked() {
+// enlistParked hands the parked command to the leader's list of waiters.
+func (s *Session) enlistParked() {
 	g := &s.segment
 	it := &g.items[0]
-	g.unpark(s.attend(&blocked{s: s, decl: it.decl, args: it.args, db: it.db}, g.patience, g.enlist))
-	g.finish()
+	b := &blocked{s: s, decl: it.decl, args: it.args, db: it.db}
+	b.begin(g.patience, g.enlist)
+}
+
+// awaitParked answers the parked command when its wait has ended.
+func (s *Session) awaitParked() {
+	s.segment.unpark(s.wait.Load().await())
+	s.segment.finish()
 }
 
 // enlist puts the parked command among those that wait.

@@ -30,8 +30,8 @@ type blocked struct {
 	decl *spec.Command
 	args [][]byte
 	db   int
-	// timed says that the wait has a limit.
-	timed bool
+	// start is when the wait began, and until when it ends at the latest; zero is never.
+	start, until time.Time
 	// paused says that the client waits for the end of CLIENT PAUSE, and for no command.
 	paused bool
 }
@@ -56,31 +56,50 @@ func (s *Session) AwaitServed(limit time.Duration, begin func(served func()) (ta
 	return s.attend(&blocked{s: s}, limit, begin)
 }
 
-// attend reads from the client while it waits. So it notices when the client leaves, and no
-// second goroutine is needed. What the client sends meanwhile is run afterwards.
-func (s *Session) attend(b *blocked, limit time.Duration, begin func(served func()) (takeBack func())) Ending {
-	start := s.Now()
-	var until time.Time
+// attend is a whole wait. start starts what the client waits for, and returns what stops it.
+func (s *Session) attend(b *blocked, limit time.Duration, start func(served func()) (takeBack func())) Ending {
+	b.begin(limit, start)
+	return b.await()
+}
+
+// begin blocks the client.
+func (b *blocked) begin(limit time.Duration, start func(served func()) (takeBack func())) {
+	s := b.s
+	b.start = s.Now()
 	if limit > 0 {
-		b.timed = !b.paused
-		until = time.Now().Add(limit)
+		b.until = time.Now().Add(limit)
 	}
-	b.takeBack = begin(func() { b.end(Served) })
+	b.takeBack = start(func() { b.end(Served) })
 	s.wait.Store(b)
 	if b.decl != nil && !s.Users.InForce(s.table) { // it may have lost the permission just before
 		b.reconsider(s.Users.Table())
 	}
-	for Ending(b.ending.Load()) == waits {
-		// Whoever ends the wait does so first and then moves the deadline. So the deadline is
-		// set before the look.
-		_ = s.conn.SetReadDeadline(until)
-		switch {
-		case Ending(b.ending.Load()) != waits:
-		case s.Stopping.Err() != nil, s.ctx.Err() != nil:
-			b.end(Gone)
-		case !until.IsZero() && !time.Now().Before(until):
-			b.end(TimedOut)
-		case !s.in.hear():
+}
+
+// lasts says whether the wait goes on. If so, a read from the client ends when the wait does.
+func (b *blocked) lasts() bool {
+	s := b.s
+	if Ending(b.ending.Load()) != waits {
+		return false
+	}
+	// Whoever ends the wait does so first and then moves the deadline. So the deadline is set
+	// before the look.
+	_ = s.conn.SetReadDeadline(b.until)
+	switch {
+	case s.Stopping.Err() != nil, s.ctx.Err() != nil:
+		b.end(Gone)
+	case !b.until.IsZero() && !time.Now().Before(b.until):
+		b.end(TimedOut)
+	}
+	return Ending(b.ending.Load()) == waits
+}
+
+// await reads from the client until the wait ends. So it notices when the client leaves, and no
+// second goroutine is needed. What the client sends meanwhile is run afterwards.
+func (b *blocked) await() Ending {
+	s := b.s
+	for b.lasts() {
+		if !s.in.hear() {
 			b.end(Gone)
 		}
 	}
@@ -91,7 +110,7 @@ func (s *Session) attend(b *blocked, limit time.Duration, begin func(served func
 	if why != Served {
 		b.takeBack()
 	}
-	s.waited += s.Now().Sub(start)
+	s.waited += s.Now().Sub(b.start)
 	return why
 }
 
@@ -110,7 +129,7 @@ func (c *Clients) Waits() (n Waits) {
 		if b == nil {
 			continue
 		}
-		if b.timed {
+		if !b.until.IsZero() && !b.paused {
 			n.Timed++
 		}
 		if b.decl == nil {

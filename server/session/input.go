@@ -19,11 +19,10 @@ import (
 type input struct {
 	*Shared
 	conn   net.Conn
-	raw    *rawReader // reads conn from its first bytes on; nil where conn itself must read
+	raw    *rawReader // nil where conn itself must read
 	reader *guard.Reader
 	place  *guard.Place // the memory that its large commands use
 	arena  *arena       // nil between pipelines
-	begun  bool         // the client has said something
 	armed  bool         // the connection has a read deadline
 	idling bool         // the session waits for a command
 
@@ -35,7 +34,7 @@ type input struct {
 // newInput reads from conn. giveWay closes the client's connection when others need the
 // memory that its large command uses.
 func newInput(sh *Shared, conn net.Conn, giveWay func()) *input {
-	in := &input{Shared: sh, conn: conn, place: sh.large.Place(giveWay)}
+	in := &input{Shared: sh, conn: conn, raw: openReader(conn), place: sh.large.Place(giveWay)}
 	in.reader = guard.NewReader(in)
 	in.reader.Share(in.place)
 	in.touch()
@@ -95,9 +94,6 @@ func (in *input) isIdle() bool {
 // Read is for the guard. As in Redis, a client that sends anything is not idle.
 func (in *input) Read(b []byte) (int, error) {
 	n, err := in.conn.Read(b)
-	if n > 0 && in.raw == nil && !in.begun {
-		in.begun, in.raw = true, openReader(in.conn) // conn looks at the first bytes itself
-	}
 	in.heed(n)
 	return n, err
 }
@@ -202,6 +198,14 @@ func (in *input) readOn(over *atomic.Bool, gone func()) {
 		default:
 			return
 		}
+	}
+}
+
+// await waits for input, the end of the connection or the read deadline. It needs less stack than
+// a read. With TLS it does not wait.
+func (in *input) await() {
+	if in.raw != nil {
+		in.raw.await()
 	}
 }
 

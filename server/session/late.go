@@ -14,10 +14,14 @@ import (
 type rawReader struct {
 	raw    syscall.RawConn
 	try    func(fd uintptr) bool // is attempt; a new one for each read would cost memory
+	vetter vetter                // nil once it has seen the first bytes
 	memory guard.Memory
-	n      int
+	got    []byte
 	err    error
 }
+
+// vetter is a connection that may refuse its client because of the first bytes.
+type vetter interface{ Vet(first []byte) error }
 
 // openReader returns nil for a connection on whose socket the client's words are not as it
 // said them: with TLS.
@@ -32,15 +36,24 @@ func openReader(conn net.Conn) *rawReader {
 	}
 	k := &rawReader{raw: raw}
 	k.try = k.attempt
+	k.vetter, _ = conn.(vetter)
 	return k
 }
 
 func (k *rawReader) read(m guard.Memory) (int, error) {
-	k.memory, k.n, k.err = m, 0, nil
+	k.memory, k.err = m, nil
 	if err := k.raw.Read(k.try); err != nil {
 		return 0, err
 	}
-	return k.n, k.err
+	got := k.got
+	k.got = nil
+	if v := k.vetter; v != nil && k.err == nil {
+		k.vetter = nil
+		if err := v.Vet(got); err != nil {
+			return 0, err
+		}
+	}
+	return len(got), k.err
 }
 
 // attempt reads, and returns false if nothing has arrived.
@@ -59,8 +72,17 @@ func (k *rawReader) attempt(fd uintptr) bool {
 		case n == 0:
 			k.err = io.EOF
 		default:
-			k.n = n
+			k.got = b[:n]
 		}
 		return true
 	}
+}
+
+// await waits until a read would not, or until the read deadline.
+func (k *rawReader) await() { _ = k.raw.Read(readable) }
+
+func readable(fd uintptr) bool {
+	var one [1]byte
+	_, _, err := syscall.Recvfrom(int(fd), one[:], syscall.MSG_PEEK)
+	return err != syscall.EAGAIN
 }

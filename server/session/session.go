@@ -24,7 +24,7 @@ import (
 const Databases = 16
 
 // Session is one client: its connection and what the client has said about itself. One
-// goroutine reads its commands, runs them in order and writes the replies; only that
+// goroutine at a time reads its commands, runs them in order and writes the replies; only that
 // goroutine may use the session, unless a method says otherwise.
 type Session struct {
 	*Shared
@@ -38,6 +38,7 @@ type Session struct {
 
 	ctx    context.Context // ends when the session is cut
 	cancel context.CancelFunc
+	ended  func() // is called last
 
 	db         int
 	readonly   bool // READONLY: keyed reads are answered here, even on a follower
@@ -82,21 +83,35 @@ func newSession(sh *Shared, conn net.Conn) *Session {
 	return s
 }
 
-// Accept makes the session of a connection, which others see from now on. Serve must
-// follow.
-func (sh *Shared) Accept(conn net.Conn) *Session {
+// Serve runs the session of a connection in the background, until the client leaves or the
+// server stops. Then it calls ended. Others see the session when Serve has returned.
+func (sh *Shared) Serve(conn net.Conn, ended func()) {
 	s := newSession(sh, conn)
+	s.ended = ended
 	sh.Clients.add(s)
-	return s
+	go s.serve((*Session).greet)
 }
 
-// Serve runs the session until the client leaves or the server stops.
-func (s *Session) Serve() {
-	defer s.end()
-	defer s.survive()
+// greet comes before the first command.
+func (s *Session) greet() bool {
 	s.AwaitUsers()
 	s.beDefault()
-	for !s.closing {
+	return true
+}
+
+// serve calls first, and runs pipelines if that returns true. Where the last command of one has
+// to wait, it leaves the session to doze.
+func (s *Session) serve(first func(*Session) bool) {
+	dozes := false
+	defer func() {
+		if dozes {
+			go s.doze()
+		} else {
+			s.end()
+		}
+	}()
+	defer s.survive()
+	for more := first(s); more; more = s.answer() {
 		frames, err := s.in.next(s.NeedsPassword())
 		if err != nil {
 			s.readFailed(err)
@@ -107,16 +122,45 @@ func (s *Session) Serve() {
 			s.out.beginReplies()
 		}
 		s.pipeline(frames)
-		if s.out.flush() != nil {
+		if dozes = s.segment.parked != nil; dozes {
 			return
-		}
-		if s.Subscribed() {
-			s.out.endReplies()
 		}
 	}
 }
 
-// pipeline runs whole commands in order and gathers their replies.
+// doze waits until something happens to a blocked client. It has a new goroutine, because that
+// has the smallest stack. The one that ran the command has grown to four times as much, and would
+// be half of what a blocked client takes.
+func (s *Session) doze() {
+	if b := s.wait.Load(); b.lasts() {
+		s.in.await()
+	}
+	s.serve((*Session).resume)
+}
+
+// resume ends the pipeline whose last command has waited.
+func (s *Session) resume() bool {
+	s.awaitParked()
+	return s.answer()
+}
+
+// answer ends a pipeline and writes its replies. It returns false if the connection ends.
+func (s *Session) answer() bool {
+	s.segment.flush()
+	s.current = nil // others use that memory from now on
+	s.publishing.end()
+	s.in.done()
+	if s.out.flush() != nil {
+		return false
+	}
+	if s.Subscribed() {
+		s.out.endReplies()
+	}
+	return !s.closing
+}
+
+// pipeline runs whole commands in order and gathers their replies. If the last one has to wait,
+// it stays parked.
 func (s *Session) pipeline(frames []guard.Frame) {
 	s.refused = nil
 	s.active.Store(s.Now().UnixMilli())
@@ -144,16 +188,16 @@ func (s *Session) pipeline(frames []guard.Frame) {
 		}
 		s.handle(args)
 		if s.segment.parked != nil {
+			s.enlistParked()
+			if s.final {
+				break
+			}
 			s.awaitParked()
 		}
 		if s.closing || s.out.flushIfLarge() != nil {
 			break
 		}
 	}
-	s.segment.flush()
-	s.current = nil // others use that memory from now on
-	s.publishing.end()
-	s.in.done()
 }
 
 // errNoRoom refuses a large command while others use all the memory for large commands.
@@ -249,4 +293,5 @@ func (s *Session) end() {
 	s.place.Take(0)
 	s.Tracking.Leave(s.caching.client)
 	s.Clients.remove(s)
+	s.ended()
 }
