@@ -107,7 +107,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 		},
 	})
 	s.shared.Notify.Listened = func() bool { return s.shared.PubSub.Clients() > 0 }
-	s.shared.Notify.Deliver = s.shared.PubSub.Deliver
+	s.shared.Notify.Deliver, s.shared.Notify.Together = s.shared.PubSub.Deliver, s.shared.Together
 	s.shared.Notify.Lost = func(n int) {
 		o.Logger.Warn("keyspace notifications are dropped: changes come faster than they can be told", "dropped", n)
 	}

@@ -3,6 +3,7 @@
 package notify
 
 import (
+	"slices"
 	"strconv"
 	"sync"
 
@@ -17,6 +18,8 @@ type Sender struct {
 	// Deliver hands a message to the subscribers of a channel. by is the client whose command
 	// caused it, or 0.
 	Deliver func(channel, message []byte, by int64) (receivers int)
+	// Together calls deliver, and has the messages that it delivers to one client share a write.
+	Together func(deliver func())
 	// Lost is called when notifications are dropped, because too many wait.
 	Lost func(n int)
 
@@ -49,6 +52,10 @@ type note struct {
 // mostWaiting is how many bytes may wait to be sent. There are only so many if notifications
 // come faster than a core can hand them out.
 const mostWaiting = 64 << 20
+
+// mostTogether is how many notifications are delivered before any is written. Published messages
+// wait for as long.
+const mostTogether = 256
 
 // keptBytes is how much memory is kept for the next notifications.
 const keptBytes = 256 << 10
@@ -95,10 +102,14 @@ func (s *Sender) Send() (more bool) {
 	s.sending = s.sending && len(b.list) > 0
 	s.mu.Unlock()
 	key := b.keys
-	for i := range b.list {
-		n := &b.list[i]
-		s.send(n, key[:n.length])
-		key = key[n.length:]
+	for burst := range slices.Chunk(b.list, mostTogether) {
+		s.Together(func() {
+			for i := range burst {
+				n := &burst[i]
+				s.send(n, key[:n.length])
+				key = key[n.length:]
+			}
+		})
 	}
 	if s.spare = b; b.size() > keptBytes {
 		s.spare = batch{}

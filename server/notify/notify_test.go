@@ -12,8 +12,9 @@ import (
 
 // inbox is a subscriber to everything.
 type inbox struct {
-	mu  sync.Mutex
-	got []string
+	mu     sync.Mutex
+	got    []string
+	bursts []int
 }
 
 func (in *inbox) deliver(channel, message []byte, by int64) int {
@@ -21,6 +22,13 @@ func (in *inbox) deliver(channel, message []byte, by int64) int {
 	defer in.mu.Unlock()
 	in.got = append(in.got, fmt.Sprintf("%s %s %d", channel, message, by))
 	return 1
+}
+
+// together notes how many messages a call delivers.
+func (in *inbox) together(deliver func()) {
+	before := len(in.got)
+	deliver()
+	in.bursts = append(in.bursts, len(in.got)-before)
 }
 
 func told(events ...string) (all []fsm.Notification) {
@@ -36,7 +44,7 @@ func told(events ...string) (all []fsm.Notification) {
 func TestSenderKeepsOrder(t *testing.T) {
 	var in inbox
 	listened := true
-	s := Sender{Listened: func() bool { return listened }, Deliver: in.deliver, Lost: func(n int) { t.Errorf("%d lost", n) }}
+	s := Sender{Listened: func() bool { return listened }, Deliver: in.deliver, Together: in.together, Lost: func(n int) { t.Errorf("%d lost", n) }}
 	s.Tell(fsm.ByKey|fsm.ByEvent, told("set a"))
 	s.Tell(fsm.ByEvent, told("del b", "lpush c"))
 	s.Send()
@@ -63,6 +71,17 @@ func TestSenderKeepsOrder(t *testing.T) {
 	}
 }
 
+// The notifications of an entry share a write, but very many do not hold up other messages.
+func TestSenderDeliversInBursts(t *testing.T) {
+	var in inbox
+	s := Sender{Listened: func() bool { return true }, Deliver: in.deliver, Together: in.together}
+	s.Tell(fsm.ByEvent, told(slices.Repeat([]string{"set k"}, mostTogether+50)...))
+	s.Send()
+	if want := []int{mostTogether, 50}; !slices.Equal(in.bursts, want) {
+		t.Errorf("bursts of %v messages, want %v", in.bursts, want)
+	}
+}
+
 // What waits for slow hands has a limit. What is dropped is counted.
 func TestSenderDropsWhatIsTooMuch(t *testing.T) {
 	hold := make(chan struct{})
@@ -72,6 +91,7 @@ func TestSenderDropsWhatIsTooMuch(t *testing.T) {
 		sent++
 		return 1
 	}}
+	s.Together = func(deliver func()) { deliver() }
 	one := told("set " + strings.Repeat("k", 1<<20))
 	const calls = 200
 	for range calls {

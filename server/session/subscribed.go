@@ -98,6 +98,13 @@ func (sh *Shared) Deliver(ms []api.Message) {
 	}
 }
 
+// Together calls deliver. The messages that it hands to one client share a write.
+func (sh *Shared) Together(deliver func()) {
+	sh.courier.hold()
+	defer sh.courier.release()
+	deliver()
+}
+
 // MayListen says whether t allows the client's user all that the client has subscribed to. Any
 // goroutine may ask.
 func (s *Session) MayListen(t *users.Table) bool {
