@@ -133,7 +133,7 @@ func replicates(decl *spec.Command) bool {
 	case "PFCOUNT", "PUBLISH", "SPUBLISH":
 		return true
 	}
-	return decl.Kind == spec.Write
+	return decl.Kind == spec.Write && !readsOnly(decl)
 }
 
 // moves says whether the current command gets a redirection to the leader.
