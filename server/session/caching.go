@@ -11,6 +11,9 @@ type caching struct {
 	asked  bool             // CLIENT CACHING was said for the next command
 	keys   [][]byte         // those that the segment reads
 	places []spec.KeyPos
+	// scripts says that the segment runs a script whose reply the client may keep. The script's
+	// witness tells which keys it reads.
+	scripts bool
 }
 
 // Track has the client told when what it has read changes.
@@ -77,6 +80,7 @@ func (c *Clients) Find(id int64) (tracking.Conn, bool) {
 // anything waits.
 func (g *segment) beginReads() {
 	c := &g.s.caching
+	c.scripts = false
 	if _, on := c.client.Mode(); !on {
 		return
 	}
@@ -101,6 +105,10 @@ func (g *segment) beginReads() {
 
 // read notes the keys that a command reads.
 func (c *caching) read(decl *spec.Command, args [][]byte) {
+	if runsScript(decl) {
+		c.scripts = true
+		return
+	}
 	if decl.Kind == spec.Write {
 		return
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/server/acl"
 	"github.com/raftkv/raftkv/server/settings"
 	"github.com/raftkv/raftkv/server/slowlog"
+	"github.com/raftkv/raftkv/server/tracking"
 	"github.com/raftkv/raftkv/server/users"
 )
 
@@ -35,13 +36,14 @@ type watched struct {
 // reply. After an unknown outcome it belongs to the Machine for ever.
 type witness struct {
 	s       *Session
-	account *users.Account // whose commands they are
-	shows   bool           // there are monitors
-	shown   [][]byte       // lines for them, without a time
-	length  int            // of those lines
-	denied  []acl.Entry    // for ACL LOG
-	said    []said         // for the node's log
-	failure string         // the last error that a command gave the script
+	account *users.Account   // whose commands they are
+	keeper  *tracking.Client // who may keep what they read; nil for nobody
+	shows   bool             // there are monitors
+	shown   [][]byte         // lines for them, without a time
+	length  int              // of those lines
+	denied  []acl.Entry      // for ACL LOG
+	said    []said           // for the node's log
+	failure string           // the last error that a command gave the script
 }
 
 // said is a line of redis.log.
@@ -68,6 +70,9 @@ func (s *Session) calls(decl *spec.Command, args [][]byte, a *users.Account, rig
 	w.caller = api.Script{Rights: a.Encoded(), Witness: &w.witness, Cost: s.costs.expect(args)}
 	if s.remote {
 		w.caller.Rights = rights
+	}
+	if s.caching.scripts {
+		w.keeper = s.caching.client
 	}
 	w.caller.Full = s.fullForScripts()
 	return &w.caller
@@ -97,11 +102,18 @@ func (g *segment) proposal(it *item) api.Proposal {
 	return p
 }
 
-// Ran counts a command of a script and shows it to the monitors. It runs under the Machine's lock.
+// Ran counts a command of a script, shows it to the monitors and has the keys remembered that it
+// has read. It runs under the Machine's lock.
 func (w *witness) Ran(db int, args [][]byte, failure string, took uint32) {
 	decl := w.s.called(args)
 	if decl == nil {
 		return
+	}
+	if w.keeper != nil && decl.Kind != spec.Write {
+		places, _ := spec.Keys(nil, decl, args)
+		for _, p := range places {
+			w.s.Tracking.ScriptRead(w.keeper, args[p.Pos])
+		}
 	}
 	long := time.Duration(took) * time.Microsecond
 	u := w.s.Stats.Of(decl)

@@ -1,6 +1,9 @@
 package tracking
 
-import "slices"
+import (
+	"bytes"
+	"slices"
+)
 
 // A client may be told of a change before it has the reply that the change makes old: its
 // read may wait for a majority after the key was remembered. It would then keep the old value
@@ -35,6 +38,32 @@ func (t *Table) Begin(c *Client, keys [][]byte) {
 	t.makeRoom()
 }
 
+// ScriptRead says that a script of the client has just read a key, which Begin could not know.
+// The caller holds the Machine's lock, so the read gets its place among the changes. It never
+// waits, and any goroutine may call it.
+func (t *Table) ScriptRead(c *Client, key []byte) {
+	c.scripted.Store(true)
+	t.inbox.mu.Lock()
+	t.inbox.addLocked(note{read: true, client: c.id}, key)
+	t.inbox.mu.Unlock()
+	t.inbox.ring()
+}
+
+// scriptRead does for such a key what Begin does for others. c is nil if the client tracks no
+// more. Callers hold mu.
+func (t *Table) scriptRead(c *Client, key []byte) {
+	if c == nil {
+		return
+	}
+	t.cached = true
+	if c.busy {
+		c.reading = append(c.reading, bytes.Clone(key))
+	}
+	if !c.mode.Broadcast {
+		t.remember(c, key)
+	}
+}
+
 // Settle says that the client's replies are about to be written. Messages must be held back
 // from before this call until they are.
 func (t *Table) Settle(c *Client) {
@@ -44,12 +73,13 @@ func (t *Table) Settle(c *Client) {
 		t.outgoing = append(t.outgoing, delivery{c.conn, message})
 	}
 	clear(c.reading)
+	c.scripted.Store(false)
 	c.busy, c.reading, c.again, c.repeats = false, c.reading[:0], nil, 0
 }
 
 // concerns says whether a message must follow the replies to what the client runs now.
 func (c *Client) concerns(p *payload) bool {
-	if !c.busy || len(c.reading) == 0 {
+	if !c.busy || len(c.reading) == 0 && !c.scripted.Load() { // a full inbox drops what scripts have read
 		return false
 	}
 	const most = 1024 // comparisons: beyond it one message too many is cheaper

@@ -17,11 +17,12 @@ type inbox struct {
 	keys  []byte // guarded by mu: those of the notes, one behind the other
 }
 
-// note is one event.
+// note is one event, or a key that a script has read.
 type note struct {
 	length int   // of its key
 	all    bool  // it concerns all keys
-	client int64 // whose change it is
+	read   bool  // the key was read, not changed
+	client int64 // whose change or script it is
 }
 
 // mostWaiting is how many bytes of keys may wait. Beyond it all clients forget everything.
@@ -35,17 +36,26 @@ func (in *inbox) tell(events []fsm.Event) {
 	in.mu.Lock()
 	for i := range events {
 		e := &events[i]
-		key, all := e.Key, e.Kind == fsm.Flushed || e.Kind == fsm.Replaced
-		if len(in.keys) > mostWaiting || len(in.notes) > mostWaiting/32 {
-			in.notes, in.keys, key, all = nil, nil, nil, true
-		}
-		if all && len(in.notes) > 0 && in.notes[len(in.notes)-1].all { // FLUSHALL tells of each database
-			continue
-		}
-		in.notes = append(in.notes, note{len(key), all, e.Client})
-		in.keys = append(in.keys, key...)
+		in.addLocked(note{all: e.Kind == fsm.Flushed || e.Kind == fsm.Replaced, client: e.Client}, e.Key)
 	}
 	in.mu.Unlock()
+	in.ring()
+}
+
+func (in *inbox) addLocked(n note, key []byte) {
+	if len(in.keys) > mostWaiting || len(in.notes) > mostWaiting/32 {
+		in.notes, in.keys, key, n.all = nil, nil, nil, true
+	}
+	if n.all && len(in.notes) > 0 && in.notes[len(in.notes)-1].all { // FLUSHALL tells of each database
+		return
+	}
+	n.length = len(key)
+	in.notes = append(in.notes, n)
+	in.keys = append(in.keys, key...)
+}
+
+// ring says that there is something to take.
+func (in *inbox) ring() {
 	select {
 	case in.wake <- struct{}{}:
 	default:
@@ -94,11 +104,16 @@ func (t *Table) handle() {
 		}
 		key := keys[:n.length]
 		keys = keys[n.length:]
+		if n.read {
+			t.scriptRead(t.clients[n.client], key)
+			continue
+		}
 		if _, tracked := t.keys[string(key)]; tracked {
 			t.changed(string(key), n.client)
 		}
 		t.gather(key, n.client)
 	}
+	t.makeRoom()
 	t.broadcast()
 }
 

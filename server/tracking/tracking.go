@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/raftkv/raftkv/fsm"
 )
@@ -52,6 +53,8 @@ type Mode struct {
 type Client struct {
 	conn Conn
 	id   int64
+	// scripted says that a script of the client has read a key since Settle.
+	scripted atomic.Bool
 
 	// The rest is guarded by the Table's mu. The connection's goroutine, which alone turns
 	// tracking on and off, may read on and mode without it.

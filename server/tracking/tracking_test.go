@@ -111,3 +111,26 @@ func TestChangeWhileReading(t *testing.T) {
 		t.Errorf("another connection is told %q, want k twice", messages.got)
 	}
 }
+
+// What a script has read is told after the reply, too, even if the inbox had no room for it.
+func TestChangeAfterScriptHasRead(t *testing.T) {
+	for _, tt := range []struct{ name, changed, want string }{
+		{"the key changes", "k", "k"},
+		{"the inbox is full", strings.Repeat("k", mostWaiting), "_"},
+	} {
+		table, tell := newTable()
+		c := &conn{id: 7}
+		client := table.Enable(nil, c, Mode{})
+		table.Begin(client, nil)
+		table.order.Lock() // nothing is handled meanwhile
+		table.ScriptRead(client, []byte("k"))
+		tell([]fsm.Event{{Kind: fsm.Changed, Key: []byte(tt.changed)}, {Kind: fsm.Changed, Key: []byte("other")}})
+		table.order.Unlock()
+		table.handle()
+		table.Settle(client)
+		if want := []string{tt.want, tt.want}; !slices.Equal(c.got, want) {
+			t.Errorf("%s: got %q, want %q", tt.name, c.got, want)
+		}
+		table.Disable(client)
+	}
+}
