@@ -213,7 +213,7 @@ var declTouch = Command{
 		Group: spec.Generic, Keys: spec.AllKeys(spec.RO), Flags: spec.Fast,
 		Tips:  []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 		Since: "3.2.1", Cost: "O(N) with N the number of keys",
-		Summary: "Counts how many of the given keys exist. Access times are not kept, so it has no other effect.",
+		Summary: "Counts how many of the given keys exist. They count as used, which eviction and OBJECT IDLETIME go by.",
 	},
 	Read: cmdExists,
 }
