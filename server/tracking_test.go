@@ -165,3 +165,10 @@ func TestTrackingWithoutReading(t *testing.T) {
 	b.roundTrip("SET k 1\r\n", "+OK\r\n")
 	a.expect(invalidate("k"))
 }
+
+// A follower cannot know what a script has read that the leader ran for it.
+func TestTrackingOfForwardedScript(t *testing.T) {
+	here, _ := follower(t)
+	c := here.tracker("")
+	c.roundTrip(inline(`EVAL "return redis.call('GET', 'k')" 0`), "_\r\n"+invalidate())
+}

@@ -171,6 +171,9 @@ func (g *segment) forward(it *item) {
 		reply, err = g.s.Replicator.Forward(g.s.ctx, api.Caller{DB: it.db, Proto: it.proto}, args)
 	})
 	g.now = barrier{}
+	if c := &g.s.caching; c.scripts { // only the leader knows what a script has read
+		g.s.Tracking.Renew(c.client)
+	}
 	switch {
 	case err != nil:
 		g.fail(it, err)
