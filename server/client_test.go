@@ -151,3 +151,14 @@ func TestClientReply(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) { newTestServer(t).dial().roundTrip(inline(tt.in...), tt.want) })
 	}
 }
+
+// A client that has quit is gone, even if it keeps its side of the connection open.
+func TestClientThatHasQuit(t *testing.T) {
+	s := newTestServer(t)
+	c, other := s.dial(), s.dial()
+	id := c.id()
+	c.send("QUIT\r\n")
+	c.expect("+OK\r\n")
+	c.expectEOF()
+	other.roundTrip("CLIENT KILL ID "+id+"\r\n", ":0\r\n")
+}

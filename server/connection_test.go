@@ -201,7 +201,7 @@ func TestMaxClients(t *testing.T) {
 	refused.expect("-ERR max number of clients reached\r\n")
 	refused.expectEOF()
 	c.conn.Close()
-	until(t, "the place of the first", func() bool { return s.shared.Clients.Len() == 0 })
+	until(t, "the place of the first", func() bool { return s.shared.Clients.Open() == 0 })
 	s.dial().roundTrip("PING\r\n", "+PONG\r\n")
 }
 

@@ -185,7 +185,7 @@ func (s *Server) sleep(d time.Duration) bool {
 // welcome makes a session of an accepted connection, or refuses it as Redis does.
 func (s *Server) welcome(conn net.Conn) {
 	switch {
-	case int64(s.shared.Clients.Len()) >= s.shared.Settings.MaxClients.Load():
+	case s.shared.Clients.Open() >= s.shared.Settings.MaxClients.Load():
 		s.turnAway(conn, errMaxClients)
 		return
 	case s.Denies(conn.RemoteAddr().String()):

@@ -10,6 +10,7 @@ import (
 // any goroutine.
 type Clients struct {
 	lastID atomic.Int64
+	open   atomic.Int64 // connections, with those of clients that have gone but may still read
 	mu     sync.Mutex
 	byID   map[int64]*Session // guarded by mu
 }
@@ -17,6 +18,7 @@ type Clients struct {
 func (c *Clients) nextID() int64 { return c.lastID.Add(1) }
 
 func (c *Clients) add(s *Session) {
+	c.open.Add(1)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.byID == nil {
@@ -37,6 +39,10 @@ func (c *Clients) Len() int {
 	defer c.mu.Unlock()
 	return len(c.byID)
 }
+
+// Open returns how many connections take a descriptor. One stays open for a moment after its
+// client is no longer counted.
+func (c *Clients) Open() int64 { return c.open.Load() }
 
 // Get returns the session of that id.
 func (c *Clients) Get(id int64) (*Session, bool) {

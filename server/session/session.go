@@ -281,7 +281,10 @@ func (s *Session) Kill() {
 // end closes the connection and forgets the session.
 func (s *Session) end() {
 	s.stopMonitoring()
-	s.PubSub.Leave(&s.listener) // before the client can see the end, and count who listens
+	// Before the client can see the end, and ask who is connected or listens.
+	s.PubSub.Leave(&s.listener)
+	s.Tracking.Leave(s.caching.client)
+	s.Clients.remove(s)
 	if s.ctx.Err() == nil && s.out.failure() == nil {
 		s.in.linger()
 	}
@@ -291,7 +294,6 @@ func (s *Session) end() {
 	s.out.end()
 	s.in.place.Take(0)
 	s.place.Take(0)
-	s.Tracking.Leave(s.caching.client)
-	s.Clients.remove(s)
+	s.Clients.open.Add(-1)
 	s.ended()
 }
