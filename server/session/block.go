@@ -77,9 +77,15 @@ func (s *Session) enlistParked() {
 
 // awaitParked answers the parked command when its wait has ended.
 func (s *Session) awaitParked() {
-	s.segment.unpark(s.wait.Load().await())
+	why := s.wait.Load().await()
+	s.busy = s.waited < shortWait
+	s.segment.unpark(why)
 	s.segment.finish()
 }
+
+// shortWait is how long a client waits at most that has much to do. To grow a new stack after each
+// wait would take a tenth of the leader's time.
+const shortWait = 50 * time.Millisecond
 
 // enlist puts the parked command among those that wait.
 func (g *segment) enlist(served func()) (takeBack func()) {

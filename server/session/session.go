@@ -49,6 +49,7 @@ type Session struct {
 	caching    caching
 	listener   pubsub.Client // what the client has subscribed to
 	final      bool          // nothing of the pipeline comes after the command
+	busy       bool          // its last wait was short: the next one is not worth a new goroutine
 	written    bool          // the output was flushed while the command ran
 	wrote      uint64        // the log had this index when the client's last write was answered
 	waited     time.Duration // how long the command has waited; Redis does not count that time
@@ -99,8 +100,8 @@ func (s *Session) greet() bool {
 	return true
 }
 
-// serve calls first, and runs pipelines if that returns true. Where the last command of one has
-// to wait, it leaves the session to doze.
+// serve calls first, and runs pipelines if that returns true. Where one ends with a parked
+// command, it leaves the session to doze.
 func (s *Session) serve(first func(*Session) bool) {
 	dozes := false
 	defer func() {
@@ -160,7 +161,7 @@ func (s *Session) answer() bool {
 }
 
 // pipeline runs whole commands in order and gathers their replies. If the last one has to wait,
-// it stays parked.
+// it may stay parked.
 func (s *Session) pipeline(frames []guard.Frame) {
 	s.refused = nil
 	s.active.Store(s.Now().UnixMilli())
@@ -189,7 +190,7 @@ func (s *Session) pipeline(frames []guard.Frame) {
 		s.handle(args)
 		if s.segment.parked != nil {
 			s.enlistParked()
-			if s.final {
+			if s.final && !s.busy {
 				break
 			}
 			s.awaitParked()
