@@ -16,15 +16,16 @@ type outbox struct {
 	queue   *batch.Queue
 	waiters *waiting.List
 	crowd   *gather.Crowd          // the clients whose proposals wait
+	takers  *gather.Crowd          // those with blocking commands, which may have to work before they come again
 	flight  atomic.Pointer[flight] // the entry on its way
 	held    atomic.Bool            // nothing is proposed, because leadership is being transferred
 	sealed  atomic.Bool            // nothing is proposed any more, because this process ends
 }
 
 func newOutbox(c *core) *outbox {
-	o := &outbox{crowd: gather.New(), waiters: waiting.New(maxQueued)}
+	o := &outbox{crowd: gather.New(), takers: gather.New(), waiters: waiting.New(maxQueued)}
 	c.machine.OnSignals(o.waiters)
-	o.queue = batch.New(maxQueued, func() int { return maxProposal(c.version()) }, o.crowd.Count)
+	o.queue = batch.New(maxQueued, func() int { return maxProposal(c.version()) }, o.crowd.Come)
 	return o
 }
 
@@ -47,6 +48,12 @@ func (o *outbox) refuse(err error) {
 
 // answer gives a flight's proposals their replies. A blocking command without one waits on.
 func (o *outbox) answer(f *flight) {
+	served := 0
+	for _, w := range f.writers[:len(f.waiters)] {
+		served += min(w.Mark(), 1)
+	}
+	o.takers.Expect(served)
+	o.crowd.Expect(len(f.items))
 	o.waiters.Finish(f.waiters, func(i int) []byte { return f.writers[i].Bytes() })
 	for i, it := range f.items {
 		it.Done(f.writers[len(f.waiters)+i].Bytes(), nil)

@@ -78,8 +78,10 @@ func (p *proposer) propose() {
 		wanted := p.wanted()
 		if (wanted || p.outbox.waiters.Any()) && p.mayPropose() && wanted {
 			start := time.Now()
-			last := p.proposeOne()
-			p.outbox.crowd.Await(p.ctx, last, time.Since(start), p.outbox.queue.Len)
+			p.proposeOne()
+			took := time.Since(start)
+			p.outbox.crowd.Await(p.ctx, took)
+			p.outbox.takers.Await(p.ctx, took)
 			continue
 		}
 		select {
@@ -119,22 +121,20 @@ func (p *proposer) mayPropose() bool {
 	return false
 }
 
-// proposeOne logs the next entry and waits for its outcome. It returns how many proposals were
-// in it.
-func (p *proposer) proposeOne() (proposals int) {
+// proposeOne logs the next entry and waits for its outcome.
+func (p *proposer) proposeOne() {
 	items := p.refuseNewer(p.outbox.queue.Take(maxEntry))
 	if p.disk.refuses() {
 		items = p.refuseClients(items)
 	}
 	if len(items) != 1 || !p.inPieces(items[0]) {
 		p.proposeWhole(items)
-		return len(items)
+		return
 	}
 	if p.outbox.waiters.Due() { // something is there for them, and there may be hundreds of pieces
 		p.proposeWhole(nil)
 	}
 	p.proposePiece(items[0])
-	return 1
 }
 
 // proposeWhole logs proposals in one entry, with the blocking commands that it may serve, and

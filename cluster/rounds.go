@@ -50,18 +50,8 @@ func (rs *rounds) join() *round {
 		}
 	}
 	rs.next.size++
-	rs.crowd.Count(rs.next.size)
+	rs.crowd.Come(1)
 	return rs.next
-}
-
-// waiting returns how many readers wait for the next round.
-func (rs *rounds) waiting() int {
-	rs.mu.Lock()
-	defer rs.mu.Unlock()
-	if rs.next == nil {
-		return 0
-	}
-	return rs.next.size
 }
 
 // take closes the next round to newcomers and returns it.
@@ -88,8 +78,9 @@ func (rs *rounds) serve(ctx context.Context, run func(*round) error) {
 		if r := rs.take(); r != nil {
 			start := time.Now()
 			r.err = run(r)
+			rs.crowd.Expect(r.size)
 			close(r.done)
-			rs.crowd.Await(ctx, r.size, time.Since(start), rs.waiting)
+			rs.crowd.Await(ctx, time.Since(start))
 		}
 	}
 }

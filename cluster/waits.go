@@ -33,6 +33,7 @@ func (ws *waits) begin(p api.Proposal) (takeBack func()) {
 	} else if ws.enlist(w) == never {
 		ws.proposer.submit([]api.Proposal{p})
 	}
+	ws.outbox.takers.Come(1)
 	return func() { ws.outbox.waiters.TakeBack(w) }
 }
 

@@ -56,7 +56,7 @@ type Queue struct {
 	maxBytes int
 	maxItem  func() int
 	ready    chan struct{}
-	counted  func(waiting int)
+	counted  func(added int)
 	underway atomic.Int64 // bytes of the unanswered proposals above Whole
 
 	mu     sync.Mutex
@@ -83,8 +83,8 @@ const MaxLarge = pieces.Most - 1<<20
 
 // New returns an empty queue. It holds at most maxBytes, and besides that MaxLarge for
 // proposals above Whole. No single proposal may be larger than maxItem returns at that time.
-// If counted is set, it is called after each Add with the number of waiting proposals.
-func New(maxBytes int, maxItem func() int, counted func(waiting int)) *Queue {
+// If counted is set, it is called after each Add with the number of proposals that it added.
+func New(maxBytes int, maxItem func() int, counted func(added int)) *Queue {
 	return &Queue{maxBytes: maxBytes, maxItem: maxItem, ready: make(chan struct{}, 1), counted: counted}
 }
 
@@ -117,13 +117,12 @@ func (q *Queue) Add(ps []api.Proposal, deadline time.Time) {
 		q.items = append(q.items, it)
 		q.tally(it, 1)
 	}
-	waiting := len(q.items)
 	q.mu.Unlock()
 	for _, p := range ps[refused:] {
 		p.Done(nil, why)
 	}
 	if q.counted != nil {
-		q.counted(waiting)
+		q.counted(refused)
 	}
 	select {
 	case q.ready <- struct{}{}:

@@ -14,66 +14,89 @@ import (
 // round. So after a shared one, the next waits until as many clients have come as were just
 // answered, but not for long, and not at all if only one was answered. If the clients do not
 // come back (because they send at their own times), it soon waits only now and then.
-// One goroutine calls Await; any may call Count.
+// One goroutine calls Await; any may call the other methods.
 type Crowd struct {
 	skip, misses int // only used by the goroutine that calls Await
 	full         chan struct{}
 
-	mu     sync.Mutex
-	wanted int // guarded by mu; 0 if Await does not wait
+	mu       sync.Mutex
+	answered int  // guarded by mu: clients that got the last answer
+	missing  int  // guarded by mu: those of them that have not come yet
+	waits    bool // guarded by mu: Await waits for a value from full
 }
 
 const (
 	most       = time.Millisecond // the longest wait
 	mostTimes  = 8                // nor does it wait longer than this many times what the last answer took
+	mostAgain  = 3                // how often it waits once more, if a quarter of the missing have come meanwhile
 	missesMost = 8                // after this many waits in vain in a row, it waits every 256th time
 )
 
 // New returns an empty Crowd.
 func New() *Crowd { return &Crowd{full: make(chan struct{}, 1)} }
 
-// Count tells the Crowd how many clients wait now.
-func (g *Crowd) Count(waiting int) {
+// Expect says that n clients are about to be answered. It comes before the answer, because the
+// first of them may be back before the last has it.
+func (g *Crowd) Expect(n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.wanted > 0 && waiting >= g.wanted {
-		g.wanted = 0
+	g.answered, g.missing = n, n
+}
+
+// Come says that n clients have come.
+func (g *Crowd) Come(n int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.missing = max(g.missing-n, 0)
+	if g.waits && g.missing == 0 {
+		g.waits = false
 		g.full <- struct{}{}
 	}
 }
 
-// Await waits until last more clients have come, in addition to those already waiting. That
-// many were just answered; the answer took that long.
-func (g *Crowd) Await(ctx context.Context, last int, took time.Duration, waiting func() int) {
-	if last < 2 {
-		return
-	}
-	if g.skip > 0 {
+// Await waits for the expected clients. Their answer took that long.
+func (g *Crowd) Await(ctx context.Context, took time.Duration) {
+	g.mu.Lock()
+	answered, missing := g.answered, g.missing
+	g.answered = 0
+	g.waits = answered > 1 && g.skip == 0 && missing > 0
+	waits := g.waits
+	g.mu.Unlock()
+	switch {
+	case answered < 2:
+	case g.skip > 0:
 		g.skip--
-		return
-	}
-	want := waiting() + last
-	g.mu.Lock()
-	g.wanted = want
-	g.mu.Unlock()
-	g.Count(waiting())
-	t := time.NewTimer(min(mostTimes*took, most))
-	defer t.Stop()
-	select {
-	case <-g.full:
+	case !waits || g.wait(ctx, min(mostTimes*took, most), missing):
 		g.misses = 0
-		return
-	case <-t.C:
-	case <-ctx.Done():
+	default:
+		g.misses = min(g.misses+1, missesMost)
+		g.skip = 1<<g.misses - 1
 	}
-	g.mu.Lock()
-	late := g.wanted == 0
-	g.wanted = 0
-	g.mu.Unlock()
-	if late {
-		<-g.full
-		return
+}
+
+// wait reports whether the missing clients have come.
+func (g *Crowd) wait(ctx context.Context, limit time.Duration, missing int) bool {
+	t := time.NewTimer(limit)
+	defer t.Stop()
+	for again := mostAgain; ; again-- {
+		select {
+		case <-g.full:
+			return true
+		case <-t.C:
+		case <-ctx.Done():
+		}
+		g.mu.Lock()
+		came, left := !g.waits, g.missing
+		g.waits = !came && again > 0 && left <= missing*3/4
+		more := g.waits
+		g.mu.Unlock()
+		if came {
+			<-g.full
+		}
+		if !more {
+			return came
+		}
+		missing = left
+		t.Reset(limit)
 	}
-	g.misses = min(g.misses+1, missesMost)
-	g.skip = 1<<g.misses - 1
 }

@@ -1,32 +1,33 @@
 package gather
 
 import (
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
-// crowdTest is a Crowd and the number of waiting clients, in a bubble with fake time.
+// crowdTest is a Crowd in a bubble with fake time.
 type crowdTest struct {
-	t       *testing.T
-	g       *Crowd
-	waiting atomic.Int64
+	t *testing.T
+	g *Crowd
 }
 
 // after lets that many clients come after that time.
 func (c *crowdTest) after(d time.Duration, n int) {
-	go func() {
-		time.Sleep(d)
-		c.g.Count(int(c.waiting.Add(int64(n))))
-	}()
+	time.AfterFunc(d, func() { c.g.Come(n) })
 }
 
-// await takes want of fake time.
+// await answers that many clients, and takes want of fake time.
 func (c *crowdTest) await(last int, took, want time.Duration) {
 	c.t.Helper()
+	c.g.Expect(last)
+	c.takes(took, want)
+}
+
+func (c *crowdTest) takes(took, want time.Duration) {
+	c.t.Helper()
 	start := time.Now()
-	c.g.Await(c.t.Context(), last, took, func() int { return int(c.waiting.Load()) })
+	c.g.Await(c.t.Context(), took)
 	if d := time.Since(start); d != want {
 		c.t.Errorf("waited %s, want %s", d, want)
 	}
@@ -40,15 +41,33 @@ func TestAwait(t *testing.T) {
 			c.after(100*time.Microsecond, 2)
 			c.after(200*time.Microsecond, 3)
 			c.await(5, 500*time.Microsecond, 200*time.Microsecond)
+			c.takes(time.Second, 0) // nobody was answered since
 		},
 		"beside those that wait already": func(c *crowdTest) {
-			c.waiting.Store(4)
+			c.g.Come(4)
 			c.after(100*time.Microsecond, 3)
 			c.await(3, 500*time.Microsecond, 100*time.Microsecond)
+		},
+		"not for those that are back before the wait": func(c *crowdTest) {
+			c.g.Expect(5)
+			c.g.Come(2)
+			c.after(100*time.Microsecond, 3)
+			c.takes(time.Second, 100*time.Microsecond)
 		},
 		"not long where the last one was quick": func(c *crowdTest) {
 			c.after(100*time.Microsecond, 1)
 			c.await(5, 50*time.Microsecond, mostTimes*50*time.Microsecond)
+		},
+		"longer while they keep coming": func(c *crowdTest) {
+			c.after(most/2, 50)
+			c.after(most*3/2, 50)
+			c.await(100, time.Second, most*3/2)
+		},
+		"but not for ever": func(c *crowdTest) {
+			for i := range 6 {
+				c.after(most/2+time.Duration(i)*most, 64>>i)
+			}
+			c.await(128, time.Second, (1+mostAgain)*most)
 		},
 		"never longer than the most": func(c *crowdTest) { c.await(5, time.Minute, most) },
 		"seldom where they do not come back": func(c *crowdTest) {
@@ -56,7 +75,8 @@ func TestAwait(t *testing.T) {
 			waits := 0
 			for range rounds {
 				start := time.Now()
-				c.g.Await(c.t.Context(), 5, time.Millisecond, func() int { return 0 })
+				c.g.Expect(5)
+				c.g.Await(c.t.Context(), time.Millisecond)
 				if time.Since(start) > 0 {
 					waits++
 				}
@@ -70,7 +90,6 @@ func TestAwait(t *testing.T) {
 			c.await(5, time.Millisecond, 0) // skipped
 			c.after(100*time.Microsecond, 5)
 			c.await(5, time.Millisecond, 100*time.Microsecond)
-			c.waiting.Store(0)
 			c.after(100*time.Microsecond, 5)
 			c.await(5, time.Millisecond, 100*time.Microsecond)
 		},
