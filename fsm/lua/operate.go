@@ -90,9 +90,11 @@ func (t *coroutine) tailCall(f *frame, i *instruction) error {
 	slot, want, tails := f.slot, f.want, f.tails+1
 	t.top = slot + copy(t.stack[slot:], t.stack[at:at+1+n])
 	t.depth--
-	err := t.call(slot, n, want)
+	if err := t.call(slot, n, want); err != nil {
+		return err // a limit: there is no new frame
+	}
 	t.frames[t.depth-1].tails = tails
-	return err
+	return nil
 }
 
 // store puts the elements of a constructor into the table.

@@ -74,7 +74,9 @@ func (r *Runner) value3(kind byte, line, rest []byte) (v lua.Value, after []byte
 		if key, rest = r.value(rest); kind == '%' {
 			value, rest = r.value(rest)
 		}
-		members.Set(key, value)
+		if !key.IsNil() { // as it is past a limit
+			members.Set(key, value)
+		}
 	}
 	if kind == '%' {
 		return r.single("map", lua.TableOf(members)), rest
