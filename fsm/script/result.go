@@ -11,8 +11,15 @@ import (
 // times, as on the stack of Redis.
 const maxDepth = 7995
 
-// maxReply is how long the reply to a script may be.
-const maxReply = 512 << 20
+const (
+	// maxReply is how long the reply to a script may be.
+	maxReply = 512 << 20
+	// elementSize is what an element of it counts besides its text.
+	elementSize = 8
+
+	errLongReply lua.Limit  = "the script's reply would be longer than 512 MB"
+	errTooDeep   resp.Error = "ERR reached lua stack limit"
+)
 
 // oneLine replaces what would end a line.
 var oneLine = strings.NewReplacer("\r", " ", "\n", " ")
@@ -29,6 +36,8 @@ type result struct {
 	r    *Runner
 	w    *resp.Writer
 	size int
+	// promised is how many elements all tables so far have, written or not.
+	promised int
 }
 
 func (r *Runner) write(w *resp.Writer, v lua.Value) error {
@@ -38,16 +47,33 @@ func (r *Runner) write(w *resp.Writer, v lua.Value) error {
 
 // pay counts n bytes of the reply.
 func (o *result) pay(n int) error {
-	if o.size += n + 8; o.size > maxReply {
-		return lua.Limit("the script's reply would be longer than 512 MB")
+	if err := o.grow(n); err != nil {
+		return err
 	}
 	return o.r.state.Meter.Step(1 + n/16)
 }
 
+// grow is pay without steps.
+func (o *result) grow(n int) error {
+	if o.size += n + elementSize; o.size > maxReply {
+		return errLongReply
+	}
+	return nil
+}
+
+// promise notes the n elements of a table before any is written. A large table that holds itself
+// would be counted through thousands of times before it has paid for one of them.
+func (o *result) promise(n int) error {
+	if o.promised += n; o.promised > maxReply/elementSize {
+		return errLongReply
+	}
+	return nil
+}
+
 func (o *result) value(v lua.Value, depth int) error {
 	if depth >= maxDepth {
-		o.w.Error("ERR reached lua stack limit")
-		return nil
+		o.w.Error(errTooDeep)
+		return o.grow(len(errTooDeep))
 	}
 	text, isText := v.Text()
 	if err := o.pay(len(text)); err != nil {
@@ -105,11 +131,9 @@ func (o *result) table(t *lua.Table, depth int) error {
 		}
 	}
 	if m := t.GetString("map").Table(); m != nil {
-		o.w.Map(size(m))
 		return o.members(m, depth, true)
 	}
 	if s := t.GetString("set").Table(); s != nil {
-		o.w.Set(size(s))
 		return o.members(s, depth, false)
 	}
 	return o.array(t, depth)
@@ -120,6 +144,9 @@ func (o *result) array(t *lua.Table, depth int) error {
 	n := 0
 	for !t.GetInt(n + 1).IsNil() {
 		n++
+	}
+	if err := o.promise(n); err != nil {
+		return err
 	}
 	o.w.Array(n)
 	for i := range n {
@@ -139,8 +166,17 @@ func size(t *lua.Table) int {
 	return n
 }
 
-// members writes the keys of a table, and the values of a map.
+// members writes the keys of a table as a set, or with their values as a map.
 func (o *result) members(t *lua.Table, depth int, values bool) error {
+	n := size(t)
+	if err := o.promise(n); err != nil {
+		return err
+	}
+	if values {
+		o.w.Map(n)
+	} else {
+		o.w.Set(n)
+	}
 	for key, value, _ := t.Next(lua.Value{}); !key.IsNil(); key, value, _ = t.Next(key) {
 		if err := o.value(key, depth+3); err != nil {
 			return err
