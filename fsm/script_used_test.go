@@ -30,6 +30,15 @@ func TestScriptsUseTheSame(t *testing.T) {
 	}
 }
 
+// TestScriptsSeeTheSameAddresses: a script can store an address, so it must not depend on what ran
+// before. The function that ipairs returns is shared by all runs, though no table has it.
+func TestScriptsSeeTheSameAddresses(t *testing.T) {
+	const show = "return tostring((ipairs({}))) .. tostring(pairs({})) .. tostring({})"
+	r := newRig(t)
+	r.eval("local others = {{}, {}} " + show)
+	r.want("after another script", r.eval(show), newRig(t).eval(show))
+}
+
 // TestScriptsSeeNoLayout: large values lie differently in the memory of a node that was restored.
 // A script can store what it reads, so neither replies nor their prices may show that.
 func TestScriptsSeeNoLayout(t *testing.T) {

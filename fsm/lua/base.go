@@ -19,7 +19,7 @@ func (s *State) base() {
 	next := add("next", next)
 	next.Function().step = (*Table).Next
 	step := NewFunction("ipairs", ipairsStep)
-	step.Function().step = following
+	step.Function().step, s.ipairsStep = following, step.ref
 	add("pairs", func(c *Call) error { return c.iterator(next, Value{}) })
 	add("ipairs", func(c *Call) error { return c.iterator(step, NumberOf(0)) })
 	for _, f := range []struct {

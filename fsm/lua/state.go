@@ -28,6 +28,10 @@ type State struct {
 	objects uint32    // how many of them have a number
 	reused  *reused
 	kinds   [Userdata + 1]Value // their names
+
+	// ipairsStep is the function that ipairs returns. No table has it, so Keep does not find it, and
+	// each run meets it as a new object.
+	ipairsStep *object
 }
 
 // NewState returns a State with the base library.
@@ -64,6 +68,9 @@ func (s *State) Reset() {
 	clear(s.main.stack[:s.main.high])
 	s.main.high, s.main.room, s.main.top, s.main.depth, s.main.open = 0, 0, 0, 0, nil
 	s.running, s.natives, s.nested = &s.main, 0, 0
+	if o := s.ipairsStep; o != nil {
+		o.hash, o.seen = 0, 0
+	}
 	if s.counts > 0 {
 		for _, o := range s.kept {
 			o.seen = 0
