@@ -41,6 +41,17 @@ func TestFunctionsForgetTheirVariables(t *testing.T) {
 			"*6 $4 name $5 flood $11 description $-1 $5 flags *0 *6 $4 name $4 peek $11 description $-1 $5 flags *1 +no-writes")
 }
 
+// That also holds for a library that made so much garbage while it was loaded that its memory was
+// counted.
+func TestFunctionsForgetAfterACount(t *testing.T) {
+	r := newRig(t)
+	r.want("FUNCTION LOAD", r.run("FUNCTION", "LOAD", `#!lua name=l
+local state = {calls = 0}
+for i = 1, 20 do local garbage = ("x"):rep(1e6) end
+redis.register_function("count", function() state.calls = state.calls + 1 return state.calls end)`), "$1 l")
+	r.want("two calls", r.do("FCALL count 0", "FCALL count 0"), ":1 :1")
+}
+
 // What a limit ends leaves nothing behind.
 func TestFunctionEndedByALimit(t *testing.T) {
 	r := newRig(t)

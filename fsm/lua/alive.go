@@ -1,5 +1,7 @@
 package lua
 
+import "math"
+
 // census goes through all that a script can reach. All replicas find the same.
 type census struct {
 	mark  uint16 // of the objects that it has seen
@@ -35,7 +37,7 @@ func (s *State) Keep() {
 	limits := s.limits
 	s.limits.Steps, s.kept = 1<<62, nil
 	s.Reset()
-	s.counts++
+	s.counts = math.MaxUint16 // what an earlier run has made may still have the low marks of its counts
 	c := &census{mark: s.counts, keep: true}
 	s.visit(c)
 	for _, o := range c.all {
