@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
+
+	"github.com/raftkv/raftkv/fsm/entry"
 )
 
 // TestLargeRunsLeaveNothing: what a script has made must not stay in memory until the next one comes.
@@ -24,6 +26,34 @@ func TestLargeRunsLeaveNothing(t *testing.T) {
 	}
 	runtime.KeepAlive(r)
 }
+
+// TestPiecesHoldNoLongStrings: a piece of a string counts as what it is, so it must not keep the
+// whole alive, however many pieces were between them.
+func TestPiecesHoldNoLongStrings(t *testing.T) {
+	r := newRig(t)
+	before, during := heapInUse(), int64(0)
+	cmd := entry.Command{Args: [][]byte{[]byte("EVAL"), []byte(`
+		local pieces = {}
+		for i = 1, 40 do
+			local s = ('x'):rep(1e6)
+			while #s > 100 do s = s:sub(1, #s / 2 + 1) end
+			pieces[i] = s
+		end
+		redis.log(redis.LOG_NOTICE, 'now')`), []byte("0")}}
+	cmd.Caller = &entry.Caller{Witness: onLog{do: func() { during = heapInUse() }}}
+	r.want("the script", r.apply(entry.Proposal{Commands: []entry.Command{cmd}})[0], "$-1")
+	if more := during - before; during == 0 || more > 8<<20 {
+		t.Errorf("40 short strings take %d MB", more>>20)
+	}
+}
+
+// onLog is a witness that does something while a script stands in redis.log.
+type onLog struct {
+	entry.Witness
+	do func()
+}
+
+func (w onLog) Logged(int, string) { w.do() }
 
 func heapInUse() int64 {
 	var s runtime.MemStats

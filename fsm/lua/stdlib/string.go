@@ -48,13 +48,15 @@ func part(m *lua.Meter, s string, from, to int) (lua.Value, error) {
 	case 1:
 		return bytesAsStrings[s[from]], nil
 	}
-	if len(s) <= 64+2*(to-from) {
+	if len(s) <= 64 || to-from == len(s) {
 		return m.String(s[from:to])
 	}
-	if err := m.Step((to - from) / 16); err != nil {
-		return lua.Value{}, err
+	if len(s) > 64+2*(to-from) { // for a larger share, the price of the string covers the copy
+		if err := m.Step((to - from) / 16); err != nil {
+			return lua.Value{}, err
+		}
 	}
-	return m.String(strings.Clone(s[from:to])) // not to hold on to all of s
+	return m.String(strings.Clone(s[from:to])) // or it would hold on to all of s, which nobody counts
 }
 
 // whole returns an argument as it came if it is a string.
