@@ -84,6 +84,18 @@ func TestEveryFunctionPays(t *testing.T) {
 	}
 }
 
+// TestSearchesPay: a long pattern takes time even if the text is empty, and some strings nearly
+// match at many places.
+func TestSearchesPay(t *testing.T) {
+	r := newRig(t)
+	r.m.scripts.runner = script.Runner{Limits: lua.Limits{Steps: 600_000, Memory: 32 << 20}}
+	long, unit := strings.Repeat("x", 8e6), "ab"+strings.Repeat("x", 18)
+	r.paysItsWay("while true do string.find('', ARGV[1]) end", long[:1e5]+".")
+	r.paysItsWay("while true do string.match('', ARGV[1]) end", long)
+	r.paysItsWay("while true do string.format('%.1s', ARGV[1]) end", long)
+	r.paysItsWay("while true do string.find(ARGV[1], ARGV[2], 1, true) end", strings.Repeat(unit, 1e5), strings.Repeat(unit, 5e4)+"z")
+}
+
 // TestErrorsPay: an error searches the code and the stack for names and lines.
 func TestErrorsPay(t *testing.T) {
 	r := newRig(t)

@@ -165,12 +165,11 @@ func formatText(c *lua.Call, b *buffer, d directive, arg int) error {
 	if d.precision < 0 && len(s) >= 100 {
 		return b.text(s)
 	}
-	s = newPattern(s)
 	if d.precision >= 0 && d.precision < len(s) {
 		s = s[:d.precision]
 	}
 	d.zero = false
-	return d.pad(b, s)
+	return d.pad(b, newPattern(s))
 }
 
 // pad appends a text with spaces, or with zeros between its sign and its digits.

@@ -10,6 +10,9 @@ func stringFind(c *lua.Call) error { return search(c, true) }
 
 func stringMatch(c *lua.Call) error { return search(c, false) }
 
+// freePattern is how much of a pattern costs nothing to look through before the match begins.
+const freePattern = 1024
+
 // search is string.find or string.match.
 func search(c *lua.Call, find bool) error {
 	s, p := c.String(1), c.String(2)
@@ -21,6 +24,9 @@ func search(c *lua.Call, find bool) error {
 	pattern := newPattern(p)
 	if find && (c.Arg(4).Truth() || !strings.ContainsAny(pattern, "^$*+?.([%-")) {
 		return searchPlain(c, s, p, start)
+	}
+	if err := c.Step(max(0, len(pattern)-freePattern) / 8); err != nil {
+		return err
 	}
 	anchored := strings.HasPrefix(pattern, "^")
 	m := matcher{call: c, text: s, pattern: pattern}
@@ -53,12 +59,10 @@ func search(c *lua.Call, find bool) error {
 }
 
 func searchPlain(c *lua.Call, s, p string, start int) error {
-	// Usually a search takes one step for some bytes of the text. Chosen strings can make it compare
-	// much of p at each of them, but Go's search has no such bad case.
 	if err := c.Step((len(s) - start + len(p)) / 8); err != nil {
 		return err
 	}
-	i := strings.Index(s[start:], p)
+	i := indexOf(s[start:], p)
 	if i < 0 {
 		c.Push(lua.Value{})
 		return nil
