@@ -26,10 +26,13 @@ var ownTable = sync.OnceValue(func() *spec.Table[command] {
 			return nil
 		}),
 		own("PING", "[message]", func(_ *host, args [][]byte, w *resp.Writer) error {
-			if len(args) > 1 {
-				w.Bulk(args[1])
-			} else {
+			switch len(args) {
+			case 1:
 				w.Simple("PONG")
+			case 2:
+				w.Bulk(args[1])
+			default:
+				return resp.WrongArity("ping")
 			}
 			return nil
 		}),
@@ -89,10 +92,12 @@ func own(name, syntax string, run ownHandler) command {
 // selectDB is SELECT: it counts until the end of the script.
 func (h *host) selectDB(args [][]byte, w *resp.Writer) error {
 	n, ok := decimal.ParseInt(args[1])
-	if !ok {
-		return resp.ErrInvalidDB
-	}
-	if !isDB(int(n)) {
+	switch {
+	case !ok:
+		return resp.ErrNotInteger
+	case n != int64(int32(n)):
+		return resp.ErrIntRange
+	case !isDB(int(n)):
 		return resp.ErrDBRange
 	}
 	h.db = int(n)

@@ -121,6 +121,7 @@ func TestScriptWithoutMemory(t *testing.T) {
 	c.roundTrip(inline("SET a 1", "CONFIG SET maxmemory 1", `EVAL "return redis.call('GET', KEYS[1])" 1 a`), ok+ok+"$1\r\n1\r\n")
 	c.send(inline(`EVAL "return redis.pcall('SET', KEYS[1], 2)" 1 b`))
 	c.expect("-" + string(resp.ErrOOM) + "\r\n")
+	c.roundTrip(inline(`EVAL "#!lua\nreturn 1" 0`, `EVAL "#!lua flags=allow-oom\nreturn 1" 0`), "-"+string(resp.ErrOOM)+"\r\n:1\r\n")
 	c.roundTrip(inline(`EVAL "return redis.call('DEL', KEYS[1])" 1 a`, `EVAL "return redis.call('SET', KEYS[1], 2)" 1 b`), ":1\r\n"+ok)
 }
 

@@ -68,7 +68,7 @@ func (c *Context) admit(f, asked Flags) (Flags, error) {
 			return 0, resp.Error("ERR Can not execute a script with write flag using *_ro command.")
 		}
 		if c.Full && f&AllowOOM == 0 {
-			return 0, resp.Error("OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'")
+			return 0, resp.ErrOOM
 		}
 	}
 	if c.ReadOnly {
