@@ -24,7 +24,6 @@ const (
 	ErrDecrOverflow     Error = "ERR decrement would overflow"
 	ErrNoSuchKey        Error = "ERR no such key"
 	ErrSameObject       Error = "ERR source and destination objects are the same"
-	ErrInvalidDB        Error = "ERR invalid DB index"
 	ErrDBRange          Error = "ERR DB index is out of range"
 	ErrInvalidCursor    Error = "ERR invalid cursor"
 	ErrStringTooLong    Error = "ERR string exceeds maximum allowed size (proto-max-bulk-len)"

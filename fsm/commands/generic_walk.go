@@ -3,7 +3,6 @@ package commands
 import (
 	"strconv"
 
-	"github.com/raftkv/raftkv/fsm/glob"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -24,7 +23,7 @@ func cmdKeys(v *keyspace.View, args Args, w *resp.Writer) error {
 	pattern := string(args[1])
 	var keys [][]byte
 	v.Each(func(e keyspace.Entry) bool {
-		if key := e.Key(); glob.MatchAll(pattern, key) {
+		if key := e.Key(); matches(v, pattern, key) {
 			keys = append(keys, key)
 		}
 		return true
@@ -75,7 +74,7 @@ func cmdScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	var keys [][]byte
 	next := v.Scan(cursor, int(o.count), func(e keyspace.Entry) {
 		key := e.Key()
-		if o.hasPattern && !glob.MatchAll(o.pattern, key) || o.typ != nil && !is(o.typ, upperName(e.Type())) {
+		if o.hasPattern && !matches(v, o.pattern, key) || o.typ != nil && !is(o.typ, upperName(e.Type())) {
 			return
 		}
 		keys = append(keys, key)

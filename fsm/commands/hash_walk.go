@@ -4,7 +4,6 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/raftkv/raftkv/fsm/glob"
 	"github.com/raftkv/raftkv/fsm/hash"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
@@ -148,7 +147,7 @@ func cmdHScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	}
 	var found []hash.Field
 	next := h.Scan(cursor, int(o.count), func(f hash.Field) {
-		if !o.hasPattern || glob.MatchAll(o.pattern, f.Name) {
+		if !o.hasPattern || matches(v, o.pattern, f.Name) {
 			found = append(found, f)
 		}
 	})

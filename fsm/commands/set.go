@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"strconv"
 
-	"github.com/raftkv/raftkv/fsm/glob"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -214,7 +213,7 @@ func cmdSScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	}
 	var found memberList
 	next := s.Scan(o.cursor, int(o.count), func(member []byte) {
-		if !o.hasPattern || glob.MatchAll(o.pattern, member) {
+		if !o.hasPattern || matches(v, o.pattern, member) {
 			found.add(member)
 		}
 	})

@@ -3,6 +3,7 @@ package commands
 import (
 	"math"
 
+	"github.com/raftkv/raftkv/fsm/glob"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -18,6 +19,12 @@ const (
 	memberSteps = 10
 	// pieceOfString is how many bytes of a string are as much work as a member.
 	pieceOfString = 100
+	// largeMember is the size above which a member counts as several.
+	largeMember = 400
+	// globBytes is at how many bytes of a pattern a match looks in a step.
+	globBytes = 3
+	// mostSearched is more steps than any script has.
+	mostSearched = 1 << 28
 )
 
 // Walk returns how many steps a call takes to go through its keys, before it runs.
@@ -48,7 +55,24 @@ func (c *Command) Walk() Walk {
 	return nil
 }
 
-// sizes are the numbers of members in the keys that a call reads.
+// matches is for the commands that take a pattern, and "*" for everything. A script pays where that
+// takes longer than to go through a member. Once it cannot pay, nothing matches: it is ended anyway.
+func matches[T ~string | ~[]byte](v *keyspace.View, pattern string, name T) bool {
+	switch {
+	case pattern == "*":
+		return true
+	case !v.Scripted:
+		return glob.Match(pattern, name)
+	case v.Searched > mostSearched:
+		return false
+	}
+	ok, looked := glob.MatchWithin(pattern, name, globBytes*mostSearched+pieceOfString+globBytes)
+	v.Searched += max(looked-pieceOfString, 0) / globBytes
+	return ok
+}
+
+// sizes are the weights of the keys that a call reads. least is that of the one with the fewest
+// members, which an intersection goes through.
 type sizes struct{ keys, first, least, total int }
 
 // bySources returns the Walk of a command that goes through so many members of the keys that it reads.
@@ -60,30 +84,40 @@ func (c *Command) bySources(members func(sizes) int) Walk {
 			keys = keys[1:] // without the destination
 		}
 		s := sizes{keys: len(keys)}
+		fewest := math.MaxInt
 		for i, k := range keys {
-			n := weight(v, args[k.Pos])
+			count, n := measure(v, args[k.Pos])
 			if i == 0 {
-				s.first, s.least = n, n
+				s.first = n
 			}
-			s.least, s.total = min(s.least, n), s.total+n
+			if count < fewest || count == fewest && n > s.least {
+				fewest, s.least = count, n
+			}
+			s.total += n
 		}
 		return memberSteps * members(s)
 	}
 }
 
-// weight is how many members a key holds.
 func weight(v *keyspace.View, key []byte) int {
+	_, n := measure(v, key)
+	return n
+}
+
+// measure returns how many members a key holds, and for how many they count.
+func measure(v *keyspace.View, key []byte) (members, weight int) {
 	e, ok := v.Peek(key)
 	if !ok {
-		return 0
+		return 0, 0
 	}
 	if c, ok := e.Value().(keyspace.Collection); ok {
-		return c.Len()
+		return c.Len(), max(c.Len(), c.Size()/largeMember)
 	}
 	if t, ok := e.Text(); ok {
-		return t.Len()/pieceOfString + 1
+		n := t.Len()/pieceOfString + 1
+		return n, n
 	}
-	return 0
+	return 0, 0
 }
 
 // scanCount returns the COUNT among the options of SCAN and its like. The last one counts.

@@ -4,7 +4,6 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/raftkv/raftkv/fsm/glob"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
@@ -30,7 +29,7 @@ func cmdZScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	var members [][]byte
 	var scores []float64
 	next := z.Scan(o.cursor, int(o.count), func(member []byte, score float64) {
-		if !o.hasPattern || glob.MatchAll(o.pattern, member) {
+		if !o.hasPattern || matches(v, o.pattern, member) {
 			members, scores = append(members, member), append(scores, score)
 		}
 	})

@@ -33,9 +33,14 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-func TestMatchAll(t *testing.T) {
-	if !MatchAll("*", "") || !MatchAll("*", "a") || MatchAll("**", "") || MatchAll("b*", "a") {
-		t.Error("MatchAll differs from Match in more than the pattern *")
+func TestMatchWithin(t *testing.T) {
+	pattern, s := "*"+strings.Repeat("a", 100)+"b", strings.Repeat("a", 1000)+"b"
+	ok, all := MatchWithin(pattern, s, 100_000)
+	if !ok || all < 90_000 {
+		t.Errorf("got %v after %d bytes", ok, all)
+	}
+	if ok, looked := MatchWithin(pattern, s, 1000); ok || looked <= 1000 || looked > 1000+len(pattern) {
+		t.Errorf("within 1,000 bytes: got %v after %d", ok, looked)
 	}
 }
 

@@ -5,9 +5,20 @@ import "math"
 // maxChain is how many metatables a search may go through.
 const maxChain = 100
 
+// freeChain is through how many of them it goes for the step of its instruction.
+const freeChain = 4
+
+// follow pays for the next link of a chain. The next Step notices if that was too much.
+func (m *Meter) follow(link int) {
+	if link >= freeChain {
+		m.steps--
+	}
+}
+
 // index is object[key]. register is where the object is, or -1.
 func (t *coroutine) index(object, key Value, register int) (Value, error) {
-	for range maxChain {
+	for link := range maxChain {
+		t.state.Meter.follow(link)
 		var handler Value
 		if table := object.Table(); table != nil {
 			v := table.Get(key)
@@ -34,7 +45,8 @@ func (t *coroutine) index(object, key Value, register int) (Value, error) {
 
 // setIndex is object[key] = value.
 func (t *coroutine) setIndex(object, key, value Value, register int) error {
-	for range maxChain {
+	for link := range maxChain {
+		t.state.Meter.follow(link)
 		var handler Value
 		if table := object.Table(); table != nil {
 			slot, err := t.slot(table, key)
