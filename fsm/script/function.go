@@ -9,8 +9,14 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// MostLibraries is how many bytes all libraries may have together.
-const MostLibraries = 64 << 20
+// What all libraries may have together. FUNCTION RESTORE loads them all in one entry, and so does a
+// node that starts.
+const (
+	// MostLibraries is in bytes of code.
+	MostLibraries = 64 << 20
+	mostFunctions = 10_000
+	mostLoadSteps = 200_000_000
+)
 
 // Library is a library of functions. It never changes.
 type Library struct {
@@ -19,6 +25,7 @@ type Library struct {
 	Functions []*Function
 
 	proto *lua.Proto
+	steps int // that it takes to register its functions
 }
 
 // Function is a function that clients call by its name, whatever its capitals.
@@ -39,6 +46,7 @@ type Libraries struct {
 	list      []*Library  // by their names
 	functions []*Function // of all, by their folded names
 	bytes     int
+	steps     int
 }
 
 // Function returns a function, nil if there is none with this name.
@@ -96,7 +104,7 @@ func (l Libraries) Without(name string) (rest Libraries, ok bool) {
 		return l, false
 	}
 	gone := l.list[at]
-	rest = Libraries{list: slices.Concat(l.list[:at], l.list[at+1:]), bytes: l.bytes - len(gone.Code)}
+	rest = Libraries{list: slices.Concat(l.list[:at], l.list[at+1:]), bytes: l.bytes - len(gone.Code), steps: l.steps - gone.steps}
 	for _, f := range l.functions {
 		if f.library != gone {
 			rest.functions = append(rest.functions, f)
@@ -129,8 +137,13 @@ func (l *Libraries) Load(code []byte, replace bool) (*Library, error) {
 // with returns the libraries with another one, instead of that of the same name.
 func (l Libraries) with(lib *Library) (Libraries, error) {
 	l, _ = l.Without(lib.Name)
-	if l.bytes+len(lib.Code) > MostLibraries {
+	switch {
+	case l.bytes+len(lib.Code) > MostLibraries:
 		return l, resp.Error("ERR the libraries of functions would take more than 64 MB")
+	case len(l.functions)+len(lib.Functions) > mostFunctions:
+		return l, resp.Error("ERR there would be more than 10,000 functions")
+	case l.steps+lib.steps > mostLoadSteps:
+		return l, resp.Error("ERR the libraries of functions would take more than 200,000,000 steps to load")
 	}
 	functions := slices.Clone(l.functions)
 	for _, f := range lib.Functions {
@@ -141,7 +154,8 @@ func (l Libraries) with(lib *Library) (Libraries, error) {
 		functions = slices.Insert(functions, at, f)
 	}
 	at, _ := l.find(lib.Name)
-	return Libraries{list: slices.Insert(slices.Clone(l.list), at, lib), functions: functions, bytes: l.bytes + len(lib.Code)}, nil
+	list := slices.Insert(slices.Clone(l.list), at, lib)
+	return Libraries{list: list, functions: functions, bytes: l.bytes + len(lib.Code), steps: l.steps + lib.steps}, nil
 }
 
 // Join returns the libraries together with others, which replace those of the same name if

@@ -27,7 +27,7 @@ func load(name string, code, rest []byte) (lib *Library, err error) {
 	if err != nil {
 		return nil, resp.Error("ERR Error registering functions: " + raisedText(err))
 	}
-	if lib.Functions = l.functions; len(lib.Functions) == 0 {
+	if lib.Functions, lib.steps = l.functions, l.steps; len(lib.Functions) == 0 {
 		return nil, resp.Error("ERR No functions registered")
 	}
 	return lib, nil
@@ -53,6 +53,7 @@ type loading struct {
 	functions []*Function
 	values    *lua.Table // the functions as values, in the same order
 	done      bool
+	steps     int // that its code took
 	size      int // bytes that it keeps in memory, at most
 }
 
@@ -74,8 +75,8 @@ func (r *Runner) load(lib *Library) (*loading, error) {
 	if _, err := s.Run(lib.proto); err != nil {
 		return nil, err
 	}
-	_, allocated := s.Used()
-	l.done, l.size = true, stateSize+len(lib.Code)+allocated
+	steps, allocated := s.Used()
+	l.done, l.steps, l.size = true, steps, stateSize+len(lib.Code)+allocated
 	s.Globals = inCalls
 	s.Limit(r.limits())
 	s.Keep()
