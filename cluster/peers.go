@@ -3,8 +3,10 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -258,6 +260,13 @@ func (l *liveness) reason(id string) string {
 		return "no answer"
 	}
 	return l.why[id].Error()
+}
+
+// refuses reports whether nothing listened at a member's address when it was last asked.
+func (l *liveness) refuses(id string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return errors.Is(l.why[id], syscall.ECONNREFUSED)
 }
 
 // differs reports whether a member has begun to run with the timeouts of another network

@@ -69,10 +69,11 @@ func (p *publisher) role() (now reign, still func() bool) {
 	return reign{}, nil
 }
 
-// others are the members that are expected to follow.
+// others are the members that are expected to follow. One that was silent lately is among them: it
+// may just be back, and may have heard the last leader all along.
 func (p *publisher) others() (ids []string) {
 	for _, s := range p.servers() {
-		if id := string(s.ID); id != p.cfg.NodeID && p.peers.liveness.alive(id) {
+		if id := string(s.ID); id != p.cfg.NodeID && !p.peers.liveness.refuses(id) {
 			ids = append(ids, id)
 		}
 	}

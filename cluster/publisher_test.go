@@ -1,0 +1,22 @@
+package cluster
+
+import (
+	"io"
+	"slices"
+	"testing"
+)
+
+// A new leader holds messages back for a member whose connection has only just broken, or its
+// subscribers would miss them. It does not wait for a process that has ended.
+func TestWhoIsAwaitedForMessages(t *testing.T) {
+	nodes := trio(t)
+	leader := leaderOf(t, nodes)
+	member := nodes[slices.IndexFunc(nodes, func(tn *testNode) bool { return tn != leader })]
+	id := member.cfg.NodeID
+	leader.peers.liveness.miss(id, io.EOF, true)
+	if others := leader.publisher.others(); !slices.Contains(others, id) {
+		t.Errorf("it waits for %q, and not for %s", others, id)
+	}
+	member.stop(t)
+	eventually(t, "it waits for one member", func() bool { return len(leader.publisher.others()) == 1 })
+}
