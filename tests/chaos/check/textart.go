@@ -88,13 +88,16 @@ func (t *timeline) delayRow() string {
 	return strings.TrimRight(string(line), " ")
 }
 
-// letters gives each kind of fault a small letter, its first where that is free.
+// letters gives each kind of fault a small letter, its first where that is free. If all are taken it
+// is a digit, and after those a star.
 func (t *timeline) letters() map[string]byte {
+	const signs = "abcdefghijklmnopqrstuvwxyz0123456789"
 	letters := make(map[string]byte)
 	taken := make(map[byte]bool)
 	for _, kind := range t.kinds() {
-		for _, c := range []byte(strings.ToLower(kind) + "abcdefghijklmnopqrstuvwxyz") {
-			if c >= 'a' && c <= 'z' && !taken[c] {
+		letters[kind] = '*'
+		for _, c := range []byte(strings.ToLower(kind) + signs) {
+			if strings.IndexByte(signs, c) >= 0 && !taken[c] {
 				letters[kind], taken[c] = c, true
 				break
 			}

@@ -111,3 +111,14 @@ func TestErrorsOfWriterAreReported(t *testing.T) {
 type failing struct{}
 
 func (failing) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
+
+// There are more kinds of faults than letters.
+func TestTimelineTextOfManyKinds(t *testing.T) {
+	h := chaosRun(3)
+	for i := range int64(40) {
+		h.AddFault(Fault{Node: "node1", Kind: fmt.Sprintf("kind-%d", i), From: i * 1e9, To: (i + 1) * 1e9})
+	}
+	if text := TimelineText(h, h.Faults()); strings.ContainsRune(text, 0) {
+		t.Errorf("a kind has no sign: %q", text)
+	}
+}
