@@ -236,6 +236,14 @@ func UnknownClaimOption(word []byte) Error {
 	return Error("ERR Unrecognized XCLAIM option '" + untilNUL(word) + "'")
 }
 
+// UnknownArgument is FUNCTION LIST's error for a word that it does not know.
+func UnknownArgument(word []byte) Error { return Error("ERR Unknown argument " + untilNUL(word)) }
+
+// UnknownLoadOption is FUNCTION LOAD's error for an option that it does not know.
+func UnknownLoadOption(word []byte) Error {
+	return Error("ERR Unknown option given: " + untilNUL(word))
+}
+
 // untilNUL returns what C's "%s" prints of a word.
 func untilNUL(word []byte) string { return clip(word, len(word)) }
 

@@ -193,7 +193,7 @@ func readFunctionList(args Args) (pattern string, code bool, err error) {
 			}
 			pattern, named = strings.ToLower(string(args[i])), true
 		default:
-			return "", false, resp.Error("ERR Unknown argument " + string(args[i]))
+			return "", false, resp.UnknownArgument(args[i])
 		}
 	}
 	if !named {
@@ -248,7 +248,7 @@ var declFunctionLoad = Command{
 		replace := false
 		for _, option := range args[2 : len(args)-1] {
 			if !is(option, "REPLACE") {
-				return resp.Error("ERR Unknown option given: " + string(option))
+				return resp.UnknownLoadOption(option)
 			}
 			replace = true
 		}
