@@ -133,7 +133,7 @@ func integer(f float64) int64 {
 // appendNumber writes a number as an argument of a command.
 func appendNumber(b []byte, f float64) []byte {
 	switch {
-	case f == math.Trunc(f) && math.Abs(f) < 1<<63:
+	case f == math.Trunc(f) && math.Abs(f) <= 1<<62:
 		return strconv.AppendInt(b, int64(f), 10)
 	case math.IsNaN(f) && math.Signbit(f):
 		return append(b, "-nan"...)
