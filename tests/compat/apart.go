@@ -55,6 +55,8 @@ var between = []apart{
 	{"evalsha evalsha_ro", "Valkey's error for an unknown script is shorter", []string{"EVALSHA x 0"}, redis70, unknownScript, false},
 	{"object|encoding", "Valkey enlarges a sorted set for a long member that it does not add",
 		[]string{"ZADD k 1 a", "ZADD k XX 1 " + strings.Repeat("m", 65), "OBJECT ENCODING k"}, redis70, nil, false},
+	{"pfmerge pfcount", "Valkey ignores bytes behind the last register when it merges",
+		[]string{"PFADD k", "APPEND k é", "PFMERGE k"}, redis70, corrupt, true},
 	{"dump", "payloads have version 10, which 7.0 also accepts", []string{"SET k a", "DUMP k"}, redis70, nil, false},
 }
 
@@ -66,6 +68,10 @@ func lowestRank(x *exchange) bool { return bytes.Contains(x.ours, []byte("value 
 
 func unknownScript(x *exchange) bool {
 	return says("NOSCRIPT")(x) && bytes.HasPrefix(x.ours, []byte("-NOSCRIPT"))
+}
+
+func corrupt(x *exchange) bool {
+	return x.theirs[0] != '-' && bytes.HasPrefix(x.ours, []byte("-INVALIDOBJ"))
 }
 
 // offersLong says whether a command may name a member that is too long for a listpack without adding it.

@@ -181,10 +181,12 @@ func (x *exchange) matches(name string) bool {
 	return false
 }
 
-// sortedZero says whether SORT has run and the replies differ only in the sign of zeros.
+// sortedZero says whether Redis may have enlarged a sorted set, and the replies differ only in the
+// sign of zeros. Valkey also does so before it adds the first member, if a later one is too long.
 func sortedZero(x *exchange) bool {
 	unsigned := strings.NewReplacer("$2\r\n-0\r\n", "$1\r\n0\r\n", ",-0\r\n", ",0\r\n")
-	return x.player.enlarged && unsigned.Replace(string(x.ours)) == unsigned.Replace(string(x.theirs))
+	large := x.player.enlarged || x.player.shuffled && x.player.ref == redis72
+	return large && unsigned.Replace(string(x.ours)) == unsigned.Replace(string(x.theirs))
 }
 
 func sortsTexts(x *exchange) bool {

@@ -131,11 +131,29 @@ func (o *Options) settle(lines []string) ([]string, error) {
 				waits[st.Client] = false
 			}
 		}
-		if kept = tidy(kept); len(kept) == len(lines) {
+		if kept = tidy(withoutWoken(kept, s)); len(kept) == len(lines) {
 			return lines, nil
 		}
 		lines = kept
 	}
+}
+
+// withoutWoken leaves out an XREAD that gets WRONGTYPE without a new entry. Redis runs it again at
+// any sign from one of its streams, and then finds that another key has got a wrong type. Here it
+// waits on until there is an entry.
+func withoutWoken(lines []string, s *script.Script) []string {
+	waits, last := map[string]string{}, ""
+	for _, st := range s.Steps() {
+		switch {
+		case !st.Receive:
+			if last = st.Command; st.Reply == script.Waits {
+				waits[st.Client] = last
+			}
+		case strings.Contains(st.Reply, "WRONGTYPE") && strings.Contains(waits[st.Client], "XREAD ") && !strings.Contains(last, "XADD "):
+			return slices.DeleteFunc(lines, func(line string) bool { return line == waits[st.Client] })
+		}
+	}
+	return lines
 }
 
 // shorten leaves out commands for as long as some difference remains.
