@@ -240,7 +240,7 @@ func TestMessagesWhileLeadersAreKilled(t *testing.T) {
 }
 
 // Who subscribes while messages come misses nothing that is published after the reply, and gets
-// nothing from before.
+// nothing that has reached its node before.
 func TestSubscribeDuringTraffic(t *testing.T) {
 	c := proc.StartCluster(t, 3)
 	var next atomic.Int64 // the number of the message that is being published
@@ -265,6 +265,8 @@ func TestSubscribeDuringTraffic(t *testing.T) {
 		n := c.Nodes[round%3]
 		client := redis.NewClient(&redis.Options{Addr: n.RESP})
 		before := next.Load()
+		// This comes back behind all earlier messages, so none of those is on its way any more.
+		proc.Must(t, client.Publish(ctx, "other", "").Err())
 		sub := client.Subscribe(ctx, "count")
 		_, err := sub.Receive(limited)
 		proc.Must(t, err)
