@@ -164,6 +164,18 @@ func TestPubSubPermissions(t *testing.T) {
 	until(t, "the end of the subscriptions", func() bool { return s.shared.PubSub.Clients() == 0 })
 }
 
+// A subscriber that is cut no longer counts, even before its goroutine has noticed.
+func TestKilledSubscriber(t *testing.T) {
+	s := newTestServer(t)
+	c := s.dial()
+	c.send("SUBSCRIBE x\r\n")
+	c.expect(answer("subscribe", "x", 1))
+	s.shared.Clients.All()[0].Kill()
+	if n := s.shared.PubSub.Clients(); n != 0 {
+		t.Errorf("%d clients listen", n)
+	}
+}
+
 // CLIENT LIST and INFO tell who listens.
 func TestPubSubClients(t *testing.T) {
 	s := newTestServer(t)

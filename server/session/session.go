@@ -275,6 +275,7 @@ func (s *Session) Wake() { s.in.wake() }
 
 // Kill cuts the connection, from any goroutine.
 func (s *Session) Kill() {
+	s.PubSub.Leave(&s.listener) // who sees the end must not find it among those who listen
 	s.cancel()
 	s.conn.Close()
 }
