@@ -26,7 +26,7 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) {
 	}
 	m.mu.Lock()
 	before := m.advance(at)
-	a := applier{m: m, at: at.Index, batch: b, replies: replies, now: max(before.now, b.Now), system: before.system}
+	a := applier{m: m, at: at.Index, term: at.Term, batch: b, replies: replies, now: max(before.now, b.Now), system: before.system}
 	m.gatherSignals()
 	m.shelf.Expire(a.now)
 	a.setWall(before.now)
@@ -84,6 +84,7 @@ func (m *Machine) advance(at Position) *shown {
 type applier struct {
 	m       *Machine
 	at      uint64         // the entry's index
+	term    uint64         // and its term
 	batch   *entry.Batch   // its ID is the seed of its random numbers
 	replies []*resp.Writer // one for each proposal, or nil
 	now     int64
@@ -106,6 +107,7 @@ func (a *applier) proposal(i int) {
 		a.m.events.Client = p.Client
 	}
 	switch piece, is := pieces.Of(p); {
+	case p.Ticket.Term != 0 && p.Ticket.Term != a.term: // its follower may have sent it again
 	case is:
 		a.piece(i, piece, w)
 	case p.System:

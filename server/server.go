@@ -47,6 +47,8 @@ type Options struct {
 	// UsersFile is where the node keeps the users that were last in force; empty means
 	// nowhere.
 	UsersFile string
+	// Face is that of the main port, and of HTTP.
+	Face session.Face
 	// DebugCommand is enable-debug-command: yes, local, or anything else for no.
 	DebugCommand string
 	// Wrote, if set, is called with how long the client waited for each write. Writes in a
@@ -95,7 +97,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s := &Server{refusals: make(chan struct{}, maxRefusals)}
 	s.shared = &session.Shared{
 		NodeID: o.NodeID, Replicator: rep, Machine: m, Settings: o.Settings, Stats: stats.New(now), Slowlog: o.Slowlog, Latency: o.Latency,
-		Log: o.Logger, Now: o.Now, Started: now, Debug: o.DebugCommand, Wrote: o.Wrote,
+		Log: o.Logger, Now: o.Now, Started: now, Face: o.Face, Debug: o.DebugCommand, Wrote: o.Wrote,
 	}
 	s.shared.Cut, s.cut = context.WithCancel(context.Background())
 	s.shared.Stopping, s.stop = context.WithCancel(context.Background())

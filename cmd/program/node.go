@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"net"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -15,17 +13,13 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster"
-	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server"
-	"github.com/raftkv/raftkv/server/certs"
-	"github.com/raftkv/raftkv/server/commands"
 	"github.com/raftkv/raftkv/server/config"
 	"github.com/raftkv/raftkv/server/httpapi"
 	"github.com/raftkv/raftkv/server/latency"
 	"github.com/raftkv/raftkv/server/metrics"
 	"github.com/raftkv/raftkv/server/settings"
-	"github.com/raftkv/raftkv/server/slowlog"
 )
 
 // A node may take ten seconds to end. These are the parts: to hand over leadership, to
@@ -38,9 +32,6 @@ const (
 	endTimeout   = 9800 * time.Millisecond
 )
 
-// httpBodies is how much memory the bodies of all HTTP requests may use together.
-const httpBodies = 1 << 30
-
 // process is a running node and all its parts.
 type process struct {
 	cfg        *config.Config
@@ -52,7 +43,7 @@ type process struct {
 	server     *server.Server
 	http       *httpapi.Server
 	metrics    *metrics.Registry
-	resp, web  net.Listener
+	ports      listeners
 	secrets    secrets
 	serving    sync.WaitGroup
 	failed     chan error    // a listener that failed
@@ -112,21 +103,14 @@ func (p *process) start() (err error) {
 	if err := p.secrets.open(p.cfg, p.log); err != nil {
 		return err
 	}
-	if p.resp, err = p.listenFor("--resp-addr", p.cfg.RESPAddr, certs.RESPWords); err != nil {
-		return err
-	}
-	if p.web, err = p.listenFor("--http-addr", p.cfg.HTTPAddr, certs.HTTPWords); err != nil {
-		p.resp.Close()
-		return err
-	}
 	defer func() {
 		if err != nil {
-			p.resp.Close()
-			p.web.Close()
+			p.closePorts()
 		}
 	}()
-	p.cfg.RESPAdvertise = announced(p.cfg.RESPAdvertise, p.resp)
-	p.cfg.HTTPAdvertise = announced(p.cfg.HTTPAdvertise, p.web)
+	if err := p.openPorts(); err != nil {
+		return err
+	}
 	if err := p.openNode(); err != nil {
 		return err
 	}
@@ -150,98 +134,9 @@ func (p *process) start() (err error) {
 		defer cancel()
 		return errors.Join(err, p.node.Stop(ctx))
 	}
-	p.serve("RESP", func() error { return p.server.Serve(p.resp) })
-	p.serve("HTTP", func() error { return p.http.Serve(p.web) })
-	p.log.Info("node started", "version", p.ver, "commit", p.build, "data-dir", p.cfg.DataDir,
-		"resp", p.resp.Addr().String(), "http", p.web.Addr().String(), "raft", p.cfg.RaftAddr)
+	p.servePorts()
+	p.log.With("version", p.ver, "commit", p.build, "data-dir", p.cfg.DataDir).Info("node started", p.addresses()...)
 	return nil
-}
-
-func (p *process) openNode() (err error) {
-	p.node, err = cluster.Open(cluster.Config{
-		NodeID: p.cfg.NodeID, DataDir: p.cfg.DataDir, Join: p.cfg.Join, LeaderWait: p.cfg.LeaderWait, Logger: p.log,
-		RaftAddr: p.cfg.RaftAddr, RaftAdvertise: p.cfg.RaftAdvertise,
-		RESPAdvertise: p.cfg.RESPAdvertise, HTTPAdvertise: p.cfg.HTTPAdvertise,
-		OnBatch: p.metrics.Batch, OnDiskWrite: func(took time.Duration) { p.latency.Observe(latency.DiskWrite, took) },
-		DiskReserve: int64(p.cfg.DiskReserve), AuditInterval: p.cfg.AuditInterval,
-		LogStore: logstore.Kind(p.cfg.LogStore), Network: cluster.Network(p.cfg.Network),
-		TLS: p.secrets.betweenNodes(), JoinToken: string(p.cfg.JoinToken),
-	}, p.machine)
-	var onAddress *net.OpError
-	if errors.Is(err, syscall.EADDRINUSE) || errors.As(err, &onAddress) {
-		return explainListen("--raft-addr", p.cfg.RaftAddr, err)
-	}
-	var onPath *fs.PathError
-	if errors.As(err, &onPath) {
-		return fmt.Errorf("data dir %s cannot be used: %w: correct that, or choose another --data-dir", p.cfg.DataDir, onPath)
-	}
-	return err
-}
-
-// makeServers makes the servers for Redis and HTTP clients.
-func (p *process) makeServers() {
-	p.server = server.New(server.Options{
-		NodeID: p.cfg.NodeID, Settings: p.settings(), Notify: p.notify, Slowlog: slowlog.New(p.cfg.SlowlogSlower, p.cfg.SlowlogLen), Latency: &p.latency,
-		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absolute(p.cfg.DataDir), "users.json"),
-		DebugCommand: p.cfg.DebugCommand, Wrote: p.metrics.Write, Logger: p.log,
-		Process: commands.Process{
-			Version: p.ver, Commit: p.build, ConfigFile: p.cfg.ConfigFile, DataDir: absolute(p.cfg.DataDir), TLS: p.secrets.shown(p.cfg),
-			RoomFor: func(clients int64) int64 { return roomFor(clients, p.share.http, p.log) },
-			Crash:   crash, Stop: p.askToStop, LogLevel: p.level, Wall: p.node.Wall,
-		},
-	}, p.node, p.machine)
-	p.watch()
-	local := p.server.NewLocal()
-	p.http = httpapi.New(httpapi.Options{
-		Executor: local, Cluster: p.node, Metrics: p.metrics.Handler(),
-		Denies: p.server.Denies, Users: p.server,
-		MaxValue: local.MaxValue, CheckID: config.CheckNodeID, CheckAddress: config.CheckDialable,
-		Secure: p.secrets.clients != nil, MaxConnections: p.share.http, MaxBodies: httpBodies, Logger: p.log,
-	})
-}
-
-// settings has what CONFIG SET can change while the node runs.
-func (p *process) settings() *settings.Settings {
-	s := settings.New()
-	s.Protected.Store(p.cfg.ProtectedMode != "no")
-	s.MaxClients.Store(int64(p.share.redis))
-	s.Timeout.Store(int64(p.cfg.Timeout))
-	s.KeepAlive.Store(int64(p.cfg.TCPKeepAlive))
-	s.MaxBulk.Store(min(int64(p.cfg.MaxBulk), settings.LargestBulk))
-	s.MaxCommand.Whole, s.MaxCommand.InPieces = cluster.MaxCommand, cluster.MaxLarge
-	s.MaxMemory.Store(int64(p.cfg.MaxMemory))
-	s.Policy = p.cfg.Policy
-	for i := range settings.Inerts {
-		one := &settings.Inerts[i]
-		if value, given := p.cfg.Kept[one.Name]; given && s.Kept.Set(one, value) {
-			one.Tell(p.log)
-		}
-	}
-	s.MaxQuery.Store(int64(p.cfg.QueryLimit))
-	s.Output.Store(&p.output)
-	return s
-}
-
-// watch connects the metrics to their sources.
-func (p *process) watch() {
-	p.metrics.Watch(metrics.Source{
-		Connections: func() (c metrics.Connections) {
-			c.Open, c.Accepted, c.Rejected = p.server.Connections()
-			return c
-		},
-		Commands: p.server.Calls,
-		Databases: func() []metrics.Database {
-			var dbs []metrics.Database
-			for _, db := range p.machine.Stats().Databases {
-				dbs = append(dbs, metrics.Database{Keys: db.Keys, Expires: db.Expires})
-			}
-			return dbs
-		},
-		Bytes:        func() int64 { return p.machine.Stats().Bytes },
-		Status:       p.node.Status,
-		LastSnapshot: p.node.LastSnapshot,
-		Version:      p.ver, Commit: p.build,
-	})
 }
 
 // serve runs a listener. If it fails by itself, the node ends.

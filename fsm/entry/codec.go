@@ -17,7 +17,8 @@ import (
 //	ahead            signed, if flagged; otherwise 0
 //	count of proposals, then for each
 //	  flags          atomic, system, has database, has watches, several databases; from
-//	                 version 5 on: waits, waits later, has callers
+//	                 version 5 on: waits, waits later, has callers; from version 6 on: has a ticket
+//	  ticket         if flagged: its term, and its number in 8 bytes
 //	  database       if flagged; otherwise 0
 //	  watches        if flagged: count, then for each: database, key, version
 //	  count of commands, then for each: its database, if flagged as several; count
@@ -48,6 +49,7 @@ const (
 	flagWaits
 	flagLater
 	flagCallers
+	flagTicket
 
 	firstProposalFlags = flagAtomic | flagSystem | flagDB | flagWatches | flagSeveralDBs
 )
@@ -61,7 +63,7 @@ var (
 )
 
 // Append appends the binary form of b to dst. It leaves out Read commands, and proposals
-// that have no others: they change nothing on any node.
+// that have no others and no ticket: they change nothing on any node.
 func Append(dst []byte, b *Batch) []byte {
 	dst = binary.AppendUvarint(dst, uint64(b.Version))
 	var flags uint64
@@ -76,13 +78,13 @@ func Append(dst []byte, b *Batch) []byte {
 	}
 	count := 0
 	for i := range b.Proposals {
-		if b.Proposals[i].logged() > 0 {
+		if b.Proposals[i].inLog(b.Version) {
 			count++
 		}
 	}
 	dst = binary.AppendUvarint(dst, uint64(count))
 	for i := range b.Proposals {
-		if p := &b.Proposals[i]; p.logged() > 0 {
+		if p := &b.Proposals[i]; p.inLog(b.Version) {
 			dst = p.append(dst, b.Version)
 		}
 	}
@@ -96,6 +98,9 @@ const HeadSize = 5*binary.MaxVarintLen64 + 8
 func (p *Proposal) Size() int {
 	const number = binary.MaxVarintLen32 // enough for every count and length
 	n := 4 * number
+	if p.Ticket.Term != 0 {
+		n += binary.MaxVarintLen64 + 8
+	}
 	for i := range p.Watches {
 		n += 2*number + len(p.Watches[i].Key) + binary.MaxVarintLen64
 	}
@@ -112,6 +117,14 @@ func (p *Proposal) Size() int {
 		}
 	}
 	return n
+}
+
+// inLog says whether the proposal goes into the binary form. One with a ticket does even if it
+// only reads: its follower reads at that place.
+func (p *Proposal) inLog(version uint16) bool { return p.logged() > 0 || p.hasTicket(version) }
+
+func (p *Proposal) hasTicket(version uint16) bool {
+	return p.Ticket.Term != 0 && version >= TicketVersion
 }
 
 // logged is the number of commands that go into the binary form.
@@ -151,7 +164,13 @@ func (p *Proposal) append(dst []byte, version uint16) []byte {
 	if p.tellsCallers() && version >= WaitsVersion {
 		flags |= flagCallers
 	}
+	if p.hasTicket(version) {
+		flags |= flagTicket
+	}
 	dst = binary.AppendUvarint(dst, flags)
+	if flags&flagTicket != 0 {
+		dst = binary.LittleEndian.AppendUint64(binary.AppendUvarint(dst, p.Ticket.Term), p.Ticket.Number)
+	}
 	if p.DB != 0 {
 		dst = appendDB(dst, p.DB)
 	}
@@ -297,6 +316,9 @@ func (d *decoder) batch(ps []Proposal) Batch {
 	if version >= WaitsVersion {
 		d.known |= flagWaits | flagLater | flagCallers
 	}
+	if version >= TicketVersion {
+		d.known |= flagTicket
+	}
 	flags := d.flags(known)
 	b := Batch{Version: uint16(version), ID: d.fixed(), Now: d.signed(), Proposals: ps}
 	if flags != 0 {
@@ -322,6 +344,11 @@ func (d *decoder) batch(ps []Proposal) Batch {
 func (d *decoder) proposal() Proposal {
 	flags := d.flags(d.known)
 	p := Proposal{Atomic: flags&flagAtomic != 0, System: flags&flagSystem != 0, Waits: flags&flagWaits != 0, Later: flags&flagLater != 0}
+	if flags&flagTicket != 0 {
+		if p.Ticket = (Ticket{Term: d.number(), Number: d.fixed()}); p.Ticket.Term == 0 {
+			d.corrupt("a ticket has no term")
+		}
+	}
 	if flags&flagDB != 0 {
 		p.DB = d.db()
 	}

@@ -10,6 +10,9 @@ const WallVersion = 4
 // WaitsVersion is the first version whose entries have blocking commands that wait.
 const WaitsVersion = 5
 
+// TicketVersion is the first version whose entries have proposals that a follower forwarded.
+const TicketVersion = 6
+
 // Batch is one log entry.
 type Batch struct {
 	// Version is the cluster version of the node that wrote the entry. A program that
@@ -43,7 +46,9 @@ type Proposal struct {
 	Waits bool
 	// Later marks a Waits that found nothing when it came, in an earlier entry or without one. It
 	// does not run at its own place, but only after a command that brings something for it.
-	Later    bool
+	Later bool
+	// Ticket is set if a follower has forwarded the proposal. Below TicketVersion it is left out.
+	Ticket   Ticket
 	Watches  []Watch
 	Commands []Command
 	// Whole is set in the last piece of a large proposal: it is that proposal. Only the
@@ -56,6 +61,15 @@ type Proposal struct {
 	// Client is the connection that asked. It is for the node that proposed, and left out of
 	// the binary form.
 	Client int64
+}
+
+// Ticket lets a follower recognize its proposal in the log. The zero value is none.
+type Ticket struct {
+	// Term is that of the leader that it was sent to. In an entry of another term the proposal
+	// does nothing. So once a later term has begun, the follower may send it again.
+	Term uint64
+	// Number is different for each proposal of all nodes.
+	Number uint64
 }
 
 // Watch is a watched key and the version that it had at WATCH.

@@ -33,6 +33,7 @@ type Config struct {
 	RESPAdvertise string        `group:"addresses" name:"resp-advertise" placeholder:"HOST:PORT" help:"Address at which Redis clients reach this node (default: --resp-addr)."`
 	HTTPAdvertise string        `group:"addresses" name:"http-advertise" placeholder:"HOST:PORT" help:"Address at which HTTP clients reach this node (default: --http-addr)."`
 	Network       string        `group:"addresses" enum:"lan,wan" default:"lan" help:"Network between the members: lan (round trips up to about 20 ms) or wan (up to about 150 ms). It sets how soon a silent leader is replaced. Use the same on all members."`
+	FollowerMode  string        `group:"clients" enum:"redirect,forward" default:"redirect" help:"What a follower does with a command for the leader: redirect answers MOVED, as a Redis cluster does; forward has it done, so that every node looks like a single Redis."`
 	DebugCommand  string        `group:"clients" name:"enable-debug-command" enum:"no,yes,local" default:"no" help:"yes allows the DEBUG command, which can crash the node or keep it from serving; local allows it only from this machine."`
 	LeaderWait    time.Duration `group:"clients" placeholder:"DURATION" help:"How long a request waits for a leader before it is refused (default: 3s, or 10s with --network wan)."`
 	RequirePass   Secret        `group:"clients" name:"requirepass" placeholder:"PASSWORD" help:"Password for Redis clients and HTTP, until the cluster has its own (CONFIG SET requirepass). Better set in the environment or the file: other users of this machine can read flags."`
@@ -228,26 +229,6 @@ func checkLogStore(kind *string) error {
 	if *kind != "" && !slices.Contains(logStores, *kind) {
 		return Usagef("--log-store must be bolt or segments, not %q", *kind)
 	}
-	return nil
-}
-
-// checkJoin checks --join and drops this node's own address, so that all nodes can
-// have the same list. If no other address is left, --join has no effect.
-func (c *Config) checkJoin() error {
-	var others []string
-	for _, addr := range c.Join {
-		addr = strings.TrimSpace(addr)
-		if addr == "" && len(c.Join) > 1 {
-			continue // a template may leave a comma at the end
-		}
-		if err := CheckDialable(addr); err != nil {
-			return Usagef("--join: %v", err)
-		}
-		if !c.isOwnRaft(addr) {
-			others = append(others, addr)
-		}
-	}
-	c.Join = others
 	return nil
 }
 

@@ -49,6 +49,7 @@ func (sh *Shared) RunForwarded(ctx context.Context, c api.Caller, args [][]byte)
 	session := newSession(sh, nil)
 	defer session.cancel()
 	session.trust()
+	session.face = Cluster
 	session.SetDB(c.DB)
 	session.SetProto(c.Proto)
 	if len(args) > 1 && string(args[0]) == forwardedExec {

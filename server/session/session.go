@@ -40,6 +40,7 @@ type Session struct {
 	cancel context.CancelFunc
 	ended  func() // is called last
 
+	face       Face
 	db         int
 	readonly   bool // READONLY: keyed reads are answered here, even on a follower
 	replies    ReplyMode
@@ -63,7 +64,7 @@ type Session struct {
 
 // newSession makes the session of a connection; with conn nil, one that has none.
 func newSession(sh *Shared, conn net.Conn) *Session {
-	s := &Session{Shared: sh, conn: conn}
+	s := &Session{Shared: sh, conn: conn, face: sh.Face}
 	s.ctx, s.cancel = context.WithCancel(sh.Cut)
 	s.out = newOutput(conn, sh.Stats, sh.Settings.Output.Load)
 	s.segment.init(s)

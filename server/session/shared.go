@@ -42,6 +42,8 @@ type Shared struct {
 	Log        *slog.Logger
 	Now        func() time.Time
 	Started    time.Time
+	// Face is that of the main port, and of HTTP.
+	Face Face
 	// Debug is enable-debug-command: yes, local, or anything else for no.
 	Debug string
 	// Wrote, if set, is called with how long the client waited for each write. Writes in a
