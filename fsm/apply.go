@@ -107,7 +107,7 @@ func (a *applier) proposal(i int) {
 		a.m.events.Client = p.Client
 	}
 	switch piece, is := pieces.Of(p); {
-	case p.Ticket.Term != 0 && p.Ticket.Term != a.term: // its follower may have sent it again
+	case p.Ticket.Term != 0 && p.Ticket.Term != a.term && a.batch.Version >= entry.TicketVersion: // its follower may have sent it again
 	case is:
 		a.piece(i, piece, w)
 	case p.System:

@@ -32,6 +32,7 @@ func (a *applier) removeDue(most int) {
 // removeMore removes more after the entry's commands. A command gives an expiry time to
 // at most one key, but to any number of fields, so fields are counted.
 func (a *applier) removeMore() {
+	a.m.once.Expire(a.now, mostDue+moreDue+duePerCommand*int(a.logged))
 	given := a.m.keys.TakeTimesGiven()
 	switch {
 	case a.version() < moreDueVersion:

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/once"
 	"github.com/raftkv/raftkv/fsm/pieces"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -22,6 +23,7 @@ type Machine struct {
 	keys  *keyspace.Space // guarded by mu
 	ahead ahead           // guarded by mu; for writes; empty between two entries
 	shelf pieces.Shelf    // guarded by mu; large proposals that still lack pieces
+	once  *once.Memory    // guarded by mu; what must not be done again
 
 	// brief is only held for a moment. So what it guards can be read while a long command
 	// holds mu. To hold both, lock mu first.
@@ -69,7 +71,7 @@ type Position struct{ Index, Term uint64 }
 
 // New returns an empty Machine.
 func New() *Machine {
-	m := &Machine{keys: keyspace.New([16]byte{}), shown: &shown{}}
+	m := &Machine{keys: keyspace.New([16]byte{}), once: new(once.Memory), shown: &shown{}}
 	m.draw, m.ahead.members = m.drawChance, true
 	m.scripts.known = new(script.Known)
 	return m
@@ -102,6 +104,9 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 	due, ok := m.keys.NextDue()
 	ok = ok && state.ExpiresActively()
 	if end, waits := m.shelf.Due(); waits && (!ok || end < due) {
+		due, ok = end, true
+	}
+	if end, some := m.once.Due(); some && (!ok || end < due) {
 		due, ok = end, true
 	}
 	m.tellEvents(at, state)

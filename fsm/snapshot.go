@@ -1,11 +1,13 @@
 package fsm
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"io"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/once"
 	"github.com/raftkv/raftkv/fsm/pieces"
 	"github.com/raftkv/raftkv/fsm/snapshot"
 )
@@ -35,6 +37,7 @@ func (m *Machine) Snapshot() *Snapshot {
 		Pieces:    m.shelf.Parts(),
 		Scripts:   m.scripts.freeze(),
 		Libraries: m.scripts.known.Libraries.Codes(),
+		Once:      m.once.Freeze(),
 	}}
 }
 
@@ -45,6 +48,7 @@ func (s *Snapshot) Release() {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	s.state.Keys.Release()
+	s.state.Once.Release()
 }
 
 // Position returns the position that the snapshot was taken at.
@@ -92,7 +96,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	defer m.mu.Unlock()
 	m.replace(loaded.Space, loaded.System)
 	m.shelf = pieces.Load(loaded.Pieces)
-	m.scripts.known = known
+	m.scripts.known, m.once = known, cmp.Or(loaded.Once, new(once.Memory))
 	m.publish(Position{Index: loaded.Index, Term: loaded.Term}, loaded.Now, loaded.System)
 	return nil
 }
@@ -127,6 +131,6 @@ func (m *Machine) BecomeAt(other *Machine, at Position) bool {
 func (m *Machine) becomeLocked(other *Machine) {
 	s := other.look()
 	m.replace(other.keys, s.system)
-	m.shelf, m.scripts.known = other.shelf, other.scripts.known
+	m.shelf, m.scripts.known, m.once = other.shelf, other.scripts.known, other.once
 	m.publish(s.at, s.now, s.system)
 }

@@ -23,7 +23,8 @@ import (
 //	  watches        if flagged: count, then for each: database, key, version
 //	  count of commands, then for each: its database, if flagged as several; count
 //	                 of arguments, each as length and bytes; its caller, if flagged: flags
-//	                 (is full, has rights) and the rights, if flagged
+//	                 (is full, has rights; from version 6 on: has a user), then the rights and the
+//	                 user, if flagged
 //
 // A new optional field gets a flag bit of its own. A program that does not know the bit
 // stops with ErrVersion instead of misreading the rest. There is no checksum: the log
@@ -35,8 +36,9 @@ const flagAhead = 1 // of the batch
 const (
 	flagFull = 1 << iota
 	flagRights
+	flagUser
 
-	callerFlags = flagFull | flagRights
+	firstCallerFlags = flagFull | flagRights
 )
 
 // The flags of a proposal.
@@ -113,7 +115,7 @@ func (p *Proposal) Size() int {
 			n += number + len(arg)
 		}
 		if c := p.Commands[i].Caller; c != nil {
-			n += 2*number + len(c.Rights)
+			n += 3*number + len(c.Rights) + len(c.User)
 		}
 	}
 	return n
@@ -161,7 +163,7 @@ func (p *Proposal) append(dst []byte, version uint16) []byte {
 	if p.Later && version >= WaitsVersion {
 		flags |= flagLater
 	}
-	if p.tellsCallers() && version >= WaitsVersion {
+	if p.tellsCallers(version) && version >= WaitsVersion {
 		flags |= flagCallers
 	}
 	if p.hasTicket(version) {
@@ -183,7 +185,7 @@ func (p *Proposal) append(dst []byte, version uint16) []byte {
 			dst = binary.AppendUvarint(dst, w.Version)
 		}
 	}
-	return p.appendCommands(dst, flags)
+	return p.appendCommands(dst, flags, version)
 }
 
 // severalDBs says whether a logged command runs in another database than the proposal's.
@@ -197,26 +199,29 @@ func (p *Proposal) severalDBs() bool {
 }
 
 // tellsCallers says whether a logged command has a caller of whom there is something to tell.
-func (p *Proposal) tellsCallers() bool {
+func (p *Proposal) tellsCallers(version uint16) bool {
 	for i := range p.Commands {
-		if c := &p.Commands[i]; !c.Read && c.Caller.flags() != 0 {
+		if c := &p.Commands[i]; !c.Read && c.Caller.flags(version) != 0 {
 			return true
 		}
 	}
 	return false
 }
 
-func (c *Caller) flags() (f uint64) {
+func (c *Caller) flags(version uint16) (f uint64) {
 	if c != nil && c.Full {
 		f = flagFull
 	}
 	if c != nil && len(c.Rights) > 0 {
 		f |= flagRights
 	}
+	if c != nil && len(c.User) > 0 && version >= OnceVersion {
+		f |= flagUser
+	}
 	return f
 }
 
-func (p *Proposal) appendCommands(dst []byte, flags uint64) []byte {
+func (p *Proposal) appendCommands(dst []byte, flags uint64, version uint16) []byte {
 	dst = binary.AppendUvarint(dst, uint64(p.logged()))
 	for i := range p.Commands {
 		if p.Commands[i].Read {
@@ -230,17 +235,20 @@ func (p *Proposal) appendCommands(dst []byte, flags uint64) []byte {
 			dst = appendBytes(dst, arg)
 		}
 		if flags&flagCallers != 0 {
-			dst = appendCaller(dst, p.Commands[i].Caller)
+			dst = appendCaller(dst, p.Commands[i].Caller, version)
 		}
 	}
 	return dst
 }
 
-func appendCaller(dst []byte, c *Caller) []byte {
-	flags := c.flags()
+func appendCaller(dst []byte, c *Caller, version uint16) []byte {
+	flags := c.flags(version)
 	dst = binary.AppendUvarint(dst, flags)
 	if flags&flagRights != 0 {
 		dst = appendBytes(dst, c.Rights)
+	}
+	if flags&flagUser != 0 {
+		dst = appendBytes(dst, c.User)
 	}
 	return dst
 }
@@ -292,8 +300,8 @@ type decoder struct {
 	err  error
 	cmds slab[Command]
 	args slab[[]byte]
-	// known are the flags that a proposal can have in this version.
-	known uint64
+	// known are the flags that a proposal can have in this version, callerFlags those of a caller.
+	known, callerFlags uint64
 }
 
 func (d *decoder) begin(data []byte) {
@@ -318,6 +326,10 @@ func (d *decoder) batch(ps []Proposal) Batch {
 	}
 	if version >= TicketVersion {
 		d.known |= flagTicket
+	}
+	d.callerFlags = firstCallerFlags
+	if version >= OnceVersion {
+		d.callerFlags |= flagUser
 	}
 	flags := d.flags(known)
 	b := Batch{Version: uint16(version), ID: d.fixed(), Now: d.signed(), Proposals: ps}
@@ -386,13 +398,16 @@ func (d *decoder) proposal() Proposal {
 
 // caller returns nil if there is nothing to tell of the caller.
 func (d *decoder) caller() *Caller {
-	flags := d.flags(callerFlags)
+	flags := d.flags(d.callerFlags)
 	if flags == 0 {
 		return nil
 	}
 	c := &Caller{Full: flags&flagFull != 0}
 	if flags&flagRights != 0 {
 		c.Rights = d.bytes()
+	}
+	if flags&flagUser != 0 {
+		c.User = d.bytes()
 	}
 	return c
 }

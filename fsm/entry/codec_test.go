@@ -104,6 +104,16 @@ func TestRoundTrip(t *testing.T) {
 			}}, {Commands: []Command{by(nil)}}, {Commands: []Command{cmd("A")}}},
 		},
 		{
+			name: "tickets, also of one that only reads",
+			in:   []Proposal{{Ticket: Ticket{math.MaxUint64, math.MaxUint64}, DB: 1, Commands: []Command{cmd("A")}}, {Ticket: Ticket{Term: 1}, Commands: []Command{read("R")}}},
+			want: []Proposal{{Ticket: Ticket{math.MaxUint64, math.MaxUint64}, DB: 1, Commands: []Command{cmd("A")}}, {Ticket: Ticket{Term: 1}, Commands: []Command{}}},
+		},
+		{
+			name: "users",
+			in:   []Proposal{{Commands: []Command{by(&Caller{User: []byte("u")}), by(&Caller{User: []byte("v"), Rights: []byte("r")}), cmd("A")}}},
+			want: []Proposal{{Commands: []Command{by(&Caller{User: []byte("u")}), by(&Caller{User: []byte("v"), Rights: []byte("r")}), cmd("A")}}},
+		},
+		{
 			name: "databases that cannot be",
 			in:   []Proposal{{DB: -1, Watches: []Watch{{DB: math.MinInt32, Key: []byte("w")}}, Commands: []Command{cmd("A")}}},
 			want: []Proposal{{DB: -1, Watches: []Watch{{DB: math.MinInt32, Key: []byte("w")}}, Commands: []Command{cmd("A")}}},
@@ -188,6 +198,27 @@ func TestWaitsHasItsVersion(t *testing.T) {
 	}
 }
 
+// TestTicketsAndUsersHaveTheirVersion: below it they are not written, and an entry that has them is refused.
+func TestTicketsAndUsersHaveTheirVersion(t *testing.T) {
+	const head = "\x00" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x04" + "\x01"
+	for want, p := range map[string]Proposal{
+		"\x80\x02" + "\x03\x09\x00\x00\x00\x00\x00\x00\x00" + "\x01\x01\x01S": {Ticket: Ticket{3, 9}, Commands: []Command{cmd("S")}},
+		"\x80\x01" + "\x01\x01\x01S" + "\x04\x01u":                            {Commands: []Command{by(&Caller{User: []byte("u")})}},
+	} {
+		for version, want := range map[uint16]string{5: "\x05" + head + "\x00\x01\x01\x01S", 6: "\x06" + head + want} {
+			if got := Append(nil, &Batch{Version: version, ID: 1, Now: 2, Proposals: []Proposal{p}}); string(got) != want {
+				t.Errorf("version %d: got  %x\nwant %x", version, got, want)
+			}
+		}
+		if _, err := Decode([]byte("\x05" + head + want)); !errors.Is(err, ErrVersion) {
+			t.Errorf("%x at version 5: got error %v", want, err)
+		}
+	}
+	if _, err := Decode([]byte("\x06" + head + "\x80\x02" + "\x00\x09\x00\x00\x00\x00\x00\x00\x00" + "\x00")); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("a ticket without a term: got error %v", err)
+	}
+}
+
 func TestManyCommandsShareNothing(t *testing.T) {
 	b := &Batch{Version: Version}
 	for i := range 1000 {
@@ -225,7 +256,7 @@ func TestDecodeRefuses(t *testing.T) {
 		{"a newer version", change(0, Version+1), ErrVersion},
 		{"unknown batch flag", change(1, 2), ErrVersion},
 		{"a batch flag that came later", append([]byte{WallVersion - 1}, change(1, flagAhead)[1:]...), ErrVersion},
-		{"unknown proposal flag", slices.Concat(good[:headLen+1], []byte{0x80, 0x02}, good[headLen+2:]), ErrVersion},
+		{"unknown proposal flag", slices.Concat(good[:headLen+1], []byte{0x80, 0x04}, good[headLen+2:]), ErrVersion},
 		{"a proposal flag that came later", append([]byte{WaitsVersion - 1}, change(headLen+1, flagWaits)[1:]...), ErrVersion},
 		{"more proposals than bytes", change(headLen, 0x7f), ErrCorrupt},
 		{"one proposal more", change(headLen, 2), ErrCorrupt},
@@ -271,6 +302,9 @@ func FuzzDecode(f *testing.F) {
 		DB: 1, Atomic: true, System: true, Watches: []Watch{{DB: 1, Key: []byte("w"), Version: 300}},
 		Commands: []Command{cmd("SET", "k", "v"), cmd("GET", "k")},
 	}, {Commands: []Command{cmd("PING"), in(7, cmd("PING"))}}, {Waits: true, Commands: []Command{cmd("BLPOP", "k", "0")}}, {Commands: []Command{by(&Caller{Rights: []byte("r"), Full: true})}}}}))
+	f.Add(Append(nil, &Batch{Version: Version, Proposals: []Proposal{
+		{Ticket: Ticket{3, 9}, Commands: []Command{by(&Caller{User: []byte("u")})}}, {Ticket: Ticket{4, 1}},
+	}}))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		b, err := Decode(data)
 		if err != nil {

@@ -13,6 +13,9 @@ const WaitsVersion = 5
 // TicketVersion is the first version whose entries have proposals that a follower forwarded.
 const TicketVersion = 6
 
+// OnceVersion is the first version whose entries say which user has sent a command.
+const OnceVersion = 6
+
 // Batch is one log entry.
 type Batch struct {
 	// Version is the cluster version of the node that wrote the entry. A program that
@@ -97,13 +100,16 @@ type Command struct {
 	// Took is how many microseconds the command ran on the proposing node, 0 if that was not
 	// measured because it is short. The Machine sets it. It is not in the binary form.
 	Took uint32
-	// Caller is set for a command that runs a script.
+	// Caller is set for a command that runs a script, or that belongs to a user's session.
 	Caller *Caller
 }
 
-// Caller is what a script has to know of who called it. It never changes, so commands may share
+// Caller is what a command has to know of who called it. It never changes, so commands may share
 // one.
 type Caller struct {
+	// User tells the owners of sessions and idempotency keys apart. Below OnceVersion it is
+	// left out.
+	User []byte
 	// Rights are what the user may do, in the form of package rights. Empty: everything.
 	Rights []byte
 	// Full says that the keyspace is larger than maxmemory on the leader, which cannot evict

@@ -71,6 +71,8 @@ func (l *loader) section(tag byte) bool {
 		l.readScripts()
 	case tag == secLibraries:
 		l.readLibraries()
+	case tag == secOnce:
+		l.readOnce()
 	case tag == secTokens:
 		l.readTokens()
 	case tag == secWall:

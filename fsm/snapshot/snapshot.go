@@ -8,6 +8,7 @@ import (
 	"errors"
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/once"
 	"github.com/raftkv/raftkv/fsm/pieces"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -36,6 +37,7 @@ const (
 	secPieces    = 10 // count, then each incomplete proposal (see pieces.go)
 	secScripts   = 11 // the scripts that the cluster knows (see scripts.go)
 	secLibraries = 12 // the libraries of functions (see libraries.go)
+	secOnce      = 13 // sessions, idempotency keys and the last fencing number (see once.go)
 )
 
 // The flags of a chunk.
@@ -86,7 +88,8 @@ type Frozen struct {
 	Keys      *keyspace.Snapshot
 	Pieces    []pieces.Part
 	Scripts   Scripts
-	Libraries [][]byte // the code of the libraries of functions
+	Libraries [][]byte     // the code of the libraries of functions
+	Once      *once.Frozen // may be nil
 }
 
 // Loaded is a state that was read.
@@ -96,5 +99,6 @@ type Loaded struct {
 	Space     *keyspace.Space
 	Pieces    []pieces.Part
 	Scripts   Scripts
-	Libraries [][]byte // the code of the libraries of functions
+	Libraries [][]byte     // the code of the libraries of functions
+	Once      *once.Memory // nil if there is nothing
 }

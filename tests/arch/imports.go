@@ -29,6 +29,7 @@ var rooms = []room{
 	{"fsm/entry", nil},
 	{"fsm/system", []string{"fsm/entry"}}, // its changes are commands
 	{"fsm/pieces", []string{"fsm/entry"}}, // of proposals
+	{"fsm/once", []string{"fsm/dict"}},
 	{"fsm/keyspace", with(structures, "fsm/dict", "resp")},
 	{"fsm/rdb", nil},
 	{"fsm/commands", with(structures, "fsm/keyspace", "fsm/rdb", "fsm/script", "resp", "resp/spec")},
@@ -38,7 +39,7 @@ var rooms = []room{
 	{"fsm/lua/*", []string{"fsm/double", "fsm/lua"}}, // libraries
 	{"fsm/rights", []string{"fsm/glob", "resp", "resp/spec"}},
 	{"fsm/script", []string{"fsm/lua", "fsm/lua/*", "resp"}},
-	{"fsm/snapshot", with(structures, "fsm/keyspace", "fsm/pieces", "fsm/system")},
+	{"fsm/snapshot", with(structures, "fsm/keyspace", "fsm/once", "fsm/pieces", "fsm/system")},
 	{"fsm", []string{"fsm/*", "resp", "resp/spec"}},
 	{"cluster", []string{"fsm", "fsm/entry", "fsm/pieces", "fsm/system", "resp", "cluster/*"}},
 	{"cluster/api", []string{"fsm/entry", "fsm/system"}},

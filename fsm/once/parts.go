@@ -1,0 +1,92 @@
+package once
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/raftkv/raftkv/fsm/dict"
+)
+
+// The stored form is a row of parts. Each has its kind, numbers of 8 bytes (big endian), and
+// then bytes up to its end.
+const (
+	partFence   = 1 // the last fencing number
+	partSession = 2 // id, lifetime, its end, the highest dropped sequence number; the owner
+	partReply   = 3 // session, sequence number, checksum; the reply
+	partRequest = 4 // the two halves of the Name, the end of the lifetime, checksum; the reply
+)
+
+// Frozen is a Memory at one point in time. Any goroutine may read it while the Memory goes on.
+type Frozen struct {
+	sessions, replies, requests *table
+	fence                       uint64
+}
+
+// Freeze returns the Memory as it is now, in constant time.
+func (m *Memory) Freeze() *Frozen {
+	return &Frozen{m.sessions.Snapshot(), m.replies.Snapshot(), m.requests.Snapshot(), m.fence}
+}
+
+// Release says that nobody reads f any more. Only who may change the Memory may call it.
+func (f *Frozen) Release() {
+	f.sessions.Release()
+	f.replies.Release()
+	f.requests.Release()
+}
+
+// Empty says that there are no parts. So it is for nil.
+func (f *Frozen) Empty() bool {
+	return f == nil || f.fence == 0 && f.sessions.Len() == 0 && f.requests.Len() == 0
+}
+
+// Parts calls fn with each part of the stored form, until it returns false. fn must not keep it.
+func (f *Frozen) Parts(fn func(part []byte) bool) {
+	var part []byte
+	more := f.fence == 0 || fn(append([]byte{partFence}, number(f.fence)...))
+	each := func(t *table, kind byte, rest func(r dict.Record[dict.None]) (a, b []byte)) {
+		t.Ascend(0, func(pos uint64, r dict.Record[dict.None]) bool {
+			a, b := rest(r)
+			part = append(append(binary.BigEndian.AppendUint64(append(part[:0], kind), pos), a...), b...)
+			more = more && fn(part)
+			return more
+		})
+	}
+	whole := func(r dict.Record[dict.None]) (a, b []byte) { return r.Key, r.Data }
+	each(f.sessions, partSession, func(r dict.Record[dict.None]) (a, b []byte) { return r.Data[:8*3], r.Data[8*5:] })
+	each(f.replies, partReply, whole)
+	each(f.requests, partRequest, whole)
+}
+
+// ErrPart says that a part is none that a Memory has written.
+var ErrPart = errors.New("a session, reply or idempotency key cannot be")
+
+// Load adds the next part of a stored form.
+func (m *Memory) Load(part []byte) error {
+	has := func(kind byte, numbers int) bool { return len(part) > 8*numbers && part[0] == kind }
+	n := func(i int) uint64 { return binary.BigEndian.Uint64(part[1+8*i:]) }
+	switch {
+	case has(partFence, 1) && len(part) == 1+8 && m.fence == 0:
+		m.fence = n(0)
+	case has(partSession, 4):
+		s := Session{ID: n(0), lifetime: int64(n(1)), end: int64(n(2)), floor: n(3), owner: part[1+8*4:]}
+		if _, twice := m.session(s.ID); twice || s.lifetime <= 0 || s.end < 0 || m.sessions.Len() == MostSessions {
+			return ErrPart
+		}
+		m.save(Session{}, s)
+	case has(partReply, 3):
+		s, ok := m.session(n(0))
+		if _, twice := m.Reply(n(0), n(1)); twice || !ok || s.Forgot(n(1)) {
+			return ErrPart
+		}
+		m.Keep(n(0), n(1), replyOf(part[1+8*2:]))
+	case has(partRequest, 4):
+		name, end := Name(part[1:]), int64(n(2))
+		if _, twice := m.requests.Get(name.place()); twice || end < 0 {
+			return ErrPart
+		}
+		m.putRequest(name, replyOf(part[1+8*3:]), end)
+	default:
+		return ErrPart
+	}
+	return nil
+}
