@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -31,6 +32,7 @@ type applier struct {
 	leadership  *leadership
 	outbox      *outbox
 	rebuilds    *rebuilds
+	relayer     *relayer
 	snapshotter *snapshotter
 	terms       *terms
 
@@ -56,11 +58,13 @@ func (a *applier) Apply(l *raft.Log) any {
 		return nil
 	}
 	var writers []*resp.Writer
-	if f != nil {
-		writers = f.writers
-	}
 	marks := a.marks(l, b)
 	plant(b, f)
+	if f == nil {
+		writers = a.outbox.relayed.Claim(b, l.Term)
+	} else if writers = f.writers; slices.ContainsFunc(b.Proposals, hasTicket) {
+		a.relayer.leader.Committed(l.Index)
+	}
 	a.outbox.queue.Busy()
 	began := time.Now()
 	a.machine.Apply(at, b, writers)
@@ -74,6 +78,8 @@ func (a *applier) Apply(l *raft.Log) any {
 	a.snapshotter.recent.applied.writes.Add(writesIn(b))
 	if f != nil {
 		a.reply(f)
+	} else if writers != nil {
+		a.replyRelayed(b, writers)
 	}
 	a.snapshotter.recent.applied.bytes.Add(a.snapshotter.cadence.Weight(len(l.Data), ended.Sub(began)))
 	a.applied.index.Store(l.Index)
@@ -100,6 +106,17 @@ func (a *applier) reply(f *flight) {
 	}
 	close(f.done)
 }
+
+// replyRelayed does the same for the proposals that another node has logged for this one.
+func (a *applier) replyRelayed(b *entry.Batch, writers []*resp.Writer) {
+	var err error
+	if a.diverged.on() {
+		err = api.ErrUnknownOutcome
+	}
+	a.outbox.relayed.Answer(b, writers, err)
+}
+
+func hasTicket(p entry.Proposal) bool { return p.Ticket.Term != 0 }
 
 // plant damages an entry if a fault is switched on. Normal builds have no faults.
 func plant(b *entry.Batch, f *flight) {
@@ -219,6 +236,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 		a.diverged.installed(at)
 	}
 	a.snapshotter.recent.note(a.snapshotter.recent.applied.now(), in.bytes)
+	a.outbox.relayed.Abandon()
 	a.applied.restored.Store(at) // before index, or resolve would take a skipped index for a lost one
 	a.applied.index.Store(at)
 	a.clock.Observe(a.machine.Clocks())

@@ -38,20 +38,22 @@ const (
 	kindSuccession // asks a voter what it knows about a leader that may have ended
 	kindInvite     // a member forwards an operator's request to add a node
 	kindToken      // join tokens
+	kindOwnTerm    // kindReadIndex from a voter that tells its term
+	kindHolders    // asks how many members have the log up to an index
 )
 
 // handleCalls sets the handlers of all kinds.
 func (n *Node) handleCalls() {
 	n.handleAudits()
-	n.trans.HandleFeeds(func(f *transport.Feed) { n.publisher.hub.Accept(f) })
+	n.trans.HandleFeeds(transport.Messages, func(f *transport.Feed) { n.publisher.hub.Accept(f) })
+	n.trans.HandleFeeds(transport.Proposals, func(f *transport.Feed) { n.relayer.leader.Serve(n.ctx, f) })
+	n.trans.HandleQuick(kindOwnTerm, n.reader.answerAtOnce)
 	n.trans.HandleQuick(kindTerm, n.reader.answerTerm)
 	n.trans.HandleQuick(kindClock, n.clockWatch.answer)
-	n.trans.Handle(kindReadIndex, false, func(ctx context.Context, _ transport.Peer, _ []byte) ([]byte, error) {
-		if err := n.proposer.catchUp(ctx); err != nil {
-			return nil, err
-		}
-		return n.reader.answerIndex(ctx)
+	n.trans.Handle(kindReadIndex, false, func(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+		return n.reader.answerIndex(ctx, req)
 	})
+	handle(n.trans, kindHolders, false, func(ctx context.Context, q *holding) (any, error) { return n.holders.answer(ctx, *q) })
 	n.trans.Handle(kindForward, false, func(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
 		return n.forwarder.answer(ctx, req)
 	})

@@ -54,6 +54,21 @@ func (a *applied) cut(from uint64) {
 	}
 }
 
+// awaitApplied waits until this node has applied index.
+func (c *core) awaitApplied(ctx context.Context, index uint64) error {
+	for {
+		moved := c.applied.C()
+		if c.applied.index.Load() >= index {
+			return nil
+		}
+		select {
+		case <-moved:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
 // fail reports an error on Fatal. Only the first one counts.
 func (c *core) fail(err error) {
 	select {

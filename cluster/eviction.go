@@ -4,6 +4,8 @@ import "github.com/raftkv/raftkv/fsm/entry"
 
 // Evictor chooses keys to remove where the keyspace is larger than its limit.
 type Evictor interface {
+	// Used notes that a client of another node has used a key.
+	Used(db int, key []byte)
 	// Overfull says whether there are keys to remove. It is cheap.
 	Overfull() bool
 	// Choose returns the proposal that removes enough keys, for an entry of that many

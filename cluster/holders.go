@@ -2,8 +2,11 @@ package cluster
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -132,6 +135,41 @@ func (h *holders) await(index uint64, want int, tell func()) (stop func()) {
 			h.waiting = slices.Delete(h.waiting, i, i+1)
 		}
 	}
+}
+
+// holding asks the leader how many other members have an index.
+type holding struct {
+	Index uint64
+	Want  int // it need not answer at once while there are fewer
+}
+
+// ask asks whichever node leads.
+func (h *holders) ask(ctx context.Context, q holding) (n int, err error) {
+	for tries := 0; tries < 3; tries++ {
+		was, _ := h.reign()
+		same, cancel := h.while(ctx, func() bool {
+			now, _ := h.reign()
+			return now == was || was.Leader == ""
+		})
+		err = h.leadership.askLeader(same, request{kindHolders, q, &n}, func(ctx context.Context) (err error) {
+			n, err = h.answer(ctx, q)
+			return err
+		})
+		waited := errors.Is(err, api.ErrNoLeader) && same.Err() == nil
+		if cancel(); err == nil || waited || ctx.Err() != nil {
+			return n, err
+		}
+	}
+	return 0, api.ErrNoLeader
+}
+
+// answer is the other side of ask.
+func (h *holders) answer(ctx context.Context, q holding) (int, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	defer h.await(q.Index, q.Want, cancel)()
+	<-ctx.Done()
+	return h.count(q.Index)
 }
 
 // leads reports whether other members' answers can still come.

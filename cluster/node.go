@@ -31,7 +31,8 @@ type Node struct {
 	proposer   *proposer   // makes entries of them
 	reader     *reader     // makes reads linearizable
 	waits      *waits      // takes blocking commands
-	forwarder  *forwarder  // runs commands on the leader for clients of other nodes
+	relayer    *relayer    // takes a follower's proposals to the leader
+	forwarder  *forwarder  // runs single commands on the leader for clients of other nodes
 	publisher  *publisher  // brings published messages to all nodes
 	leadership *leadership // who leads, and whether this node may serve
 
@@ -124,7 +125,7 @@ func (n *Node) Start() error {
 	n.trans.Start()
 	for _, loop := range []func(){
 		n.proposer.propose, n.proposer.sweep, n.proposer.expire,
-		n.reader.serveLeading, n.reader.serveFollowing, n.publisher.watch,
+		n.reader.serveLeading, n.reader.serveFollowing, n.publisher.watch, n.relayer.watch,
 		n.succession.watch, n.claims.Watch,
 		n.lifecycle.listen, n.joiner.watch, n.members.reconcile, n.announcer.watch, n.versions.watch, n.journal.watch,
 		n.snapshotter.watch, n.audits.watch, n.divergedWatch.watch, n.clockWatch.watch,
@@ -159,6 +160,7 @@ func (n *Node) Stop(ctx context.Context) error {
 		n.wg.Wait()
 		n.outbox.queue.Close(api.ErrShutdown)
 		n.outbox.waiters.Close(api.ErrShutdown)
+		n.outbox.relayed.Close(api.ErrShutdown)
 		err = errors.Join(err, n.trans.Close())
 		if r := n.raft.Load(); r != nil {
 			err = errors.Join(err, r.close())

@@ -1,20 +1,24 @@
 package cluster
 
 import (
+	"context"
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/cluster/batch"
 	"github.com/raftkv/raftkv/cluster/gather"
+	"github.com/raftkv/raftkv/cluster/relay"
 	"github.com/raftkv/raftkv/cluster/waiting"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/resp"
 )
 
 // outbox has this node's unanswered proposals: those that wait for the next entry, those
-// that wait for something to come, and those in the entry that is on its way.
+// that wait for something to come, those in the entry that is on its way, and those that another
+// node is to log.
 type outbox struct {
 	queue   *batch.Queue
 	waiters *waiting.List
+	relayed *relay.Follower
 	crowd   *gather.Crowd          // the clients whose proposals wait
 	takers  *gather.Crowd          // those with blocking commands, which may have to work before they come again
 	flight  atomic.Pointer[flight] // the entry on its way
@@ -26,6 +30,10 @@ func newOutbox(c *core) *outbox {
 	o := &outbox{crowd: gather.New(), takers: gather.New(), waiters: waiting.New(maxQueued)}
 	c.machine.OnSignals(o.waiters)
 	o.queue = batch.New(maxQueued, func() int { return maxProposal(c.version()) }, o.crowd.Come)
+	o.relayed = relay.NewFollower(relay.Options{
+		Committed: func(ctx context.Context, term, index uint64) { c.trans.Committed(ctx, term, index) },
+		Await:     c.awaitApplied, Version: c.machine.Version, LeaderWait: c.cfg.LeaderWait, OutcomeWait: outcomeWait,
+	})
 	return o
 }
 

@@ -44,9 +44,10 @@ func (n *Node) makeParts() error {
 	}
 	n.reader = newReader(&reader{
 		core: c, clock: n.clock, diverged: n.diverged, leadership: n.leadership, lifecycle: n.lifecycle,
-		claims: n.claims,
+		claims: n.claims, proposer: n.proposer,
 	})
 	n.waits = &waits{core: c, clock: n.clock, outbox: n.outbox, proposer: n.proposer, reader: n.reader}
+	n.relayer = newRelayer(&relayer{core: c, leadership: n.leadership, outbox: n.outbox, proposer: n.proposer, waits: n.waits})
 	claimant.leadership, claimant.reader = n.leadership, n.reader
 
 	n.succession = newSuccession(&succession{core: c, disk: n.disk, pulse: pulse, suffrage: n.suffrage, transfers: n.transfers})
@@ -100,7 +101,7 @@ func (n *Node) makeParts() error {
 	}
 	n.launcher = &launcher{core: c, disk: n.disk, succession: n.succession, claims: n.claims, terms: terms, applier: &applier{
 		core: c, audits: n.audits, book: n.book, clock: n.clock, diverged: n.diverged, leadership: n.leadership,
-		outbox: n.outbox, rebuilds: n.rebuilds, snapshotter: n.snapshotter, terms: terms,
+		outbox: n.outbox, rebuilds: n.rebuilds, relayer: n.relayer, snapshotter: n.snapshotter, terms: terms,
 	}}
 	n.lifecycle.startRaft = n.launcher.start
 	return nil

@@ -46,6 +46,10 @@ func (p *proposer) proposePiece(it *batch.Item) {
 		p.outbox.queue.Refuse([]*batch.Item{it}, api.ErrTooLarge)
 		return
 	}
+	if term, _ := p.leadership.serving(); it.Ticket.Term != 0 && it.Ticket.Term != term { // it would never be taken
+		p.outbox.queue.Refuse([]*batch.Item{it}, api.ErrOutdated)
+		return
+	}
 	if !p.rested() {
 		p.outbox.queue.PutBack([]*batch.Item{it})
 		return
@@ -62,7 +66,7 @@ func (p *proposer) proposePiece(it *batch.Item) {
 	part := piece.Proposal()
 	f := &flight{writers: []*resp.Writer{p.writer(it.Proto)}, done: make(chan struct{})}
 	if piece.Last() {
-		part.Whole, f.items = &it.Proposal.Proposal, []*batch.Item{it}
+		part.Whole, part.Ticket, f.items = &it.Proposal.Proposal, it.Ticket, []*batch.Item{it}
 	}
 	f.batch = p.newBatch([]entry.Proposal{part})
 	f.data = p.encode(&f.batch, entry.HeadSize+part.Size())

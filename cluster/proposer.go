@@ -44,16 +44,17 @@ type proposer struct {
 
 // submit hands over proposals to be logged in this order; see server.Replicator.
 func (p *proposer) submit(ps []api.Proposal) {
-	refuse := func(err error) {
-		for i := range ps {
-			ps[i].Done(nil, err)
-		}
-	}
 	if err := p.refusal(); err != nil {
-		refuse(err)
+		refuseAll(ps, err)
 		return
 	}
 	p.outbox.queue.Add(ps, time.Now().Add(p.cfg.LeaderWait))
+}
+
+func refuseAll(ps []api.Proposal, err error) {
+	for i := range ps {
+		ps[i].Done(nil, err)
+	}
 }
 
 // refusal says why this node takes no proposals; nil if it does.
@@ -199,7 +200,11 @@ func (p *proposer) newFlight(waiters []*waiting.Waiter, items []*batch.Item) *fl
 	size := entry.HeadSize
 	add := func(it *api.Proposal) {
 		ps = append(ps, it.Proposal)
-		f.writers = append(f.writers, p.writer(it.Proto))
+		if it.Ticket.Term != 0 && !it.Waits { // its follower makes the reply
+			f.writers = append(f.writers, nil)
+		} else {
+			f.writers = append(f.writers, p.writer(it.Proto))
+		}
 		size += it.Proposal.Size()
 	}
 	for _, w := range waiters {
@@ -256,7 +261,7 @@ func (p *proposer) writer(proto int) *resp.Writer {
 func (p *proposer) reuse(f *flight) {
 	const most, largest = 1024, 16 << 10
 	for _, w := range f.writers {
-		if len(p.replies) < most && cap(w.Bytes()) <= largest {
+		if w != nil && len(p.replies) < most && cap(w.Bytes()) <= largest {
 			p.replies = append(p.replies, w)
 		}
 	}

@@ -118,7 +118,7 @@ const lastWords = 100 * time.Millisecond
 // follow joins a leader until there is another one.
 func (p *publisher) follow(leader reign) {
 	ctx, cancel := context.WithTimeout(p.ctx, p.timing.heartbeat)
-	f, err := p.trans.OpenFeed(ctx, leader.Leader)
+	f, err := p.trans.OpenFeed(ctx, leader.Leader, transport.Messages)
 	cancel()
 	if err != nil {
 		p.pause(err)

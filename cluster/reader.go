@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -22,9 +24,14 @@ type reader struct {
 	leadership *leadership
 	lifecycle  *lifecycle
 	claims     *claims.Claims
+	proposer   *proposer
 
-	leading   rounds // for reads on the leader, including those that followers ask for
-	following rounds // for a follower's own reads
+	leading   rounds       // for reads on the leader, including those that followers ask for
+	following rounds       // for a follower's own reads
+	wanted    atomic.Int64 // a reader on this follower waits for the logged clock to reach this
+
+	mu     sync.Mutex
+	proven *round // guarded by mu; of the rounds that succeeded, the one that began last
 }
 
 func newReader(r *reader) *reader {
@@ -32,14 +39,14 @@ func newReader(r *reader) *reader {
 	return r
 }
 
-func (r *reader) serveLeading() { r.leading.serve(r.ctx, r.leaderRound) }
+func (r *reader) serveLeading() { r.leading.serve(r.ctx, r.noted(r.leaderRound)) }
 
-func (r *reader) serveFollowing() { r.following.serve(r.ctx, r.followerRound) }
+func (r *reader) serveFollowing() { r.following.serve(r.ctx, r.noted(r.followerRound)) }
 
 // leaderBarrier returns once everything acknowledged before the call is applied
 // here; see server.Replicator.
 func (r *reader) leaderBarrier(ctx context.Context) (now int64, err error) {
-	err = r.barrier(ctx, &r.leading, r.leadership.elsewhere)
+	_, err = r.barrier(ctx, &r.leading, r.leadership.elsewhere)
 	return r.clock.Now(), err
 }
 
@@ -53,19 +60,19 @@ func (r *reader) followerBarrier(ctx context.Context) (now int64, err error) {
 				return now, err
 			}
 		}
-		err = r.barrier(ctx, &r.following, func() error {
+		now, err = r.barrier(ctx, &r.following, func() error {
 			if r.leads() {
 				return errLeads
 			}
 			return r.leadership.absent()
 		})
 		if !errors.Is(err, errLeads) {
-			return r.machine.Now(), err
+			return now, err
 		}
 	}
 }
 
-// errLeads says that this node leads now, and reads by its clock and not by the log's.
+// errLeads says that this node leads now, and has nobody to ask.
 var errLeads = errors.New("this node has become leader")
 
 func (r *reader) leads() bool {
@@ -75,26 +82,26 @@ func (r *reader) leads() bool {
 
 // barrier joins rounds until one succeeds, giveUp returns an error, or the leader wait is
 // over.
-func (r *reader) barrier(ctx context.Context, rs *rounds, giveUp func() error) error {
+func (r *reader) barrier(ctx context.Context, rs *rounds, giveUp func() error) (now int64, err error) {
 	if r.lifecycle.alone() {
-		return nil
+		return r.clock.Now(), nil
 	}
 	var late <-chan time.Time
 	for {
 		changed := r.changed.C()
 		if err := giveUp(); err != nil {
-			return err
+			return 0, err
 		}
 		rd := rs.join()
 		select {
 		case <-rd.done:
 		case <-ctx.Done():
-			return ctx.Err()
+			return 0, ctx.Err()
 		case <-r.ctx.Done():
-			return api.ErrShutdown
+			return 0, api.ErrShutdown
 		}
 		if rd.err == nil {
-			return nil
+			return rd.now, nil
 		}
 		if late == nil {
 			t := time.NewTimer(r.cfg.LeaderWait)
@@ -106,11 +113,11 @@ func (r *reader) barrier(ctx context.Context, rs *rounds, giveUp func() error) e
 		case <-changed:
 		case <-retry.C:
 		case <-late:
-			return api.ErrNoLeader
+			return 0, api.ErrNoLeader
 		case <-ctx.Done():
-			return ctx.Err()
+			return 0, ctx.Err()
 		case <-r.ctx.Done():
-			return api.ErrShutdown
+			return 0, api.ErrShutdown
 		}
 		retry.Stop()
 	}
@@ -144,7 +151,7 @@ func (r *reader) leaderRound(rd *round) error {
 	}
 	// Followers wait for this index. It must be one that their Machines get to see: Raft's own
 	// entries (no-ops, configurations) do not reach them.
-	rd.index = r.machine.Applied().Index
+	rd.index, rd.now = r.machine.Applied().Index, r.clock.Now()
 	return nil
 }
 
@@ -201,54 +208,45 @@ func (r *reader) answerTerm(req []byte) []byte {
 	return binary.LittleEndian.AppendUint64(req[:8:8], library.CurrentTerm())
 }
 
-// followerRound asks the leader for the index of a round that began after the question
-// arrived, and waits until this node has applied it.
-func (r *reader) followerRound(rd *round) error {
-	leader, self, ok := r.leadership.leader()
-	if !ok || self {
-		return errRound
+// noted returns a function that runs a round, and notes when it began if it succeeds.
+func (r *reader) noted(run func(*round) error) func(*round) error {
+	return func(rd *round) error {
+		rd.began = r.clock.Elapsed()
+		if err := run(rd); err != nil {
+			return err
+		}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.proven == nil || r.proven.began < rd.began {
+			r.proven = rd
+		}
+		return nil
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.LeaderWait)
-	defer cancel()
-	answer, err := r.trans.Call(ctx, leader.ID, kindReadIndex, nil)
-	if err != nil || len(answer) != 24 {
-		return errRound
-	}
-	rd.term, rd.index = binary.LittleEndian.Uint64(answer), binary.LittleEndian.Uint64(answer[8:])
-	r.clock.Sync(int64(binary.LittleEndian.Uint64(answer[16:])))
-	if r.awaitApplied(ctx, rd.index) != nil || r.diverged.on() {
-		return errRound
-	}
-	return nil
 }
 
-// answerIndex is the other side of followerRound.
-func (r *reader) answerIndex(ctx context.Context) ([]byte, error) {
-	rd := r.leading.join()
-	select {
-	case <-rd.done:
-	case <-ctx.Done():
-		return nil, ctx.Err()
+// freshness says how old this node's state is at most; see Node.Freshness.
+func (r *reader) freshness(renew time.Duration) (api.Freshness, error) {
+	f := api.Freshness{Age: -1, Now: r.clock.Now()}
+	if err := r.leadership.absent(); err != nil {
+		return f, err
 	}
-	if rd.err != nil {
-		return nil, rd.err
+	if r.diverged.on() {
+		return f, api.ErrNoLeader
 	}
-	b := binary.LittleEndian.AppendUint64(nil, rd.term)
-	b = binary.LittleEndian.AppendUint64(b, rd.index)
-	return binary.LittleEndian.AppendUint64(b, uint64(r.clock.Now())), nil
-}
-
-// awaitApplied waits until this node has applied index.
-func (r *reader) awaitApplied(ctx context.Context, index uint64) error {
-	for {
-		moved := r.applied.C()
-		if r.applied.index.Load() >= index {
-			return nil
-		}
-		select {
-		case <-moved:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	r.mu.Lock()
+	rd := r.proven
+	r.mu.Unlock()
+	if rd != nil {
+		f.Age, f.Then = r.clock.Elapsed()-rd.began, rd.now
 	}
+	switch {
+	case r.lifecycle.alone():
+		f.Age, f.Then = 0, f.Now
+	case rd != nil && f.Age <= renew:
+	case r.leads():
+		r.leading.begin()
+	default:
+		r.following.begin()
+	}
+	return f, nil
 }

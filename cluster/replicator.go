@@ -13,7 +13,13 @@ import (
 // documents most of them in full.
 
 // Submit hands over proposals to be logged in this order.
-func (n *Node) Submit(ps []api.Proposal) { n.proposer.submit(ps) }
+func (n *Node) Submit(ps []api.Proposal) {
+	if len(ps) > 0 && ps[0].Forward {
+		n.relayer.forward(ps)
+	} else {
+		n.proposer.submit(ps)
+	}
+}
 
 // Wait takes a command that may wait, outside of MULTI. p.Done is called exactly once:
 //   - with the reply, once the command was served or refused;
@@ -23,11 +29,14 @@ func (n *Node) Submit(ps []api.Proposal) { n.proposer.submit(ps) }
 // takeBack asks for its end. Any goroutine may call it, at any time and more than once.
 func (n *Node) Wait(p api.Proposal) (takeBack func()) {
 	p.Done = faults.HandOver(p.Commands[0].Args[0], p.Done)
+	if p.Forward {
+		return n.relayer.forwardWait(p)
+	}
 	return n.waits.begin(p)
 }
 
 // Tick returns once the logged clock has reached now.
-func (n *Node) Tick(ctx context.Context, now int64) error { return n.proposer.reachTick(ctx, now) }
+func (n *Node) Tick(ctx context.Context, now int64) error { return n.reader.tick(ctx, now) }
 
 // ReadBarrier returns, on the leader, once everything acknowledged before the call is
 // applied here.
@@ -39,6 +48,15 @@ func (n *Node) ReadBarrier(ctx context.Context) (now int64, err error) {
 func (n *Node) FollowerBarrier(ctx context.Context) (now int64, err error) {
 	return n.reader.followerBarrier(ctx)
 }
+
+// Freshness says how old this node's state is at most. If that is more than renew, a barrier begins
+// for which nobody waits.
+func (n *Node) Freshness(renew time.Duration) (api.Freshness, error) {
+	return n.reader.freshness(renew)
+}
+
+// Used tells the leader that a client has used a key, for its choice of keys to evict.
+func (n *Node) Used(db int, key []byte) { n.outbox.relayed.Used(db, key) }
 
 // Forward runs a command on the leader. If this node cannot tell whether the leader ran
 // it, the error is ErrUnknownOutcome.
@@ -92,6 +110,11 @@ func (n *Node) Holders(index uint64) (int, error) { return n.holders.count(index
 // AwaitHolders calls tell once that many have it, or once this node no longer leads.
 func (n *Node) AwaitHolders(index uint64, want int, tell func()) (stop func()) {
 	return n.holders.await(index, want, tell)
+}
+
+// AskHolders is Holders on any node. The leader answers once there are that many, or after a while.
+func (n *Node) AskHolders(ctx context.Context, index uint64, want int) (int, error) {
+	return n.holders.ask(ctx, holding{index, want})
 }
 
 // Join adds a node for an operator.

@@ -31,6 +31,8 @@ type round struct {
 	err   error
 	index uint64 // what was waited for
 	term  uint64
+	now   int64         // the time to read at, by the log's clock
+	began time.Duration // by clock.Elapsed
 }
 
 // errRound says that a round proved nothing, because there was no leader or no majority.
@@ -42,16 +44,28 @@ func newRounds() rounds { return rounds{kick: make(chan struct{}, 1), crowd: gat
 func (rs *rounds) join() *round {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	if rs.next == nil {
-		rs.next = &round{done: make(chan struct{})}
-		select {
-		case rs.kick <- struct{}{}:
-		default:
-		}
-	}
+	rs.beginLocked()
 	rs.next.size++
 	rs.crowd.Come(1)
 	return rs.next
+}
+
+// begin has another round begin, although nobody waits for it.
+func (rs *rounds) begin() {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	rs.beginLocked()
+}
+
+func (rs *rounds) beginLocked() {
+	if rs.next != nil {
+		return
+	}
+	rs.next = &round{done: make(chan struct{})}
+	select {
+	case rs.kick <- struct{}{}:
+	default:
+	}
 }
 
 // take closes the next round to newcomers and returns it.

@@ -19,6 +19,7 @@ func (p *proposer) sweep() {
 		} else if p.outbox.waiters.Any() && time.Since(led) > p.cfg.LeaderWait {
 			p.outbox.waiters.Refuse(api.ErrNoLeader, p.cfg.LeaderWait)
 		}
+		p.outbox.relayed.Sweep(time.Now(), p.applied.index.Load())
 		if late := p.outbox.queue.TakeExpired(time.Now()); len(late) > 0 {
 			p.outbox.queue.Refuse(late, api.ErrNoLeader)
 		}
@@ -56,14 +57,11 @@ func (p *proposer) expire() {
 // longDue is when something should have been logged as expired: expire is late.
 const longDue = 4 * sweepPause
 
-// catchUp returns once the log has what expired long ago. A follower decides by the log's time what
-// exists, and if there was no leader for long, that is behind.
-func (p *proposer) catchUp(ctx context.Context) error {
-	now := p.clock.Now()
-	if due, ok := p.machine.NextDue(); !ok || due > now-longDue.Milliseconds() {
-		return nil
-	}
-	return p.reachTick(ctx, now)
+// overdue reports whether the log lacks what expired long ago. Older programs decide on a follower
+// by the log's time what exists, and if there was no leader for long, that is behind.
+func (p *proposer) overdue() bool {
+	due, ok := p.machine.NextDue()
+	return ok && due <= p.clock.Now()-longDue.Milliseconds()
 }
 
 // reachTick returns once the logged clock has reached now. Any entry does that. If none is under

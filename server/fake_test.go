@@ -44,6 +44,7 @@ type fake struct {
 	barriers   int                                     // guarded by mu
 	followers  int                                     // guarded by mu: FollowerBarriers
 	ticks      int                                     // guarded by mu
+	age        time.Duration                           // guarded by mu: of the state, for Freshness
 	barrierErr error                                   // guarded by mu
 	holders    int                                     // guarded by mu: how many other members have the log up to stored
 	stored     uint64                                  // guarded by mu
@@ -104,7 +105,7 @@ func (f *fake) entry(ps []api.Proposal) {
 		if refused == nil && f.refuse != nil {
 			refused = f.refuse(i, &ps[i])
 		}
-		if refused == nil && !f.self {
+		if refused == nil && !f.self && !ps[i].Forward {
 			refused = f.notLeader()
 		}
 		if refused == nil {

@@ -19,6 +19,9 @@ var (
 	ErrOverloaded = errors.New("too many commands waiting")
 	// ErrDiskFull: no voter has the disk space to log more. Nothing was done.
 	ErrDiskFull = errors.New("no space left on disk")
+	// ErrOutdated: a proposal was not forwarded, because this node leads by now, or has not applied
+	// a change of users. Nothing was done. It may be proposed again after a read barrier.
+	ErrOutdated = errors.New("this node is behind")
 	// ErrShutdown: the node is going down. Nothing was done.
 	ErrShutdown = errors.New("node is shutting down")
 	// ErrRemoved: this node was removed from its cluster, and currently knows no leader

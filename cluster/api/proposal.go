@@ -15,17 +15,36 @@ type (
 	Content = entry.Proposal
 )
 
+// ForwardVersion is the cluster version from which on a proposal may have Forward.
+const ForwardVersion = entry.TicketVersion
+
 // Proposal is an entry.Proposal, with the protocol for its reply and a function that
 // receives the outcome.
 type Proposal struct {
 	entry.Proposal
 	// Proto is the RESP version of the reply, 2 or 3.
 	Proto int
+	// Forward has another node log it, if one leads: this node answers when it has applied it.
+	// Otherwise the outcome is a NotLeaderError then.
+	Forward bool
+	// Users is the revision of the users that have permitted a proposal with Forward. If the
+	// leader knows newer ones, the outcome is ErrOutdated.
+	Users uint64
 	// Done is called exactly once, and must not block. It gets the replies of all
 	// commands, one after the other in RESP form and valid only during the call, or one
 	// of this package's errors. After ErrUnknownOutcome the proposal may take effect or
 	// not. After any other error it certainly does not.
 	Done func(reply []byte, err error)
+}
+
+// Cost returns how many microseconds its scripts are expected to take.
+func (p *Proposal) Cost() (µs int) {
+	for i := range p.Commands {
+		if c := p.Commands[i].Caller; c != nil {
+			µs += int(c.Cost)
+		}
+	}
+	return µs
 }
 
 // JoinRequest asks for a node to be added. Learner leaves it without a vote.

@@ -93,7 +93,18 @@ func (q *Queue) Ready() <-chan struct{} { return q.ready }
 
 // Add queues proposals that were submitted together. If one is too large, or the queue is
 // full or closed, that one and all later ones are answered with the error.
-func (q *Queue) Add(ps []api.Proposal, deadline time.Time) {
+func (q *Queue) Add(ps []api.Proposal, deadline time.Time) { q.tell(q.add(ps, deadline)) }
+
+// AddAll is Add for several connections. They get into the same entry if they fit.
+func (q *Queue) AddAll(groups [][]api.Proposal, deadline time.Time) {
+	added := 0
+	for _, ps := range groups {
+		added += q.add(ps, deadline)
+	}
+	q.tell(added)
+}
+
+func (q *Queue) add(ps []api.Proposal, deadline time.Time) (added int) {
 	g := &group{}
 	refused, maxItem := len(ps), q.maxItem()
 	var why error
@@ -108,7 +119,7 @@ func (q *Queue) Add(ps []api.Proposal, deadline time.Time) {
 			refused, why = i, api.ErrTooLarge
 			break
 		}
-		it := &Item{Proposal: ps[i], Size: size, cost: cost(&ps[i].Proposal), Deadline: deadline, group: g}
+		it := &Item{Proposal: ps[i], Size: size, cost: ps[i].Cost(), Deadline: deadline, group: g}
 		if !q.fits(it) {
 			refused, why = i, api.ErrOverloaded
 			break
@@ -121,8 +132,12 @@ func (q *Queue) Add(ps []api.Proposal, deadline time.Time) {
 	for _, p := range ps[refused:] {
 		p.Done(nil, why)
 	}
+	return refused
+}
+
+func (q *Queue) tell(added int) {
 	if q.counted != nil {
-		q.counted(refused)
+		q.counted(added)
 	}
 	select {
 	case q.ready <- struct{}{}:
@@ -427,16 +442,6 @@ func (q *Queue) Len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.items)
-}
-
-// cost returns how many microseconds the scripts of a proposal are expected to take.
-func cost(p *entry.Proposal) (µs int) {
-	for i := range p.Commands {
-		if c := p.Commands[i].Caller; c != nil {
-			µs += int(c.Cost)
-		}
-	}
-	return µs
 }
 
 // Size returns roughly how many bytes a proposal takes in an entry. A proposal that only

@@ -20,6 +20,16 @@ type Feed struct {
 	body []byte // memory for the next message
 }
 
+// Topic is what a feed is for.
+type Topic stream
+
+const (
+	// Messages are those that clients publish. Many in one write matter more than a quick first one.
+	Messages = Topic(streamFeed)
+	// Proposals are what a follower wants to have logged. Clients wait for each one.
+	Proposals = Topic(streamRelay)
+)
+
 // maxFeedMessage is the largest message of a feed, in bytes.
 const maxFeedMessage = 1 << 30
 
@@ -28,12 +38,12 @@ const keptBody = 64 << 10
 
 // OpenFeed opens a feed to the member with this id. All its errors match ErrNotSent. An older
 // program refuses with RefusedStream.
-func (t *Transport) OpenFeed(ctx context.Context, id string) (*Feed, error) {
+func (t *Transport) OpenFeed(ctx context.Context, id string, topic Topic) (*Feed, error) {
 	addr, ok := t.cfg.Resolve(id)
 	if !ok {
 		return nil, notSent{fmt.Errorf("node %s: %w", id, ErrUnknownPeer)}
 	}
-	l, err := t.dial(ctx, addr, streamFeed, id)
+	l, err := t.dial(ctx, addr, stream(topic), id)
 	if err != nil {
 		return nil, err
 	}
@@ -47,13 +57,13 @@ func (t *Transport) OpenFeed(ctx context.Context, id string) (*Feed, error) {
 
 // HandleFeeds sets the function that serves the feeds that other members open. It has a feed
 // for itself, which ends when it returns. Close waits for it: Receive fails then.
-func (t *Transport) HandleFeeds(serve func(f *Feed)) { t.feeds.Store(&serve) }
+func (t *Transport) HandleFeeds(topic Topic, serve func(f *Feed)) { t.feeds[topic].Store(&serve) }
 
 // serveFeed serves an accepted feed until its handler returns.
 func (t *Transport) serveFeed(l *link) {
 	f := newFeed(l)
 	defer f.Close()
-	serve := t.feeds.Load()
+	serve := t.feeds[l.stream].Load()
 	if serve != nil && t.spawn(f.write) {
 		(*serve)(f)
 	}
@@ -61,7 +71,9 @@ func (t *Transport) serveFeed(l *link) {
 
 func newFeed(l *link) *Feed {
 	out := newOutbox(l.Conn)
-	out.direct, out.gathers = nil, true // many messages in one write matter more than a quick first one
+	if Topic(l.stream) == Messages {
+		out.direct, out.gathers = nil, true
+	}
 	return &Feed{link: l, out: out, in: bufio.NewReaderSize(l, 32<<10), head: make([]byte, headerSize)}
 }
 

@@ -9,7 +9,7 @@ import (
 func TestFeed(t *testing.T) {
 	b := newBook()
 	a, c := start(t, b, Identity{"a", "X"}, ""), start(t, b, Identity{"c", "X"}, "")
-	c.HandleFeeds(func(f *Feed) {
+	c.HandleFeeds(Messages, func(f *Feed) {
 		for {
 			code, body, err := f.Receive()
 			if err != nil || f.Send(code+1, append([]byte(f.ID()), body...)) != nil {
@@ -17,7 +17,7 @@ func TestFeed(t *testing.T) {
 			}
 		}
 	})
-	f, err := a.OpenFeed(soon(t), "c")
+	f, err := a.OpenFeed(soon(t), "c", Messages)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +41,7 @@ func TestFeed(t *testing.T) {
 	if _, _, err := f.Receive(); err == nil {
 		t.Error("the feed did not end")
 	}
-	if _, err := a.OpenFeed(soon(t), "c"); err == nil {
+	if _, err := a.OpenFeed(soon(t), "c", Messages); err == nil {
 		t.Error("a feed to a node that is gone")
 	}
 }
@@ -51,13 +51,13 @@ func TestAbortedFeed(t *testing.T) {
 	b := newBook()
 	a, c := start(t, b, Identity{"a", "X"}, ""), start(t, b, Identity{"c", "X"}, "")
 	begun, ended := make(chan bool), make(chan error, 1)
-	c.HandleFeeds(func(f *Feed) {
+	c.HandleFeeds(Messages, func(f *Feed) {
 		_, _, err := f.Receive()
 		begun <- err == nil
 		_, _, err = f.Receive()
 		ended <- err
 	})
-	f, err := a.OpenFeed(soon(t), "c")
+	f, err := a.OpenFeed(soon(t), "c", Messages)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func TestFeedWithoutHandler(t *testing.T) {
 	b := newBook()
 	a := start(t, b, Identity{"a", "X"}, "")
 	start(t, b, Identity{"c", "X"}, "")
-	f, err := a.OpenFeed(soon(t), "c")
+	f, err := a.OpenFeed(soon(t), "c", Messages)
 	if err == nil {
 		defer f.Close()
 		_, _, err = f.Receive()

@@ -26,6 +26,7 @@ const (
 	streamCall                    // calls between members
 	streamIntro                   // calls between nodes that do not share a cluster yet
 	streamFeed                    // messages between members, see Feed; older programs refuse it
+	streamRelay                   // the same, for proposals
 )
 
 // hello is the dialling side's part of the handshake, which comes first.

@@ -121,7 +121,7 @@ func (t *Transport) receive(c net.Conn) {
 
 // judge is the accepting side's decision. It compares the hello with this node's identity.
 func judge(h hello, self Identity) Refusal {
-	member := h.stream == streamRaft || h.stream == streamCall || h.stream == streamFeed
+	member := h.stream == streamRaft || h.stream == streamCall || h.stream == streamFeed || h.stream == streamRelay
 	switch {
 	case h.version != protocolVersion:
 		return RefusedVersion
@@ -149,7 +149,7 @@ func (t *Transport) serve(l *link) {
 		r := t.raft
 		t.mu.Unlock()
 		r.serve(l)
-	case streamFeed:
+	case streamFeed, streamRelay:
 		t.serveFeed(l)
 	default:
 		t.serveCalls(l)

@@ -46,11 +46,12 @@ func (t *Transport) ScreenedRaft(s Screen) raft.Transport {
 // for a pipeline), and passes their requests to the library (raftserve.go). It has its own
 // wire format (raftcodec.go, raftframe.go).
 type raftTransport struct {
-	t     *Transport
-	inbox *inbox
-	pool  raftPool
-	done  chan struct{} // closed by Close
-	once  sync.Once
+	t       *Transport
+	inbox   *inbox
+	pool    raftPool
+	commits commits
+	done    chan struct{} // closed by Close
+	once    sync.Once
 
 	// The last results of EncodePeer and DecodePeer. The library calls both for every
 	// request, and never changes the results.

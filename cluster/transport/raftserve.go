@@ -41,6 +41,10 @@ func (r *raftTransport) serve(l *link) {
 			if err := out.send(out.begin().answer(a.Response, a.Error)); err != nil {
 				return
 			}
+			if stored, ok := a.Response.(*raft.AppendEntriesResponse); ok && stored.Success {
+				r.commits.stored(req.(*raft.AppendEntriesRequest))
+				r.commit(nil)
+			}
 		case <-r.done:
 			return
 		}

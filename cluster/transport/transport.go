@@ -106,7 +106,7 @@ type Transport struct {
 	instance  uint64 // a random number drawn at start, so that others notice a restart
 	limits    limits
 	handlers  [256]atomic.Pointer[registration]
-	feeds     atomic.Pointer[func(*Feed)]
+	feeds     [streamRelay + 1]atomic.Pointer[func(*Feed)]
 	gate      *gate       // see Admit
 	muted     atomic.Bool // see Mute
 	abstains  atomic.Bool // see Abstain

@@ -37,7 +37,7 @@ var early = session.Turn{Early: true}
 func all() []command {
 	return slices.Concat(
 		connectionCommands(), transactionCommands(), clientCommands(), aclCommands(), commandCommands(),
-		nodeCommands(), waitCommands(), infoCommands(), configCommands(), memoryCommands(), slowlogCommands(), latencyCommands(), monitorCommands(), lolwutCommands(), saveCommands(), debugCommands(),
+		nodeCommands(), waitCommands(), levelCommands(), infoCommands(), configCommands(), memoryCommands(), slowlogCommands(), latencyCommands(), monitorCommands(), lolwutCommands(), saveCommands(), debugCommands(),
 		clusterCommands(), raftCommands(), pubsubCommands(), neverCommands(),
 	)
 }

@@ -101,6 +101,9 @@ type Cluster interface {
 	// longer leads; tell must not wait. Both are local: the followers' answers tell.
 	Holders(index uint64) (int, error)
 	AwaitHolders(index uint64, want int, tell func()) (stop func())
+	// AskHolders is Holders on any node. The leader answers once there are that many, or after a
+	// while.
+	AskHolders(ctx context.Context, index uint64, want int) (int, error)
 	// Local is what this node knows about itself; it asks nobody.
 	Local() api.Local
 }

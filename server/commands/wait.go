@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"context"
+	"math"
 	"time"
 
 	"github.com/raftkv/raftkv/resp"
@@ -39,7 +41,7 @@ const (
 	errWaitOnFollower  resp.Error = "ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated."
 	errWaitAOFFollower resp.Error = "ERR WAITAOF cannot be used with replica instances. Please also note that writes to replicas are just local and are not propagated."
 	errNumLocal        resp.Error = "ERR value is out of range, value must between 0 and 1"
-	errNumReplicas     resp.Error = "ERR value is out of range, must be positive"
+	errNotPositive     resp.Error = "ERR value is out of range, must be positive"
 )
 
 func cmdWait(s caller, args [][]byte, w *resp.Writer) error {
@@ -71,7 +73,7 @@ func cmdWaitAOF(s caller, args [][]byte, w *resp.Writer) error {
 	}
 	want, ok := decimal.ParseInt(args[2])
 	if !ok || want < 0 {
-		return errNumReplicas
+		return errNotPositive
 	}
 	timeout, err := s.waitTimeout(args[3])
 	switch {
@@ -89,10 +91,10 @@ func cmdWaitAOF(s caller, args [][]byte, w *resp.Writer) error {
 	return err
 }
 
-// follows says whether another node leads.
+// follows says whether another node leads, and the client should ask that one.
 func (s caller) follows() bool {
 	_, self, known := s.Replicator.Leader()
-	return known && !self
+	return known && !self && !s.Forwards()
 }
 
 // waitTimeout reads a timeout in milliseconds. As in Redis, the end of the wait must be a
@@ -115,6 +117,9 @@ func (s caller) waitTimeout(arg []byte) (time.Duration, error) {
 // is false and the connection is closed, as that of every blocked client.
 func (s caller) awaitHolders(want int64, timeout time.Duration) (n int, answers bool, err error) {
 	index := s.LastWrite()
+	if s.Forwards() {
+		return s.askHolders(index, int(min(want, math.MaxInt32)), timeout)
+	}
 	if n, err = s.srv.Cluster.Holders(index); err != nil {
 		return 0, false, err
 	}
@@ -131,4 +136,28 @@ func (s caller) awaitHolders(want int64, timeout time.Duration) (n int, answers 
 		return 0, false, nil
 	}
 	return n, true, nil
+}
+
+// askHolders is awaitHolders on any node, and through changes of the leader.
+func (s caller) askHolders(index uint64, want int, timeout time.Duration) (n int, answers bool, err error) {
+	if n, err = s.srv.Cluster.AskHolders(s.Context(), index, 0); err != nil || n >= want || s.InExec() {
+		return n, err == nil, err
+	}
+	ctx, cancel := context.WithCancel(s.Context())
+	defer cancel()
+	if s.AwaitServed(timeout, func(served func()) (stop func()) {
+		go func() {
+			defer served()
+			for {
+				if n, err := s.srv.Cluster.AskHolders(ctx, index, want); err != nil || n >= want {
+					return
+				}
+			}
+		}()
+		return cancel
+	}) == session.Unblocked {
+		return 0, false, session.ErrUnblocked
+	}
+	n, err = s.srv.Cluster.AskHolders(s.Context(), index, 0)
+	return n, err == nil, err
 }

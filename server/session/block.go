@@ -77,10 +77,19 @@ func (s *Session) enlistParked() {
 
 // awaitParked answers the parked command when its wait has ended.
 func (s *Session) awaitParked() {
-	why := s.wait.Load().await()
+	g := &s.segment
+	var why Ending
+	for waits := true; waits; {
+		b := s.wait.Load()
+		why = b.await()
+		<-g.wait.ready // comes soon: the command was served or taken back
+		waits = g.rewait(b, &why)
+	}
 	s.busy = s.waited < shortWait
-	s.segment.unpark(why)
-	s.segment.finish()
+	if g.parked != nil {
+		g.unpark(why)
+	}
+	g.finish()
 }
 
 // shortWait is how long a client waits at most that has much to do. To grow a new stack after each
@@ -89,7 +98,7 @@ const shortWait = 50 * time.Millisecond
 
 // enlist puts the parked command among those that wait.
 func (g *segment) enlist(served func()) (takeBack func()) {
-	g.wait.begin(g.parked)
+	g.wait.begin(g.parked, 0)
 	p := g.parked[0]
 	done := p.Done
 	p.Done = func(reply []byte, err error) {
@@ -103,13 +112,12 @@ func (g *segment) enlist(served func()) (takeBack func()) {
 func (g *segment) unpark(why Ending) {
 	s, it, ps := g.s, &g.items[0], g.parked
 	g.parked = nil
-	<-g.wait.ready // comes soon: the command was served or taken back
 	switch r := &g.wait.results[0]; {
 	case r.err == nil && len(r.reply) == 0:
 		g.wait.end()
 		if why == TimedOut {
 			// Another node may lead by now, and have what the client waits for.
-			if _, err := s.Replicator.ReadBarrier(s.ctx); err != nil {
+			if _, err := s.barrier(s.relays()); err != nil {
 				why = Gone
 			} else if s.found(&ps[0].Proposal) {
 				// The log was slower than the timeout, which only counts for who finds nothing.
@@ -229,6 +237,5 @@ func (s *Session) found(p *api.Content) (there bool) {
 
 // isAway says whether an error means that another node leads, or none: nothing was done.
 func isAway(err error) bool {
-	var other *api.NotLeaderError
-	return errors.As(err, &other) || errors.Is(err, api.ErrNoLeader) || errors.Is(err, api.ErrShutdown) || errors.Is(err, api.ErrRemoved)
+	return misdirected(err) || errors.Is(err, api.ErrNoLeader) || errors.Is(err, api.ErrShutdown) || errors.Is(err, api.ErrRemoved)
 }

@@ -179,15 +179,14 @@ func (sh *Shared) Reconsider() {
 }
 
 func (b *blocked) reconsider(t *users.Table) {
-	if b.decl == nil {
-		return
-	}
-	a := b.s.Account()
-	now := t.Get(a.Name)
-	if a.Same(now) && now.Check(b.decl, b.args).Reason == acl.Allowed {
-		return
-	}
-	if b.end(forbidden) {
+	if b.decl != nil && !b.permitted(t) && b.end(forbidden) {
 		b.takeBack()
 	}
+}
+
+// permitted says whether these users permit the data command that waits.
+func (b *blocked) permitted(t *users.Table) bool {
+	a := b.s.Account()
+	now := t.Get(a.Name)
+	return a.Same(now) && now.Check(b.decl, b.args).Reason == acl.Allowed
 }

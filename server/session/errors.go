@@ -38,6 +38,8 @@ func wireError(err error, it *item, s *Session) resp.Error {
 		return errRemoved
 	case errors.Is(err, api.ErrOverloaded), errors.Is(err, fsm.ErrTickNeeded):
 		return "TRYAGAIN Too many commands are waiting"
+	case errors.Is(err, api.ErrOutdated):
+		return "TRYAGAIN The leader or the users change too often"
 	case errors.Is(err, api.ErrDiskFull):
 		return resp.ErrDiskFull
 	case errors.Is(err, api.ErrTooLarge):

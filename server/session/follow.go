@@ -47,7 +47,7 @@ func (g *segment) follow(leader system.Member) {
 }
 
 // followItem answers one command on a follower. A command with keys is redirected to the
-// leader, unless it reads after READONLY. One without keys is never redirected: a read is
+// leader, unless it reads and the session reads here. One without keys is never redirected: a read is
 // answered here, a write is forwarded.
 func (g *segment) followItem(it *item, other *api.NotLeaderError) {
 	_, keyed := it.firstKey()
@@ -56,18 +56,18 @@ func (g *segment) followItem(it *item, other *api.NotLeaderError) {
 		g.exec(it, nil)
 	case it.writes() && !keyed:
 		g.forward(it)
-	case !it.writes() && (!keyed || g.s.readonly):
+	case !it.writes() && (!keyed || g.s.readsHere()):
 		g.readHere(it)
 	default:
 		g.fail(it, other)
 	}
 }
 
-// readHere reads on a follower. The read is linearizable, as on the leader.
+// readHere reads on a follower, at the session's level as on the leader.
 func (g *segment) readHere(it *item) {
 	if !g.now.done {
 		g.now.done = true
-		g.waitAgain(func() { g.now.now, g.now.err = g.s.Replicator.FollowerBarrier(g.s.ctx) })
+		g.waitAgain(func() { g.now.now, g.now.err = g.awaitLevel(true) })
 	}
 	if err := g.now.err; err != nil {
 		var other *api.NotLeaderError

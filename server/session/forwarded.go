@@ -152,7 +152,7 @@ func (sh *Shared) logSystem(args [][]byte) ([]byte, error) {
 	var o outcome
 	o.ready = make(chan struct{}, 1)
 	ps := []api.Proposal{p}
-	o.begin(ps)
+	o.begin(ps, 0)
 	sh.Replicator.Submit(ps)
 	<-o.ready
 	sh.Reconsider() // who has made the change may rely on it when this returns

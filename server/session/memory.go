@@ -5,7 +5,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// The leader enforces maxmemory before the log. It refuses commands that may make the
+// The node that proposes enforces maxmemory before the log. It refuses commands that may make the
 // keyspace larger (flagged DenyOOM) while the size of all keys and values, plus what
 // admitted writes may still add, is above the limit. So the keyspace exceeds maxmemory by
 // the growth of one command or one transaction at most: the last one admitted. A write of
@@ -40,13 +40,13 @@ func (sh *Shared) full() bool {
 }
 
 // limitsMemory says whether this node may have to refuse writes because of its maxmemory: if
-// another node leads, that one does.
-func (sh *Shared) limitsMemory() bool {
-	if sh.Settings.MaxMemory.Load() == 0 || sh.Evictor.EvictsAny() {
+// the client is sent to another node, that one does.
+func (s *Session) limitsMemory() bool {
+	if s.Settings.MaxMemory.Load() == 0 || s.Evictor.EvictsAny() {
 		return false
 	}
-	_, self, known := sh.Replicator.Leader()
-	return self || !known
+	_, self, known := s.Replicator.Leader()
+	return self || !known || s.relays()
 }
 
 // afford admits a data command, or refuses it with Redis's error if there is no memory.
@@ -149,20 +149,22 @@ func (g *segment) release() {
 // keyspace, in bytes.
 func (sh *Shared) Reserved() int64 { return sh.underway.Load() }
 
-// noteUses tells the Evictor which keys the segment's commands use.
-func (g *segment) noteUses() {
+// noteUses tells the Evictor which keys the segment's commands use. A follower that answers them
+// tells the leader's, too.
+func (g *segment) noteUses(leads bool) {
 	if !g.s.Evictor.Counts() || g.s.NoTouch.Load() {
 		return
 	}
+	tell := !leads && g.s.readsHere()
 	for i := range g.items {
 		it := &g.items[i]
 		if it.decl != nil {
-			g.noteUse(it.db, it.decl, it.args)
+			g.noteUse(it.db, it.decl, it.args, tell)
 		}
 		if it.txn != nil {
 			for j := range it.txn.queue {
 				if q := &it.txn.queue[j]; q.cmd == nil {
-					g.noteUse(q.db, q.decl, q.args)
+					g.noteUse(q.db, q.decl, q.args, tell)
 				}
 			}
 		}
@@ -172,12 +174,14 @@ func (g *segment) noteUses() {
 // looking are the commands that look at a key without using it, as in Redis.
 var looking = map[string]bool{"EXISTS": true, "EXPIRETIME": true, "OBJECT": true, "PEXPIRETIME": true, "PTTL": true, "TTL": true, "TYPE": true}
 
-func (g *segment) noteUse(db int, decl *spec.Command, args [][]byte) {
+func (g *segment) noteUse(db int, decl *spec.Command, args [][]byte, tell bool) {
 	if decl.Kind != spec.Write && (looking[decl.Name] || looking[decl.Container]) {
 		return
 	}
 	g.places, _ = spec.Keys(g.places[:0], decl, args)
 	for _, p := range g.places {
-		g.s.Evictor.Used(db, args[p.Pos])
+		if g.s.Evictor.Used(db, args[p.Pos]); tell {
+			g.s.Replicator.Used(db, args[p.Pos])
+		}
 	}
 }

@@ -69,8 +69,8 @@ func (m *multi) Exec() error {
 	return nil
 }
 
-// Watch notes the versions of the keys that a WATCH names. The read is linearizable, and
-// after READONLY a follower does it, as with a GET. The versions are the same on every node.
+// Watch notes the versions of the keys that a WATCH names. The read is linearizable at every
+// level, and a follower does it if it does a GET. The versions are the same on every node.
 func (m *multi) Watch(args [][]byte) error {
 	if m.txn != nil {
 		return resp.ErrWatchInMulti
@@ -99,13 +99,10 @@ func (m *multi) Watch(args [][]byte) error {
 // watchBarrier waits until the versions of keys may be read.
 func (m *multi) watchBarrier() (now int64, err error) {
 	var moved *api.NotLeaderError
-	switch {
-	case m.s.refused != nil && !(m.s.readonly && errors.As(m.s.refused, &moved)):
+	if m.s.refused != nil && !(m.s.readsHere() && errors.As(m.s.refused, &moved)) {
 		return 0, m.s.refused
-	case m.s.readonly:
-		return m.s.Replicator.FollowerBarrier(m.s.ctx)
 	}
-	return m.s.Replicator.ReadBarrier(m.s.ctx)
+	return m.s.barrier(m.s.readsHere())
 }
 
 // watchesOf returns watches without versions.
@@ -179,7 +176,7 @@ func (m *multi) admit(args [][]byte, decl *spec.Command, cmd *Command) error {
 	if cmd != nil {
 		return nil
 	}
-	if _, keyed := spec.FirstKey(decl, args); !keyed || m.s.readonly && decl.Kind != spec.Write {
+	if _, keyed := spec.FirstKey(decl, args); !keyed || m.s.runsHere(decl) {
 		return nil
 	}
 	if leader, self, known := m.s.Replicator.Leader(); known && !self {

@@ -138,7 +138,7 @@ func replicates(decl *spec.Command) bool {
 
 // moves says whether the current command gets a redirection to the leader.
 func (s *Session) moves(decl *spec.Command) bool {
-	if decl.Kind == spec.Session || s.readonly && decl.Kind != spec.Write {
+	if decl.Kind == spec.Session || s.runsHere(decl) {
 		return false
 	}
 	if _, keyed := spec.FirstKey(decl, s.current); !keyed {

@@ -8,9 +8,9 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// read answers a segment without writes on the leader.
+// read answers a segment without writes.
 func (g *segment) read(ps []api.Proposal) {
-	now, err := g.s.Replicator.ReadBarrier(g.s.ctx)
+	now, err := g.awaitLevel(g.s.readsHere())
 	if err != nil {
 		g.s.refused = err
 		g.replies(func(it *item) { g.refuse(it, err) })

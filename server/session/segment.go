@@ -1,9 +1,10 @@
 package session
 
 import (
-	"github.com/raftkv/raftkv/cluster/api"
+	"slices"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/users"
@@ -33,6 +34,13 @@ type segment struct {
 	patience time.Duration
 	parked   []api.Proposal // that command, while it waits
 	start    time.Time      // when the segment began to run
+
+	relayed  bool   // its proposals are for another node to log
+	revision uint64 // of the users that have permitted them
+	tries    int    // how often in a row the parked command was misdirected
+
+	level   Level   // of the session's reads
+	reading Reading // how the last one was done
 }
 
 // item is one command of a segment: a data command, a transaction, or a reply
@@ -160,24 +168,37 @@ const pipelineKept = 1024 // items, results: longer slices are dropped after use
 
 // run sends the commands to the log, or reads here, by the node's role.
 func (g *segment) run() {
-	g.now = barrier{}
+	leader, self, known := g.s.Replicator.Leader()
+	g.now, g.relayed, g.tries = barrier{}, false, 0
 	g.beginReads()
-	g.noteUses()
+	g.noteUses(self)
 	g.next, g.mark = 0, g.s.out.w.Mark()
 	if g.s.refused != nil {
 		g.replies(func(it *item) { g.refuse(it, g.s.refused) })
 		return
 	}
-	leader, self, known := g.s.Replicator.Leader()
+	if g.reads > 0 {
+		g.reading = Reading{}
+	}
 	here := self || !known
-	if here && (g.writes || g.blocks) {
+	switch {
+	case !g.writes && !g.blocks:
+		here = here || g.s.readsHere()
+	case !self && g.s.readsHere() && !g.writes: // a read that waits
+		here = false
+	case !self && g.level.Kind != Linearizable && !g.changes(): // it must not need the leader
+		here = false
+	case !self && g.s.relays():
+		here, g.relayed, g.revision = true, true, g.s.Users.Revision()
+		g.recheck(0)
+	case here:
 		if err := g.settle(); err != nil {
 			g.s.refused = err
 			g.replies(func(it *item) { g.refuse(it, err) })
 			return
 		}
 	}
-	ps := g.propose()
+	ps := g.propose(nil, 0)
 	switch {
 	case len(ps) == 0:
 		g.replies(func(it *item) { g.answer(it) })
@@ -192,6 +213,12 @@ func (g *segment) run() {
 	}
 }
 
+// changes says whether a command may change anything. One that only reads may be for the log, too:
+// a script that not all nodes know yet.
+func (g *segment) changes() bool {
+	return slices.ContainsFunc(g.items, func(it item) bool { return (it.decl != nil || it.txn != nil) && it.writes() })
+}
+
 // settle checks the permissions of writes again where this node has only just become
 // leader: the last leader may have acknowledged a change of users that is not applied here
 // yet. It waits until everything is applied that was acknowledged before.
@@ -199,15 +226,23 @@ func (g *segment) settle() error {
 	if g.s.remote || g.s.Replicator.Settled() {
 		return nil
 	}
-	if _, err := g.s.Replicator.ReadBarrier(g.s.ctx); err != nil {
+	if _, err := g.s.barrier(g.s.relays()); err != nil {
 		return err
 	}
-	for i := range g.items {
-		if it := &g.items[i]; it.decl != nil || it.txn != nil && !it.txn.empty() {
+	g.recheck(0)
+	return nil
+}
+
+// recheck checks the permissions from an item on, if the users have changed.
+func (g *segment) recheck(from int) {
+	if !g.outdated() {
+		return
+	}
+	for i := from; i < len(g.items); i++ {
+		if it := &g.items[i]; it.denied == nil && (it.decl != nil || it.txn != nil && !it.txn.empty()) {
 			it.denied = g.permittedStill(it)
 		}
 	}
-	return nil
 }
 
 // answer writes the reply of a command that no proposal carries.

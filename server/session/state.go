@@ -59,6 +59,7 @@ func (s *Session) Reset() {
 	s.SetDB(0)
 	s.SetProto(2)
 	s.SetReadonly(false)
+	s.SetLevel(Level{})
 	s.SetName("")
 	s.loud = s.replies == ReplyOff // as in Redis: its own reply is the first to come again
 	s.replies = ReplyOn

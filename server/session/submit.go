@@ -2,6 +2,7 @@ package session
 
 import (
 	"errors"
+	"slices"
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -16,17 +17,17 @@ const proposalBytes = 256 * 1024
 // slowScript is how many microseconds the scripts of one proposal may take together.
 const slowScript = 20_000
 
-// propose makes the proposals. Consecutive commands of one database share a proposal; an
-// EXEC has one of its own.
-func (g *segment) propose() (ps []api.Proposal) {
+// propose appends the proposals of the items from one on. Consecutive commands of one database
+// share a proposal; an EXEC has one of its own.
+func (g *segment) propose(ps []api.Proposal, from int) []api.Proposal {
 	commands := make([]api.Command, 0, g.commandCount())
 	open := -1 // the item that began the proposal that the next command may join
 	size := 0
-	for i := range g.items {
+	for i := from; i < len(g.items); i++ {
 		it := &g.items[i]
 		switch {
 		case it.denied != nil:
-			open = -1
+			open, it.prop, it.sent = -1, -1, nil
 		case it.txn != nil:
 			open = -1
 			if it.txn.empty() {
@@ -61,6 +62,9 @@ func (g *segment) propose() (ps []api.Proposal) {
 			open = -1
 		}
 	}
+	for i := range ps {
+		ps[i].Forward, ps[i].Users = g.relayed, g.revision
+	}
 	return ps
 }
 
@@ -89,10 +93,17 @@ func argBytes(args [][]byte) int {
 
 // submit sends the proposals to the log and waits for the outcome of each.
 func (g *segment) submit(ps []api.Proposal) {
-	g.wait.begin(ps)
-	g.s.Replicator.Submit(ps)
-	<-g.wait.ready
+	g.await(ps, 0)
+	g.resubmit(ps)
 	g.outcome()
+}
+
+// await does that for the proposals from one on. Those before have their outcome.
+func (g *segment) await(ps []api.Proposal, from int) {
+	if g.wait.begin(ps, from); from < len(ps) {
+		g.s.Replicator.Submit(ps[from:])
+		<-g.wait.ready
+	}
 }
 
 // outcome answers the segment as the log has it.
@@ -100,14 +111,11 @@ func (g *segment) outcome() {
 	if g.writes {
 		g.s.wrote = g.s.Machine.Applied().Index
 	}
-	for i := range g.wait.results {
-		if err := g.wait.results[i].err; err != nil {
-			if errors.Is(err, api.ErrUnknownOutcome) && g.s.in != nil {
-				g.s.in.abandon()
-			}
-			g.s.refused = err
-			break
+	if _, err := g.wait.failure(); err != nil {
+		if errors.Is(err, api.ErrUnknownOutcome) && g.s.in != nil {
+			g.s.in.abandon()
 		}
+		g.s.refused = err
 	}
 	g.replies(func(it *item) {
 		if it.prop < 0 {
@@ -143,8 +151,8 @@ type result struct {
 	err   error
 }
 
-// begin prepares for the outcomes of the proposals and sets their Done functions.
-func (o *outcome) begin(ps []api.Proposal) {
+// begin prepares for the outcomes of the proposals from one on, and sets their Done functions.
+func (o *outcome) begin(ps []api.Proposal, from int) {
 	for i := len(o.done); i < len(ps); i++ {
 		o.done = append(o.done, func(reply []byte, err error) {
 			r := &o.results[i]
@@ -154,13 +162,27 @@ func (o *outcome) begin(ps []api.Proposal) {
 			}
 		})
 	}
-	if cap(o.results) < len(ps) {
-		o.results = make([]result, len(ps))
-	}
-	o.results = o.results[:len(ps)]
-	o.left.Store(int32(len(ps)))
-	for i := range ps {
+	o.results = slices.Grow(o.results[:from], len(ps)-from)[:len(ps)]
+	o.left.Store(int32(len(ps) - from))
+	for i := from; i < len(ps); i++ {
 		ps[i].Done = o.done[i]
+	}
+}
+
+// failure returns the first proposal that has an error.
+func (o *outcome) failure() (first int, err error) {
+	for i := range o.results {
+		if err := o.results[i].err; err != nil {
+			return i, err
+		}
+	}
+	return 0, nil
+}
+
+// fail gives an error to the proposals from one on.
+func (o *outcome) fail(from int, err error) {
+	for i := from; i < len(o.results); i++ {
+		o.results[i].err = err
 	}
 }
 

@@ -1,0 +1,154 @@
+package cluster
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm/entry"
+)
+
+// A follower reads at an index that the leader gives it. This file has both sides of that.
+
+// readIndexVersion is the cluster version from which on a leader knows kindOwnTerm, and logs the
+// time when a follower asks for it.
+const readIndexVersion = entry.TicketVersion
+
+// followerRound asks the leader for an index that is not before anything that was acknowledged when
+// the round began, and waits until this node has applied it.
+func (r *reader) followerRound(rd *round) error {
+	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.LeaderWait)
+	defer cancel()
+	var answer []byte
+	wanted, exact := r.wanted.Swap(0), r.machine.Version() >= readIndexVersion
+	if library := r.raft.Load(); exact && wanted <= r.machine.Now() && r.claims.Votes() && r.decides(r.cfg.NodeID) {
+		req := binary.LittleEndian.AppendUint64(nil, library.CurrentTerm())
+		var err error
+		if answer, err = r.askLeader(ctx, kindOwnTerm, append(req, r.cfg.NodeID...)); err != nil {
+			return errRound
+		}
+	}
+	if len(answer) == 0 {
+		answer, _ = r.askLeader(ctx, kindReadIndex, binary.LittleEndian.AppendUint64(nil, uint64(wanted)))
+	}
+	if len(answer) != 24 {
+		return errRound
+	}
+	rd.term, rd.index = binary.LittleEndian.Uint64(answer), binary.LittleEndian.Uint64(answer[8:])
+	now := int64(binary.LittleEndian.Uint64(answer[16:]))
+	r.clock.Sync(now)
+	if r.applied.index.Load() < rd.index {
+		r.trans.Committed(ctx, rd.term, rd.index)
+	}
+	if r.awaitApplied(ctx, rd.index) != nil || r.diverged.on() {
+		return errRound
+	}
+	if rd.now = r.machine.Now(); r.machine.Version() >= readIndexVersion {
+		rd.now = now
+	}
+	return nil
+}
+
+// askLeader calls the leader. It gives up as soon as this node knows another one, or none: a leader
+// that is cut off never answers.
+func (r *reader) askLeader(ctx context.Context, k transport.Kind, req []byte) ([]byte, error) {
+	changed := r.changed.C()
+	leader, self, ok := r.leadership.leader()
+	if !ok || self {
+		return nil, errRound
+	}
+	var answer []byte
+	done := make(chan error, 1)
+	r.trans.Ask(transport.Question{ID: leader.ID, Kind: k, Req: req, Timeout: r.cfg.LeaderWait}, func(body []byte, err error) {
+		answer = body
+		done <- err
+	})
+	for {
+		select {
+		case err := <-done:
+			return answer, err
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-changed:
+		}
+		changed = r.changed.C()
+		if now, _, _ := r.leadership.leader(); now.ID != leader.ID {
+			return nil, errRound
+		}
+	}
+}
+
+// decides reports whether a follower and a leader that votes are a majority by themselves.
+func (r *reader) decides(follower string) bool {
+	voters := r.voters()
+	return len(voters) <= 3 && slices.Contains(voters, follower)
+}
+
+// answerAtOnce gives an index to a follower that has read its own term after its round began. If
+// the two are a majority and in the same term, that is the proof of a leader's round, and nobody has
+// to be asked. Otherwise it answers nothing.
+func (r *reader) answerAtOnce(req []byte) []byte {
+	term, ok := r.leadership.serving()
+	if !ok || len(req) <= 8 || binary.LittleEndian.Uint64(req) != term {
+		return nil
+	}
+	index, voters := r.raft.Load().CommitIndex(), r.voters()
+	follower := string(req[8:])
+	if len(voters) > 3 || follower == r.cfg.NodeID || !slices.Contains(voters, follower) || !slices.Contains(voters, r.cfg.NodeID) {
+		return nil
+	}
+	if now, ok := r.leadership.serving(); !ok || now != term {
+		return nil
+	}
+	return r.indexAnswer(term, index)
+}
+
+// answerIndex gives a follower the index of a round that begins after its question came. The log has
+// the time that the follower asks for by then.
+func (r *reader) answerIndex(ctx context.Context, req []byte) ([]byte, error) {
+	var wanted int64
+	if len(req) == 8 { // older programs send nothing
+		wanted = int64(binary.LittleEndian.Uint64(req))
+	}
+	if r.proposer.overdue() {
+		wanted = max(wanted, r.clock.Now())
+	}
+	if ahead := wanted - r.clock.Now(); ahead > 0 { // it is the last leader's
+		pause(ctx, time.Duration(min(ahead, longDue.Milliseconds()))*time.Millisecond)
+	}
+	if err := errors.Join(ctx.Err(), r.proposer.reachTick(ctx, min(wanted, r.clock.Now()))); err != nil {
+		return nil, err
+	}
+	rd := r.leading.join()
+	select {
+	case <-rd.done:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if rd.err != nil {
+		return nil, rd.err
+	}
+	return r.indexAnswer(rd.term, rd.index), nil
+}
+
+func (r *reader) indexAnswer(term, index uint64) []byte {
+	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 24), term)
+	b = binary.LittleEndian.AppendUint64(b, index)
+	return binary.LittleEndian.AppendUint64(b, uint64(r.clock.Now()))
+}
+
+// tick has the logged clock reach now, on any node. If the leader changes, it may return before.
+func (r *reader) tick(ctx context.Context, now int64) error {
+	err := r.proposer.reachTick(ctx, now)
+	var other *api.NotLeaderError
+	if r.machine.Version() < readIndexVersion || !errors.As(err, &other) && !errors.Is(err, api.ErrNoLeader) {
+		return err
+	}
+	raise(&r.wanted, now)
+	_, err = r.followerBarrier(ctx)
+	return err
+}

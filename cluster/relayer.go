@@ -1,0 +1,165 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/relay"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// relayer takes a follower's proposals to the leader. It tells package relay, which does the work,
+// who leads. On the leader it is that package's way into the log.
+type relayer struct {
+	*core
+	leadership *leadership
+	outbox     *outbox
+	proposer   *proposer
+	waits      *waits
+	leader     *relay.Leader
+}
+
+func newRelayer(r *relayer) *relayer {
+	r.leader = relay.NewLeader(r)
+	r.machine.OnUsers(func(u *system.Users) { r.leader.Users(u.At()) })
+	return r
+}
+
+// refusal says why this node cannot have the leader log a proposal; nil if it can.
+func (r *relayer) refusal() error {
+	if err := r.leadership.absent(); err != nil {
+		return err
+	}
+	if r.machine.Version() >= entry.TicketVersion && !r.leadership.diverged.on() && !r.leadership.disk.deposed() {
+		return nil
+	}
+	if err := r.leadership.elsewhere(); err != nil {
+		return err
+	}
+	return api.ErrOutdated // it may only be behind, after its start
+}
+
+// forward takes proposals for the leader.
+func (r *relayer) forward(ps []api.Proposal) {
+	if err := r.refusal(); err != nil {
+		refuseAll(ps, err)
+		return
+	}
+	r.outbox.relayed.Submit(ps)
+}
+
+// forwardWait takes a blocking command for the leader.
+func (r *relayer) forwardWait(p api.Proposal) (takeBack func()) {
+	if err := r.refusal(); err != nil {
+		p.Done(nil, err)
+		return func() {}
+	}
+	return r.outbox.relayed.Wait(p)
+}
+
+// watch keeps a feed to the leader, from the first proposal on.
+func (r *relayer) watch() {
+	f := r.outbox.relayed
+	for r.ctx.Err() == nil {
+		changed := r.changed.C()
+		_, leads := r.leadership.serving()
+		switch now, known := r.reign(); {
+		case !f.Wanted():
+		case leads: // so everything of earlier terms is applied here
+			f.Settle()
+			f.Refuse(api.ErrOutdated)
+		case r.refusal() != nil:
+			f.Abandon()
+			f.Refuse(r.refusal())
+		case known && now.Leader != r.cfg.NodeID:
+			r.follow(now)
+			continue
+		}
+		select {
+		case <-changed:
+		case <-f.Wake():
+		case <-r.ctx.Done():
+		}
+	}
+}
+
+// follow sends to a leader until there is another one, or the feed ends.
+func (r *relayer) follow(leader reign) {
+	ctx, cancel := r.while(r.ctx, func() bool {
+		now, _ := r.reign()
+		return now == leader && r.refusal() == nil
+	})
+	defer cancel()
+	feed, err := r.trans.OpenFeed(ctx, leader.Leader, transport.Proposals)
+	if err == nil {
+		err = r.outbox.relayed.Follow(ctx, feed, leader.Term)
+	}
+	if err != nil {
+		pause(ctx, retryPause)
+	}
+}
+
+// while returns a context that ends when a condition no longer holds. It is looked at after each
+// change.
+func (c *core) while(parent context.Context, holds func() bool) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(parent)
+	go func() {
+		defer cancel()
+		for changed := c.changed.C(); ctx.Err() == nil && holds(); {
+			select {
+			case <-changed:
+				changed = c.changed.C()
+			case <-ctx.Done():
+			}
+		}
+	}()
+	return ctx, cancel
+}
+
+// Submit is for relay.Log, as are the following methods.
+func (r *relayer) Submit(groups [][]api.Proposal) {
+	if err := r.proposer.refusal(); err != nil {
+		for _, ps := range groups {
+			refuseAll(ps, err)
+		}
+		return
+	}
+	r.outbox.queue.AddAll(groups, time.Now().Add(r.cfg.LeaderWait))
+}
+
+func (r *relayer) Wait(p api.Proposal) (takeBack func()) { return r.waits.begin(p) }
+
+func (r *relayer) Lead(ctx context.Context, term uint64) (context.Context, context.CancelFunc) {
+	own := reign{r.cfg.NodeID, term}
+	elected, cancel := r.while(ctx, func() bool {
+		now, _ := r.reign()
+		return now == own
+	})
+	defer cancel()
+	_ = r.leadership.awaitServing(elected) // followers hear of it before it is ready
+	return r.while(ctx, func() bool {
+		now, ok := r.leadership.serving()
+		return ok && now == term
+	})
+}
+
+func (r *relayer) Fence(ctx context.Context, term uint64) (index uint64, err error) {
+	if err := r.proposer.logSystem(ctx); err != nil {
+		return 0, err
+	}
+	at := r.machine.Applied()
+	if at.Term != term {
+		return 0, errors.New("the term has ended")
+	}
+	return at.Index, nil
+}
+
+func (r *relayer) Used(db int, key []byte) {
+	if e := r.proposer.evictor; e != nil {
+		e.Used(db, key)
+	}
+}

@@ -1,0 +1,49 @@
+package scripts
+
+import (
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/scripts/script"
+)
+
+// throughFollower is threeNodes with clients that follow nothing. They connect to a node that does
+// not lead, and stay there whatever happens.
+type throughFollower struct {
+	*threeNodes
+	node *proc.Node
+}
+
+func (f *throughFollower) open() (client, error) { return f.Dial("a") }
+
+func (f *throughFollower) Dial(string) (*script.Conn, error) { return script.Dial("tcp", f.node.RESP) }
+
+func (f *throughFollower) between(t *testing.T, st *script.Step) {
+	if what, due := f.faults[f.step]; due && what == kill && f.leader == f.node {
+		f.faults[f.step] = transfer
+	}
+	f.threeNodes.between(t, st)
+}
+
+// unasked is never true: no change of the leader may show.
+func (f *throughFollower) unasked(string) bool { return false }
+
+// TestThroughFollower runs all scripts on a follower that forwards, but those that ask about the
+// cluster.
+func TestThroughFollower(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short")
+	}
+	c := &threeNodes{cluster: proc.StartCluster(t, 3, "--enable-debug-command", "yes", "--follower-mode", "forward")}
+	for _, s := range corpus(t) {
+		if s.Has("cluster") {
+			continue
+		}
+		t.Run(s.Path, func(t *testing.T) {
+			c.find()
+			c.plan(s)
+			run(t, &throughFollower{c, c.cluster.Follower()}, s)
+		})
+		c.mend()
+	}
+}
