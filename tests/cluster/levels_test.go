@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// A follower that has lost the others answers as long as the level allows it, and says how old
+// that is.
+func TestLevelsWithoutALeader(t *testing.T) {
+	c := proc.StartCluster(t, 3, "--leader-wait", "1s")
+	node := c.Follower()
+	c.Leader().MustDo("SET", "k", "v", "EX", 3600)
+	conn := plain(t, node).Conn()
+	read := func(level ...any) (value, how string, age int64, err error) {
+		value, err = conn.Do(ctx, append(append([]any{"RAFT.READ"}, level...), "GET", "k")...).Text()
+		told, _ := conn.Do(ctx, "RAFT.LEVEL").Val().(map[any]any)
+		return value, told["last_read_level"].(string), told["last_read_age_ms"].(int64), err
+	}
+	if value, how, age, err := read("BOUNDED", 0); value != "v" || how != "linearizable" || age != 0 {
+		t.Errorf("within 0 ms: %q, %s, %d ms old, %v", value, how, age, err)
+	}
+	for _, n := range c.Nodes {
+		if n != node {
+			n.Kill()
+		}
+	}
+	if value, how, _, err := read("BOUNDED", 3_600_000); value != "v" || how != "bounded" {
+		t.Errorf("within an hour: %q, %s, %v", value, how, err)
+	}
+	proc.Eventually(t, proc.Patience, "the state gets too old", func() error {
+		if _, _, _, err := read("BOUNDED", 100); err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN") {
+			return errors.Join(errors.New("no CLUSTERDOWN"), err)
+		}
+		return nil
+	})
+	if value, how, age, err := read("LOCAL"); value != "v" || how != "local" || age < 1000 {
+		t.Errorf("local, a second later: %q, %s, %d ms old, %v", value, how, age, err)
+	}
+	if err := conn.Get(ctx, "k").Err(); err == nil {
+		t.Error("the level of one request has stayed")
+	}
+	proc.Must(t, conn.Do(ctx, "RAFT.LEVEL", "LOCAL").Err())
+	if left, err := conn.PTTL(ctx, "k").Result(); err != nil || left.Milliseconds() > 3_599_000 {
+		t.Errorf("a second later, %s of an hour are left, %v", left, err)
+	}
+	if err := conn.Set(ctx, "k", "w", 0).Err(); err == nil {
+		t.Error("a write without a leader has succeeded")
+	}
+}
