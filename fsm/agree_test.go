@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/once"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -37,6 +38,7 @@ func FuzzReplicasAgree(f *testing.F) {
 			at := Position{Index: uint64(i + 1), Term: uint64(i/10 + 1)}
 			b := found
 			if i > 0 {
+				g.memory = whole.once
 				b = g.batch(whole)
 			}
 			applyBoth(t, at, b, whole, &other)
@@ -185,13 +187,18 @@ type generator struct {
 	now    int64
 	ahead  int64 // of the wall clock
 	specs  []*spec.Command
-	group  spec.Group // of the command that is being made
-	byRank bool       // its ranges are of ranks
+	group  spec.Group      // of the command that is being made
+	byRank bool            // its ranges are of ranks
+	memory *once.Memory    // of the proposer, for the ids of sessions; nil for no prefixes
+	sent   []entry.Command // with a prefix, to be sent again
 }
 
 func newGenerator(seed uint64) *generator {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), now: start}
 	for _, c := range table().All() {
+		if c.Own { // see prefixed
+			continue
+		}
 		if c.sub == nil {
 			g.specs = append(g.specs, &c.Command.Command)
 			continue
@@ -318,6 +325,9 @@ func (g *generator) command() entry.Command {
 	case "FLUSHALL", "FLUSHDB", "SWAPDB", // otherwise there would be few keys
 		"PFSELFTEST": // otherwise it would take most of the time
 		c = g.specs[g.IntN(len(g.specs))]
+	}
+	if g.memory != nil && g.IntN(5) == 0 {
+		return g.prefixed(g.call(c))
 	}
 	return g.call(c)
 }

@@ -97,6 +97,8 @@ type applier struct {
 	given         int // see keyspace.View
 	waiting       waiting
 	fuses         struct{ logged, local fuse } // of the running proposal
+	atomic        bool                         // it is an EXEC
+	untrimmed     []uint64                     // the sessions that it has used
 }
 
 // proposal runs proposal i.
@@ -126,7 +128,9 @@ func (a *applier) run(p *entry.Proposal, w *resp.Writer, behind []entry.Proposal
 		w.Error(resp.ErrDBRange)
 	case p.Atomic && !a.m.unchanged(p.Watches, a.now):
 		w.NullArray()
+	case p.Atomic && !a.admitsAll(p, w):
 	default:
+		a.atomic = p.Atomic
 		a.fuses.logged, a.fuses.local = fuse{armed: p.Atomic}, fuse{armed: p.Atomic}
 		if p.Atomic {
 			w.Array(len(p.Commands))
@@ -150,6 +154,7 @@ func (a *applier) run(p *entry.Proposal, w *resp.Writer, behind []entry.Proposal
 		if p.Between != nil {
 			p.Between(len(p.Commands))
 		}
+		a.trim()
 		if p.Atomic && len(a.waiting.lines) > 0 {
 			a.serve()
 		}
@@ -203,6 +208,8 @@ func (a *applier) command(db int, cmd *entry.Command, w *resp.Writer, hint int) 
 	case c.Script != nil:
 		err = a.script(c, db, cmd, w)
 		t.Empty = false // a script does not wait
+	case c.Own:
+		err = a.own(c, db, cmd, w)
 	case c.Write == nil:
 		err = c.read(&t.View, cmd.Args, w)
 	case cmd.Read:

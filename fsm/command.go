@@ -24,7 +24,9 @@ type command struct {
 }
 
 // table has all data commands. It only changes in tests, so all Machines share it.
-var table = sync.OnceValue(func() *spec.Table[command] { return newTable(commands.All()) })
+var table = sync.OnceValue(func() *spec.Table[command] {
+	return newTable(append(commands.All(), commands.Idempotent()))
+})
 
 func newTable(list []commands.Command) *spec.Table[command] {
 	items := make([]command, len(list))
@@ -152,11 +154,15 @@ func writeError(w *resp.Writer, mark int, err error) {
 // Lookup finds the data command that args name (a subcommand if args[0] is a container)
 // and checks the number of arguments. The error is a resp.Error with Redis's text:
 // unknown command, unknown subcommand, wrong number of arguments. A command that is too
-// new for the cluster is unknown. The Kind is that of this call: it depends on the script.
+// new for the cluster is unknown. The Kind is that of this call: it depends on the script. For a
+// call with a prefix, see spec.Prefixed.
 func (m *Machine) Lookup(args [][]byte) (*spec.Command, error) {
 	c, err := m.find(args)
 	if err != nil {
 		return nil, err
+	}
+	if c.Words > 0 {
+		return c.declare(args, m.version())
 	}
 	if c.Turns != nil && c.Turns(m.look().scripts, args) {
 		return c.turned, nil
@@ -168,9 +174,11 @@ func (m *Machine) Lookup(args [][]byte) (*spec.Command, error) {
 // those that are too new for the cluster.
 func (m *Machine) Specs() []spec.Command {
 	all := table().All()
-	specs := make([]spec.Command, len(all))
+	specs := make([]spec.Command, 0, len(all))
 	for i := range all {
-		specs[i] = all[i].Command.Command
+		if all[i].Name != resp.Idempotent {
+			specs = append(specs, all[i].Command.Command)
+		}
 	}
 	return specs
 }

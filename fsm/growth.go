@@ -21,6 +21,7 @@ func (m *Machine) Growth(db int, args [][]byte) int64 {
 		n += argumentCost + int64(len(a)) + int64(len(a))/argumentPart
 	}
 	c, err := m.find(args)
+	c, args, err = bare(c, args, err)
 	if err != nil || c.Grows == nil || !isDB(db) {
 		return n
 	}

@@ -25,6 +25,8 @@ type Machine struct {
 	shelf pieces.Shelf    // guarded by mu; large proposals that still lack pieces
 	once  *once.Memory    // guarded by mu; what must not be done again
 
+	recorder resp.Writer // guarded by mu; for a reply that is kept
+
 	// brief is only held for a moment. So what it guards can be read while a long command
 	// holds mu. To hold both, lock mu first.
 	brief   sync.Mutex

@@ -82,14 +82,15 @@ func Fills(p *entry.Proposal, fn func(Fill)) {
 		if cmd.Read || p.System {
 			continue
 		}
-		c, err := f.find(cmd.Args, commands.Waiting)
+		c, err := f.find(cmd.Args, entry.Version)
+		c, args, err := bare(c, cmd.Args, err)
 		if err != nil || !c.fills() {
 			continue
 		}
-		keys, _ = spec.Keys(keys[:0], &c.Command.Command, cmd.Args)
+		keys, _ = spec.Keys(keys[:0], &c.Command.Command, args)
 		for _, k := range keys {
 			if k.Flags&spec.OW != 0 || k.Flags&(spec.Insert|spec.Update) != 0 && c.Flags&spec.DenyOOM != 0 {
-				fn(Fill{p.DBOf(i), cmd.Args[k.Pos], c.brings(cmd.Args)})
+				fn(Fill{p.DBOf(i), args[k.Pos], c.brings(args)})
 			}
 		}
 	}

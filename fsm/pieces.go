@@ -46,12 +46,23 @@ func weave(asked, logged *entry.Proposal) *entry.Proposal {
 	next := 0
 	for i, c := range asked.Commands {
 		if !c.Read {
-			c.Args = logged.Commands[next].Args
+			c.Args, c.Caller = logged.Commands[next].Args, asLogged(c.Caller, logged.Commands[next].Caller)
 			next++
 		}
 		p.Commands[i] = c
 	}
 	return &p
+}
+
+// asLogged returns a caller without its user if the log has none: the proposal was cut before the
+// cluster's version was raised.
+func asLogged(asked, logged *entry.Caller) *entry.Caller {
+	if asked == nil || len(asked.User) == 0 || logged != nil && len(logged.User) > 0 {
+		return asked
+	}
+	c := *asked
+	c.User = nil
+	return &c
 }
 
 // Unfinished returns how many bytes of incomplete large proposals have come, and whether

@@ -210,15 +210,16 @@ func (h *host) machine() *Machine {
 	return h.a.m
 }
 
+func (h *host) version() uint64 {
+	if h.r != nil {
+		return h.r.version()
+	}
+	return h.a.version()
+}
+
 // find returns a command that scripts may call.
 func (h *host) find(args [][]byte) (*command, error) {
-	version := uint64(0)
-	if h.r != nil {
-		version = h.r.version()
-	} else {
-		version = h.a.version()
-	}
-	c, err := h.finder.find(args, version)
+	c, err := h.finder.find(args, h.version())
 	switch {
 	case err == nil && c.Flags&spec.NoScript != 0 && c.Waits == nil: // those that wait just don't
 		return nil, errNotFromScript
@@ -297,7 +298,7 @@ func (h *host) witness() entry.Witness {
 
 // Permits says whether the user may run a command.
 func (h *host) Permits(args [][]byte) (ok, known bool) {
-	c, _ := find(args, math.MaxUint64)
+	c, _ := find(args, h.version()) // older programs do not know newer commands
 	if c == nil {
 		var err error
 		if c, err = findOwn(args); err != nil {

@@ -304,3 +304,18 @@ func clip(word []byte, n int) string {
 func Moved(slot int, addr string) Error {
 	return Error("MOVED " + strconv.Itoa(slot) + " " + addr)
 }
+
+// The errors of sessions and idempotency keys. Redis has none like them.
+const (
+	ErrNoSession    Error = "NOSESSION The session has expired, was closed, or is another user's; the command was not run now"
+	ErrSeqTooOld    Error = "SEQTOOOLD The session no longer knows whether this number was used; the command was not run now"
+	ErrSeqReused    Error = "SEQREUSED This number was used for another command; this one was not run"
+	ErrReplyNotKept Error = "REPLYLOST The command was run before, but its reply was too long to keep"
+	ErrKeyReused    Error = "KEYREUSED This Idempotency-Key was used for another request; nothing was done"
+
+	ErrTooManySessions        Error = "ERR max number of sessions reached"
+	ErrTooManyIdempotencyKeys Error = "TRYAGAIN Too many idempotency keys are in use; nothing was done"
+)
+
+// Idempotent is the prefix by which HTTP has a command run once for an Idempotency-Key.
+const Idempotent = "RAFT.IDEMPOTENT"

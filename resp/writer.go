@@ -18,6 +18,8 @@ type Writer struct {
 	long  bool // see LongDoubles
 	limit int  // see Limit
 	over  bool // the limit was reached
+	// records says that it makes a recording, whole that this goes on past the limit (see Record).
+	records, whole bool
 }
 
 // NewWriter returns a Writer of protocol 2 or 3 that appends to buf[:0].
@@ -45,7 +47,7 @@ func (w *Writer) Reset(proto int) {
 func (w *Writer) Limit(n int) { w.limit = n }
 
 // Over says that more was written than the limit allows.
-func (w *Writer) Over() bool { return w != nil && w.over }
+func (w *Writer) Over() bool { return w != nil && w.over && !w.records }
 
 // takes says whether n more bytes are to be written.
 func (w *Writer) takes(n int) bool {
@@ -55,7 +57,7 @@ func (w *Writer) takes(n int) bool {
 	if w.limit != 0 && len(w.buf)+n > w.limit {
 		w.over = true
 	}
-	return !w.over
+	return !w.over || w.whole
 }
 
 // Part returns a Writer for elements whose number is only known at their end. Join appends them.
@@ -63,18 +65,19 @@ func (w *Writer) Part() *Writer {
 	if w == nil {
 		return nil
 	}
-	return &Writer{proto: w.proto, long: w.long, limit: w.limit}
+	return &Writer{proto: w.proto, long: w.long, limit: w.limit, records: w.records, whole: w.whole}
 }
 
 // Join appends what was written to a Part.
 func (w *Writer) Join(part *Writer) {
-	if part.Over() {
+	if part != nil && part.over {
 		w.over = true
 	}
 	w.Raw(part.Bytes())
 }
 
-// Proto returns the protocol, 2 or 3.
+// Proto returns the protocol, 2 or 3. A handler whose replies differ in shape must use In, or its
+// recording would only be right for RESP3.
 func (w *Writer) Proto() int {
 	if w != nil && w.proto == 3 {
 		return 3
@@ -250,7 +253,13 @@ func (w *Writer) BigNumber(text string) {
 func (w *Writer) Null() { w.null("$-1\r\n") }
 
 // NullArray writes a null: "_" in RESP3, the null array ("*-1") in RESP2.
-func (w *Writer) NullArray() { w.null("*-1\r\n") }
+func (w *Writer) NullArray() {
+	if w != nil && w.records {
+		w.header('*', -1)
+	} else {
+		w.null("*-1\r\n")
+	}
+}
 
 func (w *Writer) null(resp2 string) {
 	switch {

@@ -22,8 +22,8 @@ const Waiting = 5
 // Their number has been checked.
 type Args [][]byte
 
-// Command is a declaration with its handler. Exactly one of Read, Write, Script, Plain
-// and Sub is set. Handlers return errors of type resp.Error. The caller must then remove what the
+// Command is a declaration with its handler. Exactly one of Read, Write, Script, Plain,
+// Own and Sub is set. Handlers return errors of type resp.Error. The caller must then remove what the
 // handler has written. The Writer may be nil.
 type Command struct {
 	spec.Command
@@ -52,6 +52,8 @@ type Command struct {
 	// Turns says that a call of such a command is of the other Kind: a write whose script only
 	// reads, or a read that brings a new script. nil means that this cannot be.
 	Turns func(script.Catalog, Args) bool
+	// Own says that the Machine runs the command itself, in the log.
+	Own bool
 	// Sub are the subcommands of a container.
 	Sub []Command
 	// Before, if set, has the handlers that answer while the cluster's version is below From,
@@ -64,7 +66,7 @@ func All() []Command {
 	var all []Command
 	for _, group := range [][]Command{
 		stringCommands(), hashCommands(), listCommands(), setCommands(), zsetCommands(), from(3, streamCommands()), geoCommands(), bitmapCommands(),
-		hyperLogLogCommands(), genericCommands(), serverCommands(), scriptingCommands(), functionCommands(), debugCommands(),
+		hyperLogLogCommands(), genericCommands(), serverCommands(), scriptingCommands(), functionCommands(), debugCommands(), onceCommands(),
 	} {
 		all = append(all, group...)
 	}
@@ -87,7 +89,7 @@ func (c *Command) complete() {
 	switch {
 	case c.Read != nil, c.Script != nil && c.Reads:
 		c.Kind = spec.Read
-	case c.Write != nil, c.Script != nil:
+	case c.Write != nil, c.Script != nil, c.Own:
 		c.Kind = spec.Write
 	default:
 		c.Kind = spec.Session

@@ -103,15 +103,16 @@ type fieldWriter struct {
 }
 
 func (w fieldWriter) begin(n int64) {
-	if w.values && w.Proto() != 3 {
-		n *= 2
+	if w.values {
+		writePairs(w.Writer, int(n))
+	} else {
+		w.Array(int(n))
 	}
-	w.Array(int(n))
 }
 
 func (w fieldWriter) write(f hash.Field) {
-	if w.values && w.Proto() == 3 {
-		w.Array(2)
+	if w.values {
+		w.In(3).Array(2)
 	}
 	w.Bulk(f.Name)
 	if w.values {

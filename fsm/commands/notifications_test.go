@@ -283,6 +283,7 @@ func TestNotificationsOfEveryWrite(t *testing.T) {
 		"PFDEBUG", "RESTORE-ASKING", // for tests, and an alias
 		"EVAL", "EVALSHA", "SCRIPT|FLUSH", "SCRIPT|LOAD", // the commands of a script tell
 		"FCALL", "FUNCTION|DELETE", "FUNCTION|FLUSH", "FUNCTION|LOAD", "FUNCTION|RESTORE",
+		"RAFT.FENCE", "RAFT.ONCE", "RAFT.SESSION", // the command behind a prefix tells
 	} {
 		delete(missing, name)
 	}

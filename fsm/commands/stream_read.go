@@ -131,18 +131,13 @@ func cmdXRead(v *keyspace.View, args Args, w *resp.Writer) error {
 // writeReadHead announces the entries of n streams: a map in RESP3, an array of pairs in
 // RESP2.
 func writeReadHead(w *resp.Writer, n int) {
-	if w.Proto() == 3 {
-		w.Map(n)
-	} else {
-		w.Array(n)
-	}
+	w.In(3).Map(n)
+	w.In(2).Array(n)
 }
 
 // writeReadKey announces the entries of one of them.
 func writeReadKey(w *resp.Writer, key []byte) {
-	if w.Proto() != 3 {
-		w.Array(2)
-	}
+	w.In(2).Array(2)
 	w.Bulk(key)
 }
 

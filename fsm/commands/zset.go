@@ -174,18 +174,13 @@ var noMembers zset.Set // never changed
 // writePairs announces n members with their scores: an array of pairs in RESP3, a flat
 // array in RESP2.
 func writePairs(w *resp.Writer, n int) {
-	if w.Proto() == 3 {
-		w.Array(n)
-	} else {
-		w.Array(2 * n)
-	}
+	w.In(3).Array(n)
+	w.In(2).Array(2 * n)
 }
 
 // writePair writes one of them.
 func writePair(w *resp.Writer, member []byte, score float64) {
-	if w.Proto() == 3 {
-		w.Array(2)
-	}
+	w.In(3).Array(2)
 	w.Bulk(member)
 	w.Double(score)
 }

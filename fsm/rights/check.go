@@ -17,6 +17,9 @@ func (r *Rights) Check(decl *spec.Command, args [][]byte) Denial {
 	if r == nil {
 		return Denial{}
 	}
+	if decl.Inner != nil {
+		return r.checkPrefixed(decl, args)
+	}
 	var room [usualKeys]spec.KeyPos
 	keys, sound := room[:0], true
 	if decl.HasKeys() {
@@ -33,6 +36,24 @@ func (r *Rights) Check(decl *spec.Command, args [][]byte) Denial {
 		}
 	}
 	return worst
+}
+
+// checkPrefixed is Check for a call with prefixes. Each of them must be allowed as a command, and
+// what follows them as if it stood alone.
+func (r *Rights) checkPrefixed(decl *spec.Command, args [][]byte) Denial {
+	skip := 0
+	for ; decl.Inner != nil; decl = decl.Inner {
+		prefix, words := decl.Prefix, args[skip:]
+		skip += prefix.Words
+		if prefix.Flags&spec.NoAuth == 0 && !slices.ContainsFunc(r.Selectors, func(s Selector) bool { return s.Commands.allow(prefix, words) }) {
+			return Denial{DeniedCommand, skip}
+		}
+	}
+	d := r.Check(decl, args[skip:])
+	if d.Reason != Allowed && d.Reason != DeniedCommand {
+		d.Arg += skip
+	}
+	return d
 }
 
 // check works like acl.c:ACLSelectorCheckCmd (7.0). sound says whether the keys could be

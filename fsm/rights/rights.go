@@ -89,13 +89,23 @@ func (r Reason) String() string {
 // Denial says why a command line is refused. The zero value means that it is allowed.
 type Denial struct {
 	Reason Reason
-	Arg    int // the index of the key, channel or option that the user may not use
+	Arg    int // the index of the key, channel or option that the user may not use, or behind such a prefix
+}
+
+// command returns the name of the command that is denied: the call's, or that of a prefix.
+func (d Denial) command(decl *spec.Command) string {
+	for skip := 0; decl.Inner != nil; decl = decl.Inner {
+		if skip += decl.Prefix.Words; skip == d.Arg {
+			return decl.Prefix.FullName()
+		}
+	}
+	return decl.FullName()
 }
 
 // Object returns what a denial was about, for ACL LOG.
 func (d Denial) Object(decl *spec.Command, args [][]byte) string {
 	if d.Reason == DeniedCommand {
-		return decl.FullName()
+		return d.command(decl)
 	}
 	return string(args[d.Arg])
 }
@@ -108,7 +118,7 @@ func (r *Rights) Text(d Denial, decl *spec.Command) string {
 	case DeniedChannel:
 		return "No permissions to access a channel"
 	}
-	return "User " + r.User + " has no permissions to run the '" + decl.FullName() + "' command"
+	return "User " + r.User + " has no permissions to run the '" + d.command(decl) + "' command"
 }
 
 // InScript returns the error that a script gets for a denial. Source: redis/src/script.c (7.2).

@@ -17,6 +17,9 @@ type KeyPos struct {
 // Keys allocates nothing if dst has room. Source: redis/src/db.c:getKeysUsingKeySpecs,
 // getKeysSubcommandImpl (7.0).
 func Keys(dst []KeyPos, c *Command, args [][]byte) ([]KeyPos, bool) {
+	if c.Inner != nil {
+		return prefixedKeys(dst, c, args)
+	}
 	start := len(dst)
 	for i := range c.Keys {
 		k := &c.Keys[i]
@@ -56,6 +59,8 @@ func (c *Command) HasKeys() bool {
 // FirstKey returns the first key of a command line, which decides the line's slot, and
 // false if there is no key. It allocates only if CallKeys does.
 func FirstKey(c *Command, args [][]byte) ([]byte, bool) {
+	c, skip := c.Bare()
+	args = args[skip:]
 	for i := range c.Keys {
 		if c.Keys[i].Flags&NotKey != 0 {
 			continue

@@ -49,6 +49,10 @@ type Command struct {
 	// whose names come from the data (SORT's BY and GET), 0 if there is none. nil means
 	// that the command has no such option.
 	CallPattern func(args [][]byte) int
+	// Words is set for a prefix: so many words, with its name, come before the command that it runs.
+	Words int
+	// Prefix and Inner are set in the declaration of such a call (see Prefixed).
+	Prefix, Inner *Command
 	// Kind says whether the command reads or writes keys. The table that joins
 	// declarations and handlers sets it.
 	Kind Kind

@@ -16,7 +16,7 @@ import (
 
 // key answers /key/{key}. key is percent-decoded, but otherwise unchanged.
 func (s *Server) key(w http.ResponseWriter, r *http.Request, key string) {
-	if refuseQuery(w, r, "write a question mark in a key as %3F") || refuseConditions(w, r) {
+	if refuseQuery(w, r, "write a question mark in a key as %3F") || refuseConditions(w, r) || refuseIdempotencyKey(w, r) {
 		return
 	}
 	switch r.Method {
@@ -120,7 +120,7 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request, key string, args ...
 	defer cancel()
 	// It tries twice, because this node may become the leader just after it has refused.
 	for range 2 {
-		reply, err := s.Executor.Do(ctx, userOf(r), args...)
+		reply, err := s.execute(ctx, w, r, args)
 		if err == nil {
 			err = reply.Err()
 		}

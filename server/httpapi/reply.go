@@ -63,6 +63,8 @@ func (s *Server) refuse(w http.ResponseWriter, err error) {
 		writeError(w, http.StatusConflict, refused.Reason)
 	case errors.As(err, &e):
 		s.refuseReply(w, e)
+	case errors.Is(err, errNoIdempotency):
+		writeError(w, http.StatusNotImplemented, err.Error())
 	case errors.Is(err, api.ErrNoLeader):
 		noLeader(w, noLeaderKnown+"; nothing was done")
 	case errors.Is(err, api.ErrOverloaded), errors.Is(err, api.ErrShutdown), errors.Is(err, api.ErrRemoved):
@@ -85,6 +87,8 @@ func (s *Server) refuseReply(w http.ResponseWriter, e resp.Error) {
 	switch {
 	case word == "NOPERM":
 		writeError(w, http.StatusForbidden, string(e))
+	case e == resp.ErrKeyReused:
+		writeError(w, http.StatusUnprocessableEntity, string(e))
 	case word == "WRONGTYPE":
 		writeError(w, http.StatusConflict, string(e))
 	case word == "CLUSTERDOWN", word == "TRYAGAIN", word == "LOADING":

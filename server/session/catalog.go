@@ -64,8 +64,13 @@ func (c *Catalog) Named(name []byte) (*spec.Command, bool) {
 	return nil, false
 }
 
-// Called finds the command of a command line.
-func (c *Catalog) Called(args [][]byte) (*spec.Command, bool) {
+// Called finds the command of a command line. For one with a prefix, see spec.Prefixed.
+func (c *Catalog) Called(args [][]byte) (*spec.Command, bool) { return c.called(args, mostPrefixes) }
+
+// mostPrefixes is how many a command can have: RAFT.ONCE and RAFT.FENCE.
+const mostPrefixes = 2
+
+func (c *Catalog) called(args [][]byte, prefixes int) (*spec.Command, bool) {
 	one, ok := c.byName.Get(args[0])
 	if !ok || len(args) == 1 {
 		return one, ok
@@ -73,5 +78,12 @@ func (c *Catalog) Called(args [][]byte) (*spec.Command, bool) {
 	if subs := c.subs[one.Name]; subs != nil {
 		return subs.Get(args[1])
 	}
-	return one, true
+	if one.Words == 0 || prefixes == 0 || len(args) <= one.Words {
+		return one, true
+	}
+	inner, ok := c.called(args[one.Words:], prefixes-1)
+	if !ok {
+		return one, true
+	}
+	return spec.Prefixed(one, inner), true
 }

@@ -37,7 +37,7 @@ func (g *segment) ran(took time.Duration) {
 			for k := range it.sent {
 				rest -= it.alone(k)
 				if w := it.witness(k); w != nil {
-					g.s.costs.learn(it.sent[k].Args, it.sent[k].Took)
+					g.s.costs.learn(it.sent[k].Args[w.skip:], it.sent[k].Took)
 					w.testify()
 				}
 			}
@@ -89,7 +89,7 @@ func (it *item) like(next *item) bool {
 // ranData counts n calls of a data command that took so long each. The client waited for all
 // that it had sent together.
 func (sh *Shared) ranData(decl *spec.Command, n int, each, waited time.Duration) {
-	u := sh.Stats.Of(decl)
+	u := sh.Stats.Of(counted(decl))
 	u.Ran(n, each)
 	if u.Write && sh.Wrote != nil {
 		for range n {
@@ -144,7 +144,7 @@ func (g *segment) oneReply(decl *spec.Command, w *witness, b []byte) (rest []byt
 			g.s.Stats.Error(string(line))
 		}
 		if decl != nil {
-			g.s.Stats.Of(decl).Failed()
+			g.s.Stats.Of(counted(decl)).Failed()
 		}
 	}
 	return b[n:]
@@ -161,7 +161,7 @@ func (s *Session) rejected(decl *spec.Command) {
 		decl = s.called(s.current)
 	}
 	if decl != nil {
-		s.Stats.Of(decl).Rejected()
+		s.Stats.Of(counted(decl)).Rejected()
 	}
 }
 

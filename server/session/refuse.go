@@ -15,6 +15,8 @@ func (s *Session) refuse(decl *spec.Command, cmd *Command) error {
 	switch {
 	case s.NeedsPassword() && decl.Flags&spec.NoAuth == 0:
 		return resp.ErrNoAuth
+	case s.onlyForHTTP(decl):
+		return resp.UnknownCommand(s.current)
 	case s.debugDenied(decl):
 		return errDebugDenied
 	case s.txn != nil && decl.Flags&spec.NoMulti != 0 && (cmd == nil || !cmd.Immediate):

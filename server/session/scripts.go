@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,7 +24,7 @@ func runsScript(decl *spec.Command) bool { return decl.Group == spec.Scripting &
 // readsOnly says whether a command runs a script that must not write. If the cluster does not know
 // the script yet, the leader logs the command, so that all nodes learn it. A follower just reads.
 func readsOnly(decl *spec.Command) bool {
-	return runsScript(decl) && strings.HasSuffix(decl.Name, "_RO")
+	return runsScript(decl) && decl.Prefix == nil && strings.HasSuffix(decl.Name, "_RO")
 }
 
 // watched is a script's caller and what its commands did, in one piece of memory.
@@ -36,6 +37,7 @@ type watched struct {
 // reply. After an unknown outcome it belongs to the Machine for ever.
 type witness struct {
 	s       *Session
+	skip    int              // words of prefixes before the command that runs it
 	account *users.Account   // whose commands they are
 	keeper  *tracking.Client // who may keep what they read; nil for nobody
 	shows   bool             // there are monitors
@@ -60,14 +62,24 @@ const (
 	mostShown  = 32 << 20
 )
 
-// calls returns the caller of a command that runs a script, and nil for other commands. rights are
-// those of the client's user on another node that has forwarded the command.
+// calls returns the caller of a command that runs a script or names its user, and nil for other
+// commands. rights are what another node that has forwarded the command says of its client.
 func (s *Session) calls(decl *spec.Command, args [][]byte, a *users.Account, rights []byte) *api.Script {
+	var user []byte
+	if namesUser(decl) {
+		if user = []byte(a.Name); s.remote {
+			user, rights = vouched(rights)
+		}
+		if !runsScript(decl) {
+			return &api.Script{User: user}
+		}
+	}
 	if !runsScript(decl) {
 		return nil
 	}
-	w := &watched{witness: witness{s: s, account: a, shows: s.Monitors.some.Load() && !s.remote}}
-	w.caller = api.Script{Rights: a.Encoded(), Witness: &w.witness, Cost: s.costs.expect(args)}
+	_, skip := decl.Bare()
+	w := &watched{witness: witness{s: s, skip: skip, account: a, shows: s.Monitors.some.Load() && !s.remote}}
+	w.caller = api.Script{User: user, Rights: a.Encoded(), Witness: &w.witness, Cost: s.costs.expect(args[skip:])}
 	if s.remote {
 		w.caller.Rights = rights
 	}
@@ -84,11 +96,11 @@ func (s *Session) fullForScripts() bool {
 	return s.limitsMemory() && s.full() && !s.Evictor.MakesRoom()
 }
 
-// proposal is an EXEC as the log takes it, with the callers of its scripts: a queued AUTH decides
+// proposal is an EXEC as the log takes it, with the callers of its commands: a queued AUTH decides
 // who calls those after it.
 func (g *segment) proposal(it *item) api.Proposal {
 	p, a, k := it.txn.proposal(it.proto), g.s.access.account, 0
-	if !it.txn.scripts {
+	if !it.txn.scripts && !slices.ContainsFunc(it.txn.queue, func(q queued) bool { return namesUser(q.decl) }) {
 		return p
 	}
 	for i := range it.txn.queue {

@@ -45,7 +45,9 @@ type Generator struct {
 func New(seed uint64, specs []spec.Command, allowed func(command, token string) bool) *Generator {
 	g := &Generator{Rand: rand.New(rand.NewPCG(seed, 1)), syntax: map[*spec.Command][]spec.Argument{}}
 	for i := range specs {
-		g.add(&specs[i], allowed)
+		if specs[i].Group != spec.RaftGroup { // Redis has none of them
+			g.add(&specs[i], allowed)
+		}
 	}
 	g.Theme()
 	return g

@@ -1,0 +1,149 @@
+package commands
+
+import (
+	"math"
+	"strconv"
+
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// Once is the cluster version that brought sessions, idempotency keys and fencing numbers.
+const Once = 6
+
+// The names of the commands that the Machine runs itself.
+const (
+	NameFence   = "RAFT.FENCE"
+	NameOnce    = "RAFT.ONCE"
+	NameSession = "RAFT.SESSION"
+)
+
+// onceCommands are those for clients that send a command again, and for those that take locks.
+func onceCommands() []Command { return from(Once, []Command{declFence, declOnce, declSession}) }
+
+// innerKeys makes a cluster client ask COMMAND GETKEYS.
+var innerKeys = []spec.KeySpec{{Flags: spec.RW | spec.Access | spec.Update, Unknown: true, Notes: "The keys are those of the command that follows"}}
+
+var declFence = Command{
+	Command: spec.Command{
+		Name: NameFence, Syntax: "command [arg [arg ...]]", Words: 1,
+		Group: spec.RaftGroup, Keys: innerKeys, Flags: spec.NoScript | spec.NoMandatoryKeys,
+		Since: "7.2.0", Cost: "That of the command.",
+		Summary: "Runs a command, and returns its reply and a fencing number that is higher than all before it.",
+	},
+	Own: true,
+}
+
+var declOnce = Command{
+	Command: spec.Command{
+		Name: NameOnce, Syntax: "session seq command [arg [arg ...]]", Words: 3,
+		Group: spec.RaftGroup, Keys: innerKeys, Flags: spec.NoScript | spec.NoMandatoryKeys,
+		Since: "7.2.0", Cost: "That of the command.",
+		Summary: "Runs a command unless the session has run it under this number, and returns the reply that it got.",
+	},
+	Own: true,
+}
+
+var declSession = Command{
+	Command: spec.Command{
+		Name: NameSession, Syntax: "[EX seconds | PX milliseconds | CLOSE session]",
+		Group: spec.RaftGroup, Flags: spec.NoScript | spec.NoMulti,
+		Since: "7.2.0", Cost: "O(1)",
+		Summary: "Opens a session for RAFT.ONCE and returns its id, or closes one.",
+	},
+	Own: true,
+}
+
+// Idempotent is HTTP's prefix for a request with an Idempotency-Key. It is not among All: no Redis
+// client can send it, and it needs no permission of its own. Its reply is an array: 1 for a
+// repetition or else 0, and the command's reply.
+func Idempotent() Command {
+	c := Command{
+		Command: spec.Command{Name: resp.Idempotent, Syntax: "name command [arg [arg ...]]", Words: 2, Group: spec.RaftGroup, Flags: spec.NoScript | spec.NoAuth},
+		From:    Once, Own: true,
+	}
+	c.complete()
+	return c
+}
+
+// How long a session lasts without being used, in milliseconds.
+const (
+	usualLifetime   = 60 * 60 * 1000
+	longestLifetime = 7 * 24 * usualLifetime
+)
+
+// SessionCall is what a RAFT.SESSION asks for.
+type SessionCall struct {
+	Lifetime int64  // of the session to open, in milliseconds
+	Close    []byte // the session to close, if there is no Lifetime
+}
+
+// ParseSession reads the arguments of RAFT.SESSION.
+func ParseSession(args Args) (SessionCall, error) {
+	unit := int64(1)
+	switch {
+	case len(args) == 1:
+		return SessionCall{Lifetime: usualLifetime}, nil
+	case len(args) != 3:
+		return SessionCall{}, resp.ErrSyntax
+	case is(args[1], "CLOSE"):
+		return SessionCall{Close: args[2]}, nil
+	case is(args[1], "EX"):
+		unit = 1000
+	case !is(args[1], "PX"):
+		return SessionCall{}, resp.ErrSyntax
+	}
+	n, err := integer(args[2])
+	if err == nil && (n <= 0 || n > longestLifetime/unit) {
+		err = resp.Error("ERR invalid expire time in 'raft.session' command: a session lasts from 1 ms to 7 days")
+	}
+	return SessionCall{Lifetime: n * unit}, err
+}
+
+// sessionDigits is the length of a session's id.
+const sessionDigits = 16
+
+// SessionName returns the id of a session as clients see it. It is text, because the numbers of
+// some languages are too short.
+func SessionName(id uint64) string {
+	text := strconv.FormatUint(id, 16)
+	return "0000000000000000"[len(text):] + text
+}
+
+// SessionID is the reverse. ok is false if no session can have this name.
+func SessionID(name []byte) (id uint64, ok bool) {
+	id, err := strconv.ParseUint(string(name), 16, 64)
+	return id, err == nil && len(name) == sessionDigits
+}
+
+// Sequence reads a sequence number.
+func Sequence(arg []byte) (uint64, error) {
+	n, err := integer(arg)
+	if err == nil && n < 1 {
+		err = resp.Error("ERR value is out of range, must be positive")
+	}
+	return uint64(n), err
+}
+
+// Prefixable says why a call of c cannot follow a prefix, whose name is given. All nodes run what
+// follows one, and may keep its reply, so that must be the same on all.
+func (c *Command) Prefixable(prefix string, args Args) error {
+	switch {
+	case c.Words > 0 && prefix == NameOnce && c.Name == NameFence:
+	case c.Flags&spec.Admin != 0, c.Own, c.Plain != nil, c.Script != nil && !c.HasKeys():
+		return NotPrefixable(prefix, c.FullName())
+	case c.Waits != nil:
+		if _, waits := c.Waits(args, math.MaxInt64); waits {
+			return resp.Error("ERR " + prefix + " cannot run a command that waits: use its form that does not")
+		}
+	}
+	return nil
+}
+
+// NotPrefixable is the error for a command that cannot follow a prefix.
+func NotPrefixable(prefix, name string) resp.Error {
+	if name == "multi" || name == "exec" {
+		return resp.Error("ERR " + prefix + " cannot run '" + name + "': put it before each command of the transaction")
+	}
+	return resp.Error("ERR " + prefix + " cannot run '" + name + "': it is for commands about keys, and for scripts")
+}

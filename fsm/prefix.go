@@ -1,0 +1,105 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// behind finds the command that follows the prefix c, and returns its words.
+func (c *command) behind(args [][]byte, version uint64) (*command, [][]byte, error) {
+	args = args[c.Words:]
+	inner, err := find(args, version)
+	if inner == nil {
+		if name := strings.ToLower(string(args[0])); slices.Contains(redisCommands(), name) { // one of the server
+			err = commands.NotPrefixable(c.Name, name)
+		}
+	}
+	if err == nil {
+		err = inner.Prefixable(c.Name, args)
+	}
+	return inner, args, err
+}
+
+// declare returns the declaration of a call of c, with all that follows a prefix.
+func (c *command) declare(args [][]byte, version uint64) (*spec.Command, error) {
+	if c.Words == 0 {
+		return &c.Command.Command, nil
+	}
+	inner, args, err := c.behind(args, version)
+	if err != nil {
+		return nil, err
+	}
+	decl, err := inner.declare(args, version)
+	if err != nil {
+		return nil, err
+	}
+	return spec.Prefixed(&c.Command.Command, decl), nil
+}
+
+// bare returns the command of a call without its prefixes. It takes what find has returned.
+func bare(c *command, args [][]byte, err error) (*command, [][]byte, error) {
+	for err == nil && c.Words > 0 {
+		c, args, err = c.behind(args, entry.Version)
+	}
+	return c, args, err
+}
+
+// own runs a command that the Machine runs itself.
+func (a *applier) own(c *command, db int, cmd *entry.Command, w *resp.Writer) error {
+	if cmd.Read {
+		return errNotARead
+	}
+	if c.Name == commands.NameSession {
+		return a.session(db, cmd, w)
+	}
+	inner, args, err := c.behind(cmd.Args, a.version())
+	if err != nil {
+		return err
+	}
+	call := call{inner, db, &entry.Command{Args: args, Caller: cmd.Caller}}
+	switch c.Name {
+	case commands.NameFence:
+		return a.fence(call, w)
+	case commands.NameOnce:
+		return a.once(cmd, call, w)
+	}
+	return a.idempotent(cmd, call, w)
+}
+
+// call is the command behind a prefix.
+type call struct {
+	c   *command
+	db  int
+	cmd *entry.Command
+}
+
+// inner runs the command behind a prefix.
+func (a *applier) inner(in call, w *resp.Writer) error {
+	t := a.in(in.db)
+	t.Uses = nil // each node has its own
+	defer func() { t.Uses, t.Empty = a.m.uses, false }()
+	switch c := in.c; {
+	case c.Own:
+		return a.own(c, in.db, in.cmd, w)
+	case c.Script != nil:
+		return a.script(c, in.db, in.cmd, w)
+	case c.Write == nil:
+		return c.read(&t.View, in.cmd.Args, w)
+	}
+	return in.c.Write(t, in.cmd.Args, w)
+}
+
+// fence is RAFT.FENCE. A command that fails uses up its number, too: whether one that only reads
+// fails is not known where nobody wants its reply.
+func (a *applier) fence(in call, w *resp.Writer) error {
+	number := a.m.once.Fence(a.at)
+	w.Array(2)
+	err := a.inner(in, w)
+	w.Int(int64(number))
+	return err
+}

@@ -1,0 +1,82 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/raftkv/raftkv/resp"
+)
+
+// The header of a request that must be done only once, and the one that marks an answer as that of
+// an earlier request. Source of the first: draft-ietf-httpapi-idempotency-key-header.
+const (
+	idempotencyKey = "Idempotency-Key"
+	replayed       = "Idempotent-Replayed"
+)
+
+// longestIdempotencyKey is in characters.
+const longestIdempotencyKey = 255
+
+// refuseIdempotencyKey refuses a change whose key cannot be read, and then returns true.
+func refuseIdempotencyKey(w http.ResponseWriter, r *http.Request) bool {
+	if _, ok := idempotencyKeyOf(r); ok {
+		return false
+	}
+	writeError(w, http.StatusBadRequest, "a request can have one "+idempotencyKey+`, of 1 to 255 printable ASCII characters, such as "8e03978e-40d5"; nothing was done`)
+	return true
+}
+
+// idempotencyKeyOf returns the key of a change, or "" if it has none. The draft wants a string in
+// quotes (RFC 8941, 3.3.3). Many clients leave them out, which means the same key.
+func idempotencyKeyOf(r *http.Request) (key string, ok bool) {
+	values := r.Header.Values(idempotencyKey)
+	if len(values) == 0 || r.Method != http.MethodPut && r.Method != http.MethodDelete {
+		return "", true
+	}
+	key, ok = values[0], len(values) == 1
+	if ok && strings.HasPrefix(key, `"`) {
+		key, ok = unquote(key[1:])
+	}
+	printable := !strings.ContainsFunc(key, func(c rune) bool { return c < ' ' || c > '~' })
+	return key, ok && printable && key != "" && len(key) <= longestIdempotencyKey
+}
+
+// unquote reads a string behind its first quote. Nothing may follow the last.
+func unquote(text string) (string, bool) {
+	var b strings.Builder
+	for i := 0; i < len(text); i++ {
+		switch text[i] {
+		case '"':
+			return b.String(), i == len(text)-1
+		case '\\':
+			if i++; i == len(text) || text[i] != '"' && text[i] != '\\' {
+				return "", false
+			}
+		}
+		b.WriteByte(text[i])
+	}
+	return "", false
+}
+
+// errNoIdempotency is for a cluster whose nodes do not all know idempotency keys.
+var errNoIdempotency = errors.New(idempotencyKey + " needs all nodes to run a version of raftkv that knows cluster version 6; nothing was done")
+
+// execute runs a request's command, only once if the request has an idempotency key.
+func (s *Server) execute(ctx context.Context, w http.ResponseWriter, r *http.Request, args [][]byte) (resp.Value, error) {
+	key, _ := idempotencyKeyOf(r)
+	if key == "" {
+		return s.Executor.Do(ctx, userOf(r), args...)
+	}
+	reply, err := s.Executor.Do(ctx, userOf(r), append([][]byte{[]byte(resp.Idempotent), []byte(key)}, args...)...)
+	switch {
+	case err == nil && reply.Err() != nil && strings.HasPrefix(reply.Text(), "ERR unknown command"):
+		return resp.Value{}, errNoIdempotency
+	case err != nil || len(reply.Elems) != 2:
+		return reply, err
+	case reply.Elems[0].Int == 1:
+		w.Header().Set(replayed, "true")
+	}
+	return reply.Elems[1], nil
+}

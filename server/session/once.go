@@ -1,0 +1,53 @@
+package session
+
+import (
+	"encoding/binary"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// namesUser says whether the log must know who has sent a command: sessions and idempotency keys
+// belong to a user.
+func namesUser(decl *spec.Command) bool { return decl.Prefix != nil || decl.Group == spec.RaftGroup }
+
+// vouch returns what a follower tells the leader of a command's caller: the rights, and before them
+// the user if the command names one.
+func vouch(c *api.Script) []byte {
+	if c.User == nil {
+		return c.Rights
+	}
+	return append(append(binary.AppendUvarint(nil, uint64(len(c.User))), c.User...), c.Rights...)
+}
+
+// vouched is the reverse, for a command that names its user.
+func vouched(told []byte) (user, rights []byte) {
+	n, used := binary.Uvarint(told)
+	if used <= 0 || n > uint64(len(told)-used) {
+		return nil, told
+	}
+	return told[used : used+int(n)], told[used+int(n):]
+}
+
+// onlyForHTTP says whether a Redis client has sent HTTP's prefix.
+func (s *Session) onlyForHTTP(decl *spec.Command) bool {
+	return decl.Prefix != nil && decl.Prefix.Name == resp.Idempotent && s.conn != nil
+}
+
+// repeats says whether a command was done already and only gets its reply again. If it was refused
+// for lack of memory, its client would think that it was not done.
+func (s *Session) repeats(args [][]byte) bool {
+	user := s.access.account.Name
+	if s.remote {
+		name, _ := vouched(s.access.rights)
+		user = string(name)
+	}
+	return s.Machine.Repeats(user, s.db, args)
+}
+
+// counted returns the command that a call counts as: the one behind its prefixes.
+func counted(decl *spec.Command) *spec.Command {
+	bare, _ := decl.Bare()
+	return bare
+}

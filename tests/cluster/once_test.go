@@ -1,0 +1,165 @@
+package cluster
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// says checks that the reply to a command, or its error, begins with a text.
+func says(t *testing.T, c redis.UniversalClient, line, want string) {
+	t.Helper()
+	reply, err := c.Do(ctx, words(line)...).Result()
+	if err != nil {
+		reply = err
+	}
+	if got := fmt.Sprint(reply); !strings.HasPrefix(got, want) {
+		t.Errorf("%.100s: got %.200q, want %q", line, got, want)
+	}
+}
+
+func connectAs(t *testing.T, n *proc.Node, user string, proto int) *redis.Client {
+	c := redis.NewClient(&redis.Options{Addr: n.RESP, Username: user, Password: "secret", Protocol: proto, PoolSize: 1, ReadTimeout: proc.Patience})
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// onceOf opens a session, and returns the beginning of its commands.
+func onceOf(t *testing.T, c redis.UniversalClient) string {
+	t.Helper()
+	id, err := c.Do(ctx, "RAFT.SESSION").Text()
+	proc.Must(t, err)
+	return "RAFT.ONCE " + id
+}
+
+// idempotent sends a request with an Idempotency-Key, and returns status, mark and body.
+func idempotent(t *testing.T, n *proc.Node, request, key string) string {
+	t.Helper()
+	var user, method, path, body string
+	_, _ = fmt.Sscan(request, &user, &method, &path, &body)
+	r, err := http.NewRequest(method, n.URL(path), strings.NewReader(body))
+	proc.Must(t, err)
+	r.SetBasicAuth(user, "secret")
+	r.Header.Set("Idempotency-Key", key)
+	client, done := n.HTTPClient()
+	defer done()
+	res, err := client.Do(r)
+	proc.Must(t, err)
+	defer res.Body.Close()
+	answer, err := io.ReadAll(res.Body)
+	proc.Must(t, err)
+	return fmt.Sprintf("%d %s %s", res.StatusCode, res.Header.Get("Idempotent-Replayed"), strings.TrimSpace(string(answer)))
+}
+
+// What one leader has done, the next one only answers: in either protocol, and to the same user.
+func TestOnceOnThreeNodes(t *testing.T) {
+	c := proc.StartCluster(t, 3)
+	leader := c.Leader()
+	leader.MustDo("ACL", "SETUSER", "ann", "on", ">secret", "~a*", "+@all")
+	leader.MustDo("ACL", "SETUSER", "bob", "on", ">secret", "~*", "+@all")
+	follower, ann := connectAs(t, c.Follower(), "ann", 2), connectAs(t, leader, "ann", 2)
+	once := onceOf(t, follower)
+	says(t, follower, once+" 1 INCR a", "MOVED 15495 ")
+	says(t, follower, once+" 1 EVAL return␣redis.call('INCR','a') 0", "1")
+	says(t, follower, once+" 2 EVAL return␣redis.call('INCR','b') 0", "ERR ACL failure in script")
+	says(t, follower, once+" 3 EVAL_RO return␣redis.call('GET','a') 0", "1")
+	says(t, ann, "ZADD az 1.5 m 2 n", "2")
+	says(t, ann, once+" 4 ZPOPMIN az 1", "[m 1.5]")
+	long := once + " 5 APPEND along " + strings.Repeat("x", 12<<20) // in pieces
+	says(t, ann, long, "12582912")
+	says(t, ann, "SET ah v", "OK")
+	if got := idempotent(t, leader, "ann DELETE /key/ah", `"one"`); got != `200  {"key":"ah","deleted":true}` {
+		t.Errorf("the first DELETE: %s", got)
+	}
+	if all, nodes := verdict(t, leader); all != "ok" {
+		t.Errorf("audit: %s, %v", all, nodes)
+	}
+
+	leader.Kill()
+	leader = c.Leader()
+	ann = connectAs(t, leader, "ann", 3)
+	says(t, ann, once+" 1 EVAL return␣redis.call('INCR','a') 0", "1")
+	says(t, ann, once+" 4 ZPOPMIN az 1", "[[m 1.5]]")
+	says(t, ann, long, "12582912")
+	says(t, connectAs(t, leader, "bob", 3), once+" 4 ZPOPMIN az 1", "NOSESSION")
+	for _, step := range [][3]string{
+		{"ann DELETE /key/ah", "one", `200 true {"key":"ah","deleted":true}`},
+		{"bob DELETE /key/ah", "one", `200  {"key":"ah","deleted":false}`},
+		{"ann PUT /key/ah v", "one", "422 "},
+		{"ann PUT /key/b v", "two", "403 "},
+		{"ann PUT /key/ah first", "two", `200  {"key":"ah"}`},
+		{"ann PUT /key/ah second", "two", "422 "},
+		{"ann PUT /key/ah third", "three", `200  {"key":"ah"}`},
+		{"ann PUT /key/ah first", "two", `200 true {"key":"ah"}`},
+	} {
+		if got := idempotent(t, leader, step[0], step[1]); !strings.HasPrefix(got, step[2]) {
+			t.Errorf("%q: got %s", step, got)
+		}
+	}
+	says(t, ann, "GET ah", "third")
+}
+
+// The command behind a prefix is treated as if it stood alone.
+func TestOnceKeepsTheRules(t *testing.T) {
+	n := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
+	n.MustDo("ACL", "SETUSER", "ann", "on", ">secret", "~a*", "+@all", "-del", "-raft.fence")
+	admin, ann := n.Client(), connectAs(t, n, "ann", 3)
+	once := onceOf(t, ann)
+	eventually := func(what, section, want string) {
+		t.Helper()
+		proc.Eventually(t, proc.Patience, what, func() error {
+			if info := admin.Info(ctx, section).Val(); !strings.Contains(info, want) {
+				return fmt.Errorf("INFO says %s", info)
+			}
+			return nil
+		})
+	}
+
+	says(t, ann, once+" 1 MSET a 1 b 2", "NOPERM No permissions to access a key")
+	if log := admin.ACLLog(ctx, 1).Val(); len(log) != 1 || log[0].Object != "b" {
+		t.Errorf("ACL LOG has %+v", log)
+	}
+	says(t, ann, once+" 1 DEL a", "NOPERM User ann has no permissions to run the 'del' command")
+	says(t, ann, once+" 1 RAFT.FENCE SET a 1", "NOPERM User ann has no permissions to run the 'raft.fence' command")
+	says(t, admin, "ACL DRYRUN ann "+once+" 1 DEL a", "User ann has no permissions to run the 'del' command")
+	says(t, ann, "RAFT.IDEMPOTENT name SET a 1", "ERR unknown command")
+
+	says(t, admin, "CONFIG SET notify-keyspace-events El", "OK")
+	events := admin.Subscribe(ctx, "__keyevent@0__:rpush")
+	defer events.Close()
+	_, err := events.Receive(ctx)
+	proc.Must(t, err)
+	popped := make(chan []string)
+	go func() { popped <- admin.BLPop(ctx, 0, "aq").Val() }()
+	eventually("a client to wait", "clients", "blocked_clients:1")
+	says(t, ann, once+" 1 RPUSH aq x", "1")
+	if got := fmt.Sprint(<-popped, (<-events.Channel()).Payload); got != "[aq x]aq" {
+		t.Errorf("the client that waited and the one that listened got %s", got)
+	}
+
+	says(t, ann, "CLIENT TRACKING ON", "OK")
+	says(t, ann, once+" 2 STRLEN a", "0")
+	eventually("the key to be tracked", "stats", "tracking_total_keys:1")
+	says(t, ann, "CLIENT TRACKING OFF", "OK")
+
+	for range 2 {
+		for _, step := range [][2]string{{"MULTI", "OK"}, {once + " 3 INCR a", "QUEUED"}, {once + " 4 INCR a", "QUEUED"}, {"EXEC", "[1 2]"}} {
+			says(t, ann, step[0], step[1])
+		}
+	}
+
+	says(t, admin, "CONFIG SET maxmemory 1", "OK")
+	says(t, ann, once+" 5 INCR a", "OOM")
+	says(t, ann, once+" 3 INCR a", "1")
+	says(t, admin, "CONFIG SET maxmemory 0", "OK")
+
+	says(t, admin, "ACL DELUSER ann", "1")
+	says(t, admin, "ACL SETUSER ann on >secret ~* +@all", "OK")
+	says(t, connectAs(t, n, "ann", 2), once+" 3 INCR a", "NOSESSION")
+}
