@@ -109,7 +109,7 @@ func (c *caching) read(decl *spec.Command, args [][]byte) {
 		c.scripts = true
 		return
 	}
-	if decl.Kind == spec.Write {
+	if bare, _ := decl.Bare(); bare.Kind == spec.Write {
 		return
 	}
 	c.places, _ = spec.Keys(c.places[:0], decl, args)

@@ -87,10 +87,10 @@ const forwardedExec = "EXEC"
 const forwardedScript = "AS"
 
 func wrap(args [][]byte, caller *api.Script) [][]byte {
-	if caller == nil || len(caller.Rights) == 0 {
+	if caller == nil || len(caller.Rights) == 0 && caller.User == nil {
 		return args
 	}
-	return append([][]byte{[]byte(forwardedScript), caller.Rights}, args...)
+	return append([][]byte{[]byte(forwardedScript), vouch(caller)}, args...)
 }
 
 func unwrap(args [][]byte) (rest [][]byte, rights []byte) {

@@ -115,7 +115,7 @@ func (s *Session) affordQueue(cmd *Command) error {
 // add puts a data command into the segment, if there is memory for it.
 func (s *Session) add(args [][]byte, decl *spec.Command) {
 	n, err := s.segment.afford(args, decl)
-	if err != nil {
+	if err != nil && !s.repeats(args) {
 		s.reject(decl, err)
 		return
 	}
