@@ -51,10 +51,17 @@ var (
 		"FUNCTION LOAD #!lua␣name=kept⏎redis.register_function('double',function(_,args)return␣2*args[1]end)",
 		"SCRIPT LOAD return␣{KEYS[1],ARGV[1]}",
 		"EVAL redis.call('INCRBY',KEYS[1],7)return␣redis.call('RPUSH',KEYS[2],unpack(ARGV)) 2 scripted scripts a b",
+	}, 6: {
+		"RAFT.SESSION EX 604800", "RAFT.ONCE {session} 1 INCRBY once 5", "RAFT.ONCE {session} 3 RAFT.FENCE SET lock me NX", "RAFT.SNAPSHOT",
+		"RAFT.ONCE {session} 1 INCRBY once 5", "RAFT.ONCE {session} 2 INCRBY once 7", "RAFT.ONCE {session} 2 INCRBY once 7",
+		"RAFT.SESSION EX 604800", "RAFT.ONCE {session} 1 INCRBY once 100", "RAFT.ONCE {session} 1 INCRBY once 100",
 	}}
 	readsOf = map[int][]string{5: {
 		"CONFIG GET notify-keyspace-events", "CONFIG GET maxmemory-policy", "LRANGE queue 0 -1", "LRANGE served 0 -1",
 		"FUNCTION LIST WITHCODE", "FCALL double 0 21", "EVALSHA bfbf458525d6a0b19200bfd6db3af481156b367b 1 k a", "GET scripted", "LRANGE scripts 0 -1",
+	}, 6: {
+		// Sessions expire, so none is asked. But the sum is only right if the log's repetitions meet them.
+		"GET once", "GET lock",
 	}}
 )
 
@@ -113,7 +120,12 @@ func recordStored(t *testing.T, kind string) {
 	n := proc.NewNode(t, "node1", "--log-store", kind)
 	n.Binary = *by
 	n.Start().WaitReady(proc.Patience)
-	do := func(line string) { n.MustDo(words(line)...) }
+	session := "" // the last one that was opened
+	do := func(line string) {
+		if reply := n.MustDo(words(strings.ReplaceAll(line, "{session}", session))...); strings.HasPrefix(line, "RAFT.SESSION") {
+			session = reply.(string)
+		}
+	}
 	for i := range 300 {
 		do(fmt.Sprintf("RPUSH biglist %d", i))
 		do(fmt.Sprintf("HSET bighash f%d %d", i, i))
