@@ -163,3 +163,26 @@ func TestOnceKeepsTheRules(t *testing.T) {
 	says(t, admin, "ACL SETUSER ann on >secret ~* +@all", "OK")
 	says(t, connectAs(t, n, "ann", 2), once+" 3 INCR a", "NOSESSION")
 }
+
+// A follower that forwards makes the reply itself, and the others keep the same.
+func TestOnceIsForwarded(t *testing.T) {
+	c := forwarding(t)
+	c.Leader().MustDo("ACL", "SETUSER", "ann", "on", ">secret", "~*", "+@all")
+	follower := connectAs(t, c.Follower(), "ann", 2)
+	once := onceOf(t, follower)
+	long := once + " 3 APPEND long " + strings.Repeat("x", 12<<20) // in pieces
+	for _, client := range []*redis.Client{follower, connectAs(t, c.Leader(), "ann", 3), follower} {
+		says(t, client, once+" 1 INCR n", "1")
+		says(t, client, once+" 2 RAFT.FENCE SET lock me NX", "[OK ")
+		says(t, client, long, "12582912")
+	}
+	says(t, c.Follower().Client(), once+" 1 INCR n", "NOSESSION")
+	for _, want := range []string{`200  {"key":"n","deleted":true}`, `200 true {"key":"n","deleted":true}`} {
+		if got := idempotent(t, c.Follower(), "ann DELETE /key/n", "one"); got != want {
+			t.Errorf("DELETE at a follower: %s", got)
+		}
+	}
+	if all, nodes := verdict(t, c.Leader()); all != "ok" {
+		t.Errorf("audit: %s, %v", all, nodes)
+	}
+}
