@@ -3,6 +3,7 @@ package commands
 import (
 	"strings"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -70,12 +71,12 @@ func cmdRaftRead(s caller, args [][]byte, _ *resp.Writer) error {
 }
 
 // parseLevel reads the level that args begin with.
-func parseLevel(args [][]byte) (l session.Level, rest [][]byte, err error) {
+func parseLevel(args [][]byte) (l api.Level, rest [][]byte, err error) {
 	switch word := string(args[0]); {
 	case strings.EqualFold(word, "linearizable"):
 		return l, args[1:], nil
 	case strings.EqualFold(word, "local"):
-		return session.Level{Kind: session.Unbounded}, args[1:], nil
+		return api.Level{Kind: api.Unbounded}, args[1:], nil
 	case !strings.EqualFold(word, "bounded") || len(args) < 2:
 		return l, nil, resp.ErrSyntax
 	}
@@ -86,5 +87,5 @@ func parseLevel(args [][]byte) (l session.Level, rest [][]byte, err error) {
 	case ms < 0:
 		return l, nil, errNotPositive
 	}
-	return session.Level{Kind: session.Bounded, Bound: session.Patience(ms)}, args[2:], nil
+	return api.Level{Kind: api.Bounded, Bound: session.Patience(ms)}, args[2:], nil
 }

@@ -21,6 +21,8 @@ import (
 // When ctx ends, a read is cancelled, but a write that has begun is not.
 type Executor interface {
 	Do(ctx context.Context, user string, args ...[]byte) (resp.Value, error)
+	// DoAt is Do for a read at a level. It tells how that was done.
+	DoAt(ctx context.Context, user string, level api.Level, args ...[]byte) (resp.Value, api.Reading, error)
 }
 
 // Cluster is what HTTP needs to know and do about other nodes; server.Replicator has it.

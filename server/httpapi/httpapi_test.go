@@ -82,6 +82,11 @@ func (n *node) Do(_ context.Context, user string, args ...[]byte) (resp.Value, e
 	return resp.Parse(reply)
 }
 
+func (n *node) DoAt(ctx context.Context, user string, level api.Level, args ...[]byte) (resp.Value, api.Reading, error) {
+	reply, err := n.Do(ctx, user, args...)
+	return reply, api.Reading{Kind: level.Kind, Age: level.Bound / 2}, err
+}
+
 // do returns the reply in RESP form.
 func (n *node) do(user string, args [][]byte) ([]byte, error) {
 	if err := n.Permits(user, string(args[0])); err != nil {

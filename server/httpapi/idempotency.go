@@ -65,6 +65,9 @@ var errNoIdempotency = errors.New(idempotencyKey + " needs all nodes to run a ve
 
 // execute runs a request's command, only once if the request has an idempotency key.
 func (s *Server) execute(ctx context.Context, w http.ResponseWriter, r *http.Request, args [][]byte) (resp.Value, error) {
+	if r.Method == http.MethodGet || r.Method == http.MethodHead {
+		return s.read(ctx, w, r, args)
+	}
 	key, _ := idempotencyKeyOf(r)
 	if key == "" {
 		return s.Executor.Do(ctx, userOf(r), args...)

@@ -60,6 +60,10 @@ func showKey(key string) keyName {
 }
 
 func (s *Server) getKey(w http.ResponseWriter, r *http.Request, key string) {
+	if _, ok := levelOf(r); !ok {
+		writeError(w, http.StatusBadRequest, readLevel+" must be linearizable, local, or bounded=MILLISECONDS")
+		return
+	}
 	reply, ok := s.do(w, r, key, []byte("GET"), []byte(key))
 	if !ok {
 		return

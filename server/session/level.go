@@ -3,63 +3,26 @@ package session
 import (
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// Level says how old the state may be that a read sees.
-type Level struct {
-	Kind LevelKind
-	// Bound is for Bounded: the read sees all that was acknowledged that long before it came.
-	Bound time.Duration
-}
-
-// LevelKind is a Level without its bound.
-type LevelKind uint8
-
-const (
-	// Linearizable reads see all that was acknowledged before they came.
-	Linearizable LevelKind = iota
-	// Bounded reads need the leader only if this node has not made sure lately.
-	Bounded
-	// Unbounded reads see what this node has, and never wait for another. Clients call them local.
-	Unbounded
-)
-
-func (k LevelKind) String() string {
-	return [...]string{Linearizable: "linearizable", Bounded: "bounded", Unbounded: "local"}[k]
-}
-
-// Reading is how a read was done.
-type Reading struct {
-	Kind LevelKind
-	// Age is how old its state was at most; negative if the node does not know.
-	Age time.Duration
-}
-
-// Milliseconds returns Age, rounded up; -1 if it is not known.
-func (r Reading) Milliseconds() int64 {
-	if r.Age < 0 {
-		return -1
-	}
-	return (r.Age + time.Millisecond - 1).Milliseconds()
-}
-
 // SetLevel sets the level of the session's reads.
-func (s *Session) SetLevel(l Level) { s.segment.level = l }
+func (s *Session) SetLevel(l api.Level) { s.segment.level = l }
 
 // Level returns the level of the session's reads.
-func (s *Session) Level() Level { return s.segment.level }
+func (s *Session) Level() api.Level { return s.segment.level }
 
 // LastReading returns how the session's last read was done.
-func (s *Session) LastReading() Reading { return s.segment.reading }
+func (s *Session) LastReading() api.Reading { return s.segment.reading }
 
 // errNoRead refuses to give a level to a command that has none.
 const errNoRead resp.Error = "ERR only a command that reads keys has a level of reading"
 
 // ReadAt runs one command that reads keys, at another level than the session's. The segment writes
 // the reply.
-func (s *Session) ReadAt(l Level, args [][]byte) error {
+func (s *Session) ReadAt(l api.Level, args [][]byte) error {
 	if decl := s.called(args); decl != nil && decl.Kind != spec.Read && !readsOnly(decl) {
 		return errNoRead
 	}
@@ -72,7 +35,7 @@ func (s *Session) ReadAt(l Level, args [][]byte) error {
 
 // readsHere says whether a follower answers the session's reads, instead of naming the leader.
 func (s *Session) readsHere() bool {
-	return s.readonly || s.Forwards() || s.segment.level.Kind != Linearizable
+	return s.readonly || s.Forwards() || s.segment.level.Kind != api.Linearizable
 }
 
 // localRenewal is how often a node makes sure of its state while clients read locally, so that it
@@ -82,27 +45,27 @@ const localRenewal = 100 * time.Millisecond
 // awaitLevel waits until the state here is new enough for the session's reads, and returns the time
 // to read at. anywhere says that this node need not lead.
 func (g *segment) awaitLevel(anywhere bool) (now int64, err error) {
-	if g.level.Kind != Linearizable {
+	if g.level.Kind != api.Linearizable {
 		renew := localRenewal
-		if g.level.Kind == Bounded {
+		if g.level.Kind == api.Bounded {
 			renew = g.level.Bound / 2 // so steady readers never wait
 		}
 		f, err := g.s.Replicator.Freshness(renew)
 		switch {
 		case err != nil:
 			return 0, err
-		case g.level.Kind == Unbounded:
-			g.reading = Reading{Unbounded, f.Age}
+		case g.level.Kind == api.Unbounded:
+			g.reading = api.Reading{Kind: api.Unbounded, Age: f.Age}
 			if due, ok := g.s.Machine.NextDue(); ok { // only the leader can let a key expire
 				return min(f.Now, due-1), nil
 			}
 			return f.Now, nil
 		case f.Age >= 0 && f.Age <= g.level.Bound:
-			g.reading = Reading{Bounded, f.Age}
+			g.reading = api.Reading{Kind: api.Bounded, Age: f.Age}
 			return f.Then, nil
 		}
 	}
-	g.reading = Reading{}
+	g.reading = api.Reading{}
 	return g.s.barrier(anywhere)
 }
 

@@ -33,15 +33,28 @@ func (sh *Shared) NewLocal() *Local {
 // every other error reply is returned as a reply. When ctx ends, a read is given up; a write
 // that has begun is not.
 func (l *Local) Do(ctx context.Context, user string, args ...[]byte) (resp.Value, error) {
-	reply, err := l.do(ctx, user, args...)
-	if err != nil {
-		return resp.Value{}, err
-	}
-	return resp.ParseInPlace(reply)
+	reply, _, err := l.DoAt(ctx, user, api.Level{}, args...)
+	return reply, err
 }
 
-// do returns the reply in RESP2 form, in memory of its own.
-func (l *Local) do(ctx context.Context, user string, args ...[]byte) ([]byte, error) {
+// DoAt is Do with a level for what the command reads. It tells how that was done.
+func (l *Local) DoAt(ctx context.Context, user string, level api.Level, args ...[]byte) (v resp.Value, how api.Reading, err error) {
+	reply, err := l.do(ctx, user, args, func(s *Session) {
+		defer s.SetLevel(api.Level{})
+		s.SetLevel(level)
+		s.handle(args)
+		s.segment.flush()
+		how = s.LastReading()
+	})
+	if err == nil {
+		v, err = resp.ParseInPlace(reply)
+	}
+	return v, how, err
+}
+
+// do has a session of the user run a command. It returns the reply in RESP2 form, in memory of its
+// own.
+func (l *Local) do(ctx context.Context, user string, args [][]byte, run func(*Session)) ([]byte, error) {
 	if len(args) == 0 {
 		return nil, errors.New("no command")
 	}
@@ -56,7 +69,7 @@ func (l *Local) do(ctx context.Context, user string, args ...[]byte) ([]byte, er
 		l.idle.Put(s)
 		return nil, ErrUserGone
 	}
-	reply, err := s.alone(ctx, func() { s.handle(args) })
+	reply, err := s.alone(ctx, func() { run(s) })
 	if s.pristine() {
 		l.idle.Put(s)
 	}

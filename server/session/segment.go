@@ -39,8 +39,8 @@ type segment struct {
 	revision uint64 // of the users that have permitted them
 	tries    int    // how often in a row the parked command was misdirected
 
-	level   Level   // of the session's reads
-	reading Reading // how the last one was done
+	level   api.Level   // of the session's reads
+	reading api.Reading // how the last one was done
 }
 
 // item is one command of a segment: a data command, a transaction, or a reply
@@ -178,7 +178,7 @@ func (g *segment) run() {
 		return
 	}
 	if g.reads > 0 {
-		g.reading = Reading{}
+		g.reading = api.Reading{}
 	}
 	here := self || !known
 	switch {
@@ -186,7 +186,7 @@ func (g *segment) run() {
 		here = here || g.s.readsHere()
 	case !self && g.s.readsHere() && !g.writes: // a read that waits
 		here = false
-	case !self && g.level.Kind != Linearizable && !g.changes(): // it must not need the leader
+	case !self && g.level.Kind != api.Linearizable && !g.changes(): // it must not need the leader
 		here = false
 	case !self && g.s.relays():
 		here, g.relayed, g.revision = true, true, g.s.Users.Revision()

@@ -1,5 +1,7 @@
 package session
 
+import "github.com/raftkv/raftkv/cluster/api"
+
 // What a client may change of its session.
 
 // ReplyMode is CLIENT REPLY.
@@ -59,7 +61,7 @@ func (s *Session) Reset() {
 	s.SetDB(0)
 	s.SetProto(2)
 	s.SetReadonly(false)
-	s.SetLevel(Level{})
+	s.SetLevel(api.Level{})
 	s.SetName("")
 	s.loud = s.replies == ReplyOff // as in Redis: its own reply is the first to come again
 	s.replies = ReplyOn

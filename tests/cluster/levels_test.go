@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -39,6 +40,19 @@ func TestLevelsWithoutALeader(t *testing.T) {
 	})
 	if value, how, age, err := read("LOCAL"); value != "v" || how != "local" || age < 1000 {
 		t.Errorf("local, a second later: %q, %s, %d ms old, %v", value, how, age, err)
+	}
+	web, done := node.HTTPClient()
+	defer done()
+	for _, level := range []string{"local", ""} {
+		req, err := http.NewRequest("GET", node.URL("/key/k"), nil)
+		proc.Must(t, err)
+		req.Header.Set("Read-Level", level)
+		res, err := web.Do(req)
+		proc.Must(t, err)
+		res.Body.Close()
+		if (res.StatusCode == 200) != (level != "") || res.Header.Get("Read-Level") != level {
+			t.Errorf("GET at the level %q: %s, %v", level, res.Status, res.Header)
+		}
 	}
 	if err := conn.Get(ctx, "k").Err(); err == nil {
 		t.Error("the level of one request has stayed")
