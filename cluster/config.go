@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
@@ -36,6 +37,8 @@ type Config struct {
 	// RaftAddr is the address to listen on for other nodes. The three Advertise addresses
 	// are what others are told. Each is host:port.
 	RaftAddr, RaftAdvertise, RESPAdvertise, HTTPAdvertise string
+	// Ports are this node's further addresses for clients. The other members are told.
+	Ports api.Ports
 	// Join are Raft addresses of members. Only a new node asks them for admission.
 	Join []string
 	// JoinToken is the token that it shows them.

@@ -25,7 +25,8 @@ type peers struct {
 	recent    *recent
 	claims    *claims.Claims
 
-	liveness liveness
+	liveness  liveness
+	referrals referrals
 }
 
 // progress is what a node tells the others about its state.
@@ -41,16 +42,24 @@ type progress struct {
 	Network     Network // the network whose timeouts it uses; empty from an older version
 	Knows       uint64  // the newest cluster version that its program knows; 0 if it does not say
 	Snapshot    snapshotState
-	Waits       bool `json:",omitempty"` // it has no vote yet (claimant)
+	Waits       bool       `json:",omitempty"` // it has no vote yet (claimant)
+	Ports       *api.Ports `json:",omitempty"` // nil from an older version
+}
+
+// question is what a node may say when it asks for another's progress. An older program's question
+// is empty, or only its progress.
+type question struct {
+	progress
+	Referral *referral `json:",omitempty"`
 }
 
 // progress returns this node's own progress.
 func (p *peers) progress() progress {
 	r := p.raft.Load()
 	if r == nil {
-		return progress{Role: p.role(), Network: p.cfg.Network, Knows: p.cfg.knows}
+		return progress{Role: p.role(), Network: p.cfg.Network, Knows: p.cfg.knows, Ports: &p.cfg.Ports}
 	}
-	own := progress{Ending: p.liveness.ending.Load(), Role: p.role(), Network: p.cfg.Network, Knows: p.cfg.knows, Waits: !p.claims.Votes(), Snapshot: p.recent.state(), Short: p.disk.Short() || p.disk.hangs(), Diverged: p.diverged.on(), Term: r.CurrentTerm(), Last: r.LastIndex(), Commit: min(r.CommitIndex(), r.LastIndex())}
+	own := progress{Ports: &p.cfg.Ports, Ending: p.liveness.ending.Load(), Role: p.role(), Network: p.cfg.Network, Knows: p.cfg.knows, Waits: !p.claims.Votes(), Snapshot: p.recent.state(), Short: p.disk.Short() || p.disk.hangs(), Diverged: p.diverged.on(), Term: r.CurrentTerm(), Last: r.LastIndex(), Commit: min(r.CommitIndex(), r.LastIndex())}
 	if own.Role != api.Leader {
 		if at := r.LastContact(); !at.IsZero() {
 			own.LastContact = time.Since(at).Milliseconds()
@@ -160,15 +169,27 @@ func (p *peers) round() {
 					p.log.Warn("a member runs with another --network; start all of them with the same one, or leaders may change without need",
 						"member", id, "network", its.Network, "here", p.cfg.Network)
 				}
-				if err == nil {
-					p.liveness.hear(id, its)
-				} else {
-					p.liveness.miss(id, err, ctx.Err() == nil)
-				}
+				p.note(id, func() {
+					if err == nil {
+						p.liveness.hear(id, its)
+					} else {
+						p.liveness.miss(id, err, ctx.Err() == nil)
+					}
+				})
 			})
 		}
 	}
 	wg.Wait()
+}
+
+// note records something about a member, and signals if clients are told something else now.
+func (p *peers) note(id string, record func()) {
+	before := p.liveness.status(id)
+	record()
+	after := p.liveness.status(id)
+	if before.Heard = after.Heard; before != after {
+		p.changed.Broadcast()
+	}
 }
 
 // takeLeave tells the other members that somebody is stopping this node, so that they do not
@@ -191,11 +212,16 @@ func (p *peers) takeLeave(ctx context.Context) {
 }
 
 // answer tells another node how far this one is. A node that is about to end says so in its
-// question. An older program's question is empty.
+// question.
 func (p *peers) answer(from string, text []byte) ([]byte, error) {
-	var its progress
-	if len(text) > 0 && json.Unmarshal(text, &its) == nil && its.Ending {
-		p.liveness.hear(from, its)
+	var q question
+	if len(text) > 0 && json.Unmarshal(text, &q) == nil {
+		if q.Ending {
+			p.note(from, func() { p.liveness.hear(from, q.progress) })
+		}
+		if q.Referral != nil {
+			p.referrals.add(*q.Referral, time.Now())
+		}
 	}
 	return json.Marshal(p.progress())
 }
@@ -210,6 +236,15 @@ type liveness struct {
 	odd      map[string]Network // guarded by mu; the networks of members that run with other timeouts
 	parted   map[string]bool    // guarded by mu; members that announced that they stop
 	why      map[string]error   // guarded by mu; the error that came instead of a member's last answer
+	told     map[string]told    // guarded by mu; from each member's last answer, also if it is gone
+}
+
+// told is what a member said about itself.
+type told struct {
+	at    time.Time // when; if it has never answered, when it was first missed
+	last  uint64
+	ports api.Ports
+	older bool
 }
 
 // sign is a sign of life.
@@ -220,7 +255,7 @@ type sign struct {
 
 const (
 	livenessPause = 250 * time.Millisecond // between two rounds of questions
-	livenessAsk   = 500 * time.Millisecond // the wait for one answer
+	livenessAsk   = api.AnswerWait         // the wait for one answer
 	// livenessLasts is how long an answer counts, unless something says that the member is
 	// gone: two answers may be late.
 	livenessLasts = 2 * time.Second
@@ -236,6 +271,31 @@ func (l *liveness) hear(id string, p progress) {
 	delete(l.why, id)
 	l.answered[id] = sign{time.Now(), !p.Diverged}
 	l.parted[id] = p.Ending
+	t := told{at: time.Now(), last: p.Last, older: p.Ports == nil}
+	if p.Ports != nil {
+		t.ports = *p.Ports
+	}
+	l.tellLocked(id, t)
+}
+
+func (l *liveness) tellLocked(id string, t told) {
+	if l.told == nil {
+		l.told = make(map[string]told)
+	}
+	l.told[id] = t
+}
+
+// status returns what is known of a member from its answers. One that has announced that it stops
+// takes no more clients.
+func (l *liveness) status(id string) api.MemberStatus {
+	m := api.MemberStatus{Alive: l.alive(id)}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	m.Missed = l.why[id] != nil || l.parted[id]
+	if t, ok := l.told[id]; ok {
+		m.Heard, m.Ports, m.Older = api.Heard{Ago: time.Since(t.at), Index: t.last}, t.ports, t.older
+	}
+	return m
 }
 
 // miss notes that a member did not answer, and why. If a connection was refused or ended, the
@@ -247,6 +307,9 @@ func (l *liveness) miss(id string, why error, gone bool) {
 		l.why = make(map[string]error)
 	}
 	l.why[id] = why
+	if _, ok := l.told[id]; !ok {
+		l.tellLocked(id, told{at: time.Now()})
+	}
 	if gone {
 		delete(l.answered, id)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // status reports on the cluster and its members, for RAFT.STATUS and the like.
@@ -56,17 +57,43 @@ func (s *status) members() []api.MemberStatus {
 		case m.ID == s.cfg.NodeID:
 			role = s.peers.role()
 		}
-		alive := m.ID == s.cfg.NodeID && role != api.Diverged || m.ID == leader.ID || s.peers.liveness.alive(m.ID)
-		all = append(all, api.MemberStatus{Member: m, Role: role, Voter: server.Suffrage == raft.Voter, Alive: alive})
+		all = append(all, s.member(m, role, server.Suffrage == raft.Voter))
 	}
 	slices.SortFunc(all, func(a, b api.MemberStatus) int { return strings.Compare(a.ID, b.ID) })
 	return all
 }
 
+// member adds what this node has heard of a member.
+func (s *status) member(m system.Member, role api.Role, voter bool) api.MemberStatus {
+	one := s.peers.liveness.status(m.ID)
+	switch {
+	case m.ID == s.cfg.NodeID:
+		one = api.MemberStatus{Alive: role != api.Diverged, Ports: s.cfg.Ports, Heard: api.Heard{Index: s.applied.index.Load()}}
+	case role == api.Leader:
+		one.Alive, one.Missed = true, false
+	case !s.trans.Linked(m.ID): // that shows at once when a process is killed
+		one.Missed = true
+	}
+	one.Member, one.Role, one.Voter = m, role, voter
+	return one
+}
+
+// Ports returns a member's further addresses for clients, as far as it has told them.
+func (n *Node) Ports(id string) api.Ports {
+	if id == n.cfg.NodeID {
+		return n.cfg.Ports
+	}
+	return n.peers.liveness.status(id).Ports
+}
+
+// Changed returns a channel that is closed when the leader or the members may have changed, or
+// which of them answer. Call it before Leader and Members.
+func (n *Node) Changed() <-chan struct{} { return n.changed.C() }
+
 // onlySelf is members for a node that knows no others.
 func (s *status) onlySelf() []api.MemberStatus {
 	role := s.peers.role()
-	return []api.MemberStatus{{Member: s.self(), Role: role, Voter: role == api.Leader, Alive: true}}
+	return []api.MemberStatus{{Member: s.self(), Role: role, Voter: role == api.Leader, Alive: true, Ports: s.cfg.Ports}}
 }
 
 // formerMembers is members for a removed node.
@@ -80,7 +107,7 @@ func (s *status) formerMembers(leader string) []api.MemberStatus {
 		case m.Learner:
 			role = api.Learner
 		}
-		all = append(all, api.MemberStatus{Member: m, Role: role, Alive: s.peers.liveness.alive(m.ID)})
+		all = append(all, api.MemberStatus{Member: m, Role: role, Alive: s.peers.liveness.alive(m.ID), Ports: s.peers.liveness.status(m.ID).Ports})
 	}
 	slices.SortFunc(all, func(a, b api.MemberStatus) int { return strings.Compare(a.ID, b.ID) })
 	return all

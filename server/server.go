@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/commands"
@@ -70,6 +71,7 @@ type Server struct {
 
 	mu        sync.Mutex
 	listeners []net.Listener // guarded by mu
+	main      net.Listener   // guarded by mu: the first one of the main port
 	closed    bool           // guarded by mu: no new listener and no new session
 }
 
@@ -99,6 +101,8 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 		NodeID: o.NodeID, Replicator: rep, Machine: m, Settings: o.Settings, Stats: stats.New(now), Slowlog: o.Slowlog, Latency: o.Latency,
 		Log: o.Logger, Now: o.Now, Started: now, Face: o.Face, Debug: o.DebugCommand, Wrote: o.Wrote,
 	}
+	s.shared.Ports = func(id string) api.Ports { return rep.Ports(id) }
+	s.shared.Referred = func(host string) api.Referral { return rep.Referred(host) }
 	s.shared.Cut, s.cut = context.WithCancel(context.Background())
 	s.shared.Stopping, s.stop = context.WithCancel(context.Background())
 	s.shared.Tracking = tracking.New(tracking.Options{
@@ -129,9 +133,19 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 // ErrClosed is returned by Serve once Shutdown was called.
 var ErrClosed = errors.New("server closed")
 
-// Serve accepts connections from ln until Shutdown, and then returns ErrClosed.
+// Serve accepts connections to the main port from ln until Shutdown, and then returns ErrClosed.
 // It may be called for several listeners at once. It closes ln.
 func (s *Server) Serve(ln net.Listener) error {
+	s.mu.Lock()
+	if s.main == nil {
+		s.main = ln
+	}
+	s.mu.Unlock()
+	return s.ServeAt(session.Port{Face: s.shared.Face}, ln)
+}
+
+// ServeAt is Serve for a further port. All ports share the users and the limits.
+func (s *Server) ServeAt(p session.Port, ln net.Listener) error {
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()
@@ -140,6 +154,7 @@ func (s *Server) Serve(ln net.Listener) error {
 	}
 	if s.listeners = append(s.listeners, ln); len(s.listeners) == 1 {
 		s.work.Go(func() { s.commands.Watch(s.shared.Stopping) })
+		s.work.Go(func() { s.commands.TellEvents(s.shared) })
 		s.work.Go(s.watchUsers)
 	}
 	s.mu.Unlock()
@@ -152,7 +167,7 @@ func (s *Server) Serve(ln net.Listener) error {
 				s.shared.Log.Info("connections are accepted again", "failures", failures)
 				failures = 0
 			}
-			s.welcome(conn)
+			s.welcome(p, conn)
 			continue
 		}
 		if s.shared.Stopping.Err() != nil {
@@ -185,7 +200,7 @@ func (s *Server) sleep(d time.Duration) bool {
 }
 
 // welcome makes a session of an accepted connection, or refuses it as Redis does.
-func (s *Server) welcome(conn net.Conn) {
+func (s *Server) welcome(p session.Port, conn net.Conn) {
 	switch {
 	case s.shared.Clients.Open() >= s.shared.Settings.MaxClients.Load():
 		s.turnAway(conn, errMaxClients)
@@ -204,7 +219,7 @@ func (s *Server) welcome(conn net.Conn) {
 	s.work.Add(1)
 	s.mu.Unlock()
 	s.shared.Stats.Connections.Add(1)
-	s.shared.Serve(conn, s.work.Done)
+	s.shared.ServeAt(p, conn, s.work.Done)
 }
 
 // turnAway closes an accepted connection with an error that says why.
@@ -248,12 +263,12 @@ func (s *Server) setKeepAlive(conn net.Conn) {
 	_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: every, Interval: every / 3, Count: 3})
 }
 
-// listening is where the first listener listens; zero where that is not TCP.
+// listening is where the main port listens; zero where that is not TCP.
 func (s *Server) listening() net.TCPAddr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.listeners) > 0 {
-		if addr, ok := s.listeners[0].Addr().(*net.TCPAddr); ok {
+	if s.main != nil {
+		if addr, ok := s.main.Addr().(*net.TCPAddr); ok {
 			return *addr
 		}
 	}

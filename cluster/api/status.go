@@ -1,6 +1,10 @@
 package api
 
-import "github.com/raftkv/raftkv/fsm/system"
+import (
+	"time"
+
+	"github.com/raftkv/raftkv/fsm/system"
+)
 
 // Role is what a node is in its cluster at the moment.
 type Role string
@@ -32,6 +36,14 @@ type MemberStatus struct {
 	// Alive says whether the node has answered within the last seconds. This node knows
 	// it without asking.
 	Alive bool
+	// Missed says that the node has not answered the last question, or that its connection
+	// has ended. It may still be Alive.
+	Missed bool
+	// Heard is about its last answer, and Ports is from that. Older says that its program
+	// tells no ports; it does not know SENTINEL either.
+	Heard Heard
+	Ports Ports
+	Older bool
 	// Reachable says whether the node has answered just now. If not, MatchIndex, Lag,
 	// LastContactMS and Knows mean nothing.
 	Reachable     bool
@@ -40,6 +52,15 @@ type MemberStatus struct {
 	LastContactMS int64
 	Knows         uint64 // the newest cluster version that its program knows; 0 if unknown
 }
+
+// Heard is a member's last answer.
+type Heard struct {
+	Ago   time.Duration // since the first question, if it has never answered
+	Index uint64        // the last one in its log
+}
+
+// AnswerWait is how long a member has for an answer before it is Missed.
+const AnswerWait = 500 * time.Millisecond
 
 // Status is the content of RAFT.STATUS: what one node knows without asking a majority.
 type Status struct {

@@ -118,9 +118,17 @@ func (r *localRun) checkPorts() error {
 			{n.RESPAddr, "--port", "PORT", "7379"},
 			{n.HTTPAddr, "--http-port", "HTTP_PORT", "9080"},
 			{n.RaftAddr, "--raft-port", "RAFT_PORT", "9000"},
+			{n.ForwardAddr, "--forward-port", "", ""},
+			{n.SentinelAddr, "--sentinel-port", "", ""},
 		} {
+			if a.addr == "" {
+				continue
+			}
 			ln, err := net.Listen("tcp", a.addr)
 			if err != nil {
+				if errors.Is(err, syscall.EADDRINUSE) && a.variable == "" {
+					return fmt.Errorf("%s, the port of %s, is already in use: choose another %s", a.addr, n.NodeID, a.flag)
+				}
 				if errors.Is(err, syscall.EADDRINUSE) {
 					return fmt.Errorf("%s, the port of %s, is already in use. Is another make run still running? Stop it, or choose other ports, for example make run %s=%s (or raftkv run-local %s %s)",
 						a.addr, n.NodeID, a.variable, a.example, a.flag, a.example)
@@ -138,6 +146,15 @@ func (n *localNode) arguments() []string {
 	args := []string{
 		"--node-id", n.NodeID, "--resp-addr", n.RESPAddr, "--http-addr", n.HTTPAddr,
 		"--raft-addr", n.RaftAddr, "--data-dir", n.DataDir,
+	}
+	if n.FollowerMode == "forward" {
+		args = append(args, "--follower-mode", n.FollowerMode)
+	}
+	if n.ForwardAddr != "" {
+		args = append(args, "--forward-addr", n.ForwardAddr)
+	}
+	if n.SentinelAddr != "" {
+		args = append(args, "--sentinel-addr", n.SentinelAddr)
 	}
 	if len(n.Join) > 0 {
 		args = append(args, "--join", strings.Join(n.Join, ","))
@@ -304,13 +321,24 @@ Try, in another shell:
   curl -L -X PUT http://%s/key/greeting -d '{"value": "hi"}'
   curl -L http://%s/key/greeting
   curl http://%s/status
-
+%s
 Kill the leader, then read again from another node:
 
   kill -9 %d
 
 A killed node is not restarted. You will see here how to start it again. Ctrl-C stops all nodes.
-`, port, port+1, port, r.nodes[1].HTTPAddr, r.nodes[2].HTTPAddr, r.nodes[0].HTTPAddr, leader.cmd.Process.Pid)
+`, port, port+1, port, r.nodes[1].HTTPAddr, r.nodes[2].HTTPAddr, r.nodes[0].HTTPAddr, r.furtherPorts(), leader.cmd.Process.Pid)
+}
+
+// furtherPorts returns lines to try for the ports that were asked for.
+func (r *localRun) furtherPorts() (lines string) {
+	if port := r.cfg.ForwardPort; port != 0 {
+		lines += fmt.Sprintf("  redis-cli -p %d GET greeting\n", port+1)
+	}
+	if port := r.cfg.SentinelPort; port != 0 {
+		lines += fmt.Sprintf("  redis-cli -p %d SENTINEL GET-MASTER-ADDR-BY-NAME mymaster\n", port)
+	}
+	return lines
 }
 
 // mourn prints that a node has ended, and how to start it again.

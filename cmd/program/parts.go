@@ -17,7 +17,6 @@ import (
 	"github.com/raftkv/raftkv/server/httpapi"
 	"github.com/raftkv/raftkv/server/latency"
 	"github.com/raftkv/raftkv/server/metrics"
-	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/settings"
 	"github.com/raftkv/raftkv/server/slowlog"
 )
@@ -29,7 +28,7 @@ func (p *process) openNode() (err error) {
 	p.node, err = cluster.Open(cluster.Config{
 		NodeID: p.cfg.NodeID, DataDir: p.cfg.DataDir, Join: p.cfg.Join, LeaderWait: p.cfg.LeaderWait, Logger: p.log,
 		RaftAddr: p.cfg.RaftAddr, RaftAdvertise: p.cfg.RaftAdvertise,
-		RESPAdvertise: p.cfg.RESPAdvertise, HTTPAdvertise: p.cfg.HTTPAdvertise,
+		RESPAdvertise: p.cfg.RESPAdvertise, HTTPAdvertise: p.cfg.HTTPAdvertise, Ports: p.advertised(),
 		OnBatch: p.metrics.Batch, OnDiskWrite: func(took time.Duration) { p.latency.Observe(latency.DiskWrite, took) },
 		DiskReserve: int64(p.cfg.DiskReserve), AuditInterval: p.cfg.AuditInterval,
 		LogStore: logstore.Kind(p.cfg.LogStore), Network: cluster.Network(p.cfg.Network),
@@ -48,18 +47,14 @@ func (p *process) openNode() (err error) {
 
 // makeServers makes the servers for Redis and HTTP clients.
 func (p *process) makeServers() {
-	face := session.Cluster
-	if p.cfg.FollowerMode == "forward" {
-		face = session.Standalone
-	}
 	p.server = server.New(server.Options{
-		Face: face, NodeID: p.cfg.NodeID, Settings: p.settings(), Notify: p.notify, Slowlog: slowlog.New(p.cfg.SlowlogSlower, p.cfg.SlowlogLen), Latency: &p.latency,
+		Face: p.face(), NodeID: p.cfg.NodeID, Settings: p.settings(), Notify: p.notify, Slowlog: slowlog.New(p.cfg.SlowlogSlower, p.cfg.SlowlogLen), Latency: &p.latency,
 		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absolute(p.cfg.DataDir), "users.json"),
 		DebugCommand: p.cfg.DebugCommand, Wrote: p.metrics.Write, Logger: p.log,
 		Process: commands.Process{
 			Version: p.ver, Commit: p.build, ConfigFile: p.cfg.ConfigFile, DataDir: absolute(p.cfg.DataDir), TLS: p.secrets.shown(p.cfg),
 			RoomFor: func(clients int64) int64 { return roomFor(clients, p.share.http, p.log) },
-			Crash:   crash, Stop: p.askToStop, LogLevel: p.level, Wall: p.node.Wall,
+			Crash:   crash, Stop: p.askToStop, LogLevel: p.level, Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
 		},
 	}, p.node, p.machine)
 	p.watch()

@@ -49,7 +49,7 @@ func NewCommands(list []spec.Command) *Commands {
 	c.later = make(map[string]bool)
 	for _, name := range spec.Redis72() {
 		container, _, isSub := strings.Cut(name, "|")
-		if _, here := c.byName[name]; here || container == "sentinel" { // only Redis Sentinel has that one
+		if _, here := c.byName[name]; here {
 			continue
 		}
 		c.later[name] = false

@@ -75,7 +75,7 @@ func TestNamesOfRedis(t *testing.T) {
 	}{
 		{"+eval_ro", nil}, {"-eval_ro", nil}, {"+eval_ro|x", nil}, {"-client|pause", nil}, {"+client|pause", nil}, {"+SCRIPT|Kill", nil}, {"-function", nil},
 		{"-eval_ro|x", errUnknown}, {"+script|x", errUnknown}, {"+script|", errSyntax}, {"+script|kill|x", errFirstArgOfSub}, {"+client|pause|x", errFirstArgOfSub},
-		{"+client|x", errUnknown}, {"+sentinel", errUnknown}, {"+sentinel|masters", errUnknown}, {"+nosuch", errUnknown}, {"-nosuch", errUnknown},
+		{"+client|x", errUnknown}, {"+sentinel", nil}, {"+sentinel|masters", nil}, {"+sentinel|x", errUnknown}, {"+nosuch", errUnknown}, {"-nosuch", errUnknown},
 	} {
 		_, err := commands.NewUser("u").Modify([]string{tt.rule})
 		if !errors.Is(err, tt.want) {

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"math"
@@ -292,14 +293,18 @@ func (s caller) setUser(name string, rules []string) error {
 
 // modify returns a user after the rules of ACL SETUSER, and what the log keeps of it.
 func modify(s *session.Session, user *acl.User, rules []string) (next *acl.User, stored []string, err error) {
-	if v := s.Machine.Version(); v != 0 && v < system.RulesVersion { // 0: a node without a cluster founds one at the newest
+	version := cmp.Or(s.Machine.Version(), system.NewestVersion) // a node without a cluster founds one at the newest
+	if next, err = user.Modify(rules); err == nil && version < acl.NewerVersion {
+		err = next.CheckForOlder()
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if version < system.RulesVersion {
 		if next, err = user.ModifyFormer(rules); err != nil {
 			return nil, nil, err
 		}
 		return next, next.Rules(), nil
-	}
-	if next, err = user.Modify(rules); err != nil {
-		return nil, nil, err
 	}
 	return next, next.Stored(), nil
 }

@@ -59,7 +59,7 @@ func declClient() command {
 		sub: []command{
 			sub("CACHING", "<YES | NO>", "6.0.0", "Says whether the client keeps what the next command reads.", cmdClientCaching),
 			sub("CAPA", "capability [capability ...]", "8.0.0",
-				"Says what the client supports. This command is Valkey's. It has no effect: every client gets a cluster's redirections.", cmdClientCapa),
+				"Says what the client supports. After CAPA redirect a follower answers REDIRECT, as in Valkey.", cmdClientCapa),
 			sub("GETNAME", "", "2.6.9", "Returns this connection's name.", cmdClientGetname),
 			sub("GETREDIR", "", "6.0.0", "Returns the number of the connection that is told of changes in place of this one.", cmdClientGetredir),
 			helpCommand("CLIENT", spec.Connection, spec.Loading|spec.Stale, "5.0.0"),
@@ -83,7 +83,12 @@ func declClient() command {
 }
 
 // cmdClientCapa takes any word, as Valkey does.
-func cmdClientCapa(_ caller, _ [][]byte, w *resp.Writer) error {
+func cmdClientCapa(s caller, args [][]byte, w *resp.Writer) error {
+	for _, capability := range args[2:] {
+		if spec.Upper(capability) == "REDIRECT" {
+			s.FollowRedirects()
+		}
+	}
 	w.OK()
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/session"
 )
 
 // clusterCommands show the nodes as a Redis cluster with one shard that owns all slots. The
@@ -32,6 +33,20 @@ func declCluster() command {
 // clusterShows are the subcommands that are available.
 func clusterShows() []command {
 	return append([]command{declClusterInfo, declClusterKeyslot, declClusterMyID, declClusterSlots}, clusterNodeShows()...)
+}
+
+// errNoCluster is how clients learn that they talk to a single Redis.
+const errNoCluster resp.Error = "ERR This instance has cluster support disabled"
+
+// inCluster is run for a command that only the cluster face has.
+func inCluster(run handler) handler {
+	return func(s caller, args [][]byte, w *resp.Writer) error {
+		if s.Port().Face != session.Cluster {
+			return errNoCluster
+		}
+		s.UsesCluster()
+		return run(s, args, w)
+	}
 }
 
 // nodeName is a node's id in the form that cluster clients expect: 40 hex digits.
@@ -113,15 +128,19 @@ var declClusterSlots = command{
 
 // cmdClusterSlots fails if no leader is known. After an error every cluster client asks
 // another node and keeps what it knew. An answer without the leader would replace that.
-// Replicas that are down are left out, as in Redis.
+// Replicas are left out as soon as they are missed. So are those that look like a single Redis:
+// clients ask any node of the list for the next one.
 func cmdClusterSlots(s caller, _ [][]byte, w *resp.Writer) error {
 	t := s.settled()
-	if !t.servable() {
+	switch {
+	case t.known && !t.reachable && s.Port().Outside:
+		return session.ErrNoOutside
+	case !t.servable():
 		return api.ErrNoLeader
 	}
 	replicas := t.others[:0]
 	for _, m := range t.others {
-		if m.Alive {
+		if !down(&m) && !m.Ports.Standalone {
 			replicas = append(replicas, m)
 		}
 	}

@@ -137,7 +137,7 @@ func cmdClusterShards(s caller, _ [][]byte, w *resp.Writer) error {
 	w.Array(1)
 	w.Map(2)
 	w.BulkString("slots")
-	if t.master.ID == "" {
+	if !t.reachable {
 		w.Array(0)
 	} else {
 		w.Array(2)
@@ -160,7 +160,7 @@ func cmdClusterShards(s caller, _ [][]byte, w *resp.Writer) error {
 func (s caller) writeShardNode(w *resp.Writer, m *api.MemberStatus, role string, offset uint64) {
 	host, port := s.Endpoint(m.Member)
 	health := "fail"
-	if m.Alive || m.ID == s.NodeID {
+	if !down(m) || m.ID == s.NodeID {
 		health = "online"
 	}
 	w.Map(7)

@@ -3,13 +3,13 @@ package commands
 import (
 	"context"
 	"net"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/server/session"
 )
 
 // topology is what clients are told about the cluster. Making it never waits for another
@@ -17,9 +17,11 @@ import (
 type topology struct {
 	// master is the leader, or the last known one during an election. This node is it only
 	// while it leads: a node that is cut off must not attract clients. Zero if there is none.
-	master api.MemberStatus
-	known  bool // master leads at the moment, as far as this node knows
-	// others are the other members with an address for clients, learners included.
+	master    api.MemberStatus
+	known     bool // master leads at the moment, as far as this node knows
+	reachable bool // master has an address for this client
+	// others are the other members with an address for this client, learners included. Those that
+	// answer come first.
 	others []api.MemberStatus
 }
 
@@ -42,20 +44,23 @@ func (s caller) topology() topology {
 	}
 	for _, m := range s.Replicator.Members() {
 		if m.ID == t.master.ID {
-			t.master.Alive = m.Alive
-		} else if _, port := session.HostPort(m.RESP); port != 0 {
+			m.Member = t.master.Member
+			t.master = m
+		} else if _, port := s.Endpoint(m.Member); port != 0 {
 			t.others = append(t.others, m)
 		}
 	}
-	t.master.Alive = t.master.Alive || t.known
+	slices.SortStableFunc(t.others, func(a, b api.MemberStatus) int { return bit(down(&a)) - bit(down(&b)) })
+	if t.known {
+		t.master.Alive, t.master.Missed = true, false
+	}
+	_, port := s.Endpoint(t.master.Member)
+	t.reachable = port != 0
 	return t
 }
 
-// servable says whether there is a leader with an address for clients.
-func (t *topology) servable() bool {
-	_, port := session.HostPort(t.master.RESP)
-	return t.known && port != 0
-}
+// servable says whether there is a leader with an address for this client.
+func (t *topology) servable() bool { return t.known && t.reachable }
 
 // electionWait bounds how long a client that asks for the leader waits for the end of an
 // election, which takes less than a second on a LAN. Most clients have a longer timeout;
@@ -72,15 +77,16 @@ func (s caller) settled() topology {
 	s.Block(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, electionWait)
 		defer cancel()
-		again := time.NewTicker(20 * time.Millisecond)
+		again := time.NewTicker(leaderlessPause)
 		defer again.Stop()
 		for !t.servable() {
 			select {
+			case <-s.srv.Cluster.Changed():
 			case <-again.C:
-				t = s.topology()
 			case <-ctx.Done():
 				return
 			}
+			t = s.topology()
 		}
 	})
 	return t
@@ -90,7 +96,7 @@ func (s caller) settled() topology {
 // that says "myself", and lettuce fails without exactly one.
 func (s caller) nodes(t *topology) []api.MemberStatus {
 	var all []api.MemberStatus
-	if t.master.ID != "" {
+	if t.reachable || t.master.ID != "" && !s.Port().Outside {
 		all = append(all, t.master)
 	}
 	all = append(all, t.others...)

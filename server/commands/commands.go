@@ -38,7 +38,7 @@ func all() []command {
 	return slices.Concat(
 		connectionCommands(), transactionCommands(), clientCommands(), aclCommands(), commandCommands(),
 		nodeCommands(), waitCommands(), levelCommands(), infoCommands(), configCommands(), memoryCommands(), slowlogCommands(), latencyCommands(), monitorCommands(), lolwutCommands(), saveCommands(), debugCommands(),
-		clusterCommands(), raftCommands(), pubsubCommands(), neverCommands(),
+		clusterCommands(), sentinelCommands(), raftCommands(), pubsubCommands(), neverCommands(),
 	)
 }
 
@@ -50,6 +50,9 @@ func (srv *Server) bind(list []command) []session.Command {
 	bound := make([]session.Command, len(list))
 	for i, c := range list {
 		bound[i] = session.Command{Command: c.Command, Turn: c.Turn, Sub: srv.bind(c.sub)}
+		if c.Group == spec.Cluster && c.run != nil && c.Name != "READONLY" && c.Name != "READWRITE" { // Valkey has those two without a cluster
+			c.run = inCluster(c.run)
+		}
 		if c.run != nil {
 			bound[i].Run = func(s *session.Session, args [][]byte, w *resp.Writer) error {
 				return c.run(caller{s, srv}, args, w)

@@ -131,6 +131,7 @@ var parameters = allParameters(
 		atStart("bind", "--resp-addr", caller.bind),
 		{name: "client-output-buffer-limit", get: func(s caller) string { return s.Settings.Output.Load().String() }, check: checkOutputLimits},
 		size("client-query-buffer-limit", 1<<20, func(s caller) settingField { return &s.Settings.MaxQuery }),
+		{name: "cluster-enabled", get: func(s caller) string { return yesNo(s.Port().Face == session.Cluster) }},
 		{name: "dbfilename", get: func(caller) string { return "dump.rdb" }, check: protected},
 		{name: "dir", get: func(s caller) string { return s.srv.DataDir }, check: protected},
 		{name: "enable-debug-command", get: func(s caller) string { return cmp.Or(s.Debug, "no") }},
@@ -175,7 +176,7 @@ func immutable() (all []parameter) {
 	for name, value := range map[string]string{
 		"aclfile": "", "always-show-logo": "no", "aof-rewrite-cpulist": "", "aof_rewrite_cpulist": "", "appenddirname": "appendonlydir",
 		"appendfilename": "appendonly.aof", "bgsave-cpulist": "", "bgsave_cpulist": "", "bio-cpulist": "", "bio_cpulist": "",
-		"cluster-config-file": "nodes.conf", "cluster-enabled": "yes", "cluster-port": "0", "daemonize": "no", "databases": strconv.Itoa(session.Databases),
+		"cluster-config-file": "nodes.conf", "cluster-port": "0", "daemonize": "no", "databases": strconv.Itoa(session.Databases),
 		"disable-thp": "no", "enable-module-command": "no", "enable-protected-configs": "no", "io-threads": "1", "io-threads-do-reads": "no", "logfile": "",
 		"pidfile": "", "rdbchecksum": "yes", "replicaof": "", "server-cpulist": "", "server_cpulist": "", "set-proc-title": "no", "slaveof": "",
 		"socket-mark-id": "0", "supervised": "no", "syslog-enabled": "no", "syslog-facility": "local0", "syslog-ident": "redis", "tcp-backlog": "511",

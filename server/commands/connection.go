@@ -194,13 +194,15 @@ func foreseeHello(s *session.Session, _ *users.Account, args [][]byte) session.F
 	return session.Foreseen{Proto: h.proto, Account: h.account}
 }
 
-// writeHello writes exactly Redis's seven pairs: some clients fail on others.
+// writeHello writes exactly Redis's seven pairs: some clients fail on others. A Sentinel has no
+// role.
 func (s caller) writeHello(w *resp.Writer) {
 	role := "replica"
-	if _, self, ok := s.Replicator.Leader(); ok && self {
+	if _, self, ok := s.Replicator.Leader(); ok && self || s.PosesAsMaster() {
 		role = "master"
 	}
-	w.Map(7)
+	face := s.Port().Face
+	w.Map(6 + bit(face != session.Sentinel))
 	w.BulkString("server")
 	w.BulkString("redis")
 	w.BulkString("version")
@@ -210,9 +212,11 @@ func (s caller) writeHello(w *resp.Writer) {
 	w.BulkString("id")
 	w.Int(s.ID())
 	w.BulkString("mode")
-	w.BulkString("cluster")
-	w.BulkString("role")
-	w.BulkString(role)
+	w.BulkString(face.String())
+	if face != session.Sentinel {
+		w.BulkString("role")
+		w.BulkString(role)
+	}
 	w.BulkString("modules")
 	w.Array(0)
 }

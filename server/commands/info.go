@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/acl"
 	"github.com/raftkv/raftkv/server/pubsub"
+	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/stats"
 )
 
@@ -31,10 +33,7 @@ var declInfo = command{
 
 // infoSections are the sections in the order in which they are written. To add a field, add a
 // line to the method of its section.
-var infoSections = []struct {
-	name, title string
-	write       func(r *report)
-}{
+var infoSections = []infoSection{
 	{"server", "Server", (*report).server},
 	{"clients", "Clients", (*report).clients},
 	{"memory", "Memory", (*report).memory},
@@ -51,6 +50,20 @@ var infoSections = []struct {
 	{"raft", "Raft", (*report).raft},
 }
 
+// sentinelSections are those of the sentinel face.
+var sentinelSections = []infoSection{
+	{"server", "Server", (*report).server},
+	{"clients", "Clients", (*report).clients},
+	{"stats", "Stats", (*report).stats},
+	{"cpu", "CPU", (*report).cpu},
+	{"sentinel", "Sentinel", (*report).sentinel},
+}
+
+type infoSection struct {
+	name, title string
+	write       func(r *report)
+}
+
 // cmdInfo ends lines with CRLF: ioredis and lettuce split there. Fields that this server does
 // not measure are left out.
 func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
@@ -61,7 +74,11 @@ func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
 	all := asked["all"] || asked["everything"]
 	standard := len(args) == 1 || all || asked["default"]
 	r := &report{caller: s}
-	for _, section := range infoSections {
+	sections := infoSections
+	if s.Port().Face == session.Sentinel {
+		sections = sentinelSections
+	}
+	for _, section := range sections {
 		wanted := standard
 		if section.name == "commandstats" || section.name == "latencystats" { // as in Redis
 			wanted = all
@@ -107,10 +124,11 @@ func (r *report) server() {
 	if commit == "" {
 		commit = "00000000"
 	}
+	_, port := session.HostPort(r.Local())
 	executable, _ := os.Executable()
 	r.field("redis_version", RedisVersion)
 	r.field("redis_git_sha1", commit)
-	r.field("redis_mode", "cluster")
+	r.field("redis_mode", r.Port().Face)
 	r.field("raftkv_version", r.srv.Version)
 	r.field("os", runtime.GOOS+" "+runtime.GOARCH)
 	r.field("arch_bits", 32<<(^uint(0)>>63))
@@ -118,7 +136,7 @@ func (r *report) server() {
 	r.field("process_id", os.Getpid())
 	r.field("process_supervised", "no")
 	r.field("run_id", r.srv.runID)
-	r.field("tcp_port", r.srv.Listening().Port)
+	r.field("tcp_port", cmp.Or(port, r.srv.Listening().Port))
 	r.field("server_time_usec", r.srv.Wall().UnixMicro())
 	r.field("uptime_in_seconds", up)
 	r.field("uptime_in_days", up/(24*3600))
@@ -245,10 +263,14 @@ func (r *report) replication() {
 	applied := r.Machine.Applied().Index
 	leader, self, known := r.Replicator.Leader()
 	local := r.srv.Cluster.Local()
-	if self {
+	switch {
+	case self:
 		r.field("role", "master")
 		r.replicas(applied)
-	} else {
+	case r.PosesAsMaster():
+		r.field("role", "master")
+		r.field("connected_slaves", 0)
+	default:
 		host, port := "", 0
 		if known {
 			host, port = r.Endpoint(leader)
@@ -292,7 +314,7 @@ func (r *report) replication() {
 func (r *report) replicas(applied uint64) {
 	var online []api.MemberStatus
 	for _, m := range r.status().Nodes {
-		if m.Reachable && m.ID != r.NodeID && m.RESP != "" {
+		if _, port := r.Endpoint(m.Member); m.Reachable && m.ID != r.NodeID && port != 0 {
 			online = append(online, m)
 		}
 	}
@@ -348,7 +370,7 @@ func (r *report) errorstats() {
 	}
 }
 
-func (r *report) cluster() { r.field("cluster_enabled", 1) }
+func (r *report) cluster() { r.field("cluster_enabled", bit(r.Port().Face == session.Cluster)) }
 
 func (r *report) keyspace() {
 	for i, db := range r.Machine.Stats().Databases {

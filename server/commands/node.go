@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/session"
 )
 
 func nodeCommands() []command {
@@ -27,8 +28,17 @@ var declRole = command{
 func cmdRole(s caller, _ [][]byte, w *resp.Writer) error {
 	applied := s.Machine.Applied().Index
 	leader, self, known := s.Replicator.Leader()
-	if self {
-		s.writeMasterRole(w, applied)
+	switch {
+	case s.Port().Face == session.Sentinel:
+		w.Array(2)
+		w.BulkString("sentinel")
+		writeStrings(w, []string{s.srv.SentinelName})
+		return nil
+	case self:
+		s.writeMasterRole(w, applied, s.followers())
+		return nil
+	case s.PosesAsMaster():
+		s.writeMasterRole(w, applied, nil)
 		return nil
 	}
 	host, port, state := "", 0, "connect"
@@ -49,16 +59,19 @@ func cmdRole(s caller, _ [][]byte, w *resp.Writer) error {
 // clients ask for it before every connection.
 const roleTimeout = 100 * time.Millisecond
 
-// writeMasterRole lists the followers that are alive, as Redis does.
-func (s caller) writeMasterRole(w *resp.Writer, applied uint64) {
-	var others []api.MemberStatus
+// followers are those that are alive, as Redis lists them.
+func (s caller) followers() (others []api.MemberStatus) {
 	ctx, cancel := context.WithTimeout(s.Context(), roleTimeout)
 	defer cancel()
 	for _, m := range s.srv.Cluster.Status(ctx).Nodes {
-		if m.Role != api.Leader && m.Alive && m.RESP != "" {
+		if _, port := s.Endpoint(m.Member); m.Role != api.Leader && m.Alive && port != 0 {
 			others = append(others, m)
 		}
 	}
+	return others
+}
+
+func (s caller) writeMasterRole(w *resp.Writer, applied uint64, others []api.MemberStatus) {
 	w.Array(3)
 	w.BulkString("master")
 	w.Int(int64(applied))

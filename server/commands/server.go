@@ -1,12 +1,14 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -24,12 +26,13 @@ type Server struct {
 	// returns false if the server is stopping already.
 	Background func(fn func()) bool
 
-	runID   string // 40 hex digits, new at each start
-	about   about
-	leader  lastLeader
-	saver   saver
-	memory  peak
-	loading sync.Mutex // held by DEBUG RELOAD
+	runID    string // 40 hex digits, new at each start
+	about    about
+	leader   lastLeader
+	switched atomic.Pointer[time.Time] // when the leader last changed; nil: there was none yet
+	saver    saver
+	memory   peak
+	loading  sync.Mutex // held by DEBUG RELOAD
 }
 
 // New returns a Server that lacks Listening and Background.
@@ -37,6 +40,7 @@ func New(p Process, c Cluster) *Server {
 	if p.Wall == nil {
 		p.Wall = time.Now
 	}
+	p.SentinelName = cmp.Or(p.SentinelName, DefaultSentinelName)
 	id := make([]byte, 20)
 	_, _ = rand.Read(id) // never fails
 	srv := &Server{Process: p, Cluster: c, runID: hex.EncodeToString(id)}
@@ -50,6 +54,8 @@ type Process struct {
 	Version, Commit, ConfigFile string
 	// DataDir is shown by CONFIG GET.
 	DataDir string
+	// SentinelName is what SENTINEL calls the master; empty: DefaultSentinelName.
+	SentinelName string
 	// TLS is shown by CONFIG GET; nil without TLS.
 	TLS *TLSSettings
 	// RoomFor, if set, makes room for that many clients, in descriptors, and returns
@@ -106,4 +112,13 @@ type Cluster interface {
 	AskHolders(ctx context.Context, index uint64, want int) (int, error)
 	// Local is what this node knows about itself; it asks nobody.
 	Local() api.Local
+	// Ports returns a member's further addresses for clients, as far as it has told them.
+	Ports(id string) api.Ports
+	// Changed returns a channel that is closed when the leader or the members may have
+	// changed, or which of them answer.
+	Changed() <-chan struct{}
+	// Refer tells members that SENTINEL names them to a client on a host, and returns when
+	// they know, or after a moment. Referred is what this node was told just now.
+	Refer(ctx context.Context, ids []string, host string, as api.Referral)
+	Referred(host string) api.Referral
 }

@@ -23,13 +23,23 @@ func (c *Config) checkAddresses() error {
 		bind      string
 		advertise *string
 		anyPort   bool
+		optional  bool
 	}{
 		// The Raft port must be known before the node listens: it goes into join requests.
-		{"raft", c.RaftAddr, &c.RaftAdvertise, false},
-		{"resp", c.RESPAddr, &c.RESPAdvertise, true},
-		{"http", c.HTTPAddr, &c.HTTPAdvertise, true},
+		{"raft", c.RaftAddr, &c.RaftAdvertise, false, false},
+		{"resp", c.RESPAddr, &c.RESPAdvertise, true, false},
+		{"http", c.HTTPAddr, &c.HTTPAdvertise, true, false},
+		{"forward", c.ForwardAddr, &c.ForwardAdvertise, true, true},
+		{"sentinel", c.SentinelAddr, &c.SentinelAdvertise, true, true},
+		{"outside", c.OutsideAddr, &c.OutsideAdvertise, true, true},
 	} {
 		flag := "--" + a.name + "-addr"
+		if a.optional && a.bind == "" {
+			if *a.advertise != "" {
+				return Usagef("--%s-advertise names a port that is not open: set %s HOST:PORT, too", a.name, flag)
+			}
+			continue
+		}
 		host, port, err := splitAddress(a.bind)
 		if err != nil {
 			return Usagef("%s: %v", flag, err)

@@ -29,26 +29,33 @@ type Config struct {
 	RESPAddr      string        `group:"addresses" name:"resp-addr" default:"127.0.0.1:6379" help:"Address to listen on for Redis clients."`
 	HTTPAddr      string        `group:"addresses" name:"http-addr" default:"127.0.0.1:8080" help:"Address to listen on for HTTP."`
 	// The advertised addresses are what others are told. They are never wildcards.
-	RaftAdvertise string        `group:"addresses" placeholder:"HOST:PORT" help:"Address at which the other nodes reach this one (default: --raft-addr)."`
-	RESPAdvertise string        `group:"addresses" name:"resp-advertise" placeholder:"HOST:PORT" help:"Address at which Redis clients reach this node (default: --resp-addr)."`
-	HTTPAdvertise string        `group:"addresses" name:"http-advertise" placeholder:"HOST:PORT" help:"Address at which HTTP clients reach this node (default: --http-addr)."`
-	Network       string        `group:"addresses" enum:"lan,wan" default:"lan" help:"Network between the members: lan (round trips up to about 20 ms) or wan (up to about 150 ms). It sets how soon a silent leader is replaced. Use the same on all members."`
-	FollowerMode  string        `group:"clients" enum:"redirect,forward" default:"redirect" help:"What a follower does with a command for the leader: redirect answers MOVED, as a Redis cluster does; forward has it done, so that every node looks like a single Redis."`
-	DebugCommand  string        `group:"clients" name:"enable-debug-command" enum:"no,yes,local" default:"no" help:"yes allows the DEBUG command, which can crash the node or keep it from serving; local allows it only from this machine."`
-	LeaderWait    time.Duration `group:"clients" placeholder:"DURATION" help:"How long a request waits for a leader before it is refused (default: 3s, or 10s with --network wan)."`
-	RequirePass   Secret        `group:"clients" name:"requirepass" placeholder:"PASSWORD" help:"Password for Redis clients and HTTP, until the cluster has its own (CONFIG SET requirepass). Better set in the environment or the file: other users of this machine can read flags."`
-	ProtectedMode string        `group:"clients" enum:"yes,no" default:"yes" help:"While no password is set, yes refuses to listen beyond this machine and to serve clients on other machines; no allows it."`
-	MaxClients    int           `group:"clients" name:"maxclients" default:"10000" help:"How many Redis clients may be connected at once, and how many HTTP clients."`
-	Timeout       int           `group:"clients" default:"0" help:"Close a client's connection after this many idle seconds; 0 means never."`
-	TCPKeepAlive  int           `group:"clients" name:"tcp-keepalive" default:"300" help:"Seconds between TCP keep-alive probes; 0 turns them off."`
-	SlowlogSlower int64         `group:"clients" name:"slowlog-log-slower-than" default:"10000" help:"Commands that take more microseconds than this go into the slow log; 0 means all commands, -1 none."`
-	SlowlogLen    int64         `group:"clients" name:"slowlog-max-len" default:"128" help:"How many entries the slow log keeps."`
-	MaxBulk       Bytes         `group:"clients" name:"proto-max-bulk-len" default:"512mb" help:"Longest argument of a command, in Redis's units (1k is 1000, 1kb is 1024). Values are limited to 512mb even if this is higher."`
-	MaxMemory     Bytes         `group:"clients" name:"maxmemory" default:"0" help:"While keys and values take more memory than this, the leader evicts keys or refuses commands that would add to them, as maxmemory-policy says; 0 means no limit. Use the same on all nodes."`
-	Policy        string        `group:"clients" name:"maxmemory-policy" enum:"noeviction,allkeys-lru,allkeys-lfu,allkeys-random,volatile-lru,volatile-lfu,volatile-random,volatile-ttl" default:"noeviction" help:"Which keys the leader evicts at --maxmemory, until the cluster has its own policy (CONFIG SET maxmemory-policy). Use the same on all nodes."`
-	Notify        string        `group:"clients" name:"notify-keyspace-events" placeholder:"LETTERS" help:"Which keyspace notifications subscribers get, as in Redis, until the cluster has its own setting (CONFIG SET notify-keyspace-events). Use the same on all nodes."`
-	QueryLimit    Bytes         `group:"clients" name:"client-query-buffer-limit" default:"1gb" help:"Disconnect a client that sends a command longer than this."`
-	OutputLimits  string        `group:"clients" name:"client-output-buffer-limit" placeholder:"LIMITS" help:"Disconnect clients that leave more than this unread. As in Redis: the class (normal or pubsub), hard limit, soft limit, seconds above the soft limit (default: normal 0 0 0 pubsub 32mb 8mb 60)."`
+	RaftAdvertise     string        `group:"addresses" placeholder:"HOST:PORT" help:"Address at which the other nodes reach this one (default: --raft-addr)."`
+	RESPAdvertise     string        `group:"addresses" name:"resp-advertise" placeholder:"HOST:PORT" help:"Address at which Redis clients reach this node (default: --resp-addr)."`
+	HTTPAdvertise     string        `group:"addresses" name:"http-advertise" placeholder:"HOST:PORT" help:"Address at which HTTP clients reach this node (default: --http-addr)."`
+	ForwardAddr       string        `group:"addresses" placeholder:"HOST:PORT" help:"A further address to listen on for Redis clients, where this node looks like a single Redis and forwards, whatever --follower-mode says."`
+	ForwardAdvertise  string        `group:"addresses" placeholder:"HOST:PORT" help:"Address at which clients reach that port (default: --forward-addr)."`
+	SentinelAddr      string        `group:"addresses" placeholder:"HOST:PORT" help:"A further address to listen on, where this node looks like a Redis Sentinel and has no keys. The other ports answer SENTINEL, too."`
+	SentinelAdvertise string        `group:"addresses" placeholder:"HOST:PORT" help:"Address at which clients reach that port (default: --sentinel-addr)."`
+	OutsideAddr       string        `group:"addresses" placeholder:"HOST:PORT" help:"A further address to listen on for Redis clients in another network. They are told the members' --outside-advertise. Give all nodes one."`
+	OutsideAdvertise  string        `group:"addresses" placeholder:"HOST:PORT" help:"Address at which those clients reach that port (default: --outside-addr)."`
+	Network           string        `group:"addresses" enum:"lan,wan" default:"lan" help:"Network between the members: lan (round trips up to about 20 ms) or wan (up to about 150 ms). It sets how soon a silent leader is replaced. Use the same on all members."`
+	FollowerMode      string        `group:"clients" enum:"redirect,forward" default:"redirect" help:"What a follower does with a command for the leader: redirect answers MOVED, as a Redis cluster does; forward has it done, so that every node looks like a single Redis."`
+	SentinelName      string        `group:"clients" default:"mymaster" help:"Name of the master that Sentinel clients ask for. Use the same on all nodes."`
+	DebugCommand      string        `group:"clients" name:"enable-debug-command" enum:"no,yes,local" default:"no" help:"yes allows the DEBUG command, which can crash the node or keep it from serving; local allows it only from this machine."`
+	LeaderWait        time.Duration `group:"clients" placeholder:"DURATION" help:"How long a request waits for a leader before it is refused (default: 3s, or 10s with --network wan)."`
+	RequirePass       Secret        `group:"clients" name:"requirepass" placeholder:"PASSWORD" help:"Password for Redis clients and HTTP, until the cluster has its own (CONFIG SET requirepass). Better set in the environment or the file: other users of this machine can read flags."`
+	ProtectedMode     string        `group:"clients" enum:"yes,no" default:"yes" help:"While no password is set, yes refuses to listen beyond this machine and to serve clients on other machines; no allows it."`
+	MaxClients        int           `group:"clients" name:"maxclients" default:"10000" help:"How many Redis clients may be connected at once, and how many HTTP clients."`
+	Timeout           int           `group:"clients" default:"0" help:"Close a client's connection after this many idle seconds; 0 means never."`
+	TCPKeepAlive      int           `group:"clients" name:"tcp-keepalive" default:"300" help:"Seconds between TCP keep-alive probes; 0 turns them off."`
+	SlowlogSlower     int64         `group:"clients" name:"slowlog-log-slower-than" default:"10000" help:"Commands that take more microseconds than this go into the slow log; 0 means all commands, -1 none."`
+	SlowlogLen        int64         `group:"clients" name:"slowlog-max-len" default:"128" help:"How many entries the slow log keeps."`
+	MaxBulk           Bytes         `group:"clients" name:"proto-max-bulk-len" default:"512mb" help:"Longest argument of a command, in Redis's units (1k is 1000, 1kb is 1024). Values are limited to 512mb even if this is higher."`
+	MaxMemory         Bytes         `group:"clients" name:"maxmemory" default:"0" help:"While keys and values take more memory than this, the leader evicts keys or refuses commands that would add to them, as maxmemory-policy says; 0 means no limit. Use the same on all nodes."`
+	Policy            string        `group:"clients" name:"maxmemory-policy" enum:"noeviction,allkeys-lru,allkeys-lfu,allkeys-random,volatile-lru,volatile-lfu,volatile-random,volatile-ttl" default:"noeviction" help:"Which keys the leader evicts at --maxmemory, until the cluster has its own policy (CONFIG SET maxmemory-policy). Use the same on all nodes."`
+	Notify            string        `group:"clients" name:"notify-keyspace-events" placeholder:"LETTERS" help:"Which keyspace notifications subscribers get, as in Redis, until the cluster has its own setting (CONFIG SET notify-keyspace-events). Use the same on all nodes."`
+	QueryLimit        Bytes         `group:"clients" name:"client-query-buffer-limit" default:"1gb" help:"Disconnect a client that sends a command longer than this."`
+	OutputLimits      string        `group:"clients" name:"client-output-buffer-limit" placeholder:"LIMITS" help:"Disconnect clients that leave more than this unread. As in Redis: the class (normal or pubsub), hard limit, soft limit, seconds above the soft limit (default: normal 0 0 0 pubsub 32mb 8mb 60)."`
 	TLS
 	LogLevel   string `group:"log" enum:"debug,verbose,info,warn,error" default:"info" help:"debug, verbose, info, warn or error. CONFIG SET loglevel changes it while the node runs."`
 	LogFormat  string `group:"log" enum:"text,json" default:"text" help:"text or json."`
@@ -211,6 +218,9 @@ func (c *Config) check() error {
 	if err := c.checkNumbers(); err != nil {
 		return err
 	}
+	if err := checkSentinelName(c.SentinelName); err != nil {
+		return err
+	}
 	if err := c.checkAddresses(); err != nil {
 		return err
 	}
@@ -218,6 +228,18 @@ func (c *Config) check() error {
 		return err
 	}
 	return c.checkJoin()
+}
+
+// longestSentinelName is in bytes.
+const longestSentinelName = 128
+
+// checkSentinelName refuses what would break the lines of INFO and the words of events.
+func checkSentinelName(name string) error {
+	odd := func(r rune) bool { return r < '!' || r > '~' || r == ',' || r == '=' }
+	if name == "" || len(name) > longestSentinelName || strings.ContainsFunc(name, odd) {
+		return Usagef("--sentinel-name must be 1 to %d ASCII characters without blanks, commas and equal signs, not %q", longestSentinelName, name)
+	}
+	return nil
 }
 
 // logStores are the values of --log-store.

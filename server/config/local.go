@@ -10,11 +10,14 @@ import (
 
 // Local is the configuration of the three-node run on one machine.
 type Local struct {
-	Port     int    `group:"addresses" default:"6379" help:"Port of node1 for Redis clients; node2 and node3 use the next two."`
-	HTTPPort int    `group:"addresses" name:"http-port" default:"8080" help:"Port of node1 for HTTP; node2 and node3 use the next two."`
-	RaftPort int    `group:"addresses" default:"8000" help:"Port of node1 for the other nodes; node2 and node3 use the next two."`
-	DataDir  string `group:"node" default:"data/run" type:"plain" help:"Directory for the nodes' data and logs."`
-	Help     bool   `group:"other" short:"h" help:"Print this help."`
+	Port         int    `group:"addresses" default:"6379" help:"Port of node1 for Redis clients; node2 and node3 use the next two."`
+	HTTPPort     int    `group:"addresses" name:"http-port" default:"8080" help:"Port of node1 for HTTP; node2 and node3 use the next two."`
+	RaftPort     int    `group:"addresses" default:"8000" help:"Port of node1 for the other nodes; node2 and node3 use the next two."`
+	ForwardPort  int    `group:"addresses" placeholder:"PORT" help:"A further port of node1 that looks like a single Redis and forwards; node2 and node3 use the next two."`
+	SentinelPort int    `group:"addresses" placeholder:"PORT" help:"A further port of node1 that looks like a Redis Sentinel; node2 and node3 use the next two."`
+	FollowerMode string `group:"clients" enum:"redirect,forward" default:"redirect" help:"What a follower does at --port with a command for the leader: redirect answers MOVED, forward has it done."`
+	DataDir      string `group:"node" default:"data/run" type:"plain" help:"Directory for the nodes' data and logs."`
+	Help         bool   `group:"other" short:"h" help:"Print this help."`
 }
 
 // LocalNodes is how many nodes a local run has.
@@ -44,10 +47,16 @@ func ParseLocal(args []string, out io.Writer) (l *Local, done bool, err error) {
 	if err != nil {
 		return nil, false, Usagef("%v (see raftkv run-local --help)", err)
 	}
-	bases := []struct {
+	type base struct {
 		flag string
 		port int
-	}{{"--port", l.Port}, {"--http-port", l.HTTPPort}, {"--raft-port", l.RaftPort}}
+	}
+	bases := []base{{"--port", l.Port}, {"--http-port", l.HTTPPort}, {"--raft-port", l.RaftPort}}
+	for _, b := range []base{{"--forward-port", l.ForwardPort}, {"--sentinel-port", l.SentinelPort}} {
+		if b.port != 0 {
+			bases = append(bases, b)
+		}
+	}
 	for i, b := range bases {
 		if b.port < 1 || b.port > 65535-LocalNodes+1 {
 			return nil, false, Usagef("%s must be between 1 and %d, not %d", b.flag, 65535-LocalNodes+1, b.port)
@@ -68,6 +77,13 @@ func (l *Local) Node(n int) *Config {
 	c := &Config{
 		NodeID:   fmt.Sprintf("node%d", n),
 		RESPAddr: at(l.Port), HTTPAddr: at(l.HTTPPort), RaftAddr: at(l.RaftPort),
+	}
+	c.FollowerMode = l.FollowerMode
+	if l.ForwardPort != 0 {
+		c.ForwardAddr = at(l.ForwardPort)
+	}
+	if l.SentinelPort != 0 {
+		c.SentinelAddr = at(l.SentinelPort)
 	}
 	c.DataDir = filepath.Join(l.DataDir, c.NodeID)
 	for other := range LocalNodes {

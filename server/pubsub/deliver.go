@@ -10,15 +10,15 @@ import (
 // of this node whose command caused it, which gets its reply first, or 0. Deliver never waits
 // for a client. All clients get all messages in the order of the calls.
 func (t *Table) Deliver(channel, message []byte, by int64) (receivers int) {
-	if t.Clients() == 0 {
+	if t.Clients() == 0 || isEvent(channel) {
 		return 0
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	receivers = t.sendLocked(t.topics[Channel][string(channel)], by, "message", channel, message)
+	receivers = t.sendLocked(t.topics[Channel][string(channel)].ordinary(), by, "message", channel, message)
 	for _, one := range t.patterns {
 		if glob.Match(one.name, channel) {
-			receivers += t.sendLocked(one, by, "pmessage", []byte(one.name), channel, message)
+			receivers += t.sendLocked(one.ordinary(), by, "pmessage", []byte(one.name), channel, message)
 		}
 	}
 	return receivers
@@ -43,12 +43,17 @@ func (t *Table) Receivers(shard bool, channel []byte) (n int) {
 	if shard {
 		return t.Listeners(Shard, channel)
 	}
-	n = t.Listeners(Channel, channel)
+	if isEvent(channel) {
+		return 0
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if one := t.topics[Channel][string(channel)]; one != nil {
+		n = len(one.clients) - one.onlyEvents
+	}
 	for _, one := range t.patterns {
 		if glob.Match(one.name, channel) {
-			n += len(one.clients)
+			n += len(one.clients) - one.onlyEvents
 		}
 	}
 	return n

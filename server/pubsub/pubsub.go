@@ -34,8 +34,13 @@ type Client struct {
 	conn Conn
 	id   int64
 	// Proto is the RESP version of its messages, 2 or 3.
-	Proto  atomic.Int32
-	counts [kinds]atomic.Int32
+	Proto atomic.Int32
+	// Outside says that it is told the addresses for another network, and OnlyEvents that it
+	// gets Sentinel's events and nothing else. Set them before it subscribes.
+	Outside, OnlyEvents bool
+	// AllEvents says that each of its patterns may match Sentinel's events, see Announce.
+	AllEvents atomic.Bool
+	counts    [kinds]atomic.Int32
 	// names is guarded by the Table's mu. It has the client's place among those who listen
 	// to the same name.
 	names [kinds]map[string]int
@@ -54,9 +59,10 @@ func (c *Client) Listens() bool {
 
 // topic is a name and who listens to it.
 type topic struct {
-	name    string
-	clients []*Client
-	place   int // of a pattern: where it stands in Table.patterns
+	name       string
+	clients    []*Client
+	place      int // of a pattern: where it stands in Table.patterns
+	onlyEvents int // how many of the clients are OnlyEvents
 }
 
 // Table is who listens to what on this node. The zero value is ready for use, from any
@@ -93,6 +99,9 @@ func (t *Table) Subscribe(c *Client, k Kind, name []byte) {
 	}
 	c.names[k][one.name] = len(one.clients)
 	one.clients = append(one.clients, c)
+	if c.OnlyEvents {
+		one.onlyEvents++
+	}
 	c.counts[k].Add(1)
 }
 
@@ -127,6 +136,9 @@ func (t *Table) removeLocked(c *Client, k Kind, name string) {
 	one.clients[place].names[k][name] = place
 	one.clients[last] = nil
 	one.clients = one.clients[:last]
+	if c.OnlyEvents {
+		one.onlyEvents--
+	}
 	if last == 0 {
 		delete(t.topics[k], name)
 		if k == Pattern {

@@ -31,10 +31,12 @@ func wireError(err error, it *item, s *Session) resp.Error {
 	case errors.Is(err, api.ErrUnknownOutcome):
 		return resp.ErrUnknown
 	case errors.Is(err, api.ErrNoLeader):
+		s.astray = s.referral == api.AsMaster // this node may be the one that is cut off
 		return resp.ErrClusterDown
 	case errors.Is(err, api.ErrShutdown):
 		return "CLUSTERDOWN This node is shutting down"
 	case errors.Is(err, api.ErrRemoved):
+		s.astray = s.referral != api.NotReferred
 		return errRemoved
 	case errors.Is(err, api.ErrOverloaded), errors.Is(err, fsm.ErrTickNeeded):
 		return "TRYAGAIN Too many commands are waiting"
@@ -54,6 +56,9 @@ func wireError(err error, it *item, s *Session) resp.Error {
 // errRemoved makes a cluster client ask another node; a plain client can read what happened.
 const errRemoved resp.Error = "CLUSTERDOWN This node was removed from its cluster; connect to a member"
 
+// ErrNoOutside answers a client outside that cannot be sent to the leader.
+const ErrNoOutside resp.Error = "CLUSTERDOWN The leader has told no address for clients outside; start all nodes with --outside-addr"
+
 // errCut answers a read or a wait that was given up. A write never is.
 const errCut resp.Error = "ERR The command was given up before it ended"
 
@@ -62,12 +67,17 @@ func TooLarge(limit int64) resp.Error {
 	return resp.Error("ERR command exceeds the maximum size of " + strconv.FormatInt(limit, 10) + " bytes")
 }
 
-// moved redirects the client to the leader, as a Redis cluster does. If the leader's RESP
-// address is not known it answers CLUSTERDOWN.
+// moved redirects the client to the leader, as a Redis cluster does, or as Valkey does after CLIENT
+// CAPA redirect. If the leader's address is not known it answers CLUSTERDOWN.
 func moved(leader system.Member, it *item, s *Session) resp.Error {
 	host, port := s.Endpoint(leader)
-	if port == 0 {
+	switch {
+	case port == 0 && s.outside:
+		return ErrNoOutside
+	case port == 0:
 		return resp.ErrClusterDown
+	case s.redirects:
+		return resp.Error("REDIRECT " + host + ":" + strconv.Itoa(port))
 	}
 	slot := 0
 	if it != nil {

@@ -31,6 +31,7 @@ type Session struct {
 	Client
 	access
 	multi
+	manner
 
 	conn net.Conn // nil for a forwarded command and for HTTP
 	in   *input   // nil without a connection
@@ -40,7 +41,6 @@ type Session struct {
 	cancel context.CancelFunc
 	ended  func() // is called last
 
-	face       Face
 	db         int
 	readonly   bool // READONLY: keyed reads are answered here, even on a follower
 	replies    ReplyMode
@@ -64,7 +64,7 @@ type Session struct {
 
 // newSession makes the session of a connection; with conn nil, one that has none.
 func newSession(sh *Shared, conn net.Conn) *Session {
-	s := &Session{Shared: sh, conn: conn, face: sh.Face}
+	s := &Session{Shared: sh, conn: conn, manner: manner{face: sh.Face}}
 	s.ctx, s.cancel = context.WithCancel(sh.Cut)
 	s.out = newOutput(conn, sh.Stats, sh.Settings.Output.Load)
 	s.segment.init(s)
@@ -87,8 +87,12 @@ func newSession(sh *Shared, conn net.Conn) *Session {
 
 // Serve runs the session of a connection in the background, until the client leaves or the
 // server stops. Then it calls ended. Others see the session when Serve has returned.
-func (sh *Shared) Serve(conn net.Conn, ended func()) {
+func (sh *Shared) Serve(conn net.Conn, ended func()) { sh.ServeAt(Port{Face: sh.Face}, conn, ended) }
+
+// ServeAt is Serve for a connection to any port, not only the main one.
+func (sh *Shared) ServeAt(p Port, conn net.Conn, ended func()) {
 	s := newSession(sh, conn)
+	s.enter(p)
 	s.ended = ended
 	sh.Clients.add(s)
 	go s.serve((*Session).greet)
@@ -158,7 +162,7 @@ func (s *Session) answer() bool {
 	if s.Subscribed() {
 		s.out.endReplies()
 	}
-	return !s.closing
+	return !s.closing && !s.astray
 }
 
 // pipeline runs whole commands in order and gathers their replies. If the last one has to wait,
@@ -188,7 +192,9 @@ func (s *Session) pipeline(frames []guard.Frame) {
 			s.protocolError(err)
 			break
 		}
-		s.handle(args)
+		if s.face != Sentinel || !s.sentinelRefuses(args) {
+			s.handle(args)
+		}
 		if s.segment.parked != nil {
 			s.enlistParked()
 			if s.final && !s.busy {

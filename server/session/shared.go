@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/eviction"
@@ -44,6 +45,10 @@ type Shared struct {
 	Started    time.Time
 	// Face is that of the main port, and of HTTP.
 	Face Face
+	// Ports returns a member's further addresses for clients; nil: none has any.
+	Ports func(id string) api.Ports
+	// Referred says as what SENTINEL has just named this node to a client on a host; nil: to none.
+	Referred func(host string) api.Referral
 	// Debug is enable-debug-command: yes, local, or anything else for no.
 	Debug string
 	// Wrote, if set, is called with how long the client waited for each write. Writes in a

@@ -9,7 +9,7 @@ import (
 const (
 	allOnDisk  = "every write is on the disks of a majority before it is acknowledged"
 	noAOF      = "there is no append-only file"
-	atStart    = "--resp-advertise says at start what other nodes and clients are told"
+	atStart    = "--resp-advertise says at start what clients are told, and --outside-advertise what those in another network are told"
 	tlsByGo    = "TLS 1.2 and 1.3 are used with Go's choice of ciphers"
 	byLog      = "the log brings writes to the other nodes"
 	freed      = "memory is always freed in the background"
@@ -45,7 +45,7 @@ var Inerts = []Inert{
 	{Name: "cluster-allow-pubsubshard-when-down", Default: "yes", form: yesNo, refuses: allBut("yes"), Why: "messages need no leader"},
 	{Name: "cluster-allow-reads-when-down", Default: "no", form: yesNo, refuses: allBut("no"), Why: "a read needs a majority, so that it never misses an acknowledged write"},
 	{Name: "cluster-allow-replica-migration", Default: "yes", form: yesNo},
-	{Name: "cluster-announce-bus-port", Default: "0", form: number(0, math.MaxUint16), refuses: allBut("0"), Why: atStart},
+	{Name: "cluster-announce-bus-port", Default: "0", form: number(0, math.MaxUint16), refuses: allBut("0"), Why: "--raft-advertise says at start what other nodes are told"},
 	{Name: "cluster-announce-hostname", form: text, refuses: allBut(""), Why: atStart},
 	{Name: "cluster-announce-human-nodename", form: text, refuses: allBut(""), Why: "--node-id is this node's name"},
 	{Name: "cluster-announce-ip", form: text, refuses: allBut(""), Why: atStart},

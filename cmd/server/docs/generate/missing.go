@@ -5,7 +5,11 @@ import "strings"
 // missing are the commands of Redis 7.2 that are not there, with the reason. A container
 // stands for all its subcommands. A test keeps it true.
 var missing = []struct{ names, why string }{
-	{"sentinel", "Redis's own servers do not know it either, only a sentinel does."},
+	{
+		"sentinel|config sentinel|debug sentinel|flushconfig sentinel|info-cache sentinel|is-master-down-by-addr sentinel|monitor " +
+			"sentinel|pending-scripts sentinel|remove sentinel|reset sentinel|set sentinel|simulate-failure",
+		"They set up Sentinels, or Sentinels send them to each other. Here Raft elects the leader.",
+	},
 }
 
 // missingList is the same as Markdown.

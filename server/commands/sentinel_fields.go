@@ -1,0 +1,129 @@
+package commands
+
+import (
+	"fmt"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/session"
+)
+
+// What a Sentinel says about an instance, with its fields in its order.
+// Source: redis/src/sentinel.c:addReplySentinelRedisInstance.
+
+// fields are names and values in turns. A Sentinel sends numbers as text, too.
+type fields []any
+
+func (f fields) write(w *resp.Writer) {
+	w.Map(len(f) / 2)
+	for _, word := range f {
+		w.BulkString(fmt.Sprint(word))
+	}
+}
+
+// down says whether clients should keep away from a member.
+func down(m *api.MemberStatus) bool { return !m.Alive || m.Missed }
+
+// watchedAt is where Sentinel clients inside or outside send their commands for a member: to its
+// forwarding address, if it has one.
+func watchedAt(m *api.MemberStatus, outside bool) (host string, port int) {
+	return session.Port{Face: session.Standalone, Outside: outside}.Endpoint(m.Member, m.Ports)
+}
+
+// watched is watchedAt for this client.
+func (s caller) watched(m *api.MemberStatus) (host string, port int) {
+	return s.EndpointAt(session.Standalone, m.Member)
+}
+
+// asked is where the client can ask a member for SENTINEL.
+func (s caller) asked(m *api.MemberStatus) (host string, port int) {
+	return s.EndpointAt(session.Sentinel, m.Member)
+}
+
+// instance is what a master, a replica and a Sentinel have in common.
+type instance struct {
+	*api.MemberStatus
+	name, kind, host string
+	port             int
+	down             bool
+}
+
+func (in instance) fields() fields {
+	flags, silence := in.kind, in.Heard.Ago.Milliseconds()
+	var since fields
+	switch {
+	case in.down && in.kind == "master": // there is no leader, which is not only this node's opinion
+		flags, since = "s_down,o_down,master,disconnected", fields{"s-down-time", silence, "o-down-time", silence}
+	case in.down:
+		flags, since = "s_down,"+in.kind+",disconnected", fields{"s-down-time", silence}
+	}
+	f := fields{
+		"name", in.name, "ip", in.host, "port", in.port, "runid", nodeName(in.ID), "flags", flags,
+		"link-pending-commands", 0, "link-refcount", 1, "last-ping-sent", 0, "last-ok-ping-reply", silence, "last-ping-reply", silence,
+	}
+	return append(append(f, since...), "down-after-milliseconds", api.AnswerWait.Milliseconds())
+}
+
+// roleFields are those of master and replicas. All have had their role since the leader changed.
+func (s caller) roleFields(in instance) fields {
+	since := s.Started
+	if at := s.srv.switched.Load(); at != nil {
+		since = *at
+	}
+	return append(in.fields(), "info-refresh", in.Heard.Ago.Milliseconds(),
+		"role-reported", in.kind, "role-reported-time", s.Now().Sub(since).Milliseconds())
+}
+
+// failoverTimeout is Sentinel's default. Here nothing limits how long nodes try to elect a leader.
+const failoverTimeout = 3 * time.Minute
+
+func (s caller) masterFields(t *topology) fields {
+	host, port := s.watched(&t.master)
+	_, quorum := s.voters()
+	return append(s.roleFields(instance{&t.master, s.srv.SentinelName, "master", host, port, !t.known}),
+		"config-epoch", s.Machine.Applied().Term, "num-slaves", len(t.others), "num-other-sentinels", len(s.sentinels()),
+		"quorum", quorum, "failover-timeout", failoverTimeout.Milliseconds(), "parallel-syncs", max(1, len(t.others)))
+}
+
+func (s caller) replicaFields(m *api.MemberStatus, t *topology) fields {
+	host, port := s.watched(m)
+	masterHost, masterPort := "?", 0
+	if t.reachable {
+		masterHost, masterPort = s.watched(&t.master)
+	}
+	link, linkDown := "ok", int64(0)
+	if !t.known || down(m) {
+		link, linkDown = "err", max(m.Heard.Ago, t.master.Heard.Ago).Milliseconds()
+	}
+	return append(s.roleFields(instance{m, net.JoinHostPort(host, strconv.Itoa(port)), "slave", host, port, down(m)}),
+		"master-link-down-time", linkDown, "master-link-status", link, "master-host", masterHost, "master-port", masterPort,
+		"slave-priority", 100*bit(m.Voter), // 0 is for a replica that never becomes master
+		"slave-repl-offset", m.Heard.Index, "replica-announced", 1)
+}
+
+func (s caller) sentinelFields(m *api.MemberStatus) fields {
+	host, port := s.asked(m)
+	return append(instance{m, nodeName(m.ID), "sentinel", host, port, down(m)}.fields(),
+		"last-hello-message", m.Heard.Ago.Milliseconds(), "voted-leader", "?", "voted-leader-epoch", 0)
+}
+
+// sentinel is the section of INFO that only a Sentinel has.
+func (r *report) sentinel() {
+	t := r.topology()
+	r.field("sentinel_masters", 1)
+	r.field("sentinel_tilt", 0)
+	r.field("sentinel_tilt_since_seconds", noTime)
+	r.field("sentinel_running_scripts", 0)
+	r.field("sentinel_scripts_queue_length", 0)
+	r.field("sentinel_simulate_failure_flags", 0)
+	status := "odown"
+	if t.known {
+		status = "ok"
+	}
+	host, port := r.watched(&t.master)
+	r.field("master0", fmt.Sprintf("name=%s,status=%s,address=%s:%d,slaves=%d,sentinels=%d",
+		r.srv.SentinelName, status, host, port, len(t.others), len(r.sentinels())+1))
+}

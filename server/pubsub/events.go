@@ -1,0 +1,61 @@
+package pubsub
+
+import "github.com/raftkv/raftkv/fsm/glob"
+
+// isEvent says whether Sentinel clients take a channel's messages for Sentinel's word. No client
+// can publish there: it could send the others to any address.
+func isEvent(channel []byte) bool {
+	switch string(channel) {
+	case "+switch-master", "+slave", "+sdown", "-sdown", "+sentinel", "+reboot":
+		return true
+	}
+	return false
+}
+
+// Announce hands one of Sentinel's events to the clients inside, or to those outside, that listen
+// to its channel. A pattern counts only if it asks for the sign with which the channel's name
+// begins, or if its client is known to use Sentinel. So a program that listens to * gets only what
+// programs publish.
+func (t *Table) Announce(channel, message string, outside bool) {
+	if t.Clients() == 0 {
+		return
+	}
+	here := func(c *Client) bool { return c.Outside == outside }
+	asking := func(c *Client) bool { return here(c) && (c.OnlyEvents || c.AllEvents.Load()) }
+	name, text, unsigned := []byte(channel), []byte(message), []byte("x"+channel[1:])
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.sendLocked(t.topics[Channel][channel].only(here), 0, "message", name, text)
+	for _, one := range t.patterns {
+		if !glob.Match(one.name, name) {
+			continue
+		}
+		hears := here
+		if glob.Match(one.name, unsigned) {
+			hears = asking
+		}
+		t.sendLocked(one.only(hears), 0, "pmessage", []byte(one.name), name, text)
+	}
+}
+
+// only returns a topic with some of the clients. o may be nil.
+func (o *topic) only(keep func(*Client) bool) *topic {
+	if o == nil {
+		return nil
+	}
+	some := &topic{name: o.name}
+	for _, c := range o.clients {
+		if keep(c) {
+			some.clients = append(some.clients, c)
+		}
+	}
+	return some
+}
+
+// ordinary returns the topic without the clients that get only events. o may be nil.
+func (o *topic) ordinary() *topic {
+	if o == nil || o.onlyEvents == 0 {
+		return o
+	}
+	return o.only(func(c *Client) bool { return !c.OnlyEvents })
+}
