@@ -104,6 +104,7 @@ func (s *Session) sentinelRefuses(args [][]byte) bool {
 		"QUIT", "ROLE", "SENTINEL", "SHUTDOWN", "SUBSCRIBE", "UNSUBSCRIBE":
 		return false
 	}
+	s.current = args
 	s.reject(nil, resp.UnknownCommand(args))
 	return true
 }
