@@ -33,6 +33,8 @@ func TestLocalRefusals(t *testing.T) {
 		{"--port 0", "--port must be between"},
 		{"--raft-port 65534", "--raft-port must be between"},
 		{"--http-port 6381", "--port 6379 and --http-port 6381 overlap"},
+		{"--sentinel-port 6380", "--port 6379 and --sentinel-port 6380 overlap"},
+		{"--forward-port -1", "--forward-port must be between"},
 		{"--prot 7000", "--port"},
 		{"now", "unexpected argument now"},
 	} {

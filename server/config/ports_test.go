@@ -1,0 +1,35 @@
+package config
+
+import (
+	"errors"
+	"strings"
+	"testing"
+)
+
+func TestFurtherPorts(t *testing.T) {
+	parse := func(args string) (*Config, error) {
+		c, _, err := Parse(strings.Split("--node-id n "+args, " "), environ(), nil)
+		return c, err
+	}
+	c, err := parse("--forward-addr 127.0.0.1:7379 --outside-addr 127.0.0.1:7000 --outside-advertise db.example:31000")
+	if err != nil || c.ForwardAdvertise != "127.0.0.1:7379" || c.OutsideAdvertise != "db.example:31000" || c.SentinelAdvertise != "" {
+		t.Errorf("%+v, %v", c, err)
+	}
+	for _, tt := range []struct{ args, want string }{
+		{"--forward-addr 127.0.0.1:6379", "each needs a port of its own"},
+		{"--sentinel-addr 26379", "is not an address"},
+		{"--sentinel-advertise db:26379", "set --sentinel-addr"},
+		{"--outside-addr :7000 --protected-mode no", "set --outside-advertise"},
+		{"--outside-addr :7000 --outside-advertise db:7000", "no password is set"},
+		{"--forward-addr :7000 --forward-advertise db:7000", "no password is set"},
+		{"--sentinel-name a,b", "--sentinel-name must be"},
+		{"--sentinel-name " + strings.Repeat("x", longestSentinelName+1), "1 to 128"},
+		{"--cluster-announce-ip 10.0.0.1", "--outside-advertise"},
+		{"--cluster-announce-hostname db", "--resp-advertise"},
+		{"--cluster-announce-bus-port 16379", "--raft-advertise"},
+	} {
+		if _, err := parse(tt.args); !errors.Is(err, ErrUsage) || !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("%s: %v, want %q", tt.args, err, tt.want)
+		}
+	}
+}

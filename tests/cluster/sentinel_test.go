@@ -1,0 +1,103 @@
+package cluster
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/ports"
+	"github.com/raftkv/raftkv/tests/realredis"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// A real Sentinel that watches the cluster gives the same errors, and the same fields in the same
+// order and types.
+func TestSentinelIsRedis(t *testing.T) {
+	path, err := exec.LookPath("redis-check-rdb") // the whole server, which goes by its name
+	if err != nil {
+		realredis.Must(t, fmt.Errorf("%w: %w", realredis.ErrUnavailable, err))
+	}
+	f := startFaced(t, "sentinel")
+	dir, addr := t.TempDir(), ports.Free(t)
+	conf := fmt.Sprintf("bind 127.0.0.1\nport %s\ndir %s\nsentinel monitor mymaster 127.0.0.1 %s 2\n", portOf(addr), dir, portOf(f.Leader().RESP))
+	for i, n := range f.Nodes[1:] {
+		conf += fmt.Sprintf("sentinel known-sentinel mymaster 127.0.0.1 %s %040d\n", portOf(f.at("sentinel", n)), i)
+	}
+	file := filepath.Join(dir, "sentinel.conf")
+	proc.Must(t, os.WriteFile(file, []byte(conf), 0o600))
+	real := proc.Process{Name: "sentinel", LogPath: filepath.Join(dir, "log")}
+	proc.Must(t, real.Launch(&exec.Cmd{Path: path, Args: []string{"redis-sentinel", file}}))
+	defer real.KillProcess()
+
+	for _, protocol := range []int{2, 3} {
+		theirs := redis.NewClient(&redis.Options{Addr: addr, Protocol: protocol})
+		ours := redis.NewClient(&redis.Options{Addr: f.at("sentinel", f.Nodes[0]), Protocol: protocol})
+		for _, line := range []string{
+			"SENTINEL MASTERS", "SENTINEL MASTER mymaster", "SENTINEL REPLICAS mymaster", "SENTINEL SLAVES mymaster", "SENTINEL SENTINELS mymaster",
+			"SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "SENTINEL GET-MASTER-ADDR-BY-NAME x", "SENTINEL CKQUORUM mymaster", "ROLE",
+			"SENTINEL", "SENTINEL x", "SENTINEL MASTERS x", "SENTINEL MASTER", "SENTINEL MASTER MYMASTER", "SENTINEL REPLICAS x",
+			"SENTINEL SENTINELS x", "SENTINEL CKQUORUM x", "SENTINEL FAILOVER x", "GET x", "SELECT 1",
+		} {
+			var args []any
+			for word := range strings.FieldsSeq(line) {
+				args = append(args, word)
+			}
+			proc.Eventually(t, proc.Patience, line, func() error { // until the Sentinel has met all nodes
+				got, err := ours.Do(ctx, args...).Result()
+				want, wantErr := theirs.Do(ctx, args...).Result()
+				if g, w := fmt.Sprint(shape(got), err), fmt.Sprint(shape(want), wantErr); g != w {
+					return fmt.Errorf("RESP%d:\ngot  %s\nwant %s", protocol, g, w)
+				}
+				return nil
+			})
+		}
+		theirs.Close()
+		ours.Close()
+	}
+}
+
+// shape replaces the values of an instance's fields by their types, but for those that all
+// Sentinels agree on.
+func shape(reply any) any {
+	value := func(name, v any) any {
+		switch name {
+		case "ip", "flags", "role-reported", "num-slaves", "num-other-sentinels", "quorum", "master-link-status", "master-port":
+			return v
+		}
+		return fmt.Sprintf("%T", v)
+	}
+	switch r := reply.(type) {
+	case map[any]any:
+		for name, v := range r {
+			r[name] = value(name, v)
+		}
+	case []any:
+		for i := range r {
+			if r[0] == "name" && i%2 == 1 {
+				r[i] = value(r[i-1], r[i])
+			} else {
+				r[i] = shape(r[i])
+			}
+		}
+	}
+	return reply
+}
+
+// A member with the last release's program can be the master, but is no Sentinel. It cannot read a
+// rule about SENTINEL.
+func TestSentinelBesideAnOlderMember(t *testing.T) {
+	old, fresh := proc.NewNode(t, "node1"), proc.NewNode(t, "node2", "--forward-addr", ports.Free(t))
+	old.Binary = proc.BuildReleased(t)
+	proc.StartClusterOf(t, old, fresh)
+	proc.Eventually(t, proc.Patience, "the older member is no Sentinel", func() error {
+		return has(fresh.MustDo("SENTINEL", "MASTER", "mymaster"), "num-other-sentinels:0")
+	})
+	proc.Must(t, has(fmt.Sprint(fresh.MustDo("SENTINEL", "MASTERS"), fresh.MustDo("SENTINEL", "REPLICAS", "mymaster")), portOf(old.RESP)))
+	_, err := fresh.Do("ACL", "SETUSER", "u", "+@all", "-sentinel")
+	proc.Must(t, has(err, "cluster version 6"))
+}
