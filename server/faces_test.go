@@ -221,7 +221,7 @@ func TestCapaRedirect(t *testing.T) {
 		s.elect(2)
 		c.roundTrip(inline("EXEC"), redirect)
 	}
-	newStage(t).dial(mainPort).says("CLIENT CAPA other\r\nGET foo", "-MOVED")
+	newStage(t).dial(mainPort).says("CLIENT CAPA other\r\nGET foo\r\nCLIENT CAPA redirect", "-MOVED")
 }
 
 func TestShorterLists(t *testing.T) {

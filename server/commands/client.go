@@ -49,6 +49,9 @@ func declClient() command {
 	tracking := sub("TRACKING", trackingSyntax, "6.0.0",
 		"Has this connection told when a key changes that it has read, so that the client can keep values.", cmdClientTracking)
 	tracking.Early = false // what was read before is not remembered
+	capa := sub("CAPA", "capability [capability ...]", "8.0.0",
+		"Says what the client supports. After CAPA redirect a follower answers REDIRECT, as in Valkey.", cmdClientCapa)
+	capa.Early = false // what is before it is still forwarded, or gets MOVED
 	unblock := admin(sub("UNBLOCK", "client-id [TIMEOUT | ERROR]", "5.0.0", "Ends another connection's blocking command.", cmdClientUnblock))
 	unblock.Early = false // a push before it in the pipeline may end the wait, too
 	return command{
@@ -58,8 +61,7 @@ func declClient() command {
 		},
 		sub: []command{
 			sub("CACHING", "<YES | NO>", "6.0.0", "Says whether the client keeps what the next command reads.", cmdClientCaching),
-			sub("CAPA", "capability [capability ...]", "8.0.0",
-				"Says what the client supports. After CAPA redirect a follower answers REDIRECT, as in Valkey.", cmdClientCapa),
+			capa,
 			sub("GETNAME", "", "2.6.9", "Returns this connection's name.", cmdClientGetname),
 			sub("GETREDIR", "", "6.0.0", "Returns the number of the connection that is told of changes in place of this one.", cmdClientGetredir),
 			helpCommand("CLIENT", spec.Connection, spec.Loading|spec.Stale, "5.0.0"),

@@ -166,7 +166,7 @@ func TestFurtherPorts(t *testing.T) {
 		}
 	})
 	t.Run("rueidis finds a single Redis", func(t *testing.T) {
-		rue := openRueidis(t, rueidis.ClientOption{InitAddress: []string{f.at("forward", leader)}, SelectDB: 5})
+		rue := openRueidis(t, rueidis.ClientOption{InitAddress: []string{f.at("forward", follower)}, SelectDB: 5})
 		if rue.Mode() != rueidis.ClientModeStandalone {
 			t.Errorf("its mode is %s", rue.Mode())
 		}
@@ -220,4 +220,36 @@ func TestFurtherPortsShareTheLimits(t *testing.T) {
 		conn.Close()
 		proc.Must(t, has(string(text), "max number of clients"))
 	}
+}
+
+// In the default mode, a client that asks one node for the master and then only uses its connection,
+// as redis-py does, notices no transfer. A connection that nobody has referred gets MOVED.
+func TestFormerMasterServesItsSentinelClients(t *testing.T) {
+	f := startFaced(t)
+	leader, next := f.Leader(), f.Follower()
+	other, referred := plainAt(t, leader.RESP).Conn(), plainAt(t, leader.RESP).Conn()
+	defer other.Close()
+	defer referred.Close()
+	proc.Must(t, other.Set(ctx, "n", 0, 0).Err())
+	proc.Must(t, has(next.MustDo("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"), portOf(leader.RESP)))
+	proc.Must(t, referred.Incr(ctx, "n").Err())
+	next.MustDo("RAFT.TRANSFER", next.ID)
+	if n, err := referred.Incr(ctx, "n").Result(); n != 2 {
+		t.Errorf("after the transfer: %d, %v", n, err)
+	}
+	proc.Must(t, has(other.Incr(ctx, "n").Err(), "MOVED"))
+}
+
+// A cluster client works whichever of the members leads, if only some of them forward.
+func TestMembersInDifferentModes(t *testing.T) {
+	single := proc.NewNode(t, "node2", "--follower-mode", "forward")
+	c := proc.StartClusterOf(t, proc.NewNode(t, "node1"), single, proc.NewNode(t, "node3"))
+	client := c.Client()
+	for i, n := range []*proc.Node{single, c.Nodes[2], single, c.Nodes[0]} {
+		c.Leader().MustDo("RAFT.TRANSFER", n.ID)
+		if got, err := client.Incr(ctx, "n").Result(); got != int64(i+1) {
+			t.Fatalf("while %s leads: %d, %v", n.ID, got, err)
+		}
+	}
+	proc.Must(t, has(single.MustDo("GET", "n"), "4"))
 }
