@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -271,6 +272,18 @@ func TestSentinelAnswers(t *testing.T) {
 	s.elect(1)
 	c.expect("*2\r\n$8\r\n10.0.0.1\r\n$4\r\n7371\r\n")
 	c.says("SENTINEL FAILOVER mymaster", "-NOGOODSLAVE")
+}
+
+func TestLeaderIsTheLastSentinelToAnswer(t *testing.T) {
+	s := newStage(t)
+	s.elect(1)
+	c := s.dial(sentinelPort)
+	c.words("PING")
+	start := time.Now()
+	c.says("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "7371")
+	if took := time.Since(start); took < 30*time.Millisecond {
+		t.Errorf("it has answered after %s", took)
+	}
 }
 
 func TestSentinelEvents(t *testing.T) {

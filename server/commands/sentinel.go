@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
@@ -32,7 +33,7 @@ func declSentinel() command {
 				Cost: "O(N), where N is the number of nodes", Summary: summary,
 			},
 			run: func(s caller, args [][]byte, w *resp.Writer) error {
-				s.UsesSentinel()
+				defer s.UsesSentinel()
 				return run(s, args, w)
 			},
 		}
@@ -90,6 +91,7 @@ func cmdSentinelAddress(s caller, args [][]byte, w *resp.Writer) error {
 		w.NullArray()
 		return nil
 	}
+	s.letFollowersAnswer()
 	t := s.settled()
 	if !t.servable() {
 		w.NullArray()
@@ -101,6 +103,23 @@ func cmdSentinelAddress(s caller, args [][]byte, w *resp.Writer) error {
 	w.BulkString(host)
 	w.BulkString(strconv.Itoa(port))
 	return nil
+}
+
+// headStart is how much later than a follower the leader answers a connection's first question.
+const headStart = 30 * time.Millisecond
+
+// letFollowersAnswer keeps the leader from becoming a client's Sentinel. go-redis asks all at once
+// and stays with the first that answers. If that one dies with the master, it dials it for 3.5 s.
+func (s caller) letFollowersAnswer() {
+	if _, leads, _ := s.Replicator.Leader(); !leads || s.UsedSentinel() || s.InExec() || len(s.sentinels()) == 0 {
+		return
+	}
+	s.Block(func(ctx context.Context) {
+		select {
+		case <-time.After(headStart):
+		case <-ctx.Done():
+		}
+	})
 }
 
 func cmdSentinelCkquorum(s caller, _ [][]byte, w *resp.Writer) error {

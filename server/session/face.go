@@ -94,6 +94,9 @@ func (s *Session) UsesCluster() { s.referral = api.NotReferred }
 // from now on.
 func (s *Session) UsesSentinel() { s.listener.AllEvents.Store(true) }
 
+// UsedSentinel says whether it has.
+func (s *Session) UsedSentinel() bool { return s.listener.AllEvents.Load() }
+
 // sentinelRefuses answers a command that a Sentinel does not have, and reports whether it was one.
 func (s *Session) sentinelRefuses(args [][]byte) bool {
 	if crossProtocol(args[0]) {
