@@ -160,9 +160,9 @@ func TestFurtherPorts(t *testing.T) {
 	t.Run("clients outside stay outside", func(t *testing.T) {
 		c := plainAt(t, f.at("outside", follower))
 		proc.Must(t, has(c.Get(ctx, "foo").Err(), "MOVED 12182 "+f.at("outside", leader)))
-		slots := c.ClusterSlots(ctx).Val()
+		slots := c.Do(ctx, "CLUSTER", "SLOTS").Val()
 		for _, n := range f.Nodes {
-			proc.Must(t, has(slots, f.at("outside", n)))
+			proc.Must(t, has(slots, portOf(f.at("outside", n))))
 		}
 	})
 	t.Run("rueidis finds a single Redis", func(t *testing.T) {
