@@ -127,7 +127,7 @@ func (g *segment) unpark(why Ending) {
 		}
 		g.replies(func(it *item) { g.unserved(it, why) })
 	case r.err != nil && isAway(r.err):
-		g.drop(it)
+		g.sendAway(it)
 	default:
 		g.outcome()
 	}
@@ -150,6 +150,20 @@ func (g *segment) unserved(it *item, why Ending) {
 		}
 		if err := s.permitted(it.decl, it.args); err != nil {
 			g.deny(it, err)
+			return
+		}
+	}
+	g.drop(it)
+}
+
+// sendAway ends a wait on a node that no longer leads. A client that follows REDIRECT is told the
+// next leader. The command has taken nothing.
+func (g *segment) sendAway(it *item) {
+	if s := g.s; s.redirects {
+		var other *api.NotLeaderError
+		if _, err := s.Replicator.ReadBarrier(s.ctx); errors.As(err, &other) { // it waits for the election
+			g.wait.end()
+			g.replies(func(it *item) { g.fail(it, other) })
 			return
 		}
 	}

@@ -1,0 +1,22 @@
+package cluster
+
+import (
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// After CLIENT CAPA redirect, a blocked client is sent to the next leader and stays connected.
+func TestBlockedClientIsRedirected(t *testing.T) {
+	c := proc.StartCluster(t, 3)
+	leader, next := c.Leader(), c.Follower()
+	conn := plainAt(t, leader.RESP).Conn()
+	defer conn.Close()
+	proc.Must(t, conn.Do(ctx, "CLIENT", "CAPA", "redirect").Err())
+	ended := make(chan error, 1)
+	go func() { ended <- conn.BLPop(ctx, 0, "jobs").Err() }()
+	proc.Eventually(t, proc.Patience, "it waits", func() error { return has(leader.MustDo("INFO", "clients"), "blocked_clients:1") })
+	leader.MustDo("RAFT.TRANSFER", next.ID)
+	proc.Must(t, has(<-ended, "REDIRECT "+next.RESP))
+	proc.Must(t, conn.Ping(ctx).Err())
+}
