@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -82,13 +83,18 @@ func (a *announcer) greetSeeds() {
 	if _, _, ok := a.leadership.leader(); ok || a.raft.Load() == nil {
 		return
 	}
-	for _, seed := range a.lifecycle.seeds(a.identity()) {
-		ctx, cancel := context.WithTimeout(a.ctx, roundWait)
-		if err := a.askAddr(ctx, seed, request{kind: kindHello}); err != nil {
-			a.log.Debug("no answer from seed", "seed", seed, "error", err)
-		}
-		cancel()
+	seeds := seedAddresses(a.ctx, a.lifecycle.seeds(a.identity()))
+	ctx, cancel := context.WithTimeout(a.ctx, roundWait)
+	defer cancel()
+	var greeted sync.WaitGroup
+	for _, seed := range seeds { // all at once: the addresses of pods that are gone stay silent
+		greeted.Go(func() {
+			if err := a.askAddr(ctx, seed, request{kind: kindHello}); err != nil {
+				a.log.Debug("no answer from seed", "seed", seed, "error", err)
+			}
+		})
 	}
+	greeted.Wait()
 }
 
 // to sends this node's addresses to the leader. A leader that does not know them cannot

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -97,44 +98,61 @@ func (j *joiner) seek(id datadir.Identity, c *logger.Complaint) {
 // askSeeds returns why no seed admitted this node, or "" if one did. final is set if one of them
 // never will: it is the error to end with.
 func (j *joiner) askSeeds(id datadir.Identity) (reasons string, final error) {
-	var all, led []string
-	for _, seed := range j.lifecycle.seeds(id) {
-		ctx, cancel := context.WithTimeout(j.ctx, 3*adminWait)
-		peer, err := j.askToJoin(ctx, seed, api.JoinRequest{
-			ID: j.cfg.NodeID, Raft: j.trans.Addr(), Learner: id.Learner, Token: j.cfg.JoinToken,
-		})
-		cancel()
-		var refused *api.RefusedError
-		switch {
-		case err == nil:
-			j.log.Info("joined", "by", seed)
-			return "", nil
-		case errors.Is(err, transport.ErrSelf):
-			continue
-		case errors.As(err, &refused) && refused.Final:
-			final = fmt.Errorf("%s does not admit this node: %s", seed, refused.Reason)
-			if id.State == datadir.Pledged {
-				final = fmt.Errorf("%w (this node has pledged itself to cluster %s; to join another, start it with a fresh --data-dir)", final, id.Cluster)
+	expect, err := api.Expected(j.cfg.Join)
+	if err != nil {
+		return err.Error(), err
+	}
+	var all []string
+	found := census{me: id, addr: j.trans.Addr(), expect: expect}
+	for _, s := range findSeeds(j.ctx, j.lifecycle.seeds(id)) {
+		if s.err != nil {
+			all = append(all, plainly(s.name, s.err))
+		}
+		answers := make([]*transport.Peer, len(s.ips))
+		for i, ip := range s.ips {
+			peer, err := j.askToJoin(id, s.at(ip))
+			switch {
+			case err == nil:
+				j.log.Info("joined", "by", s.at(ip))
+				return "", nil
+			case errors.Is(err, transport.ErrSelf):
+				continue
 			}
+			answers[i] = &peer
+			all = append(all, plainly(s.at(ip), err))
+			final = cmp.Or(finalRefusal(id, s.at(ip), err), final)
 		}
-		if leads(id, seed, peer) {
-			led = append(led, peer.ID)
-		}
-		all = append(all, plainly(seed, err))
+		found.count(s, answers)
 	}
-	if len(led) < len(all) {
-		led = nil
-	}
-	j.lifecycle.outset.founders.Store(&led)
+	founders := found.founders()
+	j.lifecycle.outset.founders.Store(&founders)
 	if len(all) == 0 {
 		all = append(all, "the list has only this node's own address")
+	}
+	if doubt := found.doubt(); doubt != "" && id.State == datadir.Pristine && len(id.Seeds) == 0 {
+		all = append(all, doubt)
 	}
 	return strings.Join(all, "; "), final
 }
 
+// finalRefusal returns the error to end with if a seed will never admit this node, or else nil.
+func finalRefusal(id datadir.Identity, seed string, err error) error {
+	var refused *api.RefusedError
+	if !errors.As(err, &refused) || !refused.Final {
+		return nil
+	}
+	final := fmt.Errorf("%s does not admit this node: %s", seed, refused.Reason)
+	if id.State == datadir.Pledged {
+		return fmt.Errorf("%w (this node has pledged itself to cluster %s; to join another, start it with a fresh --data-dir)", final, id.Cluster)
+	}
+	return final
+}
+
 // askToJoin asks the node at an address for admission, and returns which node that is.
-func (j *joiner) askToJoin(ctx context.Context, addr string, r api.JoinRequest) (transport.Peer, error) {
-	text, err := json.Marshal(r)
+func (j *joiner) askToJoin(id datadir.Identity, addr string) (transport.Peer, error) {
+	ctx, cancel := context.WithTimeout(j.ctx, 3*adminWait)
+	defer cancel()
+	text, err := json.Marshal(api.JoinRequest{ID: j.cfg.NodeID, Raft: j.trans.Addr(), Learner: id.Learner, Token: j.cfg.JoinToken})
 	if err != nil {
 		return transport.Peer{}, err
 	}
@@ -151,7 +169,7 @@ func (j *joiner) explain(id datadir.Identity, reasons string) []any {
 	args := []any{"reason", reasons}
 	switch {
 	case id.State == datadir.Pristine && len(id.Seeds) == 0:
-		args = append(args, "hint", "to join an existing cluster, make sure that its members run; to form a new one, start all nodes with the same --join, which has the address of each as that node advertises it, or start one of them without --join the first time")
+		args = append(args, "hint", "to join an existing cluster, make sure that its members run; to form a new one, start all nodes with the same --join, which has the address of each as that node advertises it or says how many they are (expect=N), or start one of them without --join the first time")
 	case id.State == datadir.Pristine:
 		args = append(args, "hint", "members of a cluster take this node for one of theirs, but it has no data; to form a new cluster, stop them, remove this node's data dir "+j.dir.Path()+", which holds nothing, and start it again")
 	case id.State == datadir.Pledged:
@@ -189,7 +207,7 @@ func (j *joiner) warnOfForeignSeeds() {
 	if id.State != datadir.Founded {
 		return
 	}
-	for _, seed := range j.cfg.Join {
+	for _, seed := range seedAddresses(j.ctx, j.cfg.Join) {
 		ctx, cancel := context.WithTimeout(j.ctx, roundWait)
 		peer, _, err := j.trans.CallAddr(ctx, seed, kindHello, []byte("{}"))
 		cancel()
@@ -207,7 +225,7 @@ type voidRequest struct{ Cluster string }
 // founded and never will be. That happens if the inviter did not get the pledge's answer, and
 // then joined another cluster.
 func (j *joiner) releaseIfVoid(id datadir.Identity) bool {
-	for _, seed := range j.lifecycle.seeds(id) {
+	for _, seed := range seedAddresses(j.ctx, j.lifecycle.seeds(id)) {
 		ctx, cancel := context.WithTimeout(j.ctx, roundWait)
 		var void bool
 		err := j.askAddr(ctx, seed, request{kind: kindVoid, body: voidRequest{id.Cluster}, answer: &void})
@@ -221,28 +239,4 @@ func (j *joiner) releaseIfVoid(id datadir.Identity) bool {
 		return true
 	}
 	return false
-}
-
-// Fresh nodes that are all told to join each other must become one cluster, not several. A
-// generated configuration with one list for all does that. So one of them begins: the one with
-// the smallest id. It waits until every address of its list has answered and none of those nodes
-// is in a cluster. A silent node might be a member of one, or begin another at the same moment.
-
-// leads reports whether this node comes before the one that answered at an address, if the two
-// are to found a cluster. A node that has pledged itself to this one counts as fresh.
-func leads(id datadir.Identity, addr string, by transport.Peer) bool {
-	return sameAddress(addr, by.Addr) && id.NodeID < by.ID && (by.Cluster == "" || by.Cluster == id.UUID)
-}
-
-// sameAddress reports whether two addresses name the same node. One may have a shorter host name:
-// kv-0.kv for kv-0.kv.default.svc.cluster.local. The name of a load balancer, which stands for
-// several nodes, is not the name of any of them.
-func sameAddress(a, b string) bool {
-	hostA, portA, errA := net.SplitHostPort(a)
-	hostB, portB, errB := net.SplitHostPort(b)
-	if errA != nil || errB != nil || portA != portB {
-		return false
-	}
-	hostA, hostB = strings.ToLower(hostA)+".", strings.ToLower(hostB)+"."
-	return strings.HasPrefix(hostA, hostB) || strings.HasPrefix(hostB, hostA)
 }

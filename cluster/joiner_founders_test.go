@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"net/netip"
+	"slices"
 	"testing"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
@@ -8,20 +10,58 @@ import (
 )
 
 func TestWhoBegins(t *testing.T) {
-	me := datadir.Identity{NodeID: "n2", UUID: "mine"}
+	type answers = []*transport.Peer
+	fresh := func(id string) *transport.Peer { return &transport.Peer{ID: id, Addr: id + ":1"} }
+	n3, n4, silent := fresh("n3"), fresh("n4"), &transport.Peer{}
 	for _, tt := range []struct {
 		name, seed string
-		by         transport.Peer
+		expect     int
+		by         answers
+		ipv6       answers
 		want       bool
 	}{
-		{"a larger id", "n3:1", transport.Peer{ID: "n3", Addr: "n3:1"}, true},
-		{"a smaller id", "n1:1", transport.Peer{ID: "n1", Addr: "n1:1"}, false},
-		{"nobody", "n3:1", transport.Peer{}, false},
-		{"a member of a cluster", "n3:1", transport.Peer{ID: "n3", Addr: "n3:1", Cluster: "x"}, false},
-		{"one that is pledged to this node", "n3:1", transport.Peer{ID: "n3", Addr: "n3:1", Cluster: "mine"}, true},
-		{"one of several behind a name", "kv:1", transport.Peer{ID: "n3", Addr: "n3:1"}, false},
+		{"a larger id", "n3:1", 0, answers{n3}, nil, true},
+		{"a smaller id", "n1:1", 0, answers{fresh("n1")}, nil, false},
+		{"nobody", "n3:1", 0, answers{silent}, nil, false},
+		{"a member of a cluster", "n3:1", 0, answers{{ID: "n3", Addr: "n3:1", Cluster: "x"}}, nil, false},
+		{"one that is pledged to this node", "n3:1", 0, answers{{ID: "n3", Addr: "n3:1", Cluster: "mine"}}, nil, true},
+		{"one of several behind a name", "kv:1", 0, answers{n3}, nil, false},
+		{"a node that listens on IPv4 alone", "n3:1", 0, answers{n3}, answers{silent}, true},
+		{"all that are expected", "kv:1", 3, answers{nil, n3, n4}, nil, true},
+		{"all, and DNS lacks this node", "kv:1", 3, answers{n3, n4}, nil, true},
+		{"too few", "kv:1", 3, answers{nil, n3}, nil, false},
+		{"one node at two addresses", "kv:1", 3, answers{nil, n3}, answers{n3}, false},
+		{"too many", "kv:1", 2, answers{nil, n3, n4}, nil, false},
+		{"enough, and a silent one", "kv:1", 3, answers{n3, n4, silent}, nil, false},
+		{"enough, and one comes first", "kv:1", 3, answers{fresh("n1"), n3}, nil, false},
 	} {
-		if got := leads(me, tt.seed, tt.by); got != tt.want {
+		s := seed{name: tt.seed}
+		s.ips = append(slices.Repeat([]netip.Addr{netip.IPv4Unspecified()}, len(tt.by)), slices.Repeat([]netip.Addr{netip.IPv6Loopback()}, len(tt.ipv6))...)
+		c := census{me: datadir.Identity{NodeID: "n2", UUID: "mine"}, addr: "n2:1", expect: tt.expect}
+		c.count(s, slices.Concat(tt.by, tt.ipv6))
+		if got := len(c.founders()) > 0; got != tt.want {
+			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+// Beside a node that is named, another seed may hide more nodes.
+func TestNobodyBeginsBesideAnOpenSeed(t *testing.T) {
+	one := []netip.Addr{netip.IPv4Unspecified()}
+	for _, tt := range []struct {
+		name string
+		seed seed
+		want bool
+	}{
+		{"this node by its longer name", seed{name: "n2.kv:1", ips: one}, true},
+		{"a name that has only this node so far", seed{name: "kv:1", ips: one}, false},
+		{"an SRV record", seed{name: "n2:1", ips: one, listed: true}, false},
+		{"a name without an address", seed{name: "n4:1"}, false},
+	} {
+		c := census{me: datadir.Identity{NodeID: "n2"}, addr: "n2:1"}
+		c.count(seed{name: "n3:1", ips: one}, []*transport.Peer{{ID: "n3", Addr: "n3:1"}})
+		c.count(tt.seed, make([]*transport.Peer, len(tt.seed.ips)))
+		if got := len(c.founders()) > 0; got != tt.want {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
 		}
 	}

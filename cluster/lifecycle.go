@@ -50,7 +50,7 @@ func (l *lifecycle) alone() bool {
 // joins reports whether a fresh node should join a cluster instead of founding one.
 func (l *lifecycle) joins(id datadir.Identity) bool { return len(l.cfg.Join) > 0 || len(id.Seeds) > 0 }
 
-// seeds are the addresses to ask, without this node's own.
+// seeds say where to ask, without this node's own address. findSeeds looks them up.
 func (l *lifecycle) seeds(id datadir.Identity) []string {
 	var all []string
 	for _, seed := range append(slices.Clone(l.cfg.Join), id.Seeds...) {

@@ -5,8 +5,24 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
+	"strings"
 	"time"
 )
+
+// Pinned returns an address that is dialled at one of the IP addresses of addr's host. A
+// certificate is still checked against the host's name.
+func Pinned(addr string, ip netip.Addr) string { return addr + "@" + ip.String() }
+
+// unpin returns the host:port of an address, and where to connect.
+func unpin(addr string) (name, target string) {
+	name, ip, pinned := strings.Cut(addr, "@")
+	_, port, err := net.SplitHostPort(name)
+	if !pinned || err != nil {
+		return addr, addr
+	}
+	return name, net.JoinHostPort(ip, port)
+}
 
 // dial connects to addr and does the dialling side's handshake. receiver is the id of the
 // node that must answer, or "" for any. All its errors match ErrNotSent.
@@ -15,7 +31,8 @@ func (t *Transport) dial(ctx context.Context, addr string, s stream, receiver st
 		return nil, errNotAdmitted
 	}
 	d := net.Dialer{Timeout: t.limits.dial}
-	c, err := d.DialContext(ctx, "tcp", addr)
+	name, target := unpin(addr)
+	c, err := d.DialContext(ctx, "tcp", target)
 	if err != nil {
 		return nil, notSent{err}
 	}
@@ -23,7 +40,7 @@ func (t *Transport) dial(ctx context.Context, addr string, s stream, receiver st
 	c.SetDeadline(time.Now().Add(t.limits.handshake))
 	stop := context.AfterFunc(ctx, func() { c.SetDeadline(time.Unix(1, 0)) })
 	var l *link
-	secured, err := t.secureDialled(c, addr, receiver)
+	secured, err := t.secureDialled(c, name, receiver)
 	if err == nil {
 		l, err = t.introduce(secured, addr, s, receiver)
 	}

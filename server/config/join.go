@@ -1,23 +1,54 @@
 package config
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+
+	"github.com/raftkv/raftkv/cluster/api"
+)
 
 // checkJoin checks --join and drops this node's own address, so that all nodes can
-// have the same list. If no other address is left, --join has no effect.
+// have the same list. If nothing else is left, --join has no effect.
 func (c *Config) checkJoin() error {
 	var others []string
-	for _, addr := range c.Join {
-		addr = strings.TrimSpace(addr)
-		if addr == "" && len(c.Join) > 1 {
+	places := 0
+	for _, item := range c.Join {
+		item = strings.TrimSpace(item)
+		var err error
+		switch {
+		case item == "" && len(c.Join) > 1:
 			continue // a template may leave a comma at the end
+		case strings.HasPrefix(item, api.JoinExpect):
+			others = append(others, item)
+			continue
+		case strings.HasPrefix(item, api.JoinService):
+			err = checkService(item)
+		default:
+			err = CheckDialable(item)
 		}
-		if err := CheckDialable(addr); err != nil {
+		if err != nil {
 			return Usagef("--join: %v", err)
 		}
-		if !c.isOwnRaft(addr) {
-			others = append(others, addr)
+		if places++; !c.isOwnRaft(item) {
+			others = append(others, item)
 		}
 	}
+	nodes, err := api.Expected(others)
+	if err != nil {
+		return Usagef("--join: %v", err)
+	}
+	if nodes > 0 && places == 0 {
+		return Usagef("--join: say where the %d nodes are, for example --join kv.example:8000,expect=%[1]d", nodes)
+	}
 	c.Join = others
+	return nil
+}
+
+// checkService checks an item that names SRV records.
+func checkService(item string) error {
+	name := strings.TrimPrefix(item, api.JoinService)
+	if strings.Trim(name, "0123456789.") == "" || strings.Contains(name, ":") || !validHost(name) {
+		return fmt.Errorf("%q: write the name of SRV records without a port, for example srv=_raft._tcp.kv.example", item)
+	}
 	return nil
 }

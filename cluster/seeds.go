@@ -1,0 +1,114 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/transport"
+)
+
+// lookupWait is how long DNS may take. It allows for one lost question: resolvers ask again after
+// five seconds.
+const lookupWait = 6 * time.Second
+
+// seed is a host and a port at which to ask for members, with what DNS says of it now.
+type seed struct {
+	name   string       // host:port, or the item of the list if err is set
+	ips    []netip.Addr // ordered
+	listed bool         // an SRV record named it, not the operator
+	err    error        // why it has no address
+}
+
+// at returns what to dial to reach one of the seed's IP addresses.
+func (s seed) at(ip netip.Addr) string {
+	if len(s.ips) == 1 {
+		return s.name
+	}
+	return transport.Pinned(s.name, ip)
+}
+
+// findSeeds looks up the items of a join list. Nothing is kept: pods come and go.
+func findSeeds(ctx context.Context, items []string) []seed {
+	ctx, cancel := context.WithTimeout(ctx, lookupWait)
+	defer cancel()
+	found := make([][]seed, len(items))
+	var lookups sync.WaitGroup
+	for i, item := range items {
+		switch {
+		case strings.HasPrefix(item, api.JoinExpect):
+		case strings.HasPrefix(item, api.JoinService):
+			lookups.Go(func() { found[i] = findService(ctx, item) })
+		default:
+			lookups.Go(func() { found[i] = []seed{findHost(ctx, item)} })
+		}
+	}
+	lookups.Wait()
+	return slices.Concat(found...)
+}
+
+// seedAddresses returns all that can be dialled of a join list.
+func seedAddresses(ctx context.Context, items []string) (addrs []string) {
+	for _, s := range findSeeds(ctx, items) {
+		for _, ip := range s.ips {
+			addrs = append(addrs, s.at(ip))
+		}
+	}
+	return addrs
+}
+
+// findService looks up SRV records. All targets are asked, so priorities and weights mean nothing.
+func findService(ctx context.Context, item string) []seed {
+	_, records, err := net.DefaultResolver.LookupSRV(ctx, "", "", strings.TrimPrefix(item, api.JoinService))
+	if err = lookupError(len(records), err); err != nil {
+		return []seed{{name: item, err: err}}
+	}
+	var targets []string
+	for _, r := range records {
+		targets = append(targets, net.JoinHostPort(r.Target, strconv.Itoa(int(r.Port))))
+	}
+	slices.Sort(targets)
+	seeds := findSeeds(ctx, targets)
+	for i := range seeds {
+		seeds[i].listed = true
+	}
+	return seeds
+}
+
+func findHost(ctx context.Context, addr string) seed {
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return seed{name: addr, err: err}
+	}
+	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	if err = lookupError(len(ips), err); err != nil {
+		return seed{name: addr, err: err}
+	}
+	for i := range ips {
+		ips[i] = ips[i].Unmap()
+	}
+	slices.SortFunc(ips, netip.Addr.Compare)
+	return seed{name: addr, ips: slices.Compact(ips)}
+}
+
+// lookupError says why a lookup is of no use. The text has no ports, which would differ each time.
+func lookupError(records int, err error) error {
+	var dns *net.DNSError
+	switch {
+	case errors.As(err, &dns) && dns.IsNotFound, err == nil && records == 0:
+		return errors.New("DNS does not know the name")
+	case err != nil:
+		return errors.New("DNS gives no valid answer")
+	case records > api.MaxSeeds:
+		return fmt.Errorf("the name has more than %d addresses", api.MaxSeeds)
+	}
+	return nil
+}

@@ -1,0 +1,32 @@
+package config
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestJoinByDNS(t *testing.T) {
+	for _, tt := range []struct{ join, kept, refusal string }{
+		{"kv:8000, expect=3", "kv:8000,expect=3", ""},
+		{"srv=_raft._tcp.kv.example.,expect=64", "srv=_raft._tcp.kv.example.,expect=64", ""},
+		{"127.0.0.1:8000,expect=3", "expect=3", ""}, // it must not serve alone
+		{"expect=3", "", "say where the 3 nodes are"},
+		{"kv:8000,expect=1", "", "from 2 to 64"},
+		{"kv:8000,expect=65", "", "from 2 to 64"},
+		{"kv:8000,expect=", "", "from 2 to 64"},
+		{"kv:8000,expect=3,expect=3", "", "twice"},
+		{"srv=", "", "SRV records"},
+		{"srv=kv:8000", "", "without a port"},
+		{"srv=10.0.0.1", "", "SRV records"},
+		{"srv=a b", "", "SRV records"},
+	} {
+		c := Config{RaftAddr: "127.0.0.1:8000", Join: strings.Split(tt.join, ",")}
+		switch err := c.checkJoin(); {
+		case tt.refusal != "" && (err == nil || !strings.Contains(err.Error(), tt.refusal)):
+			t.Errorf("%s: %v, want %q", tt.join, err, tt.refusal)
+		case tt.refusal == "" && (err != nil || !slices.Equal(c.Join, strings.Split(tt.kept, ","))):
+			t.Errorf("%s: %q, %v, want %s", tt.join, c.Join, err, tt.kept)
+		}
+	}
+}

@@ -1,0 +1,133 @@
+//go:build linux
+
+package names
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// Pods start before DNS knows any of them. Later one of them gets another IP address, then all,
+// and then they get each other's.
+func TestPodsFindEachOther(t *testing.T) {
+	for _, tt := range []struct {
+		name, join, asked string
+		named             bool
+	}{
+		{"list of names", "kv-0.kv.test:8000,kv-1.kv.test:8000,kv-2.kv.test:8000", "", true},
+		{"one name, names advertised", headless + ":8000,expect=3", headless, true},
+		{"one name, IPs advertised", headless + ":8000,expect=3", headless, false},
+		{"SRV, IPs advertised", "srv=" + service + ",expect=3", service, false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			pods, c := newPods(t, 3, tt.named, tt.join)
+			for _, p := range pods {
+				p.start()
+			}
+			if tt.asked == "" {
+				wantNoCluster(t, pods[:2], pods[2].name())
+			} else {
+				wantNoCluster(t, pods, tt.asked)
+			}
+			publish(pods, pods)
+			c.WaitVoters(3)
+			keys := proc.Fill(t, c.Client(), "k", 20)
+			for _, ips := range [][]string{{"127.0.2.1"}, {"127.0.3.1", "127.0.3.2", "127.0.3.3"}, {"127.0.3.2", "127.0.3.3", "127.0.3.1"}} {
+				for i, ip := range ips {
+					pods[i].Kill()
+					pods[i].ip = ip
+				}
+				for i := range ips {
+					pods[i].start()
+				}
+				publish(pods, pods)
+				c.WaitVoters(3)
+				proc.WantKeys(t, c.Nodes, keys)
+			}
+		})
+	}
+}
+
+// While DNS shows each pair of pods only itself, neither pair begins. A pod that comes later joins.
+func TestIncompleteListsFoundNothing(t *testing.T) {
+	pods, c := newPods(t, 5, false, headless+":8000,expect=4")
+	first := pods[:4]
+	publish(pods[:2], pods[:2])
+	publish(pods[2:4], pods[2:4])
+	for _, p := range first {
+		p.start()
+	}
+	wantNoCluster(t, first, headless)
+	publish(pods[1:], first) // all know everything, except the one that is to begin
+	wantNoCluster(t, first, headless)
+	publish(pods, first)
+	c.WaitVoters(4)
+	pods[4].start()
+	c.WaitVoters(5)
+}
+
+// Without a number nobody knows whether a name has all nodes. But it leads to a cluster that exists.
+func TestNameWithoutNumberOnlyJoins(t *testing.T) {
+	for asked, join := range map[string]string{headless: headless + ":8000", service: "srv=" + service} {
+		t.Run(asked, func(t *testing.T) {
+			pods, c := newPods(t, 3, true, join)
+			publish(pods, pods[:2])
+			pods[0].start()
+			pods[1].start()
+			wantNoCluster(t, pods[:2], asked)
+			pods[2].Flags = nil
+			pods[2].start()
+			publish(pods, pods)
+			c.WaitVoters(3)
+		})
+	}
+}
+
+// The first pod comes back with an empty disk while DNS lists nobody else.
+func TestLostDiskFoundsNothing(t *testing.T) {
+	pods, c := newPods(t, 3, false, headless+":8000,expect=3")
+	publish(pods, pods)
+	for _, p := range pods {
+		p.start()
+	}
+	c.WaitVoters(3)
+	for _, p := range pods {
+		p.Kill()
+	}
+	proc.Must(t, os.RemoveAll(pods[0].Dir))
+	proc.Must(t, os.Remove(pods[0].LogPath))
+	publish(pods, pods[:1])
+	pods[0].start()
+	wantNoCluster(t, pods[:1], headless)
+	proc.Eventually(t, proc.Patience, "the log says what is missing", func() error {
+		if !strings.Contains(pods[0].LogTail(10), "needs exactly 3 nodes, and this one finds 1") {
+			return errNotYet
+		}
+		return nil
+	})
+}
+
+// A certificate that names no node is checked against the name in --join, whichever of its
+// addresses is dialled.
+func TestCertificateHasTheName(t *testing.T) {
+	dir := t.TempDir()
+	cert, key := filepath.Join(dir, "crt"), filepath.Join(dir, "key")
+	out, err := exec.Command("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/O=test", "-out", cert, "-keyout", key,
+		"-addext", fmt.Sprintf("subjectAltName=DNS:%s,DNS:*.%[1]s", headless)).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	pods, c := newPods(t, 2, true, headless+":8000,expect=2")
+	publish(pods, pods)
+	for _, p := range pods {
+		p.Flags = append(p.Flags, "--tls-raft-cert-file", cert, "--tls-raft-key-file", key, "--tls-raft-ca-cert-file", cert)
+		p.start()
+	}
+	c.WaitVoters(2)
+}
