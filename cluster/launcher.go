@@ -41,6 +41,7 @@ type launcher struct {
 // start opens the stores and starts the library's node. If the data directory has no stores yet,
 // start makes them. A founder writes its first configuration, once. lifecycle.mu is held.
 func (l *launcher) start() error {
+	defer l.succession.tellRestart(l.applier.book.Others(l.cfg.NodeID))()
 	l.disk.Arm(false)
 	logs, votes, err := l.dir.OpenStores(l.cfg.LogStore)
 	if err != nil {

@@ -63,6 +63,7 @@ func (s *succession) notice(id string) {
 
 // watch looks for a successor each time a leader is gone.
 func (s *succession) watch() {
+	s.trans.Handle(kindRestart, true, s.answerRestart)
 	s.wg.Go(func() { s.pulse.Watch(s.ctx.Done()) })
 	for {
 		select {
@@ -85,7 +86,7 @@ func (s *succession) succeed(gone reign) {
 	for again := time.Millisecond; ctx.Err() == nil; again = min(2*again, 16*time.Millisecond) {
 		pause(ctx, again)
 		if !s.sees(ctx, gone) {
-			if !s.orphaned(gone) {
+			if !s.orphaned(gone) && !s.vacant(gone) {
 				return
 			}
 			continue // the leader may still be closing its sockets
@@ -111,9 +112,12 @@ func (s *succession) sees(ctx context.Context, gone reign) bool {
 	if s.vacant(gone) {
 		return true
 	}
-	if !s.orphaned(gone) || !s.trans.Refuses(ctx, gone.Leader) {
-		return false
-	}
+	return s.orphaned(gone) && s.trans.Refuses(ctx, gone.Leader) && s.witness(gone)
+}
+
+// witness notes a sign that a leader's process is gone. It reports whether that is evidence: it
+// is not while the leader has a connection to this node.
+func (s *succession) witness(gone reign) bool {
 	at := time.Now() // before the next check, so that anything heard after it is later
 	if !s.orphaned(gone) {
 		return false
@@ -175,10 +179,14 @@ func (s *succession) canvass(ctx context.Context, gone reign) (place int, agreed
 	for _, id := range voters {
 		go func() {
 			r := reply{id: id}
-			if id == s.cfg.NodeID {
+			switch id {
+			case s.cfg.NodeID:
 				r.t = s.testify(ctx, gone)
-			} else if err := s.ask(ctx, id, request{kind: kindSuccession, body: gone, answer: &r.t}); err != nil {
-				r.t = testimony{}
+			case gone.Leader: // a new process of it knows nothing, and may be too busy to say so
+			default:
+				if s.ask(ctx, id, request{kind: kindSuccession, body: gone, answer: &r.t}) != nil {
+					r.t = testimony{}
+				}
 			}
 			replies <- r
 		}()

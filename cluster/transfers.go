@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -87,7 +88,7 @@ func (t *transfers) to(ctx context.Context, id string) error {
 	}
 	defer t.oneChange.unlock()
 	if id == "" { // before anything is held up, because a voter may not answer
-		id, _ = t.peers.fittest(ctx)
+		id = t.successor(ctx)
 	}
 	if id == "" {
 		return refusedf("leadership not transferred: no voter that may lead answers")
@@ -123,4 +124,15 @@ func (t *transfers) to(ctx context.Context, id string) error {
 		}
 	}
 	return nil
+}
+
+// successor returns the voter that should lead next, or "". One that is about to stop is not
+// chosen: clients would be sent to a closed port.
+func (t *transfers) successor(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, roundWait)
+	defer cancel()
+	voters := t.peers.askVoters(ctx)
+	maps.DeleteFunc(voters, func(_ string, p progress) bool { return p.Ending })
+	id, _ := fittestOf(voters)
+	return id
 }

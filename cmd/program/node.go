@@ -205,6 +205,9 @@ func (p *process) endInOrder() error {
 			p.log.Info(what, "error", err)
 		}
 	}
+	// This comes first, while clients are still served. From now on no leader hands over to
+	// this node.
+	p.node.TakeLeave(context.Background())
 	// If all nodes are stopped together, there is no node to hand over to.
 	within(handOverTime, "leadership was not handed over", func(ctx context.Context) error {
 		led, err := p.node.HandOver(ctx)
@@ -222,7 +225,6 @@ func (p *process) endInOrder() error {
 	p.serving.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), closeTime)
 	defer cancel()
-	p.node.TakeLeave(ctx)
 	return p.node.Stop(ctx)
 }
 

@@ -1,0 +1,61 @@
+package cluster
+
+import (
+	"net"
+	"testing"
+)
+
+// The followers never find the port of a leader closed that is started again at once.
+func TestLeaderThatIsBackAtOnceIsReplaced(t *testing.T) {
+	_, leader, others := patientTrio(t)
+	leader.write(t, "SET k v")
+	id := leader.cfg.NodeID
+	open, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer open.Close()
+	// No more handshakes may follow: they would correct the address.
+	eventually(t, "the leader is connected", func() bool {
+		return leader.peers.liveness.alive(others[0].cfg.NodeID) && leader.peers.liveness.alive(others[1].cfg.NodeID)
+	})
+	before, _ := leader.reign()
+	for _, tn := range others {
+		tn.book.Learn(id, open.Addr().String())
+	}
+	leader.stop(t)
+	leader.run(t, id)
+	for _, tn := range others {
+		eventually(t, "each has evidence, or knows the next term", func() bool {
+			return tn.succession.vacant(before) || tn.raft.Load().CurrentTerm() > before.Term
+		})
+	}
+	bePatient(t, leader)
+	if got := leaderOf(t, others).read(t, "GET k"); got != "$1\r\nv\r\n" {
+		t.Errorf("GET k = %q", got)
+	}
+}
+
+// A copy of a leader that lives says that it is new, too.
+func TestRestartOfALivingLeaderIsNoEvidence(t *testing.T) {
+	_, leader, others := patientTrio(t)
+	before, _ := leader.reign()
+	leader.succession.tellRestart([]string{others[0].addr, others[1].addr})()
+	for _, tn := range others {
+		tn.succession.mu.Lock()
+		if tn.succession.ended == before {
+			t.Errorf("%s takes the leader for gone", tn.cfg.NodeID)
+		}
+		tn.succession.mu.Unlock()
+	}
+}
+
+func TestNoHandOverToANodeThatStops(t *testing.T) {
+	_, leader, others := patientTrio(t)
+	others[0].TakeLeave(background(t))
+	eventually(t, "the other one is chosen", func() bool { return leader.transfers.successor(background(t)) == others[1].cfg.NodeID })
+	others[1].TakeLeave(background(t))
+	if _, err := leader.HandOver(background(t)); err == nil {
+		t.Error("leadership went to a node that stops")
+	}
+}
