@@ -255,7 +255,7 @@ func TestShutdownWhileBusy(t *testing.T) {
 	c := s.dial()
 	c.send("SET a 1\r\n")
 	until(t, "the command", func() bool { return s.shared.Stats.Commands.Load() == 1 })
-	c.send("SET a 2\r\n") // comes too late
+	c.send("SET a 2\r\n") // it has arrived, so it is answered, too
 	ended := make(chan error)
 	go func() { ended <- s.Shutdown(context.Background()) }()
 	until(t, "the shutdown", func() bool { return s.shared.Stopping.Err() != nil })
@@ -265,7 +265,7 @@ func TestShutdownWhileBusy(t *testing.T) {
 	default:
 	}
 	close(gate)
-	c.expect("+OK\r\n")
+	c.expect("+OK\r\n+OK\r\n")
 	c.expectEOF()
 	if err := <-ended; err != nil {
 		t.Error(err)

@@ -26,6 +26,8 @@ type input struct {
 	armed  bool         // the connection has a read deadline
 	idling bool         // the session waits for a command
 
+	finishBy time.Time // once the server stops: until when the client may finish its pipeline
+
 	// listens says whether the client waits for messages. Then it is not idle.
 	listens func() bool
 	heard   atomic.Int64 // Unix milliseconds of when the client last said something, by the machine's clock
@@ -49,13 +51,13 @@ func (in *input) touch() { in.heard.Store(time.Now().UnixMilli()) }
 func (in *input) next(stranger bool) ([]guard.Frame, error) {
 	for {
 		in.setIdleDeadline()
-		if in.Stopping.Err() != nil {
+		if in.Stopping.Err() != nil && !in.finishes() {
 			return nil, errStopping
 		}
 		in.idling = true
 		frames, err := in.reader.Next(in.limits(stranger))
 		in.idling = false
-		if !errors.Is(err, os.ErrDeadlineExceeded) || in.Stopping.Err() != nil || in.isIdle() {
+		if !errors.Is(err, os.ErrDeadlineExceeded) || in.isIdle() {
 			return frames, err
 		}
 		in.armed = true // the timeout was changed while it waited

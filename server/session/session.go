@@ -156,6 +156,8 @@ func (s *Session) answer() bool {
 	s.current = nil // others use that memory from now on
 	s.publishing.end()
 	s.in.done()
+	// Decided before the client has its replies: then it begins another pipeline.
+	s.closing = s.closing || s.Stopping.Err() != nil && !s.in.finishes()
 	if s.out.flush() != nil {
 		return false
 	}
