@@ -54,6 +54,8 @@ func (l *leadership) leader() (m system.Member, self, ok bool) {
 	case l.identity().State == datadir.Left:
 		m, ok = l.former.leader()
 		return m, false, ok
+	case l.lifecycle.hearsay.loading.Load():
+		return l.lifecycle.hearsay.leader()
 	case r == nil && l.lifecycle.alone():
 		return l.self(), true, true
 	case r == nil:

@@ -28,6 +28,7 @@ type lifecycle struct {
 	inviting string        // guarded by mu; the node that this fresh node is asking for a pledge
 	pledges  atomic.Uint64 // pledges given, including repeated ones
 	outset   outset
+	hearsay  hearsay
 }
 
 // step saves a new state of the data directory durably, and tells the transport. The caller

@@ -104,6 +104,7 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 		return nil, err
 	}
 	n.suffrage.abstain(hasDiverged, n.diverged.on())
+	n.lifecycle.hearsay.loading.Store(dir.Identity().State != datadir.Pristine)
 	n.handleCalls()
 	n.claims.Attach(n.trans)
 	return n, nil
@@ -122,6 +123,7 @@ func (n *Node) Start() error {
 		}
 	}
 	n.lifecycle.mu.Unlock()
+	n.lifecycle.hearsay.loading.Store(false)
 	n.trans.Start()
 	for _, loop := range []func(){
 		n.proposer.propose, n.proposer.sweep, n.proposer.expire,

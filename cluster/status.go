@@ -28,6 +28,11 @@ type status struct {
 
 // members returns all members with their roles, ordered by id.
 func (s *status) members() []api.MemberStatus {
+	if h := &s.leadership.lifecycle.hearsay; h.loading.Load() {
+		if all := h.members(s.book); len(all) > 0 {
+			return all
+		}
+	}
 	if s.raft.Load() == nil {
 		return s.onlySelf()
 	}

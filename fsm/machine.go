@@ -179,6 +179,9 @@ func (m *Machine) Admits(args [][]byte) error { return m.look().system.Admits(ar
 // HasAccess says whether the cluster can have users and join tokens.
 func (m *Machine) HasAccess() bool { return m.look().system.HasAccess() }
 
+// UsersRevision counts the changes of users.
+func (m *Machine) UsersRevision() uint64 { return m.look().system.Users().At() }
+
 // Members returns the members with their announced addresses, ordered by id.
 func (m *Machine) Members() []system.Member {
 	return slices.Clone(m.look().system.Members())

@@ -26,9 +26,10 @@ const (
 // no password, and the client is not on this machine. No node starts like that, but CONFIG
 // SET can remove the password.
 func (s *Server) Denies(client string) bool {
-	if !s.shared.Settings.Protected.Load() || !s.shared.Users.Table().Default().NoPass() {
+	at, err := netip.ParseAddrPort(client)
+	if !s.shared.Settings.Protected.Load() || err == nil && at.Addr().Unmap().IsLoopback() {
 		return false
 	}
-	at, err := netip.ParseAddrPort(client)
-	return err != nil || !at.Addr().Unmap().IsLoopback()
+	s.shared.AwaitUsers() // the password may have been removed while this node was down
+	return s.shared.Users.Table().Default().NoPass()
 }

@@ -127,16 +127,36 @@ func (p *process) start() (err error) {
 		p.node.OnForward(p.server.RunForwarded)
 		p.node.OnMessage(p.server.Deliver, p.server.Listening)
 		p.node.EvictBy(p.server.Evictor())
-		err = p.node.Start()
+		err = p.startAndServe()
 	}
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), closeTime)
 		defer cancel()
 		return errors.Join(err, p.node.Stop(ctx))
 	}
-	p.servePorts()
 	p.log.With("version", p.ver, "commit", p.build, "data-dir", p.cfg.DataDir).Info("node started", p.addresses()...)
 	return nil
+}
+
+// startAndServe starts the node. One that has a state to restore answers clients meanwhile: older
+// cluster clients keep asking a former leader until it names the new one.
+func (p *process) startAndServe() error {
+	if !p.node.Loading() {
+		if err := p.node.Start(); err != nil {
+			return err
+		}
+		p.servePorts()
+		return nil
+	}
+	p.server.ServeWhile(p.node)
+	p.servePorts()
+	err := p.node.Start()
+	if err != nil {
+		now, cancel := context.WithCancel(context.Background())
+		cancel()
+		_, _ = p.server.Shutdown(now), p.http.Shutdown(now) // they only say that clients were cut off
+	}
+	return err
 }
 
 // serve runs a listener. If it fails by itself, the node ends.

@@ -31,6 +31,12 @@ func (s *Session) handle(args [][]byte) {
 		s.note(decl)
 		err = s.refuse(decl, cmd)
 	}
+	if err == nil && s.starting(decl, args) {
+		if err = s.awaitStart(decl, args); err == nil {
+			s.handle(args) // from the beginning: the users may be others now
+			return
+		}
+	}
 	if err == nil && s.Pause.holds(s, decl) {
 		if s.failure = s.awaitPause(decl); s.failure != nil {
 			s.closing = true

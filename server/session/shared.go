@@ -38,6 +38,7 @@ type Shared struct {
 	Latency    *latency.Monitor
 	Clients    Clients
 	Nap        Nap
+	Startup    Startup
 	Pause      Pause
 	Monitors   Monitors
 	Log        *slog.Logger
@@ -95,13 +96,19 @@ func (sh *Shared) called(args [][]byte) *spec.Command {
 // last.
 const newcomersWait = 3 * time.Second
 
-// AwaitUsers waits, after the start, until the Machine has caught up with the log and so
-// knows the users.
+// AwaitUsers waits, after the start, until the node knows the users: the Machine has caught up
+// with the log, or the leader says that they have not changed.
 func (sh *Shared) AwaitUsers() {
 	if sh.Users.Settled() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(sh.Stopping, newcomersWait-sh.Now().Sub(sh.Started))
-	defer cancel()
-	sh.Users.Await(ctx)
+	limit := time.Now().Add(newcomersWait - sh.Now().Sub(sh.Started))
+	for !sh.Users.Settled() && sh.Stopping.Err() == nil {
+		if told, same := sh.vouched(); same || !told && time.Now().After(limit) {
+			return
+		}
+		ctx, cancel := context.WithTimeout(sh.Stopping, loadLook)
+		sh.Users.Await(ctx)
+		cancel()
+	}
 }

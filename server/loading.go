@@ -1,0 +1,18 @@
+package server
+
+import (
+	"context"
+
+	"github.com/raftkv/raftkv/server/session"
+)
+
+// ServeWhile lets the server be used while a node restores its state. Call it before Serve.
+func (s *Server) ServeWhile(l session.Loader) {
+	s.shared.Startup.Loader = l
+	ctx, caughtUp := context.WithCancel(s.shared.Stopping)
+	s.work.Go(func() { l.Scout(ctx) })
+	s.work.Go(func() {
+		defer caughtUp()
+		s.shared.Users.Await(ctx)
+	})
+}

@@ -1,0 +1,191 @@
+package cluster
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// startLoading starts a stopped node that has a snapshot, and holds it up at that snapshot until
+// finish is called. A lease on a file makes others wait when they open it: see fcntl(2).
+func startLoading(t *testing.T, n *proc.Node) (finish func()) {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(n.Dir, "snapshots", "*"))
+	if err != nil || len(paths) != 1 {
+		t.Fatalf("snapshots: %v, %v", paths, err)
+	}
+	file, err := os.Open(paths[0])
+	proc.Must(t, err)
+	t.Cleanup(func() { file.Close() })
+	fcntl := func(what, arg uintptr) uintptr {
+		got, _, errno := syscall.Syscall(syscall.SYS_FCNTL, file.Fd(), what, arg)
+		if errno != 0 {
+			t.Fatal(errno)
+		}
+		return got
+	}
+	fcntl(syscall.F_SETLEASE, syscall.F_WRLCK)
+	n.Start()
+	proc.Eventually(t, proc.Patience, "it opens its snapshot", func() error {
+		if fcntl(syscall.F_GETLEASE, 0) == syscall.F_WRLCK {
+			return errors.New("the lease is not asked for")
+		}
+		return nil
+	})
+	return func() { file.Close() }
+}
+
+// talk is a connection that sends inline commands, and reads replies of one line.
+type talk struct {
+	t *testing.T
+	net.Conn
+	in *bufio.Reader
+}
+
+func talkTo(t *testing.T, n *proc.Node) talk {
+	t.Helper()
+	conn, err := net.Dial("tcp", n.RESP)
+	proc.Must(t, err)
+	t.Cleanup(func() { conn.Close() })
+	proc.Must(t, conn.SetDeadline(time.Now().Add(proc.Patience)))
+	return talk{t, conn, bufio.NewReader(conn)}
+}
+
+// say sends text, and checks how each reply begins.
+func (c talk) say(text string, want ...string) {
+	c.t.Helper()
+	_, err := io.WriteString(c, text)
+	proc.Must(c.t, err)
+	for _, begins := range want {
+		if line, err := c.in.ReadString('\n'); !strings.HasPrefix(line, begins) {
+			c.t.Fatalf("%q: got %q, %v, want %q", text, line, err, begins)
+		}
+	}
+}
+
+func wantStatus(t *testing.T, n *proc.Node, path string, want int) {
+	t.Helper()
+	req, err := http.NewRequest(http.MethodGet, n.URL(path), nil)
+	proc.Must(t, err)
+	res, err := http.DefaultTransport.RoundTrip(req)
+	proc.Must(t, err)
+	res.Body.Close()
+	if res.StatusCode != want {
+		t.Errorf("%s: %s, want %d", path, res.Status, want)
+	}
+}
+
+func awaitInfo(t *testing.T, n *proc.Node, line string) {
+	t.Helper()
+	proc.Eventually(t, proc.Patience, line, func() error {
+		if info, err := n.Do("INFO", "persistence"); !strings.Contains(fmt.Sprint(info), "\n"+line) {
+			return fmt.Errorf("%v, %v", info, err)
+		}
+		return nil
+	})
+}
+
+func TestLoadingNodeNamesTheLeader(t *testing.T) {
+	c := proc.StartCluster(t, 3)
+	n := c.Leader()
+	n.MustDo("SET", "k", "v")
+	n.MustDo("RAFT.SNAPSHOT")
+	n.Kill()
+	finish := startLoading(t, n)
+	awaitInfo(t, n, "async_loading:1")
+	one := talkTo(t, n)
+	one.say("PING\r\nGET k\r\n", "+PONG", "-MOVED")
+	one.say("MULTI\r\nSET k w\r\nEXEC\r\n", "+OK", "-MOVED", "-EXECABORT")
+	proc.Eventually(t, proc.Patience, "its slots name the leader", func() error {
+		//lint:ignore SA1019 most cluster clients ask this way
+		slots, err := n.Client().ClusterSlots(ctx).Result()
+		if err != nil || slots[0].Nodes[0].Addr != proc.ClusterOf(t, besides(c, n)...).Leader().RESP {
+			return fmt.Errorf("%v, %v", slots, err)
+		}
+		return nil
+	})
+	wantStatus(t, n, "/key/k", http.StatusTemporaryRedirect)
+	talkTo(t, n).say("RAFT.READ LOCAL GET k\r\n", "-LOADING")
+	one.say("READONLY\r\nGET k\r\nDBSIZE\r\n", "+OK", "-LOADING", "-LOADING")
+	finish()
+	n.WaitReady(proc.Patience)
+	one.say("GET k\r\n", "$1", "v")
+	awaitInfo(t, n, "async_loading:0")
+}
+
+// A client that follows no redirect gets none.
+func TestLoadingNodeThatForwards(t *testing.T) {
+	c := proc.StartCluster(t, 3, "--follower-mode", "forward")
+	n := c.Follower()
+	n.MustDo("SET", "k", "v")
+	c.WaitCaughtUp(n)
+	n.MustDo("RAFT.SNAPSHOT")
+	n.Kill()
+	finish := startLoading(t, n)
+	awaitInfo(t, n, "loading:1")
+	one := talkTo(t, n)
+	one.say("GET k\r\nSET k w\r\n", "-LOADING", "-LOADING")
+	finish()
+	n.WaitReady(proc.Patience)
+	one.say("GET k\r\n", "$1", "v")
+}
+
+func besides(c *proc.Cluster, than *proc.Node) (nodes []*proc.Node) {
+	for _, n := range c.Nodes {
+		if n != than {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+func TestLoadingNodeWithoutLeader(t *testing.T) {
+	n := proc.NewNode(t, "node1", "--requirepass", "secret")
+	n.Password = "secret"
+	n.Start().WaitReady(proc.Patience)
+	n.MustDo("SET", "k", "v")
+	n.MustDo("RAFT.SNAPSHOT")
+	n.Kill()
+	finish := startLoading(t, n)
+	wantStatus(t, n, "/healthz", http.StatusOK)
+	wantStatus(t, n, "/readyz", http.StatusServiceUnavailable)
+	wantStatus(t, n, "/key/k", http.StatusUnauthorized)
+	awaitInfo(t, n, "loading:1")
+	one := talkTo(t, n)
+	one.say("PING\r\nAUTH secret\r\nPING\r\n", "-NOAUTH", "+OK", "+PONG")
+	one.say("GET k\r\nSET k w\r\nSAVE\r\nMULTI\r\nSET k x\r\nEXEC\r\n", "-LOADING", "-LOADING", "-LOADING", "+OK", "+QUEUED", "-EXECABORT")
+	finish()
+	n.WaitReady(proc.Patience)
+	one.say("GET k\r\n", "$1", "v")
+}
+
+// The password was set while the node was down. Its clients wait until it knows, however long
+// that takes.
+func TestLoadingNodeWaitsForNewPassword(t *testing.T) {
+	c := proc.StartCluster(t, 3)
+	n := c.Follower()
+	c.WaitCaughtUp(n)
+	n.MustDo("RAFT.SNAPSHOT")
+	n.Kill()
+	c.Leader().MustDo("CONFIG", "SET", "requirepass", "secret")
+	finish := startLoading(t, n)
+	one := talkTo(t, n)
+	one.say("PING\r\n")
+	for range 2 { // each takes 2 s: longer than a node waits that hears of no leader
+		wantStatus(t, n, "/readyz", http.StatusServiceUnavailable)
+	}
+	finish()
+	one.say("", "-NOAUTH")
+	one.say("AUTH secret\r\n", "+OK")
+}
