@@ -10,7 +10,7 @@ const NewerVersion = 6
 
 // newer are the commands that a rule cannot name in older programs. A container stands for its
 // subcommands, too.
-var newer = []string{"sentinel"}
+var newer = []string{"raft.fence", "raft.level", "raft.once", "raft.read", "raft.session", "sentinel"}
 
 const errNewer fault = "A rule can name this command once all nodes run a version of raftkv that knows cluster version 6: " +
 	"upgrade the nodes that know less in RAFT.STATUS" // ours

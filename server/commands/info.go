@@ -416,4 +416,6 @@ func (r *report) raft() {
 	r.field("raft_last_audit_index", status.Audit.Index)
 	r.field("raft_last_audit_time", status.Audit.Time)
 	r.field("raft_last_audit_verdict", verdict)
+	r.field("raft_last_read_level", r.LastReading().Kind)
+	r.field("raft_last_read_age_ms", r.LastReading().Milliseconds())
 }

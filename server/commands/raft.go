@@ -146,7 +146,7 @@ func cmdRaftStatus(s caller, _ [][]byte, w *resp.Writer) error {
 		w.BulkString(name)
 		w.Int(int64(value))
 	}
-	w.Map(12)
+	w.Map(14)
 	text("node-id", status.NodeID)
 	text("cluster-id", status.ClusterID)
 	number("cluster-version", status.ClusterVersion)
@@ -163,6 +163,9 @@ func cmdRaftStatus(s caller, _ [][]byte, w *resp.Writer) error {
 	for i := range status.Nodes {
 		writeNodeStatus(w, &status.Nodes[i])
 	}
+	text("last-read-level", s.LastReading().Kind.String())
+	w.BulkString("last-read-age-ms")
+	w.Int(s.LastReading().Milliseconds())
 	return nil
 }
 

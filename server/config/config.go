@@ -24,7 +24,7 @@ type Config struct {
 	DiskReserve   Bytes         `group:"node" default:"64mb" help:"With less than this free on the data directory's disk, a leader hands over to a node with more free space, or refuses writes if there is none."`
 	AuditInterval time.Duration `group:"node" default:"1h" help:"How often the leader compares the data of all nodes, give or take 10 %; 0 means never."`
 	LogStore      string        `group:"node" placeholder:"KIND" help:"Format of the log in a new data directory: segments (the default), which waits for the disk once per write, or bolt, a single bbolt file. An existing log keeps its format; raftkv migrate converts it."`
-	Join          []string      `group:"node" placeholder:"ADDR" help:"Raft addresses of members of the cluster to join, or of all nodes of a new one. Give it at every start: a node that has lost its data then waits for the others instead of founding a cluster of its own."`
+	Join          []string      `group:"node" placeholder:"ADDR" help:"Raft addresses of members of the cluster to join, or of all nodes of a new one: HOST:PORT, which stands for every address of the name, or srv=NAME. A new cluster that is found by a shared name or by SRV also needs expect=N, the number of its nodes. Give it at every start: a node that has lost its data then waits for the others instead of founding a cluster of its own."`
 	RaftAddr      string        `group:"addresses" default:"127.0.0.1:8000" help:"Address to listen on for the other nodes."`
 	RESPAddr      string        `group:"addresses" name:"resp-addr" default:"127.0.0.1:6379" help:"Address to listen on for Redis clients."`
 	HTTPAddr      string        `group:"addresses" name:"http-addr" default:"127.0.0.1:8080" help:"Address to listen on for HTTP."`

@@ -42,6 +42,8 @@ var stateless = []string{
 	"asking", "auth", "client|capa", "client|getname", "client|id", "client|setinfo", "client|setname",
 	"cluster|info", "cluster|keyslot", "cluster|myid", "cluster|nodes", "cluster|shards", "cluster|slots",
 	"discard", "echo", "hello", "info", "multi", "ping", "quit", "readonly", "readwrite", "reset", "role", "select",
+	"sentinel|ckquorum", "sentinel|get-master-addr-by-name", "sentinel|master", "sentinel|masters", "sentinel|myid",
+	"sentinel|replicas", "sentinel|sentinels", "sentinel|slaves",
 }
 
 // Loading says whether the node is still restoring its state.
