@@ -11,6 +11,13 @@ var dumpStream = dump{kind: rdb.Stream, append: appendStream, make: makeStream}
 func appendStream(v *keyspace.View, key, dst []byte) []byte {
 	s, _, _ := keyspace.Find[keyspace.StreamValue](v, key)
 	w := rdb.NewStreamWriter(dst, s.Nodes())
+	writeStream(w, s, func(ms int64) int64 { return toWall(v, ms) })
+	return w.End()
+}
+
+// writeStream writes all of a stream. wall turns a time of the log's clock into one of the
+// wall clock.
+func writeStream(w *rdb.StreamWriter, s keyspace.StreamValue, wall func(ms int64) int64) {
 	var node rdb.StreamNode
 	s.EachNode(func(n stream.Node) {
 		node.First, node.Last, node.Total, node.Size = rdb.ID(n.First), rdb.ID(n.Last), n.Total, n.Size
@@ -23,8 +30,7 @@ func appendStream(v *keyspace.View, key, dst []byte) []byte {
 	w.Head(&rdb.StreamHead{
 		Length: s.Len(), Last: rdb.ID(s.Last()), First: rdb.ID(s.First()), MaxDeleted: rdb.ID(s.MaxDeleted()), EntriesEver: s.Added(),
 	}, s.Groups())
-	s.EachGroup(func(name []byte, g *stream.Group) { dumpGroup(v, w, name, g) })
-	return w.End()
+	s.EachGroup(func(name []byte, g *stream.Group) { dumpGroup(w, name, g, wall) })
 }
 
 func dumpEntry(e *stream.Entry) rdb.StreamEntry {
@@ -38,15 +44,15 @@ func dumpEntry(e *stream.Entry) rdb.StreamEntry {
 	return d
 }
 
-func dumpGroup(v *keyspace.View, w *rdb.StreamWriter, name []byte, g *stream.Group) {
+func dumpGroup(w *rdb.StreamWriter, name []byte, g *stream.Group, wall func(ms int64) int64) {
 	w.Group(&rdb.StreamGroup{Name: name, Last: rdb.ID(g.Last()), Read: g.Read()}, g.Pending())
 	g.Ascend(stream.ID{}, func(p stream.Pending) bool {
-		w.Pending(rdb.StreamPending{ID: rdb.ID(p.ID), Time: toWall(v, p.Time), Count: p.Count})
+		w.Pending(rdb.StreamPending{ID: rdb.ID(p.ID), Time: wall(p.Time), Count: p.Count})
 		return true
 	})
 	w.Consumers(g.Consumers())
 	g.EachConsumer(func(c *stream.Consumer) bool {
-		w.Consumer(rdb.StreamConsumer{Name: c.Name(), Seen: toWall(v, c.Seen)}, c.Pending())
+		w.Consumer(rdb.StreamConsumer{Name: c.Name(), Seen: wall(c.Seen)}, c.Pending())
 		g.AscendOf(c, stream.ID{}, func(p stream.Pending) bool {
 			w.Owned(rdb.ID(p.ID))
 			return true

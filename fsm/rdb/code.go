@@ -37,11 +37,12 @@ func appendLength(dst []byte, n uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, len64), n)
 }
 
-// writer appends a payload.
+// writer appends a payload, or the next part of a file.
 type writer struct {
 	b     []byte
 	start int
 	lzf   compressor
+	file  *File // takes what has gathered in b; nil for a payload
 }
 
 // newWriter begins a payload with this form.
@@ -54,11 +55,20 @@ func (w *writer) end(version uint16) []byte {
 	return append(w.b[:w.start], Seal(w.b[w.start:], version)...)
 }
 
+// more is called between the items of a value, so that a file's need not fit in memory. It
+// says whether there is a point in writing more.
+func (w *writer) more() bool { return w.file == nil || w.file.spill() }
+
 func (w *writer) length(n uint64) { w.b = appendLength(w.b, n) }
 
 // string writes a string: as a number if it is the text of a small one, compressed if
 // that makes it shorter. Source: redis/src/rdb.c:rdbSaveRawString.
 func (w *writer) string(s []byte) {
+	if w.file != nil && len(s) > longString {
+		w.length(uint64(len(s)))
+		w.file.raw(s)
+		return
+	}
 	if len(s) <= 11 {
 		if n, ok := decimal.ParseInt(s); ok && n == int64(int32(n)) {
 			w.b = appendInteger(w.b, n)
@@ -76,6 +86,15 @@ func (w *writer) string(s []byte) {
 	}
 	w.length(uint64(len(s)))
 	w.b = append(w.b, s...)
+}
+
+// strings writes a count and that many strings.
+func (w *writer) strings(n int, each func(fn func(s []byte) bool)) {
+	w.length(uint64(n))
+	each(func(s []byte) bool {
+		w.string(s)
+		return w.more()
+	})
 }
 
 func appendInteger(dst []byte, n int64) []byte {

@@ -23,13 +23,18 @@ func AppendHash(dst []byte, small bool, n int, each Pairs) []byte {
 		return w.end(Version)
 	}
 	w := newWriter(dst, formHash)
+	w.pairs(n, each)
+	return w.end(Version)
+}
+
+// pairs writes a hash in formHash.
+func (w *writer) pairs(n int, each Pairs) {
 	w.length(uint64(n))
 	each(func(field, value []byte) bool {
 		w.string(field)
 		w.string(value)
-		return true
+		return w.more()
 	})
-	return w.end(Version)
 }
 
 // Timed calls fn for every field of a hash with its value and its expiry time in Unix
@@ -39,16 +44,25 @@ type Timed func(fn func(field, value []byte, expires int64))
 // AppendTimedHash appends the payload of a hash of n fields, some of which expire. Redis
 // knows this form since 7.4.
 func AppendTimedHash(dst []byte, n int, each Timed) []byte {
+	w := newWriter(dst, formHashMetadata)
+	w.timed(n, each)
+	return w.end(newest)
+}
+
+// timed writes a hash in formHashMetadata.
+func (w *writer) timed(n int, each Timed) {
 	first := int64(0)
 	each(func(_, _ []byte, at int64) {
 		if at != 0 && (first == 0 || at < first) {
 			first = at
 		}
 	})
-	w := newWriter(dst, formHashMetadata)
 	w.b = binary.LittleEndian.AppendUint64(w.b, uint64(first))
 	w.length(uint64(n))
 	each(func(field, value []byte, at int64) {
+		if !w.more() {
+			return
+		}
 		if at != 0 {
 			at = at - first + 1 // relative to the earliest, which is 1
 		}
@@ -56,7 +70,6 @@ func AppendTimedHash(dst []byte, n int, each Timed) []byte {
 		w.string(field)
 		w.string(value)
 	})
-	return w.end(newest)
 }
 
 func (r *reader) hash(form byte, o *Object) {

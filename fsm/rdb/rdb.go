@@ -1,8 +1,8 @@
 // Package rdb reads and writes the payloads of DUMP and RESTORE: Redis's own encoding of
 // values in RDB files, with a version and a checksum. It writes as Redis 7.0 does, so
 // Redis 7.0 and later can read it. It reads what any version up to 7.4 writes. Each type
-// has a file here. The package knows no keys and none of our structures: it is given a
-// value piece by piece, and returns one as plain content.
+// has a file here. It also writes whole RDB files (File). The package knows none of our
+// structures: it is given a value piece by piece, and returns one as plain content.
 package rdb
 
 import (
@@ -85,7 +85,10 @@ const (
 // inversions that package crc64 makes.
 var jones = crc64.MakeTable(0x95ac9329ac4bc9b5)
 
-func checksum(b []byte) uint64 { return ^crc64.Update(^uint64(0), jones, b) }
+func checksum(b []byte) uint64 { return checksumOn(0, b) }
+
+// checksumOn returns the checksum of b behind bytes that have the checksum sum.
+func checksumOn(sum uint64, b []byte) uint64 { return ^crc64.Update(^sum, jones, b) }
 
 // footer is how many bytes version and checksum take.
 const footer = 2 + 8

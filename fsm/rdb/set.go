@@ -15,11 +15,7 @@ func AppendSet(dst []byte, integers bool, n int, each func(fn func(member []byte
 		return w.end(Version)
 	}
 	w := newWriter(dst, formSet)
-	w.length(uint64(n))
-	each(func(member []byte) bool {
-		w.string(member)
-		return true
-	})
+	w.strings(n, each)
 	return w.end(Version)
 }
 

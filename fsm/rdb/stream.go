@@ -76,7 +76,7 @@ const (
 	entryExtra   = 3
 )
 
-// StreamWriter writes the payload of a stream. Its methods are called in this order: the
+// StreamWriter writes a stream, as a payload or in a File. Its methods are called in this order: the
 // nodes, the head, then each group. After a group come its pending entries and its
 // consumers, and after a consumer the IDs of its pending entries. The numbers announced
 // must be right.
@@ -103,6 +103,7 @@ func (s *StreamWriter) Head(h *StreamHead, groups int) {
 
 // Group begins a group with this many pending entries.
 func (s *StreamWriter) Group(g *StreamGroup, pending int) {
+	s.w.more()
 	s.w.string(g.Name)
 	for _, n := range [...]uint64{g.Last.MS, g.Last.Seq, uint64(g.Read), uint64(pending)} {
 		s.w.length(n)
@@ -122,19 +123,23 @@ func (s *StreamWriter) Consumers(n int) { s.w.length(uint64(n)) }
 // Consumer begins a consumer with this many pending entries. The form has no room for
 // Active.
 func (s *StreamWriter) Consumer(c StreamConsumer, pending int) {
+	s.w.more()
 	s.w.string(c.Name)
 	s.w.b = binary.LittleEndian.AppendUint64(s.w.b, uint64(c.Seen))
 	s.w.length(uint64(pending))
 }
 
 // Owned writes the ID of one of the consumer's pending entries.
-func (s *StreamWriter) Owned(id ID) { s.w.b = appendRawID(s.w.b, id) }
+func (s *StreamWriter) Owned(id ID) {
+	s.w.more()
+	s.w.b = appendRawID(s.w.b, id)
+}
 
 func appendRawID(b []byte, id ID) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, id.MS), id.Seq)
 }
 
-// End returns the payload.
+// End returns the payload. A stream in a File needs no End.
 func (s *StreamWriter) End() []byte { return s.w.end(Version) }
 
 // stream reads a stream.

@@ -17,6 +17,9 @@ import (
 // place, with the same number of bytes altogether. So Redis begins its next node, and
 // trims, as it would have done with the original.
 func (s *StreamWriter) Node(n *StreamNode) {
+	if !s.w.more() {
+		return
+	}
 	s.w.string(appendRawID(nil, n.First))
 	live := len(n.Entries)
 	l, body := &s.pack, &s.body

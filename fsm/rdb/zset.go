@@ -32,13 +32,18 @@ func AppendZSet(dst []byte, small bool, n int, each Scored) []byte {
 		return w.end(Version)
 	}
 	w := newWriter(dst, formZSet2)
+	w.scored(n, each)
+	return w.end(Version)
+}
+
+// scored writes a sorted set in formZSet2.
+func (w *writer) scored(n int, each Scored) {
 	w.length(uint64(n))
 	each(func(member []byte, score float64) bool {
 		w.string(member)
 		w.b = binary.LittleEndian.AppendUint64(w.b, math.Float64bits(score))
-		return true
+		return w.more()
 	})
-	return w.end(Version)
 }
 
 func (r *reader) zset(form byte, o *Object) {

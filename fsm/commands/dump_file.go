@@ -1,0 +1,115 @@
+package commands
+
+import (
+	"github.com/raftkv/raftkv/fsm/hash"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/stream"
+)
+
+// FileKeys are the keys of a snapshot that go into an RDB file: those that exist at one time.
+// The zero value has none.
+type FileKeys struct {
+	// TimedHashes is how many of them are hashes with fields that expire.
+	TimedHashes int
+
+	keys *keyspace.Snapshot
+	now  int64 // by the log's clock
+	dbs  [keyspace.Databases]struct{ keys, expiring int }
+}
+
+// CountFileKeys looks at every key once, because a file states its version and its sizes
+// before the keys. now is the log's time.
+func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
+	k := FileKeys{keys: keys, now: now}
+	for db := range k.dbs {
+		_ = keys.Each(db, func(it keyspace.Item) error {
+			if !keys.Exists(it, now) {
+				return nil
+			}
+			k.dbs[db].keys++
+			if it.ExpireAt != 0 {
+				k.dbs[db].expiring++
+			}
+			if h, is := it.Members.(keyspace.HashValue); is && k.timed(h) {
+				k.TimedHashes++
+			}
+			return nil
+		})
+	}
+	return k
+}
+
+// Len is how many keys there are.
+func (k *FileKeys) Len() (n int) {
+	for _, count := range k.dbs {
+		n += count.keys
+	}
+	return n
+}
+
+// Write writes all databases that have keys. It stops at the file's first error.
+func (k *FileKeys) Write(f *rdb.File) {
+	for db, count := range k.dbs {
+		if count.keys == 0 {
+			continue
+		}
+		f.Database(db, count.keys, count.expiring)
+		_ = k.keys.Each(db, func(it keyspace.Item) error { // the file keeps the error
+			if k.keys.Exists(it, k.now) {
+				k.item(f, it)
+			}
+			return f.Err()
+		})
+	}
+}
+
+func (k *FileKeys) item(f *rdb.File, it keyspace.Item) {
+	key := rdb.Key{Name: it.Key, Expires: k.keys.ByWall(it.ExpireAt)}
+	switch v := it.Members.(type) {
+	case nil:
+		if n := it.Long.Len(); n > 0 {
+			f.Pieces(key, n, it.Long.Each)
+		} else {
+			f.String(key, it.Value)
+		}
+	case keyspace.HashValue:
+		k.hash(f, key, v)
+	case keyspace.ListValue:
+		f.List(key, v.Len(), func(fn func(element []byte) bool) { v.Ascend(0, fn) })
+	case keyspace.SetValue:
+		f.Set(key, v.Len(), v.Each)
+	case keyspace.ZSetValue:
+		f.ZSet(key, v.Len(), func(fn func(member []byte, score float64) bool) { v.Descend(0, v.Len(), fn) })
+	case keyspace.StreamValue:
+		writeStream(f.Stream(key, v.Nodes()), v, func(ms int64) int64 {
+			if ms == stream.Never {
+				return ms
+			}
+			return ms + k.keys.Ahead()
+		})
+	default:
+		panic("commands: an RDB file has no form for a " + v.Type().String())
+	}
+}
+
+func (k *FileKeys) hash(f *rdb.File, key rdb.Key, h keyspace.HashValue) {
+	if !k.timed(h) {
+		f.Hash(key, h.Count(k.now), func(fn func(field, value []byte) bool) {
+			h.Each(k.now, func(field hash.Field) bool { return fn(field.Name, field.Value) })
+		})
+		return
+	}
+	f.TimedHash(key, h.Count(k.now), func(fn func(field, value []byte, expires int64)) {
+		h.Each(k.now, func(field hash.Field) bool {
+			fn(field.Name, field.Value, k.keys.ByWall(keyspace.Deadline(field.Expires)))
+			return f.Err() == nil
+		})
+	})
+}
+
+// timed says whether a hash has a field that has not expired yet, but will.
+func (k *FileKeys) timed(h keyspace.HashValue) bool {
+	expired := h.Len() - h.Count(k.now)
+	return h.Fading() > expired
+}

@@ -1,0 +1,330 @@
+package fsm
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/realredis"
+)
+
+// fileRig makes a keyspace for an RDB file. Its log is far in the future, so a real server
+// keeps every key of the file, even one that should have been left out. Its wall clock is a
+// day ahead of the log's.
+type fileRig struct {
+	clockRig
+	*rand.Rand
+}
+
+func newFileRig(t testing.TB, seed uint64) *fileRig {
+	r := &fileRig{clockRig{newRig(t), day}, rand.New(rand.NewPCG(seed, 1))}
+	r.now = 4_000_000_000_000
+	return r
+}
+
+// write logs a command that must not fail.
+func (r *fileRig) write(db int, args ...string) {
+	r.t.Helper()
+	c := entry.Command{}
+	for _, a := range args {
+		c.Args = append(c.Args, []byte(a))
+	}
+	if reply := r.apply(entry.Proposal{DB: db, Commands: []entry.Command{c}}); reply[0] == '-' {
+		r.t.Fatalf("%.60q: %s", args, reply)
+	}
+}
+
+// text is a number, or bytes that can be compressed or not.
+func (r *fileRig) text(longest int) string {
+	if r.IntN(3) == 0 {
+		return strconv.FormatInt(r.Int64()>>r.IntN(64)*int64(1-2*r.IntN(2)), 10)
+	}
+	b, letters := make([]byte, r.IntN(longest+1)), 1+255*r.IntN(2)
+	for i := range b {
+		b[i] = byte(r.IntN(letters))
+	}
+	return string(b)
+}
+
+// items returns n items of make, one after the other, behind a command's first words.
+func items(n int, make func(i int) []string, first ...string) []string {
+	for i := range n {
+		first = append(first, make(i)...)
+	}
+	return first
+}
+
+// fill makes every type in every form, and returns reads that show what a digest does not.
+func (r *fileRig) fill(db int) (reads []string) {
+	for _, size := range []struct{ n, longest int }{{1, 0}, {5, 30}, {100, 30}, {700, 30}, {3, 20_000}, {2, 3 << 20}} {
+		name := fmt.Sprint(size.n, "x", size.longest)
+		one := func(int) []string { return []string{r.text(size.longest)} }
+		pair := func(int) []string { return []string{r.text(size.longest), r.text(size.longest)} }
+		r.write(db, items(1, one, "SET", "string"+name)...)
+		r.write(db, items(size.n, one, "LPUSH", "list"+name)...)
+		r.write(db, items(size.n, one, "SADD", "set"+name)...)
+		r.write(db, items(size.n, func(int) []string { return []string{fmt.Sprint(r.Int64() >> r.IntN(64))} }, "SADD", "ints"+name)...)
+		r.write(db, items(size.n, pair, "HSET", "hash"+name)...)
+		// Redis 7.0 has other digits in its digest for a score such as 0.1.
+		score := func(int) []string { return []string{fmt.Sprint(float64(r.IntN(999)-500) / 8), r.text(size.longest)} }
+		r.write(db, items(size.n, score, "ZADD", "zset"+name, "inf", "top", "-inf", "bottom")...)
+		s := "stream" + name
+		for i := range size.n {
+			r.write(db, items(1+r.IntN(2), pair, "XADD", s, fmt.Sprint(i+1, "-", r.IntN(9)))...)
+		}
+		r.write(db, "XGROUP", "CREATE", s, "g", "0")
+		r.write(db, "XREADGROUP", "GROUP", "g", "ann", "COUNT", "2", "STREAMS", s, ">")
+		r.write(db, "XREADGROUP", "GROUP", "g", "bob", "COUNT", "150", "STREAMS", s, ">")
+		r.write(db, "XTRIM", s, "MAXLEN", fmt.Sprint(size.n*3/4))
+		reads = append(reads, "XPENDING "+s+" g", "XINFO STREAM "+s)
+		for _, kind := range []string{"string", "list", "set", "ints", "hash", "zset", "stream"} {
+			switch r.IntN(3) {
+			case 0:
+				r.write(db, "PEXPIRE", kind+name, fmt.Sprint(day+r.IntN(day)))
+			case 1:
+				r.write(db, "PEXPIREAT", kind+name, fmt.Sprint(r.now+2*day+r.Int64N(day)))
+			}
+			reads = append(reads, "PEXPIRETIME "+kind+name)
+		}
+	}
+	r.write(db, "SET", "", "")
+	r.write(db, "SETRANGE", "sparse", "100000", "x")
+	r.write(db, "SETRANGE", "long", "2000000", "x")
+	r.write(db, "PFADD", "hll", "a", "b")
+	return reads
+}
+
+// expire leaves keys and fields in memory that have expired: more than one entry removes.
+func (r *fileRig) expire() {
+	for i := range 1000 {
+		r.write(2, "SET", fmt.Sprint("relative", i), "v", "PX", "10")
+		r.write(2, "SET", fmt.Sprint("absolute", i), "v", "PXAT", fmt.Sprint(r.now+day+10))
+		r.write(3, "HSET", fmt.Sprint("fields", i), "f", "v", fmt.Sprint("f", strings.Repeat("g", i%2)), "v")
+		r.write(3, "HPEXPIRE", fmt.Sprint("fields", i), "10", "FIELDS", "1", "f")
+	}
+	r.now += 10
+	r.write(0, "DEL", "nothing")
+	if due := r.m.Stats().Databases; due[2].Due == 0 || due[3].Due == 0 {
+		r.t.Fatalf("what has expired was removed: %v", due)
+	}
+}
+
+func (r *fileRig) file(content RDBContent) []byte {
+	r.t.Helper()
+	s := r.m.Snapshot()
+	defer s.Release()
+	var b bytes.Buffer
+	if n, err := s.RDB(content).WriteTo(&b); err != nil || n != int64(b.Len()) {
+		r.t.Fatalf("WriteTo = %d, %v; %d bytes came", n, err, b.Len())
+	}
+	return b.Bytes()
+}
+
+// ask returns our reply to a read, as bytes.
+func (r *fileRig) ask(db int, line string) string {
+	w := resp.NewWriter(2, nil)
+	if err := r.m.Read(&entry.Proposal{DB: db, Commands: writes(line)}, r.now, w); err != nil {
+		r.t.Fatal(err)
+	}
+	return string(w.Bytes())
+}
+
+// loadRDB has a real server load a file, and returns its answer to that and how to ask it.
+func loadRDB(t *testing.T, ref *realredis.Reference, file []byte) (loaded string, ask func(line string) string) {
+	dir := t.TempDir()
+	c := ref.Run(t, "--dir", dir, "--sanitize-dump-payload", "yes").Client(t)
+	ask = func(line string) string {
+		reply, err := c.Do(words(line))
+		realredis.Must(t, err)
+		return string(reply)
+	}
+	realredis.Must(t, os.WriteFile(filepath.Join(dir, "dump.rdb"), file, 0o600))
+	return ask("DEBUG RELOAD NOSAVE"), ask
+}
+
+const fileLibrary = "#!lua name=lib\nredis.register_function('answer', function() return 42 end)"
+
+// TestRDBLoads: both real servers load the file, and then have the same data.
+func TestRDBLoads(t *testing.T) {
+	r := newFileRig(t, 7)
+	reads := [...][]string{0: r.fill(0), 1: r.fill(1), 15: r.fill(15)}
+	r.write(0, "FUNCTION", "LOAD", fileLibrary)
+	r.expire()
+	file := r.file(RDBAll)
+	for _, ref := range []*realredis.Reference{realredis.Former, realredis.Followed} {
+		t.Run(ref.Name, func(t *testing.T) {
+			loaded, ask := loadRDB(t, ref, file)
+			if loaded != "+OK\r\n" || ask("FCALL answer 0") != ":42\r\n" {
+				t.Fatalf("loading: %q; the function: %q", loaded, ask("FCALL answer 0"))
+			}
+			for db, lines := range reads {
+				ask(fmt.Sprint("SELECT ", db))
+				if db == 0 {
+					lines = append(lines, "DEBUG DIGEST")
+				}
+				for _, line := range append(lines, "DBSIZE") {
+					got, want := ask(line), r.ask(db, line)
+					if _, after, is := strings.Cut(got, "last-generated-id"); is { // before it stands how the server stores it
+						got = after
+						_, want, _ = strings.Cut(want, "last-generated-id")
+					}
+					if got != want {
+						t.Errorf("database %d: %s: the real server has %.200q, we have %.200q", db, line, got, want)
+					}
+				}
+			}
+			ask("SELECT 0")
+			if want := fmt.Sprintf("ann\r\n:%d\r\n", r.now-10+day); !strings.Contains(ask("XINFO STREAM stream5x30 FULL"), want) {
+				t.Errorf("no entry was delivered at the wall clock's time %q", want)
+			}
+		})
+	}
+	r.m = r.copy()
+	if !bytes.Equal(r.file(RDBAll), file) {
+		t.Error("another replica writes other bytes")
+	}
+}
+
+func TestRDBContent(t *testing.T) {
+	r := newFileRig(t, 1)
+	r.write(0, "SET", "some key", "v")
+	r.write(0, "FUNCTION", "LOAD", fileLibrary)
+	for _, content := range []RDBContent{0, RDBKeys, RDBLibraries, RDBAll} {
+		file := string(r.file(content))
+		if strings.Contains(file, "some key") != (content&RDBKeys != 0) || strings.Contains(file, "#!lua") != (content&RDBLibraries != 0) {
+			t.Errorf("content %d: %q", content, file)
+		}
+		for _, want := range []string{"REDIS0010", "raftkv-cluster-id\x04test", "raftkv-index\xc0\x03", fmt.Sprint("raftkv-time-ms\x0d", r.now+day)} {
+			if !strings.Contains(file, want) {
+				t.Errorf("content %d: %q lacks %q", content, file, want)
+			}
+		}
+	}
+}
+
+// TestRDBTimedHash: the times of fields are never dropped. The file has the version and the
+// form that hold them, and a server that would lose them refuses it.
+func TestRDBTimedHash(t *testing.T) {
+	r := newFileRig(t, 1)
+	r.write(0, "HSET", "h", "f", "v", "g", "w")
+	r.write(0, "HPEXPIRE", "h", "5000", "FIELDS", "1", "f")
+	file := r.file(RDBAll)
+	dump, err := resp.Parse([]byte(r.ask(0, "DUMP h")))
+	realredis.Must(t, err)
+	payload := []byte(dump.Str)
+	if o, err := rdb.Decode(payload, 1<<20); err != nil || o.Expires[0] != r.now+day+5000 {
+		t.Fatal(o, err)
+	}
+	key := append([]byte{payload[0], 1, 'h'}, payload[1:len(payload)-10]...)
+	if !bytes.HasPrefix(file, []byte("REDIS0012")) || !bytes.Contains(file, key) {
+		t.Errorf("%q is not of version 12, or lacks %q", file, key)
+	}
+	for _, ref := range []*realredis.Reference{realredis.Former, realredis.Followed} {
+		if loaded, _ := loadRDB(t, ref, file); loaded[0] != '-' {
+			t.Errorf("%s: %q", ref.Name, loaded)
+		}
+	}
+	r.write(0, "HPERSIST", "h", "FIELDS", "1", "f")
+	if file := r.file(RDBAll); !bytes.HasPrefix(file, []byte("REDIS0010")) {
+		t.Errorf("without the time: %q", file)
+	}
+}
+
+// writerFunc makes an io.Writer of a function.
+type writerFunc func(b []byte) error
+
+func (f writerFunc) Write(b []byte) (int, error) { return len(b), f(b) }
+
+// TestRDBIsStreamed: large values are not copied, the Machine goes on meanwhile without
+// changing the file, and the first error ends it.
+func TestRDBIsStreamed(t *testing.T) {
+	const n = 30_000
+	r := newFileRig(t, 1)
+	member := func(i int) []string { return []string{fmt.Sprint(i, "-", r.Uint64(), r.Uint64(), r.Uint64())} }
+	pair := func(i int) []string { return append([]string{fmt.Sprint(i)}, member(i)...) }
+	r.write(0, items(n, member, "RPUSH", "list")...)
+	r.write(0, items(n, member, "SADD", "set")...)
+	r.write(0, items(n, pair, "HSET", "hash")...)
+	r.write(0, items(n, pair, "ZADD", "zset")...)
+	r.write(0, items(n, pair, "MSET")...)
+	r.write(0, "SETRANGE", "string", "8000000", "x")
+	r.write(0, "RPUSH", "one", strings.Repeat("x", 4<<20))
+	want := r.file(RDBAll)
+	s := r.m.Snapshot()
+	defer s.Release()
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, _ = s.RDB(RDBAll).WriteTo(io.Discard)
+	runtime.ReadMemStats(&after)
+	if took := after.TotalAlloc - before.TotalAlloc; took > 1<<20 {
+		t.Errorf("a file of %d bytes took %d of memory", len(want), took)
+	}
+
+	var got []byte
+	_, err := s.RDB(RDBAll).WriteTo(writerFunc(func(b []byte) error {
+		got = append(got, b...)
+		at := fmt.Sprint(r.IntN(n / 2))
+		r.do("LSET list "+at+" x", "SPOP set", "HDEL hash "+at, "ZPOPMIN zset", "DEL "+at, "SETRANGE string 7999999 "+at)
+		return nil
+	}))
+	if err != nil || !bytes.Equal(got, want) {
+		t.Errorf("writes have changed the file (%v)", err)
+	}
+
+	full, calls := errors.New("full"), 0
+	_, err = s.RDB(RDBAll).WriteTo(writerFunc(func([]byte) error { calls++; return full }))
+	if err != full || calls != 1 {
+		t.Errorf("%v after %d writes", err, calls)
+	}
+}
+
+// TestRDBStreamInPieces: a stream's entries and pending entries do not gather either.
+func TestRDBStreamInPieces(t *testing.T) {
+	r := newFileRig(t, 1)
+	for range 20_000 {
+		r.write(0, "XADD", "s", "*", "f", fmt.Sprint("v", r.Uint64()))
+	}
+	r.do("XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >")
+	s := r.m.Snapshot()
+	defer s.Release()
+	longest := 0
+	n, _ := s.RDB(RDBAll).WriteTo(writerFunc(func(b []byte) error { longest = max(longest, len(b)); return nil }))
+	if n < 1<<20 || longest > 128<<10 {
+		t.Errorf("%d of %d bytes came at once", longest, n)
+	}
+}
+
+// TestRDBBesideApply: random entries are applied while another goroutine writes the file, which
+// stays the same.
+func TestRDBBesideApply(t *testing.T) {
+	r, g := newRig(t), newGenerator(3)
+	for round := range 30 {
+		s := r.m.Snapshot()
+		var want, got bytes.Buffer
+		_, _ = s.RDB(RDBAll).WriteTo(&want)
+		var writer sync.WaitGroup
+		writer.Go(func() { _, _ = s.RDB(RDBAll).WriteTo(&got) })
+		for range 20 {
+			r.index++
+			r.m.Apply(Position{Index: r.index, Term: 1}, g.batch(r.m), nil)
+		}
+		writer.Wait()
+		s.Release()
+		if !bytes.Equal(got.Bytes(), want.Bytes()) {
+			t.Fatalf("round %d: the files differ at %d", round, difference(got.Bytes(), want.Bytes()))
+		}
+	}
+}
