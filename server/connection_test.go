@@ -68,7 +68,7 @@ func TestSessionCommands(t *testing.T) {
 		{"REPLICAOF a", wrong("replicaof")},
 		{"REPLICAOF NO ONE", "-ERR REPLICAOF is not available: " + insteadReplicaOf + "\r\n"},
 		{"CLUSTER MEET a 1", "-ERR CLUSTER MEET is not available: use RAFT.JOIN\r\n"},
-		{"SYNC", "-ERR SYNC is not available: " + insteadSync + "\r\n"},
+		{"PSYNC ? -1", "-ERR PSYNC is not available: " + insteadSync + "\r\n"},
 		{"RAFT.JOIN n nowhere", "-ERR 'nowhere' is not a Raft address; use host:port\r\n"},
 		{"RAFT.JOIN n h:1 VOTER", "-ERR syntax error\r\n"},
 		{"RAFT.JOIN n h:1 learner", "+OK\r\n"},

@@ -39,6 +39,7 @@ func all() []command {
 		connectionCommands(), transactionCommands(), clientCommands(), aclCommands(), commandCommands(),
 		nodeCommands(), waitCommands(), levelCommands(), infoCommands(), configCommands(), memoryCommands(), slowlogCommands(), latencyCommands(), monitorCommands(), lolwutCommands(), saveCommands(), debugCommands(),
 		clusterCommands(), sentinelCommands(), raftCommands(), pubsubCommands(), neverCommands(),
+		syncCommands(),
 	)
 }
 

@@ -45,8 +45,6 @@ func neverCommands() []command {
 		return spec.Command{Name: name, Syntax: syntax, Group: spec.Server, Since: since, Flags: flags}
 	}
 	failover := server("FAILOVER", "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]", "6.2.0", spec.Admin|spec.NoScript|spec.Stale)
-	replconf := server("REPLCONF", "", "3.0.0", spec.Admin|spec.NoScript|spec.Loading|spec.Stale|spec.AllowBusy)
-	replconf.Arity = -1
 	slaveof := server("SLAVEOF", "host port", "1.0.0", role)
 	slaveof.Deprecated = "5.0.0; `REPLICAOF`"
 	psync := server("PSYNC", "replicationid offset", "2.8.0", replication|spec.NoMulti)
@@ -65,10 +63,8 @@ func neverCommands() []command {
 		never(failover, insteadFailover),
 		never(migrate, "keys stay in the cluster; copy them with a client"),
 		never(psync, insteadSync),
-		never(replconf, insteadSync),
 		never(server("REPLICAOF", "host port", "5.0.0", role), insteadReplicaOf),
 		never(slaveof, insteadReplicaOf),
-		never(server("SYNC", "", "1.0.0", replication|spec.NoMulti), insteadSync),
 	}
 }
 

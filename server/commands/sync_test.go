@@ -1,0 +1,41 @@
+package commands
+
+import (
+	"context"
+	"io"
+	"strings"
+	"testing"
+	"time"
+)
+
+// pieces is a file that comes in several writes.
+type pieces []string
+
+func (p pieces) WriteTo(w io.Writer) (size int64, err error) {
+	for i := 0; i < len(p) && err == nil; i++ {
+		_, err = io.WriteString(w, p[i])
+		size += int64(len(p[i]))
+	}
+	return size, err
+}
+
+// TestKeepAlive: while the length is not known, a newline comes each second, and the count ends
+// when the client leaves.
+func TestKeepAlive(t *testing.T) {
+	var sent strings.Builder
+	var clock time.Time
+	ctx, leave := context.WithCancel(t.Context())
+	k := &keepAlive{ctx: ctx, w: &sent, now: func() time.Time {
+		clock = clock.Add(time.Second / 2)
+		return clock
+	}}
+	file := pieces{"a", "b", "c", "d", "e"}
+	if err := sendSized(k, file); err != nil || sent.String() != "\n\n$5\r\nabcde" {
+		t.Errorf("%q, %v", sent.String(), err)
+	}
+	sent.Reset()
+	leave()
+	if err := sendSized(k, file); err == nil || strings.Contains(sent.String(), "$") {
+		t.Errorf("after the client has left: %q, %v", sent.String(), err)
+	}
+}

@@ -1,0 +1,170 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/server/settings"
+)
+
+const (
+	askForRDB = "REPLCONF capa eof rdb-only 1\r\nSYNC\r\n"
+	syncBusy  = "-ERR this node sends 2 RDB files already; try again later, or ask another node\r\n"
+)
+
+// rest reads until the server closes the connection.
+func (c *client) rest() string {
+	c.t.Helper()
+	_ = c.conn.SetReadDeadline(time.Now().Add(time.Minute))
+	b, err := io.ReadAll(c.conn)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return string(b)
+}
+
+// markedFile reads the file that follows "$EOF:".
+func (c *client) markedFile() string {
+	c.t.Helper()
+	mark, body, _ := strings.Cut(c.rest(), "\r\n")
+	file, ok := strings.CutSuffix(body, mark)
+	if len(mark) != 40 || !ok || !strings.HasPrefix(file, "REDIS0010") {
+		c.t.Fatalf("the mark is %q, and then comes %.200q", mark, body)
+	}
+	return file
+}
+
+// stall returns a client whose download has begun. It has no buffer, so the server waits for it.
+func (s *testServer) stall() *client {
+	c := s.meet()
+	c.send(askForRDB)
+	c.expect("+OK\r\n$EOF:")
+	return c
+}
+
+func TestSyncSendsFile(t *testing.T) {
+	s := newTestServer(t)
+	c := s.dial()
+	c.send("SET before v\r\n" + askForRDB + "SET after v\r\n")
+	c.expect("+OK\r\n+OK\r\n$EOF:")
+	file := c.markedFile()
+	if !strings.Contains(file, "before") {
+		t.Errorf("the write before it is missing: %q", file)
+	}
+	for _, ask := range []string{"", "REPLCONF rdb-only 1\r\n"} {
+		c = s.dial()
+		c.send(ask + "SYNC\r\n")
+		got := strings.TrimLeft(strings.TrimPrefix(c.rest(), "+OK\r\n"), "\n")
+		if want := fmt.Sprintf("$%d\r\n%s", len(file), file); got != want {
+			t.Errorf("after %q: got %q, want %q", ask, got, want)
+		}
+	}
+	c = s.dial()
+	c.send("REPLCONF rdb-filter-only functions\r\n" + askForRDB)
+	c.expect("+OK\r\n+OK\r\n$EOF:")
+	if file := c.markedFile(); strings.Contains(file, "before") {
+		t.Errorf("a key among the functions: %q", file)
+	}
+}
+
+// laterFake has a leader whose clock is a second past the last entry.
+type laterFake struct{ *fake }
+
+func (f laterFake) FollowerBarrier(context.Context) (int64, error) {
+	return f.machine.Now() + 1000, nil
+}
+
+// TestSyncLeavesOutExpired: a key whose time is over by the leader's clock is not in the file,
+// although no entry of the log has said so yet.
+func TestSyncLeavesOutExpired(t *testing.T) {
+	s := newTestServer(t)
+	c := s.dial()
+	c.roundTrip("SET fleeting v PX 10\r\n", "+OK\r\n")
+	later := New(Options{NodeID: "node1", Settings: settings.New(), Logger: slog.New(slog.DiscardHandler)}, laterFake{s.fake}, s.fake.machine)
+	t.Cleanup(func() { _ = later.Shutdown(context.Background()) })
+	c = (&testServer{Server: later, t: t}).meet()
+	c.send(askForRDB)
+	c.expect("+OK\r\n$EOF:")
+	if file := c.markedFile(); strings.Contains(file, "fleeting") {
+		t.Errorf("%q", file)
+	}
+}
+
+func TestSyncRefusals(t *testing.T) {
+	s := newTestServer(t)
+	const noSync = "-ERR SYNC is not available: " + insteadSync + "\r\n"
+	for _, tt := range []struct{ name, in, want string }{
+		{"a replica", "REPLCONF listening-port 6380\r\nREPLCONF capa eof capa psync2\r\nPSYNC ? -1\r\nSYNC",
+			"-ERR REPLCONF is not available: " + insteadSync + "\r\n+OK\r\n-ERR PSYNC is not available: " + insteadSync + "\r\n" + noSync},
+		{"a replica's second channel", "REPLCONF capa eof rdb-only 1 rdb-channel 1\r\nSYNC", "-ERR REPLCONF is not available: " + insteadSync + "\r\n" + noSync},
+		{"redis-cli --replica", "REPLCONF capa eof\r\nREPLCONF rdb-filter-only \"\"\r\nSYNC", "+OK\r\n+OK\r\n" + noSync},
+		{"taken back", "REPLCONF rdb-only 1\r\nREPLCONF rdb-only 0\r\nSYNC", "+OK\r\n+OK\r\n" + noSync},
+		{"a filter without eof", "REPLCONF rdb-only 1 rdb-filter-only functions\r\nSYNC", "+OK\r\n-ERR Filtered replica requires EOF capability\r\n"},
+		{"a script", "EVAL \"return redis.pcall('SYNC')\" 0", "-ERR This Redis command is not allowed from script\r\n"},
+		{"no permission", "ACL SETUSER u on nopass ~* +@all -@dangerous\r\nAUTH u x\r\nREPLCONF rdb-only 1\r\nSYNC",
+			"+OK\r\n+OK\r\n-NOPERM User u has no permissions to run the 'replconf' command\r\n-NOPERM User u has no permissions to run the 'sync' command\r\n"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			c := s.dial()
+			c.t = t
+			c.roundTrip(tt.in+"\r\n", tt.want)
+		})
+	}
+	s.fake.set(func(f *fake) { f.barrierErr = api.ErrNoLeader })
+	c := s.dial()
+	for range 3 { // more than may run at once: a refusal keeps no place
+		c.send("SYNC\r\n")
+		c.expect("-CLUSTERDOWN ")
+		c.readUntil("\r\n")
+	}
+}
+
+// TestSyncSlowReaders: they hold up nobody, only two run at once, and each one that leaves or is
+// killed makes room.
+func TestSyncSlowReaders(t *testing.T) {
+	s := newTestServer(t)
+	c := s.dial()
+	c.roundTrip("SET k old-value\r\n", "+OK\r\n")
+	slow, leaving := s.stall(), s.stall()
+	c.roundTrip("SET k new-value\r\nSYNC\r\n", "+OK\r\n"+syncBusy)
+
+	gone := func() bool { return len(s.shared.Clients.All()) == 2 }
+	leaving.conn.Close()
+	until(t, "the end of the one that has left", gone)
+	s.stall()
+	c.roundTrip("SYNC\r\n", syncBusy)
+	var newest int64
+	for _, other := range s.shared.Clients.All() {
+		newest = max(newest, other.ID())
+	}
+	c.roundTrip(fmt.Sprint("CLIENT KILL ID ", newest, "\r\n"), ":1\r\n")
+	until(t, "the end of the one that was killed", gone)
+
+	if file := s.stall().markedFile(); !strings.Contains(file, "new-value") {
+		t.Errorf("the later file: %q", file)
+	}
+	if file := slow.markedFile(); !strings.Contains(file, "old-value") {
+		t.Errorf("the earlier file: %q", file)
+	}
+}
+
+// TestSyncEndsAtShutdown: a node that stops does not wait for a download.
+func TestSyncEndsAtShutdown(t *testing.T) {
+	s := newTestServer(t)
+	c := s.stall()
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	if err := s.Shutdown(ctx); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the end of the session", func() bool { return len(s.shared.Clients.All()) == 0 })
+	if got := c.rest(); got != "" {
+		t.Errorf("got %q", got)
+	}
+}

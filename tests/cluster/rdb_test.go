@@ -1,0 +1,137 @@
+package cluster
+
+import (
+	"fmt"
+	"net"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/realredis"
+)
+
+// TestRDBFile: the real clients fetch RDB files, and the real servers start from them.
+func TestRDBFile(t *testing.T) {
+	c := proc.StartCluster(t, 3, "--enable-debug-command", "yes")
+	client := c.Client()
+	proc.Fill(t, client, "key", 3000)
+	for _, line := range []string{"RPUSH l a b", "HSET h f v", "SADD s 1 x", "ZADD z 1.5 m", "XADD x * f v", "SET t v EX 100000"} {
+		proc.Must(t, client.Do(ctx, argsOfRDB(line)...).Err())
+	}
+	c.Leader().MustDo("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('answer', function() return 42 end)")
+	for _, ref := range []*realredis.Reference{realredis.Former, realredis.Followed} {
+		t.Run(ref.Name, func(t *testing.T) {
+			cli := cliOf(t, ref)
+			fetch := func(n *proc.Node, option string) *redis.Client {
+				host, port, _ := net.SplitHostPort(n.RESP)
+				path := filepath.Join(t.TempDir(), "got.rdb")
+				runCLI(t, cli, "-h", host, "-p", port, option, path)
+				return startFrom(t, ref, path)
+			}
+			sameDigest := func(what string, real *redis.Client) {
+				if got, want := real.Do(ctx, "DEBUG", "DIGEST").Val(), c.Leader().MustDo("DEBUG", "DIGEST"); got != want {
+					t.Errorf("%s: the real server's digest is %v, ours is %v", what, got, want)
+				}
+			}
+
+			acknowledged, stop := keepCounting(t, client)
+			for range 3 {
+				before := acknowledged.Load()
+				got := fetch(c.Follower(), "--rdb").MGet(ctx, "{n}a", "{n}b").Val()
+				if n, _ := strconv.ParseInt(fmt.Sprint(got[0]), 10, 64); n < before || got[0] != got[1] {
+					t.Errorf("two keys that change together are %v; %d was acknowledged before", got, before)
+				}
+			}
+			stop()
+			sameDigest("a follower", fetch(c.Follower(), "--rdb"))
+			sameDigest("the leader", fetch(c.Leader(), "--rdb"))
+
+			real := fetch(c.Follower(), "--functions-rdb")
+			if answer, keys := real.FCall(ctx, "answer", nil).Val(), real.DBSize(ctx).Val(); answer != int64(42) || keys != 0 {
+				t.Errorf("only functions: the answer is %v, and there are %d keys", answer, keys)
+			}
+
+			dir := t.TempDir()
+			runCLI(t, cli, "--cluster", "backup", c.Follower().RESP, dir)
+			files, _ := filepath.Glob(filepath.Join(dir, "*.rdb"))
+			if len(files) != 1 {
+				t.Fatalf("--cluster backup has written %v", files)
+			}
+			sameDigest("--cluster backup", startFrom(t, ref, files[0]))
+		})
+	}
+}
+
+func argsOfRDB(line string) (args []any) {
+	for word := range strings.FieldsSeq(line) {
+		args = append(args, word)
+	}
+	return args
+}
+
+// keepCounting gives two keys the same rising number until stop is called. It returns after
+// the first write.
+func keepCounting(t *testing.T, client *redis.ClusterClient) (acknowledged *atomic.Int64, stop func()) {
+	acknowledged = new(atomic.Int64)
+	count := func() error {
+		n := acknowledged.Load() + 1
+		err := client.MSet(ctx, "{n}a", n, "{n}b", n).Err()
+		if err == nil {
+			acknowledged.Store(n)
+		}
+		return err
+	}
+	proc.Eventually(t, proc.Patience, "the first write", count)
+	var over atomic.Bool
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		for !over.Load() {
+			_ = count() // it is tried again
+		}
+	})
+	stop = func() {
+		over.Store(true)
+		writer.Wait()
+	}
+	t.Cleanup(stop)
+	return acknowledged, stop
+}
+
+// cliOf is the path of the client that comes with a real server.
+func cliOf(t *testing.T, ref *realredis.Reference) string {
+	if ref == realredis.Former {
+		return redisCLI(t)
+	}
+	path, err := exec.LookPath("valkey-cli")
+	if err != nil {
+		path, err = exec.LookPath("../../.build/valkey/usr/bin/valkey-cli")
+	}
+	if err != nil {
+		realredis.Must(t, fmt.Errorf("%w: make valkey: %w", realredis.ErrUnavailable, err))
+	}
+	return path
+}
+
+func runCLI(t *testing.T, cli string, args ...string) {
+	t.Helper()
+	if out, err := exec.Command(cli, args...).CombinedOutput(); err != nil || strings.Contains(string(out), "error") {
+		t.Fatalf("%s %v: %v\n%s", cli, args, err, out)
+	}
+}
+
+// startFrom starts a real server from an RDB file, and returns a client once it is loaded.
+func startFrom(t *testing.T, ref *realredis.Reference, path string) *redis.Client {
+	t.Helper()
+	server := ref.Run(t, "--dir", filepath.Dir(path), "--dbfilename", filepath.Base(path))
+	client := redis.NewClient(&redis.Options{Network: "unix", Addr: server.Socket})
+	t.Cleanup(func() { client.Close() })
+	proc.Eventually(t, proc.Patience, "the end of loading", func() error { return client.DBSize(ctx).Err() })
+	return client
+}
