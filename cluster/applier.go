@@ -63,7 +63,7 @@ func (a *applier) Apply(l *raft.Log) any {
 	if f == nil {
 		writers = a.outbox.relayed.Claim(b, l.Term)
 	} else if writers = f.writers; slices.ContainsFunc(b.Proposals, hasTicket) {
-		a.relayer.leader.Committed(l.Index)
+		a.relayer.leader.Committed(l.Term, l.Index)
 	}
 	a.outbox.queue.Busy()
 	began := time.Now()

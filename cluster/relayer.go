@@ -67,14 +67,15 @@ func (r *relayer) watch() {
 	for r.ctx.Err() == nil {
 		changed := r.changed.C()
 		_, leads := r.leadership.serving()
+		refusal := r.refusal()
 		switch now, known := r.reign(); {
 		case !f.Wanted():
 		case leads: // so everything of earlier terms is applied here
 			f.Settle()
 			f.Refuse(api.ErrOutdated)
-		case r.refusal() != nil:
+		case refusal != nil:
 			f.Abandon()
-			f.Refuse(r.refusal())
+			f.Refuse(refusal)
 		case known && now.Leader != r.cfg.NodeID:
 			r.follow(now)
 			continue

@@ -25,6 +25,7 @@ type Follower struct {
 	out   atomic.Int64 // len(sent), so that entries cost nothing while it is 0
 
 	mu      sync.Mutex
+	free    sync.Cond         // with mu; no group is being applied any more
 	last    uint64            // guarded by mu; the number of the last ticket
 	order   uint64            // guarded by mu; that of the last group
 	queue   []*group          // guarded by mu; not sent, in the order of their arrival
@@ -73,7 +74,9 @@ const mostBytes = 32 << 20
 
 // NewFollower returns a Follower without proposals.
 func NewFollower(o Options) *Follower {
-	return &Follower{o: o, wake: make(chan struct{}, 1), crowd: gather.New(), last: rand.Uint64(), sent: map[uint64]*group{}}
+	f := &Follower{o: o, wake: make(chan struct{}, 1), crowd: gather.New(), last: rand.Uint64(), sent: map[uint64]*group{}}
+	f.free.L = &f.mu
+	return f
 }
 
 // Submit takes proposals, to be logged in this order. If one is refused, all later ones are too.
@@ -268,6 +271,7 @@ func (f *Follower) Answer(b *entry.Batch, writers []*resp.Writer, err error) {
 			groups++
 		}
 	}
+	f.free.Broadcast()
 	f.mu.Unlock()
 	f.crowd.Expect(groups)
 	for k, done := range dones {

@@ -39,6 +39,7 @@ type Leader struct {
 type intake struct {
 	*Leader
 	feed  Feed
+	term  uint64
 	whole []byte         // what has come of a large proposal
 	open  atomic.Int64   // proposals without an outcome
 	work  sync.WaitGroup // those, and Serve
@@ -65,7 +66,7 @@ func (l *Leader) Serve(ctx context.Context, feed Feed) {
 	if err != nil || r.broken || code != codeHello {
 		return
 	}
-	in := &intake{Leader: l, feed: feed, waiters: map[uint64]*waiter{}}
+	in := &intake{Leader: l, feed: feed, term: term, waiters: map[uint64]*waiter{}}
 	in.work.Add(1)
 	defer in.work.Done()
 	l.replace(in)
@@ -83,6 +84,7 @@ func (l *Leader) Serve(ctx context.Context, feed Feed) {
 	}
 	feed.Close()
 	in.recallAll(false)
+	in.whole = nil // the intake stays until its follower's next feed
 }
 
 // replace makes a feed its follower's only one. It returns when all that came over earlier ones has
@@ -110,11 +112,13 @@ func (l *Leader) busy() (all []*intake) {
 	return all
 }
 
-// Committed tells the followers of an entry that has tickets. Raft would tell them only with the
-// next one, or after some milliseconds.
-func (l *Leader) Committed(index uint64) {
+// Committed tells the followers of an entry of a term that has tickets. Raft would tell them only
+// with the next one, or after some milliseconds.
+func (l *Leader) Committed(term, index uint64) {
 	for _, in := range l.busy() {
-		in.send(codeCommitted, index)
+		if in.term == term { // a follower of an earlier term may have another entry there
+			in.send(codeCommitted, index)
+		}
 	}
 }
 
@@ -146,7 +150,7 @@ func (in *intake) heed(code uint8, body []byte) error {
 		case code == codeGroups:
 			in.submit(groups)
 		case len(groups) == 1 && len(groups[0]) == 1 && len(groups[0][0].Commands) == 1 && len(groups[0][0].Commands[0].Args) > 0:
-			in.wait(groups[0][0])
+			return in.wait(groups[0][0])
 		default:
 			return errMalformed
 		}
@@ -219,8 +223,12 @@ func (in *intake) refuse(number uint64, err error) {
 }
 
 // wait hands a blocking command to the log.
-func (in *intake) wait(p api.Proposal) {
+func (in *intake) wait(p api.Proposal) error {
 	number, w := p.Ticket.Number, new(waiter)
+	if in.find(number) != nil { // nobody could take the first one back
+		return errMalformed
+	}
+	p.Waits = true // so it has a reply here, even if it is logged like any other command
 	p.Done = func(reply []byte, err error) {
 		in.waiting.Lock()
 		delete(in.waiters, number)
@@ -241,7 +249,7 @@ func (in *intake) wait(p api.Proposal) {
 	in.waiting.Unlock()
 	if p.Users < in.users.Load() {
 		p.Done(nil, api.ErrOutdated)
-		return
+		return nil
 	}
 	takeBack := in.log.Wait(p)
 	in.waiting.Lock()
@@ -251,14 +259,18 @@ func (in *intake) wait(p api.Proposal) {
 	if outdated {
 		takeBack()
 	}
+	return nil
+}
+
+func (in *intake) find(number uint64) *waiter {
+	in.waiting.Lock()
+	defer in.waiting.Unlock()
+	return in.waiters[number]
 }
 
 // recall takes a blocking command back. Only Serve calls it, as it does wait.
 func (in *intake) recall(number uint64) {
-	in.waiting.Lock()
-	w := in.waiters[number]
-	in.waiting.Unlock()
-	if w != nil {
+	if w := in.find(number); w != nil {
 		w.takeBack()
 	}
 }

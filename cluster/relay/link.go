@@ -216,7 +216,11 @@ func (l *link) receive(ctx context.Context) {
 func (l *link) refused(number uint64, err error) {
 	var ended outcomes
 	l.mu.Lock()
-	if g, i := l.findLocked(number); g != nil {
+	g, i := l.findLocked(number)
+	for ; g != nil && g.applying; g, i = l.findLocked(number) { // the Machine has the client's commands
+		l.free.Wait()
+	}
+	if g != nil {
 		ended = l.endLocked(ended, g, i, err)
 	}
 	l.mu.Unlock()
