@@ -36,6 +36,7 @@ func (r *reader) followerRound(rd *round) error {
 		answer, _ = r.askLeader(ctx, kindReadIndex, binary.LittleEndian.AppendUint64(nil, uint64(wanted)))
 	}
 	if len(answer) != 24 {
+		raise(&r.wanted, wanted) // its reader joins the next round
 		return errRound
 	}
 	rd.term, rd.index = binary.LittleEndian.Uint64(answer), binary.LittleEndian.Uint64(answer[8:])
@@ -103,6 +104,9 @@ func (r *reader) answerAtOnce(req []byte) []byte {
 	}
 	if now, ok := r.leadership.serving(); !ok || now != term {
 		return nil
+	}
+	if r.applied.index.Load() >= index { // it may be a configuration, which a snapshot's state does not count
+		index = r.machine.Applied().Index
 	}
 	return r.indexAnswer(term, index)
 }

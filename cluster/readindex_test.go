@@ -1,0 +1,115 @@
+package cluster
+
+import (
+	"encoding/binary"
+	"testing"
+
+	"github.com/raftkv/raftkv/cluster/api"
+)
+
+// othersOf returns the nodes besides one.
+func othersOf(nodes []*testNode, one *testNode) (others []*testNode) {
+	for _, tn := range nodes {
+		if tn != one {
+			others = append(others, tn)
+		}
+	}
+	return others
+}
+
+// atOnce returns the index that a node gives to a follower whose term is that far from its own.
+func (tn *testNode) atOnce(follower string, later int) (index uint64, answers bool) {
+	term := tn.raft.Load().CurrentTerm() + uint64(later)
+	answer := tn.reader.answerAtOnce(append(binary.LittleEndian.AppendUint64(nil, term), follower...))
+	if len(answer) != 24 {
+		return 0, false
+	}
+	return binary.LittleEndian.Uint64(answer[8:]), true
+}
+
+func TestAnswerAtOnce(t *testing.T) {
+	nodes := trio(t)
+	learner := newNode(t, "n4")
+	learner.run(t, "n4")
+	addMember(t, nodes[0], api.JoinRequest{ID: "n4", Raft: learner.addr, Learner: true})
+	leader := leaderOf(t, nodes)
+	leader.write(t, "SET k v")
+	written, others := leader.machine.Applied().Index, othersOf(nodes, leader)
+	voter := others[0].cfg.NodeID
+	eventually(t, "a voter gets an index", func() bool {
+		index, ok := leaderOf(t, nodes).atOnce(othersOf(nodes, leaderOf(t, nodes))[0].cfg.NodeID, 0)
+		if ok && index < written {
+			t.Fatalf("index %d after a write at %d", index, written)
+		}
+		return ok
+	})
+	for _, tt := range []struct {
+		name     string
+		asked    *testNode
+		follower string
+		later    int
+	}{
+		{"a later term", leader, voter, 1},
+		{"an earlier term", leader, voter, -1},
+		{"a learner", leader, "n4", 0},
+		{"no member", leader, "n9", 0},
+		{"nobody", leader, "", 0},
+		{"the leader itself", leader, leader.cfg.NodeID, 0},
+		{"a follower is asked", others[1], voter, 0},
+	} {
+		if _, ok := tt.asked.atOnce(tt.follower, tt.later); ok {
+			t.Errorf("%s: there is an answer", tt.name)
+		}
+	}
+	if got := learner.read(t, "GET k"); got != "$1\r\nv\r\n" {
+		t.Errorf("the learner reads %q", got)
+	}
+
+	fourth := newNode(t, "n5")
+	fourth.run(t, "n5")
+	addMember(t, leader, api.JoinRequest{ID: "n5", Raft: fourth.addr})
+	leader = leaderOf(t, append(nodes, fourth))
+	eventually(t, "four vote", func() bool { return len(leader.voters()) == 4 })
+	if _, ok := leader.atOnce(othersOf(nodes, leader)[0].cfg.NodeID, 0); ok {
+		t.Error("two of four voters are taken for a majority")
+	}
+}
+
+// The last entry of an idle cluster may be a configuration. A node that starts from a snapshot does
+// not apply that again, so it must not be told to wait for it.
+func TestFollowerReadsAfterASnapshotOfAConfiguration(t *testing.T) {
+	nodes := trio(t)
+	leader := leaderOf(t, nodes)
+	leader.write(t, "SET k v")
+	follower := othersOf(nodes, leader)[0]
+	id := follower.cfg.NodeID
+	r := leader.raft.Load()
+	for _, s := range leader.servers() {
+		if string(s.ID) == id {
+			must(t, r.AddVoter(s.ID, s.Address, 0, adminWait).Error())
+		}
+	}
+	must(t, follower.awaitApplied(background(t), r.LastIndex()))
+	must(t, follower.Snapshot(background(t)))
+	follower.stop(t)
+	follower.run(t, id)
+	eventually(t, "it votes", follower.claims.Votes)
+	if got := follower.read(t, "GET k"); got != "$1\r\nv\r\n" {
+		t.Errorf("got %q", got)
+	}
+}
+
+// A reader that waits for a key to expire gets through a change of leaders.
+func TestWantedTimeOutlastsARound(t *testing.T) {
+	nodes := trio(t)
+	nodes[2].read(t, "GET k")
+	nodes[0].stop(t)
+	nodes[1].stop(t)
+	r := nodes[2].reader
+	wanted := r.machine.Now() + 60_000
+	raise(&r.wanted, wanted)
+	if r.followerRound(new(round)) == nil {
+		t.Fatal("a round has succeeded without a leader")
+	}
+	eventually(t, "the time is still wanted", func() bool { return r.wanted.Load() == wanted })
+}
