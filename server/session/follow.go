@@ -95,7 +95,7 @@ func (g *segment) readHere(it *item) {
 	}
 	w := g.s.out.w
 	mark := w.Mark()
-	if err := g.s.readAt(&p, g.now.now, w); err != nil {
+	if err := g.readAtLevel(&p, g.now.now, w); err != nil {
 		g.fail(it, err)
 	} else if reply := w.Bytes()[mark:]; mayHoldError(reply) {
 		g.oneReply(it.decl, it.witness(0), reply)

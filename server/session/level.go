@@ -28,8 +28,9 @@ func (s *Session) ReadAt(l api.Level, args [][]byte) error {
 	}
 	defer s.SetLevel(s.Level())
 	s.SetLevel(l)
-	s.handle(args)
-	s.segment.flush()
+	if s.handle(args); s.segment.parked == nil { // one that waits has run already
+		s.segment.flush()
+	}
 	return nil
 }
 
@@ -67,6 +68,18 @@ func (g *segment) awaitLevel(anywhere bool) (now int64, err error) {
 	}
 	g.reading = api.Reading{}
 	return g.s.barrier(anywhere)
+}
+
+// readAtLevel reads at the time that awaitLevel gave. If a key has expired by then and the log does
+// not say so, a local read goes by the log's time.
+func (g *segment) readAtLevel(p *api.Content, now int64, w *resp.Writer) error {
+	if g.level.Kind != Unbounded {
+		return g.s.readAt(p, now, w)
+	}
+	if g.s.Machine.Read(p, now, w) == nil {
+		return nil
+	}
+	return g.s.Machine.Read(p, 0, w)
 }
 
 // barrier waits until all is applied here that was acknowledged before.

@@ -39,7 +39,7 @@ func (g *segment) read(ps []api.Proposal) {
 func (g *segment) readItem(it *item, p *api.Content, now int64) error {
 	w := g.s.out.w
 	mark := w.Mark()
-	err := g.s.readAt(p, now, w)
+	err := g.readAtLevel(p, now, w)
 	if err == nil {
 		g.replied(it, w.Bytes()[mark:])
 	}
@@ -55,7 +55,7 @@ func (g *segment) readTransaction(it *item, p *api.Content, now int64) {
 		return
 	}
 	w := resp.NewWriter(it.proto, nil)
-	if err := g.s.readAt(p, now, w); err != nil {
+	if err := g.readAtLevel(p, now, w); err != nil {
 		g.refuse(it, err)
 		return
 	}

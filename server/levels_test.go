@@ -1,0 +1,67 @@
+package server
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// TestLevels: which reads of a follower need the leader, and what the client is told of them.
+func TestLevels(t *testing.T) {
+	const ok, null = "+OK\r\n", "$-1\r\n"
+	for _, tt := range []struct {
+		name     string
+		age      time.Duration
+		in       []string
+		want     string
+		barriers int
+		last     string
+		lastAge  int
+	}{
+		{"linearizable", 0, []string{"GET k"}, null, 1, "linearizable", 0},
+		{"within the bound", time.Second, []string{"RAFT.LEVEL BOUNDED 1000", "GET k"}, ok + null, 0, "bounded", 1000},
+		{"past the bound", time.Second + 1, []string{"RAFT.LEVEL BOUNDED 1000", "GET k"}, ok + null, 1, "linearizable", 0},
+		{"of unknown age", -1, []string{"RAFT.READ BOUNDED 1000 GET k"}, null, 1, "linearizable", 0},
+		{"local", time.Hour + 1, []string{"RAFT.READ LOCAL GET k"}, null, 0, "local", 3_600_001},
+		{"local of unknown age", -1, []string{"RAFT.READ LOCAL GET k"}, null, 0, "local", -1},
+		{"for one command", 0, []string{"GET k", "RAFT.READ LOCAL GET k", "GET k"}, null + null + null, 2, "linearizable", 0},
+		{"not for earlier commands", 0, []string{"GET k", "RAFT.LEVEL LOCAL"}, null + ok, 1, "linearizable", 0},
+		{"not for WATCH", 0, []string{"RAFT.LEVEL LOCAL", "WATCH k", "GET k"}, ok + ok + null, 1, "local", 0},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			s := forwarding(t)
+			s.fake.set(func(f *fake) { f.age = tt.age })
+			c := s.dial()
+			c.roundTrip(inline(tt.in...), tt.want)
+			s.fake.set(func(f *fake) {
+				if f.followers != tt.barriers {
+					t.Errorf("%d barriers, want %d", f.followers, tt.barriers)
+				}
+			})
+			c.send("RAFT.LEVEL\r\n")
+			c.readUntil("last_read_level\r\n")
+			c.expect(fmt.Sprintf("$%d\r\n%s\r\n$16\r\nlast_read_age_ms\r\n:%d\r\n", len(tt.last), tt.last, tt.lastAge))
+		})
+	}
+}
+
+// Only the leader can let a key expire, and a local read does not ask it.
+func TestLocalReadOfAKeyThatIsDue(t *testing.T) {
+	for _, active := range []string{"1", "0"} {
+		s := newTestServer(t, allowDebug)
+		c := s.dial()
+		c.roundTrip("DEBUG SET-ACTIVE-EXPIRE "+active+"\r\n", "+OK\r\n")
+		c.roundTrip("SET k v PX 100\r\n", "+OK\r\n")
+		s.fake.set(func(f *fake) { f.leader, f.self, f.now = node2, false, f.now+1000 })
+		c.roundTrip("RAFT.READ LOCAL GET k\r\n", "$1\r\nv\r\n")
+		c.roundTrip("RAFT.READ BOUNDED 10 GET k\r\n", "$-1\r\n")
+	}
+}
+
+func TestReadAtALevelMayWait(t *testing.T) {
+	s := newTestServer(t)
+	c := s.dial()
+	s.blocks(c, "RAFT.READ LOCAL XREAD BLOCK 0 STREAMS s 0\r\n")
+	s.dial().roundTrip("XADD s 1-0 f v\r\n", "$3\r\n1-0\r\n")
+	c.roundTrip("", "*1\r\n*2\r\n$1\r\ns\r\n*1\r\n*2\r\n$3\r\n1-0\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n")
+}
