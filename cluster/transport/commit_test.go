@@ -1,0 +1,126 @@
+package transport
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/hashicorp/raft"
+)
+
+// library plays the main loop of node2, which follows node1.
+type library struct {
+	t            *testing.T
+	leader, here *Transport
+}
+
+// append has node1 send entries of a term, up to an index. stores says whether node2 takes them.
+func (l library) append(term, last, commit uint64, stores bool) {
+	l.t.Helper()
+	req := &raft.AppendEntriesRequest{
+		RPCHeader: l.leader.header(), Term: term, LeaderCommitIndex: commit,
+		PrevLogEntry: last - 1, PrevLogTerm: 1, Entries: []*raft.Log{{Index: last, Term: term}},
+	}
+	done := make(chan error, 1)
+	requests := l.here.Raft().Consumer()
+	go func() { done <- l.leader.Raft().AppendEntries("node2", "node2", req, new(raft.AppendEntriesResponse)) }()
+	rpc := <-requests
+	if got := rpc.Command.(*raft.AppendEntriesRequest); len(got.Entries) == 0 {
+		l.t.Fatalf("the library is told %s", describe(rpc))
+	}
+	rpc.Respond(&raft.AppendEntriesResponse{Success: stores}, nil)
+	if err := <-done; err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+// has waits until the stream has noted what was stored.
+func (l library) has(term, last uint64) {
+	l.t.Helper()
+	c := &l.here.Raft().(*raftTransport).commits
+	wait(l.t, "the entry is noted", func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.next.Term == term && c.next.PrevLogEntry == last
+	})
+}
+
+func describe(rpc raft.RPC) string {
+	r := rpc.Command.(*raft.AppendEntriesRequest)
+	return fmt.Sprintf("%s in %d: %d after %d of %d", r.ID, r.Term, r.LeaderCommitIndex, r.PrevLogEntry, r.PrevLogTerm)
+}
+
+// tell calls Committed, and checks what the library gets; "" is nothing.
+func (l library) tell(term, index uint64, want string) {
+	l.t.Helper()
+	ctx, done, got := soon(l.t), make(chan struct{}), ""
+	go func() {
+		defer close(done)
+		l.here.Committed(ctx, term, index)
+	}()
+	if want != "" { // the stream may be the one that tells
+		got = l.next()
+	}
+	select {
+	case rpc := <-l.here.Raft().Consumer():
+		got += describe(rpc)
+	case <-done:
+	}
+	if got != want {
+		l.t.Fatalf("index %d of term %d: the library is told %q, want %q", index, term, got, want)
+	}
+}
+
+func (l library) next() string {
+	select {
+	case rpc := <-l.here.Raft().Consumer():
+		return describe(rpc)
+	case <-soon(l.t).Done():
+		return ""
+	}
+}
+
+func TestCommitted(t *testing.T) {
+	_, n1, n2 := pair(t)
+	l := library{t, n1, n2}
+	l.tell(2, 4, "") // nothing has come from that leader
+	l.append(2, 5, 4, true)
+	l.has(2, 5)
+	l.tell(2, 4, "") // no news
+	l.tell(2, 7, "node1 in 2: 5 after 5 of 2")
+	l.tell(2, 7, "")
+
+	l.append(2, 6, 5, false)
+	l.append(2, 8, 5, true)
+	if got, want := l.next(), "node1 in 2: 7 after 8 of 2"; got != want {
+		t.Fatalf("with the entry the library is told %q, want %q", got, want)
+	}
+
+	// The next leader may have another entry at 8.
+	l.tell(3, 8, "")
+	l.append(3, 6, 6, true)
+	l.has(3, 6)
+	l.tell(2, 20, "")
+	l.append(3, 9, 6, true)
+	if got, want := l.next(), "node1 in 3: 8 after 9 of 3"; got != want {
+		t.Fatalf("in the next term the library is told %q, want %q", got, want)
+	}
+}
+
+// What a leader has committed says nothing of the entries of a later one.
+func TestCommittedOfAnEarlierTerm(t *testing.T) {
+	_, n1, n2 := pair(t)
+	l := library{t, n1, n2}
+	l.append(3, 5, 4, true)
+	l.has(3, 5)
+	l.tell(2, 5, "")
+}
+
+func TestCommittedIsNoSignOfLife(t *testing.T) {
+	_, n1, n2 := pair(t)
+	l := library{t, n1, n2}
+	l.append(2, 5, 4, true)
+	l.has(2, 5)
+	n1.Close()
+	wait(t, "the leader is missed", func() bool { return !n2.Linked("node1") })
+	l.tell(2, 5, "")
+}
