@@ -87,6 +87,7 @@ func TestWhatIsNotResubmitted(t *testing.T) {
 type slowBarrier struct {
 	*fake
 	armed, entered atomic.Bool
+	waits          atomic.Int32 // calls of Wait
 	released       context.Context
 	release        func()
 }
@@ -97,6 +98,11 @@ func (b *slowBarrier) FollowerBarrier(ctx context.Context) (int64, error) {
 		<-b.released.Done()
 	}
 	return b.fake.FollowerBarrier(ctx)
+}
+
+func (b *slowBarrier) Wait(p api.Proposal) (takeBack func()) {
+	b.waits.Add(1)
+	return b.fake.Wait(p)
 }
 
 func withSlowBarrier(t *testing.T) (*testServer, *slowBarrier) {
@@ -124,6 +130,9 @@ func TestPermissionsAreCheckedAgain(t *testing.T) {
 		admin.roundTrip("ACL SETUSER u -"+word+"\r\n", "+OK\r\n")
 		slow.release()
 		c.expect("-NOPERM")
+		if slow.waits.Load() > 1 { // it could be served before it is taken back
+			t.Error("it has waited again")
+		}
 		admin.roundTrip("LLEN l\r\n", ":1\r\n")
 	}
 }

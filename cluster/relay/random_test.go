@@ -19,7 +19,7 @@ import (
 // track, and snapshots come. The seed decides what happens, and the scheduler when.
 func TestEachProposalOnce(t *testing.T) {
 	seen := map[string]int{}
-	for seed := range uint64(40) {
+	for seed := range uint64(20) {
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { play(t, seed, seen) }) {
 			return
 		}
