@@ -105,12 +105,3 @@ func await[T any](t testing.TB, what string, c <-chan T) (v T) {
 	}
 	return v
 }
-
-func until(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(30 * time.Second); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("waited in vain until %s", what)
-		}
-	}
-}
