@@ -94,7 +94,7 @@ func cmdWaitAOF(s caller, args [][]byte, w *resp.Writer) error {
 // follows says whether another node leads, and the client should ask that one.
 func (s caller) follows() bool {
 	_, self, known := s.Replicator.Leader()
-	return known && !self && !s.Forwards()
+	return known && !self && !s.Relays()
 }
 
 // waitTimeout reads a timeout in milliseconds. As in Redis, the end of the wait must be a
@@ -117,7 +117,7 @@ func (s caller) waitTimeout(arg []byte) (time.Duration, error) {
 // is false and the connection is closed, as that of every blocked client.
 func (s caller) awaitHolders(want int64, timeout time.Duration) (n int, answers bool, err error) {
 	index := s.LastWrite()
-	if s.Forwards() {
+	if s.Relays() {
 		return s.askHolders(index, int(min(want, math.MaxInt32)), timeout)
 	}
 	if n, err = s.srv.Cluster.Holders(index); err != nil {

@@ -117,7 +117,7 @@ func (g *segment) unpark(why Ending) {
 		g.wait.end()
 		if why == TimedOut {
 			// Another node may lead by now, and have what the client waits for.
-			if _, err := s.barrier(s.relays()); err != nil {
+			if _, err := s.barrier(s.Relays()); err != nil {
 				why = Gone
 			} else if s.found(&ps[0].Proposal) {
 				// The log was slower than the timeout, which only counts for who finds nothing.

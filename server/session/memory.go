@@ -46,7 +46,7 @@ func (s *Session) limitsMemory() bool {
 		return false
 	}
 	_, self, known := s.Replicator.Leader()
-	return self || !known || s.relays()
+	return self || !known || s.Relays()
 }
 
 // afford admits a data command, or refuses it with Redis's error if there is no memory.

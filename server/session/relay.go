@@ -17,8 +17,8 @@ import (
 // election, or for a command that waits another change of users.
 const mostTries = 16
 
-// relays says whether the session's writes are done on any node. Older programs cannot log them.
-func (s *Session) relays() bool {
+// Relays says whether the session's writes are done on any node. Older programs cannot log them.
+func (s *Session) Relays() bool {
 	if !s.Forwards() {
 		return false
 	}
@@ -28,7 +28,7 @@ func (s *Session) relays() bool {
 
 // runsHere says whether a follower answers a data command with keys, instead of naming the leader.
 func (s *Session) runsHere(decl *spec.Command) bool {
-	return s.relays() || decl.Kind != spec.Write && s.readsHere()
+	return s.Relays() || decl.Kind != spec.Write && s.readsHere()
 }
 
 // misdirected says whether proposals were not done only because this node was mistaken about the
@@ -54,7 +54,7 @@ func (g *segment) catchUp() (leads bool, err error) {
 func (g *segment) resubmit(ps []api.Proposal) {
 	for range mostTries {
 		first, err := g.wait.failure()
-		if !misdirected(err) || !g.s.relays() {
+		if !misdirected(err) || !g.s.Relays() {
 			return
 		}
 		leads, err := g.catchUp()
@@ -77,7 +77,7 @@ func (g *segment) resubmit(ps []api.Proposal) {
 // does not, the result says what to answer, with why; or the command is answered already.
 func (g *segment) rewait(b *blocked, why *Ending) (waits bool) {
 	s, r := g.s, &g.wait.results[0]
-	if !misdirected(r.err) || !s.relays() {
+	if !misdirected(r.err) || !s.Relays() {
 		return false
 	}
 	if g.tries++; s.Now().Sub(b.start) > time.Second {

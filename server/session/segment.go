@@ -188,7 +188,7 @@ func (g *segment) run() {
 		here = false
 	case !self && g.level.Kind != api.Linearizable && !g.changes(): // it must not need the leader
 		here = false
-	case !self && g.s.relays():
+	case !self && g.s.Relays():
 		here, g.relayed, g.revision = true, true, g.s.Users.Revision()
 		g.recheck(0)
 	case here:
@@ -226,7 +226,7 @@ func (g *segment) settle() error {
 	if g.s.remote || g.s.Replicator.Settled() {
 		return nil
 	}
-	if _, err := g.s.barrier(g.s.relays()); err != nil {
+	if _, err := g.s.barrier(g.s.Relays()); err != nil {
 		return err
 	}
 	g.recheck(0)
