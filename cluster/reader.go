@@ -248,5 +248,8 @@ func (r *reader) freshness(renew time.Duration) (api.Freshness, error) {
 	default:
 		r.following.begin()
 	}
+	if faults.On(faults.IgnoreBound) {
+		f.Age = min(f.Age, 0)
+	}
 	return f, nil
 }

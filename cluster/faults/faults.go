@@ -27,4 +27,9 @@ const (
 	LoseElement Switch = "lose-element"
 	// DoubleElement gives some clients that waited what another one got before.
 	DoubleElement Switch = "double-element"
+	// NoFence makes a follower take what it has sent for lost as soon as its feed ends. It does not
+	// wait for the next fence, which would tell.
+	NoFence Switch = "no-fence"
+	// IgnoreBound makes a node take its state for new, so a bounded read gets it however old it is.
+	IgnoreBound Switch = "ignore-bound"
 )

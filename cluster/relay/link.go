@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/batch"
+	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/fsm/pieces"
 )
 
@@ -49,6 +50,9 @@ func (f *Follower) Follow(ctx context.Context, feed Feed, term uint64) error {
 		return err
 	}
 	f.Settle()
+	if faults.On(faults.NoFence) {
+		defer f.Settle()
+	}
 	f.setLink(l)
 	defer f.setLink(nil)
 	for l.send() == nil {

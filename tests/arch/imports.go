@@ -58,7 +58,7 @@ var rooms = []room{
 	{"cluster/offline", []string{"cluster/datadir", "cluster/logstore", "cluster/transport", "fsm", "fsm/entry", "fsm/system"}},
 	{"cluster/pace", nil},
 	{"cluster/pulse", nil},
-	{"cluster/relay", []string{"cluster/api", "cluster/batch", "cluster/gather", "fsm/entry", "fsm/pieces", "resp"}},
+	{"cluster/relay", []string{"cluster/api", "cluster/batch", "cluster/faults", "cluster/gather", "fsm/entry", "fsm/pieces", "resp"}},
 	{"cluster/spool", []string{"cluster/datadir", "fsm"}},
 	{"cluster/transport", nil},
 	{"cluster/waiting", []string{"cluster/api", "fsm"}},
