@@ -167,10 +167,10 @@ func (r *run) close() {
 func places(f *fleet.Fleet) (all []workload.Place) {
 	names := map[string]string{}
 	for _, n := range f.Nodes {
-		names[n.RESPAddr()] = n.Name
+		names[n.RESPAddr()], names[n.ForwardAddr()] = n.Name, n.Name
 	}
 	for _, n := range f.Nodes {
-		all = append(all, workload.Place{Side: n.Side, Own: n.RESPAddr(), Names: names, Addrs: f.RESPAddrs()})
+		all = append(all, workload.Place{Side: n.Side, Own: n.RESPAddr(), Forward: n.ForwardAddr(), Names: names, Addrs: f.RESPAddrs()})
 	}
 	return all
 }

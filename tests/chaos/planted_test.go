@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/tests/chaos/check"
 	"github.com/raftkv/raftkv/tests/chaos/workload"
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
@@ -23,24 +24,31 @@ func TestPlantedBugsAreFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct {
-		bug    string
-		faults []string
+		bug     string
+		faults  []string
+		only    check.Workload // if one is enough, the run is shorter
+		finding string         // what the summary must say then
 	}{
-		{"ack-before-disk", []string{"kill-all"}},
-		{"drop-tail", []string{"kill-leader", "transfer"}},
-		{"local-clock", []string{"clock-forward", "clock-back", "transfer"}},
-		{"lose-element", []string{"transfer"}},
-		{"double-element", []string{"transfer"}},
+		{bug: "ack-before-disk", faults: []string{"kill-all"}},
+		{bug: "drop-tail", faults: []string{"kill-leader", "transfer"}},
+		{bug: "local-clock", faults: []string{"clock-forward", "clock-back", "transfer"}},
+		{bug: "lose-element", faults: []string{"transfer"}},
+		{bug: "double-element", faults: []string{"transfer"}},
+		{"no-fence", []string{"deafen-follower"}, check.Appends, "PHANTOM: append"},
+		{"ignore-bound", []string{"deafen-follower"}, check.Levels, "beyond its bound"},
 	} {
 		t.Run(tt.bug, func(t *testing.T) {
 			const tries = 3
 			start := time.Now()
 			for seed := uint64(1); seed <= tries; seed++ {
-				found := plantedRun(t, Options{
+				opts := Options{
 					Binary: os.Getenv(proc.FaultsEnv), Dir: t.TempDir(), Nodes: 3, Seed: seed, Duration: 12 * time.Second,
 					Workloads: workload.All, Faults: tt.faults, Short: true, Planted: tt.bug, Out: output{t},
-				})
-				if found != "" {
+				}
+				if tt.only != "" {
+					opts.Workloads, opts.Duration, opts.RightClocks = []check.Workload{tt.only}, 4*time.Second, true
+				}
+				if found, summary := plantedRun(t, opts); found != "" && strings.Contains(summary, tt.finding) {
 					t.Logf("found with seed %d, %.0f s after the start: %s", seed, time.Since(start).Seconds(), found)
 					return
 				}
@@ -51,8 +59,8 @@ func TestPlantedBugsAreFound(t *testing.T) {
 }
 
 // plantedRun returns, as one line, the violations that the history, the audit or the
-// comparison of the nodes found.
-func plantedRun(t *testing.T, opts Options) string {
+// comparison of the nodes found; and the run's summary.
+func plantedRun(t *testing.T, opts Options) (violations, summary string) {
 	t.Helper()
 	r, err := begin(opts)
 	if err != nil {
@@ -76,5 +84,5 @@ func plantedRun(t *testing.T, opts Options) string {
 			}
 		}
 	}
-	return strings.ReplaceAll(strings.Join(found, "; "), "\n", " ")
+	return strings.ReplaceAll(strings.Join(found, "; "), "\n", " "), res.Summary
 }

@@ -82,8 +82,8 @@ const (
 	worthTelling = time.Second
 )
 
-// awaitService waits until a client on every side gets a write through, every node answers a
-// linearizable read, and messages reach all nodes. It says whether this happened.
+// awaitService waits until a client on every side gets a write through, every node forwards one and
+// answers a linearizable read, and messages reach all nodes. It says whether this happened.
 func (r *run) awaitService(s nemesis.Step) bool {
 	start := time.Now()
 	errs := make([]error, len(r.env.Places)+1) // the last is of messages
@@ -92,6 +92,8 @@ func (r *run) awaitService(s nemesis.Step) bool {
 		asking.Go(func() {
 			session := workload.NewSession(r.rec, place, workload.Plain)
 			defer session.Close()
+			staying := workload.NewSession(r.rec, place, workload.Forwarded)
+			defer staying.Close()
 			var last error
 			errs[i] = proc.Poll(r.settle, func() (err error) {
 				defer func() { last = cmp.Or(err, last) }()
@@ -99,6 +101,9 @@ func (r *run) awaitService(s nemesis.Step) bool {
 				defer cancel()
 				if err := session.Works(ctx, fmt.Sprintf("probe:%d", i)); err != nil {
 					return fmt.Errorf("clients next to %s: %w", r.fleet.Nodes[i].Name, err)
+				}
+				if err := staying.Works(ctx, fmt.Sprintf("probe:%d", i)); err != nil {
+					return fmt.Errorf("clients that stay at %s: %w", r.fleet.Nodes[i].Name, err)
 				}
 				if err := r.fleet.Nodes[i].Ready(); err != nil {
 					return fmt.Errorf("%s: %w", r.fleet.Nodes[i].Name, err)

@@ -172,9 +172,9 @@ func (a *auditor) key(name string, k *auditKey) {
 		f := Finding{Workload: k.workload, Key: name, Node: node}
 		switch k.workload {
 		case Queue, Groups: // their own checkers know what must be there
-		case Counter:
+		case Counter, Once:
 			a.counter(f, k.writes, v)
-		case Appends, ListAppend:
+		case Appends, ListAppend, Levels:
 			a.tokens(f, k.writes, v)
 		default:
 			a.value(f, k.writes, v)

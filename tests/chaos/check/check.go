@@ -52,6 +52,8 @@ type Report struct {
 	Deliveries []DeliveryReport
 	Took       time.Duration // elapsed time
 	Outcome    map[Workload]map[Outcome]int
+	Forwarded  Forwarding
+	Repeated   int // operations that were sent again although they may have been done
 }
 
 // Check looks for an order of the operations of each key that explains all results,
@@ -84,6 +86,7 @@ func Check(ctx context.Context, h *History, perKey time.Duration) *Report {
 	checkKeys(ctx, report.Keys, bounds, perKey)
 	report.Txns = CheckTxns(txns)
 	report.Deliveries = checkDeliveries(delivered, h)
+	report.Forwarded = countForwarded(h)
 	report.Took = time.Since(began)
 	return report
 }
@@ -93,6 +96,9 @@ func (r *Report) count(op Op) {
 		r.Outcome[op.Workload] = make(map[Outcome]int)
 	}
 	r.Outcome[op.Workload][op.Outcome]++
+	if op.Repeats > 0 {
+		r.Repeated++
+	}
 }
 
 // checkKeys checks as many keys at a time as there are processors.

@@ -21,7 +21,7 @@ func (r DeliveryReport) String() string {
 }
 
 // deliveries are the workloads that are checked as a whole, and how. Each checker is a pure
-// function. Locks and limits are delivered, too.
+// function. Locks, limits and old values are delivered, too.
 var deliveries = map[Workload]func(*scene) DeliveryReport{
 	Queue:    checkQueues,
 	Groups:   checkGroups,
@@ -29,6 +29,7 @@ var deliveries = map[Workload]func(*scene) DeliveryReport{
 	Cached:   checkCached,
 	Locks:    checkLocks,
 	Limits:   checkLimits,
+	Levels:   checkLevels,
 }
 
 // scene is a workload's part of a history.

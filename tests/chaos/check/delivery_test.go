@@ -34,7 +34,7 @@ type delivery struct {
 
 // TestDeliveries shows the checkers histories that are right, and each violation.
 func TestDeliveries(t *testing.T) {
-	for _, tt := range slices.Concat(queueCases(), groupCases(), messageCases(), cachedCases(), lockCases(), limitCases()) {
+	for _, tt := range slices.Concat(queueCases(), groupCases(), messageCases(), cachedCases(), lockCases(), limitCases(), levelCases()) {
 		t.Run(string(tt.ops[0].Workload)+"/"+tt.name, func(t *testing.T) {
 			h := NewHistory(Meta{})
 			for _, op := range tt.ops {

@@ -24,7 +24,7 @@ func modelOf(w Workload, bounds TTLBounds) (model, bool) {
 	switch w {
 	case Register:
 		return registerModel(), true
-	case Counter:
+	case Counter, Once:
 		return counterModel(), true
 	case Appends:
 		return appendModel(), true
@@ -138,7 +138,9 @@ func (o *Op) request() string {
 	if o.Arg != "" {
 		text += " " + o.Arg
 	}
-	if o.TTL > 0 {
+	if o.Kind == Bounded {
+		text += " within " + o.TTL.String()
+	} else if o.TTL > 0 {
 		text += fmt.Sprintf(" PX %d", o.TTL.Milliseconds())
 	}
 	return text
@@ -155,6 +157,8 @@ func (o *Op) reply() string {
 		return "OK"
 	case Get, GetSet, Pop, Move, Add, Deliver, Tail, Claim, Listen, Recall:
 		return clip(o.Result.String())
+	case Bounded, Local:
+		return fmt.Sprintf("%s, %d bytes, age %v", clip(o.Result.String()), len(o.Result.Text), o.Age)
 	case LRange:
 		return fmt.Sprint(o.Result.List)
 	case Txn:

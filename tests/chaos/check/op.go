@@ -40,6 +40,11 @@ const (
 	Limits Workload = "limits"
 	// Cached has values that clients keep in their memory: Set, Del, Recall. See cached.go.
 	Cached Workload = "cached"
+	// Levels has strings that only grow, and readers that accept old ones: Append, Get, Bounded,
+	// Local. All tokens differ and have the same width. Each client is one connection. See levels.go.
+	Levels Workload = "levels"
+	// Once is a Counter whose clients send an increment again until they have its reply.
+	Once Workload = "once"
 )
 
 // Kind is what an operation does.
@@ -80,6 +85,8 @@ const (
 	Publish Kind = "PUBLISH" // Arg: a token. Result: not looked at
 	Listen  Kind = "LISTEN"  // a subscription from its beginning to its end: Keys: the channels; Ready: when it was confirmed. Result: List of the tokens that came
 	Recall  Kind = "RECALL"  // a read from the client's own memory: Ready: when the value was fetched; TTL: how old it may be. Result: Text or Nil
+	Bounded Kind = "BOUNDED" // a GET at that level: TTL: the bound; Age. Result: Text or Nil
+	Local   Kind = "LOCAL"   // a GET at that level: Age. Result: Text or Nil
 )
 
 // Outcome is what a client knows about its operation.
@@ -127,7 +134,7 @@ type Step struct {
 type Op struct {
 	ID       int           `json:"id"`             // given by Record: its place in the history
 	Client   int           `json:"client"`         // who asked; a client has one operation at a time
-	Node     string        `json:"node,omitempty"` // who answered, as far as known: for the pictures only
+	Node     string        `json:"node,omitempty"` // who answered, as far as known
 	Workload Workload      `json:"workload"`
 	Kind     Kind          `json:"kind"`
 	Key      string        `json:"key,omitempty"`
@@ -144,6 +151,13 @@ type Op struct {
 	Ready    int64         `json:"ready,omitempty"` // only the kinds that say so; ns since the history began
 	// Broken says why a call that may wait has no reply; "" where it has one.
 	Broken Broken `json:"broken,omitempty"`
+	// Age is how old the node said that its state was at most; negative if it did not know. Only
+	// the kinds that say so have one.
+	Age time.Duration `json:"age,omitempty"`
+	// Forwarded says that the client asked at a port where a follower forwards.
+	Forwarded bool `json:"forwarded,omitempty"`
+	// Repeats is how often the client sent it again although it may have been done; only in Once.
+	Repeats int `json:"repeats,omitempty"`
 }
 
 // Broken is how a call ended without a reply.
@@ -188,7 +202,7 @@ func (o *Op) Stored() []string {
 // reads says whether the operation changes nothing.
 func (o *Op) reads() bool {
 	switch o.Kind {
-	case Get, Exists, PTTL, LRange, State, Recall, Tail:
+	case Get, Exists, PTTL, LRange, State, Recall, Tail, Bounded, Local:
 		return true
 	case Pop, Move, Deliver:
 		return o.Result.Nil

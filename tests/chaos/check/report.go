@@ -58,7 +58,7 @@ const mostAnomalies = 20
 // Summary is a line for each workload, then one for each violation.
 func (r *Report) Summary() string {
 	var b strings.Builder
-	for _, w := range []Workload{Register, Counter, Appends, TTL} {
+	for _, w := range []Workload{Register, Counter, Appends, TTL, Once} {
 		if r.Outcome[w] != nil {
 			r.summarize(&b, w)
 		}
@@ -68,6 +68,9 @@ func (r *Report) Summary() string {
 	}
 	for _, d := range r.Deliveries {
 		fmt.Fprintf(&b, "%-10s %s; %s\n", d.Workload, r.outcomes(d.Workload), d)
+	}
+	if r.Forwarded.Asked > 0 {
+		fmt.Fprintf(&b, "%-10s %s\n", "forwarded", r.Forwarded)
 	}
 	fmt.Fprintf(&b, "checked in %v, %.1f %% of the keys undecided\n", r.Took.Round(time.Millisecond), 100*r.UndecidedShare())
 	for _, k := range r.Violations() {
@@ -104,6 +107,9 @@ func (r *Report) summarize(b *strings.Builder, w Workload) {
 		if verdicts[v] > 0 {
 			fmt.Fprintf(b, ", %d %s", verdicts[v], v)
 		}
+	}
+	if w == Once {
+		fmt.Fprintf(b, "; %d sent again after an unknown outcome", r.Repeated)
 	}
 	fmt.Fprintf(b, "; checker %v, slowest key %v\n", took.Round(time.Millisecond), slowest.Round(time.Millisecond))
 }

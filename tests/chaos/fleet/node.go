@@ -64,6 +64,9 @@ func (n *Node) RaftAddr() string { return n.addr(8000) }
 // RESPAddr is where Redis clients are served.
 func (n *Node) RESPAddr() string { return n.addr(6379) }
 
+// ForwardAddr is where Redis clients are served that follow no redirection.
+func (n *Node) ForwardAddr() string { return n.addr(6380) }
+
 // HTTPAddr is where HTTP is served.
 func (n *Node) HTTPAddr() string { return n.addr(8080) }
 
@@ -113,6 +116,7 @@ func (n *Node) start(extra []string) error {
 	args := []string{
 		"--node-id", n.id, "--data-dir", n.dataDir(), "--protected-mode", "no", "--insecure-raft", "yes",
 		"--raft-addr", n.RaftAddr(), "--resp-addr", n.RESPAddr(), "--http-addr", n.HTTPAddr(),
+		"--forward-addr", n.ForwardAddr(),
 	}
 	args = append(args, proc.StoreFlags()...)
 	cmd := exec.Command(n.opts.Binary, append(append(args, n.opts.Flags...), extra...)...)

@@ -27,6 +27,8 @@ const (
 	Follower Mode = "follower"
 	// Cluster is go-redis' ClusterClient.
 	Cluster Mode = "cluster"
+	// Forwarded stays at its own side's node, at the port that forwards, whatever happens.
+	Forwarded Mode = "forwarded"
 )
 
 // The limits of one operation. The server itself waits 3 s for a leader, and up to 10 s for the
@@ -41,10 +43,19 @@ const (
 
 // Place is where clients are and what they can reach.
 type Place struct {
-	Side  *network.Side
-	Own   string            // RESP address of the side's node
-	Names map[string]string // of the nodes, by RESP address
-	Addrs []string          // all RESP addresses
+	Side    *network.Side
+	Own     string            // RESP address of the side's node
+	Forward string            // that node's address for clients that are forwarded
+	Names   map[string]string // of the nodes, by either address
+	Addrs   []string          // all RESP addresses
+}
+
+// home is the address of the side's node for a client in a mode.
+func (p Place) home(mode Mode) string {
+	if mode == Forwarded {
+		return p.Forward
+	}
+	return p.Own
 }
 
 // caller sends the commands of one client, one call at a time. If a command may have been done,
@@ -188,14 +199,14 @@ func (c *caller) callAndKeep(ctx context.Context, reads bool, commands ...[]any)
 func (c *caller) first(reads bool) string {
 	c.calls++
 	if c.leader == "" || reads && c.mode == Follower || c.calls%ownNodeOdd == 0 {
-		return c.place.Own
+		return c.place.home(c.mode)
 	}
 	return c.leader
 }
 
 // next is the node to ask after one that certainly did nothing, or "".
 func (c *caller) next(asked string, a *answer) string {
-	if a.outcome != check.Failed {
+	if a.outcome != check.Failed || c.mode == Forwarded {
 		return ""
 	}
 	if addr, ok := movedTo(a.err); ok {

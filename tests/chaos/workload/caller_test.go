@@ -111,7 +111,7 @@ func session(t *testing.T, mode Mode) (s *Session, own, far string) {
 	lastPort++
 	own, far = fmt.Sprintf("%s:%d", n.Side(0).Host(), lastPort), fmt.Sprintf("%s:%d", n.Side(1).Host(), lastPort)
 	s = NewSession(NewRecorder(check.NewHistory(check.Meta{})), Place{
-		Side: n.Side(0), Own: own, Addrs: []string{own, far}, Names: map[string]string{own: "node1", far: "node2"},
+		Side: n.Side(0), Own: own, Forward: own, Addrs: []string{own, far}, Names: map[string]string{own: "node1", far: "node2"},
 	}, mode)
 	t.Cleanup(s.Close)
 	return s, own, far
@@ -158,6 +158,39 @@ func TestOutcomes(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// A client that is forwarded asks no other node, and takes a redirection for a fault of its node,
+// unless that was removed from the cluster.
+func TestForwardedClientStays(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		own     *server // nil: nobody listens
+		want    check.Outcome
+		strange int
+	}{
+		{"acknowledged", always("+OK\r\n"), check.OK, 0},
+		{"its node is down", nil, check.Failed, 0},
+		{"no leader", always("-CLUSTERDOWN The cluster has no leader\r\n"), check.Failed, 0},
+		{"moved", always("-MOVED 1 FAR\r\n"), check.Failed, 1},
+		{"removed", always("-MOVED 1 FAR\r\n"), check.Failed, 0},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			s, own, far := session(t, Forwarded)
+			s.caller.place.Own = far // the port that redirects is not for this client
+			serve(t, far, always("+OK\r\n"))
+			if done := s.rec.Removing("node1"); tt.name != "removed" {
+				done()
+			}
+			if tt.own != nil {
+				serve(t, own, &server{reply: around(tt.own.reply, far)})
+			}
+			op := s.Do(context.Background(), set)
+			if op.Outcome != tt.want || op.Node != "node1" || !op.Forwarded || len(s.rec.Strange()) != tt.strange {
+				t.Errorf("%+v with strange errors %v, want %s at node1 with %d", op, s.rec.Strange(), tt.want, tt.strange)
+			}
+		})
 	}
 }
 

@@ -18,10 +18,14 @@ import (
 // All are all workloads.
 var All = []check.Workload{
 	check.Register, check.Counter, check.Appends, check.ListAppend, check.TTL,
-	check.Queue, check.Groups, check.Messages, check.Cached, check.Locks, check.Limits,
+	check.Queue, check.Groups, check.Messages, check.Cached, check.Locks, check.Limits, check.Levels, check.Once,
 }
 
-var modes = []Mode{Plain, Follower, Cluster}
+// modes are dealt to the clients of a workload in turn. Of any three in a row, one is forwarded.
+var modes = []Mode{Plain, Forwarded, Follower, Forwarded, Cluster}
+
+// staying are the modes in which a connection reads at its own side's node.
+var staying = []Mode{Follower, Forwarded}
 
 // Options say how much to run.
 type Options struct {
@@ -50,20 +54,24 @@ type Crew struct {
 func Start(rec *Recorder, opts Options) *Crew {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Crew{opts: opts, rec: rec, stop: cancel}
-	number := 0
-	for _, w := range opts.Workloads {
+	number, deal := 0, int(opts.Seed%uint64(len(modes)))
+	for at, w := range opts.Workloads {
+		if w == check.Levels {
+			c.startReaders(ctx)
+			continue
+		}
 		clients := opts.Each * len(opts.Places)
 		if w == check.Locks {
 			clients = contenders
 		}
 		keys := newKeys(w, clients)
 		for i := range clients {
-			place := opts.Places[i%len(opts.Places)]
-			mode := modes[(i/len(opts.Places)+i)%len(modes)]
+			side, row := i%len(opts.Places), i/len(opts.Places)
+			mode := modes[(deal+at+side+3*row)%len(modes)] // so the clients on one side differ, too
 			number++
 			worker := &worker{
-				Session: NewSession(rec, place, mode), keys: keys, workload: w, first: i < len(opts.Places),
-				groups: map[string]bool{}, read: map[string]string{},
+				Session: NewSession(rec, opts.Places[side], mode), keys: keys, workload: w, first: row == 0,
+				groups: map[string]bool{}, read: map[string]string{}, working: ctx,
 				rnd: rand.New(rand.NewPCG(opts.Seed, uint64(number))),
 			}
 			c.working.Go(func() { worker.work(ctx, opts.Pace) })
@@ -121,6 +129,9 @@ type worker struct {
 	first    bool              // of its workload on its side
 	groups   map[string]bool   // streams whose group certainly exists
 	read     map[string]string // the last ID that was read of each stream
+	working  context.Context   // ends when the crew is stopped
+	session  string            // for RAFT.ONCE; "" until it is open
+	seq      int               // the last number that was used in it
 }
 
 func (w *worker) work(ctx context.Context, pace time.Duration) {
@@ -161,6 +172,8 @@ func (w *worker) step(ctx context.Context) {
 		w.useLock(ctx, dice)
 	case check.Limits:
 		w.admission(ctx)
+	case check.Once:
+		w.countOnce(ctx, dice)
 	default:
 		w.register(ctx, dice)
 	}

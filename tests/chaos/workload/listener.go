@@ -29,10 +29,17 @@ func listen(ctx context.Context, rec *Recorder, p Place, turn int) {
 	id := int(rec.clients.Add(1))
 	for ; ctx.Err() == nil; turn++ {
 		s := subscriptions[turn%len(subscriptions)]
+		mode := staying[turn%len(staying)]
 		op := check.Op{Workload: check.Messages, Kind: check.Listen, Client: id, Node: p.Names[p.Own], Keys: s.keys, Arg: s.command}
+		op.Forwarded = mode == Forwarded
 		limited, cancel := context.WithTimeout(ctx, mostListening/2+rand.N(mostListening/2))
-		if err := receive(limited, rec, p, &op); err != nil {
-			rec.note(err)
+		w, err := openWire(limited, p, mode)
+		if err == nil {
+			err = receive(limited, rec, w, &op)
+			w.close()
+		}
+		if err != nil {
+			rec.note(err, p, mode)
 			pause(ctx, 100*time.Millisecond)
 		} else {
 			op.Outcome = check.OK
@@ -44,12 +51,7 @@ func listen(ctx context.Context, rec *Recorder, p Place, turn int) {
 
 // receive subscribes and adds each message to the operation, until the connection or ctx ends.
 // It returns an error if the subscription was not confirmed.
-func receive(ctx context.Context, rec *Recorder, p Place, op *check.Op) error {
-	w, err := openWire(ctx, p)
-	if err != nil {
-		return err
-	}
-	defer w.close()
+func receive(ctx context.Context, rec *Recorder, w *wire, op *check.Op) error {
 	if rand.N(2) == 0 { // the others speak RESP2
 		if err := w.send("HELLO", "3"); err != nil {
 			return err

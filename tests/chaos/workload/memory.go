@@ -39,6 +39,7 @@ type memory struct {
 	rec    *Recorder
 	id     int
 	node   string
+	mode   Mode
 	wire   *wire
 	values map[string]kept
 	asked  []question // in the order in which replies come
@@ -51,14 +52,14 @@ type memory struct {
 // keepValues reads through such clients until ctx ends.
 func keepValues(ctx context.Context, rec *Recorder, p Place, pace time.Duration) {
 	id := int(rec.clients.Add(1))
-	for ctx.Err() == nil {
-		m := &memory{rec: rec, id: id, node: p.Names[p.Own], values: map[string]kept{}}
+	for turn := id; ctx.Err() == nil; turn++ {
+		m := &memory{rec: rec, id: id, node: p.Names[p.Own], mode: staying[turn%len(staying)], values: map[string]kept{}}
 		var err error
-		if m.wire, err = openWire(ctx, p); err == nil {
+		if m.wire, err = openWire(ctx, p, m.mode); err == nil {
 			err = m.work(ctx, pace)
 			m.wire.close()
 		}
-		rec.note(err)
+		rec.note(err, p, m.mode)
 		pause(ctx, askAgain)
 	}
 }
@@ -69,7 +70,11 @@ func (m *memory) work(ctx context.Context, pace time.Duration) error {
 	if rand.IntN(2) == 0 {
 		track = append(track, "BCAST", "PREFIX", string(check.Cached))
 	}
-	for _, command := range [][]string{{"HELLO", "3"}, {"READONLY"}, track} {
+	greeting := [][]string{{"HELLO", "3"}, track}
+	if m.mode == Follower {
+		greeting = append(greeting, []string{"READONLY"})
+	}
+	for _, command := range greeting {
 		if err := m.wire.send(command...); err != nil {
 			return err
 		}

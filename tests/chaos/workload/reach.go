@@ -15,7 +15,7 @@ func MessagesArrive(ctx context.Context, places []Place) error {
 	for i, p := range places {
 		for _, w := range []**wire{&subscribers[i], &publishers[i]} {
 			var err error
-			if *w, err = openWire(ctx, p); err != nil {
+			if *w, err = openWire(ctx, p, Follower); err != nil {
 				return err
 			}
 			defer (*w).close()

@@ -51,7 +51,7 @@ func redisNode(t *testing.T) Place {
 			go forward(c, srv.Socket)
 		}
 	}()
-	return Place{Side: n.Side(0), Own: addr, Addrs: []string{addr}, Names: map[string]string{addr: "node1"}}
+	return Place{Side: n.Side(0), Own: addr, Forward: addr, Addrs: []string{addr}, Names: map[string]string{addr: "node1"}}
 }
 
 // forward connects a client with a socket in the file system.

@@ -2,8 +2,8 @@
 
 // Package workload has the clients of a chaos run. Each is on one side of the network, runs
 // one kind of operations on keys that it shares with others, and records what it asked and
-// what it knows of the outcome. A client never repeats a command that may have been done. The
-// package does not make faults, and does not check histories.
+// what it knows of the outcome. A client never repeats a command that may have been done, except
+// with RAFT.ONCE. The package does not make faults, and does not check histories.
 package workload
 
 import (
@@ -30,15 +30,19 @@ type Recorder struct {
 
 	clients atomic.Int64
 
-	mu      sync.Mutex
-	tallies map[check.Workload]Tally  // guarded by mu
-	strange map[string]int            // guarded by mu; error replies that no fault explains
-	keys    map[string]check.Workload // guarded by mu
+	mu       sync.Mutex
+	tallies  map[check.Workload]Tally  // guarded by mu
+	strange  map[string]int            // guarded by mu; error replies that no fault explains
+	keys     map[string]check.Workload // guarded by mu
+	removing map[string]bool           // guarded by mu; by the names of nodes
 }
 
 // NewRecorder returns a recorder into a history.
 func NewRecorder(h *check.History) *Recorder {
-	return &Recorder{History: h, tallies: map[check.Workload]Tally{}, strange: map[string]int{}, keys: map[string]check.Workload{}}
+	return &Recorder{
+		History: h, tallies: map[check.Workload]Tally{}, strange: map[string]int{}, keys: map[string]check.Workload{},
+		removing: map[string]bool{},
+	}
 }
 
 func (r *Recorder) record(op check.Op) {
@@ -93,13 +97,36 @@ func (r *Recorder) Strange() map[string]int {
 	return out
 }
 
-func (r *Recorder) note(err error) {
-	if !unexpected(err) {
+// Removing says that a node is being removed from the cluster while it runs, until done is called.
+func (r *Recorder) Removing(node string) (done func()) {
+	set := func(is bool) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.removing[node] = is
+	}
+	set(true)
+	return func() { set(false) }
+}
+
+// unexplained says whether no fault explains an error to a client at a place. All members of a run
+// can forward, so only a node that is none any more may redirect a client that is forwarded.
+func (r *Recorder) unexplained(err error, p Place, mode Mode) bool {
+	if _, moved := movedTo(err); !moved || mode != Forwarded {
+		return unexpected(err)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !r.removing[p.Names[p.Forward]]
+}
+
+// note keeps an error if it is unexplained.
+func (r *Recorder) note(err error, p Place, mode Mode) {
+	if !r.unexplained(err, p, mode) {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.strange[err.Error()]++
+	r.strange[err.Error()+", to a "+string(mode)+" client next to "+p.Names[p.Own]]++
 }
 
 // Session is one client, which has one operation at a time.
@@ -118,6 +145,8 @@ func NewSession(rec *Recorder, p Place, mode Mode) *Session {
 
 // Close closes the client's connections.
 func (s *Session) Close() { s.caller.close() }
+
+func (s *Session) note(err error) { s.rec.note(err, s.caller.place, s.caller.mode) }
 
 // Token is a value that no client has used before. All tokens have the same length.
 func (s *Session) Token() string {
@@ -162,9 +191,10 @@ func broken(ctx context.Context, err error) check.Broken {
 // finish records an operation that has ended. result is called only if it was done.
 func (s *Session) finish(op check.Op, a *answer, result func() check.Value) check.Op {
 	op.Client, op.Node, op.Outcome = s.id, a.node, a.outcome
+	op.Forwarded = s.caller.mode == Forwarded
 	if a.err != nil {
 		op.Error = a.err.Error()
-		s.rec.note(a.err)
+		s.note(a.err)
 	}
 	if op.Outcome == check.OK && result != nil {
 		op.Result = result()

@@ -163,6 +163,7 @@ func (w *worker) ready(ctx context.Context, key string) bool {
 	}
 	a := w.caller.call(ctx, false, []any{"XGROUP", "CREATE", key, groupName, "0", "MKSTREAM"})
 	if a.outcome != check.OK && !strings.HasPrefix(a.err.Error(), "BUSYGROUP") {
+		w.note(a.err)
 		return false
 	}
 	w.groups[key] = true

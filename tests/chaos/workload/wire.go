@@ -34,11 +34,12 @@ type wire struct {
 	frames chan frame // closed when the connection is
 }
 
-// openWire connects to the node next to a place, and reads what it sends until wire.close.
-func openWire(ctx context.Context, p Place) (*wire, error) {
+// openWire connects to the node next to a place as a client in a mode does, and reads what it sends
+// until wire.close.
+func openWire(ctx context.Context, p Place, mode Mode) (*wire, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
-	conn, err := p.Side.Dial(ctx, p.Own)
+	conn, err := p.Side.Dial(ctx, p.home(mode))
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +94,7 @@ func readFrame(in *bufio.Reader) (frame, error) {
 		return frame{}, nil
 	}
 	n, err := strconv.Atoi(text)
-	if err != nil || n < 0 {
+	if err != nil || n < 0 && kind != ':' { // a negative length is nil
 		return frame{}, err
 	}
 	switch kind {

@@ -1,0 +1,155 @@
+package check
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// checkLevels checks reads that may be old. Values only grow, so each shows which writes it has.
+//
+//   - At every level a value was really there: it has only tokens that were appended by then and not
+//     refused, and the key's final value begins with it.
+//   - A linearizable read has all that was acknowledged before it began.
+//   - A bounded read has all that was acknowledged its bound before it began. The node knows its age,
+//     and that is within the bound.
+//   - A bounded or local read has all that was acknowledged as long before it began as the node told.
+//   - A connection reads its own writes, and never goes back in time: not on a key, and not from
+//     one key to another.
+func checkLevels(s *scene) DeliveryReport {
+	l := &levels{scene: s, writer: map[string]*Op{}, acknowledged: map[string][]*Op{}}
+	for i := range s.ops {
+		if op := &s.ops[i]; op.Kind == Append {
+			l.writer[op.Arg], l.width = op, len(op.Arg)
+			if op.Outcome == OK {
+				l.acknowledged[op.Key] = append(l.acknowledged[op.Key], op)
+			}
+		}
+	}
+	views := map[int]*view{}
+	counts := map[Kind]*staleness{Get: {}, Bounded: {}, Local: {}}
+	for i := range s.ops {
+		op := &s.ops[i]
+		if op.Outcome != OK {
+			continue
+		}
+		if views[op.Client] == nil {
+			views[op.Client] = &view{seen: map[string]*Op{}, wrote: map[string]*Op{}}
+		}
+		if v := views[op.Client]; op.Kind == Append {
+			v.wrote[op.Key] = op
+			v.advance(op.Call, op)
+		} else {
+			counts[op.Kind].add(op, l.read(op, v))
+		}
+	}
+	return s.report("%d linearizable reads, bounded %s, local %s", counts[Get].reads, counts[Bounded], counts[Local])
+}
+
+// levels are the writes of the workload.
+type levels struct {
+	*scene
+	writer       map[string]*Op   // by token
+	acknowledged map[string][]*Op // by key
+	width        int              // of a token
+}
+
+// view is what a connection has seen so far.
+type view struct {
+	seen, wrote map[string]*Op // its last read and its last write of each key
+	time        int64          // its state has all that was acknowledged before this
+	proof       *Op            // which showed that
+}
+
+func (v *view) advance(to int64, proof *Op) {
+	if to > v.time {
+		v.time, v.proof = to, proof
+	}
+}
+
+// read checks a read of a connection. It returns the write that was acknowledged first of those
+// that the read lacks, or nil.
+func (l *levels) read(op *Op, v *view) (lacks *Op) {
+	has, real := l.writes(op)
+	if !real {
+		return nil
+	}
+	for _, w := range l.acknowledged[op.Key] {
+		if !has[w] && (lacks == nil || w.Return < lacks.Return) {
+			lacks = w
+		}
+	}
+	lacksBefore := func(t int64) bool { return lacks != nil && lacks.Return < t }
+	last, own := v.seen[op.Key], v.wrote[op.Key]
+	switch {
+	case op.Kind == Get && lacksBefore(op.Call):
+		l.find("stale", op.Key, lacking(op, lacks), lacks, op)
+	case op.Kind == Bounded && lacksBefore(op.Call-int64(op.TTL)):
+		l.find("beyond its bound", op.Key, fmt.Sprintf("%s; the bound is %v", lacking(op, lacks), op.TTL), lacks, op)
+	case op.Kind == Bounded && (op.Age < 0 || op.Age > op.TTL):
+		l.find("age beyond the bound", op.Key, fmt.Sprintf("the node told %v, and the bound is %v", op.Age, op.TTL), op)
+	case op.Age >= 0 && lacksBefore(op.Call-int64(op.Age)):
+		l.find("older than told", op.Key, fmt.Sprintf("%s; the node told %v", lacking(op, lacks), op.Age), lacks, op)
+	case own != nil && !has[own]:
+		l.find("own write missing", op.Key, "the connection has appended "+own.Arg, own, op)
+	case last != nil && len(op.Result.Text) < len(last.Result.Text):
+		l.find("back in time", op.Key, "the connection has read more before", last, op)
+	case lacksBefore(v.time):
+		l.find("back in time", op.Key, lacking(op, lacks)+"; the connection has seen a later state", lacks, v.proof, op)
+	}
+	v.seen[op.Key] = op
+	if op.Age >= 0 {
+		v.advance(op.Call-int64(op.Age), op)
+	}
+	for w := range has {
+		v.advance(w.Call, op) // all that was acknowledged by then is before it in the log
+	}
+	return lacks
+}
+
+// writes returns the writes that a read has, if its value was really there.
+func (l *levels) writes(op *Op) (has map[*Op]bool, real bool) {
+	has = map[*Op]bool{}
+	for _, token := range cutTokens(op.Result.Text, max(l.width, 1)) {
+		w := l.writer[token]
+		switch {
+		case w == nil || w.Key != op.Key || w.Call > op.Return:
+			l.find("phantom", op.Key, fmt.Sprintf("nobody had appended %q", token), w, op)
+			return nil, false
+		case w.Outcome == Failed:
+			l.find("refused write", op.Key, token+" was not done, its client was told", w, op)
+			return nil, false
+		}
+		has[w] = true
+	}
+	if l.final != nil && !strings.HasPrefix(l.final[op.Key].Text, op.Result.Text) {
+		l.find("never committed", op.Key, "the final value does not begin with what was read", op)
+		return nil, false
+	}
+	return has, true
+}
+
+func lacking(read, write *Op) string {
+	return fmt.Sprintf("it lacks %s, which was acknowledged %v before", write.Arg, time.Duration(read.Call-write.Return).Round(time.Microsecond))
+}
+
+// staleness counts the reads at one level. A run in which none was old has proven little.
+type staleness struct {
+	reads, old, ageless int
+	oldest              time.Duration
+}
+
+func (c *staleness) add(read, lacks *Op) {
+	c.reads++
+	if read.Age < 0 {
+		c.ageless++
+	}
+	if lacks != nil && lacks.Return < read.Call {
+		c.old++
+		c.oldest = max(c.oldest, time.Duration(read.Call-lacks.Return))
+	}
+}
+
+func (c *staleness) String() string {
+	return fmt.Sprintf("%d (%d old, by up to %v; %d without an age)", c.reads, c.old, c.oldest.Round(time.Millisecond), c.ageless)
+}
