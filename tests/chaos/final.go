@@ -110,7 +110,7 @@ func pairs(reply any) map[string]any {
 func (r *run) compareKeys() error {
 	var first []string
 	for i, n := range r.fleet.Nodes {
-		keys, err := allKeys(n)
+		keys, err := allKeys(n, r.settle)
 		if err != nil {
 			return fmt.Errorf("KEYS on %s: %w", n.Name, err)
 		}
@@ -124,8 +124,8 @@ func (r *run) compareKeys() error {
 	return nil
 }
 
-func allKeys(n *fleet.Node) (keys []string, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), settleTime)
+func allKeys(n *fleet.Node, limit time.Duration) (keys []string, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	reply, err := n.Do(ctx, "KEYS", "*")
 	if err != nil {
