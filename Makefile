@@ -35,7 +35,7 @@ LDFLAGS := -X github.com/raftkv/raftkv/server/config.commit=$(COMMIT)
 SOURCES = $(shell find . -name '*.go' -not -path './.*' -not -path './data/*')
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test race lint verify fuzz kill powerloss limits security chaos stale scan bench compat cover docs clean redis valkey strace programs peers left-out
+.PHONY: help build run test race lint verify fuzz kill powerloss limits security chaos stale scan clients bench compat cover docs clean redis valkey strace programs peers left-out
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-9s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -106,6 +106,9 @@ security: ## try to get access without a password and as a user with few rights,
 compat: redis valkey ## run COMMANDS (1000000) random commands here and on a real Redis, and compare all replies; AGAINST=7.0 SEED=n ONLY=hash; ONLY=clients for several that wait, ONLY=scripts for Lua
 	$(GO) run ./tests/compat/run -against $(AGAINST) -commands $(COMMANDS) -seed $(SEED) -only "$(ONLY)"
 
+clients: redis programs ## run real clients through kill -9, SIGTERM and a partition, here and on Redis, and print errors and pauses; ONLY=ioredis,sentinel,kill
+	@$(GO) run ./tests/clients/run -only "$(ONLY)"
+
 powerloss: ROUNDS = 20
 powerloss: ## cut the power of one and of three nodes ROUNDS (20) times under load, and count lost writes; needs root
 	RAFTKV_POWERLOSS_ROUNDS=$(ROUNDS) $(GO) test -count=1 -timeout 2h -v -run '^TestPowerLoss$$' ./tests/disk
@@ -155,17 +158,27 @@ strace:
 			|| echo "strace could not be installed"; \
 	fi
 
-# Programs that people run on Redis, for tests/programs: from Debian, and for Node.js from npm. npm ci
-# begins by removing node_modules, so the copy of the lock file in there says that it went to its end.
+# Programs that people run on Redis, for tests/programs, and client libraries, for tests/clients: from
+# Debian, and for Node.js from npm.
 PROGRAMS := php-cli php-illuminate-bus php-illuminate-cache php-illuminate-config php-illuminate-events \
 	php-illuminate-queue php-illuminate-redis php-redis php-symfony-cache php-symfony-lock \
 	python3-celery python3-channels-redis python3-django-redis python3-limits python3-rq ruby-sidekiq
-ABSENT = $$(for name in $(PROGRAMS); do dpkg -s $$name >/dev/null 2>&1 || printf ' %s' $$name; done)
+LIBRARIES := libredis-perl lua-redis lua5.1 php-cli php-predis php-redis python3-redis ruby ruby-redis
+absent = $$(for name in $(1); do dpkg -s $$name >/dev/null 2>&1 || printf ' %s' $$name; done)
+# These take a directory of tests, and the directory for its packages. npm ci begins by removing
+# node_modules, so the copy of the lock file in there says that it went to its end.
+npm-ready = cmp -s $(1)/testdata/package-lock.json $(2)/node_modules/installed.json
+npm-install = if command -v npm >/dev/null && ! $(npm-ready); then \
+		echo "installing packages for Node.js into $(2) for the tests"; \
+		mkdir -p $(2) && cp $(1)/testdata/package*.json $(2) \
+			&& (cd $(2) && npm ci --no-audit --no-fund --silent && cp package-lock.json node_modules/installed.json) \
+			|| echo "they could not be installed"; \
+	fi
 NODE := .build/node
-NODE_READY = cmp -s tests/programs/testdata/package-lock.json $(NODE)/node_modules/installed.json
+CLIENTS_NODE := .build/clients/node
 programs:
 	@if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
-		absent=$(ABSENT); \
+		absent=$(call absent,$(sort $(PROGRAMS) $(LIBRARIES))); \
 		command -v npm >/dev/null || absent="$$absent nodejs npm"; \
 		if [ -n "$$absent" ]; then \
 			echo "installing$$absent for the tests"; \
@@ -173,12 +186,8 @@ programs:
 				|| echo "$$absent could not be installed"; \
 		fi; \
 	fi
-	@if command -v npm >/dev/null && ! $(NODE_READY); then \
-		echo "installing packages for Node.js into .build for the tests"; \
-		mkdir -p $(NODE) && cp tests/programs/testdata/package*.json $(NODE) \
-			&& (cd $(NODE) && npm ci --no-audit --no-fund --silent && cp package-lock.json node_modules/installed.json) \
-			|| echo "they could not be installed"; \
-	fi
+	@$(call npm-install,tests/programs,$(NODE))
+	@$(call npm-install,tests/clients,$(CLIENTS_NODE))
 
 # The bench also compares with etcd. Debian's etcd-server would start a service when installed, so
 # it is only unpacked.
@@ -207,15 +216,22 @@ left-out:
 	if ! command -v redis-cli >/dev/null || ! command -v curl >/dev/null; then \
 		echo "LEFT OUT: the commands of the manual, and what redis-cli shows (install redis-tools and curl)"; left=1; \
 	fi; \
-	absent=$(ABSENT); \
+	absent=$(call absent,$(PROGRAMS)); \
 	if [ -n "$$absent" ]; then \
 		echo "LEFT OUT: programs on Redis, tests/programs (install$$absent)"; left=1; \
 	fi; \
-	if ! $(NODE_READY); then \
+	if ! $(call npm-ready,tests/programs,$(NODE)); then \
 		echo "LEFT OUT: BullMQ, socket.io and ioredis, tests/programs (install npm; it fetches them)"; left=1; \
 	fi; \
+	absent=$(call absent,$(LIBRARIES)); \
+	if [ -n "$$absent" ]; then \
+		echo "LEFT OUT: client libraries, tests/clients (install$$absent)"; left=1; \
+	fi; \
+	if ! $(call npm-ready,tests/clients,$(CLIENTS_NODE)); then \
+		echo "LEFT OUT: ioredis, iovalkey and node-redis, tests/clients (install npm; it fetches them)"; left=1; \
+	fi; \
 	if ! unshare -n true 2>/dev/null && ! unshare -Urn true 2>/dev/null; then \
-		echo "LEFT OUT: the cluster under faults, tests/chaos (it needs Linux, and root or user namespaces)"; left=1; \
+		echo "LEFT OUT: the cluster and clients under faults, tests/chaos and tests/clients (they need Linux, and root or user namespaces)"; left=1; \
 	fi; \
 	if [ "$$(id -u)" != 0 ] || ! command -v mkfs.ext4 >/dev/null || ! [ -e /dev/loop-control ]; then \
 		echo "LEFT OUT: power loss, tests/disk (it needs root, mkfs.ext4 and loop devices)"; left=1; \

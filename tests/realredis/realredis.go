@@ -45,6 +45,17 @@ func findRedis() (string, error) {
 	return "", errors.New("apt-get install redis-tools")
 }
 
+// Command is a command line of the server, for a caller that starts it itself. The error is
+// ErrUnavailable if it is not installed.
+func (ref *Reference) Command(args ...string) (*exec.Cmd, error) {
+	path, err := ref.find()
+	if err != nil {
+		return nil, fmt.Errorf("%w %s here: %w", ErrUnavailable, ref.Name, err)
+	}
+	// The program looks at its name to see what it is.
+	return &exec.Cmd{Path: path, Args: slices.Concat([]string{"redis-server"}, args, ref.flags)}, nil
+}
+
 // Server is a redis-server on a Unix socket, with nothing on disk.
 type Server struct {
 	Socket  string

@@ -1,0 +1,68 @@
+//go:build linux
+
+package clients
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Plan is what to measure.
+type Plan struct {
+	Clients []*Client
+	Modes   []Mode
+	Faults  []Fault
+	Systems []*System
+}
+
+// NewPlan returns the plan for a list of clients, modes and faults, with commas between them. Of
+// a kind that the list does not name, the plan has all. The word raftkv leaves Redis out.
+func NewPlan(only string) (*Plan, error) {
+	words := strings.FieldsFunc(only, func(r rune) bool { return r == ',' })
+	var known []string
+	p := &Plan{
+		Clients: pick(All, func(c *Client) string { return c.Name }, words, &known),
+		Modes:   pick(RaftKV.Modes, func(m Mode) string { return string(m) }, words, &known),
+		Faults:  pick(Faults, func(f Fault) string { return string(f) }, words, &known),
+		Systems: []*System{RaftKV, RedisSentinel, RedisCluster},
+	}
+	if known = append(known, "raftkv"); slices.Contains(words, "raftkv") {
+		p.Systems = p.Systems[:1]
+	}
+	for _, word := range words {
+		if !slices.Contains(known, word) {
+			return nil, fmt.Errorf("%q is none of %s", word, strings.Join(known, ", "))
+		}
+	}
+	if len(p.Pairs(RaftKV)) == 0 {
+		return nil, fmt.Errorf("%s: none of these clients has one of these modes", only)
+	}
+	return p, nil
+}
+
+// pick returns the items that are named, or all if none is. It adds all names to known.
+func pick[T any](all []T, name func(T) string, words []string, known *[]string) (picked []T) {
+	for _, item := range all {
+		*known = append(*known, name(item))
+		if slices.Contains(words, name(item)) {
+			picked = append(picked, item)
+		}
+	}
+	if picked == nil {
+		return all
+	}
+	return picked
+}
+
+// Pairs are the clients and modes of the plan that a system serves.
+func (p *Plan) Pairs(sys *System) (pairs []Pair) {
+	for _, mode := range p.Modes {
+		for _, c := range p.Clients {
+			if slices.Contains(c.Modes, mode) && slices.Contains(sys.Modes, mode) {
+				pairs = append(pairs, Pair{c, mode})
+			}
+		}
+	}
+	return pairs
+}
