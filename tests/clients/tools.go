@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 
@@ -44,6 +45,7 @@ func Tools(p Paths) (checks []ToolCheck, err error) {
 				name, _, _ := strings.Cut(tool.args, " ")
 				checks = append(checks, ToolCheck{name + " at " + at.name, s.cli(at.addr, tool.args, tool.want)})
 			}
+			checks = append(checks, ToolCheck{"--rdb at " + at.name, s.dump(at.addr)})
 		}
 		const whole = `(?s)300 keys in 1 masters.*All nodes agree about slots configuration.*All 16384 slots covered`
 		follower := s.addrs(Cluster, s.host)[1]
@@ -82,6 +84,19 @@ func (s *site) cli(addr, args, want string) error {
 	}
 	if err != nil || !regexp.MustCompile(want).Match(text) {
 		return fmt.Errorf("want %#q, got (%v):\n%s%s", want, err, text, &complaints)
+	}
+	return nil
+}
+
+// dump has redis-cli save the keys, and Redis check the file.
+func (s *site) dump(addr string) error {
+	file := filepath.Join(s.paths.Dir, addr+".rdb")
+	if err := s.cli(addr, "--rdb "+file, `^$`); err != nil { // it reports on standard error
+		return err
+	}
+	out, err := exec.Command("redis-check-rdb", file).CombinedOutput()
+	if want := fmt.Sprintf("[info] %d keys read", toolKeys); err != nil || !strings.Contains(string(out), want) {
+		return fmt.Errorf("redis-check-rdb: want %q, got (%v):\n%s", want, err, out)
 	}
 	return nil
 }
