@@ -177,9 +177,10 @@ func (r *report) persistence() {
 	if saves.Writing < 0 && r.srv.saver.running.Load() {
 		saves.Writing = 0 // it is about to begin
 	}
-	loading, redirects := r.Loading(), r.Redirects() // ioredis sends nothing while loading is 1
+	loading := r.Loading()
+	redirects := loading && r.Redirects() // ioredis sends nothing while loading is 1
 	r.field("loading", bit(loading && !redirects))
-	r.field("async_loading", bit(loading && redirects))
+	r.field("async_loading", bit(redirects))
 	r.field("rdb_changes_since_last_save", saves.Changes)
 	r.field("rdb_bgsave_in_progress", bit(saves.Writing >= 0))
 	r.field("rdb_last_save_time", r.lastSave())

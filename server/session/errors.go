@@ -24,6 +24,9 @@ func wireError(err error, it *item, s *Session) resp.Error {
 	switch {
 	case errors.As(err, &wire):
 		return wire
+	case errors.As(err, &other) && s.Relays():
+		s.astray = true // a load balancer may choose another node then
+		return errCannotForward
 	case errors.As(err, &other):
 		return moved(other.Leader, it, s)
 	case errors.As(err, &refused):
@@ -36,7 +39,7 @@ func wireError(err error, it *item, s *Session) resp.Error {
 	case errors.Is(err, api.ErrShutdown):
 		return "CLUSTERDOWN This node is shutting down"
 	case errors.Is(err, api.ErrRemoved):
-		s.astray = s.referral != api.NotReferred
+		s.astray = s.referral != api.NotReferred || s.Forwards()
 		return errRemoved
 	case errors.Is(err, api.ErrOverloaded), errors.Is(err, fsm.ErrTickNeeded):
 		return "TRYAGAIN Too many commands are waiting"
@@ -55,6 +58,9 @@ func wireError(err error, it *item, s *Session) resp.Error {
 
 // errRemoved makes a cluster client ask another node; a plain client can read what happened.
 const errRemoved resp.Error = "CLUSTERDOWN This node was removed from its cluster; connect to a member"
+
+// errCannotForward is for a client that follows no MOVED, at a node that applies no more entries.
+const errCannotForward resp.Error = "CLUSTERDOWN This node was removed, or has a wrong state or a hanging disk; connect to another"
 
 // ErrNoOutside answers a client outside that cannot be sent to the leader.
 const ErrNoOutside resp.Error = "CLUSTERDOWN The leader has told no address for clients outside; start all nodes with --outside-addr"

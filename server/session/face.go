@@ -38,7 +38,7 @@ type manner struct {
 	outside   bool
 	redirects bool         // CLIENT CAPA redirect
 	referral  api.Referral // as what SENTINEL has named this node to the client
-	astray    bool         // the connection is closed after the pipeline, so that the client asks SENTINEL again
+	astray    bool         // the connection is closed after the pipeline, so that the client looks for another node
 }
 
 // enter notes where the client has connected, and whether SENTINEL has sent it here.

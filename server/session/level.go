@@ -73,7 +73,7 @@ func (g *segment) awaitLevel(anywhere bool) (now int64, err error) {
 // readAtLevel reads at the time that awaitLevel gave. If a key has expired by then and the log does
 // not say so, a local read goes by the log's time.
 func (g *segment) readAtLevel(p *api.Content, now int64, w *resp.Writer) error {
-	if g.level.Kind != Unbounded {
+	if g.level.Kind != api.Unbounded {
 		return g.s.readAt(p, now, w)
 	}
 	if g.s.Machine.Read(p, now, w) == nil {

@@ -247,6 +247,10 @@ func TestForwardingAsTheSameUser(t *testing.T) {
 			t.Fatalf("SET without the permission: %v", err)
 		}
 	}
+	leader.MustDo("ACL", "SETUSER", "ann", "-strlen")
+	if err := client.Do(ctx, "RAFT.READ", "LINEARIZABLE", "STRLEN", "k").Err(); err == nil || !strings.HasPrefix(err.Error(), "NOPERM") {
+		t.Errorf("a read with a level, without the permission: %v", err)
+	}
 	served := make(chan string, 1)
 	for _, rule := range []string{"+set", "-blpop"} {
 		go func() { served <- fmt.Sprint(client.BLPop(ctx, 0, "jobs").Result()) }()
@@ -328,5 +332,27 @@ func TestEvictionKnowsUsesAtFollowers(t *testing.T) {
 	}
 	if left := client.Exists(ctx, hot...).Val(); left < 45 {
 		t.Errorf("%d of the 50 keys that are read all the time are left", left)
+	}
+}
+
+// A client that follows nothing gets no MOVED from a node that was removed. Its connection is closed,
+// so that a load balancer can choose another.
+func TestRemovedNodeForwardsNothing(t *testing.T) {
+	c := forwarding(t)
+	node := c.Follower()
+	conn := plain(t, node).Conn()
+	proc.Must(t, conn.Set(ctx, "k", "v", 0).Err())
+	c.Leader().MustDo("RAFT.LEAVE", node.ID)
+	proc.Eventually(t, proc.Patience, "the node knows of it", func() error {
+		if s, err := node.Status(); err != nil || s.Role != "removed" {
+			return errors.New("not yet")
+		}
+		return nil
+	})
+	if err := conn.Set(ctx, "k", "w", 0).Err(); err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN") {
+		t.Errorf("SET at a removed node: %v", err)
+	}
+	if err := conn.Ping(ctx).Err(); err == nil {
+		t.Error("the connection is still open")
 	}
 }

@@ -70,7 +70,7 @@ var keyed = []string{
 	"PFADD @ a b", "PFCOUNT @ @", "PFMERGE @ @ @",
 
 	"EVAL return(1) 1 @", "EVAL return(1) 2 @ @", "EVAL_RO return(1) 1 @", "EVALSHA e0e1f9fabfc9d4800c877a703b823ac0578ff8db 1 @", "EVALSHA_RO e0e1f9fabfc9d4800c877a703b823ac0578ff8db 1 @",
-	"FCALL f 1 @", "FCALL_RO f 1 @",
+	"FCALL f 1 @", "FCALL_RO f 1 @", "RAFT.FENCE SET @ v", "RAFT.ONCE 1 1 MSET @ v @ v", "RAFT.ONCE 1 1 RAFT.FENCE GET @",
 
 	"HDEL @ f g", "HEXISTS @ f", "HGET @ f", "HGETALL @", "HINCRBY @ f 1", "HINCRBYFLOAT @ f 1", "HKEYS @", "HLEN @", "HMGET @ f g", "HMSET @ f v", "HRANDFIELD @", "HRANDFIELD @ 2 WITHVALUES", "HSCAN @ 0",
 	"HSET @ f v g w", "HSETNX @ f v", "HSTRLEN @ f", "HVALS @", "HEXPIRE @ 900 FIELDS 1 f", "HEXPIREAT @ 9999999999 FIELDS 1 f", "HEXPIRETIME @ FIELDS 1 f", "HPERSIST @ FIELDS 1 f",

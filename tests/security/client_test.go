@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -124,9 +125,12 @@ type declared struct {
 }
 
 // anyLine is a line with the right number of arguments for the command, which are all the same
-// word.
+// word. One that runs another command gets GET.
 func (d declared) anyLine(word string) []string {
 	words := d.words
+	if words[0] == "raft.fence" || words[0] == "raft.once" {
+		return append(slices.Concat(words, slices.Repeat([]string{"1"}, -d.arity-2)), "GET", word)
+	}
 	for len(words) < max(d.arity, -d.arity) {
 		words = append(words[:len(words):len(words)], word)
 	}

@@ -128,7 +128,6 @@ func swap(e *Env, r *rand.Rand) (*Fault, error) {
 
 // replace continues during all other faults until the new node votes.
 func (e *Env) replace(ctx context.Context, n *fleet.Node) error {
-	defer e.Recorder.Removing(n.Name)()
 	old := n.ID()
 	if err := e.remove(ctx, n, old); err != nil {
 		return fmt.Errorf("RAFT.LEAVE %s: %w", old, err)

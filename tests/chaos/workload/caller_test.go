@@ -161,8 +161,7 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-// A client that is forwarded asks no other node, and takes a redirection for a fault of its node,
-// unless that was removed from the cluster.
+// A client that is forwarded asks no other node, and takes a redirection for a fault of its node.
 func TestForwardedClientStays(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -174,15 +173,11 @@ func TestForwardedClientStays(t *testing.T) {
 		{"its node is down", nil, check.Failed, 0},
 		{"no leader", always("-CLUSTERDOWN The cluster has no leader\r\n"), check.Failed, 0},
 		{"moved", always("-MOVED 1 FAR\r\n"), check.Failed, 1},
-		{"removed", always("-MOVED 1 FAR\r\n"), check.Failed, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s, own, far := session(t, Forwarded)
 			s.caller.place.Own = far // the port that redirects is not for this client
 			serve(t, far, always("+OK\r\n"))
-			if done := s.rec.Removing("node1"); tt.name != "removed" {
-				done()
-			}
 			if tt.own != nil {
 				serve(t, own, &server{reply: around(tt.own.reply, far)})
 			}

@@ -64,7 +64,7 @@ func (w *worker) repeat(ctx context.Context, op *check.Op, hasty bool) answer {
 		if giveUp.IsZero() && w.working.Err() != nil {
 			giveUp = time.Now().Add(lastChance)
 		}
-		if w.rec.unexplained(a.err, w.caller.place, w.caller.mode) || !giveUp.IsZero() && time.Now().After(giveUp) {
+		if unexplained(a.err, w.caller.mode) || !giveUp.IsZero() && time.Now().After(giveUp) {
 			return a
 		}
 	}

@@ -30,18 +30,16 @@ type Recorder struct {
 
 	clients atomic.Int64
 
-	mu       sync.Mutex
-	tallies  map[check.Workload]Tally  // guarded by mu
-	strange  map[string]int            // guarded by mu; error replies that no fault explains
-	keys     map[string]check.Workload // guarded by mu
-	removing map[string]bool           // guarded by mu; by the names of nodes
+	mu      sync.Mutex
+	tallies map[check.Workload]Tally  // guarded by mu
+	strange map[string]int            // guarded by mu; error replies that no fault explains
+	keys    map[string]check.Workload // guarded by mu
 }
 
 // NewRecorder returns a recorder into a history.
 func NewRecorder(h *check.History) *Recorder {
 	return &Recorder{
 		History: h, tallies: map[check.Workload]Tally{}, strange: map[string]int{}, keys: map[string]check.Workload{},
-		removing: map[string]bool{},
 	}
 }
 
@@ -97,31 +95,16 @@ func (r *Recorder) Strange() map[string]int {
 	return out
 }
 
-// Removing says that a node is being removed from the cluster while it runs, until done is called.
-func (r *Recorder) Removing(node string) (done func()) {
-	set := func(is bool) {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.removing[node] = is
-	}
-	set(true)
-	return func() { set(false) }
-}
-
-// unexplained says whether no fault explains an error to a client at a place. All members of a run
-// can forward, so only a node that is none any more may redirect a client that is forwarded.
-func (r *Recorder) unexplained(err error, p Place, mode Mode) bool {
-	if _, moved := movedTo(err); !moved || mode != Forwarded {
-		return unexpected(err)
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return !r.removing[p.Names[p.Forward]]
+// unexplained says whether no fault explains an error to a client. All members of a run can forward,
+// so nobody may redirect a client that is forwarded.
+func unexplained(err error, mode Mode) bool {
+	_, moved := movedTo(err)
+	return moved && mode == Forwarded || unexpected(err)
 }
 
 // note keeps an error if it is unexplained.
 func (r *Recorder) note(err error, p Place, mode Mode) {
-	if !r.unexplained(err, p, mode) {
+	if !unexplained(err, mode) {
 		return
 	}
 	r.mu.Lock()
