@@ -68,6 +68,7 @@ var parts = []part{
 	{"kill", "kill -9 of the leader", alone, (*runner).kill},
 	{"term", "SIGTERM of the leader", alone, (*runner).term},
 	{"growth", "throughput with many keys", alone, (*runner).growth},
+	{"followers", "SET and GET at a follower, and reads on all nodes", alone, (*runner).followers},
 	{"tls", "throughput with TLS and ACLs beside without", alone, (*runner).tls},
 }
 

@@ -63,6 +63,8 @@ func Goals() []Goal {
 		encryptedGoal("GET c=50 P=1"),
 		encryptedGoal("SET c=50 P=16"),
 		encryptedGoal("GET c=50 P=16"),
+		followerGoal("SET c=50 P=1", 0.8),
+		followerGoal("GET c=50 P=1", 0.9),
 		handoverGoal(),
 		shapeGoal(handover+" c=50", peers.RedisAlways, 0.6),
 		shapeGoal(publish+" to 1", peers.RedisAlways, 0.8),

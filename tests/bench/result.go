@@ -20,6 +20,7 @@ type Results struct {
 	Around     []Point        `json:"around,omitempty"` // writes around a kill -9 of the leader
 	Growth     []Growth       `json:"growth,omitempty"`
 	Encrypted  []Encrypted    `json:"encrypted,omitempty"`
+	Elsewhere  []Elsewhere    `json:"elsewhere,omitempty"`
 	Waiting    []Waiting      `json:"waiting,omitempty"`
 	Known      []KnownScripts `json:"known_scripts,omitempty"`
 	LeftOut    []string       `json:"left_out,omitempty"` // what could not run, and why

@@ -12,6 +12,8 @@ import (
 // the next one.
 type Closed struct {
 	Addr     string
+	Others   []string // further nodes, over which the connections are spread
+	First    []string // a command that each connection begins with, if any
 	Conns    int
 	Pipeline int
 	Reads    float64 // share of GETs, from 0 to 1; the rest are SETs
@@ -31,7 +33,7 @@ func (o *Outcome) PerSecond() float64 { return float64(o.Requests) / o.Elapsed.S
 // Run loads the server for this long. Any error reply ends it, because errors are fast and
 // would count as throughput.
 func (l Closed) Run(ctx context.Context, long time.Duration) (*Outcome, error) {
-	conns, err := dialFor(ctx, long, l.Addr, l.Conns)
+	conns, err := l.dial(ctx, long)
 	defer closeAll(conns)
 	if err != nil {
 		return nil, err
@@ -40,6 +42,25 @@ func (l Closed) Run(ctx context.Context, long time.Duration) (*Outcome, error) {
 	return together(l.Conns, start, func(caller int) (Outcome, error) {
 		return l.call(ctx, conns[caller], caller, start.Add(long))
 	})
+}
+
+// dial returns the connections that it has opened, with an error too.
+func (l Closed) dial(ctx context.Context, long time.Duration) (conns []*Conn, err error) {
+	addrs := append([]string{l.Addr}, l.Others...)
+	for i, addr := range addrs {
+		some, err := dialFor(ctx, long, addr, (l.Conns+i)/len(addrs))
+		if conns = append(conns, some...); err != nil {
+			return conns, err
+		}
+	}
+	var first [][]byte
+	for _, word := range l.First {
+		first = append(first, []byte(word))
+	}
+	for i := 0; i < len(conns) && first != nil && err == nil; i++ {
+		err = conns[i].Do(first...)
+	}
+	return conns, err
 }
 
 // replyLimit is how long a load waits for a single reply.

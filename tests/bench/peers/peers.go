@@ -49,6 +49,8 @@ type Options struct {
 	// Trace makes strace write the calls that wait for the disk into a file in Dir, one for each
 	// process. See Syncs.
 	Trace bool
+	// Flags are further ones for the nodes of RaftKV.
+	Flags []string
 	// Certs, if set, makes Redis and RaftKV, also between its nodes, use TLS only.
 	Certs *Certs
 }

@@ -96,7 +96,7 @@ func (r *Raft) prepare(name string) (err error) {
 		r.opts.Binary, "--node-id", name, "--data-dir", data,
 		"--raft-addr", a.raft, "--resp-addr", a.resp, "--http-addr", a.http,
 	}
-	n.args = append(n.args, proc.StoreFlags()...)
+	n.args = append(append(n.args, proc.StoreFlags()...), r.opts.Flags...)
 	if r.opts.Certs != nil {
 		n.args = append(n.args, r.opts.Certs.flags(name)...)
 	}

@@ -142,6 +142,7 @@ func Speed(w io.Writer, res *bench.Results) {
 		{"speed of types", speedOfTypes(res), nil},
 		{"speed of waiting", speedOfWaiting(res), waitingCosts(res)},
 		{"speed of scripts", speedOfScripts(res), scriptCosts(res)},
+		{"speed of followers", speedOfFollowers(res), nil},
 	} {
 		if len(part.table.rows)+len(part.lines) == 0 {
 			continue

@@ -13,7 +13,7 @@ import (
 // tables are all tables for which a run has data.
 func tables(res *bench.Results) (all []*table) {
 	for _, make := range []func(*bench.Results) *table{
-		throughput, types, scripts, costs, syncs, memory, cold, snapshots, failovers, growth, encrypted, waiting, goals,
+		throughput, types, scripts, costs, syncs, memory, cold, snapshots, failovers, growth, followers, encrypted, waiting, goals,
 	} {
 		if t := make(res); len(t.rows) > 0 {
 			all = append(all, t)
@@ -263,6 +263,26 @@ func growth(res *bench.Results) *table {
 			return thousands(r.PerSecond())
 		}
 		t.add(names[g.System], g.Test, thousands(float64(g.Few)), at(g.AtFew), thousands(float64(g.Many)), at(g.AtMany), ratio(g.Ratio()))
+	}
+	return t
+}
+
+func followers(res *bench.Results) *table {
+	t := speedOfFollowers(res)
+	t.title = "Followers that forward, replies per second (p50 in ms; CPU of the busiest node in µs each)"
+	return t
+}
+
+func speedOfFollowers(res *bench.Results) *table {
+	t := &table{header: []string{"load", "at", "there", "at the leader", "ratio"}}
+	at := func(rounds []bench.Round) string {
+		r := bench.ShapeResult{Rounds: rounds}
+		return fmt.Sprintf("%s (%s; %.0f)", thousands(r.PerSecond()),
+			short(r.Median(func(r bench.Round) float64 { return r.P50 })), 10*r.Median(func(r bench.Round) float64 { return r.CPU }))
+	}
+	for i := range res.Elsewhere {
+		e := &res.Elsewhere[i]
+		t.add(e.Shape.Name, e.Where, at(e.There), at(e.Leader), ratio(e.Ratio()))
 	}
 	return t
 }
