@@ -333,6 +333,8 @@ func TestReferredClients(t *testing.T) {
 	s := newStage(t)
 	s.dial(sentinelPort).words("SENTINEL REPLICAS mymaster")
 	s.dial(forwardPort).says("ROLE", "slave 10.0.0.1 :7372")
+	s.dial(mainPort).roundTrip(inline("GET foo"), "-MOVED 12182 10.0.0.1:6372\r\n") // that port was not named
+	s.change(func(ms []api.MemberStatus) { ms[0].Ports.Forward = "" })
 	s.dial(mainPort).roundTrip(inline("GET foo", "SET foo 1"), "$-1\r\n-MOVED 12182 10.0.0.1:6372\r\n")
 
 	s.elect(1)

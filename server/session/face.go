@@ -52,6 +52,9 @@ func (s *Session) enter(p Port) {
 	if as == api.NotReferred {
 		return
 	}
+	if p.Face == Cluster && !p.Outside && s.Ports(s.NodeID).Forward != "" {
+		return // SENTINEL has named the other port: this is another program on that host
+	}
 	if _, leads, _ := s.Replicator.Leader(); leads != (as == api.AsMaster) {
 		return
 	}

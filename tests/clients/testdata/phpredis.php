@@ -66,16 +66,14 @@ if ($mode != 'cluster') {
 say('transaction', ...$c->multi()->incr($prefix . 'transaction')->incr($prefix . 'transaction')->exec());
 say('script', $c->eval(SCRIPT, [$prefix . 'script', 7], 1));
 
-serve(function ($number) use (&$c, $mode, $prefix) {
+serve(function ($number) use (&$c, $prefix) {
     try {
         $c ??= connect();
         // The library gives false for most error replies.
         $c->rPush($prefix . 'writes', $number) or throw new RedisException($c->getLastError() ?? 'false');
-    } catch (RedisException $error) {
-        // A Redis object that has lost its server stays broken, and never asks a sentinel.
-        if ($mode != 'cluster') {
-            $c = null;
-        }
+    } catch (RedisException | RedisClusterException $error) {
+        // A connection that the library could not make again at once stays broken for good.
+        $c = null;
         throw $error;
     }
 });
