@@ -17,6 +17,12 @@ type Row struct {
 	Redis *Outcome // nil if Redis has no such mode, or was left out
 }
 
+// name is the client's, with its version. Some have one in their names, to tell them from the newest.
+func (r Row) name() string {
+	name, _, _ := strings.Cut(r.Client.Name, "-9.")
+	return name + " " + r.Ours.Version
+}
+
 // Table is all that was measured.
 type Table []Row
 
@@ -31,10 +37,8 @@ func (t Table) Print(w io.Writer) {
 			goal = "met"
 			met++
 		}
-		// A name may have a version in it, to tell it from the newest.
-		name, _, _ := strings.Cut(r.Client.Name, "-9.")
-		fmt.Fprintf(w, "| %s %s | %s | %s | %s | %s | %s | %s |\n",
-			name, r.Ours.Version, r.Mode, r.Fault, cells(r.Ours), goal, cells(r.Redis), quoted(r.Ours.FirstError))
+		fmt.Fprintf(w, "| %s | %s | %s | %s | %s | %s | %s |\n",
+			r.name(), r.Mode, r.Fault, cells(r.Ours), goal, cells(r.Redis), quoted(r.Ours.FirstError))
 	}
 	fmt.Fprintf(w, "\n%d of %d rows meet the goal: no error, a pause of at most %s, nothing lost.\n", met, len(t), goalPause)
 }

@@ -104,6 +104,11 @@ func TestTable(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, &out)
 		}
 	}
+	out.Reset()
+	table[:1].Summary(&out)
+	if want := "\n| cluster | kill |\n|---|--:|\n| go-redis 9.23.0 | 0, 1.00 |\n| … with Redis | 5, >9, lost 2 |\n"; out.String() != want {
+		t.Errorf("the summary is\n%s\nwant\n%s", &out, want)
+	}
 	want := []string{"go-redis-9.23, cluster, restart: 1 acknowledged writes are lost", "go-redis-9.23, cluster, partition: no script"}
 	if got := table.Failures(); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -95,6 +95,8 @@ func report(plan *clients.Plan, paths clients.Paths) (code int, err error) {
 			fmt.Printf("| %s | %s |\n", c.Name, result)
 		}
 	}
+	fmt.Println("\nFor cmd/server/docs/failover.md:")
+	table.Summary(os.Stdout)
 	for _, failure := range failures {
 		fmt.Println("\nFAILED", failure)
 	}
