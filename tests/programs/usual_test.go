@@ -1,9 +1,13 @@
 package programs
 
 import (
+	"errors"
+	"os/exec"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
@@ -16,6 +20,8 @@ var usual = []struct {
 	worker []string // runs meanwhile
 	run    []string
 	want   string
+	// listens says that it waits for published messages, of which kill -9 may lose some.
+	listens bool
 }{
 	{
 		name: "BullMQ",
@@ -48,10 +54,11 @@ blocked true
 free 3`,
 	},
 	{
-		name:   "Celery",
-		need:   []string{python, "-c", "import celery, redis"},
-		worker: []string{python, "-m", "celery", "-A", "shop", "worker", "-c", "2", "-l", "INFO"},
-		run:    []string{python, "celery_calls.py"},
+		name:    "Celery",
+		listens: true,
+		need:    []string{python, "-c", "import celery, redis"},
+		worker:  []string{python, "-m", "celery", "-A", "shop", "worker", "-c", "2", "-l", "INFO"},
+		run:     []string{python, "celery_calls.py"},
 		want: `
 results 2450
 chord 90
@@ -85,9 +92,10 @@ too late LockNotOwnedError
 session 7`,
 	},
 	{
-		name: "channels_redis",
-		need: []string{python, "-c", "import channels_redis"},
-		run:  []string{python, "channels_layer.py"},
+		name:    "channels_redis",
+		listens: true,
+		need:    []string{python, "-c", "import channels_redis"},
+		run:     []string{python, "channels_layer.py"},
 		want: `
 to one
 to all to all
@@ -152,4 +160,50 @@ func TestUsualWork(t *testing.T) {
 			}
 		})
 	}
+}
+
+// They do the same at a follower that forwards, although the leader ends while they work.
+func TestUsualWorkAtAFollower(t *testing.T) {
+	c := proc.StartCluster(t, 3, "--follower-mode", "forward")
+	for _, p := range usual {
+		t.Run(p.name, func(t *testing.T) {
+			need(t, p.need[0], p.need[1:]...)
+			leader, url := c.Leader(), "redis://"+c.Follower().RESP+"/0"
+			atFollower := func(args []string) *exec.Cmd {
+				cmd := program(c, args[0], args[1:]...)
+				cmd.Env = append(cmd.Env, "REDIS_URL="+url, "RQ_REDIS_URL="+url)
+				return cmd
+			}
+			if p.worker != nil {
+				worker(t, atFollower(p.worker))
+			}
+			end := syscall.SIGKILL
+			if p.listens {
+				end = syscall.SIGTERM
+			}
+			cmd, ended := atFollower(p.run), endWhenBusy(leader, applied(t, leader)+4, end)
+			got := run(t, cmd)
+			if want := strings.Split(strings.TrimSpace(p.want), "\n"); !slices.Equal(got, want) {
+				t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+			}
+			proc.Must(t, <-ended)
+			c.WaitCaughtUp(leader.Start())
+		})
+	}
+}
+
+// endWhenBusy ends a node once it has applied an index.
+func endWhenBusy(n *proc.Node, index int64, signal syscall.Signal) <-chan error {
+	ended := make(chan error, 1)
+	go func() {
+		err := proc.Poll(time.Minute, func() error {
+			if s, err := n.Status(); err != nil || s.AppliedIndex < index {
+				return errors.Join(errors.New("the program has not written enough"), err)
+			}
+			return nil
+		})
+		<-n.Signal(signal)
+		ended <- err
+	}()
+	return ended
 }
