@@ -2,8 +2,11 @@ package server
 
 import (
 	"context"
+	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -34,4 +37,54 @@ func TestProtectedModeWhileLoading(t *testing.T) {
 	if err := s.Shutdown(t.Context()); err != nil {
 		t.Error(err)
 	}
+}
+
+// slowLoader loads until it is told to end, and hears of no leader.
+type slowLoader struct {
+	ended  atomic.Bool
+	looked func() // is called after each look
+}
+
+func (*slowLoader) Scout(context.Context)        {}
+func (*slowLoader) LeadersUsers() (uint64, bool) { return 0, false }
+func (l *slowLoader) Loading() bool {
+	defer l.looked()
+	return !l.ended.Load()
+}
+
+// A client that gets LOADING sends its whole pipeline again. So nothing of it may be done, also
+// if it arrives in parts and the state is there for the second.
+func TestLoadingRefusesAPipelineToItsEnd(t *testing.T) {
+	f := newFake(t)
+	s := New(Options{NodeID: node1.ID}, f, f.machine)
+	f.own = s
+	t.Cleanup(func() { _ = s.Shutdown(context.Background()) })
+	l := new(slowLoader)
+	var waited atomic.Bool
+	l.looked = func() { // the first look after the wait is the last that finds it loading
+		if s.shared.Clients.All()[0].Blocked() {
+			waited.Store(true)
+		} else if waited.Load() {
+			l.ended.Store(true)
+		}
+	}
+	s.ServeWhile(l)
+	s.shared.Started = s.shared.Started.Add(-time.Minute) // it waits no longer for the users
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	c := (&testServer{addr: ln.Addr().String(), t: t}).dial()
+	conn, err := ln.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.welcome(mainPort, conn)
+	c.send(inline("DBSIZE", "PUBLISH news x"))
+	until(t, "the client waits", waited.Load)
+	c.send(inline("INCR n", "PING"))
+	const loading = "-LOADING Redis is loading the dataset in memory\r\n"
+	c.expect(loading + loading + loading + "+PONG\r\n")
+	c.roundTrip(inline("INCR n"), ":1\r\n")
 }

@@ -17,7 +17,7 @@ type Loader interface {
 	Loading() bool
 	// Scout asks the other nodes who leads, until ctx ends.
 	Scout(ctx context.Context)
-	// LeadersUsers returns the revision of the users that the leader has told of just now.
+	// LeadersUsers returns the revision of the users that a leader has told of lately.
 	LeadersUsers() (revision uint64, ok bool)
 }
 
@@ -32,6 +32,9 @@ const (
 	// pause less than an error, but many give up after three seconds.
 	loadWait = 2 * time.Second
 	loadLook = 5 * time.Millisecond
+	// refusalLasts is how long LOADING goes on for a pipeline that arrives in parts. Some clients
+	// never stop sending.
+	refusalLasts = time.Second
 )
 
 const errLoading resp.Error = "LOADING Redis is loading the dataset in memory"
@@ -55,7 +58,7 @@ func (s *Session) Redirects() bool {
 	return known && !s.Forwards()
 }
 
-// vouched says whether the leader has just told of its users, and whether this node has the same.
+// vouched says whether a leader has lately told of its users, and whether this node has the same.
 // Once they have differed, only catching up helps.
 func (sh *Shared) vouched() (told, same bool) {
 	if sh.Startup.Loader == nil {
@@ -69,15 +72,21 @@ func (sh *Shared) vouched() (told, same bool) {
 }
 
 // starting says whether a command must wait, because the node lacks the state for it or knows
-// that its users are out of date.
+// that its users are out of date. After LOADING, the rest of the pipeline lacks it, too.
 func (s *Session) starting(decl *spec.Command, args [][]byte) bool {
-	if s.Startup.Loader == nil || s.remote || s.Users.Settled() {
+	if s.Startup.Loader == nil || s.remote {
 		return false
 	}
-	if told, same := s.vouched(); told && !same {
-		return decl.Name != "MULTI" // if that failed, the commands after it would run one by one
+	refused, settled := s.refused == error(errLoading), s.Users.Settled()
+	if !settled {
+		if told, same := s.vouched(); told && !same {
+			return decl.Name != "MULTI" // if that failed, the commands after it would run one by one
+		}
 	}
-	if !s.Loading() || slices.Contains(stateless, decl.FullName()) || decl.Name == "COMMAND" || decl.Container == "COMMAND" {
+	if !refused && (settled || !s.Loading()) {
+		return false
+	}
+	if slices.Contains(stateless, decl.FullName()) || decl.Name == "COMMAND" || decl.Container == "COMMAND" {
 		return false
 	}
 	var keyed, writes bool
@@ -90,7 +99,7 @@ func (s *Session) starting(decl *spec.Command, args [][]byte) bool {
 		_, keyed = spec.FirstKey(decl, args)
 		writes = decl.Kind == spec.Write && !readsOnly(decl)
 	}
-	return !keyed || !writes && s.readsHere() || !s.Redirects()
+	return refused || !keyed || !writes && s.readsHere() || !s.Redirects()
 }
 
 // awaitStart waits until a command may go on. If it takes too long, the rest of the pipeline is
@@ -107,8 +116,14 @@ func (s *Session) awaitStart(decl *spec.Command, args [][]byte) error {
 		}
 	})
 	if s.starting(decl, args) {
-		s.refused = errLoading
+		s.refused, s.refusedAt = errLoading, time.Now()
 		return errLoading
 	}
 	return nil
+}
+
+// goesOnRefusing says, before the replies are written, whether more has arrived of a pipeline that
+// got LOADING. Clients send all of it again, so no part may be done.
+func (s *Session) goesOnRefusing() bool {
+	return s.refused == error(errLoading) && time.Since(s.refusedAt) < refusalLasts && (s.in.reader.Buffered() > 0 || s.in.arrived())
 }

@@ -55,6 +55,7 @@ type Session struct {
 	wrote      uint64        // the log had this index when the client's last write was answered
 	waited     time.Duration // how long the command has waited; Redis does not count that time
 	publishing publishing
+	refusedAt  time.Time // when a command last waited in vain for the state
 
 	segment segment
 	refused error    // why a data command of this pipeline was refused: those after it are, too
@@ -158,6 +159,9 @@ func (s *Session) answer() bool {
 	s.in.done()
 	// Decided before the client has its replies: then it begins another pipeline.
 	s.closing = s.closing || s.Stopping.Err() != nil && !s.in.finishes()
+	if !s.goesOnRefusing() {
+		s.refused = nil
+	}
 	if s.out.flush() != nil {
 		return false
 	}
@@ -170,7 +174,6 @@ func (s *Session) answer() bool {
 // pipeline runs whole commands in order and gathers their replies. If the last one has to wait,
 // it may stay parked.
 func (s *Session) pipeline(frames []guard.Frame) {
-	s.refused = nil
 	s.active.Store(s.Now().UnixMilli())
 	s.in.touch()
 	s.count(frames)
