@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"sync"
@@ -24,6 +25,9 @@ const (
 	scoutPause = 100 * time.Millisecond
 	// bulletinLasts is how long an answer counts: a few questions may be late.
 	bulletinLasts = time.Second
+	// usersLast is how long its word on the users counts. That outlasts an election, in which a
+	// password that was replaced must not open the node.
+	usersLast = 3 * time.Second
 )
 
 // bulletin is what the leader tells a node that has not caught up yet.
@@ -38,7 +42,8 @@ type bulletin struct {
 // hearsay is what a node knows of its cluster while it starts.
 type hearsay struct {
 	loading atomic.Bool
-	told    atomic.Pointer[bulletin]
+	told    atomic.Pointer[bulletin] // nil once its sender fails to answer
+	last    atomic.Pointer[bulletin] // stays then
 }
 
 // latest returns the leader's last answer, or nil if there is none that counts.
@@ -69,12 +74,25 @@ func (h *hearsay) members(book *datadir.Book) (all []api.MemberStatus) {
 	return all
 }
 
+// awaitLoaded waits for the state as long as for a leader. No read round runs before it is there.
+func (r *reader) awaitLoaded(ctx context.Context) error {
+	wait, cancel := context.WithTimeout(ctx, r.cfg.LeaderWait)
+	defer cancel()
+	for r.lifecycle.hearsay.loading.Load() {
+		if wait.Err() != nil {
+			return cmp.Or(ctx.Err(), api.ErrNoLeader)
+		}
+		pause(wait, scoutSoon)
+	}
+	return nil
+}
+
 // Loading reports whether the node has a state that Start has not restored yet.
 func (n *Node) Loading() bool { return n.lifecycle.hearsay.loading.Load() }
 
-// LeadersUsers returns the revision of the users that the leader has just told Scout of.
+// LeadersUsers returns the revision of the users that a leader has lately told Scout of.
 func (n *Node) LeadersUsers() (revision uint64, ok bool) {
-	if b := n.lifecycle.hearsay.latest(); b != nil {
+	if b := n.lifecycle.hearsay.last.Load(); b != nil && time.Since(b.asked) < usersLast {
 		return b.Users, true
 	}
 	return 0, false
@@ -85,21 +103,29 @@ func (n *Node) Scout(ctx context.Context) {
 	members, _ := n.book.Members(0)
 	var scouts sync.WaitGroup
 	for _, m := range members {
-		if m.ID != n.cfg.NodeID && n.identity().State != datadir.Left {
+		if m.ID != n.cfg.NodeID {
 			scouts.Go(func() { n.scoutAt(ctx, m.ID) })
 		}
 	}
 	scouts.Wait()
 }
 
+// catchesUp reports whether waiting helps this node. It does not help one that was removed, or whose
+// restored state is wrong: that one goes by the users that it has.
+func (n *Node) catchesUp() bool {
+	return n.identity().State != datadir.Left && (n.Loading() || !n.diverged.on())
+}
+
 func (n *Node) scoutAt(ctx context.Context, id string) {
 	told := &n.lifecycle.hearsay.told
-	for again := scoutSoon; ctx.Err() == nil; again = min(2*again, scoutPause) {
+	for again := scoutSoon; ctx.Err() == nil && n.catchesUp(); again = min(2*again, scoutPause) {
 		b := &bulletin{asked: time.Now()}
 		call, cancel := context.WithTimeout(ctx, bulletinLasts)
 		text, err := n.trans.Call(call, id, kindBulletin, nil)
 		cancel()
 		if err == nil && json.Unmarshal(text, b) == nil {
+			n.peers.liveness.overhear(b.Members)
+			n.lifecycle.hearsay.last.Store(b)
 			told.Store(b)
 		} else if old := told.Load(); old != nil && old.Leader.ID == id && ctx.Err() == nil {
 			told.CompareAndSwap(old, nil)

@@ -278,6 +278,17 @@ func (l *liveness) hear(id string, p progress) {
 	l.tellLocked(id, t)
 }
 
+// overhear takes the leader's word for the ports of members that this node has not asked yet.
+func (l *liveness) overhear(members []api.MemberStatus) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, m := range members {
+		if _, ok := l.told[m.ID]; !ok {
+			l.tellLocked(m.ID, told{at: time.Now().Add(-m.Heard.Ago), last: m.Heard.Index, ports: m.Ports, older: m.Older})
+		}
+	}
+}
+
 func (l *liveness) tellLocked(id string, t told) {
 	if l.told == nil {
 		l.told = make(map[string]told)

@@ -86,6 +86,11 @@ func (r *reader) barrier(ctx context.Context, rs *rounds, giveUp func() error) (
 	if r.lifecycle.alone() {
 		return r.clock.Now(), nil
 	}
+	if r.lifecycle.hearsay.loading.Load() {
+		if err := r.awaitLoaded(ctx); err != nil {
+			return 0, err
+		}
+	}
 	var late <-chan time.Time
 	for {
 		changed := r.changed.C()
