@@ -80,7 +80,7 @@ func runNode(args []string, env environment) error {
 	defer signal.Stop(hangups)
 	p := &process{
 		cfg: cfg, log: log, level: level, machine: fsm.New(), metrics: metrics.New(),
-		failed: make(chan error, 2), stop: make(chan struct{}), output: output, notify: notify,
+		failed: make(chan error, 1), stop: make(chan struct{}), output: output, notify: notify,
 	}
 	p.ver, p.build = config.Release()
 	if err := p.start(); err != nil {
@@ -163,7 +163,10 @@ func (p *process) startAndServe() error {
 func (p *process) serve(what string, fn func() error) {
 	p.serving.Go(func() {
 		if err := fn(); err != nil && !errors.Is(err, server.ErrClosed) {
-			p.failed <- fmt.Errorf("%s listener: %w", what, err)
+			select {
+			case p.failed <- fmt.Errorf("%s listener: %w", what, err):
+			default: // the first one ends the node
+			}
 		}
 	})
 }
