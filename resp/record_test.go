@@ -34,3 +34,28 @@ func TestRecordingGivesBothProtocols(t *testing.T) {
 		}
 	}
 }
+
+// A recording that nobody wants whole stops growing at its limit, whatever is written.
+func TestRecordingStopsAtItsLimit(t *testing.T) {
+	for name, write := range map[string]func(*Writer){
+		"simple":     func(w *Writer) { w.Simple("text") },
+		"error":      func(w *Writer) { w.Error("ERR text") },
+		"verbatim":   func(w *Writer) { w.Verbatim("txt", "text") },
+		"big number": func(w *Writer) { w.BigNumber("1") },
+		"bool":       func(w *Writer) { w.Bool(true) },
+		"null":       (*Writer).Null,
+	} {
+		var cut, whole Writer
+		cut.Record(100, false)
+		whole.Record(100, true)
+		for range 1000 {
+			write(&cut)
+			if write(&whole); cut.TooLong() != whole.TooLong() {
+				t.Fatalf("%s: only one of them is too long", name)
+			}
+		}
+		if len(cut.Bytes()) > 120 || len(whole.Bytes()) < 3000 {
+			t.Errorf("%s: %d bytes, and %d of the whole", name, len(cut.Bytes()), len(whole.Bytes()))
+		}
+	}
+}

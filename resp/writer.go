@@ -60,6 +60,9 @@ func (w *Writer) takes(n int) bool {
 	return !w.over || w.whole
 }
 
+// drops says that nobody will read what is written. It is for what has no limit outside a recording.
+func (w *Writer) drops() bool { return w == nil || w.records && !w.whole && len(w.buf) > w.limit }
+
 // Part returns a Writer for elements whose number is only known at their end. Join appends them.
 func (w *Writer) Part() *Writer {
 	if w == nil {
@@ -124,7 +127,7 @@ func (w *Writer) Raw(b []byte) {
 
 // Simple writes a simple string; s holds no CR and no LF.
 func (w *Writer) Simple(s string) {
-	if w != nil {
+	if !w.drops() {
 		w.buf = append(append(append(w.buf, '+'), s...), '\r', '\n')
 	}
 }
@@ -135,7 +138,7 @@ func (w *Writer) OK() { w.Simple("OK") }
 // Error writes an error reply. As in Redis, CR and LF become spaces, and are dropped at
 // the end.
 func (w *Writer) Error(e Error) {
-	if w == nil {
+	if w.drops() {
 		return
 	}
 	for len(e) > 0 && (e[len(e)-1] == '\r' || e[len(e)-1] == '\n') {
@@ -159,7 +162,7 @@ func (w *Writer) Int(n int64) { w.header(':', n) }
 // most yes-or-no answers are integers.
 func (w *Writer) Bool(b bool) {
 	switch {
-	case w == nil:
+	case w.drops():
 	case w.proto != 3 && b:
 		w.Int(1)
 	case w.proto != 3:
@@ -198,7 +201,7 @@ func (w *Writer) BulkInt(n int64) {
 // Verbatim writes a text with a three-letter format ("txt", "mkd"): a verbatim
 // string in RESP3, a bulk string in RESP2.
 func (w *Writer) Verbatim(format, s string) {
-	if w == nil {
+	if w.drops() {
 		return
 	}
 	if w.proto != 3 {
@@ -239,7 +242,7 @@ func (w *Writer) LongDoubles(on bool) {
 // BigNumber writes an integer of any size, given as its decimal text: a big number in
 // RESP3, a bulk string in RESP2.
 func (w *Writer) BigNumber(text string) {
-	if w == nil {
+	if w.drops() {
 		return
 	}
 	if w.proto != 3 {
@@ -263,7 +266,7 @@ func (w *Writer) NullArray() {
 
 func (w *Writer) null(resp2 string) {
 	switch {
-	case w == nil:
+	case w.drops():
 	case w.proto == 3:
 		w.buf = append(w.buf, "_\r\n"...)
 	default:
