@@ -14,6 +14,9 @@ import (
 const (
 	// MostSessions can be open at once.
 	MostSessions = 100_000
+	// ownerShare is how many sessions an owner may have for each that is still free. So one takes
+	// nine tenths of what the others have left at most.
+	ownerShare = 9
 	// Window is how many replies a session keeps: those with the highest sequence numbers.
 	Window = 1 << 16
 	// MostReply is the length of the longest reply that is kept.
@@ -38,6 +41,7 @@ type Memory struct {
 	due    table // by the end of a lifetime; the key is a session's id or a Name
 	sizes  table // sessions that have a KiB or more, by KiB; the key is the id
 	bytes  int   // of all sessions' replies
+	owners table // how many sessions each has; the key is the owner
 	cursor dict.Cursor[dict.None]
 }
 

@@ -70,7 +70,7 @@ func TestLargestSessionPays(t *testing.T) {
 func TestCountsAreLimited(t *testing.T) {
 	m := new(Memory)
 	for i := range uint64(MostSessions) {
-		if id, ok := m.Open(i&^1, nil, 10, 0); !ok || id != i {
+		if id, ok := m.Open(i&^1, number(i), 10, 0); !ok || id != i {
 			t.Fatalf("session %d got the id %d, %v", i, id, ok)
 		}
 	}
@@ -86,6 +86,30 @@ func TestCountsAreLimited(t *testing.T) {
 	}
 	if m.Expire(RequestLifetime, 1); !m.TakesRequest() {
 		t.Error("no room after one has expired")
+	}
+}
+
+// One owner cannot take all sessions, and a restored Memory knows who has how many.
+func TestOwnersLeaveRoom(t *testing.T) {
+	next := uint64(0)
+	take := func(m *Memory, owner string) (n int) {
+		for ; ; n++ {
+			next++
+			if _, ok := m.Open(next, []byte(owner), 10, 0); !ok {
+				return n
+			}
+		}
+	}
+	m, restored := new(Memory), new(Memory)
+	if n := take(m, "ann"); n != 90_000 {
+		t.Errorf("the first owner got %d", n)
+	}
+	m.Freeze().Parts(func(part []byte) bool { return restored.Load(part) == nil })
+	if ann, bob := take(restored, "ann"), take(restored, "bob"); ann != 0 || bob != 9_000 {
+		t.Errorf("then the first got %d, the second %d", ann, bob)
+	}
+	if m.Expire(10, MostSessions); m.owners.Len() != 0 {
+		t.Error("an owner without sessions is still counted")
 	}
 }
 

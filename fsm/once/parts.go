@@ -72,7 +72,7 @@ func (m *Memory) Load(part []byte) error {
 		if _, twice := m.session(s.ID); twice || s.lifetime <= 0 || s.end < 0 || m.sessions.Len() == MostSessions {
 			return ErrPart
 		}
-		m.save(Session{}, s)
+		m.add(s)
 	case has(partReply, 3):
 		s, ok := m.session(n(0))
 		if _, twice := m.Reply(n(0), n(1)); twice || !ok || s.Forgot(n(1)) {

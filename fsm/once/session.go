@@ -22,16 +22,38 @@ type Session struct {
 const replyCost = 48
 
 // Open begins a session that ends once it was not used for its lifetime. Its id is the first
-// free one from a random number on. ok is false if there are too many.
+// free one from a random number on. ok is false if there are too many, or the owner has its share.
 func (m *Memory) Open(random uint64, owner []byte, lifetime, now int64) (id uint64, ok bool) {
-	if m.sessions.Len() >= MostSessions {
+	if m.owned(owner) >= ownerShare*(MostSessions-m.sessions.Len()) {
 		return 0, false
 	}
 	for id = random; ; id++ {
 		if _, taken := m.sessions.Get(id, nil); !taken {
-			m.save(Session{}, Session{ID: id, owner: owner, lifetime: lifetime, end: now + lifetime})
+			m.add(Session{ID: id, owner: owner, lifetime: lifetime, end: now + lifetime})
 			return id, true
 		}
+	}
+}
+
+func (m *Memory) add(s Session) {
+	m.countOwned(s.owner, 1)
+	m.save(Session{}, s)
+}
+
+// owned returns how many sessions an owner has.
+func (m *Memory) owned(owner []byte) int {
+	r, ok := m.owners.Get(0, owner)
+	if !ok {
+		return 0
+	}
+	return int(binary.BigEndian.Uint64(r.Data))
+}
+
+func (m *Memory) countOwned(owner []byte, more int) {
+	if n := m.owned(owner) + more; n > 0 {
+		m.put(&m.owners, 0, owner, number(uint64(n)))
+	} else {
+		m.remove(&m.owners, 0, owner)
 	}
 }
 
@@ -99,6 +121,7 @@ func (m *Memory) removeSome(id uint64) {
 		m.dropOldest(id)
 		return
 	}
+	m.countOwned(s.owner, -1)
 	m.remove(&m.sessions, id, nil)
 	m.remove(&m.due, uint64(s.end), number(id))
 }
