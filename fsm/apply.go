@@ -99,6 +99,7 @@ type applier struct {
 	fuses         struct{ logged, local fuse } // of the running proposal
 	atomic        bool                         // it is an EXEC
 	untrimmed     []uint64                     // the sessions that it has used
+	kept          int                          // and the bytes of the replies that it has added to them
 }
 
 // proposal runs proposal i.

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"hash/crc32"
 	"slices"
@@ -109,7 +110,10 @@ func (a *applier) once(cmd *entry.Command, in call, w *resp.Writer) error {
 	if t.done {
 		replay(t.reply, w)
 	} else {
-		t.reply.Text = a.record(in, w)
+		// A transaction drops no reply before its end, so it must not keep any number of them.
+		if text := a.record(in, w); !a.atomic || a.kept <= once.MostSessionBytes {
+			t.reply.Text, a.kept = text, a.kept+len(text)
+		}
 		a.m.once.Keep(t.session, t.seq, t.reply)
 	}
 	a.m.once.Renew(t.session, a.now)
@@ -125,17 +129,36 @@ func (a *applier) once(cmd *entry.Command, in call, w *resp.Writer) error {
 // refused, the others must not run without it. No reply is dropped until trim, so it stays as it
 // is found here.
 func (a *applier) admitsAll(p *entry.Proposal, w *resp.Writer) bool {
+	var all []attempt
 	for j := range p.Commands {
 		cmd := &p.Commands[j]
 		if cmd.Read || !isOnce(cmd.Args) || a.version() < commands.Once {
 			continue
 		}
-		if _, err := a.asker(cmd).attempt(p.DBOf(j), cmd.Args); err != nil {
+		t, err := a.asker(cmd).attempt(p.DBOf(j), cmd.Args)
+		if err != nil {
 			writeError(w, w.Mark(), err)
 			return false
 		}
+		all = append(all, t)
+	}
+	if clash(all) {
+		w.Error(resp.ErrSeqReused)
+		return false
 	}
 	return true
+}
+
+// clash says whether two attempts have one number for different commands. It sorts them.
+func clash(all []attempt) bool {
+	order := func(a, b attempt) int { return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.seq, b.seq)) }
+	slices.SortFunc(all, order)
+	for i := 1; i < len(all); i++ {
+		if order(all[i-1], all[i]) == 0 && all[i-1].reply.Checksum != all[i].reply.Checksum {
+			return true
+		}
+	}
+	return false
 }
 
 func isOnce(args [][]byte) bool { return len(args) > 3 && isCalled(args[0], commands.NameOnce) }
@@ -149,7 +172,7 @@ func (a *applier) trim() {
 	for _, id := range a.untrimmed {
 		a.m.once.Trim(id)
 	}
-	a.untrimmed = a.untrimmed[:0]
+	a.untrimmed, a.kept = a.untrimmed[:0], 0
 }
 
 // idempotent runs a request that has an idempotency key.

@@ -85,6 +85,7 @@ func TestTransactionOnce(t *testing.T) {
 		r.want("twice", exec(s+" 1 INCR a", s+" 2 INCR a"), "*2 :1 :2")
 	}
 	r.want("one is refused", exec("INCR a", s+" 3 INCR a", s+" 2 DECR a"), refusal(resp.ErrSeqReused))
+	r.want("two have one number", exec(s+" 3 INCR a", s+" 3 INCR b"), refusal(resp.ErrSeqReused))
 
 	// Its own replies push out higher numbers than that of its last command.
 	r.do("SET long " + strings.Repeat("x", once.MostReply-100))
@@ -96,6 +97,54 @@ func TestTransactionOnce(t *testing.T) {
 		t.Errorf("it ends with %q", got[len(got)-100:])
 	}
 	r.want("dropped", r.do(s+" 5 INCR a", s+" 6 INCR a", "GET a"), strings.Repeat(refusal(resp.ErrSeqTooOld)+" ", 2)+"$1 3")
+}
+
+// No reply is dropped while a transaction runs. A short one must not fill the memory of all nodes.
+func TestTransactionKeepsWithinBounds(t *testing.T) {
+	r := newRig(t)
+	s := "RAFT.ONCE " + r.open("")
+	r.do("SET long " + strings.Repeat("x", once.MostReply-100))
+	p := entry.Proposal{Atomic: true}
+	for seq := range 200 {
+		p.Commands = append(p.Commands, writes(fmt.Sprint(s, " ", 1+seq, " GET long"))...)
+	}
+	held := 0
+	p.Between = func(next int) {
+		if next == len(p.Commands) {
+			f := r.m.once.Freeze()
+			defer f.Release()
+			f.Parts(func(part []byte) bool { held += len(part); return true })
+		}
+	}
+	r.index++
+	r.m.Apply(Position{r.index, 1}, &entry.Batch{Version: entry.Version, Now: r.now, Proposals: []entry.Proposal{p}}, nil)
+	if held == 0 || held > once.MostSessionBytes+2*once.MostReply {
+		t.Errorf("at its end %d MiB were kept", held>>20)
+	}
+	r.want("its last command", r.do(s+" 200 GET long"), refusal(resp.ErrReplyNotKept))
+	r.want("the next transaction", r.apply(entry.Proposal{Atomic: true, Commands: writes(s+" 201 INCR n", s+" 201 INCR n")})[0], "*2 :1 :1")
+}
+
+// What only reads stays so behind a prefix, though it is logged.
+func TestOnceLetsNoReadWrite(t *testing.T) {
+	r := newRig(t)
+	s := "RAFT.ONCE " + r.open("")
+	const script = " EVAL_RO return(redis.call('INCR','n')) 0"
+	for _, prefix := range []string{s + " 1", "RAFT.FENCE"} {
+		if got := r.do(prefix + script); !strings.HasPrefix(got, refusal(errReadScript)) {
+			t.Errorf("%s: got %q", prefix, got)
+		}
+	}
+}
+
+func TestSessionsOutliveTheirCluster(t *testing.T) {
+	r := newRig(t)
+	line := "RAFT.ONCE " + r.open("") + " 1 RAFT.FENCE INCR n"
+	first := r.do(line)
+	if err := r.m.Refound("other", nil); err != nil {
+		t.Fatal(err)
+	}
+	r.want("again", r.do(line, "GET n"), first+" $1 1")
 }
 
 func TestFencingNumbersRise(t *testing.T) {
