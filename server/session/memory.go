@@ -101,12 +101,13 @@ func (g *segment) reserve(n reservation) (reservation, error) {
 }
 
 // affordQueue says why a command may not be queued: a transaction takes memory, too. As in
-// Redis only commands that end the transaction are exempt. cmd is nil for a data command.
+// Redis, commands that end the transaction are exempt, and here also those that were done already.
+// cmd is nil for a data command.
 func (s *Session) affordQueue(cmd *Command) error {
 	if cmd != nil && cmd.EndsMulti || !s.limitsMemory() || !s.full() || s.Evictor.MakesRoom() {
 		return nil
 	}
-	if s.segment.flush(); s.full() && !s.Evictor.MakesRoom() {
+	if s.segment.flush(); s.full() && !s.Evictor.MakesRoom() && !s.repeats(s.txn.selected, s.current, nil) {
 		return resp.ErrOOM
 	}
 	return nil
@@ -115,7 +116,7 @@ func (s *Session) affordQueue(cmd *Command) error {
 // add puts a data command into the segment, if there is memory for it.
 func (s *Session) add(args [][]byte, decl *spec.Command) {
 	n, err := s.segment.afford(args, decl)
-	if err != nil && !s.repeats(args) {
+	if err != nil && !s.repeats(s.db, args, s.access.rights) {
 		s.reject(decl, err)
 		return
 	}
@@ -126,7 +127,7 @@ func (s *Session) add(args [][]byte, decl *spec.Command) {
 // addTransaction does the same for an EXEC.
 func (s *Session) addTransaction(t *transaction) error {
 	n, err := s.segment.affordTransaction(t)
-	if err != nil {
+	if err != nil && !s.repeatsAll(t) {
 		return execAbort(err)
 	}
 	if t.dirty {

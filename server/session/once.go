@@ -2,6 +2,7 @@ package session
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
@@ -36,14 +37,22 @@ func (s *Session) onlyForHTTP(decl *spec.Command) bool {
 }
 
 // repeats says whether a command was done already and only gets its reply again. If it was refused
-// for lack of memory, its client would think that it was not done.
-func (s *Session) repeats(args [][]byte) bool {
+// for lack of memory, its client would think that it was not done. told is what another node that has
+// forwarded it says of its client.
+func (s *Session) repeats(db int, args [][]byte, told []byte) bool {
 	user := s.access.account.Name
 	if s.remote {
-		name, _ := vouched(s.access.rights)
+		name, _ := vouched(told)
 		user = string(name)
 	}
-	return s.Machine.Repeats(user, s.db, args)
+	return s.Machine.Repeats(user, db, args)
+}
+
+// repeatsAll says the same of all commands of a transaction that may take memory.
+func (s *Session) repeatsAll(t *transaction) bool {
+	return !slices.ContainsFunc(t.queue, func(q queued) bool {
+		return q.cmd == nil && q.decl.Flags&spec.DenyOOM != 0 && !s.repeats(q.db, q.args, q.rights)
+	})
 }
 
 // counted returns the command that a call counts as: the one behind its prefixes.

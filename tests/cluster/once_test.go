@@ -148,15 +148,25 @@ func TestOnceKeepsTheRules(t *testing.T) {
 	eventually("the key to be tracked", "stats", "tracking_total_keys:1")
 	says(t, ann, "CLIENT TRACKING OFF", "OK")
 
-	for range 2 {
+	transaction := func() {
+		t.Helper()
 		for _, step := range [][2]string{{"MULTI", "OK"}, {once + " 3 INCR a", "QUEUED"}, {once + " 4 INCR a", "QUEUED"}, {"EXEC", "[1 2]"}} {
 			says(t, ann, step[0], step[1])
 		}
 	}
+	transaction()
+	transaction()
 
 	says(t, admin, "CONFIG SET maxmemory 1", "OK")
 	says(t, ann, once+" 5 INCR a", "OOM")
 	says(t, ann, once+" 3 INCR a", "1")
+	transaction()
+	says(t, admin, "CONFIG SET maxmemory 0", "OK")
+	says(t, ann, "MULTI", "OK")
+	says(t, ann, once+" 3 INCR a", "QUEUED")
+	says(t, ann, once+" 5 INCR a", "QUEUED")
+	says(t, admin, "CONFIG SET maxmemory 1", "OK")
+	says(t, ann, "EXEC", "EXECABORT Transaction discarded because of: OOM")
 	says(t, admin, "CONFIG SET maxmemory 0", "OK")
 
 	says(t, admin, "ACL DELUSER ann", "1")
