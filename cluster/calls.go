@@ -40,6 +40,8 @@ const (
 	kindToken      // join tokens
 	kindOwnTerm    // kindReadIndex from a voter that tells its term
 	kindHolders    // asks how many members have the log up to an index
+	kindBulletin   // asks a member whether it leads; only the leader answers
+	kindRestart    // open to strangers, so that its connection is not taken for one of the leader's
 )
 
 // handleCalls sets the handlers of all kinds.

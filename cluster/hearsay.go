@@ -17,9 +17,6 @@ import (
 // Raft runs only once the snapshot is restored, which takes seconds with much data. But calls can
 // be made at once. So a node that starts asks the members who leads, and sends its clients there.
 
-// kindBulletin asks a member whether it leads. Only the leader answers.
-const kindBulletin transport.Kind = 102
-
 const (
 	scoutSoon  = 5 * time.Millisecond // the first pause between two questions: an election may be under way
 	scoutPause = 100 * time.Millisecond

@@ -12,9 +12,6 @@ import (
 // finds it closed. So each process says that it is new. That is as good a sign as a refused
 // connection (succession.go).
 
-// kindRestart is an introduction, so that its connection is not taken for one of the leader's.
-const kindRestart transport.Kind = 101
-
 // tellRestart tells the members at these addresses that this process is new. wait returns when
 // they have heard it, or after a moment. It must come before this process claims its place: from
 // then on, its connections look like those of the process that led.
