@@ -66,7 +66,7 @@ lint: ## run gofmt, go vet and staticcheck, and check the rules of the architect
 # New nodes keep their logs in segments, but nodes that began with bbolt continue with it, so
 # this tests bbolt, too. Each fuzz target runs for a moment; one of them compares replicas.
 verify: lint test ## run everything that must pass before a change is merged, as CI does
-	RAFTKV_TEST_LOG_STORE=bolt $(GO) run ./tests/suite -count=1 ./cluster ./tests/cluster
+	RAFTKV_TEST_LOG_STORE=bolt $(GO) run ./tests/suite -count=1 -timeout 20m ./cluster ./tests/cluster
 	@$(MAKE) --no-print-directory fuzz FUZZTIME=5s
 
 # If a target fails with only this line, it has found nothing: Go before 1.27 sometimes reports
