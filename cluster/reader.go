@@ -76,6 +76,9 @@ func (r *reader) followerBarrier(ctx context.Context) (now int64, err error) {
 var errLeads = errors.New("this node has become leader")
 
 func (r *reader) leads() bool {
+	if library := r.raft.Load(); library != nil && library.State() != raft.Leader { // the rest takes longer
+		return false
+	}
 	_, self, ok := r.leadership.leader()
 	return ok && self
 }

@@ -152,10 +152,11 @@ func (sh *Shared) Reserved() int64 { return sh.underway.Load() }
 
 // noteUses tells the Evictor which keys the segment's commands use. A follower that answers them
 // tells the leader's, too.
-func (g *segment) noteUses(leads bool) {
+func (g *segment) noteUses() {
 	if !g.s.Evictor.Counts() || g.s.NoTouch.Load() {
 		return
 	}
+	_, leads, _ := g.s.Replicator.Leader()
 	tell := !leads && g.s.readsHere()
 	for i := range g.items {
 		it := &g.items[i]

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/users"
@@ -168,10 +169,9 @@ const pipelineKept = 1024 // items, results: longer slices are dropped after use
 
 // run sends the commands to the log, or reads here, by the node's role.
 func (g *segment) run() {
-	leader, self, known := g.s.Replicator.Leader()
 	g.now, g.relayed, g.tries = barrier{}, false, 0
 	g.beginReads()
-	g.noteUses(self)
+	g.noteUses()
 	g.next, g.mark = 0, g.s.out.w.Mark()
 	if g.s.refused != nil {
 		g.replies(func(it *item) { g.refuse(it, g.s.refused) })
@@ -180,10 +180,13 @@ func (g *segment) run() {
 	if g.reads > 0 {
 		g.reading = api.Reading{}
 	}
+	leader, self, known := system.Member{}, false, false
+	if g.writes || g.blocks || !g.s.readsHere() { // otherwise it does not matter
+		leader, self, known = g.s.Replicator.Leader()
+	}
 	here := self || !known
 	switch {
 	case !g.writes && !g.blocks:
-		here = here || g.s.readsHere()
 	case !self && g.s.readsHere() && !g.writes: // a read that waits
 		here = false
 	case !self && g.level.Kind != api.Linearizable && !g.changes(): // it must not need the leader
