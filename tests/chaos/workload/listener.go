@@ -69,6 +69,7 @@ func receive(ctx context.Context, rec *Recorder, w *wire, op *check.Op) error {
 		select {
 		case <-ctx.Done():
 			op.Return = rec.History.Now()
+			op.Result.List = append(op.Result.List, unread(w)...)
 			return unconfirmed(op)
 		case f, open := <-w.frames:
 			if !open {
@@ -84,6 +85,26 @@ func receive(ctx context.Context, rec *Recorder, w *wire, op *check.Op) error {
 			} else if confirmed++; confirmed == len(op.Keys) {
 				op.Ready = rec.History.Now()
 			}
+		}
+	}
+}
+
+// unread returns the messages that the node has sent and the client has not looked at. If the whole
+// machine stood still, they may be older than the checker allows.
+func unread(w *wire) (messages []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_ = w.send("PING") // if it fails, what has arrived is still read
+	for {
+		select {
+		case f := <-w.frames:
+			parts := texts(f.reply)
+			if len(parts) == 0 || !strings.HasSuffix(parts[0], "message") {
+				return messages
+			}
+			messages = append(messages, parts[len(parts)-1])
+		case <-ctx.Done():
+			return messages
 		}
 	}
 }

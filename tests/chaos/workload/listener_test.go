@@ -1,0 +1,24 @@
+//go:build linux
+
+package workload
+
+import (
+	"net"
+	"slices"
+	"testing"
+)
+
+// A subscription whose time is over counts what had arrived by then.
+func TestUnreadMessagesCount(t *testing.T) {
+	conn, other := net.Pipe()
+	other.Close()
+	for _, end := range []any{"PONG", []any{"pong", ""}, nil} {
+		w := &wire{conn: conn, frames: make(chan frame, 4)}
+		for _, reply := range []any{[]any{"smessage", "c", "one"}, []any{"message", "c", "two"}, end, []any{"message", "c", "late"}} {
+			w.frames <- frame{reply: reply}
+		}
+		if got := unread(w); !slices.Equal(got, []string{"one", "two"}) {
+			t.Errorf("up to %v: %q", end, got)
+		}
+	}
+}
