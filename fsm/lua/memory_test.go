@@ -2,8 +2,11 @@ package lua_test
 
 import (
 	"errors"
+	"os"
+	"os/exec"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"testing"
 	"time"
 
@@ -47,54 +50,54 @@ var greedy = []string{
 
 // TestGreedyScripts: whatever a script does, it does not take much more than its memory.
 func TestGreedyScripts(t *testing.T) {
-	const most = 3
+	// The heap has garbage too. A collector that runs beside the script may be late on a busy machine,
+	// so the test runs in a process whose collector stops the script.
+	const stopping = "gcstoptheworld=2"
+	if os.Getenv("GODEBUG") != stopping {
+		cmd := exec.Command(os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+		cmd.Env = append(os.Environ(), "GODEBUG="+stopping)
+		out, err := cmd.CombinedOutput()
+		if t.Logf("%s", out); err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
+			t.Errorf("the test did not pass: %v", err)
+		}
+		return
+	}
+	const memory = 8 << 20
 	defer debug.SetGCPercent(debug.SetGCPercent(50))
 	for _, script := range greedy {
-		// The heap has garbage too, and on a busy machine the collector may be late. What a script
-		// really holds shows in every run.
-		grown := growth(t, script)
-		for again := 2; grown > most && again > 0; again-- {
-			grown = growth(t, script)
+		s := sandbox(lua.Limits{Steps: 10e6, Memory: memory})
+		p, err := lua.Compile("@user_script", []byte(script))
+		if err != nil {
+			t.Fatal(script, err)
 		}
-		if grown > most {
+		runtime.GC()
+		before, stop := heap(), make(chan uint64)
+		go func() {
+			most := uint64(0)
+			for {
+				select {
+				case stop <- most:
+					return
+				case <-time.After(time.Millisecond):
+					most = max(most, heap())
+				}
+			}
+		}()
+		begin := time.Now()
+		_, err = s.Run(p)
+		took := time.Since(begin)
+		most := <-stop
+		var limit lua.Limit
+		var e *lua.Error
+		if !errors.As(err, &limit) && !errors.As(err, &e) && err != nil {
+			t.Errorf("%s: %v", script, err)
+		}
+		grown := float64(int64(most)-int64(before)) / memory
+		t.Logf("%.1f times its memory, %v, %v: %s", grown, took, err, script)
+		if grown > 3 {
 			t.Errorf("%.1f times its memory: %s", grown, script)
 		}
 	}
-}
-
-// growth runs a script, and returns by how many times its memory the heap has grown meanwhile.
-func growth(t *testing.T, script string) float64 {
-	const memory = 8 << 20
-	s := sandbox(lua.Limits{Steps: 10e6, Memory: memory})
-	p, err := lua.Compile("@user_script", []byte(script))
-	if err != nil {
-		t.Fatal(script, err)
-	}
-	runtime.GC()
-	before, stop := heap(), make(chan uint64)
-	go func() {
-		most := uint64(0)
-		for {
-			select {
-			case stop <- most:
-				return
-			case <-time.After(time.Millisecond):
-				most = max(most, heap())
-			}
-		}
-	}()
-	begin := time.Now()
-	_, err = s.Run(p)
-	took := time.Since(begin)
-	most := <-stop
-	var limit lua.Limit
-	var e *lua.Error
-	if !errors.As(err, &limit) && !errors.As(err, &e) && err != nil {
-		t.Errorf("%s: %v", script, err)
-	}
-	grown := float64(int64(most)-int64(before)) / memory
-	t.Logf("%.1f times its memory, %v, %v: %s", grown, took, err, script)
-	return grown
 }
 
 func heap() uint64 {

@@ -142,7 +142,7 @@ func cpuOfEach(s peers.Server) (all []time.Duration, err error) {
 // followerGoal limits what it costs that a client is at a follower.
 func followerGoal(shape string, limit float64) Goal {
 	return Goal{
-		What: fmt.Sprintf("%s, ratio of %s to the leader", shape, atFollower.name), Limit: limit, AtLeast: true,
+		What: fmt.Sprintf("%s, ratio to the leader, at %s", shape, atFollower.name), Limit: limit, AtLeast: true,
 		measure: func(res *Results) (float64, bool) {
 			for i := range res.Elsewhere {
 				if e := &res.Elsewhere[i]; e.Shape.Name == shape && e.Where == atFollower.name {

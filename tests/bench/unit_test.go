@@ -224,8 +224,8 @@ SET c=50 P=1 with TLS and ACLs by without, ratio to Redis's ≥ 0.90
 GET c=50 P=1 with TLS and ACLs by without, ratio to Redis's ≥ 0.90
 SET c=50 P=16 with TLS and ACLs by without, ratio to Redis's ≥ 0.90
 GET c=50 P=16 with TLS and ACLs by without, ratio to Redis's ≥ 0.90
-SET c=50 P=1, ratio of a follower to the leader ≥ 0.80
-GET c=50 P=1, ratio of a follower to the leader ≥ 0.90
+SET c=50 P=1, ratio to the leader, at a follower ≥ 0.80
+GET c=50 P=1, ratio to the leader, at a follower ≥ 0.90
 LPUSH to BRPOP, one at a time, p50, ratio to a SET's ≤ 1.50
 LPUSH to BRPOP c=50, ratio to Redis always ≥ 0.60
 PUBLISH to 1, ratio to Redis always ≥ 0.80
