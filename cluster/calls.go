@@ -53,6 +53,7 @@ func (n *Node) handleCalls() {
 	n.trans.HandleQuick(kindTerm, n.reader.answerTerm)
 	n.trans.HandleQuick(kindClock, n.clockWatch.answer)
 	n.trans.Handle(kindBulletin, false, n.answerScout)
+	n.trans.Handle(kindRestart, true, n.succession.answerRestart)
 	n.trans.Handle(kindReadIndex, false, func(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
 		return n.reader.answerIndex(ctx, req)
 	})

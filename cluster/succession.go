@@ -63,7 +63,6 @@ func (s *succession) notice(id string) {
 
 // watch looks for a successor each time a leader is gone.
 func (s *succession) watch() {
-	s.trans.Handle(kindRestart, true, s.answerRestart)
 	s.wg.Go(func() { s.pulse.Watch(s.ctx.Done()) })
 	for {
 		select {
