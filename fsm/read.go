@@ -16,8 +16,8 @@ import (
 var ErrTickNeeded = errors.New("a key is due that the log does not yet say is due")
 
 // Read runs a proposal that only reads, in the current state. Several can run at once.
-// now is the time for remaining times to live: the leader's clock, or on a follower
-// Machine.Now. If it is before the logged clock, that counts. The only error is
+// now is the time for remaining times to live: the leader's clock, as far as this node
+// knows it. If it is before the logged clock, that counts. The only error is
 // ErrTickNeeded: something has expired by now but not yet by the logged clock, so
 // read again when the logged clock has reached now. Then w is unchanged.
 func (m *Machine) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
