@@ -23,6 +23,7 @@ func TestAllPutBackFromCopiesOfDifferentAge(t *testing.T) {
 			inForce(t, nodes)
 			for i, tn := range nodes {
 				leaderOf(t, nodes).write(t, fmt.Sprint("SET k ", i))
+				tn.read(t, "GET k") // a majority has the write, but the copy must have it too
 				tn.stop(t)
 				old = append(old, copyOf(t, tn))
 				tn.run(t, fmt.Sprint("n", i+1))
