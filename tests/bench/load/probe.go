@@ -31,8 +31,9 @@ func (p *probe) Write(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	stop := context.AfterFunc(ctx, func() { p.conn.Deadline(time.Unix(1, 0)) })
-	err = p.conn.Do(wordSet, []byte("probe"), []byte("1"))
+	conn := p.conn // the function may run after Close
+	stop := context.AfterFunc(ctx, func() { conn.Deadline(time.Unix(1, 0)) })
+	err = conn.Do(wordSet, []byte("probe"), []byte("1"))
 	if !stop() || err != nil {
 		if _, answered := err.(ReplyError); !answered {
 			p.Close()
