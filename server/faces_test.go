@@ -14,7 +14,6 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/server/acl"
 	"github.com/raftkv/raftkv/server/session"
 )
 
@@ -371,12 +370,12 @@ func TestSentinelInRulesWaitsForOlderMembers(t *testing.T) {
 		<-done
 	}
 	log(system.ClusterInit("old"))
-	log(system.ClusterVersion(acl.NewerVersion - 1))
+	log(system.ClusterVersion(5))
 	c.says("ACL SETUSER u +@admin", "+OK")
 	for _, rule := range []string{"+sentinel", "-SENTINEL|failover", "(+sentinel|masters)"} {
 		c.says("ACL SETUSER u "+rule, "cluster version 6")
 	}
-	log(system.ClusterVersion(acl.NewerVersion))
+	log(system.ClusterVersion(6))
 	c.says("ACL SETUSER u reset +sentinel -sentinel|failover", "+OK")
 	c.says("ACL DRYRUN u sentinel masters", "+OK")
 	c.says("ACL DRYRUN u sentinel failover mymaster", "no permissions")

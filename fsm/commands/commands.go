@@ -18,6 +18,9 @@ const Redis72 = 4
 // Waiting is the cluster version from which blocking commands wait.
 const Waiting = 5
 
+// Moving is the cluster version from which the data of Redis 8 and Valkey 9 can move in.
+const Moving = 7
+
 // Args are a command's arguments. Args[0] is its name; for a subcommand, so is Args[1].
 // Their number has been checked.
 type Args [][]byte

@@ -1,27 +1,27 @@
 package acl
 
 import (
-	"slices"
+	"fmt"
 	"strings"
 )
 
-// NewerVersion is the first cluster version at which all programs have the newer commands.
-const NewerVersion = 6
+// newer are the commands that a rule cannot name in older programs, with the first cluster version
+// at which all programs have them. A container stands for its subcommands, too.
+var newer = map[string]uint64{
+	"raft.fence": 6, "raft.level": 6, "raft.once": 6, "raft.read": 6, "raft.session": 6, "sentinel": 6,
+	"hgetdel": 7, "hgetex": 7, "hsetex": 7, "raft.import": 7,
+}
 
-// newer are the commands that a rule cannot name in older programs. A container stands for its
-// subcommands, too.
-var newer = []string{"raft.fence", "raft.level", "raft.once", "raft.read", "raft.session", "sentinel"}
-
-const errNewer fault = "A rule can name this command once all nodes run a version of raftkv that knows cluster version 6: " +
+const errNewer = "A rule can name this command once all nodes run a version of raftkv that knows cluster version %d: " +
 	"upgrade the nodes that know less in RAFT.STATUS" // ours
 
-// CheckForOlder returns a *RuleError if the user has a rule that programs below NewerVersion
+// CheckFor returns a *RuleError if the user has a rule that programs of this cluster version
 // cannot read.
-func (u *User) CheckForOlder() error {
+func (u *User) CheckFor(version uint64) error {
 	for _, s := range u.selectors {
 		for _, rule := range s.rules {
-			if name, _, _ := strings.Cut(rule[1:], "|"); slices.Contains(newer, name) {
-				return &RuleError{rule, errNewer}
+			if name, _, _ := strings.Cut(rule[1:], "|"); newer[name] > version {
+				return &RuleError{rule, fault(fmt.Sprintf(errNewer, newer[name]))}
 			}
 		}
 	}

@@ -294,8 +294,8 @@ func (s caller) setUser(name string, rules []string) error {
 // modify returns a user after the rules of ACL SETUSER, and what the log keeps of it.
 func modify(s *session.Session, user *acl.User, rules []string) (next *acl.User, stored []string, err error) {
 	version := cmp.Or(s.Machine.Version(), system.NewestVersion) // a node without a cluster founds one at the newest
-	if next, err = user.Modify(rules); err == nil && version < acl.NewerVersion {
-		err = next.CheckForOlder()
+	if next, err = user.Modify(rules); err == nil {
+		err = next.CheckFor(version)
 	}
 	if err != nil {
 		return nil, nil, err
