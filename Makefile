@@ -35,7 +35,7 @@ LDFLAGS := -X github.com/raftkv/raftkv/server/config.commit=$(COMMIT)
 SOURCES = $(shell find . -name '*.go' -not -path './.*' -not -path './data/*')
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test race lint verify fuzz kill powerloss limits security chaos stale scan clients bench compat cover docs clean redis valkey strace programs peers left-out
+.PHONY: help build run test race lint verify fuzz kill powerloss limits security chaos stale scan clients bench compat cover docs clean redis valkey servers strace programs peers left-out
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-9s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -47,12 +47,12 @@ build: ## build ./raftkv
 run: build ## run three nodes on this machine until Ctrl-C; PORT=, HTTP_PORT= and RAFT_PORT= set the ports
 	@./raftkv run-local --port $(PORT) --http-port $(HTTP_PORT) --raft-port $(RAFT_PORT)
 
-test: redis valkey strace programs ## run all tests; as root, first install what the tests need, with apt-get and npm
+test: redis valkey servers strace programs ## run all tests; as root, first install what the tests need, with apt-get and npm
 	@echo "Running all tests. The first time, building them takes a minute or two."
 	$(SUITE) -timeout 20m ./...
 	@$(MAKE) --no-print-directory left-out
 
-race: redis valkey strace programs ## run all tests under the race detector
+race: redis valkey servers strace programs ## run all tests under the race detector
 	$(SUITE) -race -timeout 40m ./...
 	@$(MAKE) --no-print-directory left-out
 
@@ -150,6 +150,14 @@ valkey: redis
 		sh tests/realredis/valkey.sh $(VALKEY) || echo "valkey-tools could not be unpacked"; \
 	fi
 
+# Older and newer servers, from which data moves in and to which it moves out.
+SERVERS := redis-server=6.2.6 redis-server=7.2.11 redis-server=7.4.7 redis-server=8.8.0 valkey-server=9.1.0
+server-dir = .build/servers/$(subst =,-,$(1))
+servers-absent = $(strip $(foreach s,$(SERVERS),$(if $(wildcard $(call server-dir,$(s))/bin/redis-server),,$(s))))
+servers:
+	@$(foreach s,$(servers-absent),! command -v micromamba >/dev/null || { echo "installing $(s) for the tests"; \
+		micromamba create -y -q -p "$(CURDIR)/$(call server-dir,$(s))" -c conda-forge $(s) >/dev/null || echo "$(s) could not be installed"; };)
+
 # The bench and its test count waits for the disk with strace.
 strace:
 	@if ! command -v strace >/dev/null && [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
@@ -209,6 +217,9 @@ left-out:
 	fi; \
 	if ! { valkey-server --version || valkey-check-rdb --version || $(VALKEY)/usr/bin/valkey-check-rdb --version; } 2>/dev/null | grep -q 'v=8\.'; then \
 		echo "LEFT OUT: the comparison with Redis 7.2 (install Valkey 8)"; left=1; \
+	fi; \
+	if [ -n "$(servers-absent)" ]; then \
+		echo "LEFT OUT: moving data from and to $(servers-absent) (install micromamba; it fetches them)"; left=1; \
 	fi; \
 	if ! command -v strace >/dev/null; then \
 		echo "LEFT OUT: counting waits for the disk, tests/bench (install strace)"; left=1; \

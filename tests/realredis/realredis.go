@@ -25,14 +25,15 @@ type Reference struct {
 	version string // what INFO calls redis_version
 	find    func() (path string, err error)
 	flags   []string
+	debugs  bool // it always has DEBUG, and no setting for it
 }
 
 var (
 	// Followed is the version that we follow. Debian has no Redis 7.2, but Valkey 8.0, which
 	// continues it, gives the same answers and calls itself 7.2.4.
-	Followed = &Reference{"7.2", "7.2.4", findValkey, []string{"--extended-redis-compatibility", "yes"}}
+	Followed = &Reference{Name: "7.2", version: "7.2.4", find: findValkey, flags: []string{"--extended-redis-compatibility", "yes"}}
 	// Former is the version before it. tests/compat lists the differences between the two.
-	Former = &Reference{"7.0", "7.0.15", findRedis, nil}
+	Former = &Reference{Name: "7.0", version: "7.0.15", find: findRedis}
 )
 
 // findRedis finds redis-server, or redis-check-rdb, which is the same program.
@@ -59,7 +60,8 @@ func (ref *Reference) Command(args ...string) (*exec.Cmd, error) {
 // Server is a redis-server on a Unix socket, with nothing on disk.
 type Server struct {
 	Socket  string
-	dir     string
+	Addr    string // its TCP address, if Listen has started it
+	Dir     string // where it writes files
 	version string
 	cmd     *exec.Cmd
 	log     bytes.Buffer  // to be read when done is closed
@@ -79,10 +81,13 @@ func (ref *Reference) Start(flags ...string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Server{Socket: filepath.Join(dir, "s"), dir: dir, version: ref.version, done: make(chan struct{})}
+	r := &Server{Socket: filepath.Join(dir, "s"), Dir: dir, version: ref.version, done: make(chan struct{})}
 	r.cmd = &exec.Cmd{Path: path, Stdout: &r.log, Stderr: &r.log}
 	r.cmd.Args = slices.Concat([]string{"redis-server", "--port", "0", "--unixsocket", r.Socket, "--save", "", "--appendonly", "no",
-		"--enable-debug-command", "yes", "--dir", dir}, ref.flags, flags)
+		"--dir", dir}, ref.flags, flags)
+	if !ref.debugs {
+		r.cmd.Args = slices.Insert(r.cmd.Args, 1, "--enable-debug-command", "yes")
+	}
 	if err := r.cmd.Start(); err != nil {
 		os.RemoveAll(dir)
 		return nil, err
@@ -132,7 +137,7 @@ func (r *Server) LastWords() string {
 func (r *Server) Stop() {
 	_ = r.cmd.Process.Kill()
 	<-r.done
-	os.RemoveAll(r.dir)
+	os.RemoveAll(r.Dir)
 }
 
 // Conn is a connection that returns replies as raw bytes.

@@ -1,6 +1,7 @@
 package realredis
 
 import (
+	"net"
 	"testing"
 )
 
@@ -12,5 +13,15 @@ func TestReferences(t *testing.T) {
 				t.Errorf("%q, %v", reply, err)
 			}
 		})
+	}
+}
+
+func TestEveryServerListens(t *testing.T) {
+	for _, ref := range All {
+		c, err := net.Dial("tcp", ref.Listen(t).Addr)
+		if err != nil {
+			t.Fatalf("%s: %v", ref.Name, err)
+		}
+		c.Close()
 	}
 }

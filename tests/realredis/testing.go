@@ -2,8 +2,11 @@ package realredis
 
 import (
 	"errors"
+	"net"
 	"os"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/ports"
 )
 
 // Must ends the test if there is an error. If the error is that this Redis is not installed, the
@@ -24,6 +27,16 @@ func (ref *Reference) Run(tb testing.TB, flags ...string) *Server {
 	s, err := ref.Start(flags...)
 	Must(tb, err)
 	tb.Cleanup(s.Stop)
+	return s
+}
+
+// Listen is Run for a server that also has a TCP port.
+func (ref *Reference) Listen(tb testing.TB, flags ...string) *Server {
+	tb.Helper()
+	addr := ports.Free(tb)
+	host, port, _ := net.SplitHostPort(addr)
+	s := ref.Run(tb, append([]string{"--bind", host, "--port", port}, flags...)...)
+	s.Addr = addr
 	return s
 }
 
