@@ -10,9 +10,6 @@ import (
 	"github.com/raftkv/raftkv/server/config"
 )
 
-// subcommands are those that have a help of their own.
-var subcommands = []string{"run-local", "check", "recover", "migrate", "certs"}
-
 // runHelp prints a page of the manual, or the help of a subcommand. Without a topic it lists the
 // flags and the topics.
 func runHelp(args []string, env environment) error {
@@ -27,10 +24,10 @@ func runHelp(args []string, env environment) error {
 		_, err := io.WriteString(env.stdout, page)
 		return err
 	}
-	if slices.Contains(subcommands, topic) {
+	if slices.Contains(subcommandNames(), topic) {
 		return dispatch([]string{topic, "--help"}, env)
 	}
-	known := slices.Concat(docs.Topics, subcommands)
+	known := slices.Concat(docs.Topics, subcommandNames())
 	if near := config.Nearest(topic, known); near != "" {
 		return config.Usagef("there is no topic %q: did you mean raftkv help %s?", args[0], near)
 	}

@@ -46,21 +46,39 @@ func run(args []string, env environment) int {
 	return exitError
 }
 
+// subcommand is a word after raftkv that has flags and a help of its own.
+type subcommand struct {
+	name string
+	run  func(args []string, env environment) error
+}
+
+func subcommands() []subcommand {
+	return []subcommand{
+		{"run-local", runLocal},
+		{"check", runCheck},
+		{"recover", runRecover},
+		{"migrate", runMigrate},
+		{"certs", runCerts},
+	}
+}
+
+func subcommandNames() (names []string) {
+	for _, s := range subcommands() {
+		names = append(names, s.name)
+	}
+	return names
+}
+
 func dispatch(args []string, env environment) error {
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
 		return runNode(args, env)
 	}
+	for _, s := range subcommands() {
+		if s.name == args[0] {
+			return s.run(args[1:], env)
+		}
+	}
 	switch args[0] {
-	case "run-local":
-		return runLocal(args[1:], env)
-	case "check":
-		return runCheck(args[1:], env)
-	case "recover":
-		return runRecover(args[1:], env)
-	case "migrate":
-		return runMigrate(args[1:], env)
-	case "certs":
-		return runCerts(args[1:], env)
 	case "help":
 		return runHelp(args[1:], env)
 	case "commands": // from before there was a manual
@@ -71,5 +89,5 @@ func dispatch(args []string, env environment) error {
 	if ext := filepath.Ext(args[0]); ext == ".yml" || ext == ".yaml" || ext == ".conf" {
 		return config.Usagef("unknown command %q: to use a settings file, write --config %s", args[0], args[0])
 	}
-	return config.Usagef("unknown command %q: the commands are run-local, check, recover, migrate, certs and help (see raftkv --help)", args[0])
+	return config.Usagef("unknown command %q: the commands are %s and help (see raftkv --help)", args[0], strings.Join(subcommandNames(), ", "))
 }

@@ -74,8 +74,10 @@ var rooms = []room{
 	{"server/textfile", nil},
 	{"server/config", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/settings", "server/textfile"}},
 	{"server/*", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/textfile"}}, // files of users are read in one way
-	{"cmd/program", []string{"server/**", "cluster/**", "fsm", "cmd/server/docs"}},
-	{"cmd/server/docs", nil},                                                 // the manual's pages, which the program shows
+	{"cmd/program", []string{"server/**", "cluster/**", "fsm", "cmd/**"}},
+	{"cmd/progress", nil},
+	{"cmd/remote", []string{"resp"}},
+	{"cmd/server/docs", nil}, // the manual's pages, which the program shows
 	{"cmd/server/docs/generate", []string{"server", "server/config", "fsm"}}, // whose declarations it lists
 	{"cmd/*", []string{"cmd/program"}},
 	// The script corpus and the comparison with Redis read and print replies; what both run against
