@@ -75,6 +75,8 @@ var rooms = []room{
 	{"server/config", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/settings", "server/textfile"}},
 	{"server/*", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/textfile"}}, // files of users are read in one way
 	{"cmd/program", []string{"server/**", "cluster/**", "fsm", "cmd/**"}},
+	{"cmd/importer/survey", []string{"cmd/remote", "cmd/progress", "cmd/server/docs", "fsm", "resp", "resp/spec", "server", "server/config", "server/settings"}},
+	{"cmd/importer/translate", []string{"fsm", "resp/spec"}},
 	{"cmd/progress", nil},
 	{"cmd/remote", []string{"resp"}},
 	{"cmd/server/docs", nil}, // the manual's pages, which the program shows
