@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/once"
@@ -196,7 +197,7 @@ type generator struct {
 func newGenerator(seed uint64) *generator {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), now: start}
 	for _, c := range table().All() {
-		if c.Own { // see prefixed
+		if c.Own || c.Name == commands.NameImport { // see prefixed and importing
 			continue
 		}
 		if c.sub == nil {

@@ -56,7 +56,11 @@ func (a *applier) setWall(last int64) {
 	if a.batch.Version < entry.WallVersion || a.version() < entry.WallVersion || a.batch.Now == 0 {
 		return
 	}
-	removed, _ := a.m.keys.SetAhead(a.batch.Ahead, last, mostBack)
+	most := mostBack
+	if a.system.Importing() == system.ReplicaImport { // it may still need those keys
+		most = 0
+	}
+	removed, _ := a.m.keys.SetAhead(a.batch.Ahead, last, most)
 	a.m.expired += uint64(removed)
 }
 
@@ -100,6 +104,8 @@ type applier struct {
 	atomic        bool                         // it is an EXEC
 	untrimmed     []uint64                     // the sessions that it has used
 	kept          int                          // and the bytes of the replies that it has added to them
+	imports       *system.Import               // whose step is running, or nil
+	failure       error                        // of the last command
 }
 
 // proposal runs proposal i.
@@ -206,6 +212,8 @@ func (a *applier) command(db int, cmd *entry.Command, w *resp.Writer, hint int) 
 	}
 	switch {
 	case err != nil:
+	case a.shutOut(c):
+		err = resp.ErrImporting
 	case c.Script != nil:
 		err = a.script(c, db, cmd, w)
 		t.Empty = false // a script does not wait
@@ -219,7 +227,7 @@ func (a *applier) command(db int, cmd *entry.Command, w *resp.Writer, hint int) 
 		err = c.Write(t, cmd.Args, w)
 	}
 	a.m.end(cmd, began)
-	if err != nil {
+	if a.failure = err; err != nil {
 		writeError(w, mark, err)
 	}
 	if w != nil { // this node's client has asked
@@ -233,6 +241,9 @@ func (a *applier) in(db int) *keyspace.Txn {
 	if a.txn == nil || a.txn.DB() != db {
 		a.txn = a.m.keys.Txn(db, a.now, 0)
 		a.txn.ClusterVersion, a.txn.Uses = a.version(), a.m.uses
+		if a.imports != nil && a.imports.Mode == system.ReplicaImport {
+			a.txn.ExpireNothing()
+		}
 	}
 	return a.txn
 }

@@ -21,6 +21,9 @@ func (m *Machine) Growth(db int, args [][]byte) int64 {
 		n += argumentCost + int64(len(a)) + int64(len(a))/argumentPart
 	}
 	c, err := m.find(args)
+	if err == nil && isRun(c) {
+		return m.workGrowth(args[6])
+	}
 	c, args, err = bare(c, args, err)
 	if err != nil || c.Grows == nil || !isDB(db) {
 		return n

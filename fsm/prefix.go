@@ -54,6 +54,9 @@ func (a *applier) own(c *command, db int, cmd *entry.Command, w *resp.Writer) er
 	if cmd.Read {
 		return errNotARead
 	}
+	if c.Container == commands.NameImport {
+		return a.importing(c.Name, cmd.Args, w)
+	}
 	if c.Name == commands.NameSession {
 		return a.session(db, cmd, w)
 	}

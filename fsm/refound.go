@@ -23,6 +23,9 @@ func (m *Machine) Refound(uuid string, members []system.Member) error {
 	if err == nil {
 		state, err = state.WithSettings(before.system.Changed())
 	}
+	if err == nil {
+		state, err = state.WithImports(before.system.Imports())
+	}
 	if _, required := before.system.Tokens(); err == nil && required {
 		state, err = state.WithTokens(nil, true)
 	}

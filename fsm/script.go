@@ -246,6 +246,9 @@ func (h *host) refuses(c *command, args [][]byte, f script.Flags) error {
 	if f&script.NoWrites != 0 && (c.Kind == spec.Write || c.Name == "PFCOUNT") { // which Redis counts among the writes
 		return errReadScript
 	}
+	if h.a != nil && h.a.shutOut(c) {
+		return resp.ErrImporting
+	}
 	if c.Flags&spec.DenyOOM != 0 && isFull(h.cmd) && !h.wrote && f&script.AllowOOM == 0 {
 		return resp.ErrOOM
 	}

@@ -317,5 +317,13 @@ const (
 	ErrTooManyIdempotencyKeys Error = "TRYAGAIN Too many idempotency keys are in use; nothing was done"
 )
 
+// The errors of imports.
+const (
+	ErrImporting   Error = "READONLY This cluster takes no writes until its import is cut over, or given up with raftkv import --abort"
+	ErrNotEmpty    Error = "NOTEMPTY This cluster has keys or functions"
+	ErrNoImport    Error = "ERR This import was ended"
+	ErrImportTaken Error = "ERR Another process has taken this import over"
+)
+
 // Idempotent is the prefix by which HTTP has a command run once for an Idempotency-Key.
 const Idempotent = "RAFT.IDEMPOTENT"

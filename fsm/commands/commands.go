@@ -70,6 +70,7 @@ func All() []Command {
 	for _, group := range [][]Command{
 		stringCommands(), hashCommands(), listCommands(), setCommands(), zsetCommands(), from(3, streamCommands()), geoCommands(), bitmapCommands(),
 		hyperLogLogCommands(), genericCommands(), serverCommands(), scriptingCommands(), functionCommands(), debugCommands(), onceCommands(),
+		importCommands(),
 	} {
 		all = append(all, group...)
 	}

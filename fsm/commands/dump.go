@@ -152,7 +152,7 @@ func restoredEnd(t *keyspace.Txn, ms int64, absolute bool) (d keyspace.Deadline,
 	default:
 		d = keyspace.Deadline(t.Now() + ms)
 	}
-	return d, t.ByLog(d) <= t.Now()
+	return d, t.ByLog(d) <= t.Logged()
 }
 
 func restored(t *keyspace.Txn, o *rdb.Object) keyspace.Collection {

@@ -45,10 +45,10 @@ func makeHash(t *keyspace.Txn, o *rdb.Object) keyspace.Collection {
 		if o.Expires != nil {
 			f.Expires = t.ByLog(atWall(t, o.Expires[i/2]))
 		}
-		if f.Expires != 0 && f.Expires <= t.Now() {
+		if f.Expires != 0 && f.Expires <= t.Logged() {
 			continue
 		}
-		if !h.Set(f, t.Now(), &limits) {
+		if !h.Set(f, t.Logged(), &limits) {
 			return nil
 		}
 	}

@@ -192,7 +192,7 @@ func expire(t *keyspace.Txn, args Args, life lifetime, w *resp.Writer) error {
 		w.Int(0)
 		return nil
 	}
-	if at <= t.Now() {
+	if at <= t.Logged() {
 		remove(t, args[1])
 	} else {
 		setExpiry(t, args[1], d)

@@ -229,7 +229,7 @@ func expireFields(t *keyspace.Txn, args Args, life lifetime, w *resp.Writer) err
 			w.Int(noSuchField)
 		case !cond.allows(f.Expires, at):
 			w.Int(0)
-		case at <= t.Now(): // also 0, which would mean never
+		case at <= t.Logged(): // also 0, which would mean never
 			h.Delete(name)
 			did.name = "hdel"
 			w.Int(2)

@@ -284,6 +284,7 @@ func TestNotificationsOfEveryWrite(t *testing.T) {
 		"EVAL", "EVALSHA", "SCRIPT|FLUSH", "SCRIPT|LOAD", // the commands of a script tell
 		"FCALL", "FUNCTION|DELETE", "FUNCTION|FLUSH", "FUNCTION|LOAD", "FUNCTION|RESTORE",
 		"RAFT.FENCE", "RAFT.ONCE", "RAFT.SESSION", // the command behind a prefix tells
+		"RAFT.IMPORT|CLEAR", "RAFT.IMPORT|CLOSE", "RAFT.IMPORT|LIST", "RAFT.IMPORT|OPEN", "RAFT.IMPORT|RUN", // and those of a step
 	} {
 		delete(missing, name)
 	}

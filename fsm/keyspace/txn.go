@@ -10,6 +10,10 @@ const MaxString = 512 << 20
 // exist, even if they have not been removed yet.
 type Txn struct{ View }
 
+// ExpireNothing has all stored keys and fields exist for the Txn, and no deadline count as passed.
+// That is how a replica runs its master's commands.
+func (t *Txn) ExpireNothing() { t.at.Logged = 0 }
+
 // Get returns the entry of a key that exists. The entry is valid until the next change.
 // If that changes the same key, it needs no second search.
 func (t *Txn) Get(key []byte) (Entry, bool) {
@@ -329,7 +333,11 @@ func (t *Txn) storeAnew(key, inline []byte, obj *object, expireAt Deadline) {
 }
 
 // in returns a Txn for another database at the same time.
-func (t *Txn) in(db int) *Txn { return t.space.Txn(db, t.at.Logged, t.Seed) }
+func (t *Txn) in(db int) *Txn {
+	other := t.space.Txn(db, t.at.Now, t.Seed)
+	other.at = t.at
+	return other
+}
 
 // In returns a View of another database at the same time.
 func (t *Txn) In(db int) *View { return &t.in(db).View }

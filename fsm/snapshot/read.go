@@ -47,6 +47,7 @@ type loader struct {
 	users     *system.Users
 	settings  []system.Value              // nil before its section
 	tokens    []system.Token              // nil before its section
+	imports   []system.Import             // nil before its section
 	needed    bool                        // a node needs a token to join
 	seen      [2][keyspace.Databases]bool // which secDatabase and secCreated sections have come
 	key, text []byte                      // for data in several chunks
@@ -73,6 +74,8 @@ func (l *loader) section(tag byte) bool {
 		l.readLibraries()
 	case tag == secOnce:
 		l.readOnce()
+	case tag == secImports:
+		l.readImports()
 	case tag == secTokens:
 		l.readTokens()
 	case tag == secWall:
@@ -336,6 +339,9 @@ func (l *loader) finish() {
 	}
 	if err == nil {
 		state, err = state.WithSettings(l.settings)
+	}
+	if err == nil && l.imports != nil {
+		state, err = state.WithImports(l.imports)
 	}
 	if err == nil && l.tokens != nil {
 		state, err = state.WithTokens(l.tokens, l.needed)

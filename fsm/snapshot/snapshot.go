@@ -38,6 +38,7 @@ const (
 	secScripts   = 11 // the scripts that the cluster knows (see scripts.go)
 	secLibraries = 12 // the libraries of functions (see libraries.go)
 	secOnce      = 13 // sessions, idempotency keys and the last fencing number (see once.go)
+	secImports   = 14 // count, then each import that has not ended (see imports.go)
 )
 
 // The flags of a chunk.

@@ -24,6 +24,7 @@ func Write(w io.Writer, s *Frozen) (int64, error) {
 	c.scripts(s)
 	c.libraries(s)
 	c.once(s)
+	c.imports(s)
 	c.wall(s)
 	for _, db := range s.Keys.Databases() {
 		c.database(s.Keys, db)

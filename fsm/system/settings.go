@@ -110,8 +110,11 @@ func (s *State) Chosen(name string) (n int64, ever bool) {
 	return 0, false
 }
 
-// ExpiresActively says whether ActiveExpire is on.
+// ExpiresActively says whether ActiveExpire is on, and no import needs the expired keys.
 func (s *State) ExpiresActively() bool {
+	if s.Importing() == ReplicaImport {
+		return false
+	}
 	for _, v := range s.Changed() {
 		if v.Name == ActiveExpire {
 			return v.N != 0

@@ -23,6 +23,8 @@ type State struct {
 	users     *Users      // nil until the first change of a user
 	joining   *tokens     // nil while joining needs no token
 	settings  []Value     // ordered by name: those that were ever set
+	imports   []Import    // ordered by name
+	importing ImportMode  // the strictest of theirs
 }
 
 // maxIDs is how many node ids a cluster can ever use, including the current ones. Each

@@ -29,6 +29,7 @@ var rooms = []room{
 	{"fsm/entry", nil},
 	{"fsm/system", []string{"fsm/entry"}}, // its changes are commands
 	{"fsm/pieces", []string{"fsm/entry"}}, // of proposals
+	{"fsm/work", []string{"fsm/entry"}},
 	{"fsm/once", []string{"fsm/dict"}},
 	{"fsm/keyspace", with(structures, "fsm/dict", "resp")},
 	{"fsm/rdb", nil},

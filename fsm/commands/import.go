@@ -1,0 +1,41 @@
+package commands
+
+import "github.com/raftkv/raftkv/resp/spec"
+
+// NameImport is the container of the commands that raftkv import and raftkv restore send. The
+// Machine runs them itself.
+const NameImport = "RAFT.IMPORT"
+
+// importCommands write to any key, so they are for administrators, and not in the category write.
+func importCommands() []Command {
+	own := func(name, syntax string, flags spec.Flags, summary string) Command {
+		return Command{
+			Command: spec.Command{
+				Name: name, Syntax: syntax, Group: spec.RaftGroup, Flags: spec.Admin | spec.NoScript | spec.NoMulti | flags, Unmarked: true,
+				Since: "7.2.0", Cost: "O(N) with N the size of what it changes", Summary: summary,
+			},
+			Own: true,
+		}
+	}
+	return []Command{{
+		Command: spec.Command{
+			Name: NameImport, Group: spec.RaftGroup, Since: "7.2.0", Cost: "Depends on the subcommand.",
+			Summary: "Contains the commands that raftkv import and raftkv restore send.",
+		},
+		From: Moving,
+		Sub: []Command{
+			own("CLEAR", "name owner step position databases first-slot last-slot prefix", 0,
+				"As a step of an import, removes the keys with a prefix from some slots of some databases."),
+			own("CLOSE", "name [owner]", 0, "Ends an import, wherever it stands. After the last one, clients can write again."),
+			{Command: spec.Command{
+				Name: "HELP", Group: spec.RaftGroup, Flags: spec.Loading | spec.Stale, Since: "7.2.0", Cost: "O(1)",
+				Summary: "Lists the subcommands.",
+			}},
+			own("LIST", "", 0, "Returns the imports that have not ended, with their positions."),
+			own("OPEN", "name owner <SHARED | EXCLUSIVE | REPLICA> [FORCE]", 0,
+				"Begins an import, or takes it over. Unless it is shared, it has other writes refused, and needs an empty cluster or FORCE."),
+			own("RUN", "name owner step position commands", spec.DenyOOM,
+				"As a step of an import, runs commands and stores the position behind them, exactly once."),
+		},
+	}}
+}
