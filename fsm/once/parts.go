@@ -34,6 +34,9 @@ func (f *Frozen) Release() {
 	f.requests.Release()
 }
 
+// Fence is the last fencing number, 0 if there was none.
+func (f *Frozen) Fence() uint64 { return f.fence }
+
 // Empty says that there are no parts. So it is for nil.
 func (f *Frozen) Empty() bool {
 	return f == nil || f.fence == 0 && f.sessions.Len() == 0 && f.requests.Len() == 0

@@ -1,0 +1,50 @@
+package fsm
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+func TestExtrasComeBackFromTheirFields(t *testing.T) {
+	want := Extras{
+		Users:    []system.User{{Name: "a\"\xff b", Rules: "on\n#00ff\n~*", Born: 1}, {Name: "default", Rules: "off", Born: 1}},
+		Settings: []system.Value{{Name: "list-max-listpack-size", N: -3}},
+		Scripts:  [][]byte{[]byte("return 1\n")}, Fence: 1 << 51, NeedsToken: true, UsersWithheld: true,
+	}
+	var got Extras
+	for _, field := range append(want.Aux(), [2]string{"redis-ver", "7.0.15"}) {
+		if err := got.Take(field[0], field[1]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	for _, name := range []string{auxUser, auxSetting, auxFence} {
+		if err := got.Take(name, "secret"); err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%s with a bad value: %v", name, err)
+		}
+	}
+}
+
+func TestExtrasHaveUsersOnlyIfAsked(t *testing.T) {
+	m := New()
+	state, _ := system.NewState("id", system.NewestVersion, nil, nil)
+	state, err := Extras{Users: []system.User{{Name: "u", Rules: "on"}}}.onto(state)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.once.Fence(90)
+	m.publish(Position{Index: 7, Term: 1}, 0, state)
+	snap := m.Snapshot()
+	defer snap.Release()
+	if e := snap.Extras(true); len(e.Users) != 1 || e.UsersWithheld || e.Fence != 90 {
+		t.Errorf("with users: %+v", e)
+	}
+	if e := snap.Extras(false); len(e.Users) != 0 || !e.UsersWithheld {
+		t.Errorf("without users: %+v", e)
+	}
+}
