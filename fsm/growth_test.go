@@ -13,13 +13,17 @@ import (
 // TestGrowthIsABound runs generated writes one by one: none may add more to the keyspace
 // than Growth predicts, and only commands with the flag DenyOOM may add more than a key's
 // overhead. Exceptions, which Redis does not flag either, are SMOVE, which may make a
-// small set, and commands that make entries pending or create a consumer.
+// small set, HGETEX, which gives fields times, and commands that make entries pending or create a consumer.
 func TestGrowthIsABound(t *testing.T) {
 	const few = 64 // an expiry time, which EXPIRE adds, and its place in the index
 	g, m := newGenerator(9), New()
 	grown := map[string]bool{}
+	rare := writes("XADD rare 1-1 f v", "XGROUP CREATE rare g 0", "XREADGROUP GROUP g c STREAMS rare >") // chance may miss them
 	for i := range 100_000 {
 		cmd := g.command()
+		if i < len(rare) {
+			cmd = rare[i]
+		}
 		decl, err := m.Lookup(cmd.Args)
 		if err != nil || cmd.Read || decl.Group == spec.Scripting { // the commands of a script are refused one by one
 			continue
@@ -34,13 +38,13 @@ func TestGrowthIsABound(t *testing.T) {
 		if got > most {
 			t.Errorf("%.80q added %d bytes, %d were foretold", bytes.Join(cmd.Args, []byte(" ")), got, most)
 		}
-		if got > few && decl.Flags&spec.DenyOOM == 0 && decl.Name != "SMOVE" && !makesPending(decl.Name) {
+		if got > few && decl.Flags&spec.DenyOOM == 0 && decl.Name != "SMOVE" && decl.Name != "HGETEX" && !makesPending(decl.Name) {
 			t.Errorf("%.80q added %d bytes and is not flagged DenyOOM", bytes.Join(cmd.Args, []byte(" ")), got)
 		}
 		grown[decl.Name] = grown[decl.Name] || got > few
 	}
 	for _, name := range []string{
-		"COPY", "SETRANGE", "APPEND", "MSET", "SET", "HSET", "HSETNX", "HINCRBY", "HINCRBYFLOAT", "HEXPIRE", "HPEXPIREAT",
+		"COPY", "SETRANGE", "APPEND", "MSET", "SET", "HSET", "HSETNX", "HINCRBY", "HINCRBYFLOAT", "HEXPIRE", "HPEXPIREAT", "HSETEX",
 		"SADD", "SUNIONSTORE", "SDIFFSTORE", "SETBIT", "BITFIELD", "BITOP", "PFADD", "PFMERGE",
 		"LPUSH", "RPUSHX", "LSET", "LINSERT", "LMOVE", "SORT",
 		"ZADD", "ZINCRBY", "ZUNIONSTORE", "ZRANGESTORE", "ZINTERSTORE", "ZDIFFSTORE", "GEOADD", "GEOSEARCHSTORE", "GEORADIUS",

@@ -84,32 +84,41 @@ const (
 	ErrFieldCount      Error = "ERR The `numfields` parameter must match the number of arguments"
 	ErrFieldsAboveZero Error = "ERR Parameter `numFields` should be greater than 0"
 	ErrFieldsPositive  Error = "ERR Number of fields must be a positive integer"
-	ErrExpireNegative  Error = "ERR invalid expire time, must be >= 0"
-	ErrLCSMemory       Error = "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"
-	ErrBitOffset       Error = "ERR bit offset is not an integer or out of range"
-	ErrBitValue        Error = "ERR bit is not an integer or out of range"
-	ErrBitArgument     Error = "ERR The bit argument must be 1 or 0."
-	ErrBitOpNot        Error = "ERR BITOP NOT must be called with a single source key."
-	ErrBitfieldType    Error = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is."
-	ErrBitfieldRO      Error = "ERR BITFIELD_RO only supports the GET subcommand"
-	ErrOverflowType    Error = "ERR Invalid OVERFLOW type specified"
-	ErrNotHLL          Error = "WRONGTYPE Key is not a valid HyperLogLog string value."
-	ErrCorruptHLL      Error = "INVALIDOBJ Corrupted HLL object detected"
-	ErrNoSuchHLL       Error = "ERR The specified key does not exist"
-	ErrHLLNotSparse    Error = "ERR HLL encoding is not sparse"
-	ErrNotPositive     Error = "ERR value is out of range, must be positive"
-	ErrNumKeys         Error = "ERR numkeys should be greater than 0"
-	ErrTooManyKeys     Error = "ERR Number of keys can't be greater than number of args"
-	ErrLimitNegative   Error = "ERR LIMIT can't be negative"
-	ErrBusyKey         Error = "BUSYKEY Target key name already exists."
-	ErrRestoreTTL      Error = "ERR Invalid TTL value, must be >= 0"
-	ErrRestoreIdle     Error = "ERR Invalid IDLETIME value, must be >= 0"
-	ErrRestoreFreq     Error = "ERR Invalid FREQ value, must be >= 0 and <= 255"
-	ErrPayload         Error = "ERR DUMP payload version or checksum are wrong"
-	ErrBadFormat       Error = "ERR Bad data format"
-	ErrNotSDS          Error = "ERR Not an sds encoded string."
-	ErrNotHashTable    Error = "ERR The value stored at the specified key is not represented using an hash table"
-	ErrDebugDB         Error = "ERR Out of range database"
+
+	ErrFieldsMissing     Error = "ERR missing FIELDS argument"
+	ErrFieldsTwice       Error = "ERR FIELDS keyword specified multiple times"
+	ErrFieldsInvalid     Error = "ERR invalid number of fields"
+	ErrFewFields         Error = "ERR wrong number of arguments"
+	ErrNoExpireTime      Error = "ERR missing expire time"
+	ErrOneTimeOrKeep     Error = "ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified"
+	ErrOneTimeOrPersist  Error = "ERR Only one of EX, PX, EXAT, PXAT or PERSIST arguments can be specified"
+	ErrOneFieldCondition Error = "ERR Only one of FXX or FNX arguments can be specified"
+	ErrExpireNegative    Error = "ERR invalid expire time, must be >= 0"
+	ErrLCSMemory         Error = "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"
+	ErrBitOffset         Error = "ERR bit offset is not an integer or out of range"
+	ErrBitValue          Error = "ERR bit is not an integer or out of range"
+	ErrBitArgument       Error = "ERR The bit argument must be 1 or 0."
+	ErrBitOpNot          Error = "ERR BITOP NOT must be called with a single source key."
+	ErrBitfieldType      Error = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is."
+	ErrBitfieldRO        Error = "ERR BITFIELD_RO only supports the GET subcommand"
+	ErrOverflowType      Error = "ERR Invalid OVERFLOW type specified"
+	ErrNotHLL            Error = "WRONGTYPE Key is not a valid HyperLogLog string value."
+	ErrCorruptHLL        Error = "INVALIDOBJ Corrupted HLL object detected"
+	ErrNoSuchHLL         Error = "ERR The specified key does not exist"
+	ErrHLLNotSparse      Error = "ERR HLL encoding is not sparse"
+	ErrNotPositive       Error = "ERR value is out of range, must be positive"
+	ErrNumKeys           Error = "ERR numkeys should be greater than 0"
+	ErrTooManyKeys       Error = "ERR Number of keys can't be greater than number of args"
+	ErrLimitNegative     Error = "ERR LIMIT can't be negative"
+	ErrBusyKey           Error = "BUSYKEY Target key name already exists."
+	ErrRestoreTTL        Error = "ERR Invalid TTL value, must be >= 0"
+	ErrRestoreIdle       Error = "ERR Invalid IDLETIME value, must be >= 0"
+	ErrRestoreFreq       Error = "ERR Invalid FREQ value, must be >= 0 and <= 255"
+	ErrPayload           Error = "ERR DUMP payload version or checksum are wrong"
+	ErrBadFormat         Error = "ERR Bad data format"
+	ErrNotSDS            Error = "ERR Not an sds encoded string."
+	ErrNotHashTable      Error = "ERR The value stored at the specified key is not represented using an hash table"
+	ErrDebugDB           Error = "ERR Out of range database"
 )
 
 // The error texts of sorted sets.
@@ -238,6 +247,9 @@ func UnknownClaimOption(word []byte) Error {
 
 // UnknownArgument is FUNCTION LIST's error for a word that it does not know.
 func UnknownArgument(word []byte) Error { return Error("ERR Unknown argument " + untilNUL(word)) }
+
+// UnknownFieldOption is the error of HGETEX and HSETEX for a word that they do not know.
+func UnknownFieldOption(word []byte) Error { return Error("ERR unknown argument: " + untilNUL(word)) }
 
 // UnknownLoadOption is FUNCTION LOAD's error for an option that it does not know.
 func UnknownLoadOption(word []byte) Error {

@@ -19,6 +19,8 @@ func hashCommands() []Command {
 		// hash_expire.go
 		declHExpire, declHExpireAt, declHExpireTime, declHPersist, declHPExpire,
 		declHPExpireAt, declHPExpireTime, declHPTTL, declHTTL,
+		// hash_getset.go
+		declHGetDel, declHGetEx, declHSetEx,
 	}
 }
 

@@ -207,7 +207,7 @@ func expireFields(t *keyspace.Txn, args Args, life lifetime, w *resp.Writer) err
 	if err != nil {
 		return err
 	}
-	at, err := fieldExpiry(t, args, life)
+	at, err := fieldExpiry(t, args[0], args[2], life)
 	if err != nil {
 		return err
 	}
@@ -252,22 +252,22 @@ const maxFieldTime = 1<<46 - 1
 // fieldExpiry returns the expiry time that an argument gives, by the log's clock. It is 0
 // for the beginning of time. Fields only use this clock: otherwise all would move
 // whenever the wall clock is set.
-func fieldExpiry(t *keyspace.Txn, args Args, life lifetime) (int64, error) {
-	n, err := integer(args[2])
+func fieldExpiry(t *keyspace.Txn, command, time []byte, life lifetime) (int64, error) {
+	n, err := integer(time)
 	switch {
 	case err != nil:
 		return 0, err
 	case n < 0:
 		return 0, resp.ErrExpireNegative
 	case n > maxFieldTime/life.unit:
-		return 0, resp.InvalidExpire(string(args[0]))
+		return 0, resp.InvalidExpire(string(command))
 	}
 	n *= life.unit
 	if !life.relative {
 		return t.ByLog(atWall(t, n)), nil
 	}
 	if n > max(0, maxFieldTime-t.Wall()) {
-		return 0, resp.InvalidExpire(string(args[0]))
+		return 0, resp.InvalidExpire(string(command))
 	}
 	return t.Now() + n, nil
 }

@@ -29,7 +29,7 @@ func TestNotificationsRandom(t *testing.T) {
 	}
 	var specs []spec.Command
 	for _, c := range All() {
-		if c.Since != "7.4.0" && c.Group != spec.Scripting { // the real one is older, and scripts need a Machine
+		if c.Since < "7.4" && c.Group != spec.Scripting { // the real one is older, and scripts need a Machine
 			specs = append(specs, c.Command)
 		}
 	}

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"bytes"
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -147,7 +148,12 @@ type realObserved struct {
 
 func observeRedis(t *testing.T, classes string, watched []place) *realObserved {
 	t.Helper()
-	server := realredis.Followed.Run(t, "--notify-keyspace-events", "E"+classes)
+	return observeServer(t, realredis.Followed, classes, watched)
+}
+
+func observeServer(t *testing.T, ref *realredis.Reference, classes string, watched []place) *realObserved {
+	t.Helper()
+	server := ref.Run(t, "--notify-keyspace-events", "E"+classes)
 	dial := func() *realRedis { return &realRedis{t, server.Client(t)} }
 	r := &realObserved{realRedis: dial(), told: dial(), watched: watched}
 	r.do("DEBUG", "SET-ACTIVE-EXPIRE", "0")
@@ -250,9 +256,10 @@ const classLetters = "g$lshzxetdnm"
 func recordAll(t *testing.T, file string) {
 	t.Helper()
 	lines := readNotifications(t, file)
-	all := runScript(t, lines, observeRedis(t, "Anm", scriptPlaces()))
+	ref := cmp.Or(recordedBy[filepath.Base(file)], realredis.Followed)
+	all := runScript(t, lines, observeServer(t, ref, "Anm", scriptPlaces()))
 	for _, letter := range classLetters {
-		for i, o := range runScript(t, lines, observeRedis(t, string(letter), scriptPlaces())) {
+		for i, o := range runScript(t, lines, observeServer(t, ref, string(letter), scriptPlaces())) {
 			for _, event := range o.events {
 				at := slices.Index(all[i].events, event)
 				if at < 0 {
@@ -302,7 +309,10 @@ func TestNotificationsOfEveryWrite(t *testing.T) {
 }
 
 // recordings are what a real Redis was recorded to tell.
-var recordings = []string{"testdata/notifications.txt", "testdata/notifications_fields.txt"}
+var recordings = []string{"testdata/notifications.txt", "testdata/notifications_fields.txt", "testdata/notifications_redis8.txt"}
+
+// recordedBy names the server for the commands that the one we follow does not have.
+var recordedBy = map[string]*realredis.Reference{"notifications_fields.txt": realredis.Redis74, "notifications_redis8.txt": realredis.Redis8}
 
 // TestNotifications compares what we tell with what a real Redis was recorded to tell, and
 // which watched keys a command touches.

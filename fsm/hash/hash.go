@@ -205,11 +205,14 @@ func (m *Map) enlarge() {
 
 // Enlarging is how much the hash's Size can grow when it becomes large.
 func (m *Map) Enlarging() int {
-	if m.timed { // a second record for each field
-		return m.n*2*(dict.RecordCost(0, 0)+2) + len(m.small)*6/5
+	if m.timed {
+		return m.EnlargingTimed()
 	}
 	return m.n*(dict.RecordCost(0, 0)+1) + len(m.small)/10
 }
+
+// EnlargingTimed is Enlarging for a hash whose fields expire: each has a second record.
+func (m *Map) EnlargingTimed() int { return m.n*2*(dict.RecordCost(0, 0)+2) + len(m.small)*6/5 }
 
 // Delete removes a field and says whether it existed. A large hash stays large.
 func (m *Map) Delete(name []byte, now int64) bool {

@@ -234,3 +234,13 @@ func HashGrowth(v *View, key []byte) (enlarging, timing int) {
 	}
 	return 0, 0
 }
+
+// TimedHashGrowth is HashGrowth for a hash that becomes large and gets its first expiry time at once.
+func TimedHashGrowth(v *View, key []byte) int {
+	if e, ok := v.Peek(key); ok {
+		if h, is := e.Value().(HashValue); is {
+			return h.EnlargingTimed() + 2*h.Timing()
+		}
+	}
+	return 0
+}

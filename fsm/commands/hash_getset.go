@@ -1,0 +1,265 @@
+package commands
+
+import (
+	"math"
+
+	"github.com/raftkv/raftkv/fsm/hash"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// The commands of Redis 8 that get or set fields together with their expiry. Sources:
+// redis/src/t_hash.c:hgetdelCommand, hgetexCommand, hsetexCommand, and the replies of 8.8.
+
+var declHGetDel = Command{
+	Command: spec.Command{
+		Name: "HGETDEL", Syntax: "key FIELDS numfields field [field ...]",
+		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Access | spec.Delete), Flags: spec.Fast,
+		Since: "8.0.0", Cost: "O(N) with N the number of fields given",
+		Summary: "Returns fields of a hash and removes them. The hash goes with its last field.",
+	},
+	From:  Moving,
+	Write: cmdHGetDel,
+}
+
+func cmdHGetDel(t *keyspace.Txn, args Args, w *resp.Writer) error {
+	h, err := keyspace.EditHash(t, args[1])
+	if err != nil {
+		return err
+	}
+	names, err := parseFields(args[2:], resp.ErrFieldsPositive)
+	if err != nil {
+		return err
+	}
+	w.Array(len(names))
+	removed := false
+	for _, name := range names {
+		f, ok := h.Get(name)
+		if !ok {
+			w.Null()
+			continue
+		}
+		w.Bulk(f.Value)
+		removed = h.Delete(name)
+	}
+	if gone := h.Done(); removed {
+		tell(t, event{keyspace.Hashes, "hdel", args[1]}, gone)
+	}
+	return nil
+}
+
+var declHGetEx = Command{
+	Command: spec.Command{
+		Name: "HGETEX",
+		Syntax: "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] " +
+			"FIELDS numfields field [field ...]",
+		Group: spec.Hash, Flags: spec.Fast,
+		Keys: []spec.KeySpec{{
+			Flags: spec.RW | spec.Access | spec.Update, Index: 1, Step: 1, Notes: "RW and UPDATE because it changes the TTL",
+		}},
+		Since: "8.0.0", Cost: "O(N) with N the number of fields given",
+		Summary: "Returns fields of a hash, and can set or remove their expiry.",
+	},
+	From:  Moving,
+	Write: cmdHGetEx,
+	Grows: growsByTimes,
+}
+
+func cmdHGetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
+	h, err := keyspace.EditHash(t, args[1])
+	if err != nil {
+		return err
+	}
+	o, err := parseFieldOptions(t, args, false)
+	if err != nil {
+		return err
+	}
+	w.Array(len(o.fields))
+	did := event{class: keyspace.Hashes, key: args[1]}
+	for _, name := range o.fields {
+		f, ok := h.Get(name)
+		if !ok {
+			w.Null()
+			continue
+		}
+		w.Bulk(f.Value)
+		switch {
+		case o.persist && f.Expires != 0:
+			h.SetExpiry(name, 0)
+			did.name = "hpersist"
+		case o.timed && o.at <= t.Logged():
+			h.Delete(name)
+			did.name = "hdel"
+		case o.timed:
+			h.SetExpiry(name, o.at)
+			did.name = "hexpire"
+		}
+	}
+	if gone := h.Done(); did.name != "" {
+		tell(t, did, gone)
+	}
+	return nil
+}
+
+var declHSetEx = Command{
+	Command: spec.Command{
+		Name: "HSETEX",
+		Syntax: "key [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL] " +
+			"FIELDS numfields field value [field value ...]",
+		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Update), Flags: spec.DenyOOM | spec.Fast,
+		Since: "8.0.0", Cost: "O(N) with N the number of fields to set",
+		Summary: "Sets fields of a hash and their expiry, also only if none or all of them exist.",
+	},
+	From:  Moving,
+	Write: cmdHSetEx,
+	Grows: growsByTimedFields,
+}
+
+// growsByTimedFields counts the arguments once more: a large hash stores the name of a field that
+// expires twice.
+func growsByTimedFields(v *keyspace.View, args Args) int64 {
+	n := keyspace.TimedHashGrowth(v, args[1])
+	for _, arg := range args[2:] {
+		n += len(arg) * 5 / 4 // the allocator rounds up
+	}
+	return int64(n)
+}
+
+func cmdHSetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
+	o, err := parseFieldOptions(t, args, true)
+	if err != nil {
+		return err
+	}
+	h, err := keyspace.EditHash(t, args[1])
+	if err != nil {
+		return err
+	}
+	for i := 0; i < len(o.fields) && (o.ifNone || o.ifAll); i += 2 {
+		if _, there := h.Get(o.fields[i]); there != o.ifAll {
+			w.Int(0)
+			return nil
+		}
+	}
+	passed := o.timed && o.at <= t.Logged()
+	for i := 0; i < len(o.fields); i += 2 {
+		f := hash.Field{Name: o.fields[i], Value: o.fields[i+1]}
+		if o.keep {
+			old, _ := h.Get(f.Name)
+			f.Expires = old.Expires
+		} else if !passed {
+			f.Expires = o.at
+		}
+		h.Set(f)
+	}
+	h.Done()
+	t.Notify(keyspace.Hashes, "hset", args[1])
+	w.Int(1)
+	if passed {
+		return removePairs(t, args[1], o.fields)
+	}
+	if o.timed {
+		t.Notify(keyspace.Hashes, "hexpire", args[1])
+	}
+	return nil
+}
+
+// removePairs removes the fields that HSETEX has just set with a time that has passed. As in
+// Redis, who listens hears of both steps.
+func removePairs(t *keyspace.Txn, key []byte, pairs Args) error {
+	h, err := keyspace.EditHash(t, key)
+	if err != nil {
+		return err
+	}
+	for i := 0; i < len(pairs); i += 2 {
+		h.Delete(pairs[i])
+	}
+	tell(t, event{keyspace.Hashes, "hdel", key}, h.Done())
+	return nil
+}
+
+// fieldOptions are the arguments of HGETEX and HSETEX.
+type fieldOptions struct {
+	fields        Args  // names, and for HSETEX a value after each
+	at            int64 // by the log's clock, if timed
+	timed         bool
+	keep, persist bool
+	ifNone, ifAll bool
+}
+
+// parseFieldOptions reads the arguments of HGETEX, or of HSETEX if sets is true. Options may also
+// follow the fields.
+func parseFieldOptions(t *keyspace.Txn, args Args, sets bool) (o fieldOptions, err error) {
+	width, twoTimes := 1, resp.ErrOneTimeOrPersist
+	if sets {
+		width, twoTimes = 2, resp.ErrOneTimeOrKeep
+	}
+	for i := 2; i < len(args); i++ {
+		word := args[i]
+		life, timed := fieldLifetime(word)
+		keep, persist := sets && is(word, "KEEPTTL"), !sets && is(word, "PERSIST")
+		switch {
+		case is(word, "FIELDS"):
+			if o.fields != nil {
+				return o, resp.ErrFieldsTwice
+			}
+			if i+1 == len(args) {
+				return o, resp.WrongArity(string(args[0]))
+			}
+			if o.fields, err = countedFields(args[i+1:], width); err != nil {
+				return o, err
+			}
+			i += 1 + len(o.fields)
+		case (timed || keep || persist) && (o.timed || o.keep || o.persist):
+			return o, twoTimes
+		case timed:
+			if i++; i == len(args) {
+				return o, resp.ErrNoExpireTime
+			}
+			if o.at, err = fieldExpiry(t, args[0], args[i], life); err != nil {
+				return o, err
+			}
+			o.timed = true
+		case keep || persist:
+			o.keep, o.persist = keep, persist
+		case sets && (is(word, "FNX") || is(word, "FXX")):
+			if o.ifNone || o.ifAll {
+				return o, resp.ErrOneFieldCondition
+			}
+			o.ifNone, o.ifAll = is(word, "FNX"), is(word, "FXX")
+		default:
+			return o, resp.UnknownFieldOption(word)
+		}
+	}
+	if o.fields == nil {
+		return o, resp.ErrFieldsMissing
+	}
+	return o, nil
+}
+
+// countedFields reads what follows FIELDS: a number, and width words for each field.
+func countedFields(rest Args, width int) (Args, error) {
+	n, err := integer(rest[0])
+	switch {
+	case err != nil || n < 1 || n > math.MaxInt32:
+		return nil, resp.ErrFieldsInvalid
+	case n > int64((len(rest)-1)/width):
+		return nil, resp.ErrFewFields
+	}
+	return rest[1 : 1+int(n)*width], nil
+}
+
+// fieldLifetime says how the number after an option is meant, if it is a time.
+func fieldLifetime(option []byte) (life lifetime, ok bool) {
+	switch {
+	case is(option, "EX"):
+		return lifetime{unit: 1000, relative: true}, true
+	case is(option, "PX"):
+		return lifetime{unit: 1, relative: true}, true
+	case is(option, "EXAT"):
+		return lifetime{unit: 1000}, true
+	case is(option, "PXAT"):
+		return lifetime{unit: 1}, true
+	}
+	return life, false
+}
