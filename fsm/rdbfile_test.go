@@ -126,7 +126,7 @@ func (r *fileRig) file(content RDBContent) []byte {
 	s := r.m.Snapshot()
 	defer s.Release()
 	var b bytes.Buffer
-	if n, err := s.RDB(content).WriteTo(&b); err != nil || n != int64(b.Len()) {
+	if n, err := plainRDB(s, content).WriteTo(&b); err != nil || n != int64(b.Len()) {
 		r.t.Fatalf("WriteTo = %d, %v; %d bytes came", n, err, b.Len())
 	}
 	return b.Bytes()
@@ -267,14 +267,14 @@ func TestRDBIsStreamed(t *testing.T) {
 
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	_, _ = s.RDB(RDBAll).WriteTo(io.Discard)
+	_, _ = plainRDB(s, RDBAll).WriteTo(io.Discard)
 	runtime.ReadMemStats(&after)
 	if took := after.TotalAlloc - before.TotalAlloc; took > 1<<20 {
 		t.Errorf("a file of %d bytes took %d of memory", len(want), took)
 	}
 
 	var got []byte
-	_, err := s.RDB(RDBAll).WriteTo(writerFunc(func(b []byte) error {
+	_, err := plainRDB(s, RDBAll).WriteTo(writerFunc(func(b []byte) error {
 		got = append(got, b...)
 		at := fmt.Sprint(r.IntN(n / 2))
 		r.do("LSET list "+at+" x", "SPOP set", "HDEL hash "+at, "ZPOPMIN zset", "DEL "+at, "SETRANGE string 7999999 "+at)
@@ -285,7 +285,7 @@ func TestRDBIsStreamed(t *testing.T) {
 	}
 
 	full, calls := errors.New("full"), 0
-	_, err = s.RDB(RDBAll).WriteTo(writerFunc(func([]byte) error { calls++; return full }))
+	_, err = plainRDB(s, RDBAll).WriteTo(writerFunc(func([]byte) error { calls++; return full }))
 	if err != full || calls != 1 {
 		t.Errorf("%v after %d writes", err, calls)
 	}
@@ -301,7 +301,7 @@ func TestRDBStreamInPieces(t *testing.T) {
 	s := r.m.Snapshot()
 	defer s.Release()
 	longest := 0
-	n, _ := s.RDB(RDBAll).WriteTo(writerFunc(func(b []byte) error { longest = max(longest, len(b)); return nil }))
+	n, _ := plainRDB(s, RDBAll).WriteTo(writerFunc(func(b []byte) error { longest = max(longest, len(b)); return nil }))
 	if n < 1<<20 || longest > 128<<10 {
 		t.Errorf("%d of %d bytes came at once", longest, n)
 	}
@@ -314,9 +314,9 @@ func TestRDBBesideApply(t *testing.T) {
 	for round := range 30 {
 		s := r.m.Snapshot()
 		var want, got bytes.Buffer
-		_, _ = s.RDB(RDBAll).WriteTo(&want)
+		_, _ = plainRDB(s, RDBAll).WriteTo(&want)
 		var writer sync.WaitGroup
-		writer.Go(func() { _, _ = s.RDB(RDBAll).WriteTo(&got) })
+		writer.Go(func() { _, _ = plainRDB(s, RDBAll).WriteTo(&got) })
 		for range 20 {
 			r.index++
 			r.m.Apply(Position{Index: r.index, Term: 1}, g.batch(r.m), nil)
@@ -327,4 +327,13 @@ func TestRDBBesideApply(t *testing.T) {
 			t.Fatalf("round %d: the files differ at %d", round, difference(got.Bytes(), want.Bytes()))
 		}
 	}
+}
+
+// plainRDB is the file for no chosen target, which holds everything.
+func plainRDB(s *Snapshot, content RDBContent) *RDB {
+	file, err := s.RDB(RDBOptions{Content: content})
+	if err != nil {
+		panic(err)
+	}
+	return file
 }

@@ -107,10 +107,10 @@ func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return resp.ErrRestoreTTL
 	}
 	ends, gone := restoredEnd(t, at, how.absolute)
-	if rdb.Check(args[3]) != nil {
+	if !soundPayload(&t.View, args[3]) {
 		return resp.ErrPayload
 	}
-	o, err := rdb.Decode(args[3], keyspace.MaxString)
+	o, err := decodePayload(&t.View, args[3])
 	if err != nil {
 		return resp.ErrBadFormat
 	}
@@ -137,6 +137,21 @@ func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	t.Notify(keyspace.Generic, "restore", args[1])
 	w.OK()
 	return nil
+}
+
+// soundPayload says whether a payload has the right checksum, and a version that all members read.
+func soundPayload(v *keyspace.View, payload []byte) bool {
+	if v.ClusterVersion < Moving {
+		return rdb.Check74(payload) == nil
+	}
+	return rdb.Check(payload) == nil
+}
+
+func decodePayload(v *keyspace.View, payload []byte) (*rdb.Object, error) {
+	if v.ClusterVersion < Moving {
+		return rdb.Decode74(payload, keyspace.MaxString)
+	}
+	return rdb.Decode(payload, rdb.Room)
 }
 
 // restoredEnd returns the deadline for a number of milliseconds, 0 for none, and whether
@@ -200,12 +215,12 @@ func bounded(arg []byte, most int64, outside resp.Error) error {
 
 // growsByRestore unpacks the payload, because nothing else shows how large the value
 // gets. For each member it adds the largest overhead of any type.
-func growsByRestore(_ *keyspace.View, args Args) int64 {
+func growsByRestore(v *keyspace.View, args Args) int64 {
 	const key = 256
-	if rdb.Check(args[3]) != nil {
+	if !soundPayload(v, args[3]) {
 		return 0
 	}
-	o, err := rdb.Decode(args[3], keyspace.MaxString)
+	o, err := decodePayload(v, args[3])
 	if err != nil {
 		return 0
 	}

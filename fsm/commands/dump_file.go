@@ -12,11 +12,24 @@ import (
 type FileKeys struct {
 	// TimedHashes is how many of them are hashes with fields that expire.
 	TimedHashes int
+	// FirstTimed are the first few of those.
+	FirstTimed []FileKey
+	// DropFieldExpiry makes Write leave out the times of their fields.
+	DropFieldExpiry bool
 
 	keys *keyspace.Snapshot
 	now  int64 // by the log's clock
 	dbs  [keyspace.Databases]struct{ keys, expiring int }
 }
+
+// FileKey names a key.
+type FileKey struct {
+	DB  int
+	Key string
+}
+
+// firstTimed is how many keys a message can name.
+const firstTimed = 5
 
 // CountFileKeys looks at every key once, because a file states its version and its sizes
 // before the keys. now is the log's time.
@@ -32,7 +45,9 @@ func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
 				k.dbs[db].expiring++
 			}
 			if h, is := it.Members.(keyspace.HashValue); is && k.timed(h) {
-				k.TimedHashes++
+				if k.TimedHashes++; k.TimedHashes <= firstTimed {
+					k.FirstTimed = append(k.FirstTimed, FileKey{db, string(it.Key)})
+				}
 			}
 			return nil
 		})
@@ -94,7 +109,7 @@ func (k *FileKeys) item(f *rdb.File, it keyspace.Item) {
 }
 
 func (k *FileKeys) hash(f *rdb.File, key rdb.Key, h keyspace.HashValue) {
-	if !k.timed(h) {
+	if k.DropFieldExpiry || !k.timed(h) {
 		f.Hash(key, h.Count(k.now), func(fn func(field, value []byte) bool) {
 			h.Each(k.now, func(field hash.Field) bool { return fn(field.Name, field.Value) })
 		})

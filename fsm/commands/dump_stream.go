@@ -52,7 +52,7 @@ func dumpGroup(w *rdb.StreamWriter, name []byte, g *stream.Group, wall func(ms i
 	})
 	w.Consumers(g.Consumers())
 	g.EachConsumer(func(c *stream.Consumer) bool {
-		w.Consumer(rdb.StreamConsumer{Name: c.Name(), Seen: wall(c.Seen)}, c.Pending())
+		w.Consumer(rdb.StreamConsumer{Name: c.Name(), Seen: wall(c.Seen), Active: wall(c.Active)}, c.Pending())
 		g.AscendOf(c, stream.ID{}, func(p stream.Pending) bool {
 			w.Owned(rdb.ID(p.ID))
 			return true

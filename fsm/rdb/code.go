@@ -114,6 +114,8 @@ type reader struct {
 	room int // bytes that it may still allocate
 	bad  bool
 	text []byte // for the texts of numbers
+
+	only74 bool // see Decode74
 }
 
 // refuse makes the reader bad if is says that the data is invalid. The argument may

@@ -97,7 +97,7 @@ func streamBody(form byte, change func(*streamPieces)) []byte {
 	for i, owned := range p.owned {
 		w.string([]byte(p.names[i : i+1]))
 		w.b = binary.LittleEndian.AppendUint64(w.b, 77)
-		if form == formStream3 {
+		if form >= formStream3 {
 			w.b = binary.LittleEndian.AppendUint64(w.b, 88)
 		}
 		w.length(uint64(len(owned)))
@@ -105,17 +105,27 @@ func streamBody(form byte, change func(*streamPieces)) []byte {
 			w.b = appendRawID(w.b, id)
 		}
 	}
+	if form == formStream5 {
+		w.length(uint64(len(p.released)))
+		for _, id := range p.released {
+			w.b = appendRawID(w.b, id)
+		}
+	}
+	if form >= formStream4 { // two settings, a producer with one ID, two counters
+		w.b = append(w.b, 60, 50, 1, 1, 'p', 1, 1, 'i', 1, 1, 1, 0)
+	}
 	return w.b
 }
 
 type streamPieces struct {
-	pack    []string
-	length  uint64
-	last    ID
-	read    int64
-	pending []ID
-	owned   [2][]ID
-	names   string
+	pack     []string
+	length   uint64
+	last     ID
+	read     int64
+	pending  []ID
+	owned    [2][]ID
+	names    string
+	released []ID
 }
 
 // samples are the insides of payloads of every form.
@@ -138,7 +148,10 @@ func samples() map[string][]byte {
 		})),
 		"timed hash in a listpack": append(append([]byte{formHashListpackX}, make([]byte, 8)...), formOf(0, packOf("f", "v", "0", "g", "w", "1700000000000"))[1:]...),
 		"stream":                   streamBody(formStream, nil), "second stream": streamBody(formStream2, nil), "third stream": streamBody(formStream3, nil),
-		"our stream": inside(sampleStream()),
+		"our stream": inside(sampleStream()), "fourth stream": streamBody(formStream4, nil),
+		"fifth stream":                   streamBody(formStream5, func(p *streamPieces) { p.released, p.owned[0] = p.owned[0], nil }),
+		"early timed hash":               fromHex("16 02 00 0161 0162 810000018bcfe56800 0163 0164"),
+		"early timed hash in a listpack": formOf(formHashListpackXOld, packOf("f", "v", "0", "g", "w", "1700000000000")),
 	}
 	return all
 }

@@ -2,7 +2,6 @@ package rdb
 
 import (
 	"encoding/binary"
-	"fmt"
 	"io"
 )
 
@@ -13,6 +12,7 @@ import (
 type File struct {
 	w       writer
 	out     io.Writer
+	target  Target
 	sum     uint64 // of all that out has got
 	written int64
 	err     error
@@ -25,15 +25,6 @@ type Key struct {
 	Expires int64 // Unix milliseconds, 0 for never
 }
 
-// What may stand in a file in place of a value's form, besides codeFunction.
-const (
-	codeAux      = 250
-	codeSizes    = 251
-	codeExpires  = 252
-	codeDatabase = 254
-	codeEnd      = 255
-)
-
 const (
 	// filePiece is how much gathers before it is written.
 	filePiece = 64 << 10
@@ -42,19 +33,11 @@ const (
 	longString = 1 << 20
 )
 
-// FileVersion returns the version of a file: Redis 7.0's, unless it has a hash with fields
-// that expire. Only that of 7.4 can hold those.
-func FileVersion(timedHashes bool) int {
-	if timedHashes {
-		return newest
-	}
-	return Version
-}
-
-// NewFile begins a file of a version that FileVersion has given.
-func NewFile(out io.Writer, version int) *File {
-	f := &File{out: out}
-	f.w = writer{b: fmt.Appendf(nil, "REDIS%04d", version), file: f}
+// NewFile begins a file for a target. timedHashes says whether it will have hashes with fields
+// that expire.
+func NewFile(out io.Writer, t Target, timedHashes bool) *File {
+	f := &File{out: out, target: t}
+	f.w = writer{b: appendHeader(nil, t.version(timedHashes)), file: f}
 	return f
 }
 
@@ -124,18 +107,17 @@ func (f *File) Hash(k Key, n int, each Pairs) {
 	f.w.pairs(n, each)
 }
 
-// TimedHash writes a hash of n fields, some of which expire. The file must have the version
-// for that.
+// TimedHash writes a hash of n fields, some of which expire. The target must hold those.
 func (f *File) TimedHash(k Key, n int, each Timed) {
-	f.key(k, formHashMetadata)
-	f.w.timed(n, each)
+	f.key(k, f.target.plainForm(Hash, true))
+	f.w.timedFor(f.target, n, each)
 }
 
 // Stream begins a stream with this many nodes.
 func (f *File) Stream(k Key, nodes int) *StreamWriter {
-	f.key(k, formStream2)
+	f.key(k, f.target.streamForm())
 	f.w.length(uint64(nodes))
-	return &StreamWriter{w: &f.w}
+	return &StreamWriter{w: &f.w, active: f.target.streamForm() == formStream3}
 }
 
 // Err returns the first error of writing.

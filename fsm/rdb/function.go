@@ -3,12 +3,6 @@ package rdb
 // functionsVersion is the version with which FUNCTION DUMP writes: Redis 7.2's.
 const functionsVersion = 11
 
-// What comes before the code of a library.
-const (
-	codeFunction    = 245
-	codeOldFunction = 246 // of a candidate for Redis 7.0
-)
-
 // Refusal says in Redis's words why DecodeFunctions takes no libraries from a payload.
 type Refusal string
 

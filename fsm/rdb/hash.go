@@ -46,7 +46,7 @@ type Timed func(fn func(field, value []byte, expires int64))
 func AppendTimedHash(dst []byte, n int, each Timed) []byte {
 	w := newWriter(dst, formHashMetadata)
 	w.timed(n, each)
-	return w.end(newest)
+	return w.end(versionRedis74)
 }
 
 // timed writes a hash in formHashMetadata.
@@ -72,6 +72,29 @@ func (w *writer) timed(n int, each Timed) {
 	})
 }
 
+// timedFor writes a hash in the target's form for fields that expire.
+func (w *writer) timedFor(t Target, n int, each Timed) {
+	if t != Valkey9 {
+		w.timed(n, each)
+		return
+	}
+	w.length(uint64(n))
+	each(func(field, value []byte, at int64) {
+		if !w.more() {
+			return
+		}
+		if at == 0 {
+			at = valkeyNever
+		}
+		w.string(field)
+		w.string(value)
+		w.b = binary.LittleEndian.AppendUint64(w.b, uint64(at))
+	})
+}
+
+// valkeyNever is the time of a field that does not expire in formHashValkey.
+const valkeyNever = -1
+
 func (r *reader) hash(form byte, o *Object) {
 	switch form {
 	case formHash:
@@ -83,17 +106,22 @@ func (r *reader) hash(form byte, o *Object) {
 	case formHashListpack:
 		o.Items = r.listpack(nil)
 	case formHashMetadata:
-		r.hashMetadata(o)
+		r.hashMetadata(r.little(8), o)
+	case formHashMetadataOld:
+		r.hashMetadata(1, o)
 	case formHashListpackX:
+		r.take(8) // the earliest time
 		r.hashListpackX(o)
+	case formHashListpackXOld:
+		r.hashListpackX(o)
+	case formHashValkey:
+		r.hashValkey(o)
 	}
 	r.refuse(len(o.Items)%2 != 0)
 }
 
-// hashMetadata reads fields with expiry times that are relative to the earliest, which is
-// 1.
-func (r *reader) hashMetadata(o *Object) {
-	first := r.little(8)
+// hashMetadata reads fields with expiry times that are relative to first, which is 1.
+func (r *reader) hashMetadata(first int64, o *Object) {
 	n := r.count(3)
 	for range n {
 		if !r.allocate(3 * itemSize) {
@@ -111,7 +139,6 @@ func (r *reader) hashMetadata(o *Object) {
 
 // hashListpackX reads a listpack of fields, each with its value and expiry time.
 func (r *reader) hashListpackX(o *Object) {
-	r.take(8) // the earliest time
 	items := r.listpack(nil)
 	if r.bad || len(items)%3 != 0 {
 		r.bad = true
@@ -122,5 +149,22 @@ func (r *reader) hashListpackX(o *Object) {
 		r.refuse(!ok || at < 0)
 		o.Items = append(o.Items, items[i], items[i+1])
 		o.Expires = append(o.Expires, at)
+	}
+}
+
+// hashValkey reads fields, each with its value and expiry time.
+func (r *reader) hashValkey(o *Object) {
+	for range r.count(2 + 8) {
+		if !r.allocate(3 * itemSize) {
+			return
+		}
+		o.Items = append(o.Items, r.string(), r.string())
+		at := r.little(8)
+		r.refuse(at < valkeyNever)
+		if at == valkeyNever {
+			o.Expires = append(o.Expires, 0)
+		} else {
+			o.Expires = append(o.Expires, max(at, 1))
+		}
 	}
 }

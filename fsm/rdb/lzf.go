@@ -171,11 +171,17 @@ func appendReference(out []byte, n, distance int) []byte {
 }
 
 // decompress returns the size bytes that in stands for, or nil if in is invalid.
-func decompress(in []byte, size int) []byte {
+func decompress(in []byte, size int) []byte { return decompressInto([]byte{}, in, size) }
+
+// decompressInto is decompress with a buffer that it uses if that is large enough.
+func decompressInto(buf, in []byte, size int) []byte {
 	if size > len(in)*lzfMost {
 		return nil
 	}
-	out := make([]byte, 0, size)
+	out := buf[:0]
+	if cap(out) < size {
+		out = make([]byte, 0, size)
+	}
 	for len(in) > 0 {
 		first := in[0]
 		in = in[1:]
@@ -199,8 +205,8 @@ func decompress(in []byte, size int) []byte {
 		if n += 2; from < 0 || len(out)+n > size {
 			return nil
 		}
-		for i := range n { // the reference may overlap itself
-			out = append(out, out[from+i])
+		for end := len(out) + n; len(out) < end; { // the reference may overlap itself
+			out = append(out, out[from:min(len(out), from+end-len(out))]...)
 		}
 	}
 	if len(out) != size {

@@ -1,22 +1,15 @@
 // Package rdb reads and writes the payloads of DUMP and RESTORE: Redis's own encoding of
-// values in RDB files, with a version and a checksum. It writes as Redis 7.0 does, so
-// Redis 7.0 and later can read it. It reads what any version up to 7.4 writes. Each type
-// has a file here. It also writes whole RDB files (File). The package knows none of our
+// values in RDB files, with a version and a checksum. It writes as Redis 7.0 does, or for a
+// Target. It reads what Redis up to 8.8 and Valkey up to 9.1 write. Each type has a file here.
+// It also writes and reads whole RDB files (File, Reader). The package knows none of our
 // structures: it is given a value piece by piece, and returns one as plain content.
 package rdb
 
 import (
+	"bufio"
+	"bytes"
 	"encoding/binary"
 	"errors"
-	"hash/crc64"
-)
-
-// The versions of the encoding.
-const (
-	// Version is the version that we write: Redis 7.0's.
-	Version = 10
-	// newest is the latest version that we read: Redis 7.4's.
-	newest = 12
 )
 
 // ErrPayload says that a payload has an unknown version or a wrong checksum.
@@ -38,6 +31,11 @@ const (
 	Stream
 )
 
+// String returns the name that TYPE gives.
+func (k Kind) String() string {
+	return [...]string{"string", "list", "set", "zset", "hash", "stream"}[k]
+}
+
 // Object is a value as plain content. Its bytes may point into the payload.
 type Object struct {
 	Kind Kind
@@ -56,40 +54,6 @@ type Object struct {
 	Stream *StreamObject
 }
 
-// The numbers of the forms of values. Source: redis/src/rdb.h.
-const (
-	formString        = 0
-	formList          = 1
-	formSet           = 2
-	formZSet          = 3
-	formHash          = 4
-	formZSet2         = 5
-	formZipmap        = 9
-	formListZiplist   = 10
-	formIntset        = 11
-	formZSetZiplist   = 12
-	formHashZiplist   = 13
-	formQuicklist     = 14
-	formStream        = 15
-	formHashListpack  = 16
-	formZSetListpack  = 17
-	formQuicklist2    = 18
-	formStream2       = 19
-	formSetListpack   = 20
-	formStream3       = 21
-	formHashMetadata  = 24
-	formHashListpackX = 25
-)
-
-// jones is the checksum's polynomial, reflected. The checksum has neither of the
-// inversions that package crc64 makes.
-var jones = crc64.MakeTable(0x95ac9329ac4bc9b5)
-
-func checksum(b []byte) uint64 { return checksumOn(0, b) }
-
-// checksumOn returns the checksum of b behind bytes that have the checksum sum.
-func checksumOn(sum uint64, b []byte) uint64 { return ^crc64.Update(^sum, jones, b) }
-
 // footer is how many bytes version and checksum take.
 const footer = 2 + 8
 
@@ -99,68 +63,89 @@ func Seal(b []byte, version uint16) []byte {
 	return binary.LittleEndian.AppendUint64(b, checksum(b))
 }
 
+func versionOf(payload []byte) int {
+	return int(binary.LittleEndian.Uint16(payload[len(payload)-footer:]))
+}
+
 // Check returns ErrPayload if a payload is damaged or has an unknown version.
 func Check(payload []byte) error {
 	n := len(payload) - footer
-	if n < 0 {
-		return ErrPayload
-	}
-	version := binary.LittleEndian.Uint16(payload[n:])
-	if version > newest || binary.LittleEndian.Uint64(payload[n+2:]) != checksum(payload[:n+2]) {
+	if n < 0 || !isKnown(versionOf(payload)) || binary.LittleEndian.Uint64(payload[n+2:]) != checksum(payload[:n+2]) {
 		return ErrPayload
 	}
 	return nil
 }
 
+// Check74 is Check for a cluster with members that know no version after Redis 7.4's.
+func Check74(payload []byte) error {
+	if len(payload) >= footer && versionOf(payload) > versionRedis74 {
+		return ErrPayload
+	}
+	return Check(payload)
+}
+
+// Room is how much a value may unpack to: its bytes, and 24 more for each item.
+const Room = 2 << 30
+
 // Decode returns the value of a payload that Check has accepted. The error is ErrFormat.
 // It allocates no more than most bytes.
 func Decode(payload []byte, most int) (*Object, error) {
-	n := len(payload) - footer
-	if n < 1 {
+	return (&reader{room: most}).payload(payload)
+}
+
+// Decode74 is Decode for a payload that Check74 has accepted. It refuses just what those
+// members refuse.
+func Decode74(payload []byte, most int) (*Object, error) {
+	return (&reader{room: most, only74: true}).payload(payload)
+}
+
+func (r *reader) payload(payload []byte) (*Object, error) {
+	if len(payload) <= footer {
 		return nil, ErrFormat
 	}
-	r := &reader{rest: payload[1:n], room: most}
+	r.rest = payload[:len(payload)-footer]
+	version, code := versionOf(payload), r.byte()
+	if code == codeKeyMeta && hasKeyMeta(version) {
+		r.skipKeyMeta()
+		code = r.byte()
+	}
 	o := &Object{}
-	r.object(payload[0], o)
-	o.Packed = isPacked(payload[0])
+	r.object(formIn(code, version), o)
 	if r.bad || len(r.rest) > 0 || o.Kind != String && o.Kind != Stream && len(o.Items) == 0 {
 		return nil, ErrFormat
 	}
 	return o, nil
 }
 
-// isPacked says whether a form is a small one that Redis keeps on RESTORE. Redis then
-// checks only the configured number of items, not their lengths.
-func isPacked(form byte) bool {
-	switch form {
-	case formZSetZiplist, formHashZiplist, formHashListpack, formZSetListpack, formSetListpack, formHashListpackX:
-		return true
-	}
-	return false
+// skipKeyMeta passes over what modules have attached to the key.
+func (r *reader) skipKeyMeta() {
+	s := source{in: bufio.NewReader(bytes.NewReader(r.rest))}
+	s.skipKeyMeta()
+	r.refuse(s.err != nil)
+	r.take(uint64(s.offset()))
 }
 
 // object reads a value that has this form.
 func (r *reader) object(form byte, o *Object) {
-	switch form {
-	case formString:
-		o.Items = [][]byte{r.string()}
-	case formList, formListZiplist, formQuicklist, formQuicklist2:
-		o.Kind = List
-		r.list(form, o)
-	case formSet, formIntset, formSetListpack:
-		o.Kind = Set
-		r.set(form, o)
-	case formZSet, formZSet2, formZSetZiplist, formZSetListpack:
-		o.Kind = ZSet
-		r.zset(form, o)
-	case formHash, formZipmap, formHashZiplist, formHashListpack, formHashMetadata, formHashListpackX:
-		o.Kind = Hash
-		r.hash(form, o)
-	case formStream, formStream2, formStream3:
-		o.Kind = Stream
-		o.Stream = r.stream(form)
-	default:
+	kind, ours := kindOf(form)
+	if !ours || r.only74 && form > formStream3 && form != formHashMetadata && form != formHashListpackX {
 		r.bad = true
+		return
+	}
+	o.Kind, o.Packed = kind, isPacked(form)
+	switch kind {
+	case String:
+		o.Items = [][]byte{r.string()}
+	case List:
+		r.list(form, o)
+	case Set:
+		r.set(form, o)
+	case ZSet:
+		r.zset(form, o)
+	case Hash:
+		r.hash(form, o)
+	case Stream:
+		o.Stream = r.stream(form)
 	}
 }
 

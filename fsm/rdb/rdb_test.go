@@ -188,7 +188,7 @@ func TestRefuses(t *testing.T) {
 			t.Errorf("a bit of byte %d flipped, and nobody minds", i)
 		}
 	}
-	if Check(good[:9]) == nil || Check(nil) == nil || Check(Seal([]byte{0, 0}, newest+1)) == nil {
+	if Check(good[:9]) == nil || Check(nil) == nil || Check74(Seal([]byte{0, 0}, versionRedis74+1)) == nil || Check(Seal([]byte{0, 0}, versionRedis88+1)) == nil {
 		t.Error("a short or newer payload was taken")
 	}
 	for name, body := range map[string][]byte{

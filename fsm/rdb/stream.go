@@ -1,6 +1,9 @@
 package rdb
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // ID is the ID of a stream's entry.
 type ID struct{ MS, Seq uint64 }
@@ -83,6 +86,7 @@ const (
 type StreamWriter struct {
 	w          *writer
 	pack, body listpack
+	active     bool // the form has room for a consumer's Active
 }
 
 // NewStreamWriter begins the payload of a stream with this many nodes.
@@ -120,12 +124,15 @@ func (s *StreamWriter) Pending(p StreamPending) {
 // Consumers writes how many consumers the group has.
 func (s *StreamWriter) Consumers(n int) { s.w.length(uint64(n)) }
 
-// Consumer begins a consumer with this many pending entries. The form has no room for
-// Active.
+// Consumer begins a consumer with this many pending entries. Only what is written for
+// Redis 7.2 or later has its Active.
 func (s *StreamWriter) Consumer(c StreamConsumer, pending int) {
 	s.w.more()
 	s.w.string(c.Name)
 	s.w.b = binary.LittleEndian.AppendUint64(s.w.b, uint64(c.Seen))
+	if s.active {
+		s.w.b = binary.LittleEndian.AppendUint64(s.w.b, uint64(c.Active))
+	}
 	s.w.length(uint64(pending))
 }
 
@@ -141,6 +148,31 @@ func appendRawID(b []byte, id ID) []byte {
 
 // End returns the payload. A stream in a File needs no End.
 func (s *StreamWriter) End() []byte { return s.w.end(Version) }
+
+// object writes all of a stream.
+func (s *StreamWriter) object(o *StreamObject) {
+	s.w.length(uint64(len(o.Nodes)))
+	for i := range o.Nodes {
+		s.Node(&o.Nodes[i])
+	}
+	s.Head(&o.StreamHead, len(o.Groups))
+	for i := range o.Groups {
+		g := &o.Groups[i]
+		s.Group(g, len(g.Pending))
+		owned := make([][]ID, len(g.Consumers))
+		for _, p := range g.Pending {
+			s.Pending(p)
+			owned[p.Owner] = append(owned[p.Owner], p.ID)
+		}
+		s.Consumers(len(g.Consumers))
+		for j, c := range g.Consumers {
+			s.Consumer(c, len(owned[j]))
+			for _, id := range owned[j] {
+				s.Owned(id)
+			}
+		}
+	}
+}
 
 // stream reads a stream.
 func (r *reader) stream(form byte) *StreamObject {
@@ -166,7 +198,23 @@ func (r *reader) stream(form byte) *StreamObject {
 		}
 		o.Groups = append(o.Groups, r.group(form))
 	}
+	if form >= formStream4 {
+		r.skipProducers()
+	}
 	return o
+}
+
+// skipProducers passes over what XADD IDMP remembers (LostProducers).
+func (r *reader) skipProducers() {
+	r.id() // two settings
+	for range r.count(2) {
+		r.string()
+		for range r.count(3) {
+			r.string()
+			r.id()
+		}
+	}
+	r.id() // two counters
 }
 
 // rawID is the length of an ID in a payload.
@@ -216,7 +264,7 @@ func (r *reader) group(form byte) (g StreamGroup) {
 		}
 		c := StreamConsumer{Name: r.string(), Seen: r.little(8)}
 		c.Active = c.Seen // the best guess
-		if form == formStream3 {
+		if form >= formStream3 {
 			c.Active = r.little(8)
 		}
 		g.Consumers = append(g.Consumers, c)
@@ -224,10 +272,27 @@ func (r *reader) group(form byte) (g StreamGroup) {
 			r.own(&g, i)
 		}
 	}
+	if form >= formStream5 {
+		r.released(&g)
+	}
 	for i := range g.Pending {
 		r.refuse(g.Pending[i].Owner == nobody)
 	}
 	return g
+}
+
+// released reads the IDs of the pending entries that XNACK has taken from their consumers. Here
+// each needs one, so they go to the consumer without a name, as XPENDING shows them in Redis.
+// Their time is 0, so XAUTOCLAIM hands them out at once.
+func (r *reader) released(g *StreamGroup) {
+	n := r.count(rawID)
+	owner := slices.IndexFunc(g.Consumers, func(c StreamConsumer) bool { return len(c.Name) == 0 })
+	if n > 0 && owner < 0 {
+		owner, g.Consumers = len(g.Consumers), append(g.Consumers, StreamConsumer{Name: []byte{}})
+	}
+	for range n {
+		r.own(g, owner)
+	}
 }
 
 // own reads the ID of a pending entry of the i-th consumer.

@@ -66,18 +66,24 @@ func (r *reader) zset(form byte, o *Object) {
 	}
 }
 
-// score reads a double. It is binary, or a text after a byte with its length. The bytes
-// 253 to 255 stand for NaN and the infinities.
+// In place of the length of a score's text, these bytes stand for a score.
+const (
+	scoreNaN = 253 + iota
+	scoreInf
+	scoreMinusInf
+)
+
+// score reads a double. It is binary, or a text after a byte with its length.
 func (r *reader) score(form byte) float64 {
 	if form == formZSet2 {
 		return math.Float64frombits(uint64(r.little(8)))
 	}
 	switch n := r.byte(); n {
-	case 253:
+	case scoreNaN:
 		return math.NaN()
-	case 254:
+	case scoreInf:
 		return math.Inf(1)
-	case 255:
+	case scoreMinusInf:
 		return math.Inf(-1)
 	default:
 		return r.double(r.take(uint64(n)))

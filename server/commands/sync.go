@@ -191,7 +191,10 @@ func (s caller) awaitCurrent(ctx context.Context) error {
 func (s caller) sendRDB(ctx context.Context, w io.Writer, wish wish) (err error) {
 	snap := s.Machine.Snapshot()
 	defer snap.Release()
-	file := snap.RDB(wish.content)
+	file, err := snap.RDB(fsm.RDBOptions{Content: wish.content})
+	if err != nil {
+		return err
+	}
 	log := s.Log.With("client", s.Addr(), "user", s.Account().Name, "index", snap.Position().Index, "keys", file.Keys())
 	if n := file.TimedHashes(); n > 0 {
 		log.Warn("only Redis 7.4 and later can load this RDB file, because hashes have fields that expire", "hashes", n)

@@ -79,6 +79,7 @@ var rooms = []room{
 	{"cmd/importer/survey", []string{"cmd/remote", "cmd/progress", "cmd/server/docs", "fsm", "resp", "resp/spec", "server", "server/config", "server/settings"}},
 	{"cmd/importer/translate", []string{"fsm", "resp/spec"}},
 	{"cmd/progress", nil},
+	{"cmd/aof", []string{"fsm/rdb", "resp"}},
 	{"cmd/remote", []string{"resp"}},
 	{"cmd/server/docs", nil}, // the manual's pages, which the program shows
 	{"cmd/server/docs/generate", []string{"server", "server/config", "fsm"}}, // whose declarations it lists

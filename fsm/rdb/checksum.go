@@ -1,0 +1,34 @@
+package rdb
+
+import (
+	"encoding/binary"
+	"hash/crc64"
+)
+
+// jones says what a byte adds to the checksum if 0 to 7 bytes follow it. Package crc64 keeps
+// such tables only for its own two polynomials: for Redis's it would make them at each call.
+var jones = func() (t [8]crc64.Table) {
+	t[0] = *crc64.MakeTable(0x95ac9329ac4bc9b5)
+	for i := 1; i < len(t); i++ {
+		for b, sum := range t[i-1] {
+			t[i][b] = t[0][byte(sum)] ^ sum>>8
+		}
+	}
+	return t
+}()
+
+func checksum(b []byte) uint64 { return checksumOn(0, b) }
+
+// checksumOn returns the checksum of b behind bytes that have the checksum sum. It has neither
+// of the inversions that package crc64 makes.
+func checksumOn(sum uint64, b []byte) uint64 {
+	for ; len(b) >= 8; b = b[8:] {
+		sum ^= binary.LittleEndian.Uint64(b)
+		sum = (jones[7][byte(sum)] ^ jones[6][byte(sum>>8)]) ^ (jones[5][byte(sum>>16)] ^ jones[4][byte(sum>>24)]) ^
+			((jones[3][byte(sum>>32)] ^ jones[2][byte(sum>>40)]) ^ (jones[1][byte(sum>>48)] ^ jones[0][sum>>56]))
+	}
+	for _, c := range b {
+		sum = jones[0][byte(sum)^c] ^ sum>>8
+	}
+	return sum
+}

@@ -1,0 +1,198 @@
+package rdb
+
+import "fmt"
+
+// Nothing in a file says how long a value is. The functions here find its end without decoding
+// it. Source: redis/src/rdb.c:rdbSaveObject.
+
+// The lengths of the packed forms when they have no items.
+const (
+	emptyZipmap   = 2
+	emptyListpack = packHead + 1
+	emptyIntset   = 8
+	emptyZiplist  = 11
+)
+
+// collection passes over a value of one of our types other than strings, and says whether it
+// is worth a key: Redis leaves out the empty collections that some old versions wrote.
+func (r *Reader) collection(form byte) (filled bool) {
+	s := &r.s
+	switch form {
+	case formList, formSet:
+		return s.repeat(func() { s.skipString() }) > 0
+	case formHash:
+		return s.repeat(s.skipPair) > 0
+	case formZSet:
+		return s.repeat(func() {
+			s.skipString()
+			if n := s.byte(); n < scoreNaN {
+				s.skip(uint64(n))
+			}
+		}) > 0
+	case formZSet2:
+		return s.repeat(func() { s.skipString(); s.skip(8) }) > 0
+	case formZipmap:
+		return s.skipString() != emptyZipmap
+	case formIntset:
+		return s.skipString() != emptyIntset
+	case formListZiplist, formZSetZiplist, formHashZiplist:
+		return s.skipString() != emptyZiplist
+	case formHashListpackX:
+		s.skip(8)
+		fallthrough
+	case formHashListpack, formZSetListpack, formSetListpack, formHashListpackXOld:
+		return s.skipString() != emptyListpack
+	case formQuicklist:
+		s.repeat(func() { filled = s.skipString() != emptyZiplist || filled })
+		return filled
+	case formQuicklist2:
+		s.repeat(func() {
+			plain := s.length() == nodePlain
+			filled = s.skipString() != emptyListpack || plain || filled
+		})
+		return filled
+	case formHashMetadata:
+		s.skip(8)
+		fallthrough
+	case formHashMetadataOld:
+		return s.repeat(func() { s.length(); s.skipPair() }) > 0
+	case formHashValkey:
+		return s.repeat(func() { s.skipPair(); s.skip(8) }) > 0
+	}
+	r.stream(form)
+	return true
+}
+
+func (s *source) skipPair() {
+	s.skipString()
+	s.skipString()
+}
+
+func (r *Reader) stream(form byte) {
+	s := &r.s
+	s.repeat(s.skipPair)
+	s.skipLengths(3) // length and last ID
+	if form >= formStream2 {
+		s.skipLengths(5) // first ID, highest deleted ID, entries ever
+	}
+	released := false
+	s.repeat(func() { released = s.skipGroup(form) || released })
+	if released {
+		r.record.Lost = append(r.record.Lost, LostRelease)
+	}
+	if form >= formStream4 && s.skipProducers() {
+		r.record.Lost = append(r.record.Lost, LostProducers)
+	}
+}
+
+// skipGroup says whether the group has entries that XNACK has released.
+func (s *source) skipGroup(form byte) (released bool) {
+	s.skipString()
+	s.skipLengths(2)
+	if form >= formStream2 {
+		s.length()
+	}
+	s.repeat(func() { s.skip(rawID + 8); s.length() })
+	id := func() { s.skip(rawID) }
+	s.repeat(func() {
+		s.skipString()
+		s.skip(8)
+		if form >= formStream3 {
+			s.skip(8)
+		}
+		s.repeat(id)
+	})
+	return form >= formStream5 && s.repeat(id) > 0
+}
+
+// skipProducers passes over what XADD IDMP remembers, and says whether there are producers.
+func (s *source) skipProducers() bool {
+	s.skipLengths(2) // for how long, and how many
+	n := s.repeat(func() {
+		s.skipString()
+		s.repeat(func() { s.skipString(); s.skipLengths(2) })
+	})
+	s.skipLengths(2) // counters
+	return n > 0
+}
+
+// foreign passes over a value of a type that we do not have, and says what it was.
+func (s *source) foreign(form byte) string {
+	switch form {
+	case formModule:
+		name := moduleName(s.length())
+		s.skipModule()
+		return "a value of the module type " + name
+	case formArray:
+		s.skipArray()
+		return "an array of Redis 8.8"
+	}
+	s.fail(fmt.Errorf("only its module can find the end of a value of the type %s from before Redis 4.0", moduleName(s.length())))
+	return ""
+}
+
+// moduleName returns the name in the ID of a module's type: nine characters of 6 bits, before
+// 10 bits of version. Source: redis/src/module.c:moduleTypeNameByID.
+func moduleName(id uint64) string {
+	const characters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+	var name [9]byte
+	for i := range name {
+		name[i] = characters[id>>(58-6*i)&63]
+	}
+	return string(name[:])
+}
+
+// What a module writes has one of these before each part.
+const (
+	moduleEnd = iota
+	moduleSigned
+	moduleUnsigned
+	moduleFloat
+	moduleDouble
+	moduleString
+)
+
+func (s *source) skipModule() {
+	for s.err == nil {
+		switch part := s.length(); part {
+		case moduleEnd:
+			return
+		case moduleSigned, moduleUnsigned:
+			s.length()
+		case moduleFloat:
+			s.skip(4)
+		case moduleDouble:
+			s.skip(8)
+		case moduleString:
+			s.skipString()
+		default:
+			s.damaged("no part of a module's data has the code %d", part)
+		}
+	}
+}
+
+// skipKeyMeta passes over what modules have attached to the next key.
+func (s *source) skipKeyMeta() {
+	s.repeat(func() { s.skip(4); s.skipModule() })
+}
+
+// skipArray passes over the number of elements, the place for ARINSERT if there is one, and
+// each element with its index and a tag.
+func (s *source) skipArray() {
+	const long, integer, double, short = 0, 1, 2, 3
+	n := s.length()
+	if s.length() != 0 {
+		s.length()
+	}
+	for ; n > 0 && s.err == nil; n-- {
+		s.length()
+		switch tag := s.length(); tag {
+		case long, short:
+			s.skipString()
+		case integer, double:
+			s.skip(8)
+		default:
+			s.damaged("no element of an array has the tag %d", tag)
+		}
+	}
+}

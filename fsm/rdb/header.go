@@ -1,0 +1,93 @@
+package rdb
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"unicode"
+	"unicode/utf8"
+)
+
+// A file begins with one of two words, and digits of its version up to headerSize.
+const (
+	magicRedis  = "REDIS"
+	magicValkey = "VALKEY"
+	headerSize  = 9
+)
+
+// IsFile says whether the first bytes of something, nine or more, are those of an RDB file.
+func IsFile(start []byte) bool {
+	_, is := parseHeader(start)
+	return is
+}
+
+func parseHeader(b []byte) (version int, ok bool) {
+	if len(b) < headerSize {
+		return 0, false
+	}
+	digits, redis := bytes.CutPrefix(b[:headerSize], []byte(magicRedis))
+	digits, valkey := bytes.CutPrefix(digits, []byte(magicValkey))
+	n, err := strconv.ParseUint(string(digits), 10, 16)
+	return int(n), err == nil && n > 0 && (redis || valkey && n >= versionValkey9)
+}
+
+func appendHeader(dst []byte, version int) []byte {
+	if version >= versionValkey9 {
+		return fmt.Appendf(dst, "%s%03d", magicValkey, version)
+	}
+	return fmt.Appendf(dst, "%s%04d", magicRedis, version)
+}
+
+func (r *Reader) header() error {
+	b, err := r.s.in.Peek(headerSize)
+	version, ok := parseHeader(b)
+	switch {
+	case err != nil && !errors.Is(err, io.EOF):
+		return err
+	case !ok:
+		b, _ = r.s.in.Peek(r.s.in.Buffered())
+		return fmt.Errorf("%w: %s", ErrNotRDB, whatElse(b))
+	case !isKnown(version):
+		return fmt.Errorf("%w: it has version %d; we read 1 to %d (Redis 8.8) and %d (Valkey 9.1)", ErrNewer, version, versionRedis88, versionValkey9)
+	}
+	r.version = version
+	r.s.skip(headerSize)
+	return nil
+}
+
+// mistaken are the beginnings of what people take for an RDB file.
+var mistaken = []struct{ start, what string }{
+	{"\x1f\x8b", "it is compressed; unpack it with gunzip"},
+	{"PK\x03\x04", "it is an archive; unpack it with unzip"},
+	{"\xfd7zXZ\x00", "it is compressed; unpack it with unxz"},
+	{"\x28\xb5\x2f\xfd", "it is compressed; unpack it with unzstd"},
+	{"\x04\x22\x4d\x18", "it is compressed; unpack it with unlz4"},
+	{"BZh", "it is compressed; unpack it with bunzip2"},
+	{"*", "it has commands, as an append-only file does"},
+	{"#TS:", "it has commands, as an append-only file does"},
+	{"file ", "it is the manifest of an append-only directory"},
+}
+
+// whatElse says what a file with this beginning is.
+func whatElse(b []byte) string {
+	const tarMark, shown = 257, 40
+	for _, m := range mistaken {
+		if bytes.HasPrefix(b, []byte(m.start)) {
+			return m.what
+		}
+	}
+	start := b[:min(len(b), shown)]
+	switch {
+	case len(b) == 0:
+		return "it is empty"
+	case len(b) > tarMark && bytes.HasPrefix(b[tarMark:], []byte("ustar")):
+		return "it is an archive; unpack it with tar"
+	case len(b) < headerSize:
+		return fmt.Sprintf("all that it has is %q", b)
+	case !bytes.ContainsFunc(start, func(c rune) bool { return c == utf8.RuneError || !unicode.IsPrint(c) && !unicode.IsSpace(c) }):
+		return "it is text" // which is not shown, because a configuration may have a password
+	}
+	return fmt.Sprintf("it begins with %q", b[:headerSize])
+}

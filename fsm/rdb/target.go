@@ -1,0 +1,163 @@
+package rdb
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Target is the server that a file or a payload is written for. Its successors read it too.
+type Target uint8
+
+// The targets.
+const (
+	// Oldest is the oldest Redis that holds the data: 7.0, or 7.4 if fields of hashes expire.
+	Oldest Target = iota
+	Redis70
+	Redis72
+	Redis74
+	Redis8
+	Valkey72
+	Valkey8
+	Valkey9
+)
+
+var targets = [...]struct {
+	name    string
+	version int
+}{
+	Oldest:   {"oldest", Version},
+	Redis70:  {"redis-7.0", Version},
+	Redis72:  {"redis-7.2", versionRedis72},
+	Redis74:  {"redis-7.4", versionRedis74},
+	Redis8:   {"redis-8", versionRedis74},
+	Valkey72: {"valkey-7.2", versionRedis72},
+	Valkey8:  {"valkey-8", versionRedis72},
+	Valkey9:  {"valkey-9", versionValkey9},
+}
+
+// TargetNames returns the names of the servers among the targets.
+func TargetNames() (names []string) {
+	for _, t := range targets[Redis70:] {
+		names = append(names, t.name)
+	}
+	return names
+}
+
+// ParseTarget returns the target with a name. No name means Oldest.
+func ParseTarget(name string) (Target, error) {
+	for i, t := range targets {
+		if name == "" || strings.EqualFold(name, t.name) {
+			return Target(i), nil
+		}
+	}
+	return 0, fmt.Errorf("the target %q is none of %s", name, strings.Join(TargetNames(), ", "))
+}
+
+// String returns the name that ParseTarget takes.
+func (t Target) String() string { return targets[t].name }
+
+// HoldsFieldExpiry says whether the fields of a hash can keep their expiry times.
+func (t Target) HoldsFieldExpiry() bool { return t == Oldest || t.version(false) >= versionRedis74 }
+
+// version returns the version of what is written for t, with or without fields that expire.
+func (t Target) version(timed bool) int {
+	if t == Oldest && timed {
+		return versionRedis74
+	}
+	return targets[t].version
+}
+
+// streamForm returns the form for streams. From Redis 7.2 on it has a consumer's active-time.
+func (t Target) streamForm() byte {
+	if t.version(false) >= versionRedis72 {
+		return formStream3
+	}
+	return formStream2
+}
+
+// reads says whether t knows a form.
+func (t Target) reads(form byte) bool {
+	switch form {
+	case formSetListpack, formStream3:
+		return t.version(false) >= versionRedis72
+	case formHashMetadata, formHashListpackX:
+		return t.version(true) == versionRedis74
+	case formHashValkey:
+		return t == Valkey9
+	}
+	return form <= formStream2
+}
+
+// ErrFieldExpiry says that a target cannot hold the expiry times of a hash's fields.
+var ErrFieldExpiry = errors.New("the target cannot hold fields that expire")
+
+// Convert returns a payload with the same value that the target's RESTORE takes: the payload
+// itself if that will do. If the target cannot hold the expiry times of the fields, the error is
+// ErrFieldExpiry; but with drop all fields stay for ever, even those whose time has passed. The
+// other errors are ErrPayload and ErrFormat.
+func Convert(payload []byte, t Target, drop bool) ([]byte, error) {
+	if err := Check(payload); err != nil {
+		return nil, err
+	}
+	from := versionOf(payload)
+	form := formIn(payload[0], from)
+	if _, ours := kindOf(form); ours && t.reads(form) {
+		to := t.version(isTimed(form))
+		if from == to || from <= min(to, versionRedis72) {
+			return payload, nil
+		}
+		return Seal(slices.Clone(payload[:len(payload)-footer]), uint16(to)), nil
+	}
+	o, err := Decode(payload, Room)
+	if err != nil {
+		return nil, err
+	}
+	timed := slices.ContainsFunc(o.Expires, func(at int64) bool { return at != 0 })
+	if timed && !t.HoldsFieldExpiry() && !drop {
+		return nil, ErrFieldExpiry
+	}
+	timed = timed && t.HoldsFieldExpiry()
+	w := &writer{}
+	w.object(o, t, timed)
+	return w.end(uint16(t.version(timed))), nil
+}
+
+// object writes a value with its form, which is a plain one.
+func (w *writer) object(o *Object, t Target, timed bool) {
+	w.b = append(w.b, t.plainForm(o.Kind, timed))
+	switch {
+	case o.Kind == String:
+		w.string(o.Items[0])
+	case o.Kind == Stream:
+		(&StreamWriter{w: w, active: t.streamForm() == formStream3}).object(o.Stream)
+	case o.Kind == ZSet:
+		w.scored(len(o.Items), func(fn func(member []byte, score float64) bool) {
+			for i, member := range o.Items {
+				fn(member, o.Scores[i])
+			}
+		})
+	case timed:
+		w.timedFor(t, len(o.Expires), func(fn func(field, value []byte, expires int64)) {
+			for i, at := range o.Expires {
+				fn(o.Items[2*i], o.Items[2*i+1], at)
+			}
+		})
+	case o.Kind == Hash:
+		w.strings(len(o.Items)/2, slices.Values(o.Items))
+	default:
+		w.strings(len(o.Items), slices.Values(o.Items))
+	}
+}
+
+// plainForm returns the byte before a value that is written one item after the other.
+func (t Target) plainForm(k Kind, timed bool) byte {
+	switch {
+	case timed && t == Valkey9:
+		return formHashValkey - formUnknown
+	case timed:
+		return formHashMetadata
+	}
+	return [...]byte{String: formString, List: formList, Set: formSet, ZSet: formZSet2, Hash: formHash, Stream: t.streamForm()}[k]
+}
