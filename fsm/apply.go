@@ -29,6 +29,7 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) {
 	a := applier{m: m, at: at.Index, term: at.Term, batch: b, replies: replies, now: max(before.now, b.Now), system: before.system}
 	m.gatherSignals()
 	m.shelf.Expire(a.now)
+	a.beginChanges()
 	a.setWall(before.now)
 	m.keys.TellExpired(before.now, before.ahead, a.now)
 	a.removeDue(mostDue)
@@ -53,7 +54,7 @@ const mostBack = 4096
 // says so. An entry that opens a term has no time. last is the logged clock before this
 // entry.
 func (a *applier) setWall(last int64) {
-	if a.batch.Version < entry.WallVersion || a.version() < entry.WallVersion || a.batch.Now == 0 {
+	if !a.hasWall() {
 		return
 	}
 	most := mostBack
@@ -62,6 +63,11 @@ func (a *applier) setWall(last int64) {
 	}
 	removed, _ := a.m.keys.SetAhead(a.batch.Ahead, last, most)
 	a.m.expired += uint64(removed)
+}
+
+// hasWall says whether the entry has the time of the wall clock.
+func (a *applier) hasWall() bool {
+	return a.batch.Version >= entry.WallVersion && a.version() >= entry.WallVersion && a.batch.Now != 0
 }
 
 // Skip moves the applied position past an entry without a batch: one of Raft's own.
@@ -141,6 +147,7 @@ func (a *applier) run(p *entry.Proposal, w *resp.Writer, behind []entry.Proposal
 		a.fuses.logged, a.fuses.local = fuse{armed: p.Atomic}, fuse{armed: p.Atomic}
 		if p.Atomic {
 			w.Array(len(p.Commands))
+			a.m.changes.open()
 		}
 		for j := range p.Commands {
 			if p.Between != nil {
@@ -160,6 +167,9 @@ func (a *applier) run(p *entry.Proposal, w *resp.Writer, behind []entry.Proposal
 		}
 		if p.Between != nil {
 			p.Between(len(p.Commands))
+		}
+		if p.Atomic {
+			a.m.changes.close()
 		}
 		a.trim()
 		if p.Atomic && len(a.waiting.lines) > 0 {
@@ -210,6 +220,7 @@ func (a *applier) command(db int, cmd *entry.Command, w *resp.Writer, hint int) 
 	if w != nil && err == nil {
 		began = a.m.begin(c, cmd)
 	}
+	a.m.changes.open()
 	switch {
 	case err != nil:
 	case a.shutOut(c):
@@ -224,8 +235,9 @@ func (a *applier) command(db int, cmd *entry.Command, w *resp.Writer, hint int) 
 	case cmd.Read:
 		err = errNotARead // only this node runs it: it must not change anything
 	default:
-		err = c.Write(t, cmd.Args, w)
+		err = c.write(t, cmd.Args, w)
 	}
+	a.m.changes.close()
 	a.m.end(cmd, began)
 	if a.failure = err; err != nil {
 		writeError(w, mark, err)
@@ -287,6 +299,7 @@ func (a *applier) found(next *system.State) error {
 	a.m.replace(keyspace.New(next.HashKey()), next)
 	a.m.ahead.drop() // its places are in the old keyspace
 	a.m.keys.Signal(&a.m.signals)
+	a.m.keys.Record(a.m.changes.effects, a.now)
 	a.txn = nil
 	return nil
 }

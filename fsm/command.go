@@ -18,6 +18,7 @@ type command struct {
 	sub    *spec.Table[command] // a container's subcommands, otherwise nil
 	own    ownHandler           // of a command that only scripts call here, otherwise nil
 	walk   commands.Walk        // what a script pays before it runs, or nil
+	effect commands.Effect      // how its effects are made, if it writes
 	brief  bool                 // see isBrief
 	before *command             // what answers below From, or nil
 	turned *spec.Command        // the declaration with the other Kind, if calls can be of that (see commands.Command.Turns)
@@ -32,7 +33,7 @@ func newTable(list []commands.Command) *spec.Table[command] {
 	items := make([]command, len(list))
 	for i := range list {
 		items[i].Command, items[i].brief = list[i], isBrief(&list[i].Command)
-		items[i].walk = items[i].Walk()
+		items[i].walk, items[i].effect = items[i].Walk(), items[i].Effect()
 		if list[i].Turns != nil {
 			items[i].turned = turn(list[i].Command)
 		}
@@ -139,6 +140,17 @@ func (c *command) read(v *keyspace.View, args [][]byte, w *resp.Writer) error {
 		return c.Plain(args, w)
 	}
 	return errNotARead
+}
+
+// write runs a command that may change something, and records its effects.
+func (c *command) write(t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
+	if t.Effects() == nil {
+		return c.Write(t, args, w)
+	}
+	commands.RecordValues(t) // what was read before is not this command's
+	err := c.Write(t, args, w)
+	c.effect.Record(t, args, err)
+	return err
 }
 
 // writeError removes what a handler has written and writes its error instead.

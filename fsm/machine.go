@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/raftkv/raftkv/fsm/journal"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/once"
 	"github.com/raftkv/raftkv/fsm/pieces"
@@ -54,6 +55,9 @@ type Machine struct {
 	signals  keyspace.Signals // guarded by mu: empty between two entries
 	waiters  Waiters          // guarded by mu; nil if there are never any
 	notifier notifier         // guarded by mu
+
+	changes changes          // guarded by mu
+	journal *journal.Journal // guarded by brief; nil if none is kept
 }
 
 // shown never changes once it is published.
@@ -117,6 +121,7 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 	changed, set := state.Users() != m.shown.system.Users(), otherSettings(state, m.shown.system) || state.Version() != m.shown.system.Version()
 	m.shown = next
 	m.brief.Unlock()
+	m.changes.commit(at.Index)
 	if changed {
 		for _, tell := range m.onUsers {
 			tell(state.Users())

@@ -94,7 +94,7 @@ func (a *applier) inner(in call, w *resp.Writer) error {
 	case c.Write == nil:
 		return c.read(&t.View, in.cmd.Args, w)
 	}
-	return in.c.Write(t, in.cmd.Args, w)
+	return in.c.write(t, in.cmd.Args, w)
 }
 
 // fence is RAFT.FENCE. A command that fails uses up its number, too: whether one that only reads

@@ -91,6 +91,7 @@ func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer)
 	if !cmd.Read {
 		s.host.now = s.known.Moment(s.host.now)
 		a.m.keys.Begin()
+		a.m.changes.beginScript()
 		s.runner.Steps, s.runner.Bytes = 0, 0 // not every command runs a script
 	}
 	err := c.Script(&ctx, cmd.Args, w)
@@ -111,6 +112,7 @@ func (a *applier) settle(err error) {
 	h := &a.m.scripts.host
 	if isLimit(err) {
 		a.m.keys.Undo()
+		a.m.changes.undoScript()
 		a.txn = nil
 	} else {
 		a.m.keys.Keep()
@@ -274,7 +276,7 @@ func (h *host) run(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) 
 	case c.Write == nil || h.a == nil:
 		err = c.read(v, args, w)
 	default:
-		err = c.Write(h.a.txn, args, w)
+		err = c.write(h.a.txn, args, w)
 	}
 	v.Scripted = false // the next command of the entry has the same view
 	if err != nil {

@@ -29,6 +29,10 @@ type Snapshot struct {
 func (m *Machine) Snapshot() *Snapshot {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	return m.snapshotLocked()
+}
+
+func (m *Machine) snapshotLocked() *Snapshot {
 	s := m.look()
 	return &Snapshot{m, snapshot.Frozen{
 		Meta:      snapshot.Meta{Index: s.at.Index, Term: s.at.Term, Now: s.now},
@@ -97,6 +101,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.replace(loaded.Space, loaded.System)
 	m.shelf = pieces.Load(loaded.Pieces)
 	m.scripts.known, m.once = known, cmp.Or(loaded.Once, new(once.Memory))
+	m.changes.gap(loaded.Index)
 	m.publish(Position{Index: loaded.Index, Term: loaded.Term}, loaded.Now, loaded.System)
 	return nil
 }
@@ -132,5 +137,6 @@ func (m *Machine) becomeLocked(other *Machine) {
 	s := other.look()
 	m.replace(other.keys, s.system)
 	m.shelf, m.scripts.known, m.once = other.shelf, other.scripts.known, other.once
+	m.changes.gap(s.at.Index)
 	m.publish(s.at, s.now, s.system)
 }

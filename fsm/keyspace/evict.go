@@ -1,6 +1,9 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/fsm/dict"
+import (
+	"github.com/raftkv/raftkv/fsm/dict"
+	"github.com/raftkv/raftkv/fsm/journal"
+)
 
 // Evict removes a key if it still has this version. It says whether the key existed: one that
 // had expired is removed all the same.
@@ -13,7 +16,9 @@ func (t *Txn) Evict(key []byte, version uint64) (existed bool) {
 	case e.Version() != version:
 		return false
 	case t.exists(e):
-		t.drop(key)
+		t.effects.removed(Written{t.index, key, e.Type()}, journal.Evicted)
+		t.tell(Removed, key)
+		d.remove(at, key)
 		t.Notify(Evictions, "evicted", key)
 		return true
 	default:

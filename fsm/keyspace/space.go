@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/dict"
+	"github.com/raftkv/raftkv/fsm/journal"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -55,6 +56,8 @@ type Space struct {
 	// notified gathers notifications of some classes, 0 where nobody listens.
 	notified *Events
 	classes  Class
+	// effects, where a journal is kept, gathers what commands do (effect.go).
+	effects *Effects
 }
 
 // database is one database.
@@ -125,7 +128,7 @@ func (v *View) Look(s *Space, db int, at Instant) { *v = View{space: s, index: d
 // Txn returns a writer of one database at the logged time now, with a seed for the random
 // numbers of its commands.
 func (s *Space) Txn(db int, now int64, seed uint64) *Txn {
-	t := &Txn{View: View{space: s, index: db, at: Instant{Logged: now, Now: now}, Seed: seed}}
+	t := &Txn{View: View{space: s, index: db, at: Instant{Logged: now, Now: now}, Seed: seed, effects: s.effects}}
 	if s.classes&Misses != 0 {
 		t.Missed = func(db int, key []byte) { t.NotifyIn(db, Misses, "keymiss", key) }
 	}
@@ -284,7 +287,8 @@ func (s *Space) RemoveDue(now int64, max int) (keys int) {
 // removeExpired removes a key that has expired at now. The key may point into an index.
 func (s *Space) removeExpired(db int, key []byte, now int64) {
 	key = s.hold(key) // the index is about to change
-	before, _ := s.dbs[db].remove(place{pos: s.position(key)}, key)
+	before, was, _ := s.dbs[db].remove(place{pos: s.position(key)}, key)
+	s.effects.removed(Written{db, key, was}, journal.Expired)
 	s.notifyExpired(db, key, &before, now)
 }
 
@@ -503,18 +507,18 @@ func (s *schedule) move(key []byte, from, to int64, data ...byte) {
 }
 
 // remove removes a key, if it is stored, and updates the sums and indexes. It returns the
-// key's meta.
-func (d *database) remove(at place, key []byte) (before meta, stored bool) {
+// key's meta and the type of its value.
+func (d *database) remove(at place, key []byte) (before meta, was Type, stored bool) {
 	if !d.seek(at, key) {
-		return meta{}, false
+		return meta{}, 0, false
 	}
 	old := entryOf(d.at.Record())
 	d.bytes -= int64(old.Size())
-	before = old.head()
-	if s := d.space; s.signals != nil && old.Type() == Stream { // who reads it as a group must not wait any longer
+	before, was = old.head(), old.Type()
+	if s := d.space; s.signals != nil && was == Stream { // who reads it as a group must not wait any longer
 		s.signals.add(slices.Index(s.dbs[:], d), key)
 	}
 	d.at.Delete()
 	d.reschedule(key, before, meta{})
-	return before, true
+	return before, was, true
 }

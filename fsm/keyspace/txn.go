@@ -1,6 +1,9 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/resp"
+import (
+	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/resp"
+)
 
 // MaxString is the length of the longest possible string, Redis's default for
 // proto-max-bulk-len.
@@ -96,6 +99,7 @@ func (t *Txn) newObject(v Value) *object {
 
 func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
 	t.tell(Changed, key)
+	t.wrote(key, obj.kind())
 	t.space.written += len(inline)
 	m := meta{version: t.space.nextVersion(), expireAt: expireAt}
 	at := t.place(key)
@@ -105,6 +109,7 @@ func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
 	}
 	gone := replaced && t.expired(Deadline(old.end(t.space.ahead)))
 	if gone {
+		t.effects.removed(Written{t.index, key, oldObj.kind()}, journal.Expired)
 		t.space.notifyExpired(t.index, key, &old, t.at.Logged)
 	}
 	if !replaced || gone {
@@ -121,7 +126,13 @@ func (t *Txn) comeAndGo(key []byte) {
 		t.Notify(Creations, "new", key)
 	}
 	at := t.place(key)
-	t.data().remove(at, key)
+	switch old, was, stored := t.data().remove(at, key); {
+	case !stored:
+	case t.expired(Deadline(old.end(t.space.ahead))):
+		t.effects.removed(Written{t.index, key, was}, journal.Expired)
+	default:
+		t.wrote(key, was)
+	}
 	t.data().noteCreation(at.pos%buckets, t.space.nextVersion())
 }
 
@@ -171,6 +182,7 @@ func (t *Txn) Changed(key []byte) (gone bool) {
 func (t *Txn) Used(key []byte) {
 	if e, ok := t.Get(key); ok {
 		t.tell(Changed, key)
+		t.wrote(key, e.Type())
 		t.recount(key, e, e.head().version)
 	}
 }
@@ -178,6 +190,7 @@ func (t *Txn) Used(key []byte) {
 // changed is Changed for an entry with an object.
 func (t *Txn) changed(key []byte, e Entry) {
 	t.tell(Changed, key)
+	t.wrote(key, e.Type())
 	t.recount(key, e, t.space.nextVersion())
 }
 
@@ -225,10 +238,12 @@ func (t *Txn) WriteString(key []byte, offset int, data []byte) (n int, err error
 		t.store(key, nil, t.newObject(r), e.ExpireAt())
 	case exists && offset == old.Len():
 		t.tell(Changed, key)
+		t.wrote(key, String)
 		t.space.written += len(data)
 		t.data().extend(key, meta{version: t.space.nextVersion(), expireAt: e.ExpireAt()}, data)
 	case exists && n == old.Len():
 		t.tell(Changed, key)
+		t.wrote(key, String)
 		t.data().patch(meta{version: t.space.nextVersion(), expireAt: e.ExpireAt()}, offset, data)
 	default:
 		buf := t.space.hold(old.short)
@@ -260,7 +275,8 @@ func (t *Txn) Delete(key []byte) bool {
 // drop removes a key that exists.
 func (t *Txn) drop(key []byte) {
 	t.tell(Removed, key)
-	t.data().remove(t.place(key), key)
+	_, was, _ := t.data().remove(t.place(key), key)
+	t.wrote(key, was)
 }
 
 // SetExpiry gives a key a deadline, 0 for none, and says whether the key existed. A
@@ -274,6 +290,7 @@ func (t *Txn) SetExpiry(key []byte, expireAt Deadline) bool {
 		t.drop(key)
 	default:
 		t.tell(Changed, key)
+		t.wrote(key, e.Type())
 		m := meta{version: t.space.nextVersion(), expireAt: expireAt}
 		t.data().put(t.place(key), key, content{m, t.space.lift(e), e.obj})
 	}
@@ -360,6 +377,7 @@ func (s *Space) flush(db int) {
 	fresh, old := s.newDatabase(), s.dbs[db]
 	fresh.created, fresh.base = old.created, old.base // absent keys have not changed
 	s.dbs[db] = fresh
+	s.wroteAll(old)
 	if s.events != nil {
 		s.events.addAll(Flushed, db)
 	}

@@ -43,6 +43,8 @@ type View struct {
 	index int
 	at    Instant
 	tick  bool
+	// effects is only set in a Txn, and only where a journal is kept.
+	effects *Effects
 
 	expected []byte // the key whose place is known (see Ahead)
 	found    *dict.Probe[object]
@@ -146,6 +148,9 @@ func (v *View) exists(e Entry) bool {
 	at := e.end(v.space.ahead)
 	if at == 0 {
 		return true
+	}
+	if v.effects != nil && at <= v.effects.now {
+		v.effects.met(v.index, e.key, at > v.at.Logged)
 	}
 	if at <= v.at.Logged {
 		return false

@@ -31,7 +31,8 @@ var rooms = []room{
 	{"fsm/pieces", []string{"fsm/entry"}}, // of proposals
 	{"fsm/work", []string{"fsm/entry"}},
 	{"fsm/once", []string{"fsm/dict"}},
-	{"fsm/keyspace", with(structures, "fsm/dict", "resp")},
+	{"fsm/journal", []string{"resp"}},
+	{"fsm/keyspace", with(structures, "fsm/dict", "fsm/journal", "resp")},
 	{"fsm/rdb", nil},
 	{"fsm/commands", with(structures, "fsm/keyspace", "fsm/rdb", "fsm/script", "resp", "resp/spec")},
 	{"fsm/double", nil},

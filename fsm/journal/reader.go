@@ -1,0 +1,151 @@
+package journal
+
+import (
+	"slices"
+
+	"github.com/raftkv/raftkv/resp"
+)
+
+// DefaultKeep is the default of Options.Keep. The longest value fits in, with room to spare.
+const DefaultKeep = 1 << 30
+
+// Options are a Reader's own settings.
+type Options struct {
+	// Keep is how many bytes the Reader may leave unread before it fails with ErrBehind. The
+	// Journal grows beyond its size to hold them. 0 means DefaultKeep, and less than the Journal's
+	// size means that size.
+	Keep int64
+	// Wake, if set, is called after each entry, even one without changes, and when the Reader
+	// fails. It must not wait, nor call the Journal, a Reader or the Machine. It usually sends to a
+	// channel with room for one, unless that is full.
+	Wake func()
+}
+
+// Reader returns changes in their order, each once. It belongs to one goroutine, but any may call
+// Close and Unread.
+type Reader struct {
+	j    *Journal
+	from Cursor
+	keep int64
+	wake func()
+
+	pos int64 // guarded by j.mu; up to here the journal was copied to buf
+	err error // guarded by j.mu
+
+	buf    []byte
+	used   int   // so much of buf was returned or skipped
+	offset int64 // of the change at used
+	seen   uint64
+	change Change
+}
+
+// Open returns a Reader of the changes at and after from. It must be closed. If this node has
+// not come that far yet, the Reader returns nothing until it has. The error is ErrOff, or a
+// *GoneError if from is before the oldest cursor. The log begins at index 1.
+func (j *Journal) Open(from Cursor, o Options) (*Reader, error) {
+	if j == nil {
+		return nil, ErrOff
+	}
+	if o.Keep == 0 {
+		o.Keep = DefaultKeep
+	}
+	if o.Wake == nil {
+		o.Wake = func() {}
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	b, ok := j.seekLocked(from.Index)
+	if !ok {
+		return nil, &GoneError{Cursor{Index: j.oldestLocked().index}}
+	}
+	r := &Reader{j: j, from: from, keep: max(o.Keep, j.size), wake: o.Wake, pos: b.pos, offset: b.offset, seen: b.index - 1}
+	j.readers = append(j.readers, r)
+	return r, nil
+}
+
+// Next returns the next change, which is valid until the next call. It returns nil if there is
+// none yet: then wait for Options.Wake. That never happens within an entry. The error is
+// ErrBehind, ErrClosed or a *GoneError, and stays.
+func (r *Reader) Next() (*Change, error) {
+	for {
+		rest, want := r.buf[r.used:], headSize
+		if len(rest) >= headSize {
+			all, command := sizes(rest)
+			if want = all; len(rest) >= all {
+				c := &r.change
+				c.decode(rest[:all])
+				c.Offset, r.seen = r.offset, c.Cursor.Index-1
+				r.used, r.offset = r.used+all, r.offset+int64(command)
+				if c.Cursor.Compare(r.from) >= 0 {
+					return c, nil
+				}
+				continue
+			}
+		}
+		r.makeRoom(want)
+		if more, err := r.fetch(); !more {
+			return nil, err
+		}
+	}
+}
+
+// makeRoom makes buf begin with what is left of it, and large enough for a change of want bytes.
+// The memory of a large change is given back after it.
+func (r *Reader) makeRoom(want int) {
+	rest, size := r.buf[r.used:], max(want, chunkSize)
+	switch {
+	case cap(r.buf) < size || cap(r.buf) > max(size, 32*chunkSize):
+		r.buf, r.change = resp.AppendInSteps(make([]byte, 0, size), rest), Change{}
+	case r.used > 0:
+		r.buf = r.buf[:copy(r.buf, rest)]
+	}
+	r.used = 0
+}
+
+// fetch copies up to one chunk to buf, and says whether there was anything.
+func (r *Reader) fetch() (more bool, err error) {
+	j := r.j
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if r.err != nil {
+		return false, r.err
+	}
+	if r.pos == j.end.pos {
+		r.seen = j.end.index - 1
+		j.trimLocked(0)
+		return false, nil
+	}
+	part := j.atLocked(r.pos)
+	n := min(int64(len(part)), j.end.pos-r.pos, int64(cap(r.buf)-len(r.buf)))
+	r.buf, r.pos = append(r.buf, part[:n]...), r.pos+n
+	return true, nil
+}
+
+// Seen returns the index up to which Next has returned all changes that were asked for. After Next
+// has returned nil, that is the last entry of this node, even if it changed nothing.
+func (r *Reader) Seen() uint64 { return r.seen }
+
+// Offset returns the Offset of the change after the last one that Next has returned or skipped.
+func (r *Reader) Offset() int64 { return r.offset }
+
+// Unread returns about how many bytes the Journal keeps for this Reader.
+func (r *Reader) Unread() int64 {
+	r.j.mu.Lock()
+	defer r.j.mu.Unlock()
+	if r.err != nil {
+		return 0
+	}
+	return r.j.end.pos - r.pos
+}
+
+// Close frees what was kept for the Reader. Wake is not called after it.
+func (r *Reader) Close() {
+	j := r.j
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if r.err == nil {
+		r.err = ErrClosed
+		j.readers = slices.DeleteFunc(j.readers, func(other *Reader) bool { return other == r })
+		j.trimLocked(0)
+	}
+}
