@@ -55,6 +55,7 @@ type subcommand struct {
 func subcommands() []subcommand {
 	return []subcommand{
 		{"run-local", runLocal},
+		{"import", runImport},
 		{"check", runCheck},
 		{"recover", runRecover},
 		{"migrate", runMigrate},

@@ -86,6 +86,7 @@ func Usagef(format string, args ...any) error { return usageError(fmt.Sprintf(fo
 const description = "A Redis-compatible server that keeps every acknowledged write on a majority of its nodes.\n\n" +
 	"raftkv --node-id ID runs a node. The other commands (each has --help):\n\n" +
 	"    raftkv run-local   run three nodes on this machine\n" +
+	"    raftkv import      move data in from Redis, or from its files\n" +
 	"    raftkv check       check the data of a stopped node\n" +
 	"    raftkv recover     continue after a majority of the nodes is lost for good\n" +
 	"    raftkv migrate     convert the log of a stopped node\n" +
@@ -154,6 +155,8 @@ func Options(name, description string, out io.Writer) []kong.Option {
 		kong.ConfigureHelp(kong.HelpOptions{WrapUpperBound: 100}),
 		kong.ExplicitGroups([]kong.Group{
 			{Key: "node", Title: "Node:"},
+			{Key: "import", Title: "What is imported:"},
+			{Key: "live", Title: "From a running server:"},
 			{Key: "addresses", Title: "Addresses:"},
 			{Key: "clients", Title: "Clients:"},
 			{Key: "tls", Title: "TLS, and who may join:"},

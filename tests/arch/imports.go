@@ -79,6 +79,7 @@ var rooms = []room{
 	{"cmd/program", []string{"server/**", "cluster/**", "fsm", "cmd/**"}},
 	{"cmd/importer/survey", []string{"cmd/remote", "cmd/progress", "cmd/server/docs", "fsm", "resp", "resp/spec", "server", "server/config", "server/settings"}},
 	{"cmd/importer/translate", []string{"fsm", "resp/spec"}},
+	{"cmd/importer", []string{"cmd/aof", "cmd/importer/translate", "cmd/progress", "cmd/remote", "fsm", "fsm/commands", "fsm/entry", "fsm/rdb", "fsm/system", "fsm/work", "resp"}},
 	{"cmd/progress", nil},
 	{"cmd/aof", []string{"fsm/rdb", "resp"}},
 	{"cmd/remote", []string{"resp"}},

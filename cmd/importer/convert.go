@@ -1,0 +1,156 @@
+package importer
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/raftkv/raftkv/cmd/importer/translate"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/work"
+	"github.com/raftkv/raftkv/resp/decimal"
+)
+
+// converter turns the records of an RDB file, and the commands that follow one, into the commands of
+// steps. What it returns is valid until its next call.
+type converter struct {
+	tell *teller
+	// left counts the keys and commands that cannot be taken.
+	left int64
+	// db is the database that the commands have selected, and inMulti says that they are within a
+	// transaction.
+	db      int
+	inMulti bool
+
+	args     [][]byte
+	time     []byte
+	commands [][][]byte
+}
+
+var (
+	wordSet, wordPXAT                     = []byte("SET"), []byte("PXAT")
+	wordRestore, wordReplace, wordAbsTime = []byte("RESTORE"), []byte("REPLACE"), []byte("ABSTTL")
+)
+
+// mostValue is the size of the largest value, as it is in an RDB file, with its key.
+const mostValue = mostStep - 1<<10
+
+// key returns the command that stores a record's key. ok is false if it is left out.
+func (c *converter) key(r *rdb.Record) (_ work.Command, ok bool) {
+	if !c.takes(r) {
+		return work.Command{}, false
+	}
+	c.time = strconv.AppendInt(c.time[:0], r.Expires, 10)
+	switch {
+	case r.Kind != rdb.String:
+		c.args = append(c.args[:0], wordRestore, r.Key, c.time, r.Value, wordReplace, wordAbsTime)
+	case r.Expires == 0:
+		c.args = append(c.args[:0], wordSet, r.Key, r.Value)
+	default:
+		c.args = append(c.args[:0], wordSet, r.Key, r.Value, wordPXAT, c.time)
+	}
+	return work.Command{DB: r.DB, Args: c.args}, true
+}
+
+var noSuchDatabase = fmt.Sprintf("RaftKV has databases 0 to %d", fsm.Databases-1)
+
+// takes says whether a record's key can be stored, and names what is left out of it.
+func (c *converter) takes(r *rdb.Record) bool {
+	switch {
+	case r.What == rdb.Foreign:
+		c.leaveOutKey(r.DB, r.Key, r.Why)
+	case r.DB >= fsm.Databases:
+		c.leaveOutKey(r.DB, r.Key, noSuchDatabase)
+	case len(r.Key)+len(r.Value) > mostValue:
+		c.leaveOutKey(r.DB, r.Key, fmt.Sprintf("it has more than %d MB", mostStep>>20))
+	default:
+		for _, part := range r.Lost {
+			c.leaveOut(r.DB, fmt.Sprintf("a part of the key %.200q: %s", r.Key, part))
+		}
+		return true
+	}
+	return false
+}
+
+func (c *converter) leaveOutKey(db int, key []byte, why string) {
+	if key == nil {
+		c.leaveOut(db, why)
+	} else {
+		c.leaveOut(db, fmt.Sprintf("the key %.200q: %s", key, why))
+	}
+}
+
+func (c *converter) leaveOut(db int, what string) {
+	c.left++
+	c.tell.leftOut(db, what)
+}
+
+// code returns the command that loads a record's library of functions, or its script: before Redis
+// 7, commands that follow a file may call scripts by their hashes.
+func code(r *rdb.Record, replace bool) (_ work.Command, is bool) {
+	words := [][]byte{[]byte("FUNCTION"), []byte("LOAD")}
+	switch {
+	case r.What == rdb.Aux && string(r.Key) == "lua":
+		words[0] = []byte("SCRIPT")
+	case r.What != rdb.Library:
+		return work.Command{}, false
+	case replace:
+		words = append(words, wordReplace)
+	}
+	return work.Command{Args: append(words, r.Value)}, true
+}
+
+// command returns what a command of a master or of an AOF comes to: it may be nothing. The commands
+// are for the database db.
+func (c *converter) command(args [][]byte) ([][][]byte, error) {
+	switch name := args[0]; {
+	case is(name, "SELECT"):
+		db, ok := decimal.ParseInt(args[len(args)-1])
+		if !ok || db < 0 || db >= 1<<30 {
+			return nil, fmt.Errorf("the source selects the database %.40q", args[len(args)-1])
+		}
+		c.db = int(db)
+	case is(name, "MULTI"), is(name, "EXEC"):
+		c.inMulti = is(name, "MULTI")
+	case is(name, "PING"), is(name, "REPLCONF"), is(name, "PUBLISH"), is(name, "SPUBLISH"):
+	default:
+		return c.translate(args), nil
+	}
+	return nil, nil
+}
+
+func (c *converter) translate(args [][]byte) [][][]byte {
+	var err error
+	if c.commands, err = translate.Append(c.commands[:0], args, time.Now().UnixMilli()); err != nil {
+		c.leaveOut(c.db, err.Error())
+		return nil
+	}
+	if c.db >= fsm.Databases && len(c.commands) > 0 && !everywhere(args) {
+		c.leaveOut(c.db, fmt.Sprintf("%.40q: %s", args[:min(2, len(args))], noSuchDatabase))
+		return nil
+	}
+	return c.commands
+}
+
+// in returns a command of the selected database.
+func (c *converter) in(args [][]byte) work.Command {
+	if c.db >= fsm.Databases { // then it does not depend on it
+		return work.Command{Args: args}
+	}
+	return work.Command{DB: c.db, Args: args}
+}
+
+// everywhere says whether a command does the same in any database.
+func everywhere(args [][]byte) bool {
+	return is(args[0], "FLUSHALL") || is(args[0], "SWAPDB") || aboutCode(args)
+}
+
+func aboutCode(args [][]byte) bool { return is(args[0], "FUNCTION") || is(args[0], "SCRIPT") }
+
+func is(word []byte, name string) bool {
+	return len(word) == len(name) && bytes.EqualFold(word, []byte(name))
+}
+
+var flushFunctions = work.Command{Args: [][]byte{[]byte("FUNCTION"), []byte("FLUSH")}}

@@ -1,0 +1,213 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cmd/remote"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// Live makes a cluster a copy of a running Redis, Valkey or Redis Cluster, and keeps it one.
+type Live struct {
+	Source remote.Address
+	To     *Cluster
+	Out    io.Writer
+	// Flush allows it to remove what the cluster has.
+	Flush bool
+	// Scan copies by SCAN and DUMP, even if the source takes replicas.
+	Scan bool
+	// CutOver ends the import as soon as it has caught up: the source takes no more writes, and the
+	// cluster does. AllowLoss does so even if something is missing.
+	CutOver, AllowLoss bool
+
+	tell   *teller
+	opened bool // the cluster takes no writes because of this import
+}
+
+// reshardPause is how often a source whose slots move is asked whether that has ended.
+const reshardPause = time.Second
+
+// Run returns when it has cut over, when ctx ends, or when it cannot go on.
+func (l *Live) Run(ctx context.Context) error {
+	l.tell = newTeller(l.Out)
+	defer l.tell.done()
+	s, err := discover(ctx, l.Source)
+	if err == nil {
+		err = l.copy(ctx, s)
+	}
+	for told := false; s != nil && errors.Is(err, errResharding); told = true {
+		if !told {
+			l.tell.say("Waiting, because %v. Then their keys are copied again.", err)
+		}
+		pause(ctx, reshardPause)
+		var now *source
+		if now, err = s.refresh(ctx); err == nil {
+			s, err = now, l.copy(ctx, now)
+		}
+	}
+	if errors.Is(err, resp.ErrImportTaken) && !l.CutOver {
+		l.tell.say("Another process has taken the import over.")
+		return nil
+	}
+	if errors.Is(err, resp.ErrNoImport) && !l.CutOver {
+		l.tell.say("Another process has ended the import.")
+		return nil
+	}
+	if l.opened {
+		l.tell.say("The import is not finished, so the cluster takes no writes. Run this command again to go on, with --cut-over to finish; raftkv import --abort gives it up.")
+	}
+	if ctx.Err() != nil && !l.CutOver {
+		return nil
+	}
+	if ctx.Err() != nil && err != nil {
+		return errors.New("stopped before the cut-over")
+	}
+	return err
+}
+
+// copy does the import from the masters that the source has now.
+func (l *Live) copy(ctx context.Context, s *source) error {
+	if !l.Scan {
+		err := l.replicate(ctx, s)
+		if _, is := errors.AsType[refused](err); !is {
+			return err
+		}
+		l.tell.say("%v", err)
+		l.Scan = true
+	}
+	return l.scan(ctx, s)
+}
+
+// open begins the imports with these names, or takes them over, and ends all others that are not shared.
+func (l *Live) open(ctx context.Context, s *source, mode system.ImportMode, names []string) (writers []*writer, err error) {
+	defer func() {
+		if err != nil {
+			hangUp(writers)
+		}
+	}()
+	for _, name := range names {
+		w, err := connect(ctx, l.To, l.tell, name)
+		if err != nil {
+			return writers, err
+		}
+		writers = append(writers, w)
+	}
+	earlier, err := exclusive(writers[0])
+	if err == nil {
+		err = l.mayBegin(ctx, s, earlier)
+	}
+	for _, w := range writers {
+		if err == nil {
+			err = w.open(mode, l.Flush)
+			l.opened = l.opened || err == nil
+		}
+	}
+	if err != nil {
+		return writers, err
+	}
+	// An import that does not go on has no position that the next one could trust.
+	closer, err := connect(ctx, l.To, l.tell, "")
+	defer closer.hangUp()
+	for _, name := range earlier {
+		if err == nil && !slices.Contains(names, name) {
+			_, err = closer.do("CLOSE", name)
+		}
+	}
+	return writers, err
+}
+
+// mayBegin refuses what would destroy data by mistake. earlier are the imports that are open.
+func (l *Live) mayBegin(ctx context.Context, s *source, earlier []string) error {
+	if s.raftID != "" && s.raftID == l.To.ID() {
+		return fmt.Errorf("%s is a node of the cluster that the data would go to", s.given)
+	}
+	if i := slices.IndexFunc(earlier, func(name string) bool { return !s.owns(name) }); i >= 0 && !l.Flush {
+		return fmt.Errorf("the cluster has an unfinished import from %q: --flush replaces it and its keys", earlier[i])
+	}
+	if !slices.ContainsFunc(earlier, s.owns) && wasCutOver(ctx, s.masters[0]) {
+		return fmt.Errorf("%s was cut over already, so its data is old; to import it all the same, first run there: CONFIG SET %s 0", s.given, minReplicas)
+	}
+	return nil
+}
+
+// exclusive returns the names of the imports for which the cluster refuses writes.
+func exclusive(w *writer) (names []string, err error) {
+	list, err := w.do("LIST")
+	for _, one := range list.Elems {
+		if err == nil && text(one, "mode") != system.ImportModes[system.SharedImport] {
+			names = append(names, text(one, "name"))
+		}
+	}
+	return names, err
+}
+
+func hangUp(writers []*writer) {
+	for _, w := range writers {
+		w.hangUp()
+	}
+}
+
+// replicate follows all masters at once.
+func (l *Live) replicate(ctx context.Context, s *source) error {
+	var names []string
+	for _, m := range s.masters {
+		names = append(names, s.name(m))
+	}
+	following, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	writers, err := l.open(following, s, system.ReplicaImport, names)
+	if err != nil {
+		return err
+	}
+	g := &group{Live: l, source: s}
+	var running sync.WaitGroup
+	for i, w := range writers {
+		r := newReplica(s, s.masters[i], w)
+		g.shards = append(g.shards, &shard{replica: r})
+		running.Go(func() {
+			if err := r.run(following); !r.closing.Load() {
+				stop(err)
+			}
+		})
+	}
+	err = g.watch(following)
+	if following.Err() != nil && l.opened {
+		err = context.Cause(following)
+	}
+	stop(nil)
+	running.Wait()
+	hangUp(writers)
+	return err
+}
+
+// Abort ends all imports for which a cluster refuses writes. Their keys stay.
+func Abort(ctx context.Context, to Destination, out io.Writer) error {
+	w, err := connect(ctx, to, newTeller(out), "")
+	if err != nil {
+		return err
+	}
+	defer w.hangUp()
+	names, err := exclusive(w)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if _, err := w.do("CLOSE", name); err != nil {
+			return err
+		}
+		w.tell.say("Gave up the import %q.", name)
+	}
+	if len(names) == 0 {
+		w.tell.say("No import keeps the cluster from taking writes.")
+	} else {
+		w.tell.say("The cluster takes writes again. It keeps the keys that have come, which may not be all.")
+	}
+	return nil
+}

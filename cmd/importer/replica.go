@@ -1,0 +1,321 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/cmd/aof"
+	"github.com/raftkv/raftkv/cmd/importer/translate"
+	"github.com/raftkv/raftkv/cmd/progress"
+	"github.com/raftkv/raftkv/cmd/remote"
+	"github.com/raftkv/raftkv/fsm/rdb"
+)
+
+// position is a place in a master's stream of commands. The zero value is none: the keys are not all
+// there.
+type position struct {
+	id     string // of the stream
+	offset int64  // of the last byte that was taken
+	db     int    // that the stream has selected: it does not say so again
+	left   int64  // how much was left out since the last full resync
+}
+
+func (p position) String() string { return fmt.Sprint(p.id, " ", p.offset, " ", p.db, " ", p.left) }
+
+func parsePosition(text string) (p position) {
+	if _, err := fmt.Sscan(text, &p.id, &p.offset, &p.db, &p.left); err != nil {
+		return position{}
+	}
+	return p
+}
+
+// standing is how far a replica has come. It never changes.
+type standing struct {
+	position        // that the cluster has stored
+	failed   int64  // commands that gave an error there
+	failure  string // the first of them
+}
+
+// replica follows one master. Source: valkey/src/replication.c:syncWithPrimary.
+type replica struct {
+	source *source
+	w      *writer
+	tell   *teller
+
+	// Other goroutines read these.
+	master      atomic.Pointer[master]
+	standing    atomic.Pointer[standing]
+	streaming   atomic.Bool  // it is connected, and has all of the file
+	keys, bytes atomic.Int64 // of the file that it loads
+	size        atomic.Int64 // of that file, 0 if unknown
+
+	closing atomic.Bool // its import is being ended, so its steps may be refused
+
+	accepted bool // the master has answered PSYNC once
+}
+
+func newReplica(s *source, m master, w *writer) *replica {
+	r := &replica{source: s, w: w, tell: w.tell}
+	r.master.Store(&m)
+	w.onStep = func() {
+		r.standing.Store(&standing{parsePosition(w.position()), number(w.reply, "failed"), text(w.reply, "failure")})
+	}
+	w.onStep()
+	return r
+}
+
+// broken is an error after which the replica connects again.
+type broken struct{ error }
+
+// refused says that the master takes no replica, or not this user as one.
+type refused struct{ error }
+
+// errFlushed asks for a full resync. FLUSHALL of one master of a cluster must only clear its slots.
+var errFlushed = errors.New("it was flushed")
+
+// run follows the master until ctx ends, or until it cannot go on.
+func (r *replica) run(ctx context.Context) error {
+	for told := ""; ; {
+		err := r.follow(ctx)
+		if r.streaming.Swap(false) {
+			told = ""
+		}
+		r.w.work = nil // commands behind the last step come again
+		if ctx.Err() != nil {
+			return nil
+		}
+		if errors.Is(err, errResharding) || errors.Is(err, errFlushed) {
+			err = cmp.Or(r.w.commit(""), err)
+		}
+		if _, again := err.(broken); !again && !errors.Is(err, errFlushed) {
+			return cmp.Or(r.w.sync(), err)
+		}
+		if err := r.w.sync(); err != nil {
+			return err
+		}
+		m := *r.master.Load()
+		if told == "" {
+			told = err.Error()
+			r.tell.say("Connecting to %s again: %v", m.address, err)
+		}
+		pause(ctx, retryPause)
+		if m, err = r.source.masterOf(ctx, m); errors.Is(err, errResharding) {
+			return err
+		}
+		r.master.Store(&m)
+	}
+}
+
+// follow is one connection to the master.
+func (r *replica) follow(ctx context.Context) error {
+	m := *r.master.Load()
+	c, err := remote.Dial(ctx, m.address)
+	if err != nil {
+		return broken{err}
+	}
+	var acks sync.WaitGroup
+	ctx, cancel := context.WithCancel(ctx)
+	defer acks.Wait()
+	defer c.Close()
+	defer cancel()
+	at := r.standing.Load().position
+	at, full, err := r.handshake(c, at)
+	if err != nil {
+		return err
+	}
+	acks.Go(func() { r.acknowledge(ctx, c, at.id) })
+	conv := &converter{tell: r.tell, db: at.db, left: at.left}
+	if full {
+		err = r.load(c, m, conv)
+	} else {
+		r.tell.say("Going on with %s at offset %d.", m.address, at.offset)
+	}
+	if err != nil {
+		return err
+	}
+	return r.stream(c, m, conv, at)
+}
+
+// handshake asks for the stream behind a position. It returns where the stream begins, and whether
+// a file with all keys comes first.
+func (r *replica) handshake(c *remote.Conn, at position) (_ position, full bool, err error) {
+	if _, err := c.Do("REPLCONF", "capa", "eof", "capa", "psync2"); err != nil && remote.Code(err) == "" {
+		return at, false, broken{err}
+	}
+	// Valkey chooses the form of its file by this, and would otherwise refuse fields that expire.
+	if _, err := c.Do("REPLCONF", "version", "9.1.0"); err != nil && remote.Code(err) == "" {
+		return at, false, broken{err}
+	}
+	c.Send(remote.Args("PSYNC", cmp.Or(at.id, "?"), strconv.FormatInt(at.offset+1, 10))...)
+	_ = c.Flush() // the reply tells
+	line, err := c.Line()
+	if err != nil && !passes(err) && !r.accepted {
+		return at, false, refused{fmt.Errorf("%s refuses PSYNC: %w", c.Address, err)}
+	}
+	if err != nil {
+		return at, false, broken{err}
+	}
+	r.accepted = true
+	switch words := strings.Fields(line); {
+	case words[0] == "+CONTINUE" && at.id != "":
+		if len(words) > 1 { // it has taken over from another master
+			at.id = words[1]
+		}
+		return at, false, nil
+	case words[0] == "+FULLRESYNC" && len(words) == 3:
+		if offset, err := strconv.ParseInt(words[2], 10, 64); err == nil {
+			return position{id: words[1], offset: offset}, true, nil
+		}
+	}
+	return at, false, fmt.Errorf("%s answers PSYNC with %.80q", c.Address, line)
+}
+
+// ackPause is the time between two acknowledgements. A master that has sent its file without a disk
+// waits for one, and so does WAIT.
+const ackPause = 100 * time.Millisecond
+
+// acknowledge tells the master what the cluster has stored, and that this replica lives.
+func (r *replica) acknowledge(ctx context.Context, c *remote.Conn, id string) {
+	for err := error(nil); err == nil && ctx.Err() == nil; pause(ctx, ackPause) {
+		offset := int64(0)
+		if s := r.standing.Load(); s.id == id && r.streaming.Load() {
+			offset = s.offset
+		}
+		c.Send(remote.Args("REPLCONF", "ACK", strconv.FormatInt(offset, 10))...)
+		err = c.Flush()
+	}
+}
+
+// load replaces the master's keys by those of its file. Until the last one is there, the import has no
+// position, so a break is followed by another full resync.
+func (r *replica) load(c *remote.Conn, m master, conv *converter) error {
+	r.tell.say("Copying all keys of %s.", m.address)
+	began := time.Now()
+	file, size, err := c.File()
+	if err != nil {
+		return broken{err}
+	}
+	in := &watched{Reader: file}
+	records, err := rdb.NewReader(in)
+	if err == nil {
+		r.keys.Store(0)
+		r.size.Store(size)
+		err = r.w.clear(scope{databases: allDatabases, slots: m.slots})
+	}
+	if err == nil && m.first() {
+		r.w.add(flushFunctions)
+	}
+	for err == nil {
+		var record *rdb.Record
+		if record, err = records.Next(); err == nil {
+			err = r.take(record, m, conv)
+			r.bytes.Store(records.Offset())
+		}
+	}
+	if err == io.EOF {
+		_, err = io.Copy(io.Discard, in) // the mark behind it
+	}
+	if in.err != nil {
+		return broken{in.err}
+	}
+	if err == nil {
+		r.tell.say("Copied %s of %s, %s, in %s.", plural(r.keys.Load(), "key"), m.address, progress.Size(r.bytes.Load()), since(began))
+	}
+	return err
+}
+
+func (r *replica) take(record *rdb.Record, m master, conv *converter) error {
+	if c, is := code(record, true); is && m.first() {
+		return r.w.put(c)
+	}
+	if record.What == rdb.Aux && string(record.Key) == "repl-stream-db" { // of a master that is a replica itself
+		db, _ := strconv.Atoi(string(record.Value))
+		conv.db = max(db, 0)
+	}
+	if record.What != rdb.Value && record.What != rdb.Foreign {
+		return nil
+	}
+	c, ok := conv.key(record)
+	if !ok {
+		return nil
+	}
+	if !m.has(record.Key) {
+		return errResharding
+	}
+	r.keys.Add(1)
+	return r.w.put(c)
+}
+
+// stream takes the master's commands. A step ends when it is full or nothing more has come, but never
+// within a transaction.
+func (r *replica) stream(c *remote.Conn, m master, conv *converter, at position) error {
+	commands := aof.NewCommands(c.In)
+	var keys [][]byte
+	for idle := true; ; idle = c.In.Buffered() == 0 {
+		if !conv.inMulti && (idle || r.w.full()) {
+			at.db, at.left = conv.db, conv.left
+			err := r.w.commit(at.String())
+			if err == nil && idle { // meanwhile the commands of the next step gather
+				err = r.w.sync()
+			}
+			if err != nil {
+				return err
+			}
+			r.streaming.Store(true)
+		}
+		args, n, err := commands.Next()
+		if err != nil {
+			return broken{err}
+		}
+		at.offset += int64(n)
+		if !m.whole() {
+			keys = translate.Keys(keys[:0], args)
+			switch {
+			case slices.ContainsFunc(keys, func(key []byte) bool { return !m.has(key) }) && !is(args[0], "SPUBLISH"):
+				return errResharding
+			case is(args[0], "FLUSHALL"), is(args[0], "FLUSHDB"):
+				return errFlushed
+			case aboutCode(args) && !m.first():
+				continue
+			}
+		}
+		translated, err := conv.command(args)
+		if err != nil {
+			return err
+		}
+		for _, args := range translated {
+			r.w.add(conv.in(args))
+		}
+	}
+}
+
+// watched keeps the error of a connection, to tell it from a mistake in what was read.
+type watched struct {
+	io.Reader
+	err error
+}
+
+func (w *watched) Read(b []byte) (int, error) {
+	n, err := w.Reader.Read(b)
+	if err != nil && err != io.EOF {
+		w.err = err
+	}
+	return n, err
+}
+
+func since(t time.Time) time.Duration {
+	took := time.Since(t)
+	if took < 10*time.Second {
+		return took.Round(time.Millisecond)
+	}
+	return took.Round(time.Second)
+}

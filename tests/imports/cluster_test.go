@@ -1,0 +1,101 @@
+package imports
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/ports"
+	"github.com/raftkv/raftkv/tests/realredis"
+)
+
+// member is a node of a Redis Cluster.
+type member struct {
+	*realredis.Server
+	*redis.Client
+	id string
+}
+
+// startRedisCluster starts three masters, and a replica of the last one.
+func startRedisCluster(t *testing.T) (all []member) {
+	for i := range 4 {
+		_, bus, _ := net.SplitHostPort(ports.Free(t))
+		s := realredis.Former.Listen(t, append(diskless, "--cluster-enabled", "yes", "--cluster-port", bus)...)
+		m := member{Server: s, Client: client(t, s.Addr, 0)}
+		m.id = do(t, m.Client, "CLUSTER MYID").(string)
+		if i < 3 {
+			do(t, m.Client, fmt.Sprint("CLUSTER SET-CONFIG-EPOCH ", i+1), fmt.Sprint("CLUSTER ADDSLOTSRANGE ", i*5462, " ", min(16383, i*5462+5461)))
+		}
+		for _, other := range all {
+			do(t, other.Client, "CLUSTER MEET "+strings.Replace(s.Addr, ":", " ", 1)+" "+bus)
+		}
+		all = append(all, m)
+	}
+	proc.Eventually(t, patience, "the replica has a master", func() error { return all[3].ClusterReplicate(ctx, all[2].id).Err() })
+	for _, m := range all {
+		until(t, m.Client, "CLUSTER INFO", "cluster_state:ok")
+	}
+	until(t, all[3].Client, "INFO replication", "master_link_status:up")
+	return all
+}
+
+// until waits until a reply has a text.
+func until(t *testing.T, c *redis.Client, line, text string) {
+	t.Helper()
+	proc.Eventually(t, patience, line+" has "+text, func() error {
+		if reply, err := try(c, line); !strings.Contains(fmt.Sprint(reply), text) {
+			return fmt.Errorf("%v, %v", reply, err)
+		}
+		return nil
+	})
+}
+
+func TestMoveFromARedisCluster(t *testing.T) {
+	m, n := startRedisCluster(t), node(t)
+	all := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{m[0].Addr}, Protocol: 2})
+	defer all.Close()
+	fill(t, all, "file:")
+	for _, master := range m[:3] {
+		do(t, master.Client, library)
+	}
+	url := "redis://" + m[1].Addr
+	run := start(t, n, url).says("Following")
+	fill(t, all, "stream:")
+	becomesSame(t, n, m[0].Addr, m[1].Addr, m[2].Addr)
+
+	do(t, m[1].Client, "FLUSHALL")
+	becomesSame(t, n, m[0].Addr, m[1].Addr, m[2].Addr)
+
+	do(t, all, "RPUSH {b}moves 1 2") // slot 3300
+	do(t, m[1].Client, "CLUSTER SETSLOT 3300 IMPORTING "+m[0].id)
+	do(t, m[0].Client, "CLUSTER SETSLOT 3300 MIGRATING "+m[1].id, "MIGRATE "+strings.Replace(m[1].Addr, ":", " ", 1)+" {b}moves 0 60000")
+	run.says("slots of the source move")
+	for _, i := range []int{1, 0, 2} {
+		do(t, m[i].Client, "CLUSTER SETSLOT 3300 NODE "+m[1].id)
+	}
+	do(t, m[1].Client, "RPUSH {b}moves 3")
+	becomesSame(t, n, m[0].Addr, m[1].Addr, m[2].Addr)
+
+	m[2].Stop()
+	do(t, m[3].Client, "CLUSTER FAILOVER TAKEOVER")
+	until(t, m[3].Client, "INCR {a}after", "1") // slot 15495
+	becomesSame(t, n, m[0].Addr, m[1].Addr, m[3].Addr)
+	until(t, m[1].Client, "CLUSTER SLOTS", m[3].id)
+
+	start(t, n, "--cut-over", url).ends(0, "Cut over")
+	same(t, n, m[0].Addr, m[1].Addr, m[3].Addr)
+	for _, key := range []string{"{a}", "{b}", "{c}", "{f}"} {
+		refuses(t, all, "SET "+key+" 1", "NOREPLICAS")
+	}
+	do(t, client(t, n.RESP, 0), "FCALL seven 0", "SET late 1")
+
+	for _, i := range []int{0, 1, 3} {
+		do(t, m[i].Client, "CONFIG SET min-replicas-to-write 0")
+	}
+	start(t, n, "--scan", "--flush", "--cut-over", url).ends(0, "Cut over")
+	same(t, n, m[0].Addr, m[1].Addr, m[3].Addr)
+}

@@ -1,0 +1,159 @@
+package imports
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/realredis"
+)
+
+// writers write 5,000 times a second: nothing of it may be done twice.
+type writers struct {
+	rounds atomic.Int64 // that were acknowledged
+	ended  atomic.Bool
+	wg     sync.WaitGroup
+}
+
+// writesInRound are sent at once. A round is a transaction, so a cut-over refuses all of it or nothing.
+const writesInRound = 25
+
+func startWriters(t *testing.T, addr string) *writers {
+	w, c := &writers{}, client(t, addr, 0)
+	t.Cleanup(w.stop)
+	w.wg.Go(func() {
+		for began, n := time.Now(), 0; !w.ended.Load(); n++ {
+			time.Sleep(time.Until(began.Add(time.Duration(n*writesInRound) * time.Second / 5000)))
+			_, err := c.TxPipelined(ctx, func(p redis.Pipeliner) error {
+				p.Incr(ctx, "rounds")
+				for i := range writesInRound/3 - 1 {
+					p.IncrBy(ctx, fmt.Sprint("counter", rand.IntN(100)), int64(i))
+					p.RPush(ctx, fmt.Sprint("list", i), n)
+					p.HIncrBy(ctx, "hash", fmt.Sprint(rand.IntN(1000)), 1)
+				}
+				p.LMove(ctx, "list0", "list1", "LEFT", "RIGHT")
+				p.Incr(ctx, "sliding")
+				p.Expire(ctx, "sliding", time.Hour)
+				return nil
+			})
+			if err == nil {
+				w.rounds.Add(1)
+			}
+		}
+	})
+	w.await(t, 1)
+	return w
+}
+
+// await waits for so many more rounds.
+func (w *writers) await(t *testing.T, rounds int64) {
+	goal := w.rounds.Load() + rounds
+	proc.Eventually(t, patience, "writes go on", func() error {
+		if have := w.rounds.Load(); have < goal {
+			return fmt.Errorf("%d of %d rounds", have, goal)
+		}
+		return nil
+	})
+}
+
+func (w *writers) stop() {
+	w.ended.Store(true)
+	w.wg.Wait()
+}
+
+// TestLiveImportThroughFaults kills nodes and the import itself, and breaks its connection. RAFTKV_IMPORT_FAULTS
+// says how often.
+func TestLiveImportThroughFaults(t *testing.T) {
+	source, c := realredis.Former.Listen(t, append(diskless, "--repl-backlog-size", "256mb")...), proc.StartCluster(t, 3)
+	old, way := client(t, source.Addr, 0), newRelay(t, source.Addr)
+	fill(t, old, "k:")
+	w, url, began := startWriters(t, source.Addr), "redis://"+way.addr, time.Now()
+	run := start(t, c.Follower(), url).says("Following")
+	faults := proc.EnvInt(t, "RAFTKV_IMPORT_FAULTS", 12)
+	for i := range faults {
+		switch i % 4 {
+		case 0, 1:
+			victim := c.Leader()
+			if i%8 == 1 {
+				victim = c.Follower()
+			}
+			victim.Kill()
+			w.await(t, 20)
+			victim.Start().WaitReady(patience)
+		case 2:
+			way.cut(false)
+		case 3:
+			if !run.running() {
+				t.Fatal("the import has ended by itself")
+			}
+			run.kill()
+			run = start(t, c.Follower(), url).says("Going on")
+		}
+		w.await(t, 20+rand.Int64N(60))
+	}
+	last := start(t, c.Follower(), "--cut-over", url).ends(0)
+	w.stop()
+	same(t, c.Leader(), source.Addr)
+	if got := do(t, c.Leader().Client(), "GET rounds"); got != fmt.Sprint(w.rounds.Load()) {
+		t.Errorf("the cluster has %v rounds, and %d were acknowledged", got, w.rounds.Load())
+	}
+	if got := info(t, old, "sync_full"); got != "1" {
+		t.Errorf("%s full resyncs hide what the stream has done", got)
+	}
+	t.Logf("%d faults, %d writes in %s, %s continuations; the cut-over stopped writes %s", faults, w.rounds.Load()*writesInRound,
+		time.Since(began).Round(time.Second), info(t, old, "sync_partial_ok"), regexp.MustCompile(`for [0-9.]+m?s`).FindString(last.output()))
+}
+
+// The source gets its writes back if the last ones cannot be stored.
+func TestCutOverIsGivenUpWithoutACluster(t *testing.T) {
+	source, n := realredis.Former.Listen(t, diskless...), node(t)
+	old, url := client(t, source.Addr, 0), "redis://"+source.Addr
+	do(t, old, "SET k v", "ACL SETUSER default -config|set")
+	start(t, n, "--cut-over", url).ends(1, "does not allow CONFIG SET")
+	do(t, old, "SET k w", "ACL SETUSER default +config|set")
+
+	// The pause is the last thing before the wait, so the node is killed when the source sees it.
+	way := newTrap(t, source.Addr, "PAUSE", func() {
+		n.Kill()
+		do(t, old, "SET k last")
+	})
+	start(t, n, "--flush", "--cut-over", "redis://"+way).ends(1, "given up, and the source takes writes as before")
+	do(t, old, "SET k afterwards")
+	n.Start().WaitReady(patience)
+	refuses(t, client(t, n.RESP, 0), "SET k here", "READONLY")
+}
+
+// A value of 100 MB comes in the file and in the stream, through a follower, while nodes die.
+func TestLargeValuesComeWhole(t *testing.T) {
+	source, c := realredis.Former.Listen(t, append(diskless, "--repl-backlog-size", "256mb", "--rdbcompression", "no")...), proc.StartCluster(t, 3)
+	old, size := client(t, source.Addr, 0), proc.EnvInt(t, "RAFTKV_IMPORT_MB", 40)<<20
+	large := strings.Repeat("0123456789abcdef", size/16)
+	proc.Must(t, old.Set(ctx, "file", large, 0).Err())
+	start(t, c.Follower(), "redis://"+source.Addr).says("Copying")
+	for _, key := range []string{"file", "stream"} {
+		victim := c.Leader()
+		victim.Kill()
+		victim.Start()
+		proc.Eventually(t, 2*patience, "the value has come", func() error {
+			n, err := c.Leader().Client().StrLen(ctx, key).Result()
+			if err == nil && n != int64(size) {
+				if err = redis.Nil; n > 0 {
+					t.Fatalf("%d of %d bytes", n, size)
+				}
+			}
+			return err
+		})
+		if key == "file" {
+			proc.Must(t, old.Set(ctx, "stream", large, 0).Err())
+		}
+	}
+	same(t, c.Leader(), source.Addr)
+}

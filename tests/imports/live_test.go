@@ -1,0 +1,194 @@
+package imports
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/ports"
+	"github.com/raftkv/raftkv/tests/realredis"
+)
+
+var diskless = []string{"--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "1"}
+
+const library = "FUNCTION LOAD #!lua␣name=lib⏎redis.register_function('seven',function()return␣7␣end)"
+
+func TestMoveFromEveryServer(t *testing.T) {
+	for i, ref := range realredis.All {
+		t.Run(ref.Name, func(t *testing.T) {
+			source, n := ref.Listen(t, diskless...), node(t)
+			old, ours, url := client(t, source.Addr, 0), client(t, n.RESP, 0), "redis://"+source.Addr
+			if i%2 == 0 {
+				do(t, old, "CONFIG SET repl-diskless-sync no")
+			}
+			fill(t, old, "file:")
+			fill(t, client(t, source.Addr, 15), "file:")
+			_, noFunctions := try(old, library)
+			_, noFieldExpiry := try(old, "HEXPIRE file:largehash 100000 FIELDS 1 1")
+
+			first := start(t, n, url).says("Following")
+			fill(t, client(t, source.Addr, 3), "stream:")
+			do(t, old, "DEL file:number", "MOVE file:list 7", "SWAPDB 15 14", "PUBLISH channel message")
+			if noFieldExpiry == nil {
+				do(t, old, "HEXPIRE file:largehash 200000 FIELDS 1 2")
+			}
+			becomesSame(t, n, source.Addr)
+			refuses(t, ours, "SET early 1", "READONLY")
+
+			start(t, n, "--cut-over", url).ends(0, "Going on", "Cut over", "CONFIG SET min-replicas-to-write 0")
+			same(t, n, source.Addr)
+			refuses(t, old, "SET late 1", "NOREPLICAS")
+			do(t, ours, "SET late 1")
+			if noFunctions == nil && do(t, ours, "FCALL seven 0") != int64(7) {
+				t.Error("the function is another one")
+			}
+			if got := fmt.Sprint(do(t, ours, "HTTL file:largehash FIELDS 2 1 2")); noFieldExpiry == nil && strings.Contains(got, "-") {
+				t.Errorf("the fields live for %s", got)
+			}
+			first.ends(0, "Another process")
+
+			start(t, n, "--flush", "--cut-over", url).ends(1, "was cut over already")
+			do(t, old, "CONFIG SET min-replicas-to-write 0", "SET undone 1")
+		})
+	}
+}
+
+func TestFullResyncBringsDeletions(t *testing.T) {
+	source, n := realredis.Former.Listen(t, append(diskless, "--repl-backlog-size", "16384")...), node(t)
+	old, way := client(t, source.Addr, 0), newRelay(t, source.Addr)
+	fill(t, old, "a:")
+	do(t, old, library)
+	start(t, n, "redis://"+way.addr).says("Following")
+	way.cut(true)
+	do(t, old, "DEL a:list a:string", "FUNCTION FLUSH", "SET filler "+strings.Repeat("x", 200_000), "SET more 1")
+	way.cut(false)
+	becomesSame(t, n, source.Addr)
+	refuses(t, client(t, n.RESP, 0), "FCALL_RO seven 0", "ERR Function not found")
+	if got := info(t, old, "sync_full"); got != "2" {
+		t.Errorf("%s full resyncs", got)
+	}
+}
+
+// The key's first time passes while the import stands still, and the source prolongs it before.
+func TestProlongedKeySurvivesALateImport(t *testing.T) {
+	source, n := realredis.Former.Listen(t, diskless...), node(t)
+	old, ours, url := client(t, source.Addr, 0), client(t, n.RESP, 0), "redis://"+source.Addr
+	run := start(t, n, url).says("Following")
+	do(t, old, "SET session me PX 3000", "SET marker 1")
+	proc.Eventually(t, patience, "the key has come", func() error { return ours.Get(ctx, "marker").Err() })
+	run.kill()
+	if do(t, old, "PERSIST session") != int64(1) {
+		t.Fatal("the machine has stood still for three seconds")
+	}
+	proc.Eventually(t, patience, "the key expires here", func() error {
+		if do(t, ours, "EXISTS session") == int64(1) {
+			return os.ErrExist
+		}
+		return nil
+	})
+	start(t, n, "--cut-over", url).ends(0, "Going on")
+	same(t, n, source.Addr)
+}
+
+func TestImportOverTLSAsAUserWithFewRights(t *testing.T) {
+	dir, secure := t.TempDir(), ports.Free(t)
+	if out, err := exec.Command(proc.Build(t), "certs", "--dir", dir, "--node-id", "old", "--client", "mover").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	file := func(name string) string { return filepath.Join(dir, name) }
+	_, port, _ := net.SplitHostPort(secure)
+	source := realredis.Former.Listen(t, append(diskless,
+		"--tls-port", port, "--tls-cert-file", file("old.crt"), "--tls-key-file", file("old.key"), "--tls-ca-cert-file", file("ca.crt"))...)
+	old, n := client(t, source.Addr, 0), node(t)
+	do(t, old, "ACL SETUSER mover on >p/w +psync +replconf +ping")
+	fill(t, old, "k:")
+	certs := []string{"--source-cacert", file("ca.crt"), "--source-cert", file("client-mover.crt"), "--source-key", file("client-mover.key")}
+
+	start(t, n, "redis://"+secure).ends(1, "for TLS, write rediss://")
+	if wrong := start(t, n, append(certs, "rediss://mover:guess@"+secure)...).ends(1, "WRONGPASS"); strings.Contains(wrong.output(), "guess") {
+		t.Error("the password is shown")
+	}
+	url := "rediss://mover:p%2Fw@" + secure
+	start(t, n, append(certs, url)...).says("Following").says("not known how far")
+	do(t, old, "INCR k:number")
+	becomesSame(t, n, source.Addr)
+	start(t, n, append(certs, "--cut-over", url)...).ends(1, "NOPERM", "takes no writes")
+	do(t, old, "SET still 1", "ACL SETUSER mover +info +config +client")
+	start(t, n, append(certs, "--cut-over", url)...).ends(0)
+	same(t, n, source.Addr)
+}
+
+func TestMistakesDestroyNothing(t *testing.T) {
+	source, other, n := realredis.Former.Listen(t, diskless...), realredis.Former.Listen(t, diskless...), node(t)
+	ours, url := client(t, n.RESP, 0), "redis://"+source.Addr
+	do(t, client(t, source.Addr, 0), "SET theirs 1")
+	do(t, ours, "SET ours 1")
+	start(t, n, url).ends(1, "--flush")
+	start(t, n, "--flush", "redis://"+n.RESP).ends(1, "is a node of the cluster")
+	start(t, n, "--flush", "redis://"+ports.Free(t)).ends(1, "cannot connect")
+	start(t, nil, "--node", other.Addr, url).ends(1, "is not a node of RaftKV")
+	start(t, n, url+"/3").ends(2, "copied whole")
+	start(t, n, "--dry-run", url).ends(2, "--check")
+	if do(t, ours, "INCR ours") != int64(2) {
+		t.Fatal("the key is gone")
+	}
+
+	run := start(t, n, "--flush", url).says("Following")
+	same(t, n, source.Addr)
+	start(t, n, "redis://"+other.Addr).ends(1, "unfinished import")
+	proc.Must(t, run.cmd.Process.Signal(os.Interrupt))
+	run.ends(0, "--abort")
+	refuses(t, ours, "SET ours 1", "READONLY")
+	start(t, n, "--abort").ends(0, "takes writes again")
+	do(t, ours, "SET ours 1")
+	start(t, n, url).ends(1, "--flush")
+}
+
+func TestCutOverWantsAWholeCopy(t *testing.T) {
+	source, n := realredis.Former.Listen(t, append(diskless, "--databases", "32")...), node(t)
+	far, url := client(t, source.Addr, 20), "redis://"+source.Addr
+	do(t, far, "SET in\x1bfile 1")
+	run := start(t, n, url).says(`the key "in\x1bfile"`).says("Following")
+	do(t, far, "SET instream 1")
+	do(t, client(t, source.Addr, 0), "SET near 1")
+	proc.Eventually(t, patience, "the key has come", func() error { return client(t, n.RESP, 0).Get(ctx, "near").Err() })
+	run.says("instream").kill()
+	start(t, n, "--cut-over", url).ends(1, "left out: 2", "--allow-loss")
+	do(t, far, "PERSIST instream")
+	start(t, n, "--cut-over", "--allow-loss", url).ends(0, "Cut over")
+}
+
+func TestServerThatRefusesPSYNC(t *testing.T) {
+	managed := []string{"--rename-command", "PSYNC", "", "--rename-command", "SYNC", "", "--rename-command", "CONFIG", ""}
+	for _, flags := range [][]string{managed, managed[:3]} {
+		source, n := realredis.Former.Listen(t, flags...), node(t)
+		old, url := client(t, source.Addr, 0), "redis://"+source.Addr
+		fill(t, old, "a:")
+		fill(t, client(t, source.Addr, 9), "b:")
+		do(t, old, library)
+		run := start(t, n, url).says("refuses PSYNC").says("never its state of any one moment").says("Pass 1")
+		same(t, n, source.Addr)
+		do(t, old, "DEL a:list", "SET new 1")
+		do(t, client(t, source.Addr, 9), "FLUSHDB")
+		becomesSame(t, n, source.Addr)
+		run.kill()
+
+		if len(flags) == len(managed) {
+			w := startWriters(t, source.Addr)
+			start(t, n, "--cut-over", url).ends(1, "cannot be made to refuse writes", "was written during the pass")
+			w.stop()
+			do(t, old, "DEL sliding")
+		}
+		start(t, n, "--cut-over", url).ends(0, "Cut over")
+		same(t, n, source.Addr)
+		do(t, client(t, n.RESP, 0), "FCALL seven 0", "SET late 1")
+		if len(flags) < len(managed) {
+			refuses(t, old, "SET late 1", "NOREPLICAS")
+		}
+	}
+}
