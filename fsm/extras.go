@@ -30,7 +30,7 @@ const (
 	auxUser          = "raftkv-user" // the name in quotes, a blank, the rules
 	auxUsersWithheld = "raftkv-users-withheld"
 	auxSetting       = "raftkv-setting" // the name, a blank, the number
-	auxScript        = "raftkv-script"
+	auxScript        = "lua"            // as Redis had it before 7.0, so importers know it
 	auxFence         = "raftkv-fence"
 	auxNeedsToken    = "raftkv-needs-join-token"
 )
@@ -54,28 +54,28 @@ func (s *Snapshot) Extras(withUsers bool) Extras {
 	return e
 }
 
-// Aux returns the auxiliary fields, each as its name and its value.
-func (e Extras) Aux() [][2]string {
-	fields := [][2]string{{auxFence, strconv.FormatUint(e.Fence, 10)}}
+// Aux returns the auxiliary fields.
+func (e Extras) Aux() []AuxField {
+	fields := []AuxField{{auxFence, strconv.FormatUint(e.Fence, 10)}}
 	if e.NeedsToken {
-		fields = append(fields, [2]string{auxNeedsToken, "yes"})
+		fields = append(fields, AuxField{auxNeedsToken, "yes"})
 	}
 	if e.UsersWithheld {
-		fields = append(fields, [2]string{auxUsersWithheld, "yes"})
+		fields = append(fields, AuxField{auxUsersWithheld, "yes"})
 	}
 	for _, u := range e.Users {
-		fields = append(fields, [2]string{auxUser, strconv.Quote(u.Name) + " " + u.Rules})
+		fields = append(fields, AuxField{auxUser, strconv.Quote(u.Name) + " " + u.Rules})
 	}
 	for _, v := range e.Settings {
-		fields = append(fields, [2]string{auxSetting, v.Name + " " + strconv.FormatInt(v.N, 10)})
+		fields = append(fields, AuxField{auxSetting, v.Name + " " + strconv.FormatInt(v.N, 10)})
 	}
 	for _, text := range e.Scripts {
-		fields = append(fields, [2]string{auxScript, string(text)})
+		fields = append(fields, AuxField{auxScript, string(text)})
 	}
 	return fields
 }
 
-// Take adds what an auxiliary field says. It skips the fields of others. No error shows a value.
+// Take adds what an auxiliary field says. It skips scripts, and the fields of others. No error shows a value.
 func (e *Extras) Take(name, value string) error {
 	var err error
 	switch name {
@@ -97,8 +97,6 @@ func (e *Extras) Take(name, value string) error {
 		if v.N, err = strconv.ParseInt(number, 10, 64); err == nil {
 			e.Settings = append(e.Settings, v)
 		}
-	case auxScript:
-		e.Scripts = append(e.Scripts, []byte(value))
 	}
 	if err != nil {
 		return fmt.Errorf("the auxiliary field %s cannot be read", name)

@@ -12,11 +12,11 @@ func TestExtrasComeBackFromTheirFields(t *testing.T) {
 	want := Extras{
 		Users:    []system.User{{Name: "a\"\xff b", Rules: "on\n#00ff\n~*", Born: 1}, {Name: "default", Rules: "off", Born: 1}},
 		Settings: []system.Value{{Name: "list-max-listpack-size", N: -3}},
-		Scripts:  [][]byte{[]byte("return 1\n")}, Fence: 1 << 51, NeedsToken: true, UsersWithheld: true,
+		Fence:    1 << 51, NeedsToken: true, UsersWithheld: true,
 	}
 	var got Extras
-	for _, field := range append(want.Aux(), [2]string{"redis-ver", "7.0.15"}) {
-		if err := got.Take(field[0], field[1]); err != nil {
+	for _, field := range append(want.Aux(), AuxField{"redis-ver", "7.0.15"}) {
+		if err := got.Take(field.Name, field.Value); err != nil {
 			t.Fatal(err)
 		}
 	}
