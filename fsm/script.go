@@ -87,7 +87,7 @@ func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer)
 	s, t := &a.m.scripts, a.in(db)
 	s.host.a = a
 	s.host.begin(cmd, db, t.Seed, t.Wall()*1000)
-	ctx := script.Context{Host: &s.host, Runner: &s.runner, Known: s.known, At: a.at, ReadOnly: cmd.Read, Full: isFull(cmd)}
+	ctx := script.Context{Host: &s.host, Runner: &s.runner, Known: s.known, At: a.at, ReadOnly: cmd.Read, Full: isFull(cmd), ClusterVersion: t.ClusterVersion}
 	if !cmd.Read {
 		s.host.now = s.known.Moment(s.host.now)
 		a.m.keys.Begin()

@@ -15,9 +15,18 @@ type dump struct {
 	kind rdb.Kind
 	// append appends the payload of the value under a key, which must be of this type.
 	append func(v *keyspace.View, key, dst []byte) []byte
-	// make returns the value in an object, or nil if that is invalid, for example if it
-	// has a member twice. A value without members means that all its fields have expired.
-	make func(t *keyspace.Txn, o *rdb.Object) keyspace.Collection
+	// make begins a value. The object will hold one part of it after the other.
+	make func(t *keyspace.Txn, o *rdb.Object) maker
+}
+
+// maker makes a value from its parts.
+type maker struct {
+	// add takes the part in the object. It returns false if that is invalid, for example if the
+	// value has a member twice.
+	add func() bool
+	// done returns the value, or nil if it is invalid. A value without members means that all
+	// its fields have expired.
+	done func() keyspace.Collection
 }
 
 // dumps are indexed by type. Strings have none.
@@ -66,7 +75,7 @@ var declRestore = Command{
 		Name: "RESTORE", Syntax: restoreSyntax,
 		Group: spec.Generic, Keys: spec.OneKey(spec.OW | spec.Update), Flags: spec.DenyOOM, Categories: spec.CatDangerous,
 		Since: "2.6.0", Cost: "O(N) with N the size of the value, O(N*log(N)) for sorted sets",
-		Summary: "Creates a key from the reply of a DUMP, also of Redis up to 7.4.",
+		Summary: "Creates a key from the reply of a DUMP, also of Redis up to 8.8 and Valkey up to 9.1.",
 	},
 	From:  3,
 	Write: cmdRestore,
@@ -107,27 +116,21 @@ func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return resp.ErrRestoreTTL
 	}
 	ends, gone := restoredEnd(t, at, how.absolute)
-	if !soundPayload(&t.View, args[3]) {
+	if !soundPayload(t.ClusterVersion, args[3]) {
 		return resp.ErrPayload
 	}
-	o, err := decodePayload(&t.View, args[3])
-	if err != nil {
+	text, value, ok := restored(t, args[3])
+	if !ok {
 		return resp.ErrBadFormat
 	}
-	var value keyspace.Collection
-	if o.Kind != rdb.String {
-		if value = restored(t, o); value == nil {
-			return resp.ErrBadFormat
-		}
-	}
-	if gone || value != nil && value.Len() == 0 && o.Kind != rdb.Stream {
+	if gone || value != nil && value.Len() == 0 && value.Type() != keyspace.Stream {
 		remove(t, args[1]) // if the key never existed, it has not changed
 		w.OK()
 		return nil
 	}
 	replaces := t.Exists(args[1])
 	if value == nil {
-		t.SetString(args[1], o.Items[0], ends)
+		t.SetString(args[1], text, ends)
 	} else {
 		t.Set(args[1], value, ends)
 	}
@@ -140,18 +143,20 @@ func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 }
 
 // soundPayload says whether a payload has the right checksum, and a version that all members read.
-func soundPayload(v *keyspace.View, payload []byte) bool {
-	if v.ClusterVersion < Moving {
+func soundPayload(clusterVersion uint64, payload []byte) bool {
+	if clusterVersion < Moving {
 		return rdb.Check74(payload) == nil
 	}
 	return rdb.Check(payload) == nil
 }
 
-func decodePayload(v *keyspace.View, payload []byte) (*rdb.Object, error) {
+// eachPart calls fn with the parts of a payload's value, and says whether all was valid.
+func eachPart(v *keyspace.View, payload []byte, fn func(*rdb.Object) bool) bool {
 	if v.ClusterVersion < Moving {
-		return rdb.Decode74(payload, keyspace.MaxString)
+		o, err := rdb.Decode74(payload, keyspace.MaxString)
+		return err == nil && fn(o)
 	}
-	return rdb.Decode(payload, rdb.Room)
+	return rdb.DecodeParts(payload, fn) == nil
 }
 
 // restoredEnd returns the deadline for a number of milliseconds, 0 for none, and whether
@@ -170,13 +175,26 @@ func restoredEnd(t *keyspace.Txn, ms int64, absolute bool) (d keyspace.Deadline,
 	return d, t.ByLog(d) <= t.Logged()
 }
 
-func restored(t *keyspace.Txn, o *rdb.Object) keyspace.Collection {
-	for i := range dumps {
-		if dumps[i].make != nil && dumps[i].kind == o.Kind {
-			return dumps[i].make(t, o)
+// restored returns the string or the collection in a payload.
+func restored(t *keyspace.Txn, payload []byte) (text []byte, value keyspace.Collection, ok bool) {
+	var m maker
+	ok = eachPart(&t.View, payload, func(o *rdb.Object) bool {
+		if o.Kind == rdb.String {
+			text = o.Items[0]
+			return true
 		}
+		for i := 0; m.add == nil; i++ {
+			if dumps[i].make != nil && dumps[i].kind == o.Kind {
+				m = dumps[i].make(t, o)
+			}
+		}
+		return m.add()
+	})
+	if !ok || m.done == nil {
+		return text, nil, ok
 	}
-	return nil
+	value = m.done()
+	return nil, value, value != nil
 }
 
 func restoreOptions(args Args) (how restoring, err error) {
@@ -214,25 +232,31 @@ func bounded(arg []byte, most int64, outside resp.Error) error {
 }
 
 // growsByRestore unpacks the payload, because nothing else shows how large the value
-// gets. For each member it adds the largest overhead of any type.
+// gets. For each member it adds the largest overhead of any table.
 func growsByRestore(v *keyspace.View, args Args) int64 {
 	const key = 256
-	if !soundPayload(v, args[3]) {
-		return 0
-	}
-	o, err := decodePayload(v, args[3])
-	if err != nil {
-		return 0
-	}
 	n := int64(key)
-	for _, b := range o.Items {
-		n += 2*int64(len(b)) + int64(len(b))/4 + recordMost
-	}
-	if o.Kind == rdb.Stream {
-		n += streamGrowth(o.Stream)
+	valid := soundPayload(v.ClusterVersion, args[3]) && eachPart(v, args[3], func(o *rdb.Object) bool {
+		overhead := int64(recordMost)
+		if o.Kind == rdb.List {
+			overhead = elementMost
+		}
+		for _, b := range o.Items {
+			n += 2*int64(len(b)) + int64(len(b))/4 + overhead
+		}
+		if o.Kind == rdb.Stream {
+			n += streamGrowth(o.Stream)
+		}
+		return true
+	})
+	if !valid {
+		return 0
 	}
 	return n
 }
+
+// elementMost is more than an element of a list takes besides its bytes. Lists have no records.
+const elementMost = 16
 
 // recordMost is more than a record of any table takes besides its bytes.
 const recordMost = 128

@@ -35,22 +35,25 @@ func wallTime(v *keyspace.View, f hash.Field) int64 {
 	return v.ByWall(keyspace.Deadline(f.Expires))
 }
 
-func makeHash(t *keyspace.Txn, o *rdb.Object) keyspace.Collection {
+func makeHash(t *keyspace.Txn, o *rdb.Object) maker {
 	h, limits := t.NewHash(), t.Limits().Hash
 	if o.Packed {
 		limits.Value = math.MaxInt
 	}
-	for i := 0; i < len(o.Items); i += 2 {
-		f := hash.Field{Name: o.Items[i], Value: o.Items[i+1]}
-		if o.Expires != nil {
-			f.Expires = t.ByLog(atWall(t, o.Expires[i/2]))
+	add := func() bool {
+		for i := 0; i < len(o.Items); i += 2 {
+			f := hash.Field{Name: o.Items[i], Value: o.Items[i+1]}
+			if o.Expires != nil {
+				f.Expires = t.ByLog(atWall(t, o.Expires[i/2]))
+			}
+			if f.Expires != 0 && f.Expires <= t.Logged() {
+				continue
+			}
+			if !h.Set(f, t.Logged(), &limits) {
+				return false
+			}
 		}
-		if f.Expires != 0 && f.Expires <= t.Logged() {
-			continue
-		}
-		if !h.Set(f, t.Logged(), &limits) {
-			return nil
-		}
+		return true
 	}
-	return h
+	return maker{add, func() keyspace.Collection { return h }}
 }

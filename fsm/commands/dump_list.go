@@ -12,10 +12,13 @@ func appendList(v *keyspace.View, key, dst []byte) []byte {
 	return rdb.AppendList(dst, v.Limits().ListNode, func(fn func(element []byte) bool) { l.Ascend(0, fn) })
 }
 
-func makeList(t *keyspace.Txn, o *rdb.Object) keyspace.Collection {
+func makeList(t *keyspace.Txn, o *rdb.Object) maker {
 	l := t.NewList()
-	for _, element := range o.Items {
-		l.PushBack(element)
+	add := func() bool {
+		for _, element := range o.Items {
+			l.PushBack(element)
+		}
+		return true
 	}
-	return l
+	return maker{add, func() keyspace.Collection { return l }}
 }

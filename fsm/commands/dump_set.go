@@ -14,15 +14,18 @@ func appendSet(v *keyspace.View, key, dst []byte) []byte {
 	return rdb.AppendSet(dst, s.Ints(), s.Len(), s.Each)
 }
 
-func makeSet(t *keyspace.Txn, o *rdb.Object) keyspace.Collection {
+func makeSet(t *keyspace.Txn, o *rdb.Object) maker {
 	s, limits := t.NewSet(), t.Limits().Set
 	if o.Packed { // which a set of integers is not
 		limits.Ints, limits.Value = 0, math.MaxInt
 	}
-	for _, member := range o.Items {
-		if !s.Add(member, limits) {
-			return nil
+	add := func() bool {
+		for _, member := range o.Items {
+			if !s.Add(member, limits) {
+				return false
+			}
 		}
+		return true
 	}
-	return s
+	return maker{add, func() keyspace.Collection { return s }}
 }

@@ -61,13 +61,21 @@ func dumpGroup(w *rdb.StreamWriter, name []byte, g *stream.Group, wall func(ms i
 	})
 }
 
-func makeStream(t *keyspace.Txn, o *rdb.Object) keyspace.Collection {
+func makeStream(t *keyspace.Txn, o *rdb.Object) maker {
 	b := t.BuildStream()
-	for i := range o.Stream.Nodes {
-		if restoreNode(b, &o.Stream.Nodes[i]) != nil {
-			return nil
+	add := func() bool {
+		for i := range o.Stream.Nodes {
+			if restoreNode(b, &o.Stream.Nodes[i]) != nil {
+				return false
+			}
 		}
+		return true
 	}
+	return maker{add, func() keyspace.Collection { return finishStream(t, b, o) }}
+}
+
+// finishStream adds what follows the nodes.
+func finishStream(t *keyspace.Txn, b *stream.Builder, o *rdb.Object) keyspace.Collection {
 	h := &o.Stream.StreamHead
 	s, err := b.Done(stream.ID(h.Last), stream.ID(h.MaxDeleted), h.EntriesEver)
 	if err != nil {

@@ -19,16 +19,19 @@ func appendZSet(v *keyspace.View, key, dst []byte) []byte {
 
 // makeZSet decides only at the end whether the set is small, as Redis does. It must not
 // be small before that, because a small set cannot store a negative zero.
-func makeZSet(t *keyspace.Txn, o *rdb.Object) keyspace.Collection {
+func makeZSet(t *keyspace.Txn, o *rdb.Object) maker {
 	b, limits := t.BuildZSet(), t.Limits().ZSet
 	if o.Packed {
 		limits.Value = math.MaxInt
 	}
-	for i, member := range o.Items {
-		if _, there := b.Score(member); there {
-			return nil
+	add := func() bool {
+		for i, member := range o.Items {
+			if _, there := b.Score(member); there {
+				return false
+			}
+			b.Set(member, o.Scores[i])
 		}
-		b.Set(member, o.Scores[i])
+		return true
 	}
-	return keyspace.ZSetValue{Set: b.Done(limits)}
+	return maker{add, func() keyspace.Collection { return keyspace.ZSetValue{Set: b.Done(limits)} }}
 }

@@ -288,7 +288,7 @@ var declFunctionRestore = Command{
 		default:
 			return resp.Error("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
 		}
-		if rdb.Check74(args[2]) != nil {
+		if !soundPayload(c.ClusterVersion, args[2]) {
 			return resp.ErrPayload
 		}
 		codes, err := rdb.DecodeFunctions(args[2], script.MostLibraries)

@@ -115,7 +115,9 @@ type reader struct {
 	bad  bool
 	text []byte // for the texts of numbers
 
-	only74 bool // see Decode74
+	only74 bool   // see Decode74
+	edges  bool   // a listpack had an entry that servers write in two ways; see appendBack
+	parts  *parts // nil if the value is wanted whole
 }
 
 // refuse makes the reader bad if is says that the data is invalid. The argument may
@@ -237,16 +239,19 @@ func (r *reader) allocate(n uint64) bool {
 }
 
 // strings reads a count and that many strings, times each.
-func (r *reader) strings(each int) (items [][]byte) {
+func (r *reader) strings(o *Object, each int) {
 	n := r.count(each)
-	if !r.allocate(uint64(n) * uint64(each) * itemSize) {
-		return nil
+	if r.parts == nil {
+		if r.refuse(n*each*itemSize > r.room); r.bad {
+			return
+		}
+		o.Items = make([][]byte, 0, n*each)
 	}
-	items = make([][]byte, 0, n*each)
-	for range n * each {
-		items = append(items, r.string())
+	for ; n > 0 && r.more(o, uint64(each)*itemSize); n-- {
+		for range each {
+			o.Items = append(o.Items, r.string())
+		}
 	}
-	return items
 }
 
 // itemSize is the memory that an item's header takes.

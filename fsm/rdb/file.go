@@ -117,7 +117,7 @@ func (f *File) TimedHash(k Key, n int, each Timed) {
 func (f *File) Stream(k Key, nodes int) *StreamWriter {
 	f.key(k, f.target.streamForm())
 	f.w.length(uint64(nodes))
-	return &StreamWriter{w: &f.w, active: f.target.streamForm() == formStream3}
+	return f.target.streamWriter(&f.w)
 }
 
 // Err returns the first error of writing.

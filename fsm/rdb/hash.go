@@ -74,7 +74,7 @@ func (w *writer) timed(n int, each Timed) {
 
 // timedFor writes a hash in the target's form for fields that expire.
 func (w *writer) timedFor(t Target, n int, each Timed) {
-	if t != Valkey9 {
+	if !t.valkeyHashes() {
 		w.timed(n, each)
 		return
 	}
@@ -98,7 +98,7 @@ const valkeyNever = -1
 func (r *reader) hash(form byte, o *Object) {
 	switch form {
 	case formHash:
-		o.Items = r.strings(2)
+		r.strings(o, 2)
 	case formZipmap:
 		o.Items = r.zipmap()
 	case formHashZiplist:
@@ -124,7 +124,7 @@ func (r *reader) hash(form byte, o *Object) {
 func (r *reader) hashMetadata(first int64, o *Object) {
 	n := r.count(3)
 	for range n {
-		if !r.allocate(3 * itemSize) {
+		if !r.more(o, 3*itemSize) {
 			return
 		}
 		at := int64(r.length())
@@ -155,7 +155,7 @@ func (r *reader) hashListpackX(o *Object) {
 // hashValkey reads fields, each with its value and expiry time.
 func (r *reader) hashValkey(o *Object) {
 	for range r.count(2 + 8) {
-		if !r.allocate(3 * itemSize) {
+		if !r.more(o, 3*itemSize) {
 			return
 		}
 		o.Items = append(o.Items, r.string(), r.string())

@@ -86,18 +86,19 @@ func eachNode(node int, each func(fn func(element []byte) bool), fn func(node []
 func (r *reader) list(form byte, o *Object) {
 	switch form {
 	case formList:
-		o.Items = r.strings(1)
+		r.strings(o, 1)
 	case formListZiplist:
 		o.Items = r.ziplist(nil)
 	case formQuicklist:
 		for range r.count(1) {
-			if o.Items = r.ziplist(o.Items); r.bad {
+			if !r.more(o, 0) {
 				return
 			}
+			o.Items = r.ziplist(o.Items)
 		}
 	case formQuicklist2:
 		for range r.count(2) {
-			if !r.allocate(itemSize) {
+			if !r.more(o, itemSize) {
 				return
 			}
 			switch r.length() {

@@ -3,6 +3,7 @@ package rdb
 import (
 	"bytes"
 	"encoding/binary"
+	"math/bits"
 	"slices"
 
 	"github.com/raftkv/raftkv/resp/decimal"
@@ -20,8 +21,9 @@ const (
 
 // listpack is a listpack that is being written.
 type listpack struct {
-	buf []byte
-	n   int
+	buf   []byte
+	n     int
+	short bool // see appendBack
 }
 
 // add appends an item, as a number if it is the text of one.
@@ -73,14 +75,16 @@ func (l *listpack) begin() {
 }
 
 // close writes the length of an entry after it.
-func (l *listpack) close(start int) { l.buf = appendBack(l.buf, len(l.buf)-start) }
+func (l *listpack) close(start int) { l.buf = appendBack(l.buf, len(l.buf)-start, l.short) }
 
 // appendBack appends a length that can be read from its end: all bytes except the first
-// have the upper bit set. For lengths whose bits are all 1, except 127, Redis uses one
-// byte more than needed. Source: redis/src/listpack.c:lpEncodeBacklen.
-func appendBack(b []byte, size int) []byte {
-	n := 1
-	for ; size > 127 && size >= 1<<(7*n)-1; n++ {
+// have the upper bit set. For an edge, Redis before 8.8 and Valkey before 9.1 use one byte more
+// than needed. Later ones are short, and neither can read the other's. Source:
+// redis/src/listpack.c:lpEncodeBacklen.
+func appendBack(b []byte, size int, short bool) []byte {
+	n := max(1, (bits.Len(uint(size))+6)/7)
+	if isEdge(size) && !short {
+		n++
 	}
 	for i := n - 1; i >= 0; i-- {
 		c := byte(size>>(7*i)) & 0x7f
@@ -91,6 +95,8 @@ func appendBack(b []byte, size int) []byte {
 	}
 	return b
 }
+
+func isEdge(size int) bool { return size == 1<<14-1 || size == 1<<21-1 || size == 1<<28-1 }
 
 // bytes returns the whole listpack.
 func (l *listpack) bytes() []byte {
@@ -122,7 +128,7 @@ func textSize(n int) int {
 	default:
 		n += 5
 	}
-	return n + len(appendBack(buf[:0], n))
+	return n + len(appendBack(buf[:0], n, false))
 }
 
 // integerSize is how many bytes a number takes.
@@ -143,11 +149,11 @@ func (r *reader) unpack(b []byte, items [][]byte) [][]byte {
 	}
 	told, before := int(binary.LittleEndian.Uint16(b[4:])), len(items)
 	items = r.grow(items, told, len(b))
-	inner := &reader{rest: b[packHead : len(b)-1], room: r.room, text: r.text}
+	inner := &reader{rest: b[packHead : len(b)-1], room: r.room, text: r.text, only74: r.only74}
 	for len(inner.rest) > 0 && inner.allocate(itemSize) {
 		items = append(items, inner.packed())
 	}
-	r.room, r.text = inner.room, inner.text
+	r.room, r.text, r.edges = inner.room, inner.text, r.edges || inner.edges
 	if n := len(items) - before; inner.bad || told != packMany && told != n {
 		r.bad = true
 	}
@@ -189,7 +195,11 @@ func (r *reader) packed() (item []byte) {
 		r.bad = true
 	}
 	var buf [5]byte
-	back := appendBack(buf[:0], whole-len(r.rest))
+	size, short := whole-len(r.rest), false
+	if isEdge(size) {
+		r.edges, short = true, !r.only74 && len(r.rest) > 0 && r.rest[0] != 0
+	}
+	back := appendBack(buf[:0], size, short)
 	r.refuse(!bytes.Equal(r.take(uint64(len(back))), back))
 	return item
 }

@@ -84,13 +84,60 @@ func Check74(payload []byte) error {
 	return Check(payload)
 }
 
-// Room is how much a value may unpack to: its bytes, and 24 more for each item.
-const Room = 2 << 30
-
 // Decode returns the value of a payload that Check has accepted. The error is ErrFormat.
 // It allocates no more than most bytes.
 func Decode(payload []byte, most int) (*Object, error) {
 	return (&reader{room: most}).payload(payload)
+}
+
+// Room is how much a value may unpack to in DecodeParts. An item counts 24 bytes, or 44 if it is
+// a number, and what was compressed counts its plain length besides.
+const Room = 3 << 30
+
+const (
+	// partSize is how much is unpacked before it is handed on.
+	partSize = 256 << 10
+	// partRoom is the limit for a part, which cannot end within a string or a listpack.
+	partRoom = MaxValue + 2*partSize
+)
+
+// DecodeParts is Decode for values of any size, in little memory. It calls fn with the same
+// Object again and again: each time it has the next Items, Scores, Expires or Stream.Nodes, and
+// the last time also the rest of the Stream. The error, ErrFormat, may come after some calls. It
+// also comes if fn returns false.
+func DecodeParts(payload []byte, fn func(*Object) bool) error {
+	o, err := inParts(fn).payload(payload)
+	if err == nil && !fn(o) {
+		return ErrFormat
+	}
+	return err
+}
+
+func inParts(fn func(*Object) bool) *reader {
+	return &reader{room: partRoom, parts: &parts{fn: fn, room: Room}}
+}
+
+// parts takes a value piece by piece.
+type parts struct {
+	fn    func(*Object) bool
+	room  int64 // what is left of Room
+	items bool  // fn has got some
+}
+
+// more is called before an item. It hands on what has gathered, if that is enough, and then
+// takes n bytes from the room.
+func (r *reader) more(o *Object, n uint64) bool {
+	if p, used := r.parts, partRoom-r.room; p != nil && used >= partSize && !r.bad {
+		p.room -= int64(used)
+		p.items = p.items || len(o.Items) > 0
+		r.refuse(p.room < 0 || !p.fn(o))
+		r.room = partRoom
+		o.Items, o.Scores, o.Expires = o.Items[:0], o.Scores[:0], o.Expires[:0]
+		if o.Stream != nil {
+			o.Stream.Nodes = o.Stream.Nodes[:0]
+		}
+	}
+	return r.allocate(n)
 }
 
 // Decode74 is Decode for a payload that Check74 has accepted. It refuses just what those
@@ -111,7 +158,8 @@ func (r *reader) payload(payload []byte) (*Object, error) {
 	}
 	o := &Object{}
 	r.object(formIn(code, version), o)
-	if r.bad || len(r.rest) > 0 || o.Kind != String && o.Kind != Stream && len(o.Items) == 0 {
+	empty := len(o.Items) == 0 && o.Kind != Stream && (r.parts == nil || !r.parts.items)
+	if r.bad || len(r.rest) > 0 || empty {
 		return nil, ErrFormat
 	}
 	return o, nil
@@ -145,7 +193,7 @@ func (r *reader) object(form byte, o *Object) {
 	case Hash:
 		r.hash(form, o)
 	case Stream:
-		o.Stream = r.stream(form)
+		r.stream(form, o)
 	}
 }
 

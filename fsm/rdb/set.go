@@ -45,7 +45,7 @@ func intset(n int, each func(fn func(member []byte) bool)) []byte {
 func (r *reader) set(form byte, o *Object) {
 	switch form {
 	case formSet:
-		o.Items = r.strings(1)
+		r.strings(o, 1)
 	case formSetListpack:
 		o.Items = r.listpack(nil)
 	case formIntset:

@@ -174,16 +174,13 @@ func (s *StreamWriter) object(o *StreamObject) {
 	}
 }
 
-// stream reads a stream.
-func (r *reader) stream(form byte) *StreamObject {
-	const nodeSize, groupSize = 200, 300
+// stream reads a stream. It checks what Redis takes for granted: the length is the number of
+// entries, and no entry is above the last ID.
+func (r *reader) stream(form byte, value *Object) {
+	const groupSize = 300
 	o := &StreamObject{Uncounted: form == formStream}
-	for range r.count(packHead + 4) {
-		if !r.allocate(nodeSize) {
-			return nil
-		}
-		o.Nodes = append(o.Nodes, r.streamNode())
-	}
+	value.Stream = o
+	entries, last := r.streamNodes(value)
 	o.Length = int(r.length())
 	o.Last = r.id()
 	if o.Uncounted {
@@ -191,17 +188,16 @@ func (r *reader) stream(form byte) *StreamObject {
 	} else {
 		o.First, o.MaxDeleted, o.EntriesEver = r.id(), r.id(), r.length()
 	}
-	r.checkStream(o)
+	r.refuse(o.Length != entries || o.Last.less(last))
 	for range r.count(5) {
 		if !r.allocate(groupSize) {
-			return nil
+			return
 		}
 		o.Groups = append(o.Groups, r.group(form))
 	}
 	if form >= formStream4 {
 		r.skipProducers()
 	}
-	return o
 }
 
 // skipProducers passes over what XADD IDMP remembers (LostProducers).
@@ -229,18 +225,23 @@ func (r *reader) rawID() (id ID) {
 	return id
 }
 
-// checkStream checks what Redis takes for granted: the nodes are in order, the length is
-// the number of entries, and no entry is above the last ID.
-func (r *reader) checkStream(o *StreamObject) {
-	n, last := 0, ID{}
-	for i := range o.Nodes {
-		node := &o.Nodes[i]
-		r.refuse(i > 0 && !(last.less(node.First) && o.Nodes[i-1].First.less(node.First)))
-		if n += len(node.Entries); len(node.Entries) > 0 {
+// streamNodes reads the nodes, which must be in order. It returns how many entries they have,
+// and the last one's ID.
+func (r *reader) streamNodes(o *Object) (entries int, last ID) {
+	const nodeSize = 200
+	var first ID // of the node before
+	for i := range r.count(packHead + 4) {
+		if !r.more(o, nodeSize) {
+			break
+		}
+		node := r.streamNode()
+		r.refuse(i > 0 && !(last.less(node.First) && first.less(node.First)))
+		if entries += len(node.Entries); len(node.Entries) > 0 {
 			last = node.Entries[len(node.Entries)-1].ID
 		}
+		first, o.Stream.Nodes = node.First, append(o.Stream.Nodes, node)
 	}
-	r.refuse(o.Length != n || o.Last.less(last))
+	return entries, last
 }
 
 // group reads a group. Every pending entry must belong to exactly one consumer.

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// Target is the server that a file or a payload is written for. Its successors read it too.
+// Target is the server that a file or a payload is written for. Its successors read it as they
+// read its own.
 type Target uint8
 
 // The targets.
@@ -17,10 +18,12 @@ const (
 	Redis70
 	Redis72
 	Redis74
-	Redis8
+	Redis80 // up to 8.6
+	Redis8  // from 8.8 on
 	Valkey72
 	Valkey8
-	Valkey9
+	Valkey90
+	Valkey9 // from 9.1 on
 )
 
 var targets = [...]struct {
@@ -31,9 +34,11 @@ var targets = [...]struct {
 	Redis70:  {"redis-7.0", Version},
 	Redis72:  {"redis-7.2", versionRedis72},
 	Redis74:  {"redis-7.4", versionRedis74},
+	Redis80:  {"redis-8.0", versionRedis74},
 	Redis8:   {"redis-8", versionRedis74},
 	Valkey72: {"valkey-7.2", versionRedis72},
 	Valkey8:  {"valkey-8", versionRedis72},
+	Valkey90: {"valkey-9.0", versionValkey9},
 	Valkey9:  {"valkey-9", versionValkey9},
 }
 
@@ -77,6 +82,16 @@ func (t Target) streamForm() byte {
 	return formStream2
 }
 
+// streamWriter returns what writes the inside of a stream in streamForm.
+func (t Target) streamWriter(w *writer) *StreamWriter {
+	s := &StreamWriter{w: w, active: t.streamForm() == formStream3}
+	s.pack.short = t == Redis8 || t == Valkey9
+	s.body.short = s.pack.short
+	return s
+}
+
+func (t Target) valkeyHashes() bool { return t.version(true) == versionValkey9 }
+
 // reads says whether t knows a form.
 func (t Target) reads(form byte) bool {
 	switch form {
@@ -85,7 +100,7 @@ func (t Target) reads(form byte) bool {
 	case formHashMetadata, formHashListpackX:
 		return t.version(true) == versionRedis74
 	case formHashValkey:
-		return t == Valkey9
+		return t.valkeyHashes()
 	}
 	return form <= formStream2
 }
@@ -103,7 +118,7 @@ func Convert(payload []byte, t Target, drop bool) ([]byte, error) {
 	}
 	from := versionOf(payload)
 	form := formIn(payload[0], from)
-	if _, ours := kindOf(form); ours && t.reads(form) {
+	if _, ours := kindOf(form); ours && t.reads(form) && !hasEdges(payload, form) {
 		to := t.version(isTimed(form))
 		if from == to || from <= min(to, versionRedis72) {
 			return payload, nil
@@ -124,6 +139,16 @@ func Convert(payload []byte, t Target, drop bool) ([]byte, error) {
 	return w.end(uint16(t.version(timed))), nil
 }
 
+// hasEdges says whether a payload has listpacks that only some servers can read.
+func hasEdges(payload []byte, form byte) bool {
+	if form < formStream { // the first that has listpacks
+		return false
+	}
+	r := inParts(func(*Object) bool { return true })
+	_, _ = r.payload(payload) // the target checks the rest
+	return r.edges
+}
+
 // object writes a value with its form, which is a plain one.
 func (w *writer) object(o *Object, t Target, timed bool) {
 	w.b = append(w.b, t.plainForm(o.Kind, timed))
@@ -131,7 +156,7 @@ func (w *writer) object(o *Object, t Target, timed bool) {
 	case o.Kind == String:
 		w.string(o.Items[0])
 	case o.Kind == Stream:
-		(&StreamWriter{w: w, active: t.streamForm() == formStream3}).object(o.Stream)
+		t.streamWriter(w).object(o.Stream)
 	case o.Kind == ZSet:
 		w.scored(len(o.Items), func(fn func(member []byte, score float64) bool) {
 			for i, member := range o.Items {
@@ -154,7 +179,7 @@ func (w *writer) object(o *Object, t Target, timed bool) {
 // plainForm returns the byte before a value that is written one item after the other.
 func (t Target) plainForm(k Kind, timed bool) byte {
 	switch {
-	case timed && t == Valkey9:
+	case timed && t.valkeyHashes():
 		return formHashValkey - formUnknown
 	case timed:
 		return formHashMetadata

@@ -50,20 +50,22 @@ func (r *reader) zset(form byte, o *Object) {
 	switch form {
 	case formZSet, formZSet2:
 		for range r.count(2) {
-			if !r.allocate(2 * itemSize) {
+			if !r.more(o, 2*itemSize) {
 				return
 			}
 			o.Items = append(o.Items, r.string())
-			o.Scores = append(o.Scores, r.score(form))
+			r.addScore(o, r.score(form))
 		}
 	case formZSetZiplist:
 		r.scored(r.ziplist(nil), o)
 	case formZSetListpack:
 		r.scored(r.listpack(nil), o)
 	}
-	for _, score := range o.Scores {
-		r.refuse(math.IsNaN(score))
-	}
+}
+
+func (r *reader) addScore(o *Object, score float64) {
+	r.refuse(math.IsNaN(score))
+	o.Scores = append(o.Scores, score)
 }
 
 // In place of the length of a score's text, these bytes stand for a score.
@@ -109,6 +111,6 @@ func (r *reader) scored(items [][]byte, o *Object) {
 	for i := 0; i < len(items); i += 2 {
 		r.refuse(len(items[i+1]) > longest)
 		o.Items = append(o.Items, items[i])
-		o.Scores = append(o.Scores, r.double(items[i+1]))
+		r.addScore(o, r.double(items[i+1]))
 	}
 }

@@ -13,6 +13,8 @@ type Context struct {
 	ReadOnly bool
 	// Full says that the leader has no memory left for writes.
 	Full bool
+	// ClusterVersion is the version at the log entry. A read has none.
+	ClusterVersion uint64
 }
 
 // Eval runs a script whose text is given.

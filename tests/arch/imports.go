@@ -81,7 +81,7 @@ var rooms = []room{
 	{"cmd/importer/translate", []string{"fsm", "resp/spec"}},
 	{"cmd/importer", []string{"cmd/aof", "cmd/importer/translate", "cmd/progress", "cmd/remote", "fsm", "fsm/commands", "fsm/entry", "fsm/rdb", "fsm/system", "fsm/work", "resp"}},
 	{"cmd/progress", nil},
-	{"cmd/aof", []string{"fsm/rdb", "resp"}},
+	{"cmd/aof", []string{"fsm/rdb", "resp", "server/textfile"}},
 	{"cmd/remote", []string{"resp"}},
 	{"cmd/server/docs", nil}, // the manual's pages, which the program shows
 	{"cmd/server/docs/generate", []string{"server", "server/config", "fsm"}}, // whose declarations it lists

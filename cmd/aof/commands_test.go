@@ -1,0 +1,88 @@
+package aof
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/iotest"
+)
+
+// wire returns commands, which are lines of words, as a server writes them.
+func wire(lines ...string) (s string) {
+	for _, line := range lines {
+		s += wireArgs(bytes.Fields([]byte(line)))
+	}
+	return s
+}
+
+func wireArgs(args [][]byte) string {
+	b := fmt.Appendf(nil, "*%d\r\n", len(args))
+	for _, arg := range args {
+		b = fmt.Appendf(b, "$%d\r\n%s\r\n", len(arg), arg)
+	}
+	return string(b)
+}
+
+func TestCommands(t *testing.T) {
+	parts := []string{wire("PING"), "\n\n\r\n" + wire("SET k "+strings.Repeat("v", 100_000)), "*3\r\n$1\r\na\r\n$0\r\n\r\n$2\r\n\r\n\r\n"}
+	in := bufio.NewReaderSize(iotest.OneByteReader(strings.NewReader(strings.Join(parts, "")+"\n")), 16)
+	c := NewCommands(in)
+	for _, part := range parts {
+		args, n, err := c.Next()
+		if err != nil || n != len(part) || wireArgs(args) != strings.TrimLeft(part, "\r\n") || in.Buffered() != 0 {
+			t.Fatalf("got %.20q in %d bytes, %v; want %.40q", args, n, err, part)
+		}
+	}
+	if _, n, err := c.Next(); err != io.EOF || n != 1 {
+		t.Errorf("at the end: %d bytes, %v", n, err)
+	}
+}
+
+func TestCommandsRefuse(t *testing.T) {
+	for _, text := range []string{
+		"PING\r\n", "#TS:1\r\n", "*0\r\n", "*-1\r\n", "*\n", "*1\n", "*x\r\n", "*1\r\n:1\r\n", "*1\r\n$-1\r\n", "*1\r\n$1\r\nab\r\n",
+		"*67108865\r\n", "*1\r\n$536870913\r\n", "*" + strings.Repeat("1", 5000),
+	} {
+		if _, _, err := NewCommands(bufio.NewReader(strings.NewReader(text))).Next(); !errors.Is(err, ErrSyntax) {
+			t.Errorf("%.40q: %v", text, err)
+		}
+	}
+}
+
+// TestCommandsMemory: neither many commands nor false lengths take any.
+func TestCommandsMemory(t *testing.T) {
+	c := NewCommands(bufio.NewReader(strings.NewReader(strings.Repeat(wire("SET key value"), 50_000) + "*67108864\r\n$536870912\r\nab")))
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	var err error
+	for err == nil {
+		_, _, err = c.Next()
+	}
+	runtime.ReadMemStats(&after)
+	if got := after.TotalAlloc - before.TotalAlloc; got > 32<<10 || err != io.ErrUnexpectedEOF {
+		t.Errorf("%d bytes allocated, %v", got, err)
+	}
+}
+
+// FuzzCommands: a command is what the bytes that it took say.
+func FuzzCommands(f *testing.F) {
+	f.Add(wire("SET k v", "PING") + "\n*1\r\n$0\r\n\r\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		c := NewCommands(bufio.NewReaderSize(strings.NewReader(text), 16))
+		for {
+			args, n, err := c.Next()
+			if err != nil {
+				return
+			}
+			if wireArgs(args) != strings.TrimLeft(text[:n], "\r\n") {
+				t.Fatalf("%q was read as %q", text[:n], args)
+			}
+			text = text[n:]
+		}
+	})
+}

@@ -1,0 +1,195 @@
+package aof
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/raftkv/raftkv/server/textfile"
+)
+
+// ErrManifest says that a manifest is not one that Redis would take.
+var ErrManifest = errors.New("invalid manifest")
+
+const (
+	manifestSuffix = ".manifest"
+	maxManifest    = 1 << 20
+)
+
+// locate returns the files that a path stands for, in the order of loading.
+func locate(path string) ([]string, error) {
+	info, err := os.Stat(path)
+	switch {
+	case err != nil:
+		return nil, err
+	case info.IsDir():
+		return locateIn(path)
+	case strings.HasSuffix(path, manifestSuffix):
+		return readManifest(path)
+	}
+	if beside, _ := manifests(filepath.Dir(path)); len(beside) > 0 && strings.HasSuffix(path, ".incr.aof") {
+		return nil, fmt.Errorf("%q has only the latest changes: name its directory", path)
+	}
+	return []string{path}, nil
+}
+
+// locateIn takes the directory of the manifest, or the server's own with the usual names in it.
+func locateIn(dir string) ([]string, error) {
+	found, err := manifests(dir)
+	if err != nil {
+		return nil, err
+	}
+	if len(found) == 0 {
+		found, _ = manifests(filepath.Join(dir, "appendonlydir")) // which need not be there
+	}
+	switch single := filepath.Join(dir, "appendonly.aof"); {
+	case len(found) == 1:
+		return readManifest(found[0])
+	case len(found) > 1:
+		return nil, fmt.Errorf("there are several manifests; name one of %q", found)
+	case exists(single):
+		return []string{single}, nil
+	}
+	return nil, fmt.Errorf("the directory %q has neither a file *%s nor appendonly.aof", dir, manifestSuffix)
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// manifests leaves out the one that a server is just writing, and those that macOS adds to a copy.
+func manifests(dir string) (paths []string, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if name := e.Name(); strings.HasSuffix(name, manifestSuffix) && !strings.HasPrefix(name, "temp-") && !strings.HasPrefix(name, "._") {
+			paths = append(paths, filepath.Join(dir, name))
+		}
+	}
+	return paths, err
+}
+
+func readManifest(path string) ([]string, error) {
+	if info, err := os.Stat(path); err == nil && (info.Size() > maxManifest || !info.Mode().IsRegular()) {
+		return nil, fmt.Errorf("%q: %w: it is not a file of up to %d bytes", path, ErrManifest, maxManifest)
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	names, err := parseManifest(string(textfile.Decode(text)))
+	if err != nil {
+		return nil, fmt.Errorf("%q: %w", path, err)
+	}
+	for i, name := range names {
+		names[i] = filepath.Join(filepath.Dir(path), name)
+	}
+	return names, nil
+}
+
+// parseManifest returns the names of the base file and the incremental files. Files of the
+// history are waiting to be deleted. Source: redis/src/aof.c:aofLoadManifestFromFile.
+func parseManifest(text string) ([]string, error) {
+	var base, names []string
+	var last int64
+	seen := map[string]bool{}
+	for i, line := range strings.Split(text, "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		f, fault := parseLine(line)
+		switch {
+		case fault != "":
+		case f.kind == "h":
+			continue
+		case seen[f.name]:
+			fault = "the file is named twice"
+		case f.kind == "b" && base != nil:
+			fault = "there is a second base file"
+		case f.kind == "b":
+			base = []string{f.name}
+		case f.kind != "i":
+			fault = "the type is none of b, i and h"
+		case f.seq <= last:
+			fault = "the incremental files are not in the order of their seq"
+		default:
+			names, last = append(names, f.name), f.seq
+		}
+		if fault != "" {
+			return nil, fmt.Errorf("%w: line %d: %s", ErrManifest, i+1, fault)
+		}
+		seen[f.name] = true
+	}
+	if len(seen) == 0 {
+		return nil, fmt.Errorf("%w: it names no file", ErrManifest)
+	}
+	return slices.Concat(base, names), nil
+}
+
+// listed is a line of a manifest.
+type listed struct {
+	name, kind string
+	seq        int64
+}
+
+// parseLine reads names, each followed by its value. Newer servers write more than the three
+// that count.
+func parseLine(line string) (f listed, fault string) {
+	words, ok := split(line)
+	if !ok {
+		return f, "a quote is not closed, or no space follows it"
+	}
+	for i := 0; i+1 < len(words); i += 2 {
+		switch value := words[i+1]; strings.ToLower(words[i]) {
+		case "file":
+			f.name = value
+		case "seq":
+			f.seq, _ = strconv.ParseInt(value, 10, 64)
+		case "type":
+			f.kind = value
+		}
+	}
+	switch {
+	case len(words)%2 != 0 || f.name == "" || f.seq <= 0 || f.kind == "":
+		return f, "expected file NAME seq NUMBER type b|i|h"
+	case strings.ContainsAny(f.name, `/\`) || f.name == "." || f.name == "..":
+		return f, "the name of the file is a path"
+	}
+	return f, ""
+}
+
+// split cuts a line into words. Redis puts a name in double quotes if it has spaces or
+// unusual bytes, and escapes those as Go does. Source: redis/src/sds.c:sdscatrepr.
+func split(line string) (words []string, ok bool) {
+	const spaces = " \t"
+	for ; line != ""; line = strings.TrimLeft(line, spaces) {
+		end := strings.IndexAny(line, spaces)
+		if end < 0 {
+			end = len(line)
+		}
+		word := line[:end]
+		switch line[0] {
+		case '"':
+			quoted, err := strconv.QuotedPrefix(line)
+			if err != nil {
+				return nil, false
+			}
+			word, _ = strconv.Unquote(quoted) // it was just checked
+			end = len(quoted)
+		case '\'':
+			if word, _, ok = strings.Cut(line[1:], "'"); !ok {
+				return nil, false
+			}
+			end = len(word) + 2
+		}
+		if line = line[end:]; line != "" && !strings.Contains(spaces, line[:1]) {
+			return nil, false
+		}
+		words = append(words, word)
+	}
+	return words, true
+}

@@ -1,0 +1,225 @@
+package aof
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/tests/realredis"
+)
+
+func directory(t *testing.T, files map[string]string) string {
+	dir := t.TempDir()
+	for name, text := range files {
+		realredis.Must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700))
+		realredis.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	return dir
+}
+
+// each calls fn with all items of a path.
+func each(path string, fn func(Item)) (*Tail, error) {
+	r, err := Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	for at := int64(0); ; at = r.Offset() {
+		it, err := r.Next()
+		switch {
+		case err == io.EOF && r.Offset() == r.Size():
+			return r.Dropped(), nil
+		case err != nil:
+			return nil, err
+		case r.Offset() < at:
+			return nil, errors.New("the offset went back")
+		}
+		fn(it)
+	}
+}
+
+// read returns the keys and commands of a path.
+func read(path string) (text string, dropped *Tail, err error) {
+	var all []string
+	dropped, err = each(path, func(it Item) {
+		if it.Args != nil {
+			all = append(all, string(bytes.Join(it.Args, []byte(" "))))
+		} else if it.Record.What == rdb.Value {
+			all = append(all, "key "+string(it.Record.Key))
+		}
+	})
+	return strings.Join(all, ", "), dropped, err
+}
+
+const (
+	preamble = "REDIS0009\x00\x01k\x01v\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+	manifest = "file b seq 1 type b\nfile 1.incr.aof seq 1 type i\nfile 2.incr.aof seq 2 type i\n"
+)
+
+func TestPaths(t *testing.T) {
+	const many = "key k, SELECT 3, SET a 1, SELECT 0, SET b 2"
+	dir := directory(t, map[string]string{
+		"new/appendonlydir/x.manifest": manifest + "file gone seq 1 type h\n", "new/appendonlydir/temp-x.manifest": "", "new/appendonlydir/b": preamble,
+		"new/appendonlydir/1.incr.aof": "#TS:1\r\n" + wire("SELECT 3", "SET a 1") + "#TS:2\r\n", "new/appendonlydir/2.incr.aof": wire("SET b 2"),
+		"old/appendonly.aof": preamble + wire("DEL k"), "plain": wire("SET a 1"), "empty": "", "gzip": "\x1f\x8b",
+		"two/a.manifest": manifest, "two/b.manifest": manifest,
+	})
+	for path, want := range map[string]string{
+		"new": many, "new/appendonlydir": many, "new/appendonlydir/x.manifest": many, "old": "key k, DEL k", "plain": "SET a 1", "empty": "",
+	} {
+		if got, dropped, err := read(filepath.Join(dir, path)); got != want || dropped != nil || err != nil {
+			t.Errorf("%s: got %q, %v, %v", path, got, dropped, err)
+		}
+	}
+	for path, want := range map[string]string{
+		"two": "several manifests", "two/a.manifest": `two/b": no such file`, ".": "has neither", "missing": "no such file",
+		"new/appendonlydir/2.incr.aof": "name its directory", "gzip": "unpack it with gunzip",
+	} {
+		if _, _, err := read(filepath.Join(dir, path)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %s", path, err, want)
+		}
+	}
+}
+
+// TestCutAtEveryByte: the last file gives its whole commands and transactions; any other is refused.
+func TestCutAtEveryByte(t *testing.T) {
+	units := [][]string{{"SET a 1"}, {"MULTI", "INCR a", "INCR b", "EXEC"}, {"multi", "DEL a", "exec"}, {"DEL b"}}
+	text, want := "", []string{"key k"}
+	for _, unit := range units {
+		for n := range len(wire(unit...)) {
+			cut := text + wire(unit...)[:n]
+			got, dropped, err := read(directory(t, map[string]string{"m.manifest": manifest, "b": preamble, "1.incr.aof": "", "2.incr.aof": cut}))
+			if err != nil || got != strings.Join(want, ", ") || (dropped != nil) != (n > 0) {
+				t.Fatalf("%q: got %q, %v, %v", cut, got, dropped, err)
+			}
+			if n > 0 && (dropped.Offset != int64(len(text)) || dropped.Bytes != int64(n) || dropped.InMulti != (n >= len(wire(unit[0])))) {
+				t.Errorf("%q: %s", cut, dropped)
+			}
+			_, _, err = read(directory(t, map[string]string{"m.manifest": manifest, "b": preamble, "1.incr.aof": cut, "2.incr.aof": ""}))
+			if errors.Is(err, ErrCutOff) != (n > 0) {
+				t.Errorf("%q before the last file: %v", cut, err)
+			}
+		}
+		text, want = text+wire(unit...), append(want, unit...)
+	}
+}
+
+func TestDamage(t *testing.T) {
+	for text, want := range map[string]string{
+		preamble + wire("DEL k") + "\x00\x00":    `f": at byte 43: not a command: expected '*', got "\x00"`,
+		wire("MULTI", "DEL k") + "?":             `f": at byte 35: not a command`,
+		wire("MULTI", "MULTI", "EXEC"):           `f": at byte 15: not a command: a MULTI within a transaction`,
+		preamble[:13]:                            `f": at byte 13, in the key "k" of database 0: the RDB file is cut off`,
+		"*1\r\n$1\r\nab\r\n" + wire("SET k one"): "longer than its length says",
+	} {
+		if _, _, err := read(filepath.Join(directory(t, map[string]string{"f": text}), "f")); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %s", text, err, want)
+		}
+	}
+}
+
+func TestManifests(t *testing.T) {
+	for text, want := range map[string]string{
+		"# note\r\n\r\nseq 4 TYPE i file i startoffset 9\r\nfile b seq 2 type b": `["b" "i"]`,
+		`file "a \"b\"\n\xc3\xa4" seq 1 type b` + "\nfile 'c d'\tseq 1 type i":   `["a \"b\"\nä" "c d"]`,
+		"file h seq 1 type h\n":                    "it names no file",
+		"file a seq 1":                             "line 1: expected file NAME",
+		"file a seq x type b":                      "line 1: expected file NAME",
+		"file ../a seq 1 type b":                   "line 1: the name of the file is a path",
+		`file "a seq 1 type b`:                     "line 1: a quote is not closed",
+		"file a seq 1 type x":                      "line 1: the type is none",
+		"file a seq 1 type b\nfile b seq 2 type b": "line 2: there is a second base file",
+		"file a seq 2 type i\nfile b seq 2 type i": "line 2: the incremental files are not in the order",
+		"file a seq 1 type i\nfile a seq 2 type i": "line 2: the file is named twice",
+	} {
+		names, err := parseManifest(text)
+		if got := fmt.Sprintf("%q %v", names, err); !strings.Contains(got, want) {
+			t.Errorf("%q: got %s, want %s", text, got, want)
+		}
+	}
+}
+
+// FuzzManifest: no name leads out of the directory.
+func FuzzManifest(f *testing.F) {
+	f.Add(manifest + `file "a\x20b" seq 3 type 'i'`)
+	f.Fuzz(func(t *testing.T, text string) {
+		names, _ := parseManifest(text)
+		for _, name := range names {
+			if filepath.Dir(filepath.Join("dir", name)) != "dir" {
+				t.Fatalf("%q names %q", text, name)
+			}
+		}
+	})
+}
+
+// TestRealServers gives the items of each server's files to that server again.
+func TestRealServers(t *testing.T) {
+	for _, ref := range realredis.All {
+		for _, rdbBase := range []string{"yes", "no"} {
+			t.Run(ref.Name+"/"+rdbBase, func(t *testing.T) {
+				flags := []string{"--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", rdbBase}
+				if ref != realredis.Redis6 {
+					flags = append(flags, "--appendfilename", "my dätä.aof", "--aof-timestamp-enabled", "yes")
+				}
+				server := ref.Run(t, flags...)
+				c := server.Client(t)
+				send := func(args ...[]byte) string {
+					reply, err := c.Do(args)
+					if err != nil || reply[0] == '-' {
+						t.Fatalf("%.40q: %s, %v", args, reply, err)
+					}
+					return string(reply)
+				}
+				do := func(lines ...string) (reply string) {
+					for _, line := range lines {
+						reply = send(bytes.Fields([]byte(line))...)
+					}
+					return reply
+				}
+				writes := []string{
+					"SELECT 0", "INCR n", "RPUSH l a b", "SELECT 5", "MULTI", "SET e v EX 1000", "HINCRBY h f 2", "ZINCRBY z 1.5 m", "EXEC",
+					"XADD x * f v", "SADD s a b c d", "SPOP s", "APPEND long " + strings.Repeat("v", 2*bufferSize),
+				}
+				do(append(writes, "BGREWRITEAOF")...)
+				retry := time.NewTicker(10 * time.Millisecond)
+				defer retry.Stop()
+				for strings.Contains(do("INFO persistence"), "aof_rewrite_in_progress:1") {
+					<-retry.C
+				}
+				want := do(append(writes, "DEBUG DIGEST")...)
+				do("CONFIG SET appendonly no", "FLUSHALL")
+				keys := 0
+				dropped, err := each(server.Dir, func(it Item) {
+					if it.Args != nil {
+						send(it.Args...)
+					} else if it.Record.What == rdb.Value {
+						keys++
+						do(fmt.Sprint("SELECT ", it.Record.DB))
+						send(restoring(it.Record)...)
+						do("SELECT 0")
+					}
+				})
+				if got := do("DEBUG DIGEST"); err != nil || dropped != nil || got != want || (keys > 0) != (rdbBase == "yes") {
+					t.Errorf("digest %q, want %q; %d keys in RDB parts; %v, %v", got, want, keys, dropped, err)
+				}
+			})
+		}
+	}
+}
+
+func restoring(r *rdb.Record) [][]byte {
+	payload := r.Value
+	if r.Kind == rdb.String { // in a version that Redis 6.2 takes
+		payload = rdb.AppendString(nil, r.Value)
+		payload = rdb.Seal(slices.Clip(payload[:len(payload)-10]), 9)
+	}
+	return [][]byte{[]byte("RESTORE"), r.Key, fmt.Append(nil, r.Expires), payload, []byte("ABSTTL")}
+}

@@ -1,0 +1,292 @@
+package fsm
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/ports"
+	"github.com/raftkv/raftkv/tests/realredis"
+)
+
+// serverTargets has no Redis 6.2, which loads none of our files.
+var serverTargets = map[*realredis.Reference]rdb.Target{
+	realredis.Former: rdb.Redis70, realredis.Redis72: rdb.Redis72, realredis.Followed: rdb.Valkey8,
+	realredis.Redis74: rdb.Redis74, realredis.Redis8: rdb.Redis8, realredis.Valkey9: rdb.Valkey9,
+}
+
+// TestRDBRoundTrips: the data of each real server moves in by its file and by DUMP, back out by
+// our file for that server, and in again.
+func TestRDBRoundTrips(t *testing.T) {
+	for i, ref := range realredis.All {
+		t.Run(ref.Name, func(t *testing.T) {
+			// The policies add a code to each key, and the depth keeps nodes of lists compressed.
+			server := serverStore(t, ref, "--maxmemory-policy", []string{"allkeys-lru", "allkeys-lfu"}[i%2], "--list-compress-depth", "1")
+			target, modern := serverTargets[ref]
+			server.generate(0)
+			if modern {
+				server.do("FUNCTION", "LOAD", fileLibrary)
+				server.do("DEBUG", "QUICKLIST-PACKED-THRESHOLD", 1000)
+			}
+			server.generate(15)
+			want, digest := server.content(modern), server.do("DEBUG", "DIGEST")[0]
+
+			ours := machineStore(t)
+			if notes := ours.load(server.save()); notes != nil {
+				t.Errorf("not kept: %q", notes)
+			}
+			sameContent(t, "from its file", ours.content(modern), want)
+			byDump := machineStore(t)
+			for _, key := range server.do("KEYS", "*") {
+				byDump.do("RESTORE", key, 0, server.do("DUMP", key)[0])
+				if !slices.Equal(byDump.value(key), server.value(key)) {
+					t.Errorf("%q is not the same after DUMP and RESTORE", key)
+				}
+			}
+			if !modern {
+				return
+			}
+			byDump.do("FUNCTION", "RESTORE", server.do("FUNCTION", "DUMP")[0])
+			streams := server.do("XINFO", "STREAM", "stream5x30", "FULL")
+
+			file, _, err := ours.export(RDBOptions{For: target})
+			realredis.Must(t, err)
+			server.reload(file)
+			sameContent(t, "from our file", server.content(true), want)
+			if got := server.do("DEBUG", "DIGEST")[0]; got != digest {
+				t.Errorf("the digest was %s, and is %s", digest, got)
+			}
+			if got := server.do("XINFO", "STREAM", "stream5x30", "FULL"); !slices.Equal(got, streams) { // with active-time and lag
+				t.Errorf("a stream was\n%q, and is\n%q", streams, got)
+			}
+			again := machineStore(t)
+			again.load(server.save())
+			sameContent(t, "back again", again.content(true), want)
+			for _, s := range []*store{ours, byDump, server, again} {
+				if got := s.do("FCALL", "answer", 0)[0]; got != "42" {
+					t.Errorf("the function returns %s", got)
+				}
+			}
+		})
+	}
+}
+
+// TestRDBOfClusterNodes: their files tell the size of each slot.
+func TestRDBOfClusterNodes(t *testing.T) {
+	for _, ref := range []*realredis.Reference{realredis.Redis74, realredis.Redis8, realredis.Followed, realredis.Valkey9} {
+		t.Run(ref.Name, func(t *testing.T) {
+			t.Parallel() // each waits two seconds before it takes writes
+			host, bus, _ := strings.Cut(ports.Free(t), ":")
+			server := serverStore(t, ref, "--cluster-enabled", "yes", "--bind", host, "--cluster-port", bus)
+			server.do("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+			retry := time.NewTicker(20 * time.Millisecond)
+			defer retry.Stop()
+			for end := time.Now().Add(time.Minute); server.try("SET", "a", 1)[0] == '-' && time.Now().Before(end); {
+				<-retry.C
+			}
+			server.do("RPUSH", "b", "x", "y")
+			ours := machineStore(t)
+			notes := ours.load(server.save())
+			if got := slices.Concat(notes, ours.value("a"), ours.value("b")); !slices.Equal(got, []string{"1", "x", "y"}) {
+				t.Errorf("got %q", got)
+			}
+		})
+	}
+}
+
+// TestRDBOfRedis8: what we do not have is named, and the rest is taken.
+func TestRDBOfRedis8(t *testing.T) {
+	server := serverStore(t, realredis.Redis8)
+	server.do("VADD", "vectors", "VALUES", 2, 1, 2, "e")
+	server.do("ARSET", "array", 0, "short", 1, 3.5, "a value that is not a short one")
+	server.do("ARINSERT", "ring", "x", "y")
+	server.do("XADD", "once", "IDMP", "producer", "first", "*", "f", "v")
+	server.do("XADD", "jobs", "1-1", "f", "v")
+	server.do("XADD", "jobs", "2-1", "f", "v")
+	server.do("XGROUP", "CREATE", "jobs", "g", 0)
+	server.do("XREADGROUP", "GROUP", "g", "ann", "STREAMS", "jobs", ">")
+	server.do("XNACK", "jobs", "g", "FAIL", "IDS", 1, "1-1")
+	ours := machineStore(t)
+	want := []string{
+		"array: an array of Redis 8.8", "jobs: " + string(rdb.LostRelease), "once: " + string(rdb.LostProducers),
+		"ring: an array of Redis 8.8", "vectors: a value of the module type vectorset",
+	}
+	if got := ours.load(server.save()); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	for _, line := range want {
+		key, note, _ := strings.Cut(line, ": ")
+		rec, err := rdb.Inspect([]byte(server.do("DUMP", key)[0]))
+		if err != nil || rec.Why != note && !slices.Equal(rec.Lost, []rdb.Loss{rdb.Loss(note)}) {
+			t.Errorf("the payload of %s: %+v, %v", key, rec, err)
+		}
+	}
+	for _, s := range []*store{server, ours} { // only the released entry is idle for so long
+		got := slices.Concat(s.do("XLEN", "once"), s.do("XAUTOCLAIM", "jobs", "g", "bob", day, 0, "JUSTID"))
+		if !slices.Equal(got, []string{"1", "0-0", "1-1"}) {
+			t.Errorf("got %q", got)
+		}
+	}
+}
+
+// TestConvertForServers: each target takes the payloads of the servers whose forms it does not know.
+func TestConvertForServers(t *testing.T) {
+	type dumped struct {
+		payload []byte
+		value   []string
+	}
+	all := map[string]dumped{}
+	for _, ref := range []*realredis.Reference{realredis.Redis74, realredis.Redis8, realredis.Valkey9} {
+		s := serverStore(t, ref)
+		s.generate(0)
+		for _, key := range s.do("KEYS", "*") {
+			all[key+" of "+ref.Name] = dumped{[]byte(s.do("DUMP", key)[0]), s.value(key)}
+		}
+	}
+	for ref, target := range serverTargets {
+		s := serverStore(t, ref)
+		for key, d := range all {
+			payload, err := ConvertPayload(d.payload, target, false)
+			if strings.HasPrefix(key, "timed") && !target.HoldsFieldExpiry() {
+				if !errors.Is(err, ErrFieldExpiry) {
+					t.Errorf("%s for %s: %v", key, target, err)
+				}
+				payload, err = ConvertPayload(d.payload, target, true)
+				d.value = d.value[:len(d.value)-3]
+			}
+			realredis.Must(t, err)
+			if reply := s.try("RESTORE", key, 0, payload); reply[0] == '-' || !slices.Equal(s.value(key), d.value) {
+				t.Errorf("%s is not the same in %s: %s", key, target, reply)
+			}
+		}
+	}
+}
+
+func TestRDBFieldExpiryForOlderTargets(t *testing.T) {
+	ours := machineStore(t)
+	for i := range 7 {
+		ours.do("HSET", fmt.Sprint("h\n", i), "a", 1, "b", 2)
+		ours.do("HPEXPIREAT", fmt.Sprint("h\n", i), farOff, "FIELDS", 1, "a")
+	}
+	ours.do("HSET", "plain", "a", 1)
+	_, _, err := ours.export(RDBOptions{For: rdb.Valkey8})
+	var refused *FieldExpiryError
+	if !errors.As(err, &refused) || refused.Hashes != 7 || len(refused.First) != 5 ||
+		!strings.HasPrefix(err.Error(), `7 hashes have fields that expire, which valkey-8 cannot hold: "h\n`) || !strings.HasSuffix(err.Error(), "and 2 more") {
+		t.Fatalf("got %v", err)
+	}
+	if _, file, err := ours.export(RDBOptions{For: rdb.Valkey9, DropFieldExpiry: true}); err != nil || file.Dropped() != nil {
+		t.Errorf("Valkey 9 holds them, but: %v", err)
+	}
+	b, file, err := ours.export(RDBOptions{For: rdb.Valkey8, DropFieldExpiry: true, Aux: []AuxField{{"note", "mine"}}})
+	if err != nil || file.Dropped().Error() != refused.Error() {
+		t.Fatalf("allowed: %v", err)
+	}
+	if !bytes.Contains(b, []byte("\xfa\x0braftkv-keys\xc0\x08\xfa\x04note\x04mine")) {
+		t.Errorf("auxiliary fields are missing in %.200q", b)
+	}
+	server := serverStore(t, realredis.Followed)
+	server.reload(b)
+	if got := server.value("h\n3"); !slices.Equal(got, []string{"a=1", "b=2"}) {
+		t.Errorf("got %q", got)
+	}
+}
+
+// TestNewerPayloadsWaitForTheVersion: members with the program before refuse them.
+func TestNewerPayloadsWaitForTheVersion(t *testing.T) {
+	r := oldRig(t)
+	r.system(system.ClusterVersion(commands.Moving - 1))
+	restore := func(body string, version uint16) [][]byte {
+		return append(words("RESTORE k 0"), rdb.Seal([]byte(body), version), []byte("REPLACE"))
+	}
+	cases := []struct {
+		args   [][]byte
+		before resp.Error
+	}{
+		{restore("\x00\x01v", 13), resp.ErrPayload},
+		{restore("\x00\x01v", 14), resp.ErrPayload},
+		{restore("\x16\x01\x01f\x01v\xff\xff\xff\xff\xff\xff\xff\xff", 80), resp.ErrPayload},
+		{restore("\x16\x01\x00\x01f\x01v", 12), resp.ErrBadFormat},
+		{restore("\x14\x80\x00\x00\x40\x08\x08\x40\x00\x00\x01\x00\xf0\xfa\x3f\x00\x00"+strings.Repeat("e", 16378)+"\x7f\xff\xff", 11), resp.ErrBadFormat},
+		{append(words("FUNCTION RESTORE"), rdb.Seal(nil, 80)), resp.ErrPayload},
+	}
+	send := func(args [][]byte) string {
+		cmds := writes("PING")
+		cmds[0].Args = args
+		return r.apply(entry.Proposal{Commands: cmds})[0]
+	}
+	for _, c := range cases {
+		r.want("before", send(c.args), "-"+string(c.before))
+	}
+	r.system(system.ClusterVersion(commands.Moving))
+	for _, c := range cases {
+		r.want("after", send(c.args), "+OK")
+	}
+	for _, version := range []uint16{15, 79, 81} {
+		r.want("unknown", send(restore("\x00\x01v", version)), "-"+string(resp.ErrPayload))
+	}
+}
+
+// TestRestoreInParts: values that are unpacked in several parts are whole, and a member that
+// comes again in a later part is noticed.
+func TestRestoreInParts(t *testing.T) {
+	const n = 20_000
+	from, to := machineStore(t), machineStore(t)
+	number := func(i int) []string { return []string{strconv.Itoa(i)} }
+	from.do("RPUSH", "list", items(n, number))
+	from.do("SADD", "set", items(n, number))
+	from.do("ZADD", "zset", items(2*n, number))
+	from.do("HSET", "hash", items(2*n, number))
+	from.do("HSET", "timed", items(2*n, number, "a", "1"))
+	from.do("HPEXPIREAT", "timed", farOff, "FIELDS", 1, "a")
+	from.generateStream("stream", n/4, func(i int) []string { return items(2, number) })
+	for _, key := range from.do("KEYS", "*") {
+		to.do("RESTORE", key, 0, from.do("DUMP", key)[0])
+	}
+	sameContent(t, "restored", to.content(true), from.content(true))
+	twice := rdb.AppendSet(nil, false, n+1, func(fn func([]byte) bool) {
+		for i := range n + 1 {
+			fn(strconv.AppendInt(nil, int64(i%n), 10))
+		}
+	})
+	if reply := to.try("RESTORE", "set", 0, twice, "REPLACE"); reply[0] != '-' || !maps.Equal(to.content(true), from.content(true)) {
+		t.Errorf("a member twice: %s", reply)
+	}
+}
+
+// TestRestoreManyElements: more than can be unpacked at once. RAFTKV_ELEMENTS sets how many.
+func TestRestoreManyElements(t *testing.T) {
+	n, err := strconv.Atoi(os.Getenv("RAFTKV_ELEMENTS"))
+	if err != nil {
+		n = 13_000_000
+	}
+	payload := rdb.AppendList(nil, -2, func(fn func([]byte) bool) {
+		var buf [8]byte
+		for i := range n {
+			fn(strconv.AppendInt(buf[:0], int64(100_000+i%900_000), 10))
+		}
+	})
+	ours := machineStore(t)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	start := time.Now()
+	ours.do("RESTORE", "k", 0, payload)
+	runtime.ReadMemStats(&after)
+	t.Logf("a payload of %d MB: %v, %d MB more from the system", len(payload)>>20, time.Since(start), (after.Sys-before.Sys)>>20)
+	if got, want := ours.do("LINDEX", "k", n-1)[0], strconv.Itoa(100_000+(n-1)%900_000); got != want {
+		t.Errorf("the last element is %s, want %s", got, want)
+	}
+}
