@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
 // dumpSamples are commands that make a key k, and the command that shows it whole.
