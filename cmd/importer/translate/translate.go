@@ -1,11 +1,17 @@
 // Package translate turns what Redis and Valkey send to their replicas, or write to an AOF, into
 // commands that RaftKV has. It sees one command at a time, and no data.
+//
+// A server only passes on a command that has changed something. So a condition of the whole
+// command, such as IFEQ, has held, and can be left out.
 package translate
 
 import (
+	"bytes"
 	"fmt"
+	"strconv"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -31,8 +37,28 @@ func (e *Error) Error() string {
 // milliseconds. The error is an *Error. SELECT, MULTI, EXEC, PING, REPLCONF and messages are
 // left to the caller.
 func Append(dst [][][]byte, args [][]byte, now int64) ([][][]byte, error) {
-	if _, err := declared.Lookup(args); err != nil {
-		return dst, refuse(args, "RaftKV does not have this command")
+	r, special := ruleFor(args)
+	if !special || len(args) < r.least {
+		return appendDeclared(dst, args)
+	}
+	more, reason := r.apply(dst, args, now)
+	if reason != "" {
+		return dst, refuse(args, reason)
+	}
+	return more, nil
+}
+
+func appendDeclared(dst []command, args command) ([]command, error) {
+	c, err := declared.Lookup(args)
+	switch {
+	case err != nil && len(args) > 0 && bytes.ContainsRune(args[0], '.'):
+		return dst, refuse(args, "RaftKV has no modules")
+	case err != nil:
+		return dst, refuse(args, "RaftKV does not have this command, or not with so many arguments")
+	case c.Group == spec.RaftGroup || c.Prefix != nil:
+		return dst, refuse(args, "no Redis sends it")
+	case c.Kind != spec.Write: // PFCOUNT, for which Redis stores the count
+		return dst, nil
 	}
 	return append(dst, args), nil
 }
@@ -42,6 +68,9 @@ func Append(dst [][][]byte, args [][]byte, now int64) ([][][]byte, error) {
 func Keys(dst [][]byte, args [][]byte) [][]byte {
 	c, err := declared.Lookup(args)
 	if err != nil {
+		if r, _ := ruleFor(args); r.keys != nil {
+			return r.keys(dst, args)
+		}
 		return append(dst, args[min(1, len(args)):min(2, len(args))]...)
 	}
 	var room [8]spec.KeyPos
@@ -61,4 +90,98 @@ func refuse(args [][]byte, reason string) error {
 		e.Key = append([]byte{}, keys[0]...)
 	}
 	return e
+}
+
+// command is a name and its arguments.
+type command = [][]byte
+
+// rule translates the commands of one name.
+type rule struct {
+	least int // words that apply can rely on
+	// apply appends the translation, or gives the reason why there is none.
+	apply func(dst []command, args command, now int64) (more []command, reason string)
+	keys  func(dst [][]byte, args command) [][]byte // nil: the declaration tells, or it is the first argument
+}
+
+// malformed is the reason for arguments that no server would have sent.
+const malformed = "its arguments are not understood"
+
+// rules are for the commands that may not stay as they are.
+var rules = map[string]rule{
+	"EXPIRE": {least: 3, apply: absolute("PEXPIREAT", 1000)}, "PEXPIRE": {least: 3, apply: absolute("PEXPIREAT", 1)},
+	"SETEX": {least: 4, apply: setFor(1000)}, "PSETEX": {least: 4, apply: setFor(1)},
+	"RESTORE": {least: 4, apply: restore}, "RESTORE-ASKING": {least: 4, apply: restore},
+	"SET": {least: 3, apply: set}, "MSETEX": {least: 4, apply: msetex, keys: msetexKeys},
+	"DELEX": {least: 2, apply: del}, "DELIFEQ": {least: 3, apply: del},
+	"BITOP":  {least: 4, apply: bitop},
+	"HSETEX": {least: 6, apply: hsetex}, "HPEXPIREAT": {least: 6, apply: hpexpireat},
+	"XADD": {least: 5, apply: xadd}, "XTRIM": {least: 4, apply: xtrim},
+	"XDELEX": {least: 5, apply: xdelex}, "XACKDEL": {least: 6, apply: xackdel},
+	"XCFGSET": {apply: nothing}, "XIDMPRECORD": {apply: nothing}, // they only matter to XADD with IDMP
+	"XNACK":       {apply: never("a pending entry cannot be without a consumer here")},
+	"ZUNIONSTORE": {least: 4, apply: zstore}, "ZINTERSTORE": {least: 4, apply: zstore},
+	"GEOSEARCHSTORE": {least: 4, apply: geoSearchStore},
+	"EVAL":           {least: 3, apply: eval},
+	"SFLUSH":         ofSlots, "TRIMSLOTS": ofSlots, "CLUSTER": ofSlots,
+}
+
+// ofSlots is for what a Redis Cluster sends when it moves or empties whole slots.
+var ofSlots = rule{
+	apply: never("it concerns whole slots: import again when no slots move"),
+	keys:  func(dst [][]byte, _ command) [][]byte { return dst },
+}
+
+func ruleFor(args command) (r rule, ok bool) {
+	var name [len("RESTORE-ASKING")]byte
+	if len(args) == 0 || len(args[0]) > len(name) {
+		return r, false
+	}
+	for i, b := range args[0] {
+		if 'a' <= b && b <= 'z' {
+			b -= 'a' - 'A'
+		}
+		name[i] = b
+	}
+	r, ok = rules[string(name[:len(args[0])])]
+	return r, ok
+}
+
+func nothing(dst []command, _ command, _ int64) ([]command, string) { return dst, "" }
+
+func never(reason string) func([]command, command, int64) ([]command, string) {
+	return func([]command, command, int64) ([]command, string) { return nil, reason }
+}
+
+// is says whether a word is one of the names, in any letter case.
+func is(word []byte, names ...string) bool {
+	for _, name := range names {
+		if len(word) == len(name) && bytes.EqualFold(word, []byte(name)) {
+			return true
+		}
+	}
+	return false
+}
+
+// call makes a command.
+func call(name string, args ...[]byte) command { return append(command{[]byte(name)}, args...) }
+
+// counted returns the words that follow the number at args[at]: width of them for each.
+func counted(args command, at, width int) (words [][]byte, ok bool) {
+	if at >= len(args) {
+		return nil, false
+	}
+	n, ok := decimal.ParseInt(args[at])
+	if rest := args[at+1:]; ok && n > 0 && n <= int64(len(rest)/width) {
+		return rest[:int(n)*width], true
+	}
+	return nil, false
+}
+
+// after returns the Unix time in milliseconds at which a time to live ends.
+func after(now int64, ttl []byte, unit int64) (at []byte, ok bool) {
+	n, ok := decimal.ParseInt(ttl)
+	if !ok || n > (1<<63-1-now)/unit {
+		return nil, false
+	}
+	return strconv.AppendInt(nil, now+max(n, 0)*unit, 10), true
 }

@@ -1,0 +1,71 @@
+package translate
+
+import (
+	"bytes"
+	"slices"
+)
+
+// The commands of this file are passed on without their result: the replica computes it again.
+
+// bitop makes the operators of Redis 8.2 of the older ones. The only place for a step's result is
+// the destination, so a source that is needed later must be another key.
+func bitop(dst []command, args command, _ int64) ([]command, string) {
+	op, to, first, others := args[1], args[2], args[3], args[4:]
+	if is(op, "AND", "OR", "XOR", "NOT") {
+		return append(dst, args), ""
+	}
+	step := func(op string, sources ...[]byte) command {
+		return append(call("BITOP", []byte(op), to), sources...)
+	}
+	apart := !bytes.Equal(to, first)
+	switch {
+	case is(op, "ONE") && len(others) <= 1:
+		return append(dst, step("XOR", args[3:]...)), ""
+	case is(op, "ANDOR") && len(others) == 1:
+		return append(dst, step("AND", args[3:]...)), ""
+	case len(others) == 0:
+		return nil, malformed
+	case is(op, "ANDOR") && apart:
+		return append(dst, step("OR", others...), step("AND", to, first)), ""
+	case is(op, "DIFF1") && apart:
+		return append(dst, step("OR", args[3:]...), step("XOR", to, first)), ""
+	case is(op, "DIFF") && apart:
+		return append(dst, step("OR", others...), step("AND", to, first), step("XOR", to, first)), ""
+	case is(op, "DIFF"):
+		for _, other := range others {
+			dst = append(dst, step("OR", to, other), step("XOR", to, other))
+		}
+		return dst, ""
+	}
+	return nil, "RaftKV does not have this operator, and cannot make it of the others for these keys"
+}
+
+func zstore(dst []command, args command, _ int64) ([]command, string) {
+	keys, ok := counted(args, 2, 1)
+	if !ok {
+		return nil, malformed
+	}
+	if slices.ContainsFunc(args[3+len(keys):], func(word []byte) bool { return is(word, "COUNT") }) {
+		return nil, "RaftKV does not have AGGREGATE COUNT"
+	}
+	return append(dst, args), ""
+}
+
+func geoSearchStore(dst []command, args command, _ int64) ([]command, string) {
+	for i := 3; i < len(args); i++ {
+		if is(args[i], "FROMMEMBER") {
+			i++
+		} else if is(args[i], "BYPOLYGON") {
+			return nil, "RaftKV does not have BYPOLYGON"
+		}
+	}
+	return append(dst, args), ""
+}
+
+// eval is for servers before Redis 5, which pass on a script and not what it did.
+func eval(dst []command, args command, _ int64) ([]command, string) {
+	if bytes.Contains(args[1], []byte("math.random")) {
+		return nil, "the script would get other random numbers here: have it call redis.replicate_commands()"
+	}
+	return append(dst, args), ""
+}

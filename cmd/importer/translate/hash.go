@@ -1,0 +1,43 @@
+package translate
+
+import "slices"
+
+// hsetex takes both dialects: Valkey also has NX and XX, and Redis has options after the fields.
+func hsetex(dst []command, args command, now int64) ([]command, string) {
+	before, fields, behind := cutFields(args[2:], 2)
+	if fields == nil {
+		return nil, malformed
+	}
+	if len(behind) == 0 && (len(before) == 0 || len(before) == 1 && is(before[0], "KEEPTTL") || len(before) == 2 && is(before[0], "PXAT")) {
+		return append(dst, args), ""
+	}
+	expiry, ok := expiryOf(slices.Concat(before, behind), now)
+	if !ok {
+		return nil, malformed
+	}
+	return append(dst, slices.Concat(args[:2], expiry, fields)), ""
+}
+
+// hpexpireat moves the condition before the fields. It must stay: it may have held for some only.
+func hpexpireat(dst []command, args command, _ int64) ([]command, string) {
+	before, fields, behind := cutFields(args[3:], 1)
+	switch {
+	case fields == nil || len(before)+len(behind) > 1:
+		return nil, malformed
+	case len(behind) == 0:
+		return append(dst, args), ""
+	}
+	return append(dst, slices.Concat(args[:3], behind, fields)), ""
+}
+
+// cutFields finds FIELDS with its number and width words for each field. fields is nil if they are
+// not there.
+func cutFields(args [][]byte, width int) (before, fields, behind [][]byte) {
+	at := slices.IndexFunc(args, func(word []byte) bool { return is(word, "FIELDS") })
+	words, ok := counted(args, at+1, width)
+	if at < 0 || !ok {
+		return nil, nil, nil
+	}
+	end := at + 2 + len(words)
+	return args[:at], args[at:end], args[end:]
+}

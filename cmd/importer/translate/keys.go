@@ -1,0 +1,105 @@
+package translate
+
+import "slices"
+
+// absolute is for EXPIRE and PEXPIRE, which servers before Redis 7 pass on as they got them.
+func absolute(name string, unit int64) func([]command, command, int64) ([]command, string) {
+	return func(dst []command, args command, now int64) ([]command, string) {
+		at, ok := after(now, args[2], unit)
+		if !ok {
+			return nil, malformed
+		}
+		return append(dst, append(call(name, args[1], at), args[3:]...)), ""
+	}
+}
+
+// setFor is for SETEX and PSETEX.
+func setFor(unit int64) func([]command, command, int64) ([]command, string) {
+	return func(dst []command, args command, now int64) ([]command, string) {
+		at, ok := after(now, args[2], unit)
+		if !ok || len(args) != 4 {
+			return nil, malformed
+		}
+		return append(dst, call("SET", args[1], args[3], []byte("PXAT"), at)), ""
+	}
+}
+
+func restore(dst []command, args command, now int64) ([]command, string) {
+	if string(args[2]) == "0" || slices.ContainsFunc(args[4:], func(word []byte) bool { return is(word, "ABSTTL") }) {
+		return append(dst, args), ""
+	}
+	at, ok := after(now, args[2], 1)
+	if !ok {
+		return nil, malformed
+	}
+	return append(dst, slices.Concat(call("RESTORE", args[1], at), args[3:], call("ABSTTL"))), ""
+}
+
+func del(dst []command, args command, _ int64) ([]command, string) {
+	return append(dst, call("DEL", args[1])), ""
+}
+
+func set(dst []command, args command, now int64) ([]command, string) {
+	options := args[3:]
+	if len(options) == 0 || len(options) == 1 && is(options[0], "NX", "XX", "KEEPTTL") || len(options) == 2 && is(options[0], "PXAT") {
+		return append(dst, args), ""
+	}
+	expiry, ok := expiryOf(options, now)
+	if !ok {
+		return nil, malformed
+	}
+	return append(dst, slices.Concat(args[:3], expiry)), ""
+}
+
+// msetex is for Redis 8.4 and Valkey 9.1.
+func msetex(dst []command, args command, now int64) ([]command, string) {
+	pairs, ok := counted(args, 1, 2)
+	expiry, understood := expiryOf(args[2+len(pairs):], now)
+	if !ok || !understood {
+		return nil, malformed
+	}
+	for ; len(pairs) > 0; pairs = pairs[2:] {
+		dst = append(dst, append(call("SET", pairs[0], pairs[1]), expiry...))
+	}
+	return dst, ""
+}
+
+func msetexKeys(dst [][]byte, args command) [][]byte {
+	for pairs, _ := counted(args, 1, 2); len(pairs) > 0; pairs = pairs[2:] {
+		dst = append(dst, pairs[0])
+	}
+	return dst
+}
+
+// expiryOf returns what the options of SET, MSETEX or HSETEX say about expiry, with an absolute
+// time. The others are conditions that have held, or are about the reply.
+func expiryOf(options [][]byte, now int64) (expiry [][]byte, ok bool) {
+	for i := 0; i < len(options); i++ {
+		switch word := options[i]; {
+		case is(word, "NX", "XX", "FNX", "FXX", "GET"):
+		case is(word, "KEEPTTL"):
+			expiry = options[i : i+1]
+		case i+1 == len(options):
+			return nil, false
+		case is(word, "IFEQ", "IFNE", "IFDEQ", "IFDNE"):
+			i++
+		case is(word, "EXAT", "PXAT"):
+			expiry = options[i : i+2]
+			i++
+		case is(word, "EX", "PX"):
+			unit := int64(1)
+			if is(word, "EX") {
+				unit = 1000
+			}
+			i++
+			at, ok := after(now, options[i], unit)
+			if !ok {
+				return nil, false
+			}
+			expiry = call("PXAT", at)
+		default:
+			return nil, false
+		}
+	}
+	return expiry, true
+}

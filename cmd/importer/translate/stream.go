@@ -1,0 +1,122 @@
+package translate
+
+import (
+	"bytes"
+	_ "embed"
+	"slices"
+)
+
+const trimsByGroups = "RaftKV cannot trim with DELREF or ACKED"
+
+// trimming is what the options of XADD and XTRIM come to.
+type trimming struct {
+	end        int  // the first word that is no option
+	noCreate   bool // NOMKSTREAM
+	rule       [][]byte
+	byGroups   bool // DELREF or ACKED
+	idempotent bool // IDMP or IDMPAUTO
+	changed    bool // some options must go
+}
+
+// parseTrimming reads the options. A server has replaced ~ by the exact result, but leaves the LIMIT
+// that belonged to it, which a replica ignores. Source:
+// redis/src/t_stream.c:streamParseAddOrTrimArgsOrReply.
+func parseTrimming(args command) (t trimming) {
+	for t.end = 2; t.end < len(args); {
+		width := 1
+		switch word, more := args[t.end], len(args)-1-t.end; {
+		case is(word, "NOMKSTREAM"):
+			t.noCreate = true
+		case is(word, "MAXLEN", "MINID") && more > 0:
+			if width = 2; more > 1 && is(args[t.end+1], "=", "~") {
+				width = 3
+			}
+			t.rule = args[t.end : t.end+width]
+		case is(word, "LIMIT") && more > 0:
+			width, t.changed = 2, true
+		case is(word, "KEEPREF", "DELREF", "ACKED"):
+			t.byGroups, t.changed = !is(word, "KEEPREF"), true
+		case is(word, "IDMPAUTO") && more > 0:
+			width, t.idempotent, t.changed = 2, true, true
+		case is(word, "IDMP") && more > 1:
+			width, t.idempotent, t.changed = 3, true, true
+		default:
+			return t
+		}
+		t.end += width
+	}
+	return t
+}
+
+func xadd(dst []command, args command, _ int64) ([]command, string) {
+	t := parseTrimming(args)
+	switch entry := args[t.end:]; {
+	case len(entry) < 3:
+		return nil, malformed
+	case t.idempotent && bytes.HasSuffix(entry[0], []byte("*")): // it got no ID, because it was a duplicate
+		return dst, ""
+	case t.byGroups && t.rule != nil:
+		return nil, trimsByGroups
+	case !t.changed:
+		return append(dst, args), ""
+	case t.noCreate:
+		return append(dst, slices.Concat(args[:2], call("NOMKSTREAM"), t.rule, entry)), ""
+	default:
+		return append(dst, slices.Concat(args[:2], t.rule, entry)), ""
+	}
+}
+
+func xtrim(dst []command, args command, _ int64) ([]command, string) {
+	switch t := parseTrimming(args); {
+	case t.end < len(args) || t.rule == nil:
+		return nil, malformed
+	case t.byGroups:
+		return nil, trimsByGroups
+	case !t.changed:
+		return append(dst, args), ""
+	default:
+		return append(dst, slices.Concat(args[:2], t.rule)), ""
+	}
+}
+
+// removeScript does XDELEX and XACKDEL: which entries they remove depends on the groups.
+//
+//go:embed remove.lua
+var removeScript []byte
+
+func xdelex(dst []command, args command, _ int64) ([]command, string) {
+	mode, ids := parseRemoval(args[2:])
+	switch {
+	case ids == nil:
+		return nil, malformed
+	case mode == "KEEPREF":
+		return append(dst, append(call("XDEL", args[1]), ids...)), ""
+	}
+	return append(dst, append(call("EVAL", removeScript, []byte("1"), args[1], []byte("XDELEX"), []byte(mode), nil), ids...)), ""
+}
+
+func xackdel(dst []command, args command, _ int64) ([]command, string) {
+	mode, ids := parseRemoval(args[3:])
+	if ids == nil {
+		return nil, malformed
+	}
+	return append(dst, append(call("EVAL", removeScript, []byte("1"), args[1], []byte("XACKDEL"), []byte(mode), args[2]), ids...)), ""
+}
+
+// parseRemoval reads "[KEEPREF | DELREF | ACKED] IDS numids id [id ...]", in any order. ids is nil if
+// it is something else.
+func parseRemoval(args [][]byte) (mode string, ids [][]byte) {
+	mode = "KEEPREF"
+	for i := 0; i < len(args); i++ {
+		switch {
+		case is(args[i], "KEEPREF", "DELREF", "ACKED"):
+			mode = string(bytes.ToUpper(args[i]))
+		case is(args[i], "IDS") && ids == nil:
+			ids, _ = counted(args, i+1, 1)
+			i += 1 + len(ids)
+		default:
+			return "", nil
+		}
+	}
+	return mode, ids
+}
