@@ -77,7 +77,7 @@ var rooms = []room{
 	{"server/config", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/settings", "server/textfile"}},
 	{"server/*", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/textfile"}}, // files of users are read in one way
 	{"cmd/program", []string{"server/**", "cluster/**", "fsm", "cmd/**"}},
-	{"cmd/importer/survey", []string{"cmd/remote", "cmd/progress", "cmd/server/docs", "fsm", "resp", "resp/spec", "server", "server/config", "server/settings"}},
+	{"cmd/importer/survey", []string{"cmd/remote", "cmd/progress", "cmd/server/docs", "fsm", "fsm/system", "resp", "server", "server/config", "server/settings"}},
 	{"cmd/importer/translate", []string{"fsm", "resp/spec"}},
 	{"cmd/importer", []string{"cmd/aof", "cmd/importer/translate", "cmd/progress", "cmd/remote", "fsm", "fsm/commands", "fsm/entry", "fsm/rdb", "fsm/system", "fsm/work", "resp"}},
 	{"cmd/progress", nil},

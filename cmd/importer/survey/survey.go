@@ -1,26 +1,171 @@
 // Package survey looks at a running Redis or Valkey, and says what would differ in RaftKV. It only
-// reads.
+// reads, and of the keys only a sample. What RaftKV has comes from its declarations and its manual.
 package survey
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"strconv"
+	"strings"
 
+	"github.com/raftkv/raftkv/cmd/progress"
 	"github.com/raftkv/raftkv/cmd/remote"
+	"github.com/raftkv/raftkv/resp"
 )
 
 // Run writes a report for a person, and returns how many of its findings block the move.
 func Run(ctx context.Context, source remote.Address, out io.Writer) (blocking int, err error) {
-	c, err := remote.Dial(ctx, source)
+	s := &survey{used: map[string]int64{}, aboutKeys: map[string]bool{}, foreign: map[string]string{}}
+	first, err := s.open(ctx, source)
 	if err != nil {
 		return 0, err
 	}
-	defer c.Close()
-	info, err := c.Info("default")
-	if err != nil {
+	defer first.Close()
+	if first.info["redis_mode"] == "sentinel" || first.info["server_mode"] == "sentinel" {
+		return 0, fmt.Errorf("%s is a Sentinel: name its master, which SENTINEL MASTERS shows", source)
+	}
+	others, self := s.masters(first)
+	if self {
+		if err := s.look(first); err != nil {
+			return 0, err
+		}
+	}
+	for _, address := range others {
+		n, err := s.open(ctx, address)
+		if err == nil {
+			err = s.look(n)
+			n.Close()
+		}
+		if err != nil {
+			s.add(blocks, "A master cannot be asked: %s. An import needs all of them.", plain(err.Error()))
+		}
+	}
+	if err := ctx.Err(); err != nil {
 		return 0, err
 	}
-	_, err = fmt.Fprintf(out, "%s is Redis %q and uses %q of memory.\n", source, info["redis_version"], info["used_memory_human"])
-	return 0, err
+	s.judgeCommands()
+	s.judgeSample()
+	return len(s.findings[blocks]), s.write(out, s.summary(first))
+}
+
+// survey is what is known so far, of all masters together.
+type survey struct {
+	report
+	looked       int // masters
+	keys, memory int64
+	sampled      int
+	used         map[string]int64  // calls by command
+	aboutKeys    map[string]bool   // of commands that we lack: they read or write keys
+	foreign      map[string]string // a key for each type that we lack
+	large        []string
+}
+
+// node is a connection to a server.
+type node struct {
+	*remote.Conn
+	info, config map[string]string // empty where the server refuses
+	broken       error             // the connection's first error
+}
+
+// ask runs a command. ok is false if the server refuses it, or has gone.
+func (n *node) ask(words ...string) (v resp.Value, ok bool) {
+	if n.broken != nil {
+		return v, false
+	}
+	v, err := n.Do(words...)
+	if err != nil && remote.Code(err) == "" {
+		n.broken = err
+	}
+	return v, err == nil
+}
+
+func (s *survey) open(ctx context.Context, address remote.Address) (*node, error) {
+	c, err := remote.Dial(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	n := &node{Conn: c, config: map[string]string{}}
+	if n.info, err = c.Info("all"); err != nil && (remote.Code(err) == "" || remote.Code(err) == "NOAUTH") {
+		c.Close()
+		return nil, err
+	} else if err != nil {
+		s.add(unseen, "Version, size, databases and the commands in use: INFO is refused.")
+	}
+	return n, nil
+}
+
+// masters returns the masters of a Redis Cluster other than n, and whether n itself is to be looked at.
+func (s *survey) masters(n *node) (others []remote.Address, self bool) {
+	if n.info["cluster_enabled"] == "0" {
+		return nil, true
+	}
+	nodes, ok := n.ask("CLUSTER", "NODES")
+	if !ok {
+		if n.info["cluster_enabled"] == "1" {
+			s.add(blocks, "CLUSTER NODES is refused, so the other masters cannot be found. Allow it to this user.")
+		}
+		return nil, true
+	}
+	for line := range strings.Lines(nodes.Text()) {
+		fields := strings.Fields(line)
+		if len(fields) <= 8 { // it has no slots
+			continue
+		}
+		if strings.Contains(line, "->-") || strings.Contains(line, "-<-") {
+			s.add(blocks, "Slots are moving between masters. Finish that first: redis-cli --cluster fix.")
+		}
+		if hostPort, _, _ := strings.Cut(fields[1], "@"); strings.Contains(fields[2], "myself") {
+			self = true
+		} else {
+			others = append(others, n.Address.At(hostPort))
+		}
+	}
+	return others, self || len(others) == 0
+}
+
+func (s *survey) look(n *node) error {
+	s.looked++
+	s.memory += number(n.info["used_memory"])
+	s.countCommands(n)
+	s.lookAtSettings(n)
+	s.lookAtUsers(n)
+	s.lookAtCode(n)
+	s.lookAtRights(n)
+	s.lookAtBuffers(n)
+	s.lookAtPeers(n)
+	s.lookAtKeys(n)
+	return n.broken
+}
+
+func (s *survey) summary(n *node) string {
+	if len(n.info) == 0 {
+		return fmt.Sprintf("%s does not say what it is. Keys looked at: %d.", n.Address, s.sampled)
+	}
+	what := "Redis " + cmp.Or(n.info["redis_version"], "of an unknown version")
+	if v := n.info["valkey_version"]; v != "" {
+		what = "Valkey " + v
+	}
+	if n.info["cluster_enabled"] == "1" {
+		what += fmt.Sprintf(", a cluster of %d masters", s.looked)
+	}
+	// The factors are those of "Size the machines" in the manual.
+	return fmt.Sprintf("%s is %s, with %s keys in %s of memory. Keys looked at: %s. "+
+		"Every node here holds all data, and takes roughly %s for it. Plan machines with %s of memory and %s of disk.",
+		n.Address, plain(what), progress.Count(s.keys), progress.Size(s.memory), progress.Count(s.sampled),
+		progress.Size(s.memory*5/2), progress.Size(max(4*s.memory, 1<<30)), progress.Size(3*s.memory+2<<30))
+}
+
+// number is 0 for what is missing.
+func number(text string) int64 {
+	n, _ := strconv.ParseInt(text, 10, 64)
+	return n
+}
+
+// part returns a number of a line of INFO such as keys=1,expires=0.
+func part(line, name string) int64 {
+	_, rest, _ := strings.Cut(","+line, ","+name+"=")
+	value, _, _ := strings.Cut(rest, ",")
+	return number(value)
 }
