@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -52,19 +53,23 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 	if err := l.connect(ctx, "file "+name); err != nil {
 		return err
 	}
-	if _, running := l.To.(*Cluster); running && !l.DryRun {
+	if l.changesCluster() {
 		if err := l.verify(ctx, in); err != nil {
 			return fmt.Errorf("%s: %w; nothing was changed", name, err)
 		}
 	}
-	records, err := rdb.NewReader(in)
+	buffered := bufio.NewReaderSize(in, fileBuffer)
+	records, err := rdb.NewReader(buffered)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	if err := l.open(system.SharedImport); err != nil {
 		return err
 	}
-	if err := l.records(records, 0, time.Now().UnixMilli()); err != nil {
+	if err = l.records(records); err == nil {
+		err = noCommands(buffered)
+	}
+	if err != nil {
 		return l.brokenOff(name, err)
 	}
 	return l.end(began)
@@ -102,17 +107,37 @@ func (l *Load) verify(ctx context.Context, in io.Reader) error {
 		return nil // it is a pipe
 	}
 	l.tell.show(func(line *progress.Line) { line.Say("Checking the file.") })
-	records, err := rdb.NewReader(in)
+	buffered := bufio.NewReaderSize(in, fileBuffer)
+	records, err := rdb.NewReader(buffered)
 	for err == nil {
 		records.SkipValues = true
 		if _, err = records.Next(); err == nil {
 			err = ctx.Err()
 		}
 	}
-	if err == io.EOF {
-		_, err = file.Seek(start, io.SeekStart)
+	if err != io.EOF {
+		return err
 	}
+	if err := noCommands(buffered); err != nil {
+		return err
+	}
+	_, err = file.Seek(start, io.SeekStart)
 	return err
+}
+
+const fileBuffer = 128 << 10
+
+// noCommands looks behind the end of an RDB file. Other things may stand there: redis-cli leaves a mark.
+func noCommands(in *bufio.Reader) error {
+	if next, _ := in.Peek(1); len(next) > 0 && (next[0] == '*' || next[0] == '#') {
+		return errors.New("commands follow the keys, so it is an AOF: import it as a file whose name ends with .aof")
+	}
+	return nil
+}
+
+func (l *Load) changesCluster() bool {
+	_, running := l.To.(*Cluster)
+	return running && !l.DryRun
 }
 
 func (l *Load) whole() bool { return l.DB == remote.AllDatabases && l.Prefix == "" }
@@ -122,6 +147,10 @@ func (l *Load) open(mode system.ImportMode) error {
 	if err := l.w.open(mode, l.Flush); err != nil || !l.Flush {
 		return err
 	}
+	return l.flush()
+}
+
+func (l *Load) flush() error {
 	s := scope{databases: allDatabases, slots: allSlots, prefix: l.Prefix}
 	if l.DB != remote.AllDatabases {
 		s.databases &= 1 << l.DB
@@ -132,10 +161,9 @@ func (l *Load) open(mode system.ImportMode) error {
 	return l.w.put(flushFunctions)
 }
 
-// records sends the content of an RDB file, but for the keys that have expired at now. So many bytes of
-// other files came before it.
-func (l *Load) records(records *rdb.Reader, before, now int64) error {
-	for n := 0; ; n++ {
+// records sends the content of an RDB file.
+func (l *Load) records(records *rdb.Reader) error {
+	for n, now := 0, time.Now().UnixMilli(); ; n++ {
 		r, err := records.Next()
 		if err == io.EOF {
 			return nil
@@ -147,7 +175,7 @@ func (l *Load) records(records *rdb.Reader, before, now int64) error {
 			return err
 		}
 		if n%1024 == 0 || r.Size > stepSize {
-			l.show(before + records.Offset())
+			l.show(records.Offset())
 		}
 	}
 }
@@ -160,6 +188,7 @@ func (l *Load) show(bytes int64) {
 	l.tell.show(func(line *progress.Line) { line.Show(l.keys, bytes, part) })
 }
 
+// record sends a record, unless it is a key that is not wanted or has expired at now.
 func (l *Load) record(r *rdb.Record, now int64) error {
 	if r.What == rdb.Aux && l.OnAux != nil {
 		l.OnAux(string(r.Key), string(r.Value))
@@ -187,7 +216,7 @@ func (l *Load) record(r *rdb.Record, now int64) error {
 
 // brokenOff says what a failure has left behind.
 func (l *Load) brokenOff(name string, err error) error {
-	if _, running := l.To.(*Cluster); !running || l.DryRun {
+	if !l.changesCluster() {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	return fmt.Errorf("%s: %w; the cluster has only some of the keys, each of them whole: run this again with --replace or --flush", name, err)

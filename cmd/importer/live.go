@@ -115,10 +115,8 @@ func (l *Live) open(ctx context.Context, s *source, mode system.ImportMode, name
 	// An import that does not go on has no position that the next one could trust.
 	closer, err := connect(ctx, l.To, l.tell, "")
 	defer closer.hangUp()
-	for _, name := range earlier {
-		if err == nil && !slices.Contains(names, name) {
-			_, err = closer.do("CLOSE", name)
-		}
+	if err == nil {
+		err = closer.endAll(slices.DeleteFunc(earlier, func(name string) bool { return slices.Contains(names, name) }))
 	}
 	return writers, err
 }
@@ -129,12 +127,16 @@ func (l *Live) mayBegin(ctx context.Context, s *source, earlier []string) error 
 		return fmt.Errorf("%s is a node of the cluster that the data would go to", s.given)
 	}
 	if i := slices.IndexFunc(earlier, func(name string) bool { return !s.owns(name) }); i >= 0 && !l.Flush {
-		return fmt.Errorf("the cluster has an unfinished import from %q: --flush replaces it and its keys", earlier[i])
+		return unfinished(earlier[i])
 	}
 	if !slices.ContainsFunc(earlier, s.owns) && wasCutOver(ctx, s.masters[0]) {
 		return fmt.Errorf("%s was cut over already, so its data is old; to import it all the same, first run there: CONFIG SET %s 0", s.given, minReplicas)
 	}
 	return nil
+}
+
+func unfinished(name string) error {
+	return fmt.Errorf("the cluster has an unfinished import from %q: --flush replaces it and its keys", name)
 }
 
 // exclusive returns the names of the imports for which the cluster refuses writes.
@@ -198,16 +200,13 @@ func Abort(ctx context.Context, to Destination, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range names {
-		if _, err := w.do("CLOSE", name); err != nil {
-			return err
-		}
-		w.tell.say("Gave up the import %q.", name)
+	if err := w.endAll(names); err != nil {
+		return err
 	}
 	if len(names) == 0 {
 		w.tell.say("No import keeps the cluster from taking writes.")
 	} else {
-		w.tell.say("The cluster takes writes again. It keeps the keys that have come, which may not be all.")
+		w.tell.say("Gave up %q. The cluster takes writes again. It keeps the keys that have come, which may not be all.", names)
 	}
 	return nil
 }

@@ -88,6 +88,16 @@ func (w *writer) endOf(other *writer) error {
 	return err
 }
 
+// endAll ends imports, whoever owns them.
+func (w *writer) endAll(names []string) error {
+	for _, name := range names {
+		if _, err := w.do("CLOSE", name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // position is that of the last step that has its reply.
 func (w *writer) position() string { return text(w.reply, "position") }
 

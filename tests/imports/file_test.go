@@ -1,0 +1,133 @@
+package imports
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/realredis"
+)
+
+// saved returns the path of a server's RDB file.
+func saved(t *testing.T, s *realredis.Server) string {
+	do(t, client(t, s.Addr, 0), "SAVE")
+	return filepath.Join(s.Dir, "dump.rdb")
+}
+
+func TestFilesOfEveryServer(t *testing.T) {
+	n := node(t)
+	for i, ref := range realredis.All {
+		source := ref.Listen(t, "--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", []string{"yes", "no"}[i%2])
+		old := client(t, source.Addr, 0)
+		fill(t, old, ref.Name)
+		_, noFunctions := try(old, library)
+		do(t, old, "SET prolonged 1 PX 2000", "BGREWRITEAOF")
+		until(t, old, "INFO persistence", "aof_rewrite_in_progress:0")
+		do(t, old, "PERSIST prolonged")
+		fill(t, client(t, source.Addr, 5), "later")
+		start(t, n, "--flush", saved(t, source)).ends(0, "Loaded")
+		same(t, n, source.Addr)
+		if i == 0 {
+			time.Sleep(2 * time.Second) // until the key's first time has passed
+		}
+		start(t, n, source.Dir).ends(1, "--flush")
+		start(t, nil, "--dry-run", source.Dir).ends(0, "Nothing was changed", "commands")
+		start(t, n, "--flush", source.Dir).ends(0, "Loaded")
+		same(t, n, source.Addr)
+		if _, err := try(client(t, n.RESP, 0), "FCALL seven 0"); (err == nil) != (noFunctions == nil) {
+			t.Errorf("%s: FCALL: %v", ref.Name, err)
+		}
+		source.Stop()
+	}
+}
+
+func TestChoosingWhatAFileReplaces(t *testing.T) {
+	source, c := realredis.Former.Listen(t), proc.StartCluster(t, 3)
+	do(t, client(t, source.Addr, 0), "MSET a:1 file a:2 file b:1 file", "RPUSH a:list file")
+	do(t, client(t, source.Addr, 1), "SET a:1 file")
+	file, to := saved(t, source), c.Follower()
+	for _, tt := range []struct {
+		flags  string
+		status int
+		want   string
+	}{
+		{"", 1, "0 a:1=own 0 a:2=file 0 a:3=own 0 a:list=own 0 b:1=own 1 a:1=own 1 c=own"},
+		{"--dry-run --flush", 0, "0 a:1=own 0 a:3=own 0 a:list=own 0 b:1=own 1 a:1=own 1 c=own"},
+		{"--replace", 0, "0 a:1=file 0 a:2=file 0 a:3=own 0 a:list=[file] 0 b:1=file 1 a:1=file 1 c=own"},
+		{"--flush", 0, "0 a:1=file 0 a:2=file 0 a:list=[file] 0 b:1=file 1 a:1=file"},
+		{"--flush --db 1", 0, "0 a:1=own 0 a:3=own 0 a:list=own 0 b:1=own 1 a:1=file"},
+		{"--flush --db 0 --prefix a:", 0, "0 a:1=file 0 a:2=file 0 a:list=[file] 0 b:1=own 1 a:1=own 1 c=own"},
+	} {
+		leader := c.Leader()
+		do(t, client(t, leader.RESP, 0), "FLUSHALL", "SET a:1 own", "SET a:3 own", "SET a:list own", "SET b:1 own")
+		do(t, client(t, leader.RESP, 1), "SET a:1 own", "SET c own")
+		start(t, to, append(strings.Fields(tt.flags), file)...).ends(tt.status)
+		got := strings.NewReplacer("map[", "", " 0]", "", " 0 1 ", " 1 ", " 0 0 ", " 0 ", ":own", "=own", ":file", "=file", ":[", "=[").Replace(fmt.Sprint(content(t, leader.RESP)))
+		if got != tt.want {
+			t.Errorf("%s:\n got %s\nwant %s", tt.flags, got, tt.want)
+		}
+	}
+}
+
+func TestDamagedFileChangesNothing(t *testing.T) {
+	source, n := realredis.Former.Listen(t), node(t)
+	fill(t, client(t, source.Addr, 0), "k:")
+	whole, err := os.ReadFile(saved(t, source))
+	proc.Must(t, err)
+	ours := client(t, n.RESP, 0)
+	do(t, ours, "SET own 1")
+	for cause, data := range map[string][]byte{
+		"is cut off":        whole[:len(whole)-100],
+		"checksum":          bytes.Replace(whole, []byte("k:string"), []byte("k:strong"), 1),
+		"gunzip":            append([]byte("\x1f\x8b"), whole...),
+		"it is empty":       nil,
+		"so it is an AOF":   append(bytes.Clone(whole), "*1\r\n$4\r\nPING\r\n"...),
+		"not a command":     []byte("*1\r\n$4\r\nPING\r\nnonsense\r\n*1\r\n$4\r\nPING\r\n"),
+		"of a newer server": append([]byte("REDIS0030"), whole[9:]...),
+	} {
+		path := filepath.Join(t.TempDir(), "file")
+		proc.Must(t, os.WriteFile(path, data, 0o600))
+		start(t, n, "--flush", path).ends(1, cause, "nothing was changed")
+	}
+	if do(t, ours, "INCR own") != int64(2) {
+		t.Error("the key is gone")
+	}
+
+	piped := exec.Command(proc.Build(t), "import", "--node", n.RESP, "--flush", "-")
+	piped.Stdin = bytes.NewReader(whole)
+	if out, err := piped.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	same(t, n, source.Addr)
+}
+
+func TestKeysOfModulesAreNamed(t *testing.T) {
+	// Two values of the module type ReJSON-RL, each a single string, and a string. There is no checksum.
+	module := func(key string) string {
+		return "\x07" + string(rune(len(key))) + key + "\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03" + "\x05\x02{}\x00"
+	}
+	path, n := filepath.Join(t.TempDir(), "dump.rdb"), node(t)
+	file := "REDIS0010\xfe\x00" + module("doc:1") + module("doc:2") + "\x00\x01k\x01v" + "\xff" + strings.Repeat("\x00", 8)
+	proc.Must(t, os.WriteFile(path, []byte(file), 0o600))
+	start(t, n, "--dry-run", path).ends(1, `"doc:1"`, `"doc:2"`, "ReJSON-RL", "left out: 2", "Nothing was changed")
+	if got := do(t, client(t, n.RESP, 0), "DBSIZE"); got != int64(0) {
+		t.Errorf("%v keys after a dry run", got)
+	}
+	start(t, n, path).ends(1, `"doc:1"`, "left out: 2", "Loaded 1 key")
+}
+
+// A cluster that is full says so, keeps whole values, and takes the file once it has room.
+func TestFileThatDoesNotFit(t *testing.T) {
+	source, n := realredis.Former.Listen(t), node(t, "--maxmemory", "2mb")
+	do(t, client(t, source.Addr, 0), "DEBUG POPULATE 20000 key 300")
+	file := saved(t, source)
+	start(t, n, file).ends(1, "OOM", "only some of the keys")
+	do(t, client(t, n.RESP, 0), "CONFIG SET maxmemory 0")
+	start(t, n, "--replace", file).ends(0, "Loaded 20,000 keys")
+}
