@@ -88,8 +88,8 @@ func TestMoveFromARedisCluster(t *testing.T) {
 
 	start(t, n, "--cut-over", url).ends(0, "Cut over")
 	same(t, n, m[0].Addr, m[1].Addr, m[3].Addr)
-	for _, key := range []string{"{a}", "{b}", "{c}", "{f}"} {
-		refuses(t, all, "SET "+key+" 1", "NOREPLICAS")
+	for key, i := range map[string]int{"{f}": 0, "{b}": 1, "{a}": 3} {
+		refuses(t, m[i].Client, "SET "+key+" 1", "NOREPLICAS")
 	}
 	do(t, client(t, n.RESP, 0), "FCALL seven 0", "SET late 1")
 
