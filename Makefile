@@ -15,6 +15,8 @@ NODES ?= 3
 SEED ?= 0
 # For make scan: the number of keys, and of members in each collection.
 KEYS ?= 1000000
+# For make moving, which takes KEYS too: the length of each value.
+SIZE ?= 100
 # For make compat: the number of commands, and the Redis to compare with (7.2 or 7.0). SEED
 # chooses the commands, and ONLY limits them to a group, a command, scripts, or what several clients see.
 COMMANDS ?= 1000000
@@ -35,7 +37,7 @@ LDFLAGS := -X github.com/raftkv/raftkv/server/config.commit=$(COMMIT)
 SOURCES = $(shell find . -name '*.go' -not -path './.*' -not -path './data/*')
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test race lint verify fuzz kill powerloss limits security chaos stale scan clients bench compat cover docs clean redis valkey servers strace programs peers left-out
+.PHONY: help build run test race lint verify fuzz kill powerloss limits security chaos stale scan clients bench moving compat cover docs clean redis valkey servers strace programs peers left-out
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-9s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -117,6 +119,10 @@ bench: ROUNDS = 3
 bench: build peers ## compare the speed with Redis, etcd and a bare redcon, in ROUNDS (3); ONLY=kill,memory QUICK=1 WITHOUT=etcd DATA=DIR
 	PATH="$(CURDIR)/$(ETCD)/usr/bin:$$PATH" $(GO) run ./tests/bench/run -raftkv ./raftkv -rounds $(ROUNDS) \
 		-only "$(ONLY)" -without "$(WITHOUT)" -data "$(DATA)" $(if $(QUICK),-quick)
+
+moving: ROUNDS = 3
+moving: redis ## time backup, restore and import of KEYS (1000000) values of SIZE (100) bytes on NODES (3), beside Redis, in ROUNDS (3); DATA=DIR
+	$(GO) run ./tests/bench/moving -keys $(KEYS) -size $(SIZE) -nodes $(NODES) -rounds $(ROUNDS) -data "$(DATA)"
 
 cover: ## run all tests, and print the coverage of each function
 	$(GO) test -timeout 20m -coverprofile=cover.out ./...
