@@ -27,7 +27,9 @@ func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
 // TestManual runs all blocks of all pages.
 func TestManual(t *testing.T) {
 	programs := Programs{RaftKV: proc.Build(t)}
-	for name, path := range map[string]*string{"redis-cli": &programs.RedisCLI, "curl": &programs.Curl, "make": &programs.Make, "bash": new(string)} {
+	for name, path := range map[string]*string{
+		"redis-cli": &programs.RedisCLI, "redis-check-rdb": &programs.RedisServer, "curl": &programs.Curl, "make": &programs.Make, "bash": new(string),
+	} {
 		found, err := exec.LookPath(name)
 		if err != nil && os.Getenv("CI") == "" {
 			t.Skipf("LEFT OUT: the commands of the manual (install %s)", name)

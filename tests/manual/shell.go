@@ -68,7 +68,7 @@ func Beyond(text string) string {
 }
 
 // Programs says where the programs are that the pages call.
-type Programs struct{ RaftKV, RedisCLI, Curl, Make, Module string }
+type Programs struct{ RaftKV, RedisCLI, RedisServer, Curl, Make, Module string }
 
 // WriteTools makes the commands that a page's shell finds first in its path. They do what the
 // ones of the same name do, and besides
@@ -76,6 +76,7 @@ type Programs struct{ RaftKV, RedisCLI, Curl, Make, Module string }
 //     asks nobody;
 //   - redis-cli and curl fail where the server answers with an error, and redis-cli without a port
 //     goes to the moved default port;
+//   - redis-server runs under that name, which makes a server of redis-check-rdb;
 //   - make runs what the Makefile says, with the binary that the test has built.
 func (p Ports) WriteTools(dir string, programs Programs) error {
 	for name, script := range map[string]string{
@@ -88,7 +89,8 @@ exec %s "$@"`, p.RESP, p.HTTP, p.Raft, programs.RaftKV),
 		"stop": `pid=$(cat "$1.pid") && kill "$pid" && while kill -0 "$pid" 2>/dev/null; do sleep 0.05; done`,
 		"redis-cli": fmt.Sprintf(`case " $*" in *" -p "*) ;; *) set -- -p %d "$@" ;; esac
 exec %s -e "$@"`, p.RESP, programs.RedisCLI),
-		"curl": "exec " + programs.Curl + ` -sS --fail-with-body "$@"`,
+		"redis-server": "exec bash -c 'exec -a redis-server \"$0\" \"$@\"' " + programs.RedisServer + ` "$@"`,
+		"curl":         "exec " + programs.Curl + ` -sS --fail-with-body "$@"`,
 		"make": fmt.Sprintf(`%s -s -n -C %s "$@" PORT=%d HTTP_PORT=%d RAFT_PORT=%d | sed '/ build /d' > make.sh
 exec sh make.sh`, programs.Make, programs.Module, p.RESP, p.HTTP, p.Raft),
 	} {
