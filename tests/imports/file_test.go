@@ -2,10 +2,10 @@ package imports
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -68,8 +68,12 @@ func TestChoosingWhatAFileReplaces(t *testing.T) {
 		do(t, client(t, leader.RESP, 0), "FLUSHALL", "SET a:1 own", "SET a:3 own", "SET a:list own", "SET b:1 own")
 		do(t, client(t, leader.RESP, 1), "SET a:1 own", "SET c own")
 		start(t, to, append(strings.Fields(tt.flags), file)...).ends(tt.status)
-		got := strings.NewReplacer("map[", "", " 0]", "", " 0 1 ", " 1 ", " 0 0 ", " 0 ", ":own", "=own", ":file", "=file", ":[", "=[").Replace(fmt.Sprint(content(t, leader.RESP)))
-		if got != tt.want {
+		var keys []string
+		for key, value := range content(t, leader.RESP) {
+			keys = append(keys, key+"="+strings.TrimSuffix(value, " 0"))
+		}
+		slices.Sort(keys)
+		if got := strings.Join(keys, " "); got != tt.want {
 			t.Errorf("%s:\n got %s\nwant %s", tt.flags, got, tt.want)
 		}
 	}

@@ -193,7 +193,7 @@ func content(t *testing.T, addrs ...string) map[string]string {
 			c := client(t, addr, db)
 			for keys := c.Scan(ctx, 0, "", 1000).Iterator(); keys.Next(ctx); {
 				key := keys.Val()
-				all[fmt.Sprint(db, " ", key)] = fmt.Sprint(value(c, key), " ", (c.PTTL(ctx, key).Val()+24*time.Hour)/(24*time.Hour))
+				all[fmt.Sprint(db, " ", key)] = fmt.Sprint(value(c, key), " ", int((c.PTTL(ctx, key).Val()+24*time.Hour)/(24*time.Hour)))
 			}
 		}
 	}
