@@ -25,13 +25,14 @@ import (
 // fake is a Replicator in memory with a real Machine. It is the log of one node, and
 // tests set its role and answers.
 type fake struct {
-	machine *fsm.Machine
-	queue   chan []api.Proposal
-	work    sync.WaitGroup
-	forward *Server // the leader's, for Forward
-	own     *Server // the one that this is the fake of: Forward's where no other is
-	waiters waiters
-	local   atomic.Pointer[api.Local]
+	machine    *fsm.Machine
+	queue      chan []api.Proposal
+	work       sync.WaitGroup
+	forward    *Server // the leader's, for Forward
+	own        *Server // the one that this is the fake of: Forward's where no other is
+	waiters    waiters
+	local      atomic.Pointer[api.Local]
+	snapshotAt atomic.Int64
 
 	mu         sync.Mutex
 	index      uint64                                  // guarded by mu
@@ -259,7 +260,7 @@ func (f *fake) Audit(context.Context) (api.AuditReport, error) {
 		Nodes: []api.NodeDigest{{ID: "node1", Digest: "d1", Verdict: api.AuditOK}, {ID: "node2", Verdict: api.AuditUnknown}},
 	}, f.ask("audit")
 }
-func (f *fake) LastSnapshot() int64 { return 0 }
+func (f *fake) LastSnapshot() int64 { return f.snapshotAt.Load() }
 func (f *fake) Local() api.Local    { return *f.local.Load() }
 func (f *fake) Holders(index uint64) (int, error) {
 	f.mu.Lock()

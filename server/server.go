@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/commands"
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/latency"
@@ -95,6 +96,9 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	if o.Wall == nil {
 		o.Wall = o.Now
 	}
+	if o.Backups == nil {
+		o.Backups = backup.NewSource(m, rep)
+	}
 	now := o.Now()
 	s := &Server{refusals: make(chan struct{}, maxRefusals)}
 	s.shared = &session.Shared{
@@ -156,6 +160,9 @@ func (s *Server) ServeAt(p session.Port, ln net.Listener) error {
 		s.work.Go(func() { s.commands.Watch(s.shared.Stopping) })
 		s.work.Go(func() { s.commands.TellEvents(s.shared) })
 		s.work.Go(s.watchUsers)
+		if schedule := s.commands.Schedule; schedule != nil {
+			s.work.Go(func() { schedule.Run(s.shared.Stopping) })
+		}
 	}
 	s.mu.Unlock()
 	defer ln.Close()

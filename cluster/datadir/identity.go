@@ -51,7 +51,7 @@ type Identity struct {
 	// Bootstrapped says that the founder's first configuration is in the log.
 	Bootstrapped bool `json:"bootstrapped,omitempty"`
 	// StoresIn is the directory, below the data directory, that holds log, vote and
-	// snapshots. It is empty before a recover: then they lie in the data directory itself.
+	// snapshots. It is empty without a recover or restore: then they lie in the data directory itself.
 	StoresIn string `json:"stores_in,omitempty"`
 	// LogStore is the kind of the log, from the moment when the log is created. Empty is
 	// bbolt, which was once the only kind.

@@ -1,6 +1,6 @@
 // Package offline works on the data directory of a stopped node: Check reads it, Migrate
-// changes the kind of its log, and a Recovery makes its node the only voter of a new
-// cluster. It runs no node and takes no part in a cluster; it only asks other nodes who
+// changes the kind of its log, and a Recovery or a Restore makes its node the only voter of a
+// new cluster. It runs no node and takes no part in a cluster; it only asks other nodes who
 // they are. package cluster does not know it.
 package offline
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -26,14 +27,15 @@ func (r *Recovery) Apply() (string, error) {
 		return r.Report.ClusterID, take("recover", r.tidying(r.Report.id.StoresIn), r.crash)
 	}
 	id := r.founder()
+	stores := filepath.Join(r.dir, id.StoresIn)
 	steps := []step{
 		{"clean", func() error { return r.clean() }},
-		{"vote", func() error { return r.writeVote(id) }},
-		{"log", func() error { return r.writeLog(id) }},
-		{"snapshot", func() error { return r.writeSnapshot(id) }},
+		{"vote", func() error { return r.writeVote(stores, id) }},
+		{"log", func() error { return writeLog(stores, id) }},
+		{"snapshot", func() error { return r.writeSnapshot(stores, id) }},
 		{"note", func() error { return r.note(id.StoresIn) }},
 		{"sync", func() error {
-			return errors.Join(datadir.SyncDir(filepath.Join(r.dir, id.StoresIn)), datadir.SyncDir(r.dir))
+			return errors.Join(datadir.SyncDir(stores), datadir.SyncDir(r.dir))
 		}},
 		{"identity", func() error { return datadir.WriteIdentity(filepath.Join(r.dir, datadir.IdentityFile), id) }},
 	}
@@ -71,46 +73,55 @@ func (r *Recovery) clean() error {
 }
 
 // writeVote carries term and vote over, so that the term never goes back.
-func (r *Recovery) writeVote(id datadir.Identity) error {
-	if err := os.Mkdir(filepath.Join(r.dir, id.StoresIn), 0o700); err != nil {
+func (r *Recovery) writeVote(stores string, id datadir.Identity) error {
+	if err := os.Mkdir(stores, 0o700); err != nil {
 		return err
 	}
-	votes, err := logstore.CreateVote(filepath.Join(r.dir, id.StoresIn, datadir.VoteFile), id.Cluster)
+	return writeVote(stores, id, max(r.Report.Term, r.Report.Last().Term), r.Report.Vote)
+}
+
+func writeVote(stores string, id datadir.Identity, term uint64, last VoteReport) error {
+	votes, err := logstore.CreateVote(filepath.Join(stores, datadir.VoteFile), id.Cluster)
 	if err != nil {
 		return err
 	}
-	err = votes.SetUint64([]byte("CurrentTerm"), max(r.Report.Term, r.Report.Last().Term))
-	if err == nil && r.Report.Vote.Term > 0 {
-		err = votes.SetUint64([]byte("LastVoteTerm"), r.Report.Vote.Term)
+	err = votes.SetUint64([]byte("CurrentTerm"), term)
+	if err == nil && last.Term > 0 {
+		err = votes.SetUint64([]byte("LastVoteTerm"), last.Term)
 		if err == nil {
-			err = votes.Set([]byte("LastVoteCand"), []byte(r.Report.Vote.Candidate))
+			err = votes.Set([]byte("LastVoteCand"), []byte(last.Candidate))
 		}
 	}
 	return errors.Join(err, votes.Close())
 }
 
-func (r *Recovery) writeLog(id datadir.Identity) error {
-	logs, err := id.LogKind().Create(filepath.Join(r.dir, id.StoresIn), id.Cluster)
+func writeLog(stores string, id datadir.Identity) error {
+	logs, err := id.LogKind().Create(stores, id.Cluster)
 	if err != nil {
 		return err
 	}
 	return logs.Close()
 }
 
-// writeSnapshot makes the state the new cluster's and writes it, with a configuration of one
-// voter. The snapshot ends where the old log ended, and the indexes go on from there.
-func (r *Recovery) writeSnapshot(id datadir.Identity) (err error) {
+// writeSnapshot makes the state the new cluster's and writes it. The snapshot ends where the old
+// log ended, and the indexes go on from there.
+func (r *Recovery) writeSnapshot(stores string, id datadir.Identity) error {
 	me, _ := r.machine.Member(id.NodeID) // none, if it was added and never heard of that
 	me.ID, me.Learner, me.Dir = id.NodeID, false, id.UUID
 	if err := r.machine.Refound(id.Cluster, []system.Member{me}); err != nil {
 		return err
 	}
-	votes, err := logstore.OpenVote(filepath.Join(r.dir, id.StoresIn, datadir.VoteFile), id.Cluster)
+	return writeSnapshot(stores, id, r.machine, r.Report.Last())
+}
+
+// writeSnapshot writes a state with a configuration of one voter.
+func writeSnapshot(stores string, id datadir.Identity, m *fsm.Machine, last Place) (err error) {
+	votes, err := logstore.OpenVote(filepath.Join(stores, datadir.VoteFile), id.Cluster)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, votes.Close()) }()
-	snaps, err := logstore.OpenSnapshots(filepath.Join(r.dir, id.StoresIn, datadir.SnapshotDir), 1, nil)
+	snaps, err := logstore.OpenSnapshots(filepath.Join(stores, datadir.SnapshotDir), 1, nil)
 	if err != nil {
 		return err
 	}
@@ -120,12 +131,11 @@ func (r *Recovery) writeSnapshot(id datadir.Identity) (err error) {
 	alone := raft.Configuration{Servers: []raft.Server{{
 		Suffrage: raft.Voter, ID: raft.ServerID(id.NodeID), Address: raft.ServerAddress(id.NodeID),
 	}}}
-	last := r.Report.Last()
 	sink, err := snaps.Create(raft.SnapshotVersionMax, last.Index, last.Term, alone, last.Index, nil)
 	if err != nil {
 		return err
 	}
-	if _, err := r.machine.Snapshot().WriteTo(sink); err != nil {
+	if _, err := m.Snapshot().WriteTo(sink); err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
 	return sink.Close()

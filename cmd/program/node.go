@@ -45,6 +45,7 @@ type process struct {
 	metrics    *metrics.Registry
 	ports      listeners
 	secrets    secrets
+	backups    backups
 	serving    sync.WaitGroup
 	failed     chan error    // a listener that failed
 	stop       chan struct{} // closed by SHUTDOWN
@@ -101,6 +102,9 @@ func runNode(args []string, env environment) error {
 // changed yet.
 func (p *process) start() (err error) {
 	if err := p.secrets.open(p.cfg, p.log); err != nil {
+		return err
+	}
+	if err := p.backups.open(p.cfg); err != nil {
 		return err
 	}
 	defer func() {

@@ -21,6 +21,9 @@ import (
 	"github.com/raftkv/raftkv/server/slowlog"
 )
 
+// usersFile is where a node keeps the users that were last in force, in its data directory.
+const usersFile = "users.json"
+
 // httpBodies is how much memory the bodies of all HTTP requests may use together.
 const httpBodies = 1 << 30
 
@@ -47,20 +50,22 @@ func (p *process) openNode() (err error) {
 
 // makeServers makes the servers for Redis and HTTP clients.
 func (p *process) makeServers() {
+	p.makeBackups()
 	p.server = server.New(server.Options{
 		Face: p.face(), NodeID: p.cfg.NodeID, Settings: p.settings(), Notify: p.notify, Slowlog: slowlog.New(p.cfg.SlowlogSlower, p.cfg.SlowlogLen), Latency: &p.latency,
-		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absolute(p.cfg.DataDir), "users.json"),
+		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absolute(p.cfg.DataDir), usersFile),
 		DebugCommand: p.cfg.DebugCommand, Wrote: p.metrics.Write, Logger: p.log,
 		Process: commands.Process{
 			Version: p.ver, Commit: p.build, ConfigFile: p.cfg.ConfigFile, DataDir: absolute(p.cfg.DataDir), TLS: p.secrets.shown(p.cfg),
 			RoomFor: func(clients int64) int64 { return roomFor(clients, p.share.http, p.log) },
 			Crash:   crash, Stop: p.askToStop, LogLevel: p.level, Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
+			Backups: p.backups.source, Schedule: p.backups.schedule,
 		},
 	}, p.node, p.machine)
 	p.watch()
 	local := p.server.NewLocal()
 	p.http = httpapi.New(httpapi.Options{
-		Executor: local, Cluster: p.node, Metrics: p.metrics.Handler(),
+		Executor: local, Cluster: p.node, Backups: p.backups.source, Metrics: p.metrics.Handler(),
 		Denies: p.server.Denies, Users: p.server,
 		MaxValue: local.MaxValue, CheckID: config.CheckNodeID, CheckAddress: config.CheckDialable,
 		Secure: p.secrets.clients != nil, MaxConnections: p.share.http, MaxBodies: httpBodies, Logger: p.log,
@@ -107,6 +112,7 @@ func (p *process) watch() {
 		Bytes:        func() int64 { return p.machine.Stats().Bytes },
 		Status:       p.node.Status,
 		LastSnapshot: p.node.LastSnapshot,
+		Backups:      p.backups.figures(),
 		Version:      p.ver, Commit: p.build,
 	})
 }

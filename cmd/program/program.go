@@ -56,6 +56,8 @@ func subcommands() []subcommand {
 	return []subcommand{
 		{"run-local", runLocal},
 		{"import", runImport},
+		{"backup", runBackup},
+		{"restore", runRestore},
 		{"check", runCheck},
 		{"recover", runRecover},
 		{"migrate", runMigrate},

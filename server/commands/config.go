@@ -132,7 +132,7 @@ var parameters = allParameters(
 		{name: "client-output-buffer-limit", get: func(s caller) string { return s.Settings.Output.Load().String() }, check: checkOutputLimits},
 		size("client-query-buffer-limit", 1<<20, func(s caller) settingField { return &s.Settings.MaxQuery }),
 		{name: "cluster-enabled", get: func(s caller) string { return yesNo(s.Port().Face == session.Cluster) }},
-		{name: "dbfilename", get: func(caller) string { return "dump.rdb" }, check: protected},
+		{name: "dbfilename", get: func(caller) string { return DumpFile }, check: protected},
 		{name: "dir", get: func(s caller) string { return s.srv.DataDir }, check: protected},
 		{name: "enable-debug-command", get: func(s caller) string { return cmp.Or(s.Debug, "no") }},
 		number("latency-monitor-threshold", 0, math.MaxInt64, func(s caller) settingField { return &s.Latency.Threshold }),

@@ -196,6 +196,7 @@ func (r *report) persistence() {
 	r.field("aof_last_bgrewrite_status", "ok")
 	r.field("aof_rewrites", 0)
 	r.field("aof_last_write_status", "ok")
+	r.backups()
 }
 
 // noTime is what Redis shows for a time that it does not have.

@@ -1,46 +1,103 @@
 package commands
 
 import (
+	"cmp"
 	"context"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/session"
 )
 
-// saver is the state of SAVE and BGSAVE: one snapshot at a time.
+// DumpFile is the RDB file that SAVE and BGSAVE write into the data directory.
+const DumpFile = "dump.rdb"
+
+// saver is the state of SAVE and BGSAVE: one at a time.
 type saver struct {
 	running atomic.Bool
-	failed  atomic.Bool // the last one
+	failed  atomic.Bool  // the last one
+	at      atomic.Int64 // lastSave when the last one began; or when it ended, if it succeeded
 }
 
 func saveCommands() []command { return []command{declBgsave, declLastsave, declSave, declShutdown} }
 
 const errSaving resp.Error = "ERR Background save already in progress"
 
-// lastSave is when the last snapshot was finished, or when this node started if there was
-// none: the log has everything since then.
+// lastSave is when the last snapshot or DumpFile was finished, or when this node started if there
+// was none: the log has everything since then. Scripts copy the file as soon as this changes, so no
+// snapshot counts while the file is awaited.
 func (s caller) lastSave() int64 {
-	if at := s.srv.Cluster.LastSnapshot(); at != 0 {
+	saver := &s.srv.saver
+	snapshot, at := s.srv.Cluster.LastSnapshot(), saver.at.Load()
+	if at != 0 && (saver.running.Load() || saver.failed.Load()) {
 		return at
 	}
-	return s.Started.Unix()
+	return cmp.Or(max(snapshot, at), s.Started.Unix())
 }
 
-// save writes a snapshot. The caller has set saver.running.
-func (srv *Server) save(ctx context.Context) error {
-	defer srv.saver.running.Store(false)
+// beginSave returns false if a save is running. Otherwise save or saveFile must follow.
+func (s caller) beginSave() bool {
+	last := s.lastSave()
+	if s.srv.saver.running.Load() {
+		return false
+	}
+	s.srv.saver.at.Store(last)
+	return s.srv.saver.running.CompareAndSwap(false, true)
+}
+
+// save writes a snapshot.
+func (srv *Server) save(ctx context.Context) error { return srv.saver.end(srv.Cluster.Snapshot(ctx)) }
+
+// saveFile writes a snapshot, which may free room on the disk, and then DumpFile. That takes as long
+// as it takes, but does not hold up a node that stops.
+func (srv *Server) saveFile(sh *session.Shared) error {
+	ctx, cancel := context.WithTimeout(sh.Cut, raftTimeout)
+	defer cancel()
 	err := srv.Cluster.Snapshot(ctx)
-	srv.saver.failed.Store(err != nil)
+	if err != nil || srv.DataDir == "" {
+		return srv.saver.end(err)
+	}
+	if err := srv.Backups.Save(sh.Stopping, srv.DataDir, DumpFile, sh.Log); err != nil {
+		return srv.saver.end(&api.RefusedError{Reason: DumpFile + " was not written: " + err.Error()})
+	}
+	srv.saver.at.Store(srv.Wall().Unix())
+	return srv.saver.end(nil)
+}
+
+func (s *saver) end(err error) error {
+	s.failed.Store(err != nil)
+	s.running.Store(false)
 	return err
+}
+
+// backups is the part of INFO persistence about backups.
+func (r *report) backups() {
+	if r.srv.DataDir != "" {
+		r.field("rdb_file", filepath.Join(r.srv.DataDir, DumpFile))
+	}
+	r.field("backup_scheduled", bit(r.srv.Schedule != nil))
+	if r.srv.Schedule == nil {
+		return
+	}
+	st, status := r.srv.Schedule.Status(), "ok"
+	if st.Failing {
+		status = "err"
+	}
+	r.field("backup_in_progress", bit(st.Running))
+	r.field("backup_last_time", st.Last)
+	r.field("backup_last_status", status)
+	r.field("backup_failures", st.Failures)
 }
 
 var declBgsave = command{
 	Command: spec.Command{
 		Name: "BGSAVE", Syntax: "[SCHEDULE]", Group: spec.Server, Since: "1.0.0", Cost: "O(1)",
 		Flags:   spec.Admin | spec.NoScript | spec.NoAsyncLoading,
-		Summary: "Writes a snapshot of this node's state in the background, and then shortens its log.",
+		Summary: "Does what SAVE does, in the background.",
 	},
 	run: cmdBgsave,
 }
@@ -49,13 +106,13 @@ func cmdBgsave(s caller, args [][]byte, w *resp.Writer) error {
 	if len(args) > 2 || len(args) == 2 && !strings.EqualFold(string(args[1]), "SCHEDULE") {
 		return resp.ErrSyntax
 	}
-	srv := s.srv
-	if !srv.saver.running.CompareAndSwap(false, true) {
+	srv, shared := s.srv, s.Shared
+	if !s.beginSave() {
 		return errSaving
 	}
 	if !srv.Background(func() {
-		if err := srv.save(s.Cut); err != nil {
-			s.Log.Error("snapshot failed", "error", err)
+		if err := srv.saveFile(shared); err != nil {
+			shared.Log.Error("BGSAVE failed", "error", err)
 		}
 	}) {
 		srv.saver.running.Store(false)
@@ -69,7 +126,7 @@ var declLastsave = command{
 	Command: spec.Command{
 		Name: "LASTSAVE", Group: spec.Server, Flags: spec.Loading | spec.Stale | spec.Fast, Since: "1.0.0", Cost: "O(1)",
 		Categories: spec.CatAdmin | spec.CatDangerous, Tips: []string{"nondeterministic_output"},
-		Summary: "Returns when this node's last snapshot was finished, in Unix seconds.",
+		Summary: "Returns when this node's last snapshot or dump.rdb was finished, in Unix seconds.",
 	},
 	run: cmdLastsave,
 }
@@ -83,16 +140,16 @@ var declSave = command{
 	Command: spec.Command{
 		Name: "SAVE", Group: spec.Server, Since: "1.0.0", Cost: "O(N), where N is the size of the data",
 		Flags:   spec.Admin | spec.NoScript | spec.NoAsyncLoading | spec.NoMulti,
-		Summary: "Writes a snapshot of this node's state and shortens its log. Other clients are served meanwhile.",
+		Summary: "Writes a snapshot, shortens this node's log, and writes the backup dump.rdb into its data directory. Other clients are served meanwhile.",
 	},
 	run: cmdSave,
 }
 
 func cmdSave(s caller, _ [][]byte, w *resp.Writer) error {
-	if !s.srv.saver.running.CompareAndSwap(false, true) {
+	if !s.beginSave() {
 		return errSaving
 	}
-	return s.change(w, s.srv.save)
+	return s.change(w, func(context.Context) error { return s.srv.saveFile(s.Shared) })
 }
 
 var declShutdown = command{
@@ -142,7 +199,7 @@ func cmdShutdown(s caller, args [][]byte, _ *resp.Writer) error {
 		return errCannotStop
 	}
 	if save {
-		if !s.srv.saver.running.CompareAndSwap(false, true) {
+		if !s.beginSave() {
 			return errSaving
 		}
 		err := s.await(s.srv.save)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/server/backup"
 )
 
 // Server is the state that only commands need. The exported fields must not change once it is
@@ -52,8 +53,12 @@ func New(p Process, c Cluster) *Server {
 type Process struct {
 	// Version, Commit and ConfigFile are shown by INFO.
 	Version, Commit, ConfigFile string
-	// DataDir is shown by CONFIG GET.
+	// DataDir is shown by CONFIG GET, and SAVE writes its file there; empty: it writes none.
 	DataDir string
+	// Backups makes the RDB files; server.New fills in one that does not rest.
+	Backups *backup.Source
+	// Schedule is that of the backups; nil without one.
+	Schedule *backup.Schedule
 	// SentinelName is what SENTINEL calls the master; empty: DefaultSentinelName.
 	SentinelName string
 	// TLS is shown by CONFIG GET; nil without TLS.

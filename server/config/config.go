@@ -4,6 +4,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -57,6 +58,7 @@ type Config struct {
 	QueryLimit        Bytes         `group:"clients" name:"client-query-buffer-limit" default:"1gb" help:"Disconnect a client that sends a command longer than this."`
 	OutputLimits      string        `group:"clients" name:"client-output-buffer-limit" placeholder:"LIMITS" help:"Disconnect clients that leave more than this unread. As in Redis: the class (normal or pubsub), hard limit, soft limit, seconds above the soft limit (default: normal 0 0 0 pubsub 32mb 8mb 60)."`
 	TLS
+	Backups
 	LogLevel   string `group:"log" enum:"debug,verbose,info,warn,error" default:"info" help:"debug, verbose, info, warn or error. CONFIG SET loglevel changes it while the node runs."`
 	LogFormat  string `group:"log" enum:"text,json" default:"text" help:"text or json."`
 	ConfigFile string `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"YAML file of settings, named like the flags without the leading dashes."`
@@ -87,6 +89,8 @@ const description = "A Redis-compatible server that keeps every acknowledged wri
 	"raftkv --node-id ID runs a node. The other commands (each has --help):\n\n" +
 	"    raftkv run-local   run three nodes on this machine\n" +
 	"    raftkv import      move data in from Redis, or from its files\n" +
+	"    raftkv backup      write all data of a running cluster to a file\n" +
+	"    raftkv restore     bring such a file back, into a new cluster or a running one\n" +
 	"    raftkv check       check the data of a stopped node\n" +
 	"    raftkv recover     continue after a majority of the nodes is lost for good\n" +
 	"    raftkv migrate     convert the log of a stopped node\n" +
@@ -128,7 +132,7 @@ func Parse(args, environ []string, out io.Writer) (cfg *Config, done bool, err e
 	if !given(ctx, "leader-wait") {
 		cfg.LeaderWait = leaderWaits[cfg.Network]
 	}
-	if err := cfg.check(); err != nil {
+	if err := cmp.Or(cfg.check(), cfg.checkBackups(ctx)); err != nil {
 		return nil, false, src.place(err)
 	}
 	return cfg, false, nil
@@ -160,6 +164,7 @@ func Options(name, description string, out io.Writer) []kong.Option {
 			{Key: "addresses", Title: "Addresses:"},
 			{Key: "clients", Title: "Clients:"},
 			{Key: "tls", Title: "TLS, and who may join:"},
+			{Key: "backups", Title: "Backups:"},
 			{Key: "log", Title: "Log:"},
 			{Key: "other", Title: "Other:"},
 		}))
@@ -210,7 +215,7 @@ func (c *Config) check() error {
 		return Usagef("--node-id: %v", err)
 	}
 	if c.DataDir == "" {
-		c.DataDir = filepath.Join("data", c.NodeID)
+		c.DataDir = defaultDataDir(c.NodeID)
 	}
 	if err := checkLogStore(&c.LogStore); err != nil {
 		return err
@@ -232,6 +237,8 @@ func (c *Config) check() error {
 	}
 	return c.checkJoin()
 }
+
+func defaultDataDir(nodeID string) string { return filepath.Join("data", nodeID) }
 
 // longestSentinelName is in bytes.
 const longestSentinelName = 128

@@ -37,6 +37,7 @@ func TestDefaults(t *testing.T) {
 		Network: "lan", FollowerMode: "redirect", SentinelName: "mymaster", DebugCommand: "no", LeaderWait: 3 * time.Second, ProtectedMode: "yes", MaxClients: 10000, TCPKeepAlive: 300, MaxBulk: 512 << 20, Policy: "noeviction", QueryLimit: 1 << 30,
 		SlowlogSlower: 10000, SlowlogLen: 128, DiskReserve: 64 << 20, AuditInterval: time.Hour,
 		LogLevel: "info", LogFormat: "text", TLS: TLS{TLSAuthClients: "yes", InsecureRaft: "no"},
+		Backups: Backups{BackupEvery: time.Hour, BackupKeep: 24},
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)

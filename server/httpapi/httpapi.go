@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/backup"
 )
 
 // Executor runs one command for a user and returns its reply. It is safe for concurrent use.
@@ -43,6 +44,7 @@ type Cluster interface {
 type Options struct {
 	Executor Executor
 	Cluster  Cluster
+	Backups  *backup.Source
 	// Metrics answers GET /metrics.
 	Metrics http.Handler
 	// Denies reports whether protected mode refuses a client with that address, host:port.

@@ -25,7 +25,7 @@ type Connections struct {
 // Database is the content of one database.
 type Database struct{ Keys, Expires int }
 
-// Source is asked when /metrics is read. Every function is required and may be
+// Source is asked when /metrics is read. Every function but Backups is required, and may be
 // called from any goroutine.
 type Source struct {
 	Connections func() Connections
@@ -41,6 +41,8 @@ type Source struct {
 	Status func(ctx context.Context) api.Status
 	// LastSnapshot is when the last snapshot was finished, in Unix seconds; 0 means never.
 	LastSnapshot func() int64
+	// Backups tells how the scheduled backups fare; see backup.Status. It is nil without a schedule.
+	Backups func() (last, failures int64)
 	// Version and Commit are the program's.
 	Version, Commit string
 }
@@ -115,6 +117,8 @@ var (
 	descLast      = desc("raft_last_log_index", "Last index of this node's log.")
 	descSnapIndex = desc("raft_snapshot_index", "Log index of the last snapshot.")
 	descSnapTime  = desc("raft_last_snapshot_timestamp_seconds", "When the last snapshot was finished; 0 means never.")
+	descBackup    = desc("backup_last_success_timestamp_seconds", "When the newest scheduled backup began; 0 means that there is none. Only with --backup-to.")
+	descBackupBad = desc("backup_failures_total", "Tries of a scheduled backup that have failed on this node since the start.")
 	descDiverged  = desc("raft_diverged", "1 if an audit found that this node's state differs, until the node is rebuilt.")
 	descAuditTime = desc("raft_last_audit_timestamp_seconds", "When the last audit that this node knows of ended; 0 means never.")
 	descAuditBad  = desc("raft_audit_differing_nodes", "Nodes that differed in the last audit, or whose state it could not decide on.")
@@ -145,6 +149,11 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 	gauge(descBytes, float64(c.src.Bytes()))
 	gauge(descSnapTime, float64(c.src.LastSnapshot()))
+	if c.src.Backups != nil {
+		last, failures := c.src.Backups()
+		gauge(descBackup, float64(last))
+		counter(descBackupBad, failures)
+	}
 	c.collectRaft(gauge)
 }
 

@@ -59,15 +59,15 @@ func (u *Users) Keep(t *Table) {
 	if u.file == "" || t.raw.Equal(u.kept) {
 		return
 	}
-	if err := write(u.file, t.raw); err != nil {
+	if err := Write(u.file, t.raw); err != nil {
 		u.logger.Warn("cannot save the users to a file beside the log; the log still has them", "error", err)
 		return
 	}
 	u.kept = t.raw
 }
 
-// write replaces the file, all or nothing.
-func write(path string, u *system.Users) error {
+// Write replaces the file, all or nothing.
+func Write(path string, u *system.Users) error {
 	out := usersJSON{Revision: u.At()}
 	if u != nil {
 		for _, one := range u.List {

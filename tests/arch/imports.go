@@ -65,7 +65,7 @@ var rooms = []room{
 	{"cluster/transport", nil},
 	{"cluster/waiting", []string{"cluster/api", "fsm"}},
 	{"server", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/*"}},
-	{"server/commands", []string{"cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/acl", "server/pubsub", "server/latency", "server/session", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users"}}, // glob: patterns of CONFIG GET and COMMAND LIST
+	{"server/commands", []string{"cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/acl", "server/backup", "server/pubsub", "server/latency", "server/session", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users"}}, // glob: patterns of CONFIG GET and COMMAND LIST
 	{"server/session", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/acl", "server/eviction", "server/guard", "server/latency", "server/notify", "server/pubsub", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users"}},
 	{"server/eviction", []string{"cluster/api", "fsm", "fsm/system", "server/settings"}}, // the Machine shows the keys
 	{"server/pubsub", []string{"fsm/glob", "resp"}},
@@ -74,9 +74,12 @@ var rooms = []room{
 	{"server/users", []string{"fsm/system", "resp/spec", "server/acl"}},
 	{"server/acl", []string{"resp/spec", "fsm/rights"}},
 	{"server/textfile", nil},
+	{"server/backup", []string{"cluster/api", "fsm", "resp", "server/backup/store"}},
+	{"server/backup/store", nil},
+	{"server/httpapi", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/backup", "server/textfile"}},
 	{"server/config", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/settings", "server/textfile"}},
 	{"server/*", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/textfile"}}, // files of users are read in one way
-	{"cmd/program", []string{"server/**", "cluster/**", "fsm", "cmd/**"}},
+	{"cmd/program", []string{"server/**", "cluster/**", "fsm", "fsm/system", "cmd/**"}},
 	{"cmd/importer/survey", []string{"cmd/remote", "cmd/progress", "cmd/server/docs", "fsm", "fsm/system", "resp", "server", "server/config", "server/settings"}},
 	{"cmd/importer/translate", []string{"fsm", "resp/spec"}},
 	{"cmd/importer", []string{"cmd/aof", "cmd/importer/translate", "cmd/progress", "cmd/remote", "fsm", "fsm/commands", "fsm/entry", "fsm/rdb", "fsm/system", "fsm/work", "resp"}},
@@ -115,6 +118,8 @@ var owners = []struct {
 	{"github.com/alecthomas/kong", []string{"server/config"}},
 	{"github.com/goccy/go-yaml", []string{"server/config"}},
 	{"github.com/KimMachineGun/automemlimit", []string{"cmd/program"}},
+	{"github.com/minio/minio-go", []string{"server/backup/store"}},
+	{"github.com/johannesboyne/gofakes3", []string{"tests/s3"}},
 	{"github.com/prometheus", []string{"server/metrics"}},
 	{"github.com/redis/go-redis", []string{"tests/**"}},
 	{"github.com/redis/rueidis", []string{"tests/cluster"}}, // which keeps what it reads

@@ -49,7 +49,9 @@ type Options struct {
 	// RightClocks leaves all clocks right at the start. A leader whose clock is off hands over.
 	RightClocks bool
 	Planted     string // bugs to switch on in the nodes, as RAFTKV_FAULT has them
-	Out         io.Writer
+	// Backups is the pause between two backups; with 0 there are none.
+	Backups time.Duration
+	Out     io.Writer
 }
 
 // Result is the result of a run.
@@ -75,6 +77,7 @@ type run struct {
 	now        string           // guarded by mu; the current step
 	back       []unavailability // guarded by mu
 	skipped    int              // guarded by mu; faults that could not be made
+	backups    backupCount      // guarded by mu
 	log        strings.Builder  // guarded by mu
 }
 
@@ -196,6 +199,7 @@ func (r *run) work(ctx context.Context) error {
 		Seed: r.opts.Seed, Places: r.env.Places, Workloads: r.opts.Workloads, Each: 2, Pace: time.Duration(r.opts.Nodes) * 14 * time.Millisecond,
 	})
 	defer crew.Stop()
+	defer r.keepBackingUp()()
 	r.awaitService(nemesis.Step{Kinds: []string{"start"}})
 	for ctx.Err() == nil {
 		if !r.step(ctx, schedule.Next()) {

@@ -187,8 +187,9 @@ func (r *run) judge() (*Result, error) {
 	for text, times := range r.rec.Strange() {
 		r.violate("%d times an error reply that no fault explains: %s", times, text)
 	}
+	backups := r.judgeBackups()
 	res := &Result{Violations: r.violations}
-	res.Summary = check.TimelineText(h, h.Faults()) + "\n" + report.Summary() + "\n" + audit.String() + "\n" + r.faultSummary()
+	res.Summary = check.TimelineText(h, h.Faults()) + "\n" + report.Summary() + "\n" + audit.String() + "\n" + r.faultSummary() + backups
 	var errs []error
 	keep := func(file string, err error) {
 		res.Files = append(res.Files, file)

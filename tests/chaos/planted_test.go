@@ -36,6 +36,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 		{bug: "double-element", faults: []string{"transfer"}},
 		{"no-fence", []string{"deafen-follower"}, check.Appends, "PHANTOM: append"},
 		{"ignore-bound", []string{"deafen-follower"}, check.Levels, "beyond its bound"},
+		{"stale-backup", []string{"deafen-follower"}, check.Levels, "stale"},
 	} {
 		t.Run(tt.bug, func(t *testing.T) {
 			const tries = 3
@@ -47,6 +48,9 @@ func TestPlantedBugsAreFound(t *testing.T) {
 				}
 				if tt.only != "" {
 					opts.Workloads, opts.Duration, opts.RightClocks = []check.Workload{tt.only}, 4*time.Second, true
+				}
+				if tt.bug == "stale-backup" {
+					opts.Backups = 100 * time.Millisecond
 				}
 				if found, summary := plantedRun(t, opts); found != "" && strings.Contains(summary, tt.finding) {
 					t.Logf("found with seed %d, %.0f s after the start: %s", seed, time.Since(start).Seconds(), found)

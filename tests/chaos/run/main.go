@@ -57,6 +57,7 @@ func parse() (*settings, error) {
 	flag.StringVar(&faults, "faults", "", "comma-separated, some of "+strings.Join(nemesis.Names(), ",")+"; all if empty")
 	flag.StringVar(&s.Dir, "dir", "", "new directory for data, logs and results; a temporary one if empty")
 	flag.StringVar(&s.Planted, "plant", "", "bugs to plant in the nodes: a value for RAFTKV_FAULT, see package cluster/faults")
+	flag.DurationVar(&s.Backups, "backups", 3*time.Second, "pause between two backups, each of which is restored and checked; 0 for none")
 	flag.BoolVar(&s.Short, "short", false, "make the single faults short")
 	flag.BoolVar(&s.keep, "keep", false, "keep all files, even if nothing is wrong")
 	flag.Parse()

@@ -34,12 +34,14 @@ type Recorder struct {
 	tallies map[check.Workload]Tally  // guarded by mu
 	strange map[string]int            // guarded by mu; error replies that no fault explains
 	keys    map[string]check.Workload // guarded by mu
+	used    map[string]int64          // guarded by mu; when each key's last operation returned
 }
 
 // NewRecorder returns a recorder into a history.
 func NewRecorder(h *check.History) *Recorder {
 	return &Recorder{
 		History: h, tallies: map[check.Workload]Tally{}, strange: map[string]int{}, keys: map[string]check.Workload{},
+		used: map[string]int64{},
 	}
 }
 
@@ -58,7 +60,7 @@ func (r *Recorder) record(op check.Op) {
 	}
 	r.tallies[op.Workload] = t
 	for _, key := range op.Stored() {
-		r.keys[key] = op.Workload
+		r.keys[key], r.used[key] = op.Workload, max(r.used[key], op.Return)
 	}
 }
 

@@ -1,0 +1,78 @@
+package commands
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/backup"
+)
+
+var declRaftBackup = command{
+	Command: spec.Command{
+		Name: "RAFT.BACKUP", Syntax: "[FOR target] [DROP-FIELD-EXPIRY]", Group: spec.RaftGroup, Since: "7.2.0",
+		Flags: spec.Admin | spec.NoScript | spec.NoAsyncLoading | spec.NoMulti, Cost: "O(N), where N is the size of the data",
+		Summary: "Sends a line about a backup and then the file, and closes the connection. It is for raftkv backup.",
+	},
+	run: forAll(cmdRaftBackup),
+}
+
+const errBackupConnection resp.Error = "ERR a backup needs a connection of Redis's protocol; over HTTP, use GET /backup"
+
+// cmdRaftBackup needs the right to SYNC too: rules that keep a user from all keys name that
+// command. The file needs no frame, because it ends with its checksum.
+func cmdRaftBackup(s caller, args [][]byte, _ *resp.Writer) error {
+	o, err := backupOptions(args[1:])
+	if err != nil {
+		return err
+	}
+	if s.ID() == 0 {
+		return errBackupConnection
+	}
+	user := s.Account().Name
+	if err := s.Permits(user, [][]byte{[]byte("SYNC")}); err != nil {
+		return err
+	}
+	o.Users = s.Permits(user, [][]byte{[]byte("ACL"), []byte("LIST")}) == nil
+	return s.Download(func(ctx context.Context, w io.Writer) error {
+		b, err := s.srv.Backups.Take(ctx, o)
+		if errors.Is(err, fsm.ErrFieldExpiry) {
+			return resp.Error("FIELDEXPIRY " + err.Error())
+		}
+		if err != nil {
+			return err
+		}
+		defer b.Release()
+		line, err := json.Marshal(b.Summary)
+		if err != nil {
+			return err
+		}
+		if _, err := fmt.Fprintf(w, "+%s\r\n", line); err != nil {
+			return err
+		}
+		return b.Write(ctx, w, s.Log.With("client", s.Addr(), "user", user))
+	})
+}
+
+func backupOptions(args [][]byte) (o backup.Options, err error) {
+	const longestTarget = 64
+	for i := 0; i < len(args); i++ {
+		switch word := spec.Upper(args[i]); {
+		case word == "DROP-FIELD-EXPIRY":
+			o.DropFieldExpiry = true
+		case word == "FOR" && i+1 < len(args):
+			i++
+			if o.For, err = fsm.ParseRDBTarget(string(args[i][:min(len(args[i]), longestTarget)])); err != nil {
+				return o, resp.Error("ERR " + err.Error())
+			}
+		default:
+			return o, resp.ErrSyntax
+		}
+	}
+	return o, nil
+}

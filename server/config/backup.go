@@ -1,0 +1,137 @@
+package config
+
+import (
+	"cmp"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/alecthomas/kong"
+)
+
+// Backups are a node's settings for backups on a schedule.
+type Backups struct {
+	BackupTo    string        `group:"backups" placeholder:"PLACE" type:"plain" help:"Make backups on a schedule, into this directory or to s3://BUCKET/PATH. Nodes that share the place make one backup for each period together."`
+	BackupEvery time.Duration `group:"backups" default:"1h" help:"The period of those backups. Periods go by the clock: 1h begins at each full hour, 24h at midnight UTC."`
+	BackupKeep  int           `group:"backups" default:"24" help:"How many of those backups are kept; 0 means all."`
+	S3
+}
+
+// S3 says where s3:// is.
+type S3 struct {
+	S3Endpoint string `group:"backups" name:"s3-endpoint" placeholder:"URL" help:"The server of s3://, as https://HOST[:PORT] (default: AWS_ENDPOINT_URL). The keys are taken from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from AWS's credentials file."`
+}
+
+// checkPlace refuses what is neither a path nor s3://, and an endpoint that would not be used.
+func (s S3) checkPlace(what, place string) error {
+	switch scheme, _, isURL := strings.Cut(place, "://"); {
+	case isURL && scheme != "s3":
+		return Usagef("%s must be a path or s3://BUCKET/PATH, not %.20s://", what, scheme)
+	case !isURL && s.S3Endpoint != "":
+		return Usagef("--s3-endpoint is only used if %s is s3://BUCKET/PATH", what)
+	}
+	return nil
+}
+
+func (b *Backups) checkBackups(ctx *kong.Context) error {
+	switch {
+	case b.BackupTo == "" && (given(ctx, "backup-every") || given(ctx, "backup-keep")):
+		return Usagef("--backup-every and --backup-keep need --backup-to, which says where the backups go")
+	case b.BackupEvery < time.Second || b.BackupEvery%time.Second != 0:
+		return Usagef("--backup-every must be whole seconds, and at least 1s, not %s", b.BackupEvery)
+	case b.BackupKeep < 0:
+		return Usagef("--backup-keep must be 0 (all) or more, not %d", b.BackupKeep)
+	}
+	return b.checkPlace("--backup-to", b.BackupTo)
+}
+
+// Backup is the configuration of raftkv backup.
+type Backup struct {
+	File string `arg:"" type:"plain" help:"The file to write, s3://BUCKET/NAME, or - for standard output."`
+	Remote
+	For             string `group:"backups" placeholder:"TARGET" help:"The server that must be able to load the file, such as redis-7.0, redis-8, valkey-8 or valkey-9 (default: Redis 7.0, or 7.4 if fields of hashes expire)."`
+	DropFieldExpiry bool   `group:"backups" help:"If that server cannot hold the expiry times of fields, write the file all the same. Those fields then stay for ever."`
+	S3
+	Help bool `group:"other" short:"h" help:"Print this help."`
+}
+
+const backupDescription = "Writes all data of a running cluster to an RDB file, with every write that was acknowledged before. " +
+	"The file is checked while it is written, and replaces an older one only when it is whole. See raftkv help backup."
+
+// ParseBackup reads the arguments of raftkv backup. It returns what ParseLocal does.
+func ParseBackup(args []string, out io.Writer) (b *Backup, done bool, err error) {
+	b = &Backup{}
+	done, err = parseOffline(b, offline{name: "raftkv backup", description: backupDescription, out: out}, args)
+	switch {
+	case err != nil || done:
+	case b.DropFieldExpiry && b.For == "":
+		err = Usagef("--drop-field-expiry needs --for: without a target, the file holds the expiry times")
+	default:
+		err = b.checkFile(b.File)
+	}
+	return b, done, err
+}
+
+func (s S3) checkFile(file string) error {
+	if file == "" {
+		return Usagef("the name of the file is empty")
+	}
+	return s.checkPlace("the file", file)
+}
+
+// Restore is the configuration of raftkv restore.
+type Restore struct {
+	File    string `arg:"" type:"plain" help:"The RDB file, s3://BUCKET/NAME, or - for standard input."`
+	NodeID  string `group:"node" placeholder:"ID" help:"Restore into a new cluster, whose first node has this name."`
+	DataDir string `group:"node" placeholder:"DIR" type:"plain" help:"Data directory of that node. It must hold no data (default: ./data/NODE-ID)."`
+	Node    string `group:"addresses" placeholder:"URL" type:"plain" help:"Restore into the running cluster of this node: HOST:PORT, redis://USER:PASSWORD@HOST:PORT, or rediss:// for TLS. The password may also be in REDISCLI_AUTH."`
+	ClientTLS
+
+	Flush     bool   `group:"backups" help:"With --node: remove the cluster's keys and functions first."`
+	Replace   bool   `group:"backups" help:"With --node: replace keys that exist. Otherwise they are kept, and counted."`
+	DB        *int   `group:"backups" name:"db" placeholder:"N" help:"Take only this database. --flush then empties only this one."`
+	Prefix    string `group:"backups" type:"plain" placeholder:"TEXT" help:"Take only keys that begin with this. --flush then removes only those."`
+	DryRun    bool   `group:"backups" help:"Change nothing: check the file, and name all that could not be taken. It needs no cluster."`
+	AllowLoss bool   `group:"backups" help:"With --node-id: make the cluster even if something cannot be taken, such as a module's keys."`
+	S3
+	Help bool `group:"other" short:"h" help:"Print this help."`
+}
+
+const restoreDescription = "Brings back a backup, or any RDB file of Redis or Valkey. With --node-id it makes the data directory of a new cluster's first node, " +
+	"with users and settings. With --node it writes keys and functions into a running cluster. See raftkv help backup."
+
+// ParseRestore reads the arguments of raftkv restore. It returns what ParseLocal does.
+func ParseRestore(args []string, out io.Writer) (r *Restore, done bool, err error) {
+	r = &Restore{}
+	done, err = parseOffline(r, offline{name: "raftkv restore", description: restoreDescription, out: out}, args)
+	if err == nil && !done {
+		err = cmp.Or(r.checkFile(r.File), r.check())
+	}
+	return r, done, err
+}
+
+func (r *Restore) check() error {
+	switch {
+	case r.Node != "" && (r.NodeID != "" || r.DataDir != ""):
+		return Usagef("--node is for a running cluster, --node-id and --data-dir are for a new one: choose one way")
+	case r.DB != nil && (*r.DB < 0 || *r.DB > 15):
+		return Usagef("--db must be between 0 and 15, not %d", *r.DB)
+	case r.AllowLoss && r.NodeID == "":
+		return Usagef("--allow-loss needs --node-id: a running cluster always gets what can be taken")
+	case r.Node != "":
+		return nil
+	case r.Flush || r.Replace:
+		return Usagef("--flush and --replace need --node: they are about the keys of a running cluster")
+	case r.DryRun && r.NodeID == "":
+		return nil
+	case r.NodeID == "":
+		return Usagef("say where to restore to: --node-id ID --data-dir DIR for a new cluster, or --node HOST:PORT for a running one")
+	case r.ClientTLS != ClientTLS{}:
+		return Usagef("--cacert, --cert and --key need --node")
+	}
+	if err := CheckNodeID(r.NodeID); err != nil {
+		return Usagef("--node-id: %v", err)
+	}
+	r.DataDir = cmp.Or(r.DataDir, defaultDataDir(r.NodeID))
+	return nil
+}

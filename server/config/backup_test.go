@@ -1,0 +1,42 @@
+package config
+
+import (
+	"errors"
+	"strings"
+	"testing"
+)
+
+func TestMistakesAboutBackups(t *testing.T) {
+	for line, want := range map[string]string{
+		"node --backup-keep 3":                           "need --backup-to",
+		"node --backup-to d --backup-every 1500ms":       "whole seconds",
+		"node --backup-to d --backup-every 0s":           "at least 1s",
+		"node --backup-to d --backup-keep -1":            "0 (all) or more",
+		"node --backup-to gs://b":                        "a path or s3://",
+		"node --backup-to d --s3-endpoint http://x.test": "only used if",
+		"backup":                                         "file",
+		"backup redis://me:secret@127.0.0.1":             "not redis://",
+		"backup f --drop-field-expiry":                   "needs --for",
+		"restore f":                                      "say where",
+		"restore f --data-dir d":                         "say where",
+		"restore f --node-id a --node 127.0.0.1:1":       "choose one way",
+		"restore f --node-id a --flush":                  "need --node",
+		"restore f --node-id a --cacert c":               "need --node",
+		"restore f --node-id a/b":                        "cannot name a node",
+		"restore f --node 127.0.0.1:1 --allow-loss":      "needs --node-id",
+		"restore f --node 127.0.0.1:1 --replace --db 16": "between 0 and 15",
+	} {
+		var err error
+		switch words := strings.Fields(line); words[0] {
+		case "node":
+			_, _, err = Parse(append(words[1:], "--node-id", "a"), nil, nil)
+		case "backup":
+			_, _, err = ParseBackup(words[1:], nil)
+		default:
+			_, _, err = ParseRestore(words[1:], nil)
+		}
+		if !errors.Is(err, ErrUsage) || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%s: %v; want %q", line, err, want)
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package httpapi
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/server/backup"
+)
+
+// backup answers with an RDB file. Its length is not known before, so it comes in chunks; after a
+// failure the last chunk is missing, and the client knows.
+func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
+	o, err := backupOptions(r.URL.RawQuery)
+	if err != nil {
+		writeError(w, http.StatusBadRequest, err.Error())
+		return
+	}
+	o.Users = s.Users.Permits(userOf(r), "ACL", "LIST") == nil
+	b, err := s.Backups.Take(r.Context(), o)
+	if err != nil {
+		s.refuseBackup(w, err)
+		return
+	}
+	defer b.Release()
+	h := w.Header()
+	h.Set("Content-Type", "application/octet-stream")
+	h.Set("Content-Disposition", fmt.Sprintf(`attachment; filename="raftkv-%d.rdb"`, b.Index))
+	h.Set("Cache-Control", "no-store")
+	h.Set("Backup-Index", strconv.FormatUint(b.Index, 10))
+	h.Set("Backup-Time", b.Time.Format(time.RFC3339Nano))
+	h.Set("Backup-Keys", strconv.Itoa(b.Keys))
+	if b.UsersWithheld {
+		h.Set("Backup-Users", "withheld")
+	}
+	if b.Dropped != "" {
+		h.Set("Backup-Dropped", strconv.QuoteToASCII(b.Dropped))
+	}
+	if b.Write(r.Context(), &download{w: w}, s.Logger.With("client", r.RemoteAddr, "user", userOf(r))) != nil {
+		panic(http.ErrAbortHandler) // which is how a handler breaks its response off
+	}
+}
+
+func backupOptions(query string) (o backup.Options, err error) {
+	values, err := url.ParseQuery(query)
+	for name, given := range values {
+		switch {
+		case err != nil:
+		case len(given) > 1:
+			err = fmt.Errorf("%q is given twice", name)
+		case name == "for":
+			o.For, err = fsm.ParseRDBTarget(given[0])
+		case name == "drop-field-expiry":
+			if o.DropFieldExpiry, err = strconv.ParseBool(given[0]); err != nil {
+				err = errors.New("drop-field-expiry must be true or false")
+			}
+		default:
+			err = fmt.Errorf("%q is not known: the parameters are for and drop-field-expiry", name)
+		}
+	}
+	return o, err
+}
+
+func (s *Server) refuseBackup(w http.ResponseWriter, err error) {
+	switch {
+	case errors.Is(err, fsm.ErrFieldExpiry):
+		writeError(w, http.StatusConflict, err.Error()+"; with drop-field-expiry=true these fields stay for ever")
+	case errors.Is(err, backup.ErrBusy):
+		noLeader(w, err.Error())
+	case isMoved(err):
+		noLeader(w, "this node answers no reads now; ask another one")
+	default:
+		s.refuse(w, err)
+	}
+}
+
+// download gives a client writeTimeout for each muchData. The deadline for reading stays as it is:
+// its end would cancel the request.
+type download struct {
+	w    http.ResponseWriter
+	sent int
+}
+
+func (d *download) Write(b []byte) (int, error) {
+	if d.sent += len(b); d.sent >= muchData {
+		d.sent = 0
+		_ = http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(writeTimeout)) // our connections all support it
+	}
+	return d.w.Write(b)
+}

@@ -1,0 +1,54 @@
+//go:build linux
+
+package fleet
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// restoredPorts is how far the ports of a restored node lie above those of the node on its host.
+const restoredPorts = 200
+
+// Run runs a subcommand on the node's host, and kills it after a time.
+func (n *Node) Run(limit time.Duration, args ...string) error {
+	var out bytes.Buffer
+	cmd := exec.Command(n.opts.Binary, args...)
+	cmd.Stdout, cmd.Stderr, cmd.Env = &out, &out, proc.Environ()
+	if err := n.Side.Start(cmd); err != nil {
+		return err
+	}
+	defer time.AfterFunc(limit, func() { cmd.Process.Kill() }).Stop()
+	if err := cmd.Wait(); err != nil {
+		return fmt.Errorf("raftkv %s: %w: %s", args[0], err, out.Bytes())
+	}
+	return nil
+}
+
+// Restored makes a cluster of one node from a backup, on this node's host, and waits until it
+// serves. There can be one at a time.
+func (n *Node) Restored(file string, limit time.Duration) (*Node, error) {
+	opts := n.opts
+	opts.Env = nil // the planted bugs are those of the run's cluster
+	restored := &Node{
+		Name: "restored", Index: n.Index, Side: n.Side, opts: opts, id: "restored", dir: file + ".data", ports: restoredPorts,
+		log: filepath.Join(opts.Dir, "restored.log"),
+	}
+	if err := n.Run(limit, "restore", file, "--node-id", restored.id, "--data-dir", restored.dir); err != nil {
+		return nil, err
+	}
+	err := restored.Start()
+	if err == nil {
+		err = proc.Poll(limit, restored.Ready)
+	}
+	if err != nil {
+		return nil, errors.Join(err, restored.End())
+	}
+	return restored, nil
+}
