@@ -124,4 +124,7 @@ func (s *survey) lookAtUsers(n *node) {
 		s.add(toDo, "Users do not move by themselves: %s. Run each line of the server's ACL LIST in RaftKV, with ACL SETUSER "+
 			"in place of its first word. The passwords come along as hashes.", list(names))
 	}
+	if len(names) > 0 && n.info["valkey_version"] >= "9.1" {
+		s.add(toDo, "Leave the word alldbs out of those lines. RaftKV cannot keep a user to some databases.")
+	}
 }

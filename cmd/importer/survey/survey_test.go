@@ -86,6 +86,14 @@ func TestRestrictedUsers(t *testing.T) {
 	check(t, as("none"), 1, "neither be a replica", "SCAN is refused")
 }
 
+func TestUsersOfValkey9(t *testing.T) {
+	s := realredis.Valkey9.Listen(t)
+	if rules := do(t, s, "ACL SETUSER app on", "ACL LIST"); !strings.Contains(rules, " alldbs ") {
+		t.Fatal(rules)
+	}
+	check(t, at(s), 0, "Valkey 9.1.0", "Leave the word alldbs out")
+}
+
 func TestRenamedCommands(t *testing.T) {
 	s := realredis.Redis6.Listen(t, "--rename-command", "PSYNC", "hidden1", "--rename-command", "CONFIG", "hidden2")
 	check(t, at(s), 0, "may not be a replica", "CONFIG SET is refused", "CONFIG GET is refused", "!hidden")
