@@ -45,6 +45,11 @@ func Append(dst [][][]byte, args [][]byte, now int64) ([][][]byte, error) {
 	if reason != "" {
 		return dst, refuse(args, reason)
 	}
+	for _, c := range more[len(dst):] {
+		if _, err := declared.Lookup(c); err != nil {
+			return dst, refuse(args, malformed)
+		}
+	}
 	return more, nil
 }
 

@@ -54,7 +54,7 @@ var refused = [][2]string{
 	{"ZINTERSTORE k 1 a AGGREGATE COUNT", "k"}, {"GEOSEARCHSTORE k s BYPOLYGON 3 0 0 0 5 5 0", "k"}, {"EVAL math.random() 1 k", "k"},
 	{"TRIMSLOTS RANGES 1 0 5", ""}, {"SFLUSH 0 5", ""}, {"CLUSTER FLUSHSLOT 5", ""}, {"RAFT.FENCE SET k v", "k"},
 	{"SET k v NEWER", "k"}, {"SET k", "k"}, {"EXPIRE k 9223372036854775807", "k"}, {"MSETEX 2 a b", ""}, {"MSETEX 1 k v EX", "k"},
-	{"HSETEX k FIELDS 2 f v", "k"}, {"XDELEX k IDS 2 1-1", "k"},
+	{"HSETEX k FIELDS 2 f v", "k"}, {"XDELEX k IDS 2 1-1", "k"}, {"GEOSEARCHSTORE k s x", "k"},
 }
 
 func TestRefusalsNameCommandAndKey(t *testing.T) {
