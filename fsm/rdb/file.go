@@ -38,6 +38,7 @@ const (
 func NewFile(out io.Writer, t Target, timedHashes bool) *File {
 	f := &File{out: out, target: t}
 	f.w = writer{b: appendHeader(nil, t.version(timedHashes)), file: f}
+	f.w.lzf.begin(lzfHashes) // the largest table needs no search, which pays for many strings
 	return f
 }
 

@@ -17,10 +17,9 @@ const (
 	lzfMost = lzfLength / 3
 )
 
-func lzfHash(b []byte) uint32 {
-	v := uint32(b[0])<<16 | uint32(b[1])<<8 | uint32(b[2])
-	return (v>>(24-lzfHashBits) - v*5) & (lzfHashes - 1)
-}
+func lzfHash(b []byte) uint32 { return lzfHashOf(uint32(b[0])<<16 | uint32(b[1])<<8 | uint32(b[2])) }
+
+func lzfHashOf(v uint32) uint32 { return (v>>(24-lzfHashBits) - v*5) & (lzfHashes - 1) }
 
 // compressor compresses strings one after the other. The zero value is ready for use.
 type compressor struct {
@@ -75,6 +74,20 @@ func (c *compressor) see(hash uint32, at int) (from int) {
 	return from
 }
 
+// match returns the first position from at on whose three bytes were seen within reach, and where
+// that was. If there is none, from is 0.
+func (c *compressor) match(in []byte, at int) (_, from int) {
+	v := uint32(in[at])<<8 | uint32(in[at+1])
+	for ; at < len(in)-2; at++ {
+		v = v<<8&0xffffff | uint32(in[at+2])
+		from = c.see(lzfHashOf(v), at)
+		if from >= 1 && at-from <= lzfDistance && in[from] == in[at] && in[from+1] == in[at+1] && in[from+2] == in[at+2] {
+			return at, from
+		}
+	}
+	return at, 0
+}
+
 // compress returns the compressed form, or nil if it would not save at least four bytes.
 // The result is valid until the next call.
 func (c *compressor) compress(in []byte) []byte {
@@ -87,13 +100,12 @@ func (c *compressor) compress(in []byte) []byte {
 	p := packing{in: in, out: append(c.out[:0], 0)}
 	defer func() { c.out = p.out }()
 	for p.at < len(in)-2 {
-		from := c.see(lzfHash(in[p.at:]), p.at)
-		if from < 1 || p.at-from > lzfDistance || in[from] != in[p.at] || in[from+1] != in[p.at+1] || in[from+2] != in[p.at+2] {
-			if len(p.out) >= room {
-				return nil
-			}
-			p.literal()
-			continue
+		at, from := c.match(in, p.at)
+		if at > p.at && !p.literals(at, room) {
+			return nil
+		}
+		if from == 0 {
+			break
 		}
 		if !p.reference(from, room) {
 			return nil
@@ -108,9 +120,7 @@ func (c *compressor) compress(in []byte) []byte {
 	if len(p.out)+3 > room {
 		return nil
 	}
-	for p.at < len(in) {
-		p.literal()
-	}
+	p.copyUpTo(len(in))
 	p.endRun()
 	return p.out
 }
@@ -122,12 +132,24 @@ type packing struct {
 	at, run int
 }
 
-func (p *packing) literal() {
-	p.out = append(p.out, p.in[p.at])
-	p.run, p.at = p.run+1, p.at+1
-	if p.run == lzfLiteral {
-		p.endRun()
-		p.out = append(p.out, 0)
+// literals writes the bytes up to end as they are. It returns false if there is no room.
+func (p *packing) literals(end, room int) bool {
+	before := end - p.at - 1 // the last one
+	if len(p.out)+before+(p.run+before)/lzfLiteral >= room {
+		return false
+	}
+	p.copyUpTo(end)
+	return true
+}
+
+func (p *packing) copyUpTo(end int) {
+	for p.at < end {
+		n := min(end-p.at, lzfLiteral-p.run)
+		p.out = append(p.out, p.in[p.at:p.at+n]...)
+		if p.run, p.at = p.run+n, p.at+n; p.run == lzfLiteral {
+			p.endRun()
+			p.out = append(p.out, 0)
+		}
 	}
 }
 
