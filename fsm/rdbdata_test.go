@@ -137,6 +137,25 @@ func (s *store) generate(db int) {
 	s.do("XGROUP", "CREATE", "never filled", "g", "$", "MKSTREAM")
 	s.generateStream("emptied", 5, func(int) []string { return []string{"f", "v"} })
 	s.do("XTRIM", "emptied", "MAXLEN", 0)
+	s.generateOddStreams()
+}
+
+// generateOddStreams makes what a server keeps although it looks like damage.
+func (s *store) generateOddStreams() {
+	for _, key := range []string{"dead node", "set back", "odd group"} {
+		for i := range 3 {
+			s.do("XADD", key, i+1, "f", "v")
+		}
+		s.do("XDEL", key, 3)
+	}
+	s.do("XTRIM", "dead node", "MINID", 3)
+	if s.try("XSETID", "set back", 2)[0] != '-' { // which only Redis 6.2 allows
+		s.do("XADD", "set back", "2-5", "f", "behind a deleted entry with a higher ID")
+	}
+	s.do("XGROUP", "CREATE", "odd group", "", "999-9")
+	s.do("XCLAIM", "odd group", "", "", 0, 1, "FORCE", "TIME", 5, "RETRYCOUNT", 0)
+	s.do("XADD", "highest", "1-18446744073709551615", "", "")
+	s.do("XADD", "highest", "18446744073709551615-0", "", "")
 }
 
 // generateStream leaves deleted entries at both ends and between, of which some are pending.

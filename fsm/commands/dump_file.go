@@ -97,7 +97,7 @@ func (k *FileKeys) item(f *rdb.File, it keyspace.Item) {
 	case keyspace.ZSetValue:
 		f.ZSet(key, v.Len(), func(fn func(member []byte, score float64) bool) { v.Descend(0, v.Len(), fn) })
 	case keyspace.StreamValue:
-		writeStream(f.Stream(key, v.Nodes()), v, func(ms int64) int64 {
+		writeStream(f.Stream(key, v.FilledNodes()), v, func(ms int64) int64 {
 			if ms == stream.Never {
 				return ms
 			}

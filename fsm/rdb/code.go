@@ -116,7 +116,7 @@ type reader struct {
 	text []byte // for the texts of numbers
 
 	only74 bool   // see Decode74
-	edges  bool   // a listpack had an entry that servers write in two ways; see appendBack
+	odd    bool   // a listpack had an edge (see appendBack), or was a node without entries
 	parts  *parts // nil if the value is wanted whole
 }
 

@@ -114,7 +114,7 @@ func (f *File) TimedHash(k Key, n int, each Timed) {
 	f.w.timedFor(f.target, n, each)
 }
 
-// Stream begins a stream with this many nodes.
+// Stream begins a stream with this many nodes that have entries. It leaves out the others.
 func (f *File) Stream(k Key, nodes int) *StreamWriter {
 	f.key(k, f.target.streamForm())
 	f.w.length(uint64(nodes))

@@ -153,7 +153,7 @@ func (r *reader) unpack(b []byte, items [][]byte) [][]byte {
 	for len(inner.rest) > 0 && inner.allocate(itemSize) {
 		items = append(items, inner.packed())
 	}
-	r.room, r.text, r.edges = inner.room, inner.text, r.edges || inner.edges
+	r.room, r.text, r.odd = inner.room, inner.text, r.odd || inner.odd
 	if n := len(items) - before; inner.bad || told != packMany && told != n {
 		r.bad = true
 	}
@@ -197,7 +197,7 @@ func (r *reader) packed() (item []byte) {
 	var buf [5]byte
 	size, short := whole-len(r.rest), false
 	if isEdge(size) {
-		r.edges, short = true, !r.only74 && len(r.rest) > 0 && r.rest[0] != 0
+		r.odd, short = true, !r.only74 && len(r.rest) > 0 && r.rest[0] != 0
 	}
 	back := appendBack(buf[:0], size, short)
 	r.refuse(!bytes.Equal(r.take(uint64(len(back))), back))

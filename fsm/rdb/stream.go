@@ -87,6 +87,7 @@ type StreamWriter struct {
 	w          *writer
 	pack, body listpack
 	active     bool // the form has room for a consumer's Active
+	onlyFilled bool // nodes without entries are left out, because Redis 8.8 refuses them
 }
 
 // NewStreamWriter begins the payload of a stream with this many nodes.
@@ -151,7 +152,11 @@ func (s *StreamWriter) End() []byte { return s.w.end(Version) }
 
 // object writes all of a stream.
 func (s *StreamWriter) object(o *StreamObject) {
-	s.w.length(uint64(len(o.Nodes)))
+	filled := 0
+	for i := range o.Nodes {
+		filled += min(len(o.Nodes[i].Entries), 1)
+	}
+	s.w.length(uint64(filled))
 	for i := range o.Nodes {
 		s.Node(&o.Nodes[i])
 	}
@@ -239,6 +244,7 @@ func (r *reader) streamNodes(o *Object) (entries int, last ID) {
 		if entries += len(node.Entries); len(node.Entries) > 0 {
 			last = node.Entries[len(node.Entries)-1].ID
 		}
+		r.odd = r.odd || len(node.Entries) == 0
 		first, o.Stream.Nodes = node.First, append(o.Stream.Nodes, node)
 	}
 	return entries, last

@@ -17,7 +17,7 @@ import (
 // place, with the same number of bytes altogether. So Redis begins its next node, and
 // trims, as it would have done with the original.
 func (s *StreamWriter) Node(n *StreamNode) {
-	if !s.w.more() {
+	if !s.w.more() || s.onlyFilled && len(n.Entries) == 0 {
 		return
 	}
 	s.w.string(appendRawID(nil, n.First))

@@ -84,7 +84,7 @@ func (t Target) streamForm() byte {
 
 // streamWriter returns what writes the inside of a stream in streamForm.
 func (t Target) streamWriter(w *writer) *StreamWriter {
-	s := &StreamWriter{w: w, active: t.streamForm() == formStream3}
+	s := &StreamWriter{w: w, active: t.streamForm() == formStream3, onlyFilled: true}
 	s.pack.short = t == Redis8 || t == Valkey9
 	s.body.short = s.pack.short
 	return s
@@ -118,7 +118,7 @@ func Convert(payload []byte, t Target, drop bool) ([]byte, error) {
 	}
 	from := versionOf(payload)
 	form := formIn(payload[0], from)
-	if _, ours := kindOf(form); ours && t.reads(form) && !hasEdges(payload, form) {
+	if _, ours := kindOf(form); ours && t.reads(form) && !isOdd(payload, form) {
 		to := t.version(isTimed(form))
 		if from == to || from <= min(to, versionRedis72) {
 			return payload, nil
@@ -139,14 +139,14 @@ func Convert(payload []byte, t Target, drop bool) ([]byte, error) {
 	return w.end(uint16(t.version(timed))), nil
 }
 
-// hasEdges says whether a payload has listpacks that only some servers can read.
-func hasEdges(payload []byte, form byte) bool {
+// isOdd says whether a payload has listpacks that only some servers can read.
+func isOdd(payload []byte, form byte) bool {
 	if form < formStream { // the first that has listpacks
 		return false
 	}
 	r := inParts(func(*Object) bool { return true })
 	_, _ = r.payload(payload) // the target checks the rest
-	return r.edges
+	return r.odd
 }
 
 // object writes a value with its form, which is a plain one.

@@ -48,6 +48,16 @@ func (s *Stream) EachNode(fn func(Node)) {
 	}
 }
 
+// FilledNodes is how many nodes have an entry that exists.
+func (s *Stream) FilledNodes() int {
+	n := min(s.tail.live, 1)
+	s.nodes.AscendAt(0, func(pos uint64, r dict.Record[dict.None]) bool {
+		n += min(readNode(pos, r).live, 1)
+		return true
+	})
+	return n
+}
+
 // Builder makes a stream from nodes and their entries. They may come from anywhere: it
 // refuses invalid ones.
 type Builder struct {
