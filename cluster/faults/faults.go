@@ -32,6 +32,6 @@ const (
 	NoFence Switch = "no-fence"
 	// IgnoreBound makes a node take its state for new, so a bounded read gets it however old it is.
 	IgnoreBound Switch = "ignore-bound"
-	// StaleBackup makes a backup of whatever state the node has, without asking the leader.
+	// StaleBackup gives each backup the state at the time of that node's last one.
 	StaleBackup Switch = "stale-backup"
 )

@@ -3,9 +3,11 @@ package program
 import (
 	"context"
 	"io"
+	"sync/atomic"
 
 	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/pace"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/backup/store"
 	"github.com/raftkv/raftkv/server/commands"
@@ -48,7 +50,7 @@ func (p *process) makeBackups() {
 		return pace.NewWriter(ctx, w, haste)
 	}
 	if faults.On(faults.StaleBackup) {
-		b.source.Cluster = noBarrier{p.node}
+		b.source.Snapshot = oneBehind(p.machine)
 	}
 	// A crash may have left this. If it cannot be removed, SAVE says so.
 	_ = store.Dir{Path: p.cfg.DataDir}.Remove(context.Background(), commands.DumpFile+store.Unfinished)
@@ -71,7 +73,13 @@ func (b *backups) figures() func() (last, failures int64) {
 	}
 }
 
-// noBarrier is the planted bug faults.StaleBackup.
-type noBarrier struct{ backup.Cluster }
-
-func (noBarrier) FollowerBarrier(context.Context) (int64, error) { return 0, nil }
+// oneBehind is the planted bug faults.StaleBackup: it returns the snapshot of the call before.
+func oneBehind(m *fsm.Machine) func() *fsm.Snapshot {
+	var last atomic.Pointer[fsm.Snapshot]
+	return func() *fsm.Snapshot {
+		if before := last.Swap(m.Snapshot()); before != nil {
+			return before
+		}
+		return m.Snapshot()
+	}
+}

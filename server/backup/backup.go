@@ -38,6 +38,8 @@ type Cluster interface {
 type Source struct {
 	Machine *fsm.Machine
 	Cluster Cluster
+	// Snapshot is the Machine's, unless a test plants a bug.
+	Snapshot func() *fsm.Snapshot
 	// Pace, if set, returns a writer that rests between its writes; haste is the share of the
 	// rests that it leaves out.
 	Pace func(ctx context.Context, w io.Writer, haste func() float64) io.Writer
@@ -49,7 +51,7 @@ type Source struct {
 
 // NewSource returns a Source that does not rest.
 func NewSource(m *fsm.Machine, c Cluster) *Source {
-	return &Source{Machine: m, Cluster: c, running: make(chan struct{}, MostAtOnce)}
+	return &Source{Machine: m, Cluster: c, Snapshot: m.Snapshot, running: make(chan struct{}, MostAtOnce)}
 }
 
 // Options say what a backup holds, and for whom.
@@ -125,7 +127,7 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 		leave()
 		return nil, unsure
 	}
-	snap, clocks := s.Machine.Snapshot(), s.Machine.Clocks()
+	snap, clocks := s.Snapshot(), s.Machine.Clocks()
 	b = &Backup{source: s, unsure: unsure, release: sync.OnceFunc(func() { snap.Release(); leave() })}
 	b.Cluster, b.Index = s.Machine.ClusterID(), snap.Position().Index
 	b.Time = time.UnixMilli(max(now, clocks.Now) + clocks.Ahead).UTC()

@@ -36,7 +36,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 		{bug: "double-element", faults: []string{"transfer"}},
 		{"no-fence", []string{"deafen-follower"}, check.Appends, "PHANTOM: append"},
 		{"ignore-bound", []string{"deafen-follower"}, check.Levels, "beyond its bound"},
-		{"stale-backup", []string{"deafen-follower"}, check.Levels, "stale"},
+		{"stale-backup", []string{"transfer"}, check.Levels, "it lacks"},
 	} {
 		t.Run(tt.bug, func(t *testing.T) {
 			const tries = 3
@@ -50,7 +50,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 					opts.Workloads, opts.Duration, opts.RightClocks = []check.Workload{tt.only}, 4*time.Second, true
 				}
 				if tt.bug == "stale-backup" {
-					opts.Backups = 100 * time.Millisecond
+					opts.Backups = 500 * time.Millisecond
 				}
 				if found, summary := plantedRun(t, opts); found != "" && strings.Contains(summary, tt.finding) {
 					t.Logf("found with seed %d, %.0f s after the start: %s", seed, time.Since(start).Seconds(), found)
