@@ -45,6 +45,9 @@ func (p *process) secretFiles() (paths []string) {
 	if p.cfg.SecretsInFile {
 		paths = append(paths, p.cfg.ConfigFile)
 	}
+	if p.cfg.SecretInclude != "" {
+		paths = append(paths, p.cfg.SecretInclude)
+	}
 	clients, _ := p.cfg.ClientFiles()
 	nodes, _ := p.cfg.RaftFiles()
 	for _, key := range []string{clients.Key, nodes.Key} {

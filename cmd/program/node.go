@@ -150,17 +150,21 @@ func (p *process) startAndServe() error {
 			return err
 		}
 		p.servePorts()
+		p.tellListening(false)
 		return nil
 	}
 	p.server.ServeWhile(p.node)
 	p.servePorts()
+	p.tellListening(true)
 	err := p.node.Start()
 	if err != nil {
 		now, cancel := context.WithCancel(context.Background())
 		cancel()
 		_, _ = p.server.Shutdown(now), p.http.Shutdown(now) // they only say that clients were cut off
+		return err
 	}
-	return err
+	p.tellListening(false)
+	return nil
 }
 
 // serve runs a listener. If it fails by itself, the node ends.
@@ -201,6 +205,7 @@ func (p *process) wait(signals <-chan os.Signal) error {
 // leadership, then running commands get their replies, and then the files are closed.
 // Ctrl-C, a fatal error of the node, or a delay of ten seconds ends it at once.
 func (p *process) end(signals <-chan os.Signal) error {
+	p.tellStopping()
 	ended := make(chan error, 1)
 	go func() { ended <- p.endInOrder() }()
 	late := time.NewTimer(endTimeout)

@@ -62,6 +62,7 @@ func subcommands() []subcommand {
 		{"recover", runRecover},
 		{"migrate", runMigrate},
 		{"certs", runCerts},
+		{"health", runHealth},
 	}
 }
 

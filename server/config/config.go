@@ -66,6 +66,8 @@ type Config struct {
 	Help       bool   `group:"other" short:"h" help:"Print this help."`
 	// SecretsInFile says that ConfigFile contains the password or the join token.
 	SecretsInFile bool `kong:"-"`
+	// SecretInclude is the file that ConfigFile includes, if that contains one of them.
+	SecretInclude string `kong:"-"`
 	// Kept has the settings of Redis that were given and have no effect here, by name.
 	Kept map[string]string `kong:"-"`
 	// Warnings are about the configuration, for the node's log.
@@ -95,6 +97,7 @@ const description = "A Redis-compatible server that keeps every acknowledged wri
 	"    raftkv recover     continue after a majority of the nodes is lost for good\n" +
 	"    raftkv migrate     convert the log of a stopped node\n" +
 	"    raftkv certs       make TLS certificates\n" +
+	"    raftkv health      ask a running node whether it is alive, or ready\n" +
 	"    raftkv help        show the manual: raftkv help TOPIC\n\n" +
 	"Every flag can also be set in the environment (--resp-addr as RAFTKV_RESP_ADDR) or in a YAML file (resp-addr: ...). Flags override the environment, and the environment overrides the file."
 
@@ -128,7 +131,7 @@ func Parse(args, environ []string, out io.Writer) (cfg *Config, done bool, err e
 	if cfg.Kept, err = src.readInert(); err != nil {
 		return nil, false, err
 	}
-	cfg.SecretsInFile = src.hasSecrets()
+	cfg.SecretsInFile, cfg.SecretInclude = src.secrets()
 	if !given(ctx, "leader-wait") {
 		cfg.LeaderWait = leaderWaits[cfg.Network]
 	}

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -68,7 +67,7 @@ func (s *source) readInert() (map[string]string, error) {
 		if v, ok := s.env[EnvName(name)]; ok {
 			s.inert[p.Name], s.where[p.Name] = v, EnvName(name)+" in the environment"
 		} else if v, ok := s.file[name]; ok {
-			s.inert[p.Name], s.where[p.Name] = v.value, fmt.Sprintf("%s, line %d", s.path, v.line)
+			s.inert[p.Name], s.where[p.Name] = v.value, v.place()
 		}
 	}
 	if len(s.inert) == 0 {

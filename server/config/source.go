@@ -31,8 +31,12 @@ type source struct {
 // setting is one setting in the file.
 type setting struct {
 	value string
+	path  string
 	line  int
 }
+
+// place says where the setting is written.
+func (s setting) place() string { return fmt.Sprintf("%s, line %d", s.path, s.line) }
 
 func newSource(environ []string) *source {
 	s := &source{env: make(map[string]string), where: make(map[string]string), inert: make(map[string]string)}
@@ -73,20 +77,23 @@ func (s *source) Resolve(ctx *kong.Context, _ *kong.Path, flag *kong.Flag) (any,
 		return v, nil
 	}
 	if v, ok := s.file[flag.Name]; ok {
-		s.where[flag.Name] = fmt.Sprintf("%s, line %d", s.path, v.line)
+		s.where[flag.Name] = v.place()
 		return v.value, nil
 	}
 	return nil, nil
 }
 
-// hasSecrets reports whether the file contains a secret, even one that is overridden.
-func (s *source) hasSecrets() bool {
+// secrets reports whether the file contains a secret, even one that is overridden. It names the
+// included file if that does.
+func (s *source) secrets() (inFile bool, included string) {
 	for _, name := range []string{"requirepass", "join-token", "masterauth"} {
-		if one, ok := s.file[name]; ok && one.value != "" {
-			return true
+		if one, ok := s.file[name]; ok && one.value != "" && one.path == s.path {
+			inFile = true
+		} else if ok && one.value != "" {
+			included = one.path
 		}
 	}
-	return false
+	return inFile, included
 }
 
 // wrongValue matches kong's error for a value of the wrong type. Some of these errors
@@ -162,8 +169,11 @@ func (s *source) load(ctx *kong.Context) error {
 		flags = s.known
 	}
 	names := slices.DeleteFunc(settings(flags), func(name string) bool { return name == "config" })
-	s.file, err = parseYAML(s.path, data, append(names, inertNames()...))
-	return err
+	names = slices.Concat(names, inertNames(), []string{include})
+	if s.file, err = parseYAML(s.path, data, names); err != nil {
+		return err
+	}
+	return s.readIncluded(names)
 }
 
 // parseYAML reads a flat mapping of settings to values; known are the valid names.
@@ -234,7 +244,7 @@ func addSetting(settings map[string]setting, path string, e *ast.MappingValueNod
 	if _, list := e.Value.(*ast.SequenceNode); value == "" && !list && !mayBeEmpty(name) {
 		return Usagef("%s, line %d: %s: the value is empty: leave the line out to use the default", path, line, name)
 	}
-	settings[name] = setting{value: value, line: line}
+	settings[name] = setting{value: value, path: path, line: line}
 	return nil
 }
 

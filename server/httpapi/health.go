@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
 )
@@ -20,7 +21,8 @@ func (s *Server) health(w http.ResponseWriter, _ *http.Request) {
 
 // ready says whether this node can answer a linearizable read now. For that it must reach
 // the leader, the leader must reach a majority, and this node must have applied all
-// earlier writes.
+// earlier writes. With ?voter it must have a vote, too: a learner can answer reads, but does not
+// count for the majority when the next node is restarted.
 func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
 	defer cancel()
@@ -28,7 +30,20 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 		noLeader(w, "not ready: "+s.missing(r.Context(), err))
 		return
 	}
+	if r.URL.Query().Has("voter") && !s.votes(r.Context()) {
+		noLeader(w, "not ready: this node has no vote: it is a learner, or has not caught up yet")
+		return
+	}
 	writeJSON(w, http.StatusOK, healthJSON{"ready"})
+}
+
+// votes reports whether this node has a vote. Members would not do: it takes a node for a voter
+// that came back with an older copy of its data.
+func (s *Server) votes(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	status := s.Cluster.Status(ctx)
+	return slices.ContainsFunc(status.Nodes, func(n api.MemberStatus) bool { return n.ID == status.NodeID && n.Voter })
 }
 
 const noLeaderKnown = "no leader is known: one is being elected, or a majority of the nodes cannot be reached"

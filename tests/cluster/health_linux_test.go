@@ -1,0 +1,97 @@
+package cluster
+
+import (
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// wantHealth runs raftkv health with a node's address in the environment.
+func wantHealth(t *testing.T, addr, flags string, code int, says string) {
+	t.Helper()
+	cmd := exec.Command(proc.Build(t), append([]string{"health"}, strings.Fields(flags)...)...)
+	cmd.Env = append(proc.Environ(), "RAFTKV_HTTP_ADDR="+addr)
+	out, _ := cmd.CombinedOutput()
+	if got := cmd.ProcessState.ExitCode(); got != code || !strings.Contains(string(out), says) {
+		t.Errorf("health %s: status %d, %q; want %d, %q", flags, got, out, code, says)
+	}
+}
+
+func TestHealthOfLearnerAndMinority(t *testing.T) {
+	voter := proc.NewNode(t, "voter").Start()
+	learner := proc.NewNode(t, "learner").Start().WaitReady(proc.Patience)
+	wantHealth(t, voter.HTTP, "--voter --wait 1m", 0, "ready")
+	voter.MustDo("RAFT.JOIN", "learner", learner.Raft, "LEARNER")
+	proc.ClusterOf(t, voter, learner).WaitCaughtUp(learner)
+	wantHealth(t, learner.HTTP, "--ready --wait 1m", 0, "ready")
+	wantHealth(t, learner.HTTP, "--voter", 1, "has no vote")
+	voter.Kill()
+	wantHealth(t, voter.HTTP, "--wait 200ms", 1, "connection refused")
+	wantHealth(t, learner.HTTP, "", 0, "ok")
+	wantHealth(t, learner.HTTP, "--ready", 1, "not ready")
+}
+
+func TestHealthReadsTheSettings(t *testing.T) {
+	dir := t.TempDir()
+	for _, ca := range []string{"ours", "theirs"} {
+		proc.Must(t, exec.Command(proc.Build(t), "certs", "--dir", filepath.Join(dir, ca), "--node-id", "node1", "--host", "kv.example").Run())
+	}
+	file := filepath.Join(dir, "node.yaml")
+	settings := "requirepass: secret\ntls-cert-file: DIR/node1.crt\ntls-key-file: DIR/node1.key\ntls-ca-cert-file: DIR/ca.crt\n"
+	proc.Must(t, os.WriteFile(file, []byte(strings.ReplaceAll(settings, "DIR", dir+"/ours")), 0o600))
+	n := proc.NewNode(t, "node1", "--config", file).Start()
+	_, port, _ := net.SplitHostPort(n.HTTP)
+	wantHealth(t, "0.0.0.0:"+port, "--voter --wait 1m --config "+file, 0, "ready")
+	wantHealth(t, n.HTTP, "", 1, "TLS")
+	// A certificate that the node refuses is no reason to restart it.
+	refused := " --tls-cert-file " + dir + "/theirs/node1.crt --tls-key-file " + dir + "/theirs/node1.key"
+	wantHealth(t, n.HTTP, refused, 0, "ok")
+	wantHealth(t, n.HTTP, "--ready"+refused, 1, n.HTTP)
+
+	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer other.Close()
+	wantHealth(t, other.Listener.Addr().String(), "", 1, "not that of a node")
+	wantHealth(t, "127.0.0.1:0", "", 2, "port 0")
+	wantHealth(t, n.HTTP, "--wait=-1s", 2, "negative")
+}
+
+// A node is ready for systemd, and alive, while it still loads its snapshot.
+func TestSystemdIsTold(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "notify")
+	systemd, err := net.ListenPacket("unixgram", path)
+	proc.Must(t, err)
+	defer systemd.Close()
+	hear := func(want string) {
+		t.Helper()
+		proc.Must(t, systemd.SetDeadline(time.Now().Add(proc.Patience)))
+		got := make([]byte, 1024)
+		size, _, err := systemd.ReadFrom(got)
+		if string(got[:size]) != want {
+			t.Fatalf("got %q, %v, want %q", got[:size], err, want)
+		}
+	}
+	n := proc.NewNode(t, "node1")
+	n.Env = []string{"NOTIFY_SOCKET=" + path}
+	n.Start()
+	listening := "READY=1\nSTATUS=Listening on " + n.RESP
+	hear(listening)
+	n.WaitReady(proc.Patience).MustDo("SET", "k", "v")
+	n.MustDo("RAFT.SNAPSHOT")
+	n.Kill()
+	finish := startLoading(t, n)
+	hear(listening + ", and loading the data")
+	wantHealth(t, n.HTTP, "", 0, "ok")
+	wantHealth(t, n.HTTP, "--voter", 1, "not ready")
+	finish()
+	hear(listening)
+	n.WaitReady(proc.Patience).Term()
+	hear("STOPPING=1\nSTATUS=Stopping")
+}
