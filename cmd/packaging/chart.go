@@ -1,0 +1,37 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// writeChart does what helm package does, without the time of day.
+func (r *release) writeChart() error {
+	files, err := readTree("chart", "raftkv")
+	if err != nil {
+		return err
+	}
+	files = slices.DeleteFunc(files, file.isDir)
+	for i, f := range files {
+		if f.name == "raftkv/Chart.yaml" {
+			files[i].data = bytes.ReplaceAll(f.data, []byte("0.0.0"), []byte(r.version))
+		}
+	}
+	archive, err := r.tar(files)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(r.out, "raftkv-"+r.version+".tgz"), compress(archive), 0o644)
+}
+
+// writeCompose writes the compose file, for the image of this release.
+func (r *release) writeCompose() error {
+	text, err := os.ReadFile("compose.yaml")
+	if err != nil {
+		return err
+	}
+	text = bytes.ReplaceAll(text, []byte("raftkv:latest"), []byte("raftkv:"+r.version))
+	return os.WriteFile(filepath.Join(r.out, "compose.yaml"), text, 0o644)
+}

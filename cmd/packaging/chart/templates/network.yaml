@@ -1,0 +1,17 @@
+{{- if .Values.networkPolicy }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "raftkv.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "raftkv.selector" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 6379}, {port: 8080}]
+    - ports: [{port: 8000}]
+      from:
+        - podSelector:
+            matchLabels: {{- include "raftkv.selector" . | nindent 14 }}
+{{- end }}

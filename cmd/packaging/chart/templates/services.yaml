@@ -1,0 +1,24 @@
+# For clients: the pods that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "raftkv.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "raftkv.selector" . | nindent 4 }}
+  ports:
+    - {name: redis, port: 6379, targetPort: redis}
+    - {name: http, port: 8080, targetPort: http}
+---
+# For the nodes. No pod is ready before it has found the others, so this lists all of them.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-nodes
+  labels: {{- include "raftkv.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{- include "raftkv.selector" . | nindent 4 }}
+  ports:
+    - {name: raft, port: 8000, targetPort: raft}

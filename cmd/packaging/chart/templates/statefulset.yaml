@@ -1,0 +1,142 @@
+{{- $nodes := include "raftkv.nodes" . }}
+{{- $replicas := int .Values.replicas }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "raftkv.labels" . | nindent 4 }}
+spec:
+  replicas: {{ $replicas }}
+  serviceName: {{ .Release.Name }}-nodes
+  # One pod alone has no majority, and would never let the second one start.
+  podManagementPolicy: Parallel
+  # This replaces one pod, and the next when that one is ready.
+  updateStrategy:
+    type: RollingUpdate
+  selector:
+    matchLabels: {{- include "raftkv.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "raftkv.labels" . | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      automountServiceAccountToken: false
+      # A service named raftkv would set variables that look like settings.
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 30
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          {{- if eq .Values.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- include "raftkv.selector" . | nindent 18 }}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "raftkv.selector" . | nindent 20 }}
+          {{- end }}
+      {{- with .Values.nodeSelector }}
+      nodeSelector: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.tolerations }}
+      tolerations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      containers:
+        - name: raftkv
+          image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          # The settings are variables and not flags, so that the probes see them too.
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: RAFTKV_NODE_ID, value: "$(POD_NAME)"}
+            - {name: RAFTKV_RAFT_ADDR, value: "0.0.0.0:8000"}
+            - {name: RAFTKV_RAFT_ADVERTISE, value: "$(POD_NAME).{{ $nodes }}:8000"}
+            - {name: RAFTKV_RESP_ADVERTISE, value: "$(POD_NAME).{{ $nodes }}:6379"}
+            - {name: RAFTKV_HTTP_ADVERTISE, value: "$(POD_NAME).{{ $nodes }}:8080"}
+            {{- if gt $replicas 1 }}
+            - {name: RAFTKV_JOIN, value: "{{ $nodes }}:8000,expect={{ $replicas }}"}
+            {{- end }}
+            - name: RAFTKV_REQUIREPASS
+              valueFrom:
+                secretKeyRef: {name: {{ quote .Values.password.secretName }}, key: {{ quote .Values.password.key }}}
+            {{- if .Values.tls.secretName }}
+            - {name: RAFTKV_TLS_CA_CERT_FILE, value: "/tls/{{ .Values.tls.caKey }}"}
+            - {name: RAFTKV_TLS_CERT_FILE, value: "/tls/{{ .Values.tls.certKey }}"}
+            - {name: RAFTKV_TLS_KEY_FILE, value: "/tls/{{ .Values.tls.keyKey }}"}
+            {{- else }}
+            - {name: RAFTKV_INSECURE_RAFT, value: "yes"}
+            {{- end }}
+            {{- range $name, $value := .Values.settings }}
+            - name: RAFTKV_{{ $name | upper | replace "-" "_" }}
+              {{- /* Helm would print a large number as 1e+09. */}}
+              value: {{ kindIs "float64" $value | ternary (int64 $value) $value | quote }}
+            {{- end }}
+            {{- with .Values.env }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          ports:
+            - {name: redis, containerPort: 6379}
+            - {name: http, containerPort: 8080}
+            - {name: raft, containerPort: 8000}
+          # A node is alive while it loads its data, and without a majority.
+          startupProbe:
+            exec: {command: [/usr/bin/raftkv, health]}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 1800
+          livenessProbe:
+            exec: {command: [/usr/bin/raftkv, health]}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # It is ready once it has caught up and has a vote. An election is over before three fail.
+          readinessProbe:
+            exec: {command: [/usr/bin/raftkv, health, --voter]}
+            periodSeconds: 3
+            timeoutSeconds: 5
+            failureThreshold: 3
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/raftkv}
+            - {name: tmp, mountPath: /tmp}
+            {{- if .Values.tls.secretName }}
+            - {name: tls, mountPath: /tls, readOnly: true}
+            {{- end }}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        {{- if .Values.tls.secretName }}
+        - name: tls
+          secret: {secretName: {{ quote .Values.tls.secretName }}, defaultMode: 288} # 0440
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ quote .Values.storage.size }}

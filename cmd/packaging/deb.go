@@ -1,0 +1,87 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/goreleaser/nfpm/v2"
+	"github.com/goreleaser/nfpm/v2/deb"
+	"github.com/goreleaser/nfpm/v2/files"
+)
+
+// maintainer has an address because Debian's format wants one. Nobody reads mail there.
+const maintainer = "The RaftKV authors <raftkv@example.org>"
+
+const summary = "Redis server that does not lose acknowledged writes"
+
+const description = summary + `
+Three or more nodes keep the same data, and a write is answered once it is on
+the disks of a majority. Redis clients work as they are, and there is HTTP.
+
+This package starts one node, which listens only on this machine, and tells how
+to add more.`
+
+func (r *release) writeDeb(p *program) error {
+	contents, err := r.debContents(p)
+	if err != nil {
+		return err
+	}
+	info := nfpm.WithDefaults(&nfpm.Info{
+		Name: "raftkv", Arch: p.arch, Version: r.version, MTime: r.time,
+		Section: "database", Priority: "optional", Maintainer: maintainer, Description: description,
+		Overridables: nfpm.Overridables{
+			Depends:    []string{"adduser"},
+			Recommends: []string{"ca-certificates"}, // for backups over HTTPS
+			Suggests:   []string{"redis-tools"},
+			Contents:   contents,
+			Scripts:    nfpm.Scripts{PostInstall: "deb/postinst", PreRemove: "deb/prerm", PostRemove: "deb/postrm"},
+		},
+	})
+	var archive bytes.Buffer
+	if err := deb.Default.Package(info, &archive); err != nil {
+		return err
+	}
+	return os.WriteFile(r.path(p.arch, ".deb"), archive.Bytes(), 0o644)
+}
+
+func (r *release) debContents(p *program) (files.Contents, error) {
+	manual, err := os.ReadFile("deb/raftkv.1")
+	if err != nil {
+		return nil, err
+	}
+	changelog := fmt.Appendf(nil, "raftkv (%s) unstable; urgency=medium\n\n  * Built from commit %s.\n\n -- %s  %s\n",
+		r.version, r.commit, maintainer, r.time.Format(time.RFC1123Z))
+	copyright, err := os.ReadFile(filepath.Join(source, "LICENSE"))
+	if err != nil {
+		return nil, err
+	}
+	copyright = append(copyright, "\nThe licences of the libraries in the program are in /usr/share/doc/raftkv/libraries.gz.\n"...)
+	content := func(from, to string, mode fs.FileMode) *files.Content {
+		return &files.Content{Source: from, Destination: to, FileInfo: &files.ContentFileInfo{Mode: mode, MTime: r.time}}
+	}
+	settings := content("deb/raftkv.yaml", "/etc/raftkv/raftkv.yaml", 0o644) // postinst closes it to others
+	settings.Type = files.TypeConfig
+	all := files.Contents{
+		settings,
+		content(p.path, "/usr/bin/raftkv", 0o755),
+		content("deb/raftkv.service", "/lib/systemd/system/raftkv.service", 0o644),
+		content("deb/lintian-overrides", "/usr/share/lintian/overrides/raftkv", 0o644),
+	}
+	for _, f := range []file{
+		{name: "/usr/share/man/man1/raftkv.1.gz", data: compress(manual)},
+		{name: "/usr/share/doc/raftkv/changelog.gz", data: compress(changelog)},
+		{name: "/usr/share/doc/raftkv/copyright", data: copyright},
+		{name: "/usr/share/doc/raftkv/libraries.gz", data: compress(p.licenses)},
+	} {
+		made := filepath.Join(r.work, filepath.Base(f.name))
+		if err := os.WriteFile(made, f.data, 0o644); err != nil {
+			return nil, err
+		}
+		all = append(all, content(made, f.name, 0o644))
+	}
+	return all, nil
+}

@@ -1,0 +1,138 @@
+package main
+
+import (
+	"bytes"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/layout"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+	"golang.org/x/crypto/x509roots/fallback/bundle"
+)
+
+// user is the image's user and group. By custom this number is the one without rights.
+const user = 65532
+
+// imageConfig says what image/Dockerfile does, so that a release needs no container engine.
+// make test-release compares the two.
+func imageConfig() v1.Config {
+	return v1.Config{
+		Env:          []string{"PATH=/usr/bin", "RAFTKV_CONFIG=/etc/raftkv/raftkv.yaml"},
+		User:         fmt.Sprintf("%d:%[1]d", user),
+		WorkingDir:   "/var/lib/raftkv",
+		Volumes:      map[string]struct{}{"/var/lib/raftkv": {}},
+		ExposedPorts: map[string]struct{}{"6379/tcp": {}, "8000/tcp": {}, "8080/tcp": {}},
+		Healthcheck: &v1.HealthConfig{
+			Test:     []string{"CMD", "/usr/bin/raftkv", "health"},
+			Interval: 10 * time.Second, Timeout: 5 * time.Second, StartPeriod: time.Minute, Retries: 6,
+		},
+		Entrypoint: []string{"/usr/bin/raftkv"},
+	}
+}
+
+// writeImage writes the image for docker load and as an OCI archive, and all that the Dockerfile needs.
+func (r *release) writeImage(p *program) error {
+	rootfs, err := r.rootfs(p)
+	if err != nil {
+		return err
+	}
+	dockerfile, err := os.ReadFile("image/Dockerfile")
+	if err != nil {
+		return err
+	}
+	image, err := r.image(p.arch, rootfs)
+	if err != nil {
+		return err
+	}
+	tag, err := name.NewTag("raftkv:" + r.version)
+	if err != nil {
+		return err
+	}
+	return errors.Join(
+		os.WriteFile(filepath.Join(r.out, "image", "Dockerfile"), dockerfile, 0o644),
+		os.WriteFile(filepath.Join(r.out, "image", "rootfs-"+p.arch+".tar"), rootfs, 0o644),
+		tarball.WriteToFile(r.path(p.arch, ".docker.tar"), tag, image),
+		r.writeOCI(p.arch, image),
+	)
+}
+
+// rootfs returns the image's one layer.
+func (r *release) rootfs(p *program) ([]byte, error) {
+	settings, err := os.ReadFile("image/raftkv.yaml")
+	if err != nil {
+		return nil, err
+	}
+	var all []file
+	for _, dir := range []string{"etc/", "etc/raftkv/", "etc/ssl/", "etc/ssl/certs/", "usr/", "usr/bin/", "var/", "var/lib/"} {
+		all = append(all, file{name: dir, mode: 0o755})
+	}
+	return r.tar(append(all,
+		file{name: "LICENSES", mode: 0o644, data: p.licenses},
+		file{name: "etc/group", mode: 0o644, data: fmt.Appendf(nil, "raftkv:x:%d:\n", user)},
+		file{name: "etc/passwd", mode: 0o644, data: fmt.Appendf(nil, "raftkv:x:%d:%[1]d::/var/lib/raftkv:/nonexistent\n", user)},
+		file{name: "etc/raftkv/raftkv.yaml", mode: 0o644, data: settings},
+		file{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: authorities()},
+		file{name: "tmp/", mode: 0o1777},
+		file{name: "usr/bin/raftkv", mode: 0o755, data: p.data},
+		file{name: "var/lib/raftkv/", mode: 0o700, owner: user}, // a new volume gets this owner
+	))
+}
+
+// authorities returns Mozilla's CA certificates, as of the module's version. Those that are
+// trusted only in part are left out: a PEM file cannot say so.
+func authorities() (text []byte) {
+	for root := range bundle.Roots() {
+		if root.Constraint == nil {
+			text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
+		}
+	}
+	return text
+}
+
+func (r *release) image(arch string, rootfs []byte) (v1.Image, error) {
+	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(rootfs)), nil }
+	layer, err := tarball.LayerFromOpener(open, tarball.WithMediaType(types.OCILayer), tarball.WithCompressionLevel(6), tarball.WithCompressedCaching)
+	if err != nil {
+		return nil, err
+	}
+	config := imageConfig()
+	config.Labels = map[string]string{"org.opencontainers.image.version": r.version, "org.opencontainers.image.revision": r.commit}
+	created := v1.Time{Time: r.time}
+	base, err := mutate.ConfigFile(mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON),
+		&v1.ConfigFile{OS: "linux", Architecture: arch, Created: created, Config: config, RootFS: v1.RootFS{Type: "layers"}})
+	if err != nil {
+		return nil, err
+	}
+	return mutate.Append(base, mutate.Addendum{Layer: layer, History: v1.History{Created: created, CreatedBy: "make release"}})
+}
+
+func (r *release) writeOCI(arch string, image v1.Image) error {
+	dir := filepath.Join(r.work, "oci-"+arch)
+	index, err := layout.Write(dir, empty.Index)
+	if err != nil {
+		return err
+	}
+	named := layout.WithAnnotations(map[string]string{"org.opencontainers.image.ref.name": "raftkv:" + r.version})
+	if err := index.AppendImage(image, named, layout.WithPlatform(v1.Platform{OS: "linux", Architecture: arch})); err != nil {
+		return err
+	}
+	files, err := readTree(dir, "")
+	if err != nil {
+		return err
+	}
+	archive, err := r.tar(files)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(r.path(arch, ".oci.tar"), archive, 0o644)
+}

@@ -1,0 +1,129 @@
+// Command packaging makes a release: programs, Debian packages, images, the chart, and what is
+// needed to check them. The same commit, version and Go release give the same bytes. It is a
+// module of its own, so that its libraries are not the server's, and runs in its own directory.
+package main
+
+import (
+	"crypto/sha256"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// source is the repository's root.
+const source = "../.."
+
+// release is what all files of one release have in common.
+type release struct {
+	version, commit string
+	time            time.Time // of the commit; no file has another
+	out             string
+	work            string // a directory for the parts of archives
+}
+
+func main() {
+	out := flag.String("out", "", "directory for the release; it must be empty or missing")
+	version := flag.String("version", "", "three numbers, such as 1.2.3 (default: 0.0. and the time of the commit)")
+	archs := flag.String("arch", "amd64,arm64", "architectures")
+	binary := flag.String("binary", "", "package this program, of the one architecture in -arch, and build none")
+	flag.Parse()
+	if err := run(*out, *version, strings.Split(*archs, ","), *binary); err != nil {
+		fmt.Fprintln(os.Stderr, "packaging:", err)
+		os.Exit(1)
+	}
+}
+
+func run(out, version string, archs []string, binary string) error {
+	r, err := newRelease(out, version)
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(r.work)
+	for _, arch := range archs {
+		p, err := r.program(arch, binary)
+		if err != nil {
+			return err
+		}
+		for _, write := range []func(*program) error{r.writeDeb, r.writeImage, r.writeSBOM} {
+			if err := write(p); err != nil {
+				return fmt.Errorf("%s: %w", arch, err)
+			}
+		}
+	}
+	if err := errors.Join(r.writeChart(), r.writeCompose()); err != nil {
+		return err
+	}
+	return r.writeSums()
+}
+
+// versions are those that Debian, Helm and an image's tag all accept, and put in the same order.
+var versions = regexp.MustCompile(`^(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}$`)
+
+func newRelease(out, version string) (*release, error) {
+	if entries, _ := os.ReadDir(out); out == "" || len(entries) > 0 {
+		return nil, errors.New("-out must name a directory that is empty or missing")
+	}
+	seconds, err := output(exec.Command("git", "log", "-1", "--format=%ct"))
+	if err != nil {
+		return nil, err
+	}
+	unix, err := strconv.ParseInt(seconds, 10, 64)
+	if err != nil {
+		return nil, fmt.Errorf("the time of the commit: %w", err)
+	}
+	r := &release{version: version, time: time.Unix(unix, 0).UTC()}
+	if version == "" {
+		r.version = "0.0." + r.time.Format("20060102150405")
+	}
+	if !versions.MatchString(r.version) {
+		return nil, fmt.Errorf("the version must be three numbers, such as 1.2.3, not %q", version)
+	}
+	if r.commit, err = output(exec.Command("git", "describe", "--always", "--dirty", "--abbrev=12", "--exclude=*")); err != nil {
+		return nil, err
+	}
+	if r.out, err = filepath.Abs(out); err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(filepath.Join(r.out, "image"), 0o755); err != nil {
+		return nil, err
+	}
+	r.work, err = os.MkdirTemp("", "raftkv-release-")
+	return r, err
+}
+
+// path is that of a file of the release, for one architecture.
+func (r *release) path(arch, ending string) string {
+	return filepath.Join(r.out, "raftkv_"+r.version+"_"+arch+ending)
+}
+
+// writeSums writes the file that sha256sum -c reads.
+func (r *release) writeSums() error {
+	files, err := readTree(r.out, "")
+	if err != nil {
+		return err
+	}
+	var sums []byte
+	for _, f := range files {
+		if !f.isDir() {
+			sums = fmt.Appendf(sums, "%x  %s\n", sha256.Sum256(f.data), f.name)
+		}
+	}
+	return os.WriteFile(filepath.Join(r.out, "SHA256SUMS"), sums, 0o644)
+}
+
+// output runs a command and returns what it printed.
+func output(cmd *exec.Cmd) (string, error) {
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", cmd, err)
+	}
+	return strings.TrimSpace(string(out)), nil
+}

@@ -1,0 +1,99 @@
+package main
+
+import (
+	"bytes"
+	"debug/buildinfo"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// program is raftkv for one architecture.
+type program struct {
+	arch, path string
+	data       []byte
+	info       *buildinfo.BuildInfo
+	licenses   []byte // of all that it contains
+}
+
+// program builds raftkv into the release, or copies it there if it is given.
+func (r *release) program(arch, given string) (p *program, err error) {
+	if arch != "amd64" && arch != "arm64" {
+		return nil, fmt.Errorf("the architectures are amd64 and arm64, not %q", arch)
+	}
+	p = &program{arch: arch, path: r.path("linux_"+arch, "")}
+	if given == "" {
+		given = filepath.Join(r.work, "raftkv")
+		if err := r.build(arch, given); err != nil {
+			return nil, err
+		}
+	}
+	if p.data, err = os.ReadFile(given); err != nil {
+		return nil, err
+	}
+	if p.info, err = buildinfo.Read(bytes.NewReader(p.data)); err != nil {
+		return nil, fmt.Errorf("%s: %w", given, err)
+	}
+	if !strings.Contains(p.info.String(), "\tGOARCH="+arch+"\n") {
+		return nil, fmt.Errorf("%s is not a program for %s", given, arch)
+	}
+	if p.licenses, err = licenses(p.info); err != nil {
+		return nil, err
+	}
+	return p, os.WriteFile(p.path, p.data, 0o755)
+}
+
+// build leaves out whatever differs between two machines: paths, the C library, and Go's settings.
+func (r *release) build(arch, path string) error {
+	const config = "github.com/raftkv/raftkv/server/config"
+	link := fmt.Sprintf("-s -w -X %s.version=%s -X %[1]s.commit=%[3]s", config, r.version, r.commit)
+	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", link, "-o", path, "./cmd/raftkv")
+	cmd.Dir = source
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+arch,
+		"GOAMD64=v1", "GOARM64=v8.0", "GOFLAGS=-mod=readonly", "GOWORK=off", "GOEXPERIMENT=")
+	_, err := output(cmd)
+	return err
+}
+
+var licenseFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice)`)
+
+// licenses joins the licences of a program's modules, which ask to be handed on with it.
+func licenses(info *buildinfo.BuildInfo) ([]byte, error) {
+	text, err := os.ReadFile(filepath.Join(source, "LICENSE"))
+	if err != nil {
+		return nil, err
+	}
+	text = append(text, "\nThe program contains Go's library, under the licence of golang.org/x/sys, and these modules.\n"+
+		"\"go mod download MODULE@VERSION\" fetches the source of each.\n"...)
+	list := exec.Command("go", "list", "-m", "-f", "{{.Dir}}")
+	list.Dir = source
+	for _, m := range info.Deps {
+		list.Args = append(list.Args, m.Path+"@"+m.Version)
+	}
+	modules := slices.Clone(list.Args[len(list.Args)-len(info.Deps):])
+	dirs, err := output(list)
+	if err != nil {
+		return nil, err
+	}
+	for i, dir := range strings.Split(dirs, "\n") {
+		entries, err := os.ReadDir(dir)
+		if err != nil {
+			return nil, fmt.Errorf("the source of %s: %w", modules[i], err)
+		}
+		for _, e := range entries {
+			if e.IsDir() || !licenseFile.MatchString(e.Name()) {
+				continue
+			}
+			license, err := os.ReadFile(filepath.Join(dir, e.Name()))
+			if err != nil {
+				return nil, err
+			}
+			text = fmt.Appendf(text, "\n==== %s: %s\n\n%s", modules[i], e.Name(), license)
+		}
+	}
+	return text, nil
+}

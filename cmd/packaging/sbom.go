@@ -1,0 +1,42 @@
+package main
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/CycloneDX/cyclonedx-go"
+)
+
+// writeSBOM lists, in CycloneDX, the modules that the linker has recorded in the program.
+func (r *release) writeSBOM(p *program) error {
+	self := component(p.info.Main.Path, r.version)
+	self.Type = cyclonedx.ComponentTypeApplication
+	self.Hashes = &[]cyclonedx.Hash{{Algorithm: cyclonedx.HashAlgoSHA256, Value: fmt.Sprintf("%x", sha256.Sum256(p.data))}}
+	parts := []cyclonedx.Component{component("stdlib", strings.TrimPrefix(p.info.GoVersion, "go"))}
+	for _, m := range p.info.Deps {
+		parts = append(parts, component(m.Path, m.Version))
+	}
+	var refs []string
+	for _, part := range parts {
+		refs = append(refs, part.BOMRef)
+	}
+	bom := cyclonedx.NewBOM()
+	bom.Metadata = &cyclonedx.Metadata{Timestamp: r.time.Format(time.RFC3339), Component: &self}
+	bom.Components = &parts
+	bom.Dependencies = &[]cyclonedx.Dependency{{Ref: self.BOMRef, Dependencies: &refs}}
+	var text bytes.Buffer
+	// Not all scanners read newer versions of the format.
+	if err := cyclonedx.NewBOMEncoder(&text, cyclonedx.BOMFileFormatJSON).SetPretty(true).EncodeVersion(bom, cyclonedx.SpecVersion1_5); err != nil {
+		return err
+	}
+	return os.WriteFile(r.path(p.arch, ".cdx.json"), text.Bytes(), 0o644)
+}
+
+func component(module, version string) cyclonedx.Component {
+	url := "pkg:golang/" + module + "@" + strings.ReplaceAll(version, "+", "%2B")
+	return cyclonedx.Component{Type: cyclonedx.ComponentTypeLibrary, BOMRef: url, Name: module, Version: version, PackageURL: url}
+}
