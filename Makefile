@@ -27,6 +27,9 @@ ONLY ?=
 QUICK ?=
 WITHOUT ?=
 DATA ?=
+# For make release: three numbers, such as 1.2.3 (empty: 0.0. and the time of the commit).
+VERSION ?=
+RELEASE := .build/release
 
 # Runs go test, and at the end repeats which tests failed and why.
 SUITE = @$(GO) run ./tests/suite
@@ -37,24 +40,28 @@ LDFLAGS := -X github.com/raftkv/raftkv/server/config.commit=$(COMMIT)
 SOURCES = $(shell find . -name '*.go' -not -path './.*' -not -path './data/*')
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test race lint verify fuzz kill powerloss limits security chaos stale scan clients bench moving compat cover docs clean redis valkey servers strace programs peers left-out
+.PHONY: help build release test-release packaging-tools run test race lint verify fuzz kill powerloss limits security chaos stale scan clients bench moving compat cover docs clean redis valkey servers strace programs peers left-out
 
 help: ## print this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-9s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build ./raftkv
 	@echo "Building ./raftkv. The first time, this takes a minute or two."
 	@$(GO) build -ldflags "$(LDFLAGS)" -o raftkv ./cmd/raftkv
 
+release: ## build programs, Debian packages, images and the chart for amd64 and arm64 into .build/release; VERSION=1.2.3
+	rm -rf $(RELEASE)
+	$(GO) run -C cmd/packaging . -out "$(abspath $(RELEASE))" -version "$(VERSION)"
+
 run: build ## run three nodes on this machine until Ctrl-C; PORT=, HTTP_PORT= and RAFT_PORT= set the ports
 	@./raftkv run-local --port $(PORT) --http-port $(HTTP_PORT) --raft-port $(RAFT_PORT)
 
-test: redis valkey servers strace programs ## run all tests; as root, first install what the tests need, with apt-get and npm
+test: redis valkey servers strace programs packaging-tools ## run all tests; as root, first install what the tests need, with apt-get and npm
 	@echo "Running all tests. The first time, building them takes a minute or two."
 	$(SUITE) -timeout 20m ./...
 	@$(MAKE) --no-print-directory left-out
 
-race: redis valkey servers strace programs ## run all tests under the race detector
+race: redis valkey servers strace programs packaging-tools ## run all tests under the race detector
 	$(SUITE) -race -timeout 40m ./...
 	@$(MAKE) --no-print-directory left-out
 
@@ -63,6 +70,7 @@ lint: ## run gofmt, go vet and staticcheck, and check the rules of the architect
 	if [ -n "$$unformatted" ]; then echo "gofmt these:"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
+	staticcheck=$$($(GO) tool -n staticcheck) && cd cmd/packaging && $(GO) vet . && "$$staticcheck" .
 	$(GO) test ./tests/arch
 
 # New nodes keep their logs in segments, but nodes that began with bbolt continue with it, so
@@ -124,6 +132,13 @@ moving: ROUNDS = 3
 moving: redis ## time backup, restore and import of KEYS (1000000) values of SIZE (100) bytes on NODES (3), beside Redis, in ROUNDS (3); DATA=DIR
 	$(GO) run ./tests/bench/moving -keys $(KEYS) -size $(SIZE) -nodes $(NODES) -rounds $(ROUNDS) -data "$(DATA)"
 
+KUBERNETES := .build/packaging/kubernetes
+test-release: release redis packaging-tools ## test a release, build it again, and check it with lintian, buildah and Kubernetes; needs root
+	@absent=$(call absent,buildah jq lintian openssl); [ -z "$$absent" ] || { apt-get -qq update && apt-get -qq install -y --no-install-recommends $$absent; }
+	@[ -x $(KUBERNETES)/bin/kube-apiserver ] || micromamba create -y -q -p "$(CURDIR)/$(KUBERNETES)" -c conda-forge kubernetes-server=1.34 kubernetes-client=1.34 etcd
+	RAFTKV_TEST_RELEASE="$(abspath $(RELEASE))" $(GO) test -count=1 -v ./tests/packaging
+	PATH="$(CURDIR)/$(PACKAGING)/bin:$(CURDIR)/$(KUBERNETES)/bin:$$PATH" sh tests/packaging/release.sh "$(abspath $(RELEASE))"
+
 cover: ## run all tests, and print the coverage of each function
 	$(GO) test -timeout 20m -coverprofile=cover.out ./...
 	$(GO) tool cover -func=cover.out
@@ -163,6 +178,21 @@ servers-absent = $(strip $(foreach s,$(SERVERS),$(if $(wildcard $(call server-di
 servers:
 	@$(foreach s,$(servers-absent),! command -v micromamba >/dev/null || { echo "installing $(s) for the tests"; \
 		micromamba create -y -q -p "$(CURDIR)/$(call server-dir,$(s))" -c conda-forge $(s) >/dev/null || echo "$(s) could not be installed"; };)
+
+# tests/packaging starts a systemd in namespaces, and has Helm and Compose read their files.
+PACKAGING := .build/packaging/tools
+packaging-tools:
+	@absent=$(call absent,adduser iproute2 systemd); \
+	if [ -n "$$absent" ] && [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
+		echo "installing$$absent for the tests"; \
+		{ apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends $$absent; } >/dev/null \
+			|| echo "$$absent could not be installed"; \
+	fi
+	@if ! [ -x $(PACKAGING)/bin/helm ] && command -v micromamba >/dev/null; then \
+		echo "installing helm and docker-compose for the tests"; \
+		micromamba create -y -q -p "$(CURDIR)/$(PACKAGING)" -c conda-forge kubernetes-helm=4.2.0 docker-compose=5.5.1 >/dev/null \
+			|| echo "they could not be installed"; \
+	fi
 
 # The bench and its test count waits for the disk with strace.
 strace:
@@ -226,6 +256,9 @@ left-out:
 	fi; \
 	if [ -n "$(servers-absent)" ]; then \
 		echo "LEFT OUT: moving data from and to $(servers-absent) (install micromamba; it fetches them)"; left=1; \
+	fi; \
+	if [ "$$(id -u)" != 0 ] || ! [ -x /lib/systemd/systemd ] || ! (PATH="$(PACKAGING)/bin:$$PATH"; command -v helm && command -v docker-compose) >/dev/null; then \
+		echo "LEFT OUT: the package, the image and the chart, tests/packaging (they need root, systemd, helm and docker-compose)"; left=1; \
 	fi; \
 	if ! command -v strace >/dev/null; then \
 		echo "LEFT OUT: counting waits for the disk, tests/bench (install strace)"; left=1; \

@@ -126,8 +126,6 @@ var owners = []struct {
 	{"github.com/google/go-containerregistry", []string{"cmd/packaging"}},
 	{"github.com/CycloneDX/cyclonedx-go", []string{"cmd/packaging"}},
 	{"golang.org/x/crypto/x509roots", []string{"cmd/packaging"}},
-	{"k8s.io", []string{"cmd/packaging"}},
-	{"sigs.k8s.io/yaml", []string{"cmd/packaging"}},
 	{"github.com/prometheus", []string{"server/metrics"}},
 	{"github.com/redis/go-redis", []string{"tests/**"}},
 	{"github.com/redis/rueidis", []string{"tests/cluster"}}, // which keeps what it reads

@@ -1,0 +1,131 @@
+package packaging
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/goccy/go-yaml"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+type probe struct{ Exec struct{ Command []string } }
+
+// object has what the test needs of a StatefulSet and a Service.
+type object struct {
+	Kind     string
+	Metadata struct{ Name string }
+	Spec     struct {
+		Replicas    int
+		ServiceName string `yaml:"serviceName"`
+		Policy      string `yaml:"podManagementPolicy"`
+		NotReady    bool   `yaml:"publishNotReadyAddresses"`
+		Template    struct {
+			Spec struct {
+				Containers []struct {
+					Image string
+					Env   []struct {
+						Name, Value string
+						From        map[string]any `yaml:"valueFrom"`
+					}
+					Startup probe `yaml:"startupProbe"`
+					Live    probe `yaml:"livenessProbe"`
+					Ready   probe `yaml:"readinessProbe"`
+				}
+			}
+		}
+	}
+}
+
+// render returns the chart's StatefulSet, once it is sure that its pods can find each other.
+func render(t *testing.T, values string) object {
+	t.Helper()
+	helm, chart := tool(t, "helm"), released(t, "raftkv-*.tgz")
+	output(t, exec.Command(helm, "lint", "--strict", chart, "--set", values))
+	objects := make(map[string]object)
+	for text := range strings.SplitSeq(output(t, exec.Command(helm, "template", "kv", chart, "-n", "db", "--set", values)), "\n---\n") {
+		var o object
+		proc.Must(t, yaml.Unmarshal([]byte(text), &o))
+		objects[o.Kind+"/"+o.Metadata.Name] = o
+	}
+	set := objects["StatefulSet/kv"]
+	if set.Spec.Policy != "Parallel" || !objects["Service/"+set.Spec.ServiceName].Spec.NotReady {
+		t.Fatalf("a cold start would block itself: %+v", objects)
+	}
+	return set
+}
+
+// addPods makes the pods of a StatefulSet as the kubelet would. Each secret is "secret".
+func (e *engine) addPods(set object) []*container {
+	spec, service := set.Spec.Template.Spec.Containers[0], set.Spec.ServiceName+".db.svc.cluster.local"
+	for i := range set.Spec.Replicas {
+		pod := fmt.Sprintf("kv-%d", i)
+		var env, known []string
+		for _, v := range spec.Env {
+			value := strings.NewReplacer(known...).Replace(v.Value)
+			if v.From["fieldRef"] != nil {
+				value = pod
+			} else if v.From["secretKeyRef"] != nil {
+				value = "secret"
+			}
+			env, known = append(env, v.Name+"="+value), append(known, "$("+v.Name+")", value)
+		}
+		e.add(spec.Image, env, pod+"."+service, service)
+	}
+	return e.containers
+}
+
+func TestChart(t *testing.T) {
+	t.Parallel()
+	for name, values := range map[string]string{
+		"plain": "settings.maxmemory=1000000000",
+		"TLS":   "tls.secretName=kv,tls.certKey=$(POD_NAME).crt,tls.keyKey=$(POD_NAME).key",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			e, set := newEngine(t), render(t, values)
+			login := []string{"-a", "secret"}
+			if name == "TLS" {
+				dir := filepath.Join(e.root, "tls")
+				output(t, exec.Command(released(t, "raftkv_*_linux_ARCH"), "certs", "--dir", dir, "--node-id", "kv-0,kv-1,kv-2", "--client", "app"))
+				output(t, exec.Command("chown", "-R", e.config.User, dir))
+				login = append(login, "--tls", "--cacert", dir+"/ca.crt", "--cert", dir+"/client-app.crt", "--key", dir+"/client-app.key")
+			}
+			ask := func(c *container, want string, command ...string) {
+				t.Helper()
+				e.wantReply(want, append(append([]string{"-h", c.ip}, login...), command...)...)
+			}
+			spec, pods := set.Spec.Template.Spec.Containers[0], e.addPods(set)
+			ready := spec.Ready.Exec.Command
+			// The first pod is alive and not ready, until the others are there.
+			startAll := func() {
+				t.Helper()
+				e.run(pods[0])
+				e.awaitProbe(spec.Startup.Exec.Command, pods[0])
+				if e.probe(pods[0], ready) == nil {
+					t.Fatal("a pod without a majority is ready")
+				}
+				proc.Must(t, e.probe(pods[0], spec.Live.Exec.Command))
+				e.run(pods[1])
+				e.run(pods[2])
+				e.awaitProbe(ready, pods...)
+			}
+			startAll()
+			for i, pod := range pods { // a rolling restart
+				proc.Must(t, pod.end(syscall.SIGTERM))
+				ask(pods[(i+1)%3], "OK", "SET", fmt.Sprint("k", i), "v")
+				e.run(pod)
+				e.awaitProbe(ready, pod)
+			}
+			for _, pod := range pods {
+				_ = pod.end(syscall.SIGKILL)
+			}
+			startAll()
+			ask(pods[0], "3", "EXISTS", "k0", "k1", "k2")
+		})
+	}
+}

@@ -1,0 +1,129 @@
+package packaging
+
+import (
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+const mainPID = "systemctl show -P MainPID raftkv"
+
+func TestInstallRemovePurge(t *testing.T) {
+	t.Parallel()
+	n, deb := newNetwork(t), released(t, "*_ARCH.deb")
+	m := n.boot("kv1.example", withSystemd, deb)
+	began := time.Now()
+	said := m.install(deb)
+	t.Logf("apt install took %s:\n%s", time.Since(began), said)
+	wantIn(t, said, "RaftKV runs as node kv1. Try it: redis-cli -p 6379 PING")
+	m.want("redis-cli SET k v; systemctl is-enabled raftkv", "OK\nenabled")
+	m.want("cd /etc/raftkv; stat -c '%a %U:%G' . raftkv.yaml node.yaml /var/lib/raftkv", "750 root:raftkv\n640 root:raftkv\n640 root:raftkv\n700 raftkv:raftkv")
+	m.want("systemd-analyze verify raftkv.service", "")
+	t.Log(m.run("systemd-analyze security --threshold=15 raftkv.service >/tmp/score; tail -1 /tmp/score"))
+	pid := m.run(mainPID)
+	wantIn(t, m.run("cat /proc/"+pid+"/status"), "NoNewPrivs:\t1", "Seccomp:\t2", "CapBnd:\t0000000000000000")
+	m.want("nsenter -m -t "+pid+" sh -c 'for d in /etc/raftkv /usr/bin /var/backups/raftkv; do if touch $d/x 2>/dev/null; then rm $d/x; echo $d; fi; done'", "/var/backups/raftkv")
+	m.want("systemctl reload raftkv; redis-cli GET k; "+mainPID, "v\n"+pid)
+	m.want("journalctl -u raftkv -o cat | grep -E 'WARN|ERROR' || true", "")
+
+	// More kills than systemd's default limit of starts allows.
+	for range 7 {
+		m.run("kill -9 " + pid)
+		m.until("systemctl is-active raftkv; [ $(" + mainPID + ") != " + pid + " ]")
+		pid = m.run(mainPID)
+	}
+	t.Log(m.run("journalctl -u raftkv -o short-precise | grep -E 'Main process exited|Started' | tail -4"))
+	m.want("redis-cli GET k", "v")
+
+	// A mistake in the settings is told, and tried again no more than once a second.
+	began = time.Now()
+	m.run("echo 'maxmemroy: 1gb' >>/etc/raftkv/raftkv.yaml; systemctl restart --no-block raftkv")
+	const told = "$(journalctl -u raftkv | grep -c 'unknown setting .maxmemroy')"
+	m.until("[ " + told + " -ge 3 ]")
+	if tries, _ := strconv.Atoi(m.run("echo " + told)); float64(tries-1) > time.Since(began).Seconds() {
+		t.Errorf("%d starts in %s", tries, time.Since(began))
+	}
+	m.run("sed -i /maxmemroy/d /etc/raftkv/raftkv.yaml")
+	m.awaitVoter()
+
+	m.run("dpkg -r raftkv; test -f /etc/raftkv/node.yaml; ! redis-cli PING")
+	m.until("journalctl -u raftkv -o cat | tail -4 | grep -w stopped")
+	m.install(deb)
+	m.want("redis-cli GET k", "v")
+
+	wantIn(t, m.run("dpkg -P raftkv"), "data is kept. To delete it: rm -r /var/lib/raftkv")
+	m.want("find /etc /var/backups /var/lib/systemd -name '*raftkv*'; dpkg-statoverride --list '*raftkv*' || true", "")
+	m.run("hostname other")
+	wantIn(t, m.install(deb), "runs as node kv1")
+	m.want("redis-cli GET k", "v")
+}
+
+// The steps that the package prints make a cluster, also beside a Redis.
+func TestAddMachines(t *testing.T) {
+	t.Parallel()
+	n, deb := newNetwork(t), released(t, "*_ARCH.deb")
+	all := []machine{n.boot("kv1", withSystemd, deb), n.boot("kv2", withSystemd, deb), n.boot("kv3", withSystemd, deb)}
+	all[0].run(`ln -s "$(command -v redis-server || command -v redis-check-rdb)" /tmp/redis-server; systemd-run /tmp/redis-server --dir /tmp`)
+	all[0].until("redis-cli PING")
+	said := all[0].install(deb)
+	wantIn(t, said, "redis-cli -p 6380 PING", "Port 6379 is in use", "In /etc/raftkv/node.yaml, replace 127.0.0.1", "systemctl restart raftkv")
+	all[0].want("redis-cli -p 6380 SET k v", "OK")
+	lines := strings.Join(regexp.MustCompile(`(?m)^ {7}[a-z-]+: [^\r\n]*`).FindAllString(said, -1), "\n")
+	lines = strings.NewReplacer("ADDRESS", "10.0.0.", "PASSWORD", "secret", "       ", "").Replace(lines)
+	for i, m := range all {
+		if i > 0 {
+			m.install(deb)
+		}
+		m.run("cd /etc/raftkv; sed -i s/127.0.0.1/" + m.ip + "/ node.yaml; echo '" + lines + "' >>raftkv.yaml; systemctl restart raftkv")
+	}
+	for _, m := range all {
+		m.awaitVoter()
+	}
+	all[0].run("systemctl stop raftkv")
+	n.wantReply("v", "-c", "-h", all[2].ip, "-a", "secret", "GET", "k")
+	n.wantReply("OK", "-c", "-h", all[1].ip, "-a", "secret", "SET", "k", "w")
+}
+
+func TestUpgradeFromRelease(t *testing.T) {
+	t.Parallel()
+	n, deb := newNetwork(t), released(t, "*_ARCH.deb")
+	dir, err := pack(proc.BuildReleased(t), "0.0.1")
+	proc.Must(t, err)
+	old := filepath.Join(dir, "raftkv_0.0.1_"+runtime.GOARCH+".deb")
+	m := n.boot("kv1", withSystemd, old, deb)
+	// That program tells systemd nothing, and includes no file.
+	m.run(`mkdir /etc/systemd/system/raftkv.service.d; printf '[Service]\nType=exec\nExecStart=\n` +
+		`ExecStart=/usr/bin/raftkv --config /etc/raftkv/node.yaml --data-dir /var/lib/raftkv/data\n' >/etc/systemd/system/raftkv.service.d/old.conf`)
+	m.install(old)
+	m.until("redis-cli SET k v | grep OK")
+	m.want("redis-cli RAFT.SNAPSHOT >/dev/null; redis-cli SET later w", "OK")
+	m.run("rm -r /etc/systemd/system/raftkv.service.d; echo 'timeout: 77' >>/etc/raftkv/raftkv.yaml")
+	if said := m.install(deb); strings.Contains(said, "To add machines") {
+		t.Errorf("an upgrade says:\n%s", said)
+	}
+	m.awaitVoter()
+	m.want("redis-cli MGET k later; redis-cli CONFIG GET timeout; stat -c %a /etc/raftkv/raftkv.yaml", "v\nw\ntimeout\n77\n640")
+	m.run("cmp /usr/bin/raftkv /proc/$(" + mainPID + ")/exe")
+
+	m.run("systemctl disable --now raftkv; dpkg -i /tmp/" + filepath.Base(deb))
+	m.want("systemctl is-enabled raftkv || systemctl is-active raftkv || true", "disabled\ninactive")
+}
+
+// While an image of a machine is built, nothing may start.
+func TestInstallStartsNothing(t *testing.T) {
+	t.Parallel()
+	n, deb := newNetwork(t), released(t, "*_ARCH.deb")
+	forbidden := n.boot("kv1", withSystemd, deb)
+	forbidden.run(`printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d; chmod +x /usr/sbin/policy-rc.d`)
+	for _, m := range []machine{forbidden, n.boot("kv2", withoutSystemd, deb)} {
+		wantIn(t, m.run("dpkg -i /tmp/*.deb"), "was not started")
+		m.want("systemctl is-enabled raftkv; ls /var/lib/raftkv", "enabled")
+		m.run("dpkg -P raftkv; test ! -e /var/lib/raftkv")
+	}
+}
