@@ -49,16 +49,18 @@ func TestInstallRemovePurge(t *testing.T) {
 	if tries, _ := strconv.Atoi(m.run("echo " + told)); float64(tries-1) > time.Since(began).Seconds() {
 		t.Errorf("%d starts in %s", tries, time.Since(began))
 	}
-	m.run("sed -i /maxmemroy/d /etc/raftkv/raftkv.yaml")
+	m.run("sed -i 's/^maxmemroy.*/backup-every: 1s/; s/^#backup-to/backup-to/' /etc/raftkv/raftkv.yaml")
 	m.awaitVoter()
+	m.until("ls /var/backups/raftkv/*.rdb")
+	m.want("redis-cli SAVE >/dev/null; ls /var/lib/raftkv/data/*.rdb", "/var/lib/raftkv/data/dump.rdb")
 
 	m.run("dpkg -r raftkv; test -f /etc/raftkv/node.yaml; ! redis-cli PING")
 	m.until("journalctl -u raftkv -o cat | tail -4 | grep -w stopped")
 	m.install(deb)
 	m.want("redis-cli GET k", "v")
 
-	wantIn(t, m.run("dpkg -P raftkv"), "data is kept. To delete it: rm -r /var/lib/raftkv")
-	m.want("find /etc /var/backups /var/lib/systemd -name '*raftkv*'; dpkg-statoverride --list '*raftkv*' || true", "")
+	wantIn(t, m.run("dpkg -P raftkv"), "data is kept. To delete it: rm -r /var/lib/raftkv", "rm -r /var/backups/raftkv")
+	m.want("find /etc /var/lib/systemd -name '*raftkv*'; dpkg-statoverride --list '*raftkv*' || true", "")
 	m.run("hostname other")
 	wantIn(t, m.install(deb), "runs as node kv1")
 	m.want("redis-cli GET k", "v")
@@ -88,6 +90,22 @@ func TestAddMachines(t *testing.T) {
 	all[0].run("systemctl stop raftkv")
 	n.wantReply("v", "-c", "-h", all[2].ip, "-a", "secret", "GET", "k")
 	n.wantReply("OK", "-c", "-h", all[1].ip, "-a", "secret", "SET", "k", "w")
+}
+
+// The manual's steps for certificates work under the unit's restrictions.
+func TestTLSAndNewName(t *testing.T) {
+	t.Parallel()
+	n, deb := newNetwork(t), released(t, "*_ARCH.deb")
+	m := n.boot("debian", withSystemd, deb)
+	m.run(`dpkg -i /tmp/*.deb; systemctl stop raftkv; rm -r /var/lib/raftkv/data
+		cd /etc/raftkv; sed -i 's/debian/kv1/; s/127.0.0.1/10.0.0.1/' node.yaml; sed -i 's/^#\(tls-\|requirepass\)/\1/' raftkv.yaml
+		cd /tmp; raftkv certs --dir certs --node-id kv1 --host 10.0.0.1 --client app
+		install -m 640 -g raftkv certs/ca.crt /etc/raftkv/ca.crt
+		install -m 640 -g raftkv certs/kv1.crt /etc/raftkv/node.crt
+		install -m 640 -g raftkv certs/kv1.key /etc/raftkv/node.key
+		systemctl restart raftkv`)
+	m.awaitVoter()
+	m.want("cd /tmp/certs; REDISCLI_AUTH=change-me redis-cli -h 10.0.0.1 --tls --cacert ca.crt --cert client-app.crt --key client-app.key SET k v", "OK")
 }
 
 func TestUpgradeFromRelease(t *testing.T) {

@@ -26,3 +26,6 @@ data-dir: /var/lib/raftkv/data
 
 # The limit for keys and values. A quarter of the machine's memory is safe.
 #maxmemory: 1gb
+
+# Backups on a schedule. The service may write to this directory.
+#backup-to: /var/backups/raftkv
