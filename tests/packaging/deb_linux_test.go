@@ -54,6 +54,11 @@ func TestInstallRemovePurge(t *testing.T) {
 	m.until("ls /var/backups/raftkv/*.rdb")
 	m.want("redis-cli SAVE >/dev/null; ls /var/lib/raftkv/data/*.rdb", "/var/lib/raftkv/data/dump.rdb")
 
+	m.run(`systemctl stop raftkv; cp -p /var/lib/raftkv/data/dump.rdb /var/backups/raftkv/saved; rm -r /var/lib/raftkv/data
+		runuser -u raftkv -- raftkv restore /var/backups/raftkv/saved --node-id kv1 --data-dir /var/lib/raftkv/data
+		systemctl start raftkv`)
+	m.awaitVoter()
+
 	m.run("dpkg -r raftkv; test -f /etc/raftkv/node.yaml; ! redis-cli PING")
 	m.until("journalctl -u raftkv -o cat | tail -4 | grep -w stopped")
 	m.install(deb)
@@ -69,13 +74,21 @@ func TestInstallRemovePurge(t *testing.T) {
 // The steps that the package prints make a cluster, also beside a Redis.
 func TestAddMachines(t *testing.T) {
 	t.Parallel()
+	t.Run("to a node with data", func(t *testing.T) { addMachines(t, "v") })
+	t.Run("to a fresh node", func(t *testing.T) { addMachines(t, "") })
+}
+
+func addMachines(t *testing.T, value string) {
+	t.Parallel()
 	n, deb := newNetwork(t), released(t, "*_ARCH.deb")
 	all := []machine{n.boot("kv1", withSystemd, deb), n.boot("kv2", withSystemd, deb), n.boot("kv3", withSystemd, deb)}
 	all[0].run(`ln -s "$(command -v redis-server || command -v redis-check-rdb)" /tmp/redis-server; systemd-run /tmp/redis-server --dir /tmp`)
 	all[0].until("redis-cli PING")
 	said := all[0].install(deb)
 	wantIn(t, said, "redis-cli -p 6380 PING", "Port 6379 is in use", "In /etc/raftkv/node.yaml, replace 127.0.0.1", "systemctl restart raftkv")
-	all[0].want("redis-cli -p 6380 SET k v", "OK")
+	if value != "" {
+		all[0].want("redis-cli -p 6380 SET k "+value, "OK")
+	}
 	lines := strings.Join(regexp.MustCompile(`(?m)^ {7}[a-z-]+: [^\r\n]*`).FindAllString(said, -1), "\n")
 	lines = strings.NewReplacer("ADDRESS", "10.0.0.", "PASSWORD", "secret", "       ", "").Replace(lines)
 	for i, m := range all {
@@ -88,7 +101,7 @@ func TestAddMachines(t *testing.T) {
 		m.awaitVoter()
 	}
 	all[0].run("systemctl stop raftkv")
-	n.wantReply("v", "-c", "-h", all[2].ip, "-a", "secret", "GET", "k")
+	n.wantReply(value, "-c", "-h", all[2].ip, "-a", "secret", "GET", "k")
 	n.wantReply("OK", "-c", "-h", all[1].ip, "-a", "secret", "SET", "k", "w")
 }
 
