@@ -86,7 +86,7 @@ var rooms = []room{
 	{"cmd/progress", nil},
 	{"cmd/aof", []string{"fsm/rdb", "resp", "server/textfile"}},
 	{"cmd/remote", []string{"resp"}},
-	{"cmd/server/docs", nil}, // the manual's pages, which the program shows
+	{"cmd/server/docs", nil},                                                 // the manual's pages, which the program shows
 	{"cmd/server/docs/generate", []string{"server", "server/config", "fsm"}}, // whose declarations it lists
 	{"cmd/*", []string{"cmd/program"}},
 	// The script corpus and the comparison with Redis read and print replies; what both run against

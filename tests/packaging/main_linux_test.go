@@ -127,7 +127,9 @@ func TestSumsAndSBOM(t *testing.T) {
 	proc.Must(t, err)
 	text, err := os.ReadFile(released(t, "raftkv_*_ARCH.cdx.json"))
 	proc.Must(t, err)
-	var sbom struct{ Components []struct{ Name, Version string } }
+	var sbom struct {
+		Components []struct{ Name, Version string }
+	}
 	proc.Must(t, json.Unmarshal(text, &sbom))
 	raft := output(t, exec.Command("go", "list", "-m", "github.com/hashicorp/raft"))
 	wantIn(t, fmt.Sprint(sbom.Components), "{"+strings.TrimSpace(raft)+"}", "{stdlib 1.")
