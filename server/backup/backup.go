@@ -131,6 +131,9 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 	b = &Backup{source: s, unsure: unsure, release: sync.OnceFunc(func() { snap.Release(); leave() })}
 	b.Cluster, b.Index = s.Machine.ClusterID(), snap.Position().Index
 	b.Time = time.UnixMilli(max(now, clocks.Now) + clocks.Ahead).UTC()
+	if b.Index == 0 { // a fresh node's log has no time yet
+		b.Time = time.Now().Truncate(time.Millisecond).UTC()
+	}
 	extras := snap.Extras(o.Users)
 	aux := append([]fsm.AuxField{{Name: auxTaken, Value: strconv.FormatInt(b.Time.UnixMilli(), 10)}}, extras.Aux()...)
 	if b.file, err = snap.RDB(fsm.RDBOptions{Content: fsm.RDBAll, For: o.For, DropFieldExpiry: o.DropFieldExpiry, Aux: aux}); err != nil {

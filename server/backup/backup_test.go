@@ -81,6 +81,15 @@ func TestTheLimit(t *testing.T) {
 	must(t, s.Save(t.Context(), t.TempDir(), "dump.rdb", quiet))
 }
 
+func TestAFreshNodeTellsTheTime(t *testing.T) {
+	began := time.Now().Truncate(time.Second)
+	b, err := NewSource(fsm.New(), &leader{}).Take(t.Context(), Options{})
+	must(t, err)
+	if b.Time.Before(began) || b.Time.After(time.Now()) {
+		t.Errorf("the time is %v", b.Time)
+	}
+}
+
 func TestIdleness(t *testing.T) {
 	index, now := uint64(0), noon
 	idle := idleness(func() uint64 { return index }, func() time.Time { return now })
