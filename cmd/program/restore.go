@@ -128,7 +128,10 @@ func (r *restoring) intoDirectory(ctx context.Context) error {
 	if err = r.fill(ctx, m); err == nil {
 		err = r.keepUsers(m)
 	}
-	if err = cmp.Or(err, ctx.Err()); err == nil {
+	if ctx.Err() != nil {
+		err = errors.New("interrupted")
+	}
+	if err == nil {
 		err = dir.Apply(m)
 	}
 	if err != nil {
