@@ -20,7 +20,7 @@ func TestHelp(t *testing.T) {
 		{"help recover", "Usage: raftkv recover", exitOK},
 		{"commands", "# Commands\n", exitOK},
 		{"help guarantee", "did you mean raftkv help guarantees?", exitUsage},
-		{"help qqqqqqqqqqqq", "there are clients, faces, failover", exitUsage},
+		{"help qqqqqqqqqqqq", "there are install, moving, clients, faces, failover", exitUsage},
 	} {
 		code, stdout, stderr := inProcess(nil, strings.Fields(tt.args)...)
 		if code != tt.code || !strings.Contains(stdout+stderr, tt.want) {
