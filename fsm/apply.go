@@ -299,7 +299,7 @@ func (a *applier) found(next *system.State) error {
 	a.m.replace(keyspace.New(next.HashKey()), next)
 	a.m.ahead.drop() // its places are in the old keyspace
 	a.m.keys.Signal(&a.m.signals)
-	a.m.keys.Record(a.m.changes.effects, a.now)
+	a.m.keys.Record(a.m.changes.effects)
 	a.txn = nil
 	return nil
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -16,6 +17,8 @@ const (
 	benchCallers = 50
 	benchEntries = 64 // enough different ones that the processor cannot learn all branches
 )
+
+var benchJournal = flag.Int64("journal", 16<<20, "the size of the journal in BenchmarkApply, 0 for none")
 
 var benchValue = []byte(strings.Repeat("v", 64))
 
@@ -40,6 +43,7 @@ func BenchmarkApply(b *testing.B) {
 	for _, keys := range []int{100_000, 1_000_000} {
 		r := newRig(b)
 		fill(b, r, keys)
+		r.m.KeepChanges(*benchJournal)
 		for _, pipeline := range []int{1, 16, 128} {
 			rnd := rand.New(rand.NewPCG(1, 2))
 			batches := make([]*entry.Batch, benchEntries)

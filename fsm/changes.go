@@ -56,7 +56,7 @@ type changes struct {
 // beginChanges begins the entry in the journal.
 func (a *applier) beginChanges() {
 	c := &a.m.changes
-	a.m.keys.Record(c.effects, a.now)
+	a.m.keys.Record(c.effects)
 	if c.log == nil {
 		return
 	}
@@ -96,7 +96,7 @@ func (c *changes) undoScript() {
 // commit shows readers the entries up to index.
 func (c *changes) commit(index uint64) {
 	if c.log != nil {
-		c.effects.Forget()
+		c.effects.End()
 		c.log.Commit(index)
 	}
 }

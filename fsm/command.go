@@ -33,7 +33,8 @@ func newTable(list []commands.Command) *spec.Table[command] {
 	items := make([]command, len(list))
 	for i := range list {
 		items[i].Command, items[i].brief = list[i], isBrief(&list[i].Command)
-		items[i].walk, items[i].effect = items[i].Walk(), items[i].Effect()
+		items[i].walk = items[i].Walk()
+		items[i].effect, _ = items[i].Effect()
 		if list[i].Turns != nil {
 			items[i].turned = turn(list[i].Command)
 		}
@@ -147,9 +148,9 @@ func (c *command) write(t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
 	if t.Effects() == nil {
 		return c.Write(t, args, w)
 	}
-	commands.RecordValues(t) // what was read before is not this command's
+	c.effect.Begin(t)
 	err := c.Write(t, args, w)
-	c.effect.Record(t, args, err)
+	c.effect.End(t, args, err)
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // RDBContent says what an RDB file has.
@@ -76,7 +77,11 @@ type RDB struct {
 func (s *Snapshot) RDB(o RDBOptions) (*RDB, error) {
 	r := &RDB{s: s, options: o}
 	if o.Content&RDBKeys != 0 {
-		r.keys = commands.CountFileKeys(s.state.Keys, s.state.Now)
+		now := s.state.Now
+		if s.state.System.Importing() == system.ReplicaImport {
+			now = 0 // the source decides what has expired, and may yet prolong it
+		}
+		r.keys = commands.CountFileKeys(s.state.Keys, now)
 	}
 	if o.Content&RDBLibraries != 0 {
 		r.libraries = s.state.Libraries

@@ -94,7 +94,11 @@ func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer)
 		a.m.changes.beginScript()
 		s.runner.Steps, s.runner.Bytes = 0, 0 // not every command runs a script
 	}
+	libraries := s.known.Libraries
 	err := c.Script(&ctx, cmd.Args, w)
+	if c.Container == "FUNCTION" && !c.canRead() {
+		a.m.changes.libraries(db, libraries, s.known.Libraries)
+	}
 	fuse.note(err)
 	if !cmd.Read {
 		a.settle(err)

@@ -31,6 +31,7 @@ func cmdSPop(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		}
 	}
 	s, ok, err := keyspace.Edit[keyspace.SetValue](t, args[1])
+	out := &spopped{w, members{t: t, name: "SREM", key: args[1], of: keyspace.Set}}
 	switch {
 	case err != nil:
 		return err
@@ -40,28 +41,39 @@ func cmdSPop(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		n := int(min(count, int64(s.Len())))
 		w.Set(n)
 		if left := s.Len() - n; left > 0 && left*fewLeft <= n {
-			rest := popMost(t, s, left, w)
+			rest := popMost(t, s, left, out)
 			e, _ := t.Get(args[1])
 			t.Set(args[1], rest, e.ExpireAt())
 			t.Notify(keyspace.Sets, "spop", args[1])
 			return nil
 		}
-		popEach(t, s, n, w)
+		popEach(t, s, n, out)
 		changed(t, event{keyspace.Sets, "spop", args[1]})
 	case !ok:
 		w.Null()
 	default:
-		popEach(t, s, 1, w)
+		popEach(t, s, 1, out)
 		changed(t, event{keyspace.Sets, "spop", args[1]})
 	}
 	return nil
 }
 
+// spopped takes the members that SPOP removes, for its reply and for its effect.
+type spopped struct {
+	w      *resp.Writer
+	effect members
+}
+
+func (p *spopped) take(member []byte) {
+	p.w.Bulk(member)
+	p.effect.add(member)
+}
+
 // popEach picks and removes n members one by one.
-func popEach(t *keyspace.Txn, s keyspace.SetValue, n int, w *resp.Writer) {
+func popEach(t *keyspace.Txn, s keyspace.SetValue, n int, out *spopped) {
 	if n == s.Len() { // all are popped, in the order of SMEMBERS
 		s.Each(func(member []byte) bool {
-			w.Bulk(member)
+			out.take(member)
 			return true
 		})
 		s.Clear()
@@ -71,7 +83,7 @@ func popEach(t *keyspace.Txn, s keyspace.SetValue, n int, w *resp.Writer) {
 	var held []byte
 	for range n {
 		held = append(held[:0], s.At(int(rnd.Below(uint64(s.Len()))))...)
-		w.Bulk(held)
+		out.take(held)
 		s.Delete(held)
 	}
 }
@@ -82,7 +94,7 @@ const fewLeft = 5
 
 // popMost pops all members except a few, and returns these as a new set. Before Redis72,
 // this is a set of integers again if it only has integers, as in Redis.
-func popMost(t *keyspace.Txn, s keyspace.SetValue, left int, w *resp.Writer) (rest keyspace.SetValue) {
+func popMost(t *keyspace.Txn, s keyspace.SetValue, left int, out *spopped) (rest keyspace.SetValue) {
 	rest = t.NewSet()
 	if !s.Ints() && t.ClusterVersion >= Redis72 {
 		rest.Mix(t.Limits().Set)
@@ -90,7 +102,7 @@ func popMost(t *keyspace.Txn, s keyspace.SetValue, left int, w *resp.Writer) (re
 	s.Sample(left, t.Chance().Below, func(member []byte) { rest.Add(member, t.Limits().Set) })
 	s.Each(func(member []byte) bool {
 		if !rest.Has(member) {
-			w.Bulk(member)
+			out.take(member)
 		}
 		return true
 	})

@@ -114,7 +114,8 @@ func cmdXAutoClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	case o.count >= 1<<43: // on no machine has Redis enough memory for so many IDs
 		return resp.ErrAutoClaimTooLarge
 	}
-	c := claimer{t: t, s: s, g: g, to: useConsumer(t, args[1], g, args[3]), idle: o.idle, at: t.Now(), justID: o.justID, retries: -1}
+	who := consuming{t, args[1], args[2], args[3]}
+	c := claimer{consuming: who, s: s, g: g, to: who.use(g), idle: o.idle, at: t.Now(), justID: o.justID, retries: -1}
 	next := c.walk(o)
 	used(t, args[1], "")
 	w.Array(3)
@@ -129,7 +130,7 @@ func cmdXAutoClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 
 // claimer gives entries to a consumer.
 type claimer struct {
-	t       *keyspace.Txn
+	consuming
 	s       keyspace.StreamValue
 	g       stream.Editor
 	to      *stream.Consumer // it counts as seen even if it gets nothing, as in Redis 7.2
@@ -175,6 +176,7 @@ func (c *claimer) claim(id stream.ID) {
 	if !c.s.Has(id) {
 		if there {
 			c.g.Ack(id)
+			c.dropped(id)
 			c.deleted = append(c.deleted, id)
 		}
 		return
@@ -194,6 +196,7 @@ func (c *claimer) claim(id stream.ID) {
 		p.Count++
 	}
 	c.g.Assign(p, c.to)
+	c.got(p)
 	c.to.Active = c.t.Now()
 	c.claimed = append(c.claimed, id)
 }
@@ -210,17 +213,18 @@ func (c *claimer) write(w *resp.Writer) {
 	}
 }
 
-// useConsumer returns a consumer of a stream's group for changing it, and notes that it was
-// seen. If there is none, it creates one.
-func useConsumer(t *keyspace.Txn, key []byte, g stream.Editor, name []byte) *stream.Consumer {
-	c, ok := g.Consumer(name)
+// use returns the consumer for changing it, and notes that it was seen. If there is none, it
+// creates one.
+func (c consuming) use(g stream.Editor) *stream.Consumer {
+	one, ok := g.Consumer(c.consumer)
 	if !ok {
-		t.Notify(keyspace.Streams, "xgroup-createconsumer", key)
-		return g.Create(name, t.Now())
+		c.t.Notify(keyspace.Streams, "xgroup-createconsumer", c.key)
+		c.created()
+		return g.Create(c.consumer, c.t.Now())
 	}
-	c = g.Own(c)
-	c.Seen = t.Now()
-	return c
+	one = g.Own(one)
+	one.Seen = c.t.Now()
+	return one
 }
 
 // consumerGrowth is how much a new consumer with this name takes.
@@ -246,7 +250,7 @@ func cmdXClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	case !ok:
 		return resp.NoGroup(args[1], args[2])
 	}
-	c := claimer{t: t, s: s, g: g, at: t.Now(), retries: -1}
+	c := claimer{consuming: consuming{t, args[1], args[2], args[3]}, s: s, g: g, at: t.Now(), retries: -1}
 	if c.idle, ok = decimal.ParseInt(args[4]); !ok {
 		return resp.ErrClaimIdle
 	}
@@ -263,8 +267,10 @@ func cmdXClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	g.Raise(last)
-	c.to = useConsumer(t, args[1], g, args[3])
+	if g.Raise(last) {
+		c.advanced(g)
+	}
+	c.to = c.use(g)
 	for _, id := range ids {
 		c.claim(id)
 	}

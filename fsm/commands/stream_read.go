@@ -244,13 +244,14 @@ func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
 // (7.2).
 func (o *readOptions) read(t *keyspace.Txn, key []byte, after stream.ID, w *resp.Writer) bool {
 	s, g, _, _ := editGroup(t, key, o.group)
-	c := useConsumer(t, key, g, o.consumer)
+	who := consuming{t, key, o.group, o.consumer}
+	c := who.use(g)
 	if after == stream.MaxID && !g.Last().Less(s.Top()) {
 		return false
 	}
 	if after != stream.MaxID {
 		writeReadKey(w, key)
-		o.history(t, s, again{g, c, after}, w)
+		o.history(who, s, again{g, c, after}, w)
 		return true
 	}
 	from, _ := g.Last().Next()
@@ -263,13 +264,16 @@ func (o *readOptions) read(t *keyspace.Txn, key []byte, after stream.ID, w *resp
 	s.Ascend(from, func(e stream.Entry) bool {
 		g.Deliver(e.ID)
 		if !o.noAck {
-			g.Assign(stream.Pending{ID: e.ID, Time: t.Now(), Count: 1}, c)
+			p := stream.Pending{ID: e.ID, Time: t.Now(), Count: 1}
+			g.Assign(p, c)
+			who.got(p)
 			c.Active = t.Now()
 		}
 		writeEntry(w, e)
 		n--
 		return n > 0
 	})
+	who.advanced(g)
 	return true
 }
 
@@ -282,7 +286,7 @@ type again struct {
 
 // history delivers a consumer's pending entries once more. An entry that no longer exists
 // is null.
-func (o *readOptions) history(t *keyspace.Txn, s keyspace.StreamValue, a again, w *resp.Writer) {
+func (o *readOptions) history(who consuming, s keyspace.StreamValue, a again, w *resp.Writer) {
 	from, _ := a.after.Next()
 	n := a.c.PendingFrom(from)
 	if o.count > 0 {
@@ -302,9 +306,10 @@ func (o *readOptions) history(t *keyspace.Txn, s keyspace.StreamValue, a again, 
 			return true
 		}
 		writeEntry(w, e)
-		p.Time = t.Now()
+		p.Time = who.t.Now()
 		p.Count++
 		a.g.Update(p)
+		who.got(p)
 		return true
 	})
 }

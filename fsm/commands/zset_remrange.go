@@ -57,6 +57,9 @@ func zremRange(t *keyspace.Txn, args Args, w *resp.Writer, by rangeKind) error {
 	}
 	if from < to {
 		z.DeleteRange(from, to)
+		if by == byLex { // where scores differ, the range depends on the version and the encoding
+			t.Effect("ZREMRANGEBYRANK", args[1], keyspace.ZSet).Int(int64(from)).Int(int64(to - 1))
+		}
 	}
 	names := [...]string{byRank: "zremrangebyrank", byScore: "zremrangebyscore", byLex: "zremrangebylex"}
 	answerChanges(t, event{keyspace.ZSets, names[by], args[1]}, to-from, w)

@@ -110,7 +110,7 @@ func BenchmarkHash(b *testing.B) {
 				m = filled(list, 1)
 				b.StartTimer()
 			}
-			m.RemoveDue(1<<40, 1)
+			m.RemoveDue(1<<40, 1, nil)
 		}
 	})
 	b.Run("Load/1000000", func(b *testing.B) {

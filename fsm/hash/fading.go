@@ -148,14 +148,18 @@ func (m *Map) Expired(now int64) (latest int64) {
 
 // RemoveDue removes up to most expired fields and returns how many it removed. In a large
 // hash, those that expired first go first.
-func (m *Map) RemoveDue(now int64, most int) (removed int) {
+// gone, if it is not nil, is called with each name, which it must not keep.
+func (m *Map) RemoveDue(now int64, most int, gone func(name []byte)) (removed int) {
 	if m.large == nil {
-		return m.removeSmall(now, most)
+		return m.removeSmall(now, most, gone)
 	}
 	for ; removed < most && m.due != nil; removed++ {
 		at, r, _ := m.due.Min()
 		if int64(at) > now {
 			break
+		}
+		if gone != nil {
+			gone(r.Key)
 		}
 		m.takeFading(bytes.Clone(r.Key))
 		m.expired = max(m.expired, int64(at))
@@ -163,12 +167,15 @@ func (m *Map) RemoveDue(now int64, most int) (removed int) {
 	return removed
 }
 
-func (m *Map) removeSmall(now int64, most int) (removed int) {
+func (m *Map) removeSmall(now int64, most int, gone func(name []byte)) (removed int) {
 	for at := 0; m.timed && at < len(m.small) && removed < most; {
 		f, end := m.next(at)
 		if f.alive(now) {
 			at = end
 			continue
+		}
+		if gone != nil {
+			gone(f.Name)
 		}
 		m.expired = max(m.expired, f.Expires)
 		m.small = m.small.Splice(at, end)

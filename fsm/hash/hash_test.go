@@ -205,7 +205,7 @@ func TestAgainstModel(t *testing.T) {
 				}
 			}
 			before := m.Expired(now)
-			if m.RemoveDue(now, 1+r.Intn(3)); m.Expired(now) != before {
+			if m.RemoveDue(now, 1+r.Intn(3), nil); m.Expired(now) != before {
 				t.Fatalf("Expired is %d before a removal and %d after it", before, m.Expired(now))
 			}
 			switch r.Intn(60) {
@@ -340,7 +340,7 @@ func FuzzLoader(f *testing.F) {
 		if !slices.Equal(pairs(again, 0), pairs(m, 0)) || again.Timed() != m.Timed() || again.Expired(0) != m.Expired(0) {
 			t.Fatal("another hash came out of its snapshot")
 		}
-		m.RemoveDue(1<<62, 2)
+		m.RemoveDue(1<<62, 2, nil)
 		sound(t, m)
 	})
 }

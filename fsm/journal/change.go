@@ -66,7 +66,7 @@ func (c Cause) String() string { return [...]string{"command", "expired", "evict
 type Subject struct {
 	DB int // the database in which the effect runs
 	// Keys are the keys that it changes, without those that it only reads. There are none if it
-	// is about whole databases or about functions.
+	// is about whole databases or about functions. MSET may have one twice.
 	Keys  [][]byte
 	Type  Type // of their values; for a key that is removed, of the value that it had
 	Cause Cause

@@ -14,18 +14,19 @@ import (
 // of the state depends on any of this.
 type Effects struct {
 	log *journal.Writer
-	now int64 // the entry's time, by the log's clock; that of a Txn may be earlier
 
 	written []Written
 	whole   bool // a whole database has changed
 	// hidden are the expired keys that the command took for absent, and that are still stored.
 	hidden []Written
-	// revived says that it has used a key that has expired by now, but not by its Txn's time.
-	revived bool
+	// fields are those that it has changed in a hash, if wantFields is set.
+	fields     []ChangedField
+	wantFields bool
 
 	stated []stated
 	words  [][]byte // of all stated effects
 	memory []byte   // for keys and words
+	large  bool     // there is more memory than that
 	keys   [][]byte // for a Subject
 }
 
@@ -34,6 +35,12 @@ type Written struct {
 	DB   int
 	Key  []byte
 	Type Type // of the last value that it had
+}
+
+// ChangedField is a field of a hash that a command has set, removed, or given another time.
+type ChangedField struct {
+	Name []byte
+	Set  bool
 }
 
 // stated is an effect whose words begin at from.
@@ -45,15 +52,18 @@ type stated struct {
 // NewEffects returns Effects that are written to log.
 func NewEffects(log *journal.Writer) *Effects { return &Effects{log: log} }
 
-// Record has the effects of an entry at the logged time now gathered in e; nil for none.
-func (s *Space) Record(e *Effects, now int64) {
-	if s.effects = e; e != nil {
-		e.now = now
-	}
-}
+// Record has the effects of later Txns gathered in e; nil for none.
+func (s *Space) Record(e *Effects) { s.effects = e }
 
 // Effects returns where effects are gathered, nil if they are not.
 func (t *Txn) Effects() *Effects { return t.effects }
+
+// Begin begins a command. With fields, the changed fields of a hash are gathered, too.
+func (e *Effects) Begin(fields bool) {
+	if e.wantFields = fields; len(e.hidden) > 0 { // by reads, which not all nodes run
+		e.End()
+	}
+}
 
 // Changed says whether the command has changed anything.
 func (e *Effects) Changed() bool { return len(e.written) > 0 || e.whole }
@@ -64,9 +74,8 @@ func (e *Effects) Written() []Written { return e.written }
 // Hidden says that it took a key for absent which a copy still has, because its DEL is yet to come.
 func (e *Effects) Hidden() bool { return len(e.hidden) > 0 }
 
-// Revived says that it used a key which a copy may lack, because it has expired by the entry's
-// time. Only a Txn with an earlier time can do that.
-func (e *Effects) Revived() bool { return e.revived }
+// Fields returns the fields that it has changed, in order, if Begin has asked for them.
+func (e *Effects) Fields() []ChangedField { return e.fields }
 
 // Stated says whether any effect was stated.
 func (e *Effects) Stated() bool { return len(e.stated) > 0 }
@@ -123,10 +132,11 @@ const (
 // keep copies bytes until the command has ended. Where the memory is full, earlier ones stay in it.
 func (e *Effects) keep(b []byte) []byte {
 	if len(b) > keptBytes {
+		e.large = true
 		return resp.AppendInSteps(nil, b)
 	}
 	if len(b) > cap(e.memory)-len(e.memory) {
-		e.memory = make([]byte, 0, keptBytes)
+		e.large, e.memory = e.large || e.memory != nil, make([]byte, 0, keptBytes)
 	}
 	start := len(e.memory)
 	e.memory = append(e.memory, b...)
@@ -137,20 +147,31 @@ func (e *Effects) keep(b []byte) []byte {
 func (e *Effects) Repeat(db int, args [][]byte) {
 	s := journal.Subject{DB: db, Keys: e.keys[:0]}
 	for i := range e.written {
-		s.Keys, s.Type = append(s.Keys, e.written[i].Key), e.written[i].Type.inJournal()
+		w := &e.written[i]
+		first := s.Keys[:min(len(s.Keys), 2)] // MOVE and LMOVE write a key twice
+		if s.Type = w.Type.inJournal(); !slices.ContainsFunc(first, func(key []byte) bool { return bytes.Equal(key, w.Key) }) {
+			s.Keys = append(s.Keys, w.Key)
+		}
 	}
 	e.log.Add(&s, args)
 	e.keys = s.Keys
 }
 
-// Flush writes the effects that were stated.
+// Flush writes the effects that were stated. A handler may only call it once it cannot meet
+// anything expired any more, because that must be written first.
 func (e *Effects) Flush() {
+	if e != nil && len(e.stated) > 0 {
+		e.flush(journal.Command)
+	}
+}
+
+func (e *Effects) flush(cause journal.Cause) {
 	for i, s := range e.stated {
 		end := len(e.words)
 		if i+1 < len(e.stated) {
 			end = e.stated[i+1].from
 		}
-		e.add(s.about, journal.Command, e.words[s.from:end])
+		e.add(s.about, cause, e.words[s.from:end])
 	}
 	e.Retract()
 }
@@ -162,17 +183,15 @@ func (e *Effects) Retract() {
 	e.stated, e.words = e.stated[:0], e.words[:0]
 }
 
-// Forget prepares for the next command.
-func (e *Effects) Forget() {
-	e.Retract()
-	if max(cap(e.written), cap(e.hidden), cap(e.words)) > keptWords {
-		e.written, e.hidden, e.stated, e.words, e.keys = nil, nil, nil, nil, nil
+// End writes what was stated, and forgets the command.
+func (e *Effects) End() {
+	e.Flush()
+	if !e.large && max(cap(e.written), cap(e.hidden), cap(e.fields), cap(e.words)) <= keptWords {
+		e.written, e.hidden, e.fields, e.memory = e.written[:0], e.hidden[:0], e.fields[:0], e.memory[:0]
+		e.whole = false
+		return
 	}
-	clear(e.written)
-	clear(e.hidden)
-	clear(e.keys)
-	e.written, e.hidden, e.keys, e.memory = e.written[:0], e.hidden[:0], e.keys[:0], e.memory[:0]
-	e.whole, e.revived = false, false
+	*e = Effects{log: e.log, wantFields: e.wantFields}
 }
 
 func (e *Effects) add(about Written, cause journal.Cause, args [][]byte) {
@@ -203,13 +222,42 @@ func (s *Space) wroteAll(d *database) {
 	}
 }
 
-// met notes that the command has looked at a stored key that has expired by the entry's time.
-func (e *Effects) met(db int, key []byte, exists bool) {
-	if exists {
-		e.revived = true
-	} else if n := len(e.hidden); n == 0 || !e.hidden[n-1].is(db, key) {
+// hide notes that the command takes a stored key for absent.
+func (e *Effects) hide(db int, key []byte) {
+	if n := len(e.hidden); n == 0 || !e.hidden[n-1].is(db, key) {
 		e.hidden = append(e.hidden, Written{DB: db, Key: e.keep(key)})
 	}
+}
+
+// wroteField notes that the command changes a field of a hash.
+func (e *Effects) wroteField(name []byte, set bool) {
+	if e != nil && e.wantFields {
+		e.fields = append(e.fields, ChangedField{e.keep(name), set})
+	}
+}
+
+// replacesField writes the HDEL of an expired field that is about to be set.
+func (h *HashEdit) replacesField(name []byte) {
+	e := h.t.effects
+	if e == nil || h.m.Fading() == 0 {
+		return
+	}
+	if old, stored := h.m.Get(name, 0); stored && h.t.expired(Deadline(old.Expires)) {
+		e.add(Written{h.t.index, h.key, Hash}, journal.Expired, [][]byte{wordHDel, h.key, name})
+	}
+}
+
+// removeDueFields removes up to most expired fields of a hash, and writes their HDEL.
+func (t *Txn) removeDueFields(key []byte, h HashValue, most int) (removed int) {
+	e := t.space.effects
+	if e == nil {
+		return h.RemoveDue(t.at.Logged, most, nil)
+	}
+	e.State(Written{t.index, key, Hash}).Arg(wordHDel, key)
+	removed = h.RemoveDue(t.at.Logged, most, func(name []byte) { e.Copy(name) })
+	e.flush(journal.Expired)
+	e.End()
+	return removed
 }
 
 var wordDel, wordHDel = []byte("DEL"), []byte("HDEL")

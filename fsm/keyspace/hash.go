@@ -157,6 +157,8 @@ func (h *HashEdit) own() {
 // If it has an expiry time, that must be in the future.
 func (h *HashEdit) Set(f hash.Field) (created bool) {
 	h.own()
+	h.replacesField(f.Name)
+	h.t.effects.wroteField(f.Name, true)
 	if f.Expires != 0 {
 		h.t.space.given++
 	}
@@ -169,6 +171,7 @@ func (h *HashEdit) Delete(name []byte) bool {
 		return false
 	}
 	h.own()
+	h.t.effects.wroteField(name, false)
 	return h.m.Delete(name, h.t.at.Logged)
 }
 
@@ -183,6 +186,7 @@ func (h *HashEdit) SetExpiry(name []byte, expires int64) {
 	if expires != 0 {
 		h.t.space.given++
 	}
+	h.t.effects.wroteField(name, false)
 	h.m.SetExpiry(name, expires, h.t.at.Logged)
 }
 
@@ -199,6 +203,9 @@ func (h *HashEdit) Done() (gone bool) {
 	case there:
 		h.t.Set(h.key, HashValue{h.m}, 0)
 	case before:
+		if h.m.Fading() > 0 { // a copy has these fields, too
+			h.t.Effect("DEL", h.key, Hash)
+		}
 		h.t.drop(h.key)
 		return true
 	}
@@ -214,7 +221,7 @@ func (t *Txn) removeFields(key []byte, most int) (removed int) {
 	}
 	e = t.edit(e)
 	value := e.obj.value.(HashValue)
-	if removed = value.RemoveDue(t.at.Logged, most); removed == 0 {
+	if removed = t.removeDueFields(key, value, most); removed == 0 {
 		panic("keyspace: no field of a hash is due that should be")
 	}
 	t.tell(Expired, key) // more fields than the one that was told of may have waited

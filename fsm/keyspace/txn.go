@@ -356,6 +356,14 @@ func (t *Txn) in(db int) *Txn {
 	return other
 }
 
+// TxnIn returns t if it is of this database, or else a Txn of it at the same time.
+func (t *Txn) TxnIn(db int) *Txn {
+	if db == t.index {
+		return t
+	}
+	return t.in(db)
+}
+
 // In returns a View of another database at the same time.
 func (t *Txn) In(db int) *View { return &t.in(db).View }
 

@@ -149,10 +149,10 @@ func (v *View) exists(e Entry) bool {
 	if at == 0 {
 		return true
 	}
-	if v.effects != nil && at <= v.effects.now {
-		v.effects.met(v.index, e.key, at > v.at.Logged)
-	}
 	if at <= v.at.Logged {
+		if v.effects != nil {
+			v.effects.hide(v.index, e.key)
+		}
 		return false
 	}
 	if at <= v.at.Now {

@@ -1,0 +1,411 @@
+package fsm
+
+import (
+	"bytes"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm/work"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/tests/realredis"
+)
+
+// These tests apply a generated log, and give its effects to a copy for which nothing expires.
+// EFFECTS_SEEDS says how many logs each of them makes.
+
+// future is the time at which the logs begin: a real Redis must not reach their deadlines.
+const future = int64(4_000_000_000_000)
+
+func effectSeeds(usual int) uint64 {
+	if n, err := strconv.ParseUint(os.Getenv("EFFECTS_SEEDS"), 10, 64); err == nil {
+		return n
+	}
+	return uint64(usual)
+}
+
+// dataCopy is a Machine or a real server.
+type dataCopy interface {
+	apply(c *journal.Change, args [][]byte) error
+	ask(db int, args [][]byte) []byte
+}
+
+// history is a generated log on a proposer with a journal, a follower with one, and a Machine
+// without.
+type history struct {
+	t        *testing.T
+	g        *generator
+	seed     uint64
+	index    uint64
+	proposer *Machine
+	follower follower
+	plain    *Machine
+	own, its *journal.Reader // of proposer and follower
+	names    map[string]bool // of all effects, with their causes
+}
+
+func newHistory(t *testing.T, seed uint64, fieldExpiry bool, names map[string]bool) *history {
+	h := &history{t: t, g: newGenerator(seed), seed: seed, proposer: New(), follower: follower{Machine: New()}, plain: New(), names: names}
+	h.g.now = future
+	h.own, h.its = follow(t, h.proposer), follow(t, h.follower.Machine)
+	h.proposer.OnNotifications(keyspace.EveryClass, func(Class, []Notification) {})
+	// Mostly writes, and mostly of one group, so that they build on each other.
+	themes := []spec.Group{spec.Hash, spec.Stream, spec.SortedSet, spec.SetGroup, spec.List, spec.String, spec.Generic}
+	var specs []*spec.Command
+	for _, c := range h.g.specs {
+		timed := c.Group == spec.Hash && (strings.Contains(c.Name, "EX") || c.Name == "HPERSIST") || strings.HasPrefix(c.Name, "RESTORE")
+		switch {
+		case timed && !fieldExpiry, c.Name == "PFSELFTEST":
+		case c.Kind != spec.Write, strings.HasPrefix(c.Name, "FLUSH"):
+			specs = append(specs, c)
+		case c.Group == themes[seed%uint64(len(themes))]:
+			specs = append(specs, slices.Repeat([]*spec.Command{c}, 30)...)
+		default:
+			specs = append(specs, c, c, c)
+		}
+	}
+	h.g.specs = specs
+	version := uint64(system.NewestVersion)
+	if seed%5 == 4 {
+		version = system.NewestVersion - 1 - seed/5%3
+	}
+	h.apply(&entry.Batch{Version: entry.Version, Now: future, Ahead: h.ahead(), Proposals: []entry.Proposal{
+		{System: true, Commands: []entry.Command{system.ClusterInit("effects"), system.ClusterVersion(version)}},
+	}}, nil)
+	return h
+}
+
+// steady says that the wall clock is never corrected. Only then does a copy have the same times.
+func (h *history) steady() bool { return h.seed%3 != 2 }
+
+func (h *history) ahead() int64 { return 12_345 }
+
+// step applies one generated entry.
+func (h *history) step(to dataCopy) {
+	g := h.g
+	if h.steady() {
+		g.ahead = h.ahead()
+	}
+	g.memory = h.proposer.once
+	b := g.batch(h.proposer)
+	if h.steady() {
+		b.Ahead = h.ahead()
+	}
+	// The size at which a HyperLogLog gets dense is each server's own matter.
+	b.Proposals = slices.DeleteFunc(b.Proposals, func(p entry.Proposal) bool {
+		return p.System && bytes.Contains(bytes.Join(p.Commands[0].Args, nil), []byte("hll"))
+	})
+	g.group = spec.Generic
+	key, i := string(g.key()), strconv.Itoa(g.IntN(4))
+	more := [][]string{
+		{"PEXPIRE " + key + " " + strconv.Itoa(1+g.IntN(60))},
+		{"XADD stream" + i + " * f v", "XGROUP CREATE stream" + i + " g" + strconv.Itoa(g.IntN(3)) + " 0"},
+		{"XREADGROUP GROUP g" + strconv.Itoa(g.IntN(3)) + " c1 COUNT 2 STREAMS stream" + i + " >"},
+		{"GEOADD sorted-set" + i + " 1." + i + " 2 a 3 4.5 " + key, "GEOSEARCHSTORE " + key + " sorted-set" + i + " FROMLONLAT 1 2 BYRADIUS 900 km STOREDIST"},
+		{"SADD set" + i + " 1 2 3 4 5 6 7 8 " + key, "ZADD sorted-set" + i + " 1 1 1 20 1 300 2 4000"},
+	}
+	b.Proposals = append(b.Proposals, entry.Proposal{Commands: writes(more[max(0, g.IntN(len(more)+2)-2)]...)})
+	switch g.IntN(40) {
+	case 0, 1: // a backlog of expired keys comes and goes
+		set := system.SettingsSet(system.Value{Name: system.ActiveExpire, N: int64(g.IntN(3) / 2)})
+		b.Proposals = append(b.Proposals, entry.Proposal{System: true, Commands: []entry.Command{set}})
+	case 3:
+		b.Proposals = append(b.Proposals, entry.Proposal{Commands: writes("SWAPDB 0 " + i)})
+	case 2:
+		b.Proposals = slices.Insert(b.Proposals, 0, Evict([]Victim{{0, []byte(key), h.proposer.Versions(0, words(key))[0]}}))
+	}
+	h.apply(b, to)
+}
+
+// apply applies an entry to the three Machines, and its effects to the copy.
+func (h *history) apply(b *entry.Batch, to dataCopy) {
+	h.index++
+	at := Position{h.index, 1}
+	var replies [2][]*resp.Writer
+	for i, m := range []*Machine{h.proposer, h.plain} {
+		for range b.Proposals {
+			replies[i] = append(replies[i], resp.NewWriter(2, nil))
+		}
+		m.Apply(at, b, replies[i])
+	}
+	for i := range b.Proposals {
+		if with, without := replies[0][i].Bytes(), replies[1][i].Bytes(); !bytes.Equal(with, without) {
+			h.t.Fatalf("seed %d: a journal changes the reply %.200q to %.200q", h.seed, without, with)
+		}
+	}
+	h.follower.apply(h.t, at, entry.Append(nil, b))
+	eachChange(h.t, h.own, func(c *journal.Change) {
+		its, _ := h.its.Next()
+		if its == nil || !bytes.Equal(c.RESP, its.RESP) || headOf(c) != headOf(its) {
+			h.t.Fatalf("seed %d: the follower does not have %s %.200q", h.seed, headOf(c), c.RESP)
+		}
+		args := c.Args(nil)
+		h.names[string(args[0])+" "+c.Cause.String()] = true
+		if err := to.apply(c, args); err != nil {
+			h.t.Fatalf("seed %d, %s: %.60q: %v", h.seed, headOf(c), args, err)
+		}
+	})
+	if more, _ := h.its.Next(); more != nil {
+		h.t.Fatalf("seed %d: only the follower has %.200q", h.seed, more.RESP)
+	}
+}
+
+func headOf(c *journal.Change) string {
+	return fmt.Sprintf("%v %d %d %q %v %v %v %v", c.Cursor, c.Time, c.DB, c.Keys, c.Type, c.Cause, c.Begins, c.Ends)
+}
+
+// run applies entries, and compares the copy with all that the proposer stores. Half way, the
+// follower starts anew from a snapshot.
+func (h *history) run(to dataCopy, d detail) {
+	const entries = 400
+	d.times = h.steady()
+	for i := range entries {
+		if h.step(to); i == entries/2 {
+			h.follower.Machine = cutOff(h.t, h.plain, h.follower.Machine)
+			h.its = follow(h.t, h.follower.Machine)
+		}
+		if i%40 != 39 {
+			continue
+		}
+		want, got := describe(stored{h.proposer}.ask, d), describe(to.ask, d)
+		for j := range min(len(want), len(got)) {
+			if want[j] != got[j] {
+				at := max(0, difference([]byte(want[j]), []byte(got[j]))-100)
+				h.t.Fatalf("seed %d, entry %d, %.60s\nhere:     %.300s\nthe copy: %.300s", h.seed, h.index, want[j], want[j][at:], got[j][at:])
+			}
+		}
+	}
+	if h.proposer.Digest() != h.plain.Digest() {
+		h.t.Fatalf("seed %d: a journal changes the state", h.seed)
+	}
+}
+
+// detail says what is compared besides the values.
+type detail struct{ times, fieldTimes, deliveries bool }
+
+// describe returns a line for each question about the data, with its answer.
+func describe(ask func(int, [][]byte) []byte, d detail) (lines []string) {
+	db := 0
+	question := func(tidy func([]string) []string, words ...string) []string {
+		var args [][]byte
+		for _, word := range words {
+			args = append(args, []byte(word))
+		}
+		answer := tidy(flat(ask(db, args)))
+		lines = append(lines, fmt.Sprintf("%d %q: %q", db, brief(words), brief(answer)))
+		return answer
+	}
+	times := func(list []string) []string {
+		for i, ms := range list {
+			if !d.times && ms[0] != '-' {
+				list[i] = "some time"
+			}
+		}
+		return list
+	}
+	question(inOrder(1), "FUNCTION", "LIST", "WITHCODE")
+	for db = range Databases {
+		for _, key := range question(inOrder(1), "KEYS", "*") {
+			question(times, "PEXPIRETIME", key)
+			switch question(slices.Clip, "TYPE", key)[0] {
+			case "string":
+				question(slices.Clip, "GET", key)
+			case "list":
+				question(slices.Clip, "LRANGE", key, "0", "-1")
+			case "set":
+				question(inOrder(1), "SMEMBERS", key)
+			case "zset":
+				question(sameScores, "ZRANGE", key, "0", "-1", "WITHSCORES")
+			case "hash":
+				if question(inOrder(2), "HGETALL", key); d.fieldTimes {
+					fields := question(inOrder(1), "HKEYS", key)
+					question(times, append([]string{"HPEXPIRETIME", key, "FIELDS", strconv.Itoa(len(fields))}, fields...)...)
+				}
+			case "stream":
+				info := ask(db, slices.Concat(words("XINFO STREAM"), [][]byte{[]byte(key)}, words("FULL COUNT 0")))
+				lines = append(lines, fmt.Sprintf("%d %q: %q", db, key, brief(streamFacts(info, d))))
+			}
+		}
+	}
+	return lines
+}
+
+// brief replaces long strings by their checksums.
+func brief(list []string) []string {
+	list = slices.Clone(list)
+	for i, s := range list {
+		if len(s) > 100 {
+			list[i] = fmt.Sprint(s[:20], len(s), crc32.ChecksumIEEE([]byte(s)))
+		}
+	}
+	return list
+}
+
+// flat returns the strings and numbers of a reply.
+func flat(reply []byte) (all []string) {
+	if elements, ok := realredis.Elements(reply); ok {
+		for _, element := range elements {
+			all = append(all, flat(element)...)
+		}
+		return all
+	}
+	head, rest, _ := bytes.Cut(reply, []byte("\r\n"))
+	if len(rest) == 0 {
+		return []string{string(head[1:])}
+	}
+	return []string{string(rest[:len(rest)-2])}
+}
+
+// inOrder sorts a list in groups of n.
+func inOrder(n int) func([]string) []string {
+	return func(list []string) []string {
+		return slices.Concat(slices.SortedFunc(slices.Chunk(list, n), slices.Compare)...)
+	}
+}
+
+// sameScores writes scores in one way. A small sorted set of Redis has no negative zero.
+func sameScores(list []string) []string {
+	for i := 1; i < len(list); i += 2 {
+		if score, err := strconv.ParseFloat(list[i], 64); err == nil {
+			list[i] = fmt.Sprint(score + 0)
+		}
+	}
+	return list
+}
+
+// streamFacts returns what XINFO STREAM FULL says, as far as effects carry it.
+func streamFacts(reply []byte, d detail) (facts []string) {
+	pairs, _ := realredis.Elements(reply)
+	for pair := range slices.Chunk(pairs, 2) {
+		name := flat(pair[0])[0]
+		list, _ := realredis.Elements(pair[1])
+		switch name {
+		case "radix-tree-keys", "radix-tree-nodes", "seen-time", "active-time", "lag", "recorded-first-entry-id":
+		case "groups", "consumers":
+			for _, one := range list {
+				facts = append(facts, streamFacts(one, d)...)
+			}
+		case "pending":
+			for _, one := range list {
+				p := flat(one)
+				if !d.times || !d.deliveries {
+					p[len(p)-2] = "some time"
+				}
+				facts = append(facts, p...)
+			}
+		default:
+			facts = append(append(facts, name), flat(pair[1])...)
+		}
+	}
+	return facts
+}
+
+// stored answers from all that a Machine stores, expired or not.
+type stored struct{ m *Machine }
+
+func (s stored) ask(db int, args [][]byte) []byte {
+	w := resp.NewWriter(2, nil)
+	c, err := find(args, system.NewestVersion)
+	if err == nil && c.Script != nil {
+		err = s.m.Read(&entry.Proposal{Commands: []entry.Command{{Args: args}}}, s.m.Now(), w)
+	} else if err == nil {
+		v := s.m.keys.View(db, keyspace.Instant{})
+		v.ClusterVersion = system.NewestVersion
+		err = c.read(v, args, w)
+	}
+	if err != nil {
+		panic(err)
+	}
+	return w.Bytes()
+}
+
+// replica is a Machine that imports the effects.
+type replica struct {
+	stored
+	r     *rig
+	steps int
+}
+
+func (to *replica) apply(c *journal.Change, args [][]byte) error {
+	r := to.r
+	if c.Cause != journal.Command {
+		probe := append(words("EXISTS"), args[1])
+		if len(args) > 2 {
+			probe = append(words("HEXISTS"), args[1], args[2])
+		}
+		if string(to.ask(c.DB, probe)) != ":1\r\n" {
+			return fmt.Errorf("it is not there to be %v", c.Cause)
+		}
+	}
+	to.steps++
+	r.now = max(r.now, c.Time)
+	step := append(words(fmt.Sprint("RAFT.IMPORT RUN i me ", to.steps, " at")), work.Append(nil, work.Command{DB: c.DB, Args: args}))
+	r.apply(entry.Proposal{Commands: []entry.Command{{Args: step}}})
+	if one := r.imported(); one.Failed > 0 || one.Step != uint64(to.steps) {
+		return fmt.Errorf("step %d: %s", one.Step, one.Failure)
+	}
+	return nil
+}
+
+func TestEffectsMakeACopyOnAMachine(t *testing.T) {
+	names := map[string]bool{}
+	for seed := range effectSeeds(14) {
+		r := newRig(t)
+		r.do("RAFT.IMPORT OPEN i me REPLICA")
+		newHistory(t, seed, true, names).run(&replica{stored: stored{r.m}, r: r}, detail{fieldTimes: true, deliveries: true})
+	}
+	for _, name := range []string{"DEL expired", "HDEL expired", "DEL evicted", "XCLAIM command", "SREM command", "HPEXPIREAT command",
+		"HPERSIST command", "RESTORE command", "FUNCTION command", "LMOVE command", "ZREMRANGEBYRANK command", "SWAPDB command"} {
+		if !names[name] {
+			t.Errorf("the logs have no %s", name)
+		}
+	}
+}
+
+// realCopy is a real server.
+type realCopy struct {
+	t    *testing.T
+	conn *realredis.Conn
+	db   int
+}
+
+func (to *realCopy) ask(db int, args [][]byte) []byte {
+	if db != to.db {
+		to.db = db
+		to.ask(db, words("SELECT "+strconv.Itoa(db)))
+	}
+	reply, err := to.conn.Do(args)
+	if err != nil {
+		to.t.Fatalf("%.60q: %v", args, err)
+	}
+	return reply
+}
+
+func (to *realCopy) apply(c *journal.Change, args [][]byte) error {
+	if reply := to.ask(c.DB, args); reply[0] == '-' {
+		return fmt.Errorf("%s", reply)
+	}
+	return nil
+}
+
+func TestEffectsMakeACopyOnRedis(t *testing.T) {
+	for i, ref := range []*realredis.Reference{realredis.Former, realredis.Followed, realredis.Redis74} {
+		t.Run(ref.Name, func(t *testing.T) {
+			to, timed := &realCopy{t: t, conn: ref.Run(t).Client(t)}, ref == realredis.Redis74
+			for seed := range effectSeeds(7) {
+				to.ask(0, words("FLUSHALL"))
+				to.ask(0, words("FUNCTION FLUSH"))
+				newHistory(t, uint64(1000*(i+1))+seed, timed, map[string]bool{}).run(to, detail{fieldTimes: timed})
+			}
+		})
+	}
+}

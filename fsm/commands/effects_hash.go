@@ -1,0 +1,72 @@
+package commands
+
+import (
+	"bytes"
+
+	"github.com/raftkv/raftkv/fsm/hash"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+)
+
+// asFields states what has become of the fields that were changed. It names no others: a copy
+// still has those that have expired.
+func asFields(t *keyspace.Txn, args Args) {
+	key, changed := args[1], t.Effects().Fields()
+	if t.Effects().Stated() { // the key is gone, and has taken expired fields with it
+		return
+	}
+	e, _ := t.Get(key)
+	value, there := e.Value().(keyspace.HashValue)
+	set, times := members{t: t, name: "HSET", key: key, of: keyspace.Hash}, fieldDeadlines{t: t, key: key}
+	gone := make([][]byte, 0, 8)
+	for _, c := range changed {
+		f, ok := hash.Field{}, false
+		if there {
+			f, ok = value.Get(c.Name, t.Logged())
+		}
+		if !ok {
+			gone = append(gone, c.Name)
+			continue
+		}
+		if c.Set { // which takes away its time
+			set.add(f.Name, f.Value)
+		}
+		if !c.Set || f.Expires != 0 {
+			times.note(f)
+		}
+	}
+	times.state()
+	if len(gone) > 0 {
+		t.Effect("HDEL", key, keyspace.Hash).Arg(gone...)
+	}
+}
+
+// fieldDeadlines states the expiry times of fields: one command for neighbours with the same time.
+type fieldDeadlines struct {
+	t      *keyspace.Txn
+	key    []byte
+	fields []hash.Field
+}
+
+func (ft *fieldDeadlines) note(f hash.Field) {
+	ft.fields = append(ft.fields, hash.Field{Name: bytes.Clone(f.Name), Expires: f.Expires})
+}
+
+func (ft *fieldDeadlines) state() {
+	for rest := ft.fields; len(rest) > 0; {
+		n := 1
+		for n < min(len(rest), membersAtOnce) && rest[n].Expires == rest[0].Expires {
+			n++
+		}
+		var e *keyspace.Effects
+		if rest[0].Expires == 0 {
+			e = ft.t.Effect("HPERSIST", ft.key, keyspace.Hash)
+		} else {
+			e = ft.t.Effect("HPEXPIREAT", ft.key, keyspace.Hash).Int(ft.t.ByWall(keyspace.Deadline(rest[0].Expires)))
+		}
+		e.Word("FIELDS").Int(int64(n))
+		for _, f := range rest[:n] {
+			e.Arg(f.Name)
+		}
+		rest = rest[n:]
+	}
+}

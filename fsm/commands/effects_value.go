@@ -1,0 +1,135 @@
+package commands
+
+import (
+	"strconv"
+
+	"github.com/raftkv/raftkv/fsm/hash"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// asValues states what each key that was changed holds now, whatever it held before.
+func asValues(t *keyspace.Txn, _ Args) {
+	for _, w := range t.Effects().Written() {
+		in := t.TxnIn(w.DB)
+		if e, ok := in.Get(w.Key); ok {
+			stateValue(in, e)
+		} else {
+			in.Effect("DEL", w.Key, w.Type)
+		}
+		t.Effects().Flush()
+	}
+}
+
+func stateValue(t *keyspace.Txn, e keyspace.Entry) {
+	if text, isText := e.Text(); isText {
+		stateString(t, e, whole(text))
+		return
+	}
+	if e.Type() == keyspace.Stream { // no commands build all of it
+		uncounted := t.View
+		stateRestore(t, e, dumped(&uncounted, e.Key(), e))
+		return
+	}
+	t.Effect("DEL", e.Key(), e.Type())
+	stateMembers(t, e)
+	if e.ExpireAt() != 0 {
+		t.Effect("PEXPIREAT", e.Key(), e.Type()).Int(t.ByWall(e.ExpireAt()))
+	}
+}
+
+// stateString states that a key holds this string, with the deadline of its entry.
+func stateString(t *keyspace.Txn, e keyspace.Entry, value []byte) {
+	if set := t.Effect("SET", e.Key(), keyspace.String).Arg(value); e.ExpireAt() != 0 {
+		set.Word("PXAT").Int(t.ByWall(e.ExpireAt()))
+	}
+}
+
+// stateRestore does the same with a payload.
+func stateRestore(t *keyspace.Txn, e keyspace.Entry, payload []byte) {
+	at := int64(0)
+	if e.ExpireAt() != 0 {
+		at = t.ByWall(e.ExpireAt())
+	}
+	t.Effect("RESTORE", e.Key(), e.Type()).Int(at).Arg(payload).Word("REPLACE").Word("ABSTTL")
+}
+
+// whole returns a text in one piece. It is valid until the next change.
+func whole(text keyspace.Text) []byte {
+	if first := text.Piece(0); len(first) == text.Len() {
+		return first
+	}
+	b := make([]byte, 0, text.Len())
+	text.Each(func(piece []byte) { b = resp.AppendInSteps(b, piece) })
+	return b
+}
+
+// stateMembers states the commands that fill an empty key with a collection.
+func stateMembers(t *keyspace.Txn, e keyspace.Entry) {
+	m := members{t: t, key: e.Key(), of: e.Type()}
+	add := func(member []byte) bool {
+		m.add(member)
+		return true
+	}
+	switch value := e.Value().(type) {
+	case keyspace.ListValue:
+		m.name = "RPUSH"
+		value.Ascend(0, add)
+	case keyspace.SetValue:
+		m.name = "SADD"
+		value.Each(add)
+	case keyspace.ZSetValue:
+		m.name = "ZADD"
+		var text [32]byte
+		value.Each(func(member []byte, score float64) bool {
+			m.add(strconv.AppendFloat(text[:0], score, 'g', -1, 64), member)
+			return true
+		})
+	case keyspace.HashValue:
+		m.name = "HSET"
+		times := fieldDeadlines{t: t, key: e.Key()}
+		value.Each(0, func(f hash.Field) bool { // also those that have expired: their HDEL is yet to come
+			if m.add(f.Name, f.Value); f.Expires != 0 {
+				times.note(f)
+			}
+			return true
+		})
+		times.state()
+	}
+}
+
+// members states a command with any number of members. It is cut into several, so that none needs
+// much more memory than its largest member, here and in a copy.
+type members struct {
+	t    *keyspace.Txn
+	name string
+	key  []byte
+	of   keyspace.Type
+
+	n, bytes int // in the command that is open
+}
+
+// A command takes no more members once it has so many, or so many bytes.
+const (
+	membersAtOnce = 1024
+	bytesAtOnce   = 1 << 20
+)
+
+// add adds the words of one member.
+func (m *members) add(words ...[]byte) {
+	e := m.t.Effects()
+	if e == nil {
+		return
+	}
+	if m.n == membersAtOnce || m.bytes >= bytesAtOnce {
+		e.Flush()
+		m.n, m.bytes = 0, 0
+	}
+	if m.n++; m.n == 1 {
+		m.t.Effect(m.name, m.key, m.of)
+	}
+	for _, word := range words {
+		e.Copy(word)
+		m.bytes += len(word)
+	}
+}
