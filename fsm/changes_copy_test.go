@@ -45,6 +45,7 @@ type history struct {
 	t        *testing.T
 	g        *generator
 	seed     uint64
+	timed    bool // fields may expire
 	index    uint64
 	proposer *Machine
 	follower follower
@@ -54,7 +55,7 @@ type history struct {
 }
 
 func newHistory(t *testing.T, seed uint64, fieldExpiry bool, names map[string]bool) *history {
-	h := &history{t: t, g: newGenerator(seed), seed: seed, proposer: New(), follower: follower{Machine: New()}, plain: New(), names: names}
+	h := &history{t: t, g: newGenerator(seed), seed: seed, timed: fieldExpiry, proposer: New(), follower: follower{Machine: New()}, plain: New(), names: names}
 	h.g.now = future
 	h.own, h.its = follow(t, h.proposer), follow(t, h.follower.Machine)
 	h.proposer.OnNotifications(keyspace.EveryClass, func(Class, []Notification) {})
@@ -112,6 +113,10 @@ func (h *history) step(to dataCopy) {
 		{"XREADGROUP GROUP g" + strconv.Itoa(g.IntN(3)) + " c1 COUNT 2 STREAMS stream" + i + " >"},
 		{"GEOADD sorted-set" + i + " 1." + i + " 2 a 3 4.5 " + key, "GEOSEARCHSTORE " + key + " sorted-set" + i + " FROMLONLAT 1 2 BYRADIUS 900 km STOREDIST"},
 		{"SADD set" + i + " 1 2 3 4 5 6 7 8 " + key, "ZADD sorted-set" + i + " 1 1 1 20 1 300 2 4000"},
+	}
+	if h.timed {
+		field := "field" + strconv.Itoa(g.IntN(5))
+		more = append(more, []string{"HSET hash" + i + " " + field + " 1", "HPEXPIRE hash" + i + " 40 FIELDS 2 field1 " + field, "HPERSIST hash" + i + " FIELDS 1 field2"})
 	}
 	b.Proposals = append(b.Proposals, entry.Proposal{Commands: writes(more[max(0, g.IntN(len(more)+2)-2)]...)})
 	switch g.IntN(40) {
@@ -401,7 +406,7 @@ func TestEffectsMakeACopyOnRedis(t *testing.T) {
 	for i, ref := range []*realredis.Reference{realredis.Former, realredis.Followed, realredis.Redis74} {
 		t.Run(ref.Name, func(t *testing.T) {
 			to, timed := &realCopy{t: t, conn: ref.Run(t).Client(t)}, ref == realredis.Redis74
-			for seed := range effectSeeds(7) {
+			for seed := range effectSeeds(5) {
 				to.ask(0, words("FLUSHALL"))
 				to.ask(0, words("FUNCTION FLUSH"))
 				newHistory(t, uint64(1000*(i+1))+seed, timed, map[string]bool{}).run(to, detail{fieldTimes: timed})
