@@ -18,6 +18,7 @@ import (
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/commands"
 	"github.com/raftkv/raftkv/server/eviction"
+	"github.com/raftkv/raftkv/server/export"
 	"github.com/raftkv/raftkv/server/latency"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/settings"
@@ -124,6 +125,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	m.OnNotifications(o.Notify, s.shared.Notify.Tell)
 	s.shared.Evictor = eviction.New(m, o.Settings, o.Now)
 	s.commands = commands.New(o.Process, rep)
+	s.commands.Exports = export.New(m, rep, o.Settings)
 	s.commands.Listening, s.commands.Background = s.listening, s.background
 	s.shared.Declare(s.commands.Commands())
 	s.shared.Users = users.New(users.Options{Commands: s.shared.Catalog.All, Password: o.RequirePass, File: o.UsersFile, Logger: o.Logger})

@@ -98,13 +98,13 @@ func TestSyncLeavesOutExpired(t *testing.T) {
 
 func TestSyncRefusals(t *testing.T) {
 	s := newTestServer(t)
-	const noSync = "-ERR SYNC is not available: " + insteadSync + "\r\n"
 	for _, tt := range []struct{ name, in, want string }{
-		{"a replica", "REPLCONF listening-port 6380\r\nREPLCONF capa eof capa psync2\r\nPSYNC ? -1\r\nSYNC",
-			"-ERR REPLCONF is not available: " + insteadSync + "\r\n+OK\r\n-ERR PSYNC is not available: " + insteadSync + "\r\n" + noSync},
-		{"a replica's second channel", "REPLCONF capa eof rdb-only 1 rdb-channel 1\r\nSYNC", "-ERR REPLCONF is not available: " + insteadSync + "\r\n" + noSync},
-		{"redis-cli --replica", "REPLCONF capa eof\r\nREPLCONF rdb-filter-only \"\"\r\nSYNC", "+OK\r\n+OK\r\n" + noSync},
-		{"taken back", "REPLCONF rdb-only 1\r\nREPLCONF rdb-only 0\r\nSYNC", "+OK\r\n+OK\r\n" + noSync},
+		{"a replica's second channel", "REPLCONF capa eof rdb-only 1 rdb-channel 1", "-ERR a replica gets the RDB file and the changes over one connection here\r\n"},
+		{"a port", "REPLCONF listening-port 65536", "-ERR value is not an integer or out of range\r\n"},
+		{"an address", "REPLCONF ip-address a,port=1", "-ERR REPLCONF ip-address provided by replica instance is no host name or address\r\n"},
+		{"a version", "REPLCONF version 8.0", "-ERR Unrecognized version format\r\n"},
+		{"an acknowledgement of nothing", "REPLCONF ack 1\r\nREPLCONF getack *\r\nPING", "+PONG\r\n"},
+		{"a failover", "PSYNC ? -1 FAILOVER", "-ERR PSYNC FAILOVER can't be sent to a master.\r\n"},
 		{"a filter without eof", "REPLCONF rdb-only 1 rdb-filter-only functions\r\nSYNC", "+OK\r\n-ERR Filtered replica requires EOF capability\r\n"},
 		{"a script", "EVAL \"return redis.pcall('SYNC')\" 0", "-ERR This Redis command is not allowed from script\r\n"},
 		{"no permission", "ACL SETUSER u on nopass ~* +@all -@dangerous\r\nAUTH u x\r\nREPLCONF rdb-only 1\r\nSYNC",

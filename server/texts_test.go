@@ -9,7 +9,6 @@ const (
 	errClientName    = "ERR Client names cannot contain spaces, newlines or special characters."
 	errTokenTTL      = "ERR a join token's time to live must be between 1 and 2592000 seconds"
 	insteadReplicaOf = "the cluster decides who leads; use RAFT.TRANSFER to change the leader and RAFT.JOIN to add a node"
-	insteadSync      = "nodes replicate through Raft; use RAFT.JOIN to add one"
 	errDebugDenied   = "ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", you can run it from a local connection, " +
 		"otherwise you need to set this option in the configuration file, and then restart the server."
 	errPopulateQueued = "ERR DEBUG POPULATE is not available inside a transaction: it writes separate log entries, which the transaction would not see"

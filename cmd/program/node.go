@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server"
 	"github.com/raftkv/raftkv/server/config"
+	"github.com/raftkv/raftkv/server/export"
 	"github.com/raftkv/raftkv/server/httpapi"
 	"github.com/raftkv/raftkv/server/latency"
 	"github.com/raftkv/raftkv/server/metrics"
@@ -69,6 +70,9 @@ func runNode(args []string, env environment) error {
 	notify, ok := fsm.ParseClasses(cfg.Notify)
 	if !ok {
 		return config.Usagef("--notify-keyspace-events: %q has a letter that is none of Ag$lshzxeKEtmdn", cfg.Notify)
+	}
+	if cfg.ExportTarget, err = export.CheckTarget(cfg.ExportTarget); err != nil {
+		return config.Usagef("--export-target: %v", err)
 	}
 	log, level := newLogger(cfg, env.stderr)
 	defer tuneCollector(env.variables, log)()

@@ -66,7 +66,7 @@ func (p *process) makeServers() {
 	local := p.server.NewLocal()
 	p.http = httpapi.New(httpapi.Options{
 		Executor: local, Cluster: p.node, Backups: p.backups.source, Metrics: p.metrics.Handler(),
-		Denies: p.server.Denies, Users: p.server,
+		Denies: p.server.Denies, Users: p.server, Feeds: p.server,
 		MaxValue: local.MaxValue, CheckID: config.CheckNodeID, CheckAddress: config.CheckDialable,
 		Secure: p.secrets.clients != nil, MaxConnections: p.share.http, MaxBodies: httpBodies, Logger: p.log,
 	})
@@ -91,11 +91,15 @@ func (p *process) settings() *settings.Settings {
 	}
 	s.MaxQuery.Store(int64(p.cfg.QueryLimit))
 	s.Output.Store(&p.output)
+	s.Backlog.Store(int64(p.cfg.Backlog))
+	s.ExportTarget.Store(&p.cfg.ExportTarget)
+	s.DropFieldExpiry.Store(p.cfg.DropFieldExpiry == "yes")
 	return s
 }
 
 // watch connects the metrics to their sources.
 func (p *process) watch() {
+	p.metrics.WatchExports(p.exports)
 	p.metrics.Watch(metrics.Source{
 		Connections: func() (c metrics.Connections) {
 			c.Open, c.Accepted, c.Rejected = p.server.Connections()

@@ -20,6 +20,7 @@ type Journal struct {
 	// The changes are one run of bytes that is cut into chunks. A position counts these bytes.
 	chunks  []*chunk
 	first   int64  // the position at which chunks[0] begins
+	begin   border // where the journal began; it is complete from there while that is not before first
 	end     border // of the last complete entry; readers see nothing after it
 	readers []*Reader
 }
@@ -40,7 +41,8 @@ type border struct {
 // New returns a Journal that begins after the entry at index applied, and its Writer. Without
 // readers it takes at most size bytes, or 64 KiB if that is more. It takes them only as it fills.
 func New(size int64, applied uint64) (*Journal, *Writer) {
-	j := &Journal{size: max(size, 2*chunkSize), end: border{index: applied + 1}}
+	start := border{index: applied + 1}
+	j := &Journal{size: max(size, 2*chunkSize), begin: start, end: start}
 	return j, &Writer{j: j}
 }
 
@@ -67,6 +69,9 @@ func (j *Journal) Stats() Stats {
 func (j *Journal) bytesLocked() int64 { return int64(len(j.chunks)) * chunkSize }
 
 func (j *Journal) oldestLocked() border {
+	if j.begin.pos >= j.first {
+		return j.begin
+	}
 	for _, c := range j.chunks {
 		if c.border.index != 0 {
 			return c.border
@@ -85,7 +90,7 @@ func (j *Journal) seekLocked(index uint64) (b border, ok bool) {
 			return c.border, true
 		}
 	}
-	return b, false
+	return j.begin, j.begin.pos >= j.first && j.begin.index <= index
 }
 
 // atLocked returns the bytes from a position to the end of its chunk.

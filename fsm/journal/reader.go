@@ -138,6 +138,13 @@ func (r *Reader) Unread() int64 {
 	return r.j.end.pos - r.pos
 }
 
+// Err returns the error that has ended the Reader, or nil. Any goroutine may call it.
+func (r *Reader) Err() error {
+	r.j.mu.Lock()
+	defer r.j.mu.Unlock()
+	return r.err
+}
+
 // Close frees what was kept for the Reader. Wake is not called after it.
 func (r *Reader) Close() {
 	j := r.j

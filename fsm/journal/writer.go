@@ -219,5 +219,5 @@ func (w *Writer) Reset(index uint64) {
 	defer j.mu.Unlock()
 	j.dismissLocked(func(*Reader) error { return &GoneError{After(index)} })
 	j.chunks, j.first, j.end = nil, w.at.pos, border{w.at.pos, index + 1, w.at.offset}
-	w.free, w.lost = nil, false
+	j.begin, w.free, w.lost = j.end, nil, false
 }

@@ -9,7 +9,7 @@ import (
 // at which all programs have them. A container stands for its subcommands, too.
 var newer = map[string]uint64{
 	"raft.fence": 6, "raft.level": 6, "raft.once": 6, "raft.read": 6, "raft.session": 6, "sentinel": 6,
-	"hgetdel": 7, "hgetex": 7, "hsetex": 7, "raft.backup": 7, "raft.import": 7,
+	"hgetdel": 7, "hgetex": 7, "hsetex": 7, "raft.backup": 7, "raft.import": 7, "raft.waitexport": 7,
 }
 
 const errNewer = "A rule can name this command once all nodes run a version of raftkv that knows cluster version %d: " +

@@ -175,7 +175,8 @@ func cmdClientList(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// clientType reads a TYPE. Followers are no clients here, so there is no master and no replica.
+// clientType reads a TYPE. Followers are no clients here: there is no master, and a replica is a
+// Redis that follows this node.
 func clientType(word []byte) (kind string, err error) {
 	switch kind = spec.Upper(word); kind {
 	case "NORMAL", "MASTER", "REPLICA", "PUBSUB":
@@ -188,6 +189,9 @@ func clientType(word []byte) (kind string, err error) {
 
 // kindOf is the TYPE of a connection.
 func kindOf(s *session.Session) string {
+	if s.IsReplica() {
+		return "REPLICA"
+	}
 	if s.Subscribed() {
 		return "PUBSUB"
 	}

@@ -169,7 +169,7 @@ var parameters = allParameters(
 		atStart("tls-replication", "--tls-cert-file", func(s caller) string { return yesNo(s.srv.TLS != nil) }),
 		number("tracking-table-max-keys", 0, math.MaxInt64, func(s caller) settingField { return &s.Settings.TrackedKeys }),
 	},
-	immutable(), inert(), shared())
+	immutable(), inert(), shared(), exportParameters())
 
 // immutable are the settings that always have the same value.
 func immutable() (all []parameter) {

@@ -311,6 +311,7 @@ func (r *report) replication() {
 	r.field("repl_backlog_size", history)
 	r.field("repl_backlog_first_byte_offset", local.FirstIndex)
 	r.field("repl_backlog_histlen", history)
+	r.exports()
 }
 
 // replicas lists the nodes that answer. None is shown ahead of the master, as in Redis.

@@ -28,7 +28,7 @@ func never(c spec.Command, instead string) command {
 
 const (
 	insteadReplicaOf = "the cluster decides who leads; use RAFT.TRANSFER to change the leader and RAFT.JOIN to add a node"
-	insteadSync      = "nodes replicate through Raft; use RAFT.JOIN to add one"
+	insteadFollowing = insteadReplicaOf + "; to bring in the data of a Redis, run raftkv import"
 	insteadSlots     = "one group of nodes serves all slots; use RAFT.JOIN and RAFT.LEAVE to change it"
 	insteadLog       = "every write is in the Raft log already; use RAFT.SNAPSHOT or BGSAVE to cut it"
 	insteadFailover  = "use RAFT.TRANSFER"
@@ -47,8 +47,6 @@ func neverCommands() []command {
 	failover := server("FAILOVER", "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]", "6.2.0", spec.Admin|spec.NoScript|spec.Stale)
 	slaveof := server("SLAVEOF", "host port", "1.0.0", role)
 	slaveof.Deprecated = "5.0.0; `REPLICAOF`"
-	psync := server("PSYNC", "replicationid offset", "2.8.0", replication|spec.NoMulti)
-	psync.Arity = -3
 	migrate := spec.Command{
 		Name: "MIGRATE", Arity: -6, Group: spec.Generic, Since: "2.6.0", Kind: spec.Write,
 		Categories: spec.CatDangerous, Tips: []string{"nondeterministic_output"},
@@ -62,9 +60,8 @@ func neverCommands() []command {
 		never(server("BGREWRITEAOF", "", "1.0.0", replication), insteadLog),
 		never(failover, insteadFailover),
 		never(migrate, "keys stay in the cluster; copy them with a client"),
-		never(psync, insteadSync),
-		never(server("REPLICAOF", "host port", "5.0.0", role), insteadReplicaOf),
-		never(slaveof, insteadReplicaOf),
+		never(server("REPLICAOF", "host port", "5.0.0", role), insteadFollowing),
+		never(slaveof, insteadFollowing),
 	}
 }
 

@@ -75,13 +75,17 @@ func (s caller) writeMasterRole(w *resp.Writer, applied uint64, others []api.Mem
 	w.Array(3)
 	w.BulkString("master")
 	w.Int(int64(applied))
-	w.Array(len(others))
+	exports := s.srv.Exports.Replicas()
+	w.Array(len(others) + len(exports))
 	for _, m := range others {
 		host, port := s.Endpoint(m.Member)
 		w.Array(3)
 		w.BulkString(host)
 		w.BulkString(strconv.Itoa(port))
 		w.BulkString(strconv.FormatUint(min(m.MatchIndex, applied), 10))
+	}
+	for _, one := range exports {
+		writeStrings(w, []string{one.Host, strconv.Itoa(one.Port), strconv.FormatUint(min(one.Index, applied), 10)})
 	}
 }
 

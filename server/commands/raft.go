@@ -15,7 +15,7 @@ import (
 const statusTimeout = 500 * time.Millisecond
 
 func raftCommands() []command {
-	return []command{declRaftAudit, declRaftBackup, declRaftHelp, declRaftJoin, declRaftLeave, declRaftRebuild, declRaftSnapshot, declRaftStatus, declRaftToken(), declRaftTransfer}
+	return []command{declRaftAudit, declRaftBackup, declRaftHelp, declRaftJoin, declRaftLeave, declRaftRebuild, declRaftSnapshot, declRaftStatus, declRaftToken(), declRaftTransfer, declRaftWaitExport}
 }
 
 // raftFlags are those of commands that change the cluster.

@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/export"
 )
 
 // Server is the state that only commands need. The exported fields must not change once it is
@@ -21,6 +22,7 @@ import (
 type Server struct {
 	Process
 	Cluster Cluster
+	Exports *export.Exports
 	// Listening is the address of the first listener; zero if that is not TCP.
 	Listening func() net.TCPAddr
 	// Background runs fn in the background; the server waits for it before it ends. It
@@ -36,7 +38,7 @@ type Server struct {
 	loading  sync.Mutex // held by DEBUG RELOAD
 }
 
-// New returns a Server that lacks Listening and Background.
+// New returns a Server that lacks Exports, Listening and Background.
 func New(p Process, c Cluster) *Server {
 	if p.Wall == nil {
 		p.Wall = time.Now

@@ -56,7 +56,10 @@ type Config struct {
 	Policy            string        `group:"clients" name:"maxmemory-policy" enum:"noeviction,allkeys-lru,allkeys-lfu,allkeys-random,volatile-lru,volatile-lfu,volatile-random,volatile-ttl" default:"noeviction" help:"Which keys the leader evicts at --maxmemory, until the cluster has its own policy (CONFIG SET maxmemory-policy). Use the same on all nodes."`
 	Notify            string        `group:"clients" name:"notify-keyspace-events" placeholder:"LETTERS" help:"Which keyspace notifications subscribers get, as in Redis, until the cluster has its own setting (CONFIG SET notify-keyspace-events). Use the same on all nodes."`
 	QueryLimit        Bytes         `group:"clients" name:"client-query-buffer-limit" default:"1gb" help:"Disconnect a client that sends a command longer than this."`
-	OutputLimits      string        `group:"clients" name:"client-output-buffer-limit" placeholder:"LIMITS" help:"Disconnect clients that leave more than this unread. As in Redis: the class (normal or pubsub), hard limit, soft limit, seconds above the soft limit (default: normal 0 0 0 pubsub 32mb 8mb 60)."`
+	OutputLimits      string        `group:"clients" name:"client-output-buffer-limit" placeholder:"LIMITS" help:"Disconnect clients that leave more than this unread. As in Redis: the class (normal, replica or pubsub), hard limit, soft limit, seconds above the soft limit (default: normal 0 0 0 replica 256mb 64mb 60 pubsub 32mb 8mb 60)."`
+	Backlog           Bytes         `group:"export" name:"repl-backlog-size" default:"16mb" help:"Memory for the latest changes, from which a Redis that follows this node, or a reader of GET /changes, goes on after a break; 0 turns both off."`
+	ExportTarget      string        `group:"export" default:"auto" help:"The server that exports are written for, such as redis-7.4, redis-8, valkey-8 or valkey-9; a replica that says what it is overrides it. With auto, a replica is taken for redis-7.0, and redis-cli --rdb gets the oldest format that holds the data."`
+	DropFieldExpiry   string        `group:"export" name:"export-drop-field-expiry" enum:"yes,no" default:"no" help:"yes allows an export to a server that cannot hold the expiry times of a hash's fields. The fields arrive without them."`
 	TLS
 	Backups
 	LogLevel   string `group:"log" enum:"debug,verbose,info,warn,error" default:"info" help:"debug, verbose, info, warn or error. CONFIG SET loglevel changes it while the node runs."`
@@ -166,6 +169,7 @@ func Options(name, description string, out io.Writer) []kong.Option {
 			{Key: "live", Title: "From a running server:"},
 			{Key: "addresses", Title: "Addresses:"},
 			{Key: "clients", Title: "Clients:"},
+			{Key: "export", Title: "Export, and the feed of changes:"},
 			{Key: "tls", Title: "TLS, and who may join:"},
 			{Key: "backups", Title: "Backups:"},
 			{Key: "log", Title: "Log:"},
@@ -274,6 +278,7 @@ func (c *Config) checkNumbers() error {
 	}{
 		{"maxclients", int64(c.MaxClients), 1, 1 << 20},
 		{"proto-max-bulk-len", int64(c.MaxBulk), 1 << 20, 1<<63 - 1},
+		{"repl-backlog-size", int64(c.Backlog), 0, 1<<63 - 1},
 		{"maxmemory", int64(c.MaxMemory), 0, 1<<63 - 1},
 		{"client-query-buffer-limit", int64(c.QueryLimit), 1 << 20, 1<<63 - 1},
 		{"timeout", int64(c.Timeout), 0, 1<<31 - 1},

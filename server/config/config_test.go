@@ -36,6 +36,7 @@ func TestDefaults(t *testing.T) {
 		RaftAdvertise: "127.0.0.1:8000", RESPAdvertise: "127.0.0.1:6379", HTTPAdvertise: "127.0.0.1:8080",
 		Network: "lan", FollowerMode: "redirect", SentinelName: "mymaster", DebugCommand: "no", LeaderWait: 3 * time.Second, ProtectedMode: "yes", MaxClients: 10000, TCPKeepAlive: 300, MaxBulk: 512 << 20, Policy: "noeviction", QueryLimit: 1 << 30,
 		SlowlogSlower: 10000, SlowlogLen: 128, DiskReserve: 64 << 20, AuditInterval: time.Hour,
+		Backlog: 16 << 20, ExportTarget: "auto", DropFieldExpiry: "no",
 		LogLevel: "info", LogFormat: "text", TLS: TLS{TLSAuthClients: "yes", InsecureRaft: "no"},
 		Backups: Backups{BackupEvery: time.Hour, BackupKeep: 24},
 	}
@@ -240,13 +241,13 @@ func TestSlowlog(t *testing.T) {
 
 // TestRedisSettingsWithoutEffect: command lines, variables and files for Redis may have them.
 func TestRedisSettingsWithoutEffect(t *testing.T) {
-	file := yamlFile(t, "appendonly: true\nsave: \"\"\nrepl-backlog-size: 2mb\nslave-priority: 10\n")
+	file := yamlFile(t, "appendonly: true\nsave: \"\"\nactive-defrag-ignore-bytes: 2mb\nslave-priority: 10\n")
 	got, _, err := Parse([]string{"--appendfsync", "everysec", "--node-id", "n", "--save", "3600", "1", "--hz=20", "--maxmemory-policy", "ALLKEYS-LRU", "--config", file},
-		environ("RAFTKV_REPL_BACKLOG_SIZE=1mb", "RAFTKV_HZ=5"), nil)
+		environ("RAFTKV_ACTIVE_DEFRAG_IGNORE_BYTES=1mb", "RAFTKV_HZ=5"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[string]string{"appendonly": "yes", "appendfsync": "everysec", "save": "3600 1", "hz": "20", "repl-backlog-size": "1048576", "replica-priority": "10"}
+	want := map[string]string{"appendonly": "yes", "appendfsync": "everysec", "save": "3600 1", "hz": "20", "active-defrag-ignore-bytes": "1048576", "replica-priority": "10"}
 	if !maps.Equal(got.Kept, want) || got.NodeID != "n" || got.Policy != "allkeys-lru" {
 		t.Errorf("got %v, node %s, policy %s; want %v", got.Kept, got.NodeID, got.Policy, want)
 	}

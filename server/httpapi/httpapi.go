@@ -51,6 +51,7 @@ type Options struct {
 	Denies func(client string) bool
 	// Users checks who a client is, and what each user may do.
 	Users Users
+	Feeds Feeds
 	// MaxValue returns the size in bytes of the largest value for a key of that many bytes.
 	MaxValue func(key int) int64
 	// CheckID and CheckAddress return one line that says why a node cannot have that id or
@@ -91,6 +92,8 @@ type Server struct {
 	bodies  budget
 	handler http.Handler
 	routes  []route
+	// stopping ends with Shutdown, and with it the answers that never end by themselves.
+	stopping context.Context
 }
 
 // New returns a Server. It does not listen until Serve.
@@ -118,6 +121,9 @@ func New(o Options) *Server {
 		DisableGeneralOptionsHandler: true,
 		ErrorLog:                     slog.NewLogLogger(o.Logger.Handler(), slog.LevelDebug),
 	}
+	stopping, stop := context.WithCancel(context.Background())
+	s.stopping = stopping
+	s.http.RegisterOnShutdown(stop)
 	return s
 }
 

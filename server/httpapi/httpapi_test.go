@@ -361,7 +361,7 @@ func TestBadRequests(t *testing.T) {
 		{"GET", "/key/k?", "", "", 400, `{"error":"query parameters are not allowed…`},
 		{"POST", "/leave?node_id=n2", "", "", 400, `{"error":"query parameters are not allowed…`},
 		{"POST", "/join?node_id=n2", "{}", "", 400, `{"error":"query parameters are not allowed…`},
-		{"GET", "/", "", "", 404, `{"error":"no such path: the paths are /key/{key}, /join, /leave, /status, /backup, /healthz, /readyz and /metrics"}`},
+		{"GET", "/", "", "", 404, `{"error":"no such path: the paths are /key/{key}, /join, /leave, /status, /backup, /changes, /healthz, /readyz and /metrics"}`},
 		{"GET", "/key", "", "", 404, `{"error":"no such path…`},
 		{"POST", "/join", "x", "", 400, `{"error":"the body is not valid JSON…`},
 		{"POST", "/join", `{"node_id":"n2"}`, "", 400, `{"error":"\"node_id\" and…`},

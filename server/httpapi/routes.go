@@ -24,6 +24,7 @@ func (s *Server) makeRoutes() []route {
 		{path: "/leave", methods: change, handle: s.forAll(s.leave, "RAFT.LEAVE")},
 		{path: "/status", methods: read, handle: s.as(s.status, "RAFT.STATUS")},
 		{path: "/backup", methods: read[:1], handle: s.forAll(s.as(s.backup, "SYNC"), "RAFT.BACKUP")},
+		{path: "/changes", methods: []string{http.MethodGet}, handle: s.changes},
 		{path: "/healthz", methods: read, handle: s.health, open: true},
 		{path: "/readyz", methods: read, handle: s.ready, open: true},
 		{path: "/metrics", methods: read, handle: s.as(s.metrics, "INFO")},

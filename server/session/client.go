@@ -35,6 +35,7 @@ type Client struct {
 	wait       atomic.Pointer[blocked] // for a blocking command; nil: it does not wait
 	readonly   atomic.Bool
 	monitoring atomic.Bool // MONITOR
+	replica    atomic.Bool // by Replicate
 	account    atomic.Pointer[users.Account]
 	spared     atomic.Bool // its own command deletes its user: it gets its reply
 
@@ -67,7 +68,7 @@ func (c *Client) Local() string { return c.local }
 func (c *Client) Account() *users.Account { return c.account.Load() }
 
 // Blocked says whether the client waits for a command that may take long.
-func (c *Client) Blocked() bool { return c.blocked.Load() || c.wait.Load() != nil }
+func (c *Client) Blocked() bool { return c.blocked.Load() && !c.IsReplica() || c.wait.Load() != nil }
 
 // Spared says whether the client may stay until it has its reply, although its user is gone.
 func (c *Client) Spared() bool { return c.spared.Load() }
@@ -107,7 +108,7 @@ func (c *Client) flags(t tracking.Info, tracks, subscribed bool) string {
 		on     bool
 		letter byte
 	}{
-		{c.monitoring.Load(), 'O'}, {subscribed, 'P'}, {c.multi.Load() >= 0, 'x'}, {c.Blocked(), 'b'},
+		{c.monitoring.Load(), 'O'}, {c.IsReplica(), 'S'}, {subscribed, 'P'}, {c.multi.Load() >= 0, 'x'}, {c.Blocked(), 'b'},
 		{tracks, 't'}, {t.Broken, 'R'}, {t.Broadcast, 'B'}, {c.readonly.Load(), 'r'}, {c.NoEvict.Load(), 'e'}, {c.NoTouch.Load(), 'T'},
 	} {
 		if f.on {

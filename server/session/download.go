@@ -21,14 +21,18 @@ const cutSlowDownload = "Client closed: it reads its download too slowly."
 // closed. A write fails when the client leaves or reads too slowly, and when the server begins
 // to stop. Download returns send's error only if nothing was written, so that it can be the
 // reply. The session must have a connection, and must not be within EXEC.
-func (s *Session) Download(send func(ctx context.Context, w io.Writer) error) (err error) {
+func (s *Session) Download(send func(ctx context.Context, w io.Writer) error) error {
+	return s.download(send, s.in.readOn)
+}
+
+func (s *Session) download(send func(ctx context.Context, w io.Writer) error, hear hearing) (err error) {
 	start := s.Now()
 	d := &download{out: s.out, slack: downloadSlack, left: downloadSlack}
-	s.Block(func(ctx context.Context) {
+	s.blockAnd(func(ctx context.Context) {
 		d.ctx = ctx
 		defer d.end()
 		err = send(ctx, d)
-	})
+	}, hear)
 	s.waited += s.Now().Sub(start)
 	if !d.begun() {
 		return err

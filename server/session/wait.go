@@ -13,7 +13,13 @@ func (s *Session) Context() context.Context { return s.ctx }
 // wait's context ends when the client leaves, when it is killed and when the server
 // stops. Replies made so far are written first. Within EXEC nothing may wait: the caller
 // looks at InExec.
-func (s *Session) Block(wait func(ctx context.Context)) {
+func (s *Session) Block(wait func(ctx context.Context)) { s.blockAnd(wait, s.in.readOn) }
+
+// hearing reads from a client until over is set, and calls gone if the client leaves.
+type hearing func(over *atomic.Bool, gone func())
+
+// blockAnd is Block with a choice of who reads meanwhile.
+func (s *Session) blockAnd(wait func(ctx context.Context), hear hearing) {
 	s.segment.flush()
 	if s.conn == nil || s.executing {
 		wait(s.ctx)
@@ -31,7 +37,7 @@ func (s *Session) Block(wait func(ctx context.Context)) {
 	_ = s.conn.SetReadDeadline(time.Time{})
 	go func() {
 		defer close(gone)
-		s.in.readOn(&over, cancel)
+		hear(&over, cancel)
 	}()
 	s.blocked.Store(true)
 	wait(ctx)

@@ -14,8 +14,8 @@ import (
 type OutputLimit struct{ Hard, Soft, Seconds int64 }
 
 // OutputLimits are client-output-buffer-limit. Normal is for replies, PubSub for messages.
-// Replica has no effect, because replicas are not clients here; it exists because tools set
-// all three.
+// Replica is for the changes that a Redis which follows this node, or a reader of the feed, has
+// not taken yet.
 type OutputLimits struct{ Normal, Replica, PubSub OutputLimit }
 
 // DefaultOutputLimits are Redis's.

@@ -11,7 +11,7 @@ const (
 	noAOF      = "there is no append-only file"
 	atStart    = "--resp-advertise says at start what clients are told, and --outside-advertise what those in another network are told"
 	tlsByGo    = "TLS 1.2 and 1.3 are used with Go's choice of ciphers"
-	byLog      = "the log brings writes to the other nodes"
+	byLog      = "the log brings writes to the other nodes, and a Redis that follows a node is served in one fixed way"
 	freed      = "memory is always freed in the background"
 	neverLeads = "only a node that joined as a learner never leads"
 	noMaster   = "nodes know each other by TLS, not by a password"
@@ -92,7 +92,6 @@ var Inerts = []Inert{
 	{Name: "rdb-del-sync-files", Default: "no", form: yesNo},
 	{Name: "rdb-save-incremental-fsync", Default: "yes", form: yesNo},
 	{Name: "rdbcompression", Default: "yes", form: yesNo},
-	{Name: "repl-backlog-size", Default: "1048576", form: size(1), Why: byLog},
 	{Name: "repl-backlog-ttl", Default: "3600", form: number(0, math.MaxInt64), Why: byLog},
 	{Name: "repl-disable-tcp-nodelay", Default: "no", form: yesNo, Why: byLog},
 	{Name: "repl-diskless-load", Default: "disabled", form: oneOf("disabled", "on-empty-db", "swapdb"), Why: byLog},

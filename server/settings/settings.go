@@ -29,6 +29,10 @@ type Settings struct {
 	// How keys are chosen for eviction: maxmemory-samples, lfu-log-factor, and lfu-decay-time
 	// in minutes.
 	Samples, LFUFactor, LFUDecay atomic.Int64
+	Backlog                      atomic.Int64 // repl-backlog-size: bytes of the journal of changes; 0: none is kept
+	// ExportTarget is export-target: the name of the server for which RDB files and changes are written.
+	ExportTarget    atomic.Pointer[string]
+	DropFieldExpiry atomic.Bool // export-drop-field-expiry
 	// Policy is the maxmemory-policy until the cluster has its own; "" is noeviction. It must
 	// not change while a server runs.
 	Policy string
@@ -39,7 +43,10 @@ type Settings struct {
 // LargestBulk is the length of the longest value.
 const LargestBulk = resp.MaxBulk
 
-// New returns Redis's defaults, and for commands the limit that the log demands.
+// AutoTarget is the export-target that names no server.
+const AutoTarget = "auto"
+
+// New returns Redis's defaults, a larger backlog, and for commands the limit that the log demands.
 func New() *Settings {
 	s := &Settings{}
 	s.Protected.Store(true)
@@ -55,6 +62,9 @@ func New() *Settings {
 	s.Samples.Store(5)
 	s.LFUFactor.Store(10)
 	s.LFUDecay.Store(1)
+	s.Backlog.Store(16 << 20)
+	target := AutoTarget
+	s.ExportTarget.Store(&target)
 	output := DefaultOutputLimits
 	s.Output.Store(&output)
 	return s

@@ -65,9 +65,10 @@ var rooms = []room{
 	{"cluster/transport", nil},
 	{"cluster/waiting", []string{"cluster/api", "fsm"}},
 	{"server", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/*"}},
-	{"server/commands", []string{"cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/acl", "server/backup", "server/pubsub", "server/latency", "server/session", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users"}}, // glob: patterns of CONFIG GET and COMMAND LIST
+	{"server/commands", []string{"cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/acl", "server/backup", "server/pubsub", "server/latency", "server/session", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users", "server/export"}}, // glob: patterns of CONFIG GET and COMMAND LIST
 	{"server/session", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/acl", "server/eviction", "server/guard", "server/latency", "server/notify", "server/pubsub", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users"}},
 	{"server/eviction", []string{"cluster/api", "fsm", "fsm/system", "server/settings"}}, // the Machine shows the keys
+	{"server/export", []string{"cluster/api", "fsm", "fsm/journal", "resp", "resp/spec", "server/settings"}},
 	{"server/pubsub", []string{"fsm/glob", "resp"}},
 	{"server/tracking", []string{"fsm", "resp"}}, // the Machine tells what changes
 	{"server/notify", []string{"fsm"}},           // and what was done to which key
@@ -76,7 +77,7 @@ var rooms = []room{
 	{"server/textfile", nil},
 	{"server/backup", []string{"cluster/api", "fsm", "resp", "server/backup/store"}},
 	{"server/backup/store", nil},
-	{"server/httpapi", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/backup", "server/textfile"}},
+	{"server/httpapi", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/backup", "server/textfile", "server/export"}},
 	{"server/config", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/settings", "server/textfile"}},
 	{"server/*", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/textfile"}}, // files of users are read in one way
 	{"cmd/program", []string{"server/**", "cluster/**", "fsm", "fsm/system", "cmd/**"}},

@@ -1,0 +1,94 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/decimal"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/export"
+	"github.com/raftkv/raftkv/server/settings"
+)
+
+// What an operator sees and sets of the Redis servers that follow this node.
+
+var declRaftWaitExport = command{
+	Command: spec.Command{
+		Name: "RAFT.WAITEXPORT", Syntax: "numreplicas timeout", Group: spec.RaftGroup, Flags: raftFlags, Since: "7.2.0", Cost: "O(1)",
+		Summary: "Waits until that many Redis servers that follow this node have every write acknowledged before, and returns how many have.",
+	},
+	run: cmdRaftWaitExport,
+}
+
+func cmdRaftWaitExport(s caller, args [][]byte, w *resp.Writer) error {
+	want, ok := decimal.ParseInt(args[1])
+	if !ok {
+		return resp.ErrNotInteger
+	}
+	timeout, err := s.waitTimeout(args[2])
+	if err != nil {
+		return err
+	}
+	var have int64
+	s.Block(func(ctx context.Context) {
+		if _, err = s.Replicator.FollowerBarrier(ctx); err != nil {
+			return
+		}
+		if timeout > 0 {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, timeout)
+			defer cancel()
+		}
+		have = s.srv.Exports.Await(ctx, s.Machine.Applied().Index, want)
+	})
+	if err == nil {
+		w.Int(have)
+	}
+	return err
+}
+
+func exportParameters() []parameter {
+	return []parameter{
+		yesOrNo("export-drop-field-expiry", func(s caller) *atomic.Bool { return &s.Settings.DropFieldExpiry }),
+		{name: "export-target", get: func(s caller) string { return *s.Settings.ExportTarget.Load() }, check: checkExportTarget},
+		{
+			name: "repl-backlog-size", get: func(s caller) string { return strconv.FormatInt(s.Settings.Backlog.Load(), 10) },
+			check: func(s caller, value string) (func(), error) {
+				n, err := settings.Size(value, 1, math.MaxInt64)
+				return func() { s.srv.Exports.SetBacklog(n) }, err
+			},
+		},
+	}
+}
+
+func checkExportTarget(s caller, value string) (func(), error) {
+	name, err := export.CheckTarget(value)
+	return func() { s.Settings.ExportTarget.Store(&name) }, err
+}
+
+// exports has lines of their own, because clients send reads to what INFO calls a slave.
+func (r *report) exports() {
+	x := r.srv.Exports
+	replicas, counts := x.Replicas(), x.Counts()
+	r.field("connected_exports", len(replicas))
+	for i, one := range replicas {
+		state := "send_bulk"
+		if one.Online {
+			state = "online"
+		}
+		r.field(fmt.Sprintf("export%d", i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=%d,unread=%d,target=%s,dropped_expiry=%d",
+			one.Host, one.Port, state, one.Index, seconds(one.Silence), one.Unread, one.Target, one.Dropped))
+	}
+	r.field("export_sync_full", counts.Full)
+	r.field("export_sync_partial_ok", counts.Continued)
+	if err := x.Refusal(); err != nil { // clients take a value with an equal sign for a list of fields
+		r.field("export_refused", strings.ReplaceAll(err.Error(), "=", `\x3d`))
+	}
+	r.field("changes_readers", counts.Readers)
+	r.field("changes_oldest_index", x.Oldest())
+}

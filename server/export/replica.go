@@ -1,0 +1,292 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/resp/decimal"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// Position is what PSYNC asks for: the id of a stream, and the offset of the first byte that the
+// replica lacks.
+type Position struct {
+	ID     string
+	Offset int64
+}
+
+// Replica is one connection of a Redis that follows this node. It is a session.Replica.
+type Replica struct {
+	*Client
+	x      *Exports
+	wanted *Position // nil after SYNC
+	from   *follower
+	heard  atomic.Int64  // Unix milliseconds of when it last sent anything
+	asked  atomic.Uint64 // somebody waits until it confirms this log index; 0: nobody
+	first  chan struct{} // gets an element with its first acknowledgement
+	ended  chan struct{}
+
+	// Serve sets these under Exports.mu, which others need to read them.
+	stream *stream
+	online bool // the file is sent
+}
+
+// NewReplica returns a Replica that is yet to be served. wanted is nil for SYNC.
+func (x *Exports) NewReplica(c *Client, wanted *Position) *Replica {
+	r := &Replica{Client: c, x: x, wanted: wanted, from: x.newFollower(), first: make(chan struct{}, 1), ended: make(chan struct{})}
+	r.Hear(nil)
+	return r
+}
+
+// silence is how long a replica may send nothing. It is Redis's default of repl-timeout.
+const silence = time.Minute
+
+var (
+	errReplicas = fmt.Errorf("this node has %d replicas already; ask another node", MostReplicas)
+	errSilent   = errors.New("the replica has been silent for a minute")
+)
+
+// Serve sends the data and then its changes, until something ends that. It always returns an
+// error. If nothing was written, that is the reason for a refusal.
+func (r *Replica) Serve(ctx context.Context, w io.Writer) error {
+	defer close(r.ended)
+	if r.x.machine.Journal() == nil {
+		return ErrOff
+	}
+	if _, err := r.x.barrier(ctx); err != nil {
+		return err
+	}
+	d := r.x.dialectOf(r.Told, oldestReplica)
+	r.replace()
+	if !r.enlist() {
+		return errReplicas
+	}
+	begin, err := r.resume(d), error(nil)
+	if begin == nil {
+		begin, err = r.start(d)
+	}
+	if err == nil {
+		defer r.from.Close()
+		err = r.from.watched(ctx, r.check, r.Cut, func(ctx context.Context) error {
+			if err := begin(ctx, w); err != nil {
+				return err
+			}
+			return r.newSender(w).run(ctx)
+		})
+		r.logEnd(err)
+	}
+	r.leave(err)
+	return err
+}
+
+// Hear takes REPLCONF ACK offset.
+func (r *Replica) Hear(args [][]byte) {
+	r.heard.Store(time.Now().UnixMilli())
+	if len(args) < 3 || spec.Upper(args[0]) != "REPLCONF" || spec.Upper(args[1]) != "ACK" {
+		return
+	}
+	r.x.mu.Lock()
+	defer r.x.mu.Unlock()
+	if offset, ok := decimal.ParseInt(args[2]); ok && r.wanted != nil && r.stream != nil {
+		r.stream.tail.ack(offset)
+		r.x.tellLocked()
+	}
+	signal(r.first)
+}
+
+// replace ends the replica's former connection, if this node has not noticed its end yet.
+func (r *Replica) replace() {
+	var old *Replica
+	r.x.mu.Lock()
+	if s := r.wantedLocked(); s != nil {
+		old = s.served
+	}
+	r.x.mu.Unlock()
+	if old != nil && old.Host == r.Host && old.Port == r.Port { // a replica's own replicas know the id, too
+		old.Cut()
+		<-old.ended
+	}
+}
+
+func (r *Replica) wantedLocked() *stream {
+	for _, s := range r.x.streams {
+		if r.wanted != nil && s.id == r.wanted.ID {
+			return s
+		}
+	}
+	return nil
+}
+
+func (r *Replica) enlist() bool {
+	r.x.mu.Lock()
+	defer r.x.mu.Unlock()
+	if len(r.x.replicas) >= MostReplicas {
+		return false
+	}
+	r.x.replicas = append(r.x.replicas, r)
+	return true
+}
+
+// opening writes what comes before the next change.
+type opening func(ctx context.Context, w io.Writer) error
+
+// resume takes up the stream that the replica asks for. It returns nil if that cannot be done.
+func (r *Replica) resume(d dialect) opening {
+	r.x.mu.Lock()
+	defer r.x.mu.Unlock()
+	s := r.wantedLocked()
+	if s == nil || r.RDBOnly || s.served != nil || s.dialect != d {
+		return nil
+	}
+	missed, ok := s.tail.after(r.wanted.Offset - 1)
+	if !ok {
+		return nil
+	}
+	var err error
+	if r.from.Reader, err = r.x.machine.Journal().Open(s.next, r.from.options()); err != nil {
+		return nil
+	}
+	s.served, r.stream, r.online = r, s, true
+	r.x.counts.Continued++
+	r.x.tellLocked()
+	return func(_ context.Context, w io.Writer) error {
+		r.Log.Info("a replica continues", "offset", r.wanted.Offset)
+		reply := "+CONTINUE"
+		if r.Psync2 {
+			reply += " " + s.id
+		}
+		return writeAll(w, append([][]byte{[]byte(reply + "\r\n")}, missed...))
+	}
+}
+
+// start begins a new stream with an RDB file.
+func (r *Replica) start(d dialect) (opening, error) {
+	if err := r.x.refusedLately(d); err != nil {
+		return nil, err
+	}
+	free, err := r.x.takeFile()
+	if err != nil {
+		return nil, err
+	}
+	snap, reader, err := r.x.machine.Follow(r.from.options())
+	if err != nil {
+		free()
+		return nil, err
+	}
+	file, err := r.file(snap, d, nil)
+	r.x.noteRefusal(d, err)
+	if err != nil {
+		snap.Release()
+		reader.Close()
+		free()
+		return nil, err
+	}
+	s := newStream(d, snap.Position().Index)
+	if lost := file.Dropped(); lost != nil {
+		s.dropped = int64(lost.Hashes)
+	}
+	r.x.mu.Lock()
+	s.served, r.stream, r.from.Reader = r, s, reader
+	r.x.counts.Full++
+	r.x.mu.Unlock()
+	return func(ctx context.Context, w io.Writer) error {
+		err := r.sendFile(ctx, w, file)
+		snap.Release()
+		free()
+		if err != nil || r.RDBOnly {
+			return cmp.Or(err, context.Canceled)
+		}
+		return r.goOnline(ctx)
+	}, nil
+}
+
+func (r *Replica) sendFile(ctx context.Context, w io.Writer, file *fsm.RDB) error {
+	if r.wanted != nil {
+		if _, err := fmt.Fprintf(w, "+FULLRESYNC %s %d\r\n", r.stream.id, firstOffset); err != nil {
+			return err
+		}
+	}
+	r.Log.Info("a replica gets a full copy", "target", r.stream.dialect.target.String())
+	return r.send(ctx, w, file, r.from.Seen())
+}
+
+// goOnline follows the file. A replica only finds the mark at the end of what it has read, so
+// nothing may follow the mark until the replica says that it has seen it.
+func (r *Replica) goOnline(ctx context.Context) error {
+	r.Hear(nil)
+	r.x.mu.Lock()
+	r.online = true
+	if r.wanted != nil {
+		r.x.keepLocked(r.stream)
+	}
+	r.x.mu.Unlock()
+	if !r.EOF {
+		return nil
+	}
+	select {
+	case <-r.first:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// keepLocked lets a stream be continued. The oldest one without a connection makes room.
+func (x *Exports) keepLocked(s *stream) {
+	if i := slices.IndexFunc(x.streams, func(s *stream) bool { return s.served == nil }); i >= 0 && len(x.streams) >= MostReplicas {
+		x.streams = slices.Delete(x.streams, i, i+1)
+	}
+	x.streams = append(x.streams, s)
+}
+
+func (r *Replica) newSender(w io.Writer) *sender {
+	s := &sender{Replica: r, w: w, end: r.stream.tail.end} // only a sender moves the end
+	if r.wanted != nil {
+		s.keep = r.x.settings.Backlog.Load()
+	}
+	return s
+}
+
+// check is called once a beat. A replica that has sent SYNC acknowledges nothing.
+func (r *Replica) check() error {
+	r.x.mu.Lock()
+	speaks := r.online && r.wanted != nil
+	r.x.mu.Unlock()
+	if speaks && time.Since(time.UnixMilli(r.heard.Load())) > silence {
+		return errSilent
+	}
+	return r.Permitted()
+}
+
+func (r *Replica) logEnd(why error) {
+	if errors.Is(why, context.Canceled) {
+		r.Log.Info("a replica's connection has ended")
+	} else {
+		r.Log.Warn("a replica's connection is closed", "error", why)
+	}
+}
+
+// leave keeps the stream for the next connection, unless it cannot go on, or may be wrong.
+func (r *Replica) leave(why error) {
+	var gone *journal.GoneError
+	x := r.x
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.replicas = slices.DeleteFunc(x.replicas, func(other *Replica) bool { return other == r })
+	s := r.stream
+	if s == nil {
+		return
+	}
+	s.served, r.stream = nil, nil
+	if errors.Is(why, errDiverged) || errors.As(why, &gone) || s.torn {
+		x.streams = slices.DeleteFunc(x.streams, func(other *stream) bool { return other == s })
+	}
+}

@@ -1,0 +1,157 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/export"
+)
+
+// Feeds is where GET /changes gets its changes. *server.Server implements it.
+type Feeds interface {
+	// OpenFeed is export's, with the rights of a user.
+	OpenFeed(ctx context.Context, user string, q export.Query) (*export.Feed, error)
+}
+
+const (
+	eventStream = "text/event-stream"
+	ndjson      = "application/x-ndjson"
+	// mostFilters is how often a parameter may be given.
+	mostFilters = 256
+	databases   = 16
+)
+
+var valueTypes = []string{"string", "list", "set", "zset", "hash", "stream"}
+
+var errLogin = errors.New("the user's password is no longer valid")
+
+// changes answers GET /changes.
+func (s *Server) changes(w http.ResponseWriter, r *http.Request) {
+	q, sse, err := queryOf(r)
+	if err != nil {
+		writeError(w, http.StatusBadRequest, err.Error())
+		return
+	}
+	ctx, stop := context.WithCancelCause(r.Context())
+	defer stop(nil)
+	defer context.AfterFunc(s.stopping, func() { stop(api.ErrShutdown) })()
+	feed, err := s.Feeds.OpenFeed(ctx, userOf(r), q)
+	if err != nil {
+		end := endOf(err)
+		if end.Status == http.StatusServiceUnavailable {
+			w.Header().Set("Retry-After", "1")
+		}
+		writeJSON(w, end.Status, end.refusalJSON)
+		return
+	}
+	defer feed.Close()
+	out := beginEvents(w, sse)
+	out.end(endOf(feed.Run(ctx, out, func() error {
+		if user, ok := s.authenticate(r); !ok || user != userOf(r) {
+			return errLogin
+		}
+		return nil
+	})))
+}
+
+// queryOf reads a request for changes. sse says that it wants server-sent events.
+func queryOf(r *http.Request) (q export.Query, sse bool, err error) {
+	values, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return q, false, fmt.Errorf("the query cannot be read: %w", err)
+	}
+	// A browser that connects again sends the old URL, and in this header how far it has got.
+	if id := r.Header.Get("Last-Event-ID"); id != "" {
+		values.Set("from", id)
+	}
+	sse = strings.Contains(strings.ToLower(strings.Join(r.Header.Values("Accept"), ",")), eventStream)
+	for name, all := range values {
+		if len(all) > mostFilters {
+			return q, false, fmt.Errorf("a parameter may be given %d times at most", mostFilters)
+		}
+		if len(all) > 1 && (name == "from" || name == "format") {
+			return q, false, fmt.Errorf("%s may be given only once", name)
+		}
+		for _, value := range all {
+			if err := setParameter(&q, &sse, name, value); err != nil {
+				return q, false, fmt.Errorf("%.40q cannot be %.80q: %w", name, value, err)
+			}
+		}
+	}
+	return q, sse, nil
+}
+
+func setParameter(q *export.Query, sse *bool, name, value string) error {
+	switch name {
+	case "from":
+		after, err := export.ParseCursor(value)
+		q.After = &after
+		return err
+	case "format":
+		if *sse = value == "sse"; !*sse && value != "ndjson" {
+			return errors.New("the formats are ndjson and sse")
+		}
+	case "prefix":
+		q.Prefixes = append(q.Prefixes, []byte(value))
+	case "type":
+		if !slices.Contains(valueTypes, value) {
+			return errors.New("the types are " + strings.Join(valueTypes, ", "))
+		}
+		q.Types = append(q.Types, value)
+	case "db":
+		db, err := strconv.Atoi(value)
+		if err != nil || db < 0 || db >= databases {
+			return fmt.Errorf("the databases are 0 to %d", databases-1)
+		}
+		q.DBs = append(q.DBs, db)
+	default:
+		return errors.New("the parameters are from, prefix, type, db and format")
+	}
+	return nil
+}
+
+// endJSON says why a stream ends. Status is that with which it would have been refused.
+type endJSON struct {
+	Event  string `json:"event"`
+	Status int    `json:"status"`
+	refusalJSON
+}
+
+type refusalJSON struct {
+	Error  string `json:"error"`
+	Oldest string `json:"oldest,omitempty"`
+}
+
+const wayOn = "; another node may still have them; if none has, take a backup (GET /backup), and go on with its Backup-Index as from"
+
+func endOf(err error) endJSON {
+	end := endJSON{Event: "end", Status: http.StatusServiceUnavailable, refusalJSON: refusalJSON{Error: err.Error()}}
+	var gone *export.GoneError
+	var denied resp.Error
+	switch {
+	case errors.As(err, &gone):
+		end.Status, end.Oldest = http.StatusGone, gone.Oldest.String()
+		end.Error += wayOn
+	case errors.Is(err, export.ErrSlow):
+		end.Status = http.StatusTooManyRequests
+	case errors.Is(err, export.ErrForeign):
+		end.Status = http.StatusConflict
+	case errors.Is(err, export.ErrOff):
+		end.Status = http.StatusNotImplemented
+	case errors.Is(err, errLogin):
+		end.Status = http.StatusUnauthorized
+	case errors.As(err, &denied):
+		end.Status = http.StatusForbidden
+	default:
+		end.Error += "; go on at another one"
+	}
+	return end
+}

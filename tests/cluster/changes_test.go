@@ -1,0 +1,122 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// feedReader notes the elements that are pushed to a list, and where it is.
+type feedReader struct {
+	t      *testing.T
+	cursor string
+	seen   []string
+}
+
+// read goes on at a node until enough says so, or the stream ends.
+func (f *feedReader) read(n *proc.Node, enough func() bool) error {
+	limited, cancel := context.WithTimeout(ctx, proc.Patience)
+	defer cancel()
+	req, _ := http.NewRequestWithContext(limited, "GET", n.URL("/changes?prefix=list&from="+f.cursor), nil)
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s answers %s", n.ID, res.Status)
+	}
+	for lines := json.NewDecoder(res.Body); !enough(); {
+		var e struct {
+			Event, Cursor, Error string
+			Command              []string
+		}
+		if err := lines.Decode(&e); err != nil {
+			return err
+		}
+		switch e.Event {
+		case "end":
+			return fmt.Errorf("%s ends the stream: %s", n.ID, e.Error)
+		case "change":
+			f.seen = append(f.seen, e.Command[2:]...)
+		}
+		f.cursor = e.Cursor
+	}
+	return nil
+}
+
+// readUpTo reads at a node until it has seen that many elements.
+func (f *feedReader) readUpTo(n *proc.Node, count int) {
+	f.t.Helper()
+	proc.Eventually(f.t, proc.Patience, "changes from "+n.ID, func() error {
+		return f.read(n, func() bool { return len(f.seen) >= count })
+	})
+}
+
+// TestFeedAcrossNodes: a reader that moves between the nodes, also in the middle of an entry and
+// while they are killed, sees each change once and in order.
+func TestFeedAcrossNodes(t *testing.T) {
+	c := proc.StartCluster(t, 3, "--leader-wait", "1s")
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ClusterStateReloadInterval: 250 * time.Millisecond, DialerRetries: 1})
+	defer client.Close()
+	var over atomic.Bool
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for i := 0; !over.Load() && t.Context().Err() == nil; i += 3 {
+			_, _ = client.Pipelined(ctx, func(p redis.Pipeliner) error { // the list says what was done
+				for j := range 3 {
+					p.RPush(ctx, "list", strconv.Itoa(i+j))
+				}
+				p.Incr(ctx, "{list}other")
+				return nil
+			})
+		}
+	}()
+	f := &feedReader{t: t, cursor: "0"}
+	for range 2 {
+		for _, n := range c.Nodes {
+			f.readUpTo(n, len(f.seen)+50)
+		}
+		leader, next := c.Leader(), len(f.seen)+10
+		_ = f.read(leader, func() bool { // ends with the node
+			if len(f.seen) >= next {
+				leader.Kill()
+			}
+			return false
+		})
+		f.readUpTo(c.Follower(), len(f.seen)+50)
+		f.readUpTo(leader.Start(), len(f.seen)+50) // which is behind the cursor
+	}
+	over.Store(true)
+	<-ended
+	want, err := c.Leader().Client().LRange(ctx, "list", 0, -1).Result()
+	proc.Must(t, err)
+	last := c.Follower()
+	f.readUpTo(last, len(want))
+	if !slices.Equal(f.seen, want) {
+		t.Errorf("the reader has seen %d elements, the list has %d, or they differ", len(f.seen), len(want))
+	}
+
+	err = f.read(last, func() bool {
+		for _, n := range c.Nodes {
+			if n != last {
+				n.Kill()
+			}
+		}
+		return false
+	})
+	if want := last.ID + " ends the stream: this node cannot tell whether it is up to date; go on at another one"; fmt.Sprint(err) != want {
+		t.Errorf("at a node that is cut off: %v", err)
+	}
+}
