@@ -32,6 +32,7 @@ func TestRefusedBackupKeepsTheConnection(t *testing.T) {
 	c.roundTrip("RAFT.BACKUP FOR x\r\n", "-ERR the target \"x\" is none of "+strings.Join(fsm.RDBTargetNames(), ", ")+"\r\n")
 	occupy(t, s.commands.Backups)
 	c.roundTrip("RAFT.BACKUP\r\n", "-"+string(backup.ErrBusy)+"\r\n")
+	c.roundTrip("SYNC\r\n", "-"+string(backup.ErrBusy)+"\r\n")
 	c.roundTrip("PING\r\n", "+PONG\r\n")
 }
 

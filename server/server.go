@@ -126,6 +126,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s.shared.Evictor = eviction.New(m, o.Settings, o.Now)
 	s.commands = commands.New(o.Process, rep)
 	s.commands.Exports = export.New(m, rep, o.Settings)
+	s.commands.Exports.ShareFiles(o.Backups.Turns())
 	s.commands.Listening, s.commands.Background = s.listening, s.background
 	s.shared.Declare(s.commands.Commands())
 	s.shared.Users = users.New(users.Options{Commands: s.shared.Catalog.All, Password: o.RequirePass, File: o.UsersFile, Logger: o.Logger})

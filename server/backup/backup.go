@@ -91,8 +91,12 @@ type Backup struct {
 	release func()
 }
 
-// Reserve counts a file against MostAtOnce, until release is called. The error is ErrBusy.
-func (s *Source) Reserve() (release func(), err error) {
+// Turns has an element for each file that is being written. Whoever else writes such files counts
+// them here too.
+func (s *Source) Turns() chan struct{} { return s.running }
+
+// reserve counts a file against MostAtOnce, until release is called. The error is ErrBusy.
+func (s *Source) reserve() (release func(), err error) {
 	select {
 	case s.running <- struct{}{}:
 		return func() { <-s.running }, nil
@@ -117,7 +121,7 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 	if o.wait {
 		leave, err = s.awaitTurn(ctx)
 	} else {
-		leave, err = s.Reserve()
+		leave, err = s.reserve()
 	}
 	if err != nil {
 		return nil, err

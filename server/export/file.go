@@ -65,6 +65,10 @@ func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func
 	return c.send(ctx, w, file, snap.Position().Index)
 }
 
+// ShareFiles makes exports count their files together with others: each holds an element of turns,
+// which has room for MostFiles. Call it before the first export.
+func (x *Exports) ShareFiles(turns chan struct{}) { x.files = turns }
+
 func (x *Exports) takeFile() (release func(), err error) {
 	select {
 	case x.files <- struct{}{}:
