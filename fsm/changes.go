@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"sync"
+
 	"github.com/raftkv/raftkv/fsm/journal"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
@@ -15,7 +17,7 @@ func (m *Machine) KeepChanges(size int64) {
 	m.changes.gap(applied)
 	var j *journal.Journal
 	if m.changes = (changes{}); size > 0 {
-		j, m.changes.log = journal.New(size, applied)
+		j, m.changes.log = journal.New(size, applied, new(sync.Mutex))
 		m.changes.effects = keyspace.NewEffects(m.changes.log)
 	}
 	m.brief.Lock()

@@ -3,10 +3,7 @@
 // it. The package knows no keyspace and no command. DESIGN.md says what the effects are.
 package journal
 
-import (
-	"slices"
-	"sync"
-)
+import "slices"
 
 // chunkSize is the unit of memory, and the most that is copied while the lock is held.
 const chunkSize = 32 << 10
@@ -16,13 +13,19 @@ const chunkSize = 32 << 10
 type Journal struct {
 	size int64
 
-	mu sync.Mutex // guards all below, and the fields of Readers that say so
+	mu Locker // guards all below, and the fields of Readers that say so
 	// The changes are one run of bytes that is cut into chunks. A position counts these bytes.
 	chunks  []*chunk
 	first   int64  // the position at which chunks[0] begins
 	begin   border // where the journal began; it is complete from there while that is not before first
 	end     border // of the last complete entry; readers see nothing after it
 	readers []*Reader
+}
+
+// Locker is a mutex. The Machine provides it: it is the only part of fsm that makes locks.
+type Locker interface {
+	Lock()
+	Unlock()
 }
 
 type chunk struct {
@@ -40,9 +43,10 @@ type border struct {
 
 // New returns a Journal that begins after the entry at index applied, and its Writer. Without
 // readers it takes at most size bytes, or 64 KiB if that is more. It takes them only as it fills.
-func New(size int64, applied uint64) (*Journal, *Writer) {
+// Nobody else may use mu.
+func New(size int64, applied uint64, mu Locker) (*Journal, *Writer) {
 	start := border{index: applied + 1}
-	j := &Journal{size: max(size, 2*chunkSize), begin: start, end: start}
+	j := &Journal{mu: mu, size: max(size, 2*chunkSize), begin: start, end: start}
 	return j, &Writer{j: j}
 }
 

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -47,7 +48,7 @@ func drain(t *testing.T, r *Reader) (lines []string) {
 }
 
 func TestAChangeComesBackAsItWasAdded(t *testing.T) {
-	j, w := New(1<<20, 6)
+	j, w := New(1<<20, 6, new(sync.Mutex))
 	woken := 0
 	r := open(t, j, After(6), Options{Wake: func() { woken++ }})
 	w.Begin(7, 1234)
@@ -78,7 +79,7 @@ func TestAChangeComesBackAsItWasAdded(t *testing.T) {
 func TestAgainstAList(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	const size = 8 * chunkSize
-	j, w := New(size, 0)
+	j, w := New(size, 0, new(sync.Mutex))
 	var want []string
 	var cursors []Cursor
 	for index := uint64(1); index < 1500; index++ {
@@ -126,7 +127,7 @@ func TestAgainstAList(t *testing.T) {
 
 func TestAReaderKeepsWhatItHasNotRead(t *testing.T) {
 	const size = 4 * chunkSize
-	j, w := New(size, 0)
+	j, w := New(size, 0, new(sync.Mutex))
 	woken := false
 	patient, short := open(t, j, After(0), Options{}), open(t, j, After(0), Options{Keep: 1 << 20, Wake: func() { woken = true }})
 	entry(w, 1, 500_000)
@@ -154,7 +155,7 @@ func TestAReaderKeepsWhatItHasNotRead(t *testing.T) {
 }
 
 func TestGaps(t *testing.T) {
-	j, w := New(4*chunkSize, 0)
+	j, w := New(4*chunkSize, 0, new(sync.Mutex))
 	entry(w, 1, 10)
 	entry(w, 2, 1<<20)
 	if s := j.Stats(); s.Oldest != After(2) || s.Bytes != 0 {
@@ -178,7 +179,7 @@ func TestGaps(t *testing.T) {
 }
 
 func TestAFullJournalAllocatesNothing(t *testing.T) {
-	_, w := New(1<<20, 0)
+	_, w := New(1<<20, 0, new(sync.Mutex))
 	s, args, index := &Subject{Keys: [][]byte{[]byte("k")}}, [][]byte{[]byte("SET"), []byte("k"), make([]byte, 1000)}, uint64(0)
 	write := func() {
 		index++
@@ -198,7 +199,7 @@ func TestAFullJournalAllocatesNothing(t *testing.T) {
 
 func TestReadingBesideWriting(t *testing.T) {
 	const entries = 5000
-	j, w := New(0, 0)
+	j, w := New(0, 0, new(sync.Mutex))
 	r := open(t, j, After(0), Options{})
 	go func() {
 		for index := range uint64(entries) {
