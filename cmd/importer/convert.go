@@ -114,7 +114,7 @@ func (c *converter) command(args [][]byte) ([][][]byte, error) {
 		c.db = int(db)
 	case is(name, "MULTI"), is(name, "EXEC"):
 		c.inMulti = is(name, "MULTI")
-	case is(name, "PING"), is(name, "REPLCONF"), is(name, "PUBLISH"), is(name, "SPUBLISH"):
+	case changesNothing(args):
 	default:
 		return c.translate(args), nil
 	}
@@ -145,6 +145,10 @@ func (c *converter) in(args [][]byte) work.Command {
 // everywhere says whether a command does the same in any database.
 func everywhere(args [][]byte) bool {
 	return is(args[0], "FLUSHALL") || is(args[0], "SWAPDB") || aboutCode(args)
+}
+
+func changesNothing(args [][]byte) bool {
+	return is(args[0], "PING") || is(args[0], "REPLCONF") || is(args[0], "PUBLISH") || is(args[0], "SPUBLISH")
 }
 
 func aboutCode(args [][]byte) bool { return is(args[0], "FUNCTION") || is(args[0], "SCRIPT") }

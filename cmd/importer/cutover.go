@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,9 @@ func (g *group) cutOver(ctx context.Context) error {
 		}
 		fences = append(fences, f)
 	}
+	if err := g.withoutScripts(fences); err != nil {
+		return err
+	}
 	closer, err := connect(context.WithoutCancel(ctx), g.To, g.tell, "")
 	if err != nil {
 		return err
@@ -32,10 +36,7 @@ func (g *group) cutOver(ctx context.Context) error {
 	defer closer.hangUp()
 	began := time.Now()
 	if err := g.drain(ctx, fences); err != nil {
-		for _, f := range fences {
-			f.undo(g.tell)
-		}
-		return fmt.Errorf("the cut-over was given up, and the source takes writes as before: %w", err)
+		return g.giveUp(fences, cmp.Or(context.Cause(ctx), err))
 	}
 	var writers []*writer
 	for _, s := range g.shards {
@@ -61,11 +62,39 @@ func (g *group) drain(ctx context.Context, fences []*fence) error {
 		}
 	}
 	for i, s := range g.shards {
-		if info, err := s.control.Info("replication"); err != nil || s.control != fences[i].c || info["role"] != "master" {
-			return errors.Join(errors.New("the source has failed over"), err)
+		if s.control != fences[i].c {
+			return errors.New("the source has failed over")
+		}
+		if err := fences[i].stands(); err != nil {
+			return err
 		}
 	}
 	return g.complete()
+}
+
+// withoutScripts refuses a source whose scripts would go on writing behind the fence.
+func (l *Live) withoutScripts(fences []*fence) error {
+	for _, f := range fences {
+		if f.passesScripts && f.hasScripts && !l.AllowLoss {
+			return fmt.Errorf("%s is older than Redis 7, so its scripts could still write there after the cut-over: "+
+				"stop the programs that run them, or forbid it (ACL SETUSER default -eval -evalsha), and then run SCRIPT FLUSH there; "+
+				"--allow-loss cuts over all the same", f.c.Address)
+		}
+	}
+	return nil
+}
+
+// giveUp removes the fences of a cut-over that has failed. They stay if another process has taken the
+// import: its own cut-over may rest on them.
+func (l *Live) giveUp(fences []*fence, cause error) error {
+	open := len(fences) > 0
+	for _, f := range fences {
+		open = f.undo(l.tell, overtaken(cause)) && open
+	}
+	if open {
+		return fmt.Errorf("the cut-over was given up, and the source takes writes as before: %w", cause)
+	}
+	return fmt.Errorf("the cut-over was given up: %w", cause)
 }
 
 // complete returns an error if the cluster lacks something that the source has.
@@ -106,6 +135,13 @@ func (l *Live) finish(closer *writer, writers []*writer, fences []*fence, began 
 	took := since(began)
 	for _, f := range fences {
 		f.unpause()
+	}
+	var others []string
+	if err == nil {
+		others, err = exclusive(closer)
+	}
+	if len(others) > 0 {
+		err = fmt.Errorf("meanwhile another process has begun the import %q", others[0])
 	}
 	if err == nil {
 		l.opened = false

@@ -11,8 +11,8 @@ import (
 	"github.com/raftkv/raftkv/cmd/remote"
 )
 
-// A master refuses all writes, those of scripts too, while it has fewer replicas than this setting
-// asks for. Unlike a pause it lasts, and unlike REPLICAOF it keeps the data as it is.
+// A master refuses writes while it has fewer replicas than this setting asks for: from Redis 7 on, those
+// of scripts too. Unlike a pause it lasts, and unlike REPLICAOF it keeps the data as it is.
 const (
 	minReplicas = "min-replicas-to-write"
 	tooMany     = "9999"
@@ -29,18 +29,22 @@ type fence struct {
 	oldCount, oldLag string
 	replicas         []string
 	paused, up       bool
+
+	passesScripts, hasScripts bool
 }
 
 // newFence finds out whether the server is a master and lets its settings be changed. It changes nothing.
 func newFence(c *remote.Conn) (*fence, error) {
-	info, err := c.Info("replication")
+	info, err := c.Info("default")
 	if err != nil {
 		return nil, err
 	}
 	if info["role"] != "master" {
 		return nil, fmt.Errorf("%s is a replica, and writes go to its master: import from that one", c.Address)
 	}
-	f := &fence{c: c}
+	major, _, _ := strings.Cut(info["redis_version"], ".")
+	scripts, _ := strconv.Atoi(info["number_of_cached_scripts"])
+	f := &fence{c: c, passesScripts: len(major) == 1 && major < "7", hasScripts: scripts > 0}
 	for _, word := range []string{"replicas", "slaves"} { // before Redis 5
 		if f.oldCount == "" && err == nil {
 			f.count, f.lag = "min-"+word+"-to-write", "min-"+word+"-max-lag"
@@ -109,11 +113,38 @@ func (f *fence) unpause() {
 	}
 }
 
-// undo has the master take writes as before. A fence that was there before stays: the cluster may
-// take writes by now.
-func (f *fence) undo(tell *teller) {
+// stands returns an error unless the server is still the master, and still refuses writes.
+func (f *fence) stands() error {
+	info, err := f.c.Info("replication")
+	if err != nil {
+		return err
+	}
+	if info["role"] != "master" {
+		return fmt.Errorf("%s has failed over", f.c.Address)
+	}
+	count, err := setting(f.c, f.count)
+	if err == nil && count != tooMany {
+		return fmt.Errorf("%s takes writes again: somebody has changed %s", f.c.Address, f.count)
+	}
+	return err
+}
+
+// undo has the master take writes as before, unless the fence must stay, and says whether it does. A
+// fence that was there before always stays: the cluster may take writes by now.
+func (f *fence) undo(tell *teller, stay bool) (open bool) {
+	if stay = stay && f.up || f.oldCount == tooMany; stay {
+		tell.say("%s still refuses writes, because another cut-over may count on that. If none does, run there: %s", f.c.Address, f.undoing())
+	}
+	if !f.up && !f.paused {
+		return !stay
+	}
+	// The old connection may be what has failed. If the server takes no new one, it is the only chance.
+	if c, err := remote.Dial(context.Background(), f.c.Address); err == nil {
+		defer c.Close()
+		f.c = c
+	}
 	var err error
-	if f.up && f.oldCount != tooMany {
+	if f.up && !stay {
 		if _, err = f.c.Do("CONFIG", "SET", f.count, f.oldCount); err == nil {
 			_, err = f.c.Do("CONFIG", "SET", f.lag, f.oldLag)
 		}
@@ -121,6 +152,7 @@ func (f *fence) undo(tell *teller) {
 	if f.unpause(); err != nil {
 		tell.say("%s may still refuse writes (%v). To end that, run there: %s", f.c.Address, err, f.undoing())
 	}
+	return err == nil && !stay
 }
 
 func (f *fence) undoing() string {
@@ -137,6 +169,9 @@ func (f *fence) keep(tell *teller) {
 			f.c.Address, err, f.count, tooMany, f.undoing())
 	} else {
 		tell.say("%s refuses writes for good. To undo that, run there: %s, then CONFIG REWRITE", f.c.Address, f.undoing())
+	}
+	if f.passesScripts {
+		tell.say("It is older than Redis 7, so scripts can still write there: stop it once no program reads it.")
 	}
 	if len(f.replicas) > 0 {
 		tell.say("Its replicas would take writes after a failover: stop them, or set the same there: %s", strings.Join(f.replicas, ", "))

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/raftkv/raftkv/cmd/progress"
+	"github.com/raftkv/raftkv/cmd/remote"
 )
 
 // mostNamed is how many keys that were left out are named, unless it is a dry run.
@@ -30,7 +31,7 @@ func (t *teller) say(format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.line.Clear()
-	fmt.Fprintf(t.out, format+"\n", args...)
+	fmt.Fprintln(t.out, remote.Printable(fmt.Sprintf(format, args...)))
 }
 
 // show changes the line of progress.

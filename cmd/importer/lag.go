@@ -91,7 +91,7 @@ func (g *group) showLoading() (loading bool) {
 
 func (g *group) status(text string) {
 	if progress.IsTerminal(g.Out) {
-		g.tell.show(func(l *progress.Line) { l.Say(text) })
+		g.tell.show(func(l *progress.Line) { l.Say(remote.Printable(text)) })
 	} else if time.Since(g.lastLine) >= linePause {
 		g.lastLine = time.Now()
 		g.tell.say("%s", text)

@@ -52,24 +52,30 @@ func (l *Live) Run(ctx context.Context) error {
 			s, err = now, l.copy(ctx, now)
 		}
 	}
-	if errors.Is(err, resp.ErrImportTaken) && !l.CutOver {
+	switch {
+	case overtaken(err) && l.CutOver:
+		return errors.New("another process has taken the import over, or ended it, so this one has not cut over")
+	case errors.Is(err, resp.ErrImportTaken):
 		l.tell.say("Another process has taken the import over.")
 		return nil
-	}
-	if errors.Is(err, resp.ErrNoImport) && !l.CutOver {
+	case errors.Is(err, resp.ErrNoImport):
 		l.tell.say("Another process has ended the import.")
 		return nil
-	}
-	if l.opened {
+	case l.opened:
 		l.tell.say("The import is not finished, so the cluster takes no writes. Run this command again to go on, with --cut-over to finish; raftkv import --abort gives it up.")
 	}
 	if ctx.Err() != nil && !l.CutOver {
 		return nil
 	}
-	if ctx.Err() != nil && err != nil {
+	if ctx.Err() != nil && (err != nil || l.opened) {
 		return errors.New("stopped before the cut-over")
 	}
 	return err
+}
+
+// overtaken says whether an error means that the import is no longer this process's.
+func overtaken(err error) bool {
+	return errors.Is(err, resp.ErrImportTaken) || errors.Is(err, resp.ErrNoImport)
 }
 
 // copy does the import from the masters that the source has now.
@@ -125,6 +131,9 @@ func (l *Live) open(ctx context.Context, s *source, mode system.ImportMode, name
 func (l *Live) mayBegin(ctx context.Context, s *source, earlier []string) error {
 	if s.raftID != "" && s.raftID == l.To.ID() {
 		return fmt.Errorf("%s is a node of the cluster that the data would go to", s.given)
+	}
+	if l.opened && !slices.ContainsFunc(earlier, s.owns) { // since then the cluster may have taken writes
+		return resp.ErrNoImport
 	}
 	if i := slices.IndexFunc(earlier, func(name string) bool { return !s.owns(name) }); i >= 0 && !l.Flush {
 		return unfinished(earlier[i])

@@ -89,6 +89,7 @@ func (r *replica) run(ctx context.Context) error {
 		if r.streaming.Swap(false) {
 			told = ""
 		}
+		r.keys.Store(0)
 		r.w.work = nil // commands behind the last step come again
 		if ctx.Err() != nil {
 			return nil
@@ -207,7 +208,6 @@ func (r *replica) load(c *remote.Conn, m master, conv *converter) error {
 	in := &watched{Reader: file}
 	records, err := rdb.NewReader(in)
 	if err == nil {
-		r.keys.Store(0)
 		r.size.Store(size)
 		err = r.w.clear(scope{databases: allDatabases, slots: m.slots})
 	}
@@ -277,10 +277,10 @@ func (r *replica) stream(c *remote.Conn, m master, conv *converter, at position)
 			return broken{err}
 		}
 		at.offset += int64(n)
-		if !m.whole() {
+		if !m.whole() && !is(args[0], "SELECT") && !changesNothing(args) {
 			keys = translate.Keys(keys[:0], args)
 			switch {
-			case slices.ContainsFunc(keys, func(key []byte) bool { return !m.has(key) }) && !is(args[0], "SPUBLISH"):
+			case slices.ContainsFunc(keys, func(key []byte) bool { return !m.has(key) }):
 				return errResharding
 			case is(args[0], "FLUSHALL"), is(args[0], "FLUSHDB"):
 				return errFlushed

@@ -53,8 +53,8 @@ func (p *pass) cutOver(ctx context.Context) (err error) {
 	var fences []*fence
 	unfenced, began := error(nil), time.Now()
 	defer func() {
-		for i := 0; err != nil && i < len(fences); i++ {
-			fences[i].undo(p.tell)
+		if err != nil && len(fences) > 0 {
+			err = p.giveUp(fences, err)
 		}
 	}()
 	for _, c := range p.conns {
@@ -67,6 +67,9 @@ func (p *pass) cutOver(ctx context.Context) (err error) {
 		fences = nil
 		p.tell.say("The source cannot be made to refuse writes (%v). All its writers must be stopped, and stay so.", unfenced)
 	}
+	if err := p.withoutScripts(fences); err != nil {
+		return err
+	}
 	for _, f := range fences {
 		if err := f.raise(); err != nil {
 			return err
@@ -75,6 +78,11 @@ func (p *pass) cutOver(ctx context.Context) (err error) {
 	before, unknown := p.changes()
 	if err := p.run(ctx); err != nil {
 		return err
+	}
+	for _, f := range fences {
+		if err := f.stands(); err != nil {
+			return err
+		}
 	}
 	switch after, _ := p.changes(); {
 	case unfenced == nil || p.AllowLoss:

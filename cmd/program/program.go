@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/raftkv/raftkv/cmd/remote"
 	"github.com/raftkv/raftkv/server/config"
 )
 
@@ -39,7 +40,7 @@ func run(args []string, env environment) int {
 	if err == nil {
 		return exitOK
 	}
-	fmt.Fprintln(env.stderr, "raftkv: "+strings.ReplaceAll(err.Error(), "\n", "; "))
+	fmt.Fprintln(env.stderr, "raftkv: "+remote.Printable(err.Error()))
 	if errors.Is(err, config.ErrUsage) {
 		return exitUsage
 	}

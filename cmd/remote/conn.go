@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+	"unicode"
 
 	"github.com/raftkv/raftkv/resp"
 )
@@ -78,6 +79,8 @@ func (c *Conn) login() (err error) {
 	switch {
 	case err == nil:
 		return nil
+	case c.Address.Password != "" && strings.Contains(err.Error(), "unknown command"): // the reply repeats the arguments
+		return fmt.Errorf("cannot log in at %s: AUTH is an unknown command there", c.Address)
 	case Code(err) == "NOAUTH":
 		return fmt.Errorf("%s wants a password: write redis://USER:PASSWORD@%[1]s: %w", c.Address, err)
 	case Code(err) == "" && c.Address.TLS == nil:
@@ -160,6 +163,17 @@ func Code(err error) string {
 	reply, _ := errors.AsType[resp.Error](err)
 	code, _, _ := strings.Cut(string(reply), " ")
 	return code
+}
+
+// Printable makes one line of a message that may hold a server's words, and leaves nothing in it that a
+// terminal would obey.
+func Printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return unicode.ReplacementChar
+		}
+		return r
+	}, strings.ReplaceAll(text, "\n", "; "))
 }
 
 // socket gives each read and write a deadline of its own.

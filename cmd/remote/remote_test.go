@@ -70,3 +70,9 @@ func TestFile(t *testing.T) {
 		t.Errorf("a refusal: %v", err)
 	}
 }
+
+func TestPrintable(t *testing.T) {
+	if got := Printable("é\x1b[2J\nb\u009b\x9b\r"); got != "é\ufffd[2J; b\ufffd\ufffd\ufffd" {
+		t.Errorf("%q", got)
+	}
+}

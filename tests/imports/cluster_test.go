@@ -5,6 +5,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -65,7 +66,17 @@ func TestMoveFromARedisCluster(t *testing.T) {
 	url := "redis://" + m[1].Addr
 	run := start(t, n, url).says("Following")
 	fill(t, all, "stream:")
+	for key, i := range map[string]int{"{b}": 0, "{c}": 1, "{a}": 2} {
+		c := m[i].Conn()
+		proc.Must(t, c.Incr(ctx, key).Err())
+		proc.Must(t, c.Wait(ctx, 3, time.Millisecond).Err()) // which puts REPLCONF into the stream
+		c.Close()
+		do(t, m[i].Client, "EVAL redis.call('PUBLISH','channel',1)redis.call('SPUBLISH',KEYS[1],1)redis.call('INCR',KEYS[1]) 1 "+key)
+	}
 	becomesSame(t, n, m[0].Addr, m[1].Addr, m[2].Addr)
+	if got := strings.Count(run.output(), "Copying all keys"); got != 3 {
+		t.Fatalf("%d full resyncs of 3 masters hide what the streams have done", got)
+	}
 
 	do(t, m[1].Client, "FLUSHALL")
 	becomesSame(t, n, m[0].Addr, m[1].Addr, m[2].Addr)
@@ -98,4 +109,20 @@ func TestMoveFromARedisCluster(t *testing.T) {
 	}
 	start(t, n, "--scan", "--flush", "--cut-over", url).ends(0, "Cut over")
 	same(t, n, m[0].Addr, m[1].Addr, m[3].Addr)
+}
+
+// An import that waits must not use its --flush again on a cluster that has taken writes since.
+func TestAbortEndsAnImportThatWaitsForSlots(t *testing.T) {
+	m, n := startRedisCluster(t), node(t)
+	ours := client(t, n.RESP, 0)
+	run := start(t, n, "--flush", "redis://"+m[0].Addr).says("Following")
+	do(t, m[0].Client, "CLUSTER SETSLOT 3300 MIGRATING "+m[1].id)
+	run.says("slots of the source move")
+	start(t, n, "--abort").ends(0)
+	do(t, ours, "SET ours 1")
+	do(t, m[0].Client, "CLUSTER SETSLOT 3300 STABLE")
+	run.says("Another process has ended").ends(0)
+	if do(t, ours, "INCR ours") != int64(2) {
+		t.Error("the key is gone")
+	}
 }

@@ -1,12 +1,16 @@
 package imports
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -156,4 +160,38 @@ func TestLargeValuesComeWhole(t *testing.T) {
 		}
 	}
 	same(t, c.Leader(), source.Addr)
+}
+
+// The disk fills up while commands come. The next try goes on behind the last step that was stored.
+func TestImportGoesOnAfterAFullDisk(t *testing.T) {
+	source, n := realredis.Former.Listen(t, append(diskless, "--repl-backlog-size", "256mb")...), proc.NewNode(t, "n1", "--disk-reserve", "8mb")
+	proc.SmallDisk(t, n, "size=200m")
+	n.Start().WaitReady(patience)
+	old, url, filler := client(t, source.Addr, 0), "redis://"+source.Addr, filepath.Join(n.Dir, "filler")
+	fill(t, old, "k:")
+	w := startWriters(t, source.Addr)
+	run := start(t, n, url).says("Following")
+	if err := os.WriteFile(filler, make([]byte, 200<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("the disk is not full: %v", err)
+	}
+	run.ends(1, "No space is left", "Run this command again")
+	proc.Must(t, os.Remove(filler))
+	proc.Eventually(t, patience, "the node stores again", func() error { return n.Client().Do(ctx, "RAFT.IMPORT", "CLOSE", "none").Err() })
+	start(t, n, "--cut-over", url).ends(0, "Going on")
+	w.stop()
+	same(t, n, source.Addr)
+}
+
+// What a server says is shown as text, and without the password that it may repeat.
+func TestErrorsOfTheSourceAreHarmless(t *testing.T) {
+	source, n := realredis.Former.Listen(t, append(diskless, "--rename-command", "AUTH", "", "--repl-diskless-sync", "no")...), node(t)
+	if run := start(t, n, "redis://me:secret@"+source.Addr).ends(1, "unknown command"); strings.Contains(run.output(), "secret") {
+		t.Error("the password is shown")
+	}
+	replica := realredis.Former.Listen(t, "--replica-announce-ip", "\x1b[2J")
+	do(t, client(t, replica.Addr, 0), "REPLICAOF "+strings.Replace(source.Addr, ":", " ", 1))
+	until(t, client(t, source.Addr, 0), "INFO replication", "[2J")
+	if run := start(t, n, "--cut-over", "redis://"+source.Addr).ends(0, "[2J"); strings.Contains(run.output(), "\x1b") {
+		t.Error("an escape is shown")
+	}
 }

@@ -40,9 +40,16 @@ func TestMoveFromEveryServer(t *testing.T) {
 			becomesSame(t, n, source.Addr)
 			refuses(t, ours, "SET early 1", "READONLY")
 
+			if strings.HasPrefix(info(t, old, "redis_version"), "6.") { // whose scripts pass the fence
+				start(t, n, "--cut-over", url).ends(1, "older than Redis 7", "SCRIPT FLUSH")
+				do(t, old, "SCRIPT FLUSH", "SET still 1")
+			}
 			start(t, n, "--cut-over", url).ends(0, "Going on", "Cut over", "CONFIG SET min-replicas-to-write 0")
 			same(t, n, source.Addr)
 			refuses(t, old, "SET late 1", "NOREPLICAS")
+			if !strings.HasPrefix(info(t, old, "redis_version"), "6.") {
+				refuses(t, old, "EVAL redis.call('SET','late',1) 0", "NOREPLICAS")
+			}
 			do(t, ours, "SET late 1")
 			if noFunctions == nil && do(t, ours, "FCALL seven 0") != int64(7) {
 				t.Error("the function is another one")

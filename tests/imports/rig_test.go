@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -296,13 +297,13 @@ func (r *relay) cut(down bool) {
 
 // newTrap returns the address of a relay that calls spring before it passes on a word for the first time.
 func newTrap(t *testing.T, to, word string, spring func()) string {
-	var once sync.Once
+	var sprung atomic.Bool
 	r := newRelay(t, to)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.sees = func(b []byte) {
-		if bytes.Contains(b, []byte(word)) {
-			once.Do(spring)
+		if bytes.Contains(b, []byte(word)) && !sprung.Swap(true) {
+			spring()
 		}
 	}
 	return r.addr
