@@ -13,7 +13,7 @@ import (
 func TestForeignFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.json")
 	foreign := &system.Users{Revision: 1, List: []system.User{{Name: "theirs", Rules: "on\nnopass", Born: 1}}}
-	if err := write(path, foreign); err != nil {
+	if err := Write(path, foreign); err != nil {
 		t.Fatal(err)
 	}
 	u := New(Options{File: path, Logger: slog.New(slog.DiscardHandler)})
