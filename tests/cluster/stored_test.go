@@ -55,6 +55,11 @@ var (
 		"RAFT.SESSION EX 604800", "RAFT.ONCE {session} 1 INCRBY once 5", "RAFT.ONCE {session} 3 RAFT.FENCE SET lock me NX", "RAFT.SNAPSHOT",
 		"RAFT.ONCE {session} 1 INCRBY once 5", "RAFT.ONCE {session} 2 INCRBY once 7", "RAFT.ONCE {session} 2 INCRBY once 7",
 		"RAFT.SESSION EX 604800", "RAFT.ONCE {session} 1 INCRBY once 100", "RAFT.ONCE {session} 1 INCRBY once 100",
+	}, 7: { // the step is INCR imported
+		"RAFT.IMPORT OPEN file me SHARED", "RAFT.IMPORT RUN file me 1 first \x00\x02\x04INCR\x08imported", "RAFT.SNAPSHOT",
+		"RAFT.IMPORT RUN file me 1 first \x00\x02\x04INCR\x08imported", "RAFT.IMPORT RUN file me 2 second \x00\x02\x04INCR\x08imported",
+		"RAFT.IMPORT OPEN old me REPLICA FORCE", "RAFT.IMPORT CLEAR old me 1 cleared 1 0 16383 scripted", "RAFT.IMPORT CLOSE old",
+		"HSETEX newer PXAT 4102444800000 FIELDS 3 a 1 b 2 c 3", "HGETEX newer PERSIST FIELDS 1 b", "HGETDEL newer FIELDS 1 c",
 	}}
 	readsOf = map[int][]string{5: {
 		"CONFIG GET notify-keyspace-events", "CONFIG GET maxmemory-policy", "LRANGE queue 0 -1", "LRANGE served 0 -1",
@@ -62,6 +67,8 @@ var (
 	}, 6: {
 		// Sessions expire, so none is asked. But the sum is only right if the log's repetitions meet them.
 		"GET once", "GET lock",
+	}, 7: {
+		"GET imported", "RAFT.IMPORT LIST", "HGETALL newer", "HPEXPIRETIME newer FIELDS 3 a b c",
 	}}
 )
 
