@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -55,10 +56,23 @@ func (c *Cluster) connect(ctx context.Context) (link, error) {
 	if err != nil {
 		return nil, err
 	}
-	return conn, nil
+	return member{conn}, nil
 }
 
-// node connects to the leader if it can. Any member will do, because it has the leader run the calls.
+// member is a link to a node, which may lead or follow, and may change that at any time.
+type member struct{ *remote.Conn }
+
+// Receive turns a refusal of a large step into an error that passes: the next connection may reach the
+// leader. No step is too large for that one, unless its own limit was lowered.
+func (m member) Receive() (resp.Value, error) {
+	v, err := m.Conn.Receive()
+	if remote.Code(err) == "ERR" && strings.Contains(err.Error(), "exceeds the maximum size") {
+		err = fmt.Errorf("%s does not take a large value (%v). A follower passes on 32 MB at most: the leader's own address must be reachable from here", m.Address, err)
+	}
+	return v, err
+}
+
+// node connects to the leader if it can. Any member will do for small calls: it has the leader run them.
 func (c *Cluster) node(ctx context.Context) (*remote.Conn, error) {
 	conn, leader, err := c.dial(ctx, c.given)
 	c.mu.Lock()

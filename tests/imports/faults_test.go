@@ -135,7 +135,7 @@ func TestCutOverIsGivenUpWithoutACluster(t *testing.T) {
 	refuses(t, client(t, n.RESP, 0), "SET k here", "READONLY")
 }
 
-// A value of 100 MB comes in the file and in the stream, through a follower, while nodes die.
+// A large value comes in the file and in the stream, while leaders die. RAFTKV_IMPORT_MB is its size.
 func TestLargeValuesComeWhole(t *testing.T) {
 	source, c := realredis.Former.Listen(t, append(diskless, "--repl-backlog-size", "256mb", "--rdbcompression", "no")...), proc.StartCluster(t, 3)
 	old, size := client(t, source.Addr, 0), proc.EnvInt(t, "RAFTKV_IMPORT_MB", 40)<<20
@@ -194,4 +194,23 @@ func TestErrorsOfTheSourceAreHarmless(t *testing.T) {
 	if run := start(t, n, "--cut-over", "redis://"+source.Addr).ends(0, "[2J"); strings.Contains(run.output(), "\x1b") {
 		t.Error("an escape is shown")
 	}
+}
+
+// A follower cannot pass on so large a step. Without RAFT.STATUS the import cannot leave it for the leader.
+func TestLargeValueWaitsForTheLeader(t *testing.T) {
+	source, c := realredis.Former.Listen(t, diskless...), proc.StartCluster(t, 3)
+	do(t, client(t, source.Addr, 0), "SETRANGE large 34000000 end")
+	to := c.Follower()
+	follower := client(t, to.RESP, 0)
+	do(t, follower, "ACL SETUSER default -raft.status")
+	proc.Eventually(t, patience, "the follower has the rule", func() error {
+		if _, err := try(follower, "RAFT.STATUS"); err == nil {
+			return errors.New("it answers")
+		}
+		return nil
+	})
+	run := start(t, to, "--cut-over", "redis://"+source.Addr).says("the leader's own address")
+	do(t, follower, "ACL SETUSER default +raft.status")
+	run.ends(0)
+	same(t, c.Leader(), source.Addr)
 }
