@@ -13,7 +13,9 @@ func Found(uuid string, founder system.Member) (*Machine, error) {
 		return nil, err
 	}
 	m := New()
-	m.replace(keyspace.New(state.HashKey()), state)
+	keys := keyspace.New(state.HashKey())
+	keys.SetOffline()
+	m.replace(keys, state)
 	m.publish(Position{Index: 1, Term: 1}, 0, state)
 	return m, nil
 }

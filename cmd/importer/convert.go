@@ -17,6 +17,8 @@ import (
 // steps. What it returns is valid until its next call.
 type converter struct {
 	tell *teller
+	// offline says that the commands need not fit into a log entry.
+	offline bool
 	// left counts the keys and commands that cannot be taken.
 	left int64
 	// db is the database that the commands have selected, and inMulti says that they are within a
@@ -34,8 +36,11 @@ var (
 	wordRestore, wordReplace, wordAbsTime = []byte("RESTORE"), []byte("REPLACE"), []byte("ABSTTL")
 )
 
-// mostValue is the size of the largest value, as it is in an RDB file, with its key.
-const mostValue = mostStep - 1<<10
+// aroundValue is more than a step needs besides a key and its value, as that is in an RDB file.
+const aroundValue = 1 << 10
+
+// onlyOffline is the way in for a value that a log entry cannot bring.
+const onlyOffline = "only raftkv restore --node-id takes such a key, into a new cluster"
 
 // key returns the command that stores a record's key. ok is false if it is left out.
 func (c *converter) key(r *rdb.Record) (_ work.Command, ok bool) {
@@ -58,13 +63,15 @@ var noSuchDatabase = fmt.Sprintf("RaftKV has databases 0 to %d", fsm.Databases-1
 
 // takes says whether a record's key can be stored, and names what is left out of it.
 func (c *converter) takes(r *rdb.Record) bool {
-	switch {
+	switch size := max(r.Size, int64(len(r.Value))); {
+	case r.Kind == rdb.String && size > rdb.MaxValue:
+		c.leaveOutKey(r.DB, r.Key, fmt.Sprintf("it is a string of more than %d MB", rdb.MaxValue>>20))
+	case !c.offline && size > int64(mostStep-aroundValue-len(r.Key)):
+		c.leaveOutKey(r.DB, r.Key, fmt.Sprintf("it has more than %d MB; %s", mostStep>>20, onlyOffline))
 	case r.What == rdb.Foreign:
 		c.leaveOutKey(r.DB, r.Key, r.Why)
 	case r.DB >= fsm.Databases:
 		c.leaveOutKey(r.DB, r.Key, noSuchDatabase)
-	case len(r.Key)+len(r.Value) > mostValue:
-		c.leaveOutKey(r.DB, r.Key, fmt.Sprintf("it has more than %d MB", mostStep>>20))
 	default:
 		for _, part := range r.Lost {
 			c.leaveOut(r.DB, fmt.Sprintf("a part of the key %.200q: %s", r.Key, part))

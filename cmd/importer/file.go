@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
 )
 
 // Load brings the content of a file into a destination. Each key comes whole or not at all. After a
@@ -62,6 +64,10 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 	records, err := rdb.NewReader(buffered)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
+	}
+	records.MaxValue = mostStep
+	if _, l.conv.offline = l.To.(Local); l.conv.offline {
+		records.MaxValue = math.MaxInt
 	}
 	if err := l.open(system.SharedImport); err != nil {
 		return err
@@ -250,6 +256,9 @@ func (l *Load) end(began time.Time) error {
 	var missing []string
 	if lost := losses(l.conv.left, failed, failure); lost != "" {
 		missing = append(missing, lost)
+	}
+	if !l.conv.offline && strings.HasSuffix(failure, string(resp.ErrBadFormat)) {
+		missing = append(missing, fmt.Sprintf("that value is damaged, or unpacks to more than %d GB: %s", rdb.Room>>30, onlyOffline))
 	}
 	if kept > 0 {
 		missing = append(missing, fmt.Sprintf("the cluster had %s already and has kept its own (--replace takes those of the file)", plural(kept, "key")))

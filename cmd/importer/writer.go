@@ -21,8 +21,6 @@ const (
 	// window is how many calls may be on their way, and windowSize how many bytes besides the last.
 	window     = 8
 	windowSize = 8 << 20
-	// mostStep is the size of the largest step: the longest argument that a node takes.
-	mostStep = 512 << 20
 	// giveUp is how long a cluster may stay without a majority or out of reach.
 	giveUp = 5 * time.Minute
 	// answerTime is how long a node may take for a call, and for each MiB of it.
@@ -30,6 +28,10 @@ const (
 	// retryPause is the time between two tries to reach a server.
 	retryPause = 100 * time.Millisecond
 )
+
+// mostStep is the size of the largest step for a cluster: the longest argument that a node takes.
+// Tests lower it.
+var mostStep = 512 << 20
 
 // writer sends the steps of one import. It keeps each until it has its reply, and sends it again
 // over another connection if need be: the cluster does a step once. One goroutine may use it.
@@ -131,7 +133,7 @@ func (w *writer) commit(position string) error {
 	if w.work = nil; len(b) >= stepSize { // more are likely to come
 		w.work = make([]byte, 0, stepSize+stepSize/8)
 	}
-	if len(b) > mostStep {
+	if _, local := w.to.(Local); !local && len(b) > mostStep {
 		return fmt.Errorf("the source has a transaction of more than %d MB", mostStep>>20)
 	}
 	return w.call(append(w.nextStep("RUN", position), b), window)

@@ -156,6 +156,9 @@ func eachPart(v *keyspace.View, payload []byte, fn func(*rdb.Object) bool) bool 
 		o, err := rdb.Decode74(payload, keyspace.MaxString)
 		return err == nil && fn(o)
 	}
+	if v.Offline() {
+		return rdb.DecodeUnlimited(payload, fn) == nil
+	}
 	return rdb.DecodeParts(payload, fn) == nil
 }
 

@@ -90,6 +90,13 @@ var DefaultLimits = Limits{
 // SetLimits changes the limits. Values keep their forms until they are changed.
 func (s *Space) SetLimits(l Limits) { s.limits = l }
 
+// SetOffline says that no log entry and no client reaches these keys. Then a command may take as
+// long as it needs.
+func (s *Space) SetOffline() { s.offline = true }
+
+// Offline says whether SetOffline was called.
+func (v *View) Offline() bool { return v.space.offline }
+
 // Limits returns the current limits.
 func (v *View) Limits() *Limits { return &v.space.limits }
 

@@ -36,6 +36,8 @@ type Space struct {
 	epochs  dict.Epochs // of objects
 	kit     dict.Kit    // of all collections
 	limits  Limits
+	// offline says that no node has these keys (see SetOffline).
+	offline bool
 	// ahead is how far the wall clock is ahead of the log's, in milliseconds (see
 	// wall.go).
 	ahead int64

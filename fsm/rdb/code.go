@@ -2,6 +2,7 @@ package rdb
 
 import (
 	"encoding/binary"
+	"math"
 	"strconv"
 
 	"github.com/raftkv/raftkv/resp/decimal"
@@ -184,10 +185,17 @@ func (r *reader) count(size int) int {
 	return int(n)
 }
 
-// string reads a string. It may point into the payload.
-func (r *reader) string() []byte {
+// string reads a string. It may point into the payload. No snapshot with a longer one than
+// MaxValue could be loaded.
+func (r *reader) string() []byte { return r.stringUpTo(MaxValue) }
+
+// packedString reads a string that is a listpack, which is longer than its longest item.
+func (r *reader) packedString() []byte { return r.stringUpTo(math.MaxInt32) }
+
+func (r *reader) stringUpTo(most uint64) []byte {
 	n, code := r.lengthOr()
 	if !code {
+		r.refuse(n > most)
 		return r.take(n)
 	}
 	var b []byte
@@ -204,7 +212,7 @@ func (r *reader) string() []byte {
 		}
 	case codeLZF:
 		packed, size := r.length(), r.length()
-		if b = r.take(packed); b != nil && r.allocate(size) {
+		if b = r.take(packed); b != nil && size <= most && r.allocate(size) {
 			if b = decompress(b, int(size)); b != nil {
 				return b
 			}

@@ -139,7 +139,7 @@ func integerSize(n int64) int {
 }
 
 // listpack reads a string that is a listpack, and appends its items.
-func (r *reader) listpack(items [][]byte) [][]byte { return r.unpack(r.string(), items) }
+func (r *reader) listpack(items [][]byte) [][]byte { return r.unpack(r.packedString(), items) }
 
 // unpack appends the items of a listpack.
 func (r *reader) unpack(b []byte, items [][]byte) [][]byte {
@@ -187,6 +187,7 @@ func (r *reader) packed() (item []byte) {
 		item = r.take(uint64(first&0xf)<<8 | uint64(r.byte()))
 	case first == 0xf0:
 		item = r.take(uint64(r.little(4)))
+		r.refuse(len(item) > MaxValue)
 	case first <= 0xf3:
 		item = r.number(r.little(int(first) - 0xf1 + 2))
 	case first == 0xf4:

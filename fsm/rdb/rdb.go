@@ -10,6 +10,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"math"
 )
 
 // ErrPayload says that a payload has an unknown version or a wrong checksum.
@@ -105,33 +106,41 @@ const (
 // Object again and again: each time it has the next Items, Scores, Expires or Stream.Nodes, and
 // the last time also the rest of the Stream. The error, ErrFormat, may come after some calls. It
 // also comes if fn returns false.
-func DecodeParts(payload []byte, fn func(*Object) bool) error {
-	o, err := inParts(fn).payload(payload)
-	if err == nil && !fn(o) {
+func DecodeParts(payload []byte, fn func(*Object) bool) error { return inParts(fn).all(payload) }
+
+// DecodeUnlimited is DecodeParts without Room, for a process that serves nobody meanwhile.
+func DecodeUnlimited(payload []byte, fn func(*Object) bool) error {
+	return (&reader{room: math.MaxInt, parts: &parts{fn: fn, room: math.MaxInt64, each: math.MaxInt}}).all(payload)
+}
+
+func (r *reader) all(payload []byte) error {
+	o, err := r.payload(payload)
+	if err == nil && !r.parts.fn(o) {
 		return ErrFormat
 	}
 	return err
 }
 
 func inParts(fn func(*Object) bool) *reader {
-	return &reader{room: partRoom, parts: &parts{fn: fn, room: Room}}
+	return &reader{room: partRoom, parts: &parts{fn: fn, room: Room, each: partRoom}}
 }
 
 // parts takes a value piece by piece.
 type parts struct {
 	fn    func(*Object) bool
 	room  int64 // what is left of Room
+	each  int   // the room of one part
 	items bool  // fn has got some
 }
 
 // more is called before an item. It hands on what has gathered, if that is enough, and then
 // takes n bytes from the room.
 func (r *reader) more(o *Object, n uint64) bool {
-	if p, used := r.parts, partRoom-r.room; p != nil && used >= partSize && !r.bad {
-		p.room -= int64(used)
+	if p := r.parts; p != nil && p.each-r.room >= partSize && !r.bad {
+		p.room -= int64(p.each - r.room)
 		p.items = p.items || len(o.Items) > 0
 		r.refuse(p.room < 0 || !p.fn(o))
-		r.room = partRoom
+		r.room = p.each
 		o.Items, o.Scores, o.Expires = o.Items[:0], o.Scores[:0], o.Expires[:0]
 		if o.Stream != nil {
 			o.Stream.Nodes = o.Stream.Nodes[:0]

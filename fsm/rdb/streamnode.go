@@ -148,7 +148,7 @@ func (r *reader) streamNode() (n StreamNode) {
 		return n
 	}
 	n.First = (&reader{rest: key}).rawID()
-	b := r.string()
+	b := r.packedString()
 	it := items{left: r.unpack(b, nil), bad: r.bad}
 	live, deleted := it.count(), it.count()
 	n.Total, n.Size = live+deleted, len(b)-integerSize(int64(live))-integerSize(int64(deleted))
