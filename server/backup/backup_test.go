@@ -142,7 +142,7 @@ func TestWhatATryDoes(t *testing.T) {
 		{name: "this node has died", before: "1200-a.part", after: "1201-a", has: true},
 		{name: "another is late", before: "1100-b.part", after: "1100-b.part 1201-a", has: true},
 		{name: "only ours go", before: "0900-b 1000-c 1100-b " + foreign, after: "1100-b 1201-a " + foreign, has: true},
-		{name: "a clock was wrong", before: "2200-b 2300-b", after: "1201-a 2300-b", has: true},
+		{name: "a clock was wrong", before: "1000-b 1100-b 2200-b 2300-b", after: "1100-b 1201-a 2200-b 2300-b", has: true},
 		{name: "a failure removes nothing", before: "0900-b 1000-c 1100-b 1200-dead.part", after: "0900-b 1000-c 1100-b 1200-dead.part", cutOff: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -194,5 +194,28 @@ func TestNodesThatBeginAtOnceMakeOneAtMost(t *testing.T) {
 	tries.Wait()
 	if files, _ := os.ReadDir(dir); len(files) > 1 {
 		t.Errorf("there are %v", files)
+	}
+}
+
+// listedEarly answers with what was there before anybody removed a file.
+type listedEarly struct {
+	store.Store
+	names []string
+}
+
+func (s listedEarly) List(context.Context, string) ([]string, error) { return s.names, nil }
+
+func TestNodesThatEndAtOnceLeaveTheNewest(t *testing.T) {
+	dir, names := t.TempDir(), expand("1100-a", "1200-b")
+	for _, name := range names {
+		must(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+	}
+	for i, id := range []string{"a", "b"} {
+		s, _ := newSchedule(t, id, dir)
+		s.Store, s.Keep = listedEarly{s.Store, names}, 1
+		must(t, s.prune(t.Context(), names[i]))
+	}
+	if left, _ := (store.Dir{Path: dir}).List(t.Context(), ""); !slices.Equal(left, names[1:]) {
+		t.Errorf("there are %q", left)
 	}
 }

@@ -226,13 +226,14 @@ func (s *Schedule) tidy(ctx context.Context, files []file, now time.Time) {
 	}
 }
 
-// prune removes the oldest backups. The one just made always stays, whatever its name says.
+// prune removes the oldest backups. Those named later than the one just made stay, and do not count:
+// two nodes must not remove each other's, and files of a wrong clock must not crowd out the others.
 func (s *Schedule) prune(ctx context.Context, made string) error {
 	if s.Keep == 0 {
 		return nil
 	}
 	files, err := s.list(ctx)
-	files = slices.DeleteFunc(files, func(f file) bool { return !f.finished || f.name == made })
+	files = slices.DeleteFunc(files, func(f file) bool { return !f.finished || f.name >= made })
 	for _, f := range files[min(len(files), s.Keep-1):] {
 		err = errors.Join(err, s.Store.Remove(ctx, f.name))
 	}

@@ -46,7 +46,7 @@ type S3 struct {
 // too, or the keys from AWS's credentials file. No service for a machine's metadata is asked.
 func NewS3(place, endpoint string) (*S3, error) {
 	bucket, path, _ := strings.Cut(strings.TrimPrefix(place, s3Scheme), "/")
-	if strings.Contains(bucket, "@") {
+	if strings.ContainsAny(bucket, ":@") && strings.Contains(place, "@") { // a secret key may have slashes
 		return nil, errors.New("keys do not belong into an s3:// URL: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	}
 	if err := s3utils.CheckValidBucketName(bucket); err != nil {

@@ -111,6 +111,7 @@ func TestWhatS3Needs(t *testing.T) {
 	}
 	refused("s3://", "", "cannot name a bucket")
 	refused("s3://me:hunter2@backups", "", "keys do not belong")
+	refused("s3://me:hunter2/+x@backups", "", "keys do not belong")
 	refused("s3://backups", strings.Replace(server.URL, "//", "//me:hunter2@", 1), "needs its server")
 	t.Setenv("AWS_ENDPOINT_URL", "")
 	refused("s3://backups", "", "needs its server")
