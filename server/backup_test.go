@@ -50,4 +50,7 @@ func TestLastsaveWaitsForTheFile(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, commands.DumpFile)); err != nil {
 		t.Error(err)
 	}
+	if s.fake.snapshotLimited.Load() {
+		t.Error("BGSAVE would give up on a large snapshot")
+	}
 }

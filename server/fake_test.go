@@ -33,6 +33,8 @@ type fake struct {
 	waiters    waiters
 	local      atomic.Pointer[api.Local]
 	snapshotAt atomic.Int64
+	// snapshotLimited says that the last Snapshot had a deadline.
+	snapshotLimited atomic.Bool
 
 	mu         sync.Mutex
 	index      uint64                                  // guarded by mu
@@ -244,8 +246,12 @@ func (f *fake) Join(_ context.Context, r api.JoinRequest) error {
 }
 func (f *fake) Leave(_ context.Context, id string) error    { return f.ask("leave", id) }
 func (f *fake) Transfer(_ context.Context, id string) error { return f.ask("transfer", id) }
-func (f *fake) Snapshot(context.Context) error              { return f.ask("snapshot") }
-func (f *fake) Rebuild(_ context.Context, id string) error  { return f.ask("rebuild", id) }
+func (f *fake) Snapshot(ctx context.Context) error {
+	_, limited := ctx.Deadline()
+	f.snapshotLimited.Store(limited)
+	return f.ask("snapshot")
+}
+func (f *fake) Rebuild(_ context.Context, id string) error { return f.ask("rebuild", id) }
 func (f *fake) CreateToken(_ context.Context, ttl time.Duration) (string, error) {
 	return "raftkv-join-x", f.ask("token", ttl.String())
 }

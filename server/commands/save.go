@@ -55,14 +55,12 @@ func (srv *Server) save(ctx context.Context) error { return srv.saver.end(srv.Cl
 // saveFile writes a snapshot, which may free room on the disk, and then DumpFile. That takes as long
 // as it takes, but does not hold up a node that stops.
 func (srv *Server) saveFile(sh *session.Shared) error {
-	ctx, cancel := context.WithTimeout(sh.Cut, raftTimeout)
-	defer cancel()
-	err := srv.Cluster.Snapshot(ctx)
+	err := srv.Cluster.Snapshot(sh.Cut)
 	if err != nil || srv.DataDir == "" {
 		return srv.saver.end(err)
 	}
 	if err := srv.Backups.Save(sh.Stopping, srv.DataDir, DumpFile, sh.Log); err != nil {
-		return srv.saver.end(&api.RefusedError{Reason: DumpFile + " was not written: " + err.Error()})
+		return srv.saver.end(&api.RefusedError{Reason: "the snapshot was made, but " + DumpFile + " was not written: " + err.Error()})
 	}
 	srv.saver.at.Store(srv.Wall().Unix())
 	return srv.saver.end(nil)
