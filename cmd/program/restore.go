@@ -22,6 +22,8 @@ import (
 	"github.com/raftkv/raftkv/server/users"
 )
 
+const usersWithheld = "the old cluster had users, but whoever made this backup was not allowed to list them"
+
 // restoring is a run of raftkv restore.
 type restoring struct {
 	cfg  *config.Restore
@@ -141,7 +143,7 @@ func (r *restoring) intoDirectory(ctx context.Context) error {
 	r.say("%s is now the only node of the new cluster %s. Users from the file: %d, settings: %d.", r.cfg.NodeID, dir.ClusterID(), len(r.extras.Users), len(r.extras.Settings))
 	r.say("Start it with --node-id %s --data-dir %s. Then let the others join, each with an empty data directory.", r.cfg.NodeID, r.cfg.DataDir)
 	if r.extras.UsersWithheld {
-		fmt.Fprintln(r.env.stderr, "Warning: the old cluster had users, but whoever made this backup was not allowed to list them. The new one has none: set a password.")
+		fmt.Fprintf(r.env.stderr, "Warning: %s. The new one has none: set a password.\n", usersWithheld)
 	}
 	return nil
 }
@@ -168,6 +170,9 @@ func (r *restoring) fill(ctx context.Context, m *fsm.Machine) error {
 		}
 		fmt.Fprintf(r.env.stderr, "Warning: %v.\n", err)
 		err = nil
+	}
+	if err == nil && r.extras.UsersWithheld && !r.cfg.AllowLoss {
+		return fmt.Errorf("%s, so the new one would let anybody in (--allow-loss accepts that)", usersWithheld)
 	}
 	if err == nil && r.err != nil {
 		err = fmt.Errorf("%s: %w (a newer raftkv may have written it)", r.name, r.err)

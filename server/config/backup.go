@@ -92,7 +92,7 @@ type Restore struct {
 	DB        *int   `group:"backups" name:"db" placeholder:"N" help:"Take only this database. --flush then empties only this one."`
 	Prefix    string `group:"backups" type:"plain" placeholder:"TEXT" help:"Take only keys that begin with this. --flush then removes only those."`
 	DryRun    bool   `group:"backups" help:"Change nothing: check the file, and name all that could not be taken. It needs no cluster."`
-	AllowLoss bool   `group:"backups" help:"With --node-id: make the cluster even if something cannot be taken, such as a module's keys."`
+	AllowLoss bool   `group:"backups" help:"With --node-id: make the cluster even if something cannot be taken, such as a module's keys, or users that the backup lacks."`
 	S3
 	Help bool `group:"other" short:"h" help:"Print this help."`
 }

@@ -197,7 +197,8 @@ func TestBackupWithTLSAndUsers(t *testing.T) {
 	if hasUsers(readFile(t, in("b.rdb"))) {
 		t.Error("the file has the users")
 	}
-	prints(t, 0, "The new one has none", "restore", in("b.rdb"), "--node-id", "n2", "--data-dir", in("n2"))
+	prints(t, 1, "would let anybody in", "restore", in("b.rdb"), "--node-id", "n2", "--data-dir", in("n2"))
+	prints(t, 0, "The new one has none", "restore", in("b.rdb"), "--node-id", "n2", "--data-dir", in("n2"), "--allow-loss")
 	prints(t, 1, `1 hash has fields that expire, which valkey-8 cannot hold: "timed"`, as("all", "--for", "valkey-8")...)
 	prints(t, 0, "stay for ever", as("all", "--for", "valkey-8", "--drop-field-expiry")...)
 	if !hasUsers(readFile(t, in("b.rdb"))) || startFrom(t, realredis.Followed, in("b.rdb")).HGet(ctx, "timed", "f").Val() != "v" {
