@@ -63,7 +63,10 @@ func createBackup(ctx context.Context, cfg *config.Backup, env environment) (sto
 	path, out := cfg.File, env.stdout
 	if path != "-" {
 		info, err := os.Stat(path)
+		target, _ := os.Readlink(path)
 		switch {
+		case err != nil && target != "": // its disk may not be mounted
+			return nil, fmt.Errorf("%s is a link to %q, which is not there: name that file itself", path, target)
 		case store.IsS3(path) || err != nil || info.Mode().IsRegular():
 			place, name, err := placeOf(path, cfg.S3)
 			if err != nil {

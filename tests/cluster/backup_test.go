@@ -270,6 +270,9 @@ func TestBrokenBackupLeavesTheOldFile(t *testing.T) {
 			t.Errorf("after %s: the old file is gone, or not alone: %v", after, files)
 		}
 	}
+	link := filepath.Join(t.TempDir(), "link.rdb")
+	proc.Must(t, os.Symlink("unmounted/b.rdb", link))
+	prints(t, 1, "which is not there", "backup", link, "--node", n.RESP)
 	fillLarge(n, 48) // more than sockets hold
 	prints(t, 1, "no space left", "backup", file, "--node", n.RESP)
 	unchanged("a full disk")
