@@ -87,7 +87,9 @@ func TestRestoreGrows(t *testing.T) {
 		our.do(s.make...)
 		args := Args{[]byte("RESTORE"), []byte("copy"), []byte("0"), []byte(payload(t, our.do("DUMP", "k")))}
 		before := our.space.Bytes()
-		foretold := growsByRestore(&keyspace.View{ClusterVersion: Moving}, args)
+		v := our.space.View(0, keyspace.Instant{})
+		v.ClusterVersion = Moving
+		foretold := growsByRestore(v, args)
 		if got := our.do("RESTORE", "copy", "0", string(args[3])); string(got) != "+OK\r\n" {
 			t.Fatalf("%s: %q", name, got)
 		}
