@@ -70,6 +70,8 @@ func (n *node) flags() (lines string) {
 			continue
 		case name == "log-format" || name == "protected-mode" || name == "enable-debug-command": // to be decided anew
 			continue
+		case name == "repl-backlog-size": // the members do not need it
+			continue
 		case name == "client-output-buffer-limit":
 			limits, err := settings.ParseOutputLimits(value, settings.DefaultOutputLimits)
 			if limits.Replica = settings.DefaultOutputLimits.Replica; err != nil || limits == settings.DefaultOutputLimits {
