@@ -17,7 +17,7 @@ func (m *Machine) KeepChanges(size int64) {
 	m.changes.gap(applied)
 	var j *journal.Journal
 	if m.changes = (changes{}); size > 0 {
-		j, m.changes.log = journal.New(size, applied, new(sync.Mutex))
+		j, m.changes.log = journal.New(size, applied, new(sync.Mutex), new(sync.Mutex))
 		m.changes.effects = keyspace.NewEffects(m.changes.log)
 	}
 	m.brief.Lock()

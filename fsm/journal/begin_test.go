@@ -7,7 +7,7 @@ import (
 
 // TestEntriesWithoutChangesAreKept: those at the beginning too, although no chunk has their borders.
 func TestEntriesWithoutChangesAreKept(t *testing.T) {
-	j, w := New(1<<20, 0, new(sync.Mutex))
+	j, w := New(1<<20, 0, new(sync.Mutex), new(sync.Mutex))
 	for _, start := range []uint64{0, 10} {
 		if start > 0 {
 			w.Reset(start)

@@ -138,10 +138,9 @@ const (
 
 var le = binary.LittleEndian
 
-// sizes returns how many bytes a stored change has in all, and how many its command has.
-func sizes(head []byte) (all, command int) {
-	command = int(le.Uint64(head[atCommand:]))
-	return headSize + int(le.Uint64(head[atKeys:])) + command, command
+// sizeOf returns how many bytes a stored change has.
+func sizeOf(head []byte) int {
+	return headSize + int(le.Uint64(head[atKeys:])+le.Uint64(head[atCommand:]))
 }
 
 func cursorOf(head []byte) Cursor {

@@ -12,6 +12,7 @@ const chunkSize = 32 << 10
 // them waits for an entry that is being applied. A nil Journal is one that is switched off.
 type Journal struct {
 	size int64
+	turn Locker // held by the Reader that copies a large change; taken before mu, and never by the Writer
 
 	mu Locker // guards all below, and the fields of Readers that say so
 	// The changes are one run of bytes that is cut into chunks. A position counts these bytes.
@@ -43,10 +44,10 @@ type border struct {
 
 // New returns a Journal that begins after the entry at index applied, and its Writer. Without
 // readers it takes at most size bytes, or 64 KiB if that is more. It takes them only as it fills.
-// Nobody else may use mu.
-func New(size int64, applied uint64, mu Locker) (*Journal, *Writer) {
+// Nobody else may use the two locks.
+func New(size int64, applied uint64, mu, turn Locker) (*Journal, *Writer) {
 	start := border{index: applied + 1}
-	j := &Journal{mu: mu, size: max(size, 2*chunkSize), begin: start, end: start}
+	j := &Journal{mu: mu, turn: turn, size: max(size, 2*chunkSize), begin: start, end: start}
 	return j, &Writer{j: j}
 }
 

@@ -48,7 +48,7 @@ func drain(t *testing.T, r *Reader) (lines []string) {
 }
 
 func TestAChangeComesBackAsItWasAdded(t *testing.T) {
-	j, w := New(1<<20, 6, new(sync.Mutex))
+	j, w := New(1<<20, 6, new(sync.Mutex), new(sync.Mutex))
 	woken := 0
 	r := open(t, j, After(6), Options{Wake: func() { woken++ }})
 	w.Begin(7, 1234)
@@ -79,7 +79,7 @@ func TestAChangeComesBackAsItWasAdded(t *testing.T) {
 func TestAgainstAList(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	const size = 8 * chunkSize
-	j, w := New(size, 0, new(sync.Mutex))
+	j, w := New(size, 0, new(sync.Mutex), new(sync.Mutex))
 	var want []string
 	var cursors []Cursor
 	for index := uint64(1); index < 1500; index++ {
@@ -127,7 +127,7 @@ func TestAgainstAList(t *testing.T) {
 
 func TestAReaderKeepsWhatItHasNotRead(t *testing.T) {
 	const size = 4 * chunkSize
-	j, w := New(size, 0, new(sync.Mutex))
+	j, w := New(size, 0, new(sync.Mutex), new(sync.Mutex))
 	woken := false
 	patient, short := open(t, j, After(0), Options{}), open(t, j, After(0), Options{Keep: 1 << 20, Wake: func() { woken = true }})
 	entry(w, 1, 500_000)
@@ -154,8 +154,41 @@ func TestAReaderKeepsWhatItHasNotRead(t *testing.T) {
 	}
 }
 
+// TestReadersShareALargeChange: else 80 readers would make 8 GB of a value of 100 MB.
+func TestReadersShareALargeChange(t *testing.T) {
+	j, w := New(1<<20, 0, new(sync.Mutex), new(sync.Mutex))
+	readers := make([]*Reader, 8)
+	for i := range readers {
+		readers[i] = open(t, j, After(0), Options{})
+	}
+	for i, size := range []int{3 << 20, 3 << 20, 5} {
+		entry(w, uint64(i+1), size)
+	}
+	changes := make([]*Change, len(readers))
+	var all sync.WaitGroup
+	for i, r := range readers {
+		all.Go(func() { changes[i], _ = r.Next() })
+	}
+	all.Wait()
+	for i, c := range changes {
+		if &c.RESP[0] != &changes[0].RESP[0] {
+			t.Fatalf("reader %d has a copy of its own", i)
+		}
+	}
+	stalled := changes[0]
+	before := bytes.Clone(stalled.RESP)
+	for _, r := range readers[1:] {
+		if got := fmt.Sprint(drain(t, r)); got != "[{2 0} SET [k] 3145728 false false {3 0} SET [k] 5 false false]" || r.large.bytes != nil {
+			t.Errorf("then %s, and %d bytes are held", got, len(r.large.bytes))
+		}
+	}
+	if stalled.Cursor.Index != 1 || !bytes.Equal(stalled.RESP, before) {
+		t.Error("the others have overwritten the change of a reader that stalls")
+	}
+}
+
 func TestGaps(t *testing.T) {
-	j, w := New(4*chunkSize, 0, new(sync.Mutex))
+	j, w := New(4*chunkSize, 0, new(sync.Mutex), new(sync.Mutex))
 	entry(w, 1, 10)
 	entry(w, 2, 1<<20)
 	if s := j.Stats(); s.Oldest != After(2) || s.Bytes != 0 {
@@ -179,7 +212,7 @@ func TestGaps(t *testing.T) {
 }
 
 func TestAFullJournalAllocatesNothing(t *testing.T) {
-	_, w := New(1<<20, 0, new(sync.Mutex))
+	_, w := New(1<<20, 0, new(sync.Mutex), new(sync.Mutex))
 	s, args, index := &Subject{Keys: [][]byte{[]byte("k")}}, [][]byte{[]byte("SET"), []byte("k"), make([]byte, 1000)}, uint64(0)
 	write := func() {
 		index++
@@ -199,7 +232,7 @@ func TestAFullJournalAllocatesNothing(t *testing.T) {
 
 func TestReadingBesideWriting(t *testing.T) {
 	const entries = 5000
-	j, w := New(0, 0, new(sync.Mutex))
+	j, w := New(0, 0, new(sync.Mutex), new(sync.Mutex))
 	r := open(t, j, After(0), Options{})
 	go func() {
 		for index := range uint64(entries) {

@@ -1,10 +1,6 @@
 package journal
 
-import (
-	"slices"
-
-	"github.com/raftkv/raftkv/resp"
-)
+import "slices"
 
 // DefaultKeep is the default of Options.Keep. The longest value fits in, with room to spare.
 const DefaultKeep = 1 << 30
@@ -29,14 +25,24 @@ type Reader struct {
 	keep int64
 	wake func()
 
-	pos int64 // guarded by j.mu; up to here the journal was copied to buf
-	err error // guarded by j.mu
+	pos   int64 // guarded by j.mu; up to here the journal was copied to buf
+	err   error // guarded by j.mu
+	large large // guarded by j.mu; the last change, if it was one
 
 	buf    []byte
 	used   int   // so much of buf was returned or skipped
 	offset int64 // of the change at used
 	seen   uint64
 	change Change
+}
+
+// largeSize is from where on the Readers that have a change at the same time share one copy of it.
+const largeSize = 32 * chunkSize
+
+// large is such a copy. Its bytes never change.
+type large struct {
+	pos   int64
+	bytes []byte
 }
 
 // Open returns a Reader of the changes at and after from. It must be closed. If this node has
@@ -63,24 +69,42 @@ func (j *Journal) Open(from Cursor, o Options) (*Reader, error) {
 	return r, nil
 }
 
-// Next returns the next change, which is valid until the next call. It returns nil if there is
-// none yet: then wait for Options.Wake. That never happens within an entry. The error is
-// ErrBehind, ErrClosed or a *GoneError, and stays.
+// Next returns the next change, which is valid until the next call and must not be changed. It
+// returns nil if there is none yet: then wait for Options.Wake. That never happens within an entry.
+// The error is ErrBehind, ErrClosed or a *GoneError, and stays.
 func (r *Reader) Next() (*Change, error) {
+	for {
+		stored, err := r.take()
+		if stored == nil {
+			return nil, err
+		}
+		c := &r.change
+		c.decode(stored)
+		c.Offset, r.seen = r.offset, c.Cursor.Index-1
+		r.offset += int64(len(c.RESP))
+		if c.Cursor.Compare(r.from) >= 0 {
+			return c, nil
+		}
+	}
+}
+
+// take returns the next change as it is stored, or nil.
+func (r *Reader) take() ([]byte, error) {
+	if r.large.bytes != nil {
+		r.change = Change{}
+		r.hold(large{}, r.pos)
+	}
 	for {
 		rest, want := r.buf[r.used:], headSize
 		if len(rest) >= headSize {
-			all, command := sizes(rest)
-			if want = all; len(rest) >= all {
-				c := &r.change
-				c.decode(rest[:all])
-				c.Offset, r.seen = r.offset, c.Cursor.Index-1
-				r.used, r.offset = r.used+all, r.offset+int64(command)
-				if c.Cursor.Compare(r.from) >= 0 {
-					return c, nil
-				}
-				continue
-			}
+			want = sizeOf(rest)
+		}
+		switch {
+		case want <= len(rest):
+			r.used += want
+			return rest[:want], nil
+		case want > largeSize:
+			return r.takeLarge(want)
 		}
 		r.makeRoom(want)
 		if more, err := r.fetch(); !more {
@@ -89,13 +113,50 @@ func (r *Reader) Next() (*Change, error) {
 	}
 }
 
+// takeLarge returns the change of that size whose beginning is in buf. Readers take turns at this,
+// so that the first one copies it for all.
+func (r *Reader) takeLarge(size int) ([]byte, error) {
+	r.j.turn.Lock()
+	defer r.j.turn.Unlock()
+	l := large{pos: r.pos - int64(len(r.buf)-r.used)}
+	if l.bytes = r.j.held(l.pos); l.bytes == nil {
+		for r.makeRoom(size); len(r.buf) < size; {
+			if _, err := r.fetch(); err != nil {
+				return nil, err
+			}
+		}
+		l.bytes = r.buf
+	}
+	r.buf, r.used = nil, 0
+	r.hold(l, l.pos+int64(size))
+	return l.bytes, nil
+}
+
+// hold notes the large change that the Reader has, and where it goes on.
+func (r *Reader) hold(l large, pos int64) {
+	r.j.mu.Lock()
+	defer r.j.mu.Unlock()
+	r.large, r.pos = l, pos
+}
+
+// held returns the large change at a position, if a Reader has it.
+func (j *Journal) held(pos int64) []byte {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, r := range j.readers {
+		if r.large.bytes != nil && r.large.pos == pos {
+			return r.large.bytes
+		}
+	}
+	return nil
+}
+
 // makeRoom makes buf begin with what is left of it, and large enough for a change of want bytes.
-// The memory of a large change is given back after it.
 func (r *Reader) makeRoom(want int) {
 	rest, size := r.buf[r.used:], max(want, chunkSize)
 	switch {
-	case cap(r.buf) < size || cap(r.buf) > max(size, 32*chunkSize):
-		r.buf, r.change = resp.AppendInSteps(make([]byte, 0, size), rest), Change{}
+	case cap(r.buf) < size:
+		r.buf = append(make([]byte, 0, size), rest...)
 	case r.used > 0:
 		r.buf = r.buf[:copy(r.buf, rest)]
 	}
