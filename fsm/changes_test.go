@@ -234,3 +234,16 @@ func TestTheJournalAddsNoAllocations(t *testing.T) {
 		t.Errorf("%v allocations with a journal, %v without", with, without)
 	}
 }
+
+// TestChangesComeAfterTheirUsers: the feed asks for a user's rights when it has a change, and must
+// not get those from before the entry.
+func TestChangesComeAfterTheirUsers(t *testing.T) {
+	r := newRig(t)
+	changes, early := follow(t, r.m), ""
+	r.m.OnUsers(func(*system.Users) { early += effectsOf(t, changes) })
+	r.apply(entry.Proposal{System: true, Commands: []entry.Command{system.UsersSet(0, system.UserChange{Name: "bob", Rules: "off"})}},
+		entry.Proposal{Commands: writes("SET secret 1")})
+	if late := effectsOf(t, changes); early != "" || late != "SET secret 1" {
+		t.Errorf("%q came before the users were told, and %q after", early, late)
+	}
+}

@@ -121,7 +121,6 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 	changed, set := state.Users() != m.shown.system.Users(), otherSettings(state, m.shown.system) || state.Version() != m.shown.system.Version()
 	m.shown = next
 	m.brief.Unlock()
-	m.changes.commit(at.Index)
 	if changed {
 		for _, tell := range m.onUsers {
 			tell(state.Users())
@@ -132,6 +131,7 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 			tell(state)
 		}
 	}
+	m.changes.commit(at.Index) // last, so that no reader is shown the entry by the rights before it
 }
 
 // OnUsers calls tell with the users, now and after each change, before anybody gets the
