@@ -218,6 +218,22 @@ func TestWaitExport(t *testing.T) {
 	c.readUntil("flags=S ")
 }
 
+// TestWaitExportSeesAnEarlyAcknowledgement: one that comes before the node has noted the file's end.
+func TestWaitExportSeesAnEarlyAcknowledgement(t *testing.T) {
+	s := newTestServer(t)
+	c, other := s.dial(), s.dial()
+	c.roundTrip("SET k v\r\n", "+OK\r\n")
+	r, _ := s.psync(s.meet(), "", "?", 1) // the file waits until it is read
+	r.ack()
+	until(t, "the acknowledgement", func() bool { return s.Exports().Replicas()[0].Index > 0 })
+	c.send("RAFT.WAITEXPORT 1 0\r\n")
+	for range 100 { // by then it usually waits
+		other.roundTrip("PING\r\n", "+PONG\r\n")
+	}
+	r.sizedFile()
+	c.expect(":1\r\n")
+}
+
 // TestReplicaIsCut: by a node that cannot vouch for its data, for its speed, and for its rights.
 func TestReplicaIsCut(t *testing.T) {
 	megabyte := setCommand("k", strings.Repeat("x", 1<<20))

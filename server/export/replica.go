@@ -227,6 +227,7 @@ func (r *Replica) goOnline(ctx context.Context) error {
 	if r.wanted != nil {
 		r.x.keepLocked(r.stream)
 	}
+	r.x.tellLocked() // its first acknowledgement may have been quicker
 	r.x.mu.Unlock()
 	if !r.EOF {
 		return nil
