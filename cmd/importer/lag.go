@@ -50,6 +50,13 @@ func (g *group) watch(ctx context.Context) error {
 		if g.showLoading() {
 			continue
 		}
+		if g.source.raftID != "" { // its INFO counts entries of the log, not bytes of the stream
+			if !following {
+				g.tell.say("Following %s. Its INFO replication tells how far behind the cluster is.", g.source.given)
+			}
+			following = true
+			continue
+		}
 		if !following && !g.CutOver {
 			g.tell.say("Following %s. Its clients go on as they are; reads here see their writes. Finish with --cut-over.", g.source.given)
 		}

@@ -132,6 +132,9 @@ func (l *Live) mayBegin(ctx context.Context, s *source, earlier []string) error 
 	if s.raftID != "" && s.raftID == l.To.ID() {
 		return fmt.Errorf("%s is a node of the cluster that the data would go to", s.given)
 	}
+	if s.raftID != "" && l.CutOver {
+		return fmt.Errorf("%s is a RaftKV, which cannot be cut over: raftkv help changes has the steps", s.given)
+	}
 	if l.opened && !slices.ContainsFunc(earlier, s.owns) { // since then the cluster may have taken writes
 		return resp.ErrNoImport
 	}

@@ -34,6 +34,7 @@ func TestMoveBetweenClusters(t *testing.T) {
 	fill(t, old, "file:")
 	do(t, old, library)
 
+	start(t, n, "--flush", "--cut-over", "redis://"+source.RESP).ends(1, "cannot be cut over")
 	run := start(t, n, "--flush", "redis://"+source.RESP).says("Following")
 	fill(t, client(t, source.RESP, 3), "stream:")
 	do(t, old, "DEL file:number", "MOVE file:list 7", "SWAPDB 3 4", "PEXPIRE file:set 1")
