@@ -68,7 +68,7 @@ func (s *servers) has(keys int) error {
 	return nil
 }
 
-// settle waits until the servers are nearly idle: a snapshot follows a large import.
+// settle waits until no server keeps a core busy: a snapshot follows a large import.
 func (s *servers) settle() error {
 	var pids []int
 	for _, p := range s.processes {
@@ -77,7 +77,7 @@ func (s *servers) settle() error {
 	return proc.Poll(patience, func() error {
 		before, _ := peers.UsageOf(pids)
 		time.Sleep(time.Second)
-		if after, err := peers.UsageOf(pids); err != nil || after.Since(before).CPU > 150*time.Millisecond {
+		if after, err := peers.UsageOf(pids); err != nil || after.Since(before).CPU > 700*time.Millisecond {
 			return errors.Join(errors.New("the servers are busy"), err)
 		}
 		return nil
