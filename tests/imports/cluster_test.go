@@ -83,7 +83,8 @@ func TestMoveFromARedisCluster(t *testing.T) {
 
 	do(t, all, "RPUSH {b}moves 1 2") // slot 3300
 	do(t, m[1].Client, "CLUSTER SETSLOT 3300 IMPORTING "+m[0].id)
-	do(t, m[0].Client, "CLUSTER SETSLOT 3300 MIGRATING "+m[1].id, "MIGRATE "+strings.Replace(m[1].Addr, ":", " ", 1)+" {b}moves 0 60000")
+	migrate := "MIGRATE " + strings.Replace(m[1].Addr, ":", " ", 1)
+	do(t, m[0].Client, "CLUSTER SETSLOT 3300 MIGRATING "+m[1].id, migrate+" {b}moves 0 60000", migrate+" {b} 0 60000")
 	run.says("slots of the source move")
 	for _, i := range []int{1, 0, 2} {
 		do(t, m[i].Client, "CLUSTER SETSLOT 3300 NODE "+m[1].id)
