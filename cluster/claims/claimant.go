@@ -294,7 +294,7 @@ func (c *claimant) heed(me Process, said map[string]verdict) bool {
 	case other != nil:
 		c.yield(me, *other)
 		return false
-	case behind && alone:
+	case behind && alone && !c.catchesUp():
 		c.Fail(fmt.Errorf("data dir %s is an older copy of what node %s had, from before other members joined, and cannot be brought up to date: run RAFT.LEAVE %s at one of them, and start this node with a fresh --data-dir and --join",
 			c.Dir.Path(), c.NodeID, c.NodeID))
 		return false
@@ -306,6 +306,12 @@ func (c *claimant) heed(me Process, said map[string]verdict) bool {
 	}
 	c.rivalry = time.Time{}
 	return true
+}
+
+// catchesUp says that this process gets all of its log from a leader. If it has the id of the cluster's
+// founder, it is the only voter at the log's beginning, but will not stay so.
+func (c *claimant) catchesUp() bool {
+	return !c.Node.HadLog() && c.Node.Identity().State == datadir.Pledged
 }
 
 func (c *claimant) isOnlyVoter() bool {

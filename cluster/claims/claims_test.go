@@ -124,3 +124,27 @@ func TestJudgeOfClaims(t *testing.T) {
 		})
 	}
 }
+
+// joined is a node that has joined a cluster, and whose log names it as the only voter.
+type joined struct {
+	voters
+	hadLog bool
+}
+
+func (j joined) Identity() datadir.Identity { return datadir.Identity{State: datadir.Pledged} }
+func (j joined) Raft() *raft.Raft           { return new(raft.Raft) }
+func (j joined) HadLog() bool               { return j.hadLog }
+
+// A founder that was removed and joins again with a fresh directory gets the log from its first entry. So
+// for a moment it looks like an old copy. It must only abstain, and an old copy must still end.
+func TestFounderThatJoinsAgainIsNoOldCopy(t *testing.T) {
+	for _, hadLog := range []bool{false, true} {
+		c, _ := judgeOf(t, "n1", "n2", "n3")
+		var failed error
+		c.Node, c.Fail = joined{voters{"n1"}, hadLog}, func(err error) { failed = err }
+		goesOn := c.claimant.heed(Process{}, map[string]verdict{"n2": {Commit: 6000}})
+		if goesOn == hadLog || (failed != nil) != hadLog || goesOn && c.owes.Load() == 0 {
+			t.Errorf("with a log at its start: %v; it goes on: %v, owes %d, error %v", hadLog, goesOn, c.owes.Load(), failed)
+		}
+	}
+}
