@@ -1,6 +1,7 @@
 package offline
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -30,8 +31,8 @@ type Restore struct {
 
 // OpenRestore locks the directory, and makes it if it is missing. It may be that of a node that has
 // never been part of a cluster, and may hold RDB files and what an earlier try has left. beside is
-// the name of a file that the caller will write into it. Close the Restore at the end.
-func OpenRestore(dir, nodeID, beside string) (*Restore, error) {
+// the name of a file that the caller will write into it. log may be empty. Close the Restore at the end.
+func OpenRestore(dir, nodeID, beside string, log logstore.Kind) (*Restore, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("data dir: %w", err)
 	}
@@ -53,7 +54,7 @@ func OpenRestore(dir, nodeID, beside string) (*Restore, error) {
 		release()
 		return nil, err
 	}
-	r.release = release
+	r.release, r.id.LogStore = release, cmp.Or(log, logstore.DefaultKind)
 	return r, nil
 }
 
@@ -76,7 +77,7 @@ func (r *Restore) look(nodeID string) error {
 	}
 	r.id = datadir.Identity{
 		Format: 1, NodeID: nodeID, UUID: uuid.NewString(), State: datadir.Founded,
-		Stores: true, Bootstrapped: true, LogStore: logstore.DefaultKind, Former: old.Former,
+		Stores: true, Bootstrapped: true, Former: old.Former,
 	}
 	r.id.Cluster, r.id.StoresIn = r.id.UUID, datadir.RestoredPrefix+r.id.UUID
 	return nil

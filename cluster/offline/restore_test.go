@@ -13,7 +13,7 @@ import (
 
 // restoreInto restores an empty state, and dies before a step if one is named.
 func restoreInto(dir, dieAt string) error {
-	r, err := OpenRestore(dir, "n1", "users.json")
+	r, err := OpenRestore(dir, "n1", "users.json", "")
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/offline"
 	"github.com/raftkv/raftkv/cmd/importer"
 	"github.com/raftkv/raftkv/cmd/progress"
@@ -118,7 +119,7 @@ func (r *restoring) intoCluster(ctx context.Context) error {
 }
 
 func (r *restoring) intoDirectory(ctx context.Context) error {
-	dir, err := offline.OpenRestore(r.cfg.DataDir, r.cfg.NodeID, usersFile)
+	dir, err := offline.OpenRestore(r.cfg.DataDir, r.cfg.NodeID, usersFile, logstore.Kind(r.cfg.LogStore))
 	if err != nil {
 		return err
 	}

@@ -81,10 +81,11 @@ func (s S3) checkFile(file string) error {
 
 // Restore is the configuration of raftkv restore.
 type Restore struct {
-	File    string `arg:"" type:"plain" help:"The RDB file, s3://BUCKET/NAME, or - for standard input."`
-	NodeID  string `group:"node" placeholder:"ID" help:"Restore into a new cluster, whose first node has this name."`
-	DataDir string `group:"node" placeholder:"DIR" type:"plain" help:"Data directory of that node. It must hold no data (default: ./data/NODE-ID)."`
-	Node    string `group:"addresses" placeholder:"URL" type:"plain" help:"Restore into the running cluster of this node: HOST:PORT, redis://USER:PASSWORD@HOST:PORT, or rediss:// for TLS. The password may also be in REDISCLI_AUTH."`
+	File     string `arg:"" type:"plain" help:"The RDB file, s3://BUCKET/NAME, or - for standard input."`
+	NodeID   string `group:"node" placeholder:"ID" help:"Restore into a new cluster, whose first node has this name."`
+	DataDir  string `group:"node" placeholder:"DIR" type:"plain" help:"Data directory of that node. It must hold no data (default: ./data/NODE-ID)."`
+	LogStore string `group:"node" placeholder:"KIND" help:"Format of its log, if the node is started with --log-store: segments (the default) or bolt."`
+	Node     string `group:"addresses" placeholder:"URL" type:"plain" help:"Restore into the running cluster of this node: HOST:PORT, redis://USER:PASSWORD@HOST:PORT, or rediss:// for TLS. The password may also be in REDISCLI_AUTH."`
 	ClientTLS
 
 	Flush     bool   `group:"backups" help:"With --node: remove the cluster's keys and functions first."`
@@ -112,8 +113,8 @@ func ParseRestore(args []string, out io.Writer) (r *Restore, done bool, err erro
 
 func (r *Restore) check() error {
 	switch {
-	case r.Node != "" && (r.NodeID != "" || r.DataDir != ""):
-		return Usagef("--node is for a running cluster, --node-id and --data-dir are for a new one: choose one way")
+	case r.Node != "" && (r.NodeID != "" || r.DataDir != "" || r.LogStore != ""):
+		return Usagef("--node is for a running cluster, --node-id, --data-dir and --log-store are for a new one: choose one way")
 	case r.DB != nil && (*r.DB < 0 || *r.DB > 15):
 		return Usagef("--db must be between 0 and 15, not %d", *r.DB)
 	case r.AllowLoss && r.NodeID == "":
@@ -133,5 +134,5 @@ func (r *Restore) check() error {
 		return Usagef("--node-id: %v", err)
 	}
 	r.DataDir = cmp.Or(r.DataDir, defaultDataDir(r.NodeID))
-	return nil
+	return checkLogStore(&r.LogStore)
 }

@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -22,6 +23,9 @@ import (
 )
 
 func subcommand(t *testing.T, args ...string) *exec.Cmd {
+	if slices.Contains(args, "--data-dir") { // its node will get the same
+		args = append(args, proc.StoreFlags()...)
+	}
 	cmd := exec.CommandContext(t.Context(), proc.Build(t), args...)
 	cmd.Env = proc.Environ()
 	return cmd
