@@ -23,7 +23,7 @@ import (
 )
 
 func subcommand(t *testing.T, args ...string) *exec.Cmd {
-	if slices.Contains(args, "--data-dir") { // its node will get the same
+	if args[0] == "restore" && slices.Contains(args, "--data-dir") { // its node will get the same
 		args = append(args, proc.StoreFlags()...)
 	}
 	cmd := exec.CommandContext(t.Context(), proc.Build(t), args...)
