@@ -35,7 +35,8 @@ func TestInstallRemovePurge(t *testing.T) {
 	// More kills than systemd's default limit of starts allows.
 	for range 7 {
 		m.run("kill -9 " + pid)
-		m.until("systemctl is-active raftkv; [ $(" + mainPID + ") != " + pid + " ]")
+		// Between two processes the main pid is 0, and "kill -9 0" would end the caller's group.
+		m.until("new=$(" + mainPID + "); [ $new != 0 ]; [ $new != " + pid + " ]; systemctl is-active raftkv")
 		pid = m.run(mainPID)
 	}
 	t.Log(m.run("journalctl -u raftkv -o short-precise | grep -E 'Main process exited|Started' | tail -4"))

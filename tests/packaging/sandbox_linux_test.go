@@ -79,7 +79,7 @@ func (n *network) start(attr *syscall.SysProcAttr, script string, args ...string
 	defer log.Close()
 	s.cmd = exec.Command("sh", append([]string{"-ec", "read line; mount --make-rprivate /\n" + script, "sh"}, args...)...)
 	attr.Cloneflags |= syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNET | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC
-	attr.Pdeathsig = syscall.SIGKILL
+	attr.Pdeathsig, attr.Setsid = syscall.SIGKILL, true
 	s.cmd.SysProcAttr, s.cmd.Stdout, s.cmd.Stderr = attr, log, log
 	begin, err := s.cmd.StdinPipe()
 	proc.Must(t, err)
@@ -114,13 +114,28 @@ func (s *sandbox) await(text string) {
 }
 
 // enter returns a command that runs in the sandbox. Its first words may be flags of nsenter.
+// A process group reaches across namespaces, so the command gets one of its own.
 func (s *sandbox) enter(env []string, args ...string) *exec.Cmd {
 	cmd := exec.Command("nsenter", append([]string{"-m", "-u", "-i", "-n", "-p", "-r", "-w", "-t", strconv.Itoa(s.cmd.Process.Pid)}, args...)...)
-	cmd.Env = env
+	cmd.Env, cmd.SysProcAttr = env, &syscall.SysProcAttr{Setsid: true}
 	return cmd
 }
 
 func (s *sandbox) end(signal syscall.Signal) error {
 	_ = s.cmd.Process.Signal(signal) // it may have ended
 	return s.cmd.Wait()
+}
+
+func TestSignalsStayInSandbox(t *testing.T) {
+	t.Parallel()
+	s := newNetwork(t).start(&syscall.SysProcAttr{}, "echo started; exec sleep infinity")
+	s.await("started")
+	entered := s.enter(nil, "/bin/sleep", "1")
+	proc.Must(t, entered.Start())
+	defer entered.Wait()
+	for _, pid := range []int{s.cmd.Process.Pid, entered.Process.Pid} {
+		if group, err := syscall.Getpgid(pid); err != nil || group == syscall.Getpgrp() {
+			t.Errorf("process %d is in the group of the tests: %v", pid, err)
+		}
+	}
 }
