@@ -40,7 +40,7 @@ LDFLAGS := -X github.com/raftkv/raftkv/server/config.commit=$(COMMIT)
 SOURCES = $(shell find . -name '*.go' -not -path './.*' -not -path './data/*')
 
 .DEFAULT_GOAL := help
-.PHONY: help build release test-release packaging-tools run test race lint verify fuzz kill powerloss limits security chaos stale scan clients bench moving compat cover docs clean redis valkey servers strace programs peers left-out
+.PHONY: help build release test-release packaging-tools run test race lint verify fuzz kill model powerloss limits security chaos stale scan clients bench moving compat cover docs clean redis valkey servers strace programs peers left-out
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -118,6 +118,9 @@ compat: redis valkey ## run COMMANDS (1000000) random commands here and on a rea
 
 clients: redis programs ## run real clients through kill -9, SIGTERM and a partition, here and on Redis, and print errors and pauses; ONLY=ioredis,sentinel,kill
 	@$(GO) run ./tests/clients/run -only "$(ONLY)"
+
+model: ## visit every state of a model of the commit rule, within larger bounds than make test; takes 2 GB
+	RAFTKV_MODEL=large $(GO) test -count=1 -timeout 30m -v ./tests/model
 
 powerloss: ROUNDS = 20
 powerloss: ## cut the power of one and of three nodes ROUNDS (20) times under load, and count lost writes; needs root

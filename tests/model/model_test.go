@@ -1,0 +1,102 @@
+package model
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+)
+
+// sizeEnv is "large" in make model.
+const sizeEnv = "RAFTKV_MODEL"
+
+var (
+	elections = Model{Voters: 3, Terms: 3, Entries: 1}
+	changes   = Model{Voters: 3, Terms: 2, Entries: 2, Changes: true}
+
+	small = []Model{
+		{Voters: 3, Terms: 3, Entries: 2},
+		{Voters: 3, Terms: 2, Entries: 2, Late: 1},
+		{Voters: 1, Terms: 2, Entries: 3, Changes: true},
+		changes,
+	}
+	large = []Model{
+		{Voters: 3, Terms: 4, Entries: 1},
+		{Voters: 3, Terms: 3, Entries: 2, Late: 1},
+		{Voters: 3, Terms: 2, Entries: 1, Late: 2},
+		{Voters: 3, Terms: 3, Entries: 2, Changes: true},
+		{Voters: 3, Terms: 2, Entries: 3, Changes: true},
+		{Voters: 3, Terms: 2, Entries: 2, Late: 1, Changes: true},
+		{Voters: 1, Terms: 2, Entries: 4, Changes: true},
+	}
+)
+
+func TestRuleHolds(t *testing.T) {
+	models := small
+	if os.Getenv(sizeEnv) == "large" {
+		models = large
+	}
+	for _, m := range models {
+		t.Run(fmt.Sprintf("voters=%d,terms=%d,entries=%d,late=%d,changes=%v", m.Voters, m.Terms, m.Entries, m.Late, m.Changes), func(t *testing.T) {
+			expect(t, m, "")
+		})
+	}
+}
+
+// Without any of these clauses the explorer finds a way to break an invariant. go test -v prints it.
+func TestClausesAreNeeded(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		model   Model
+		without Clause
+		want    string
+	}{
+		{"FollowerWaits", elections, FollowerWaits, Replaced},
+		{"ApplyWaits", elections, ApplyWaits, Replaced},
+		{"LowerLeaderCommit", elections, LowerLeaderCommit, StaleRead},
+		{"LowerToldIndex", elections, LowerToldIndex, StaleRead},
+		{"FailureEnds", elections, FailureEnds, Replaced},
+		{"StartSyncs", elections, StartSyncs, Replaced},
+		{"ReadersFirst", elections, ReadersFirst, StaleRead},
+		{"OwnEntriesWait and OneAppend", changes, OwnEntriesWait | OneAppend, TwoLeaders},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			tt.model.Without = tt.without
+			expect(t, tt.model, tt.want)
+		})
+	}
+}
+
+// Other clauses do the work of these. DESIGN.md says which.
+func TestClausesThatOthersCover(t *testing.T) {
+	for name, c := range map[string]Clause{"TermWaits": TermWaits, "OwnEntriesWait": OwnEntriesWait, "OneAppend": OneAppend} {
+		t.Run(name, func(t *testing.T) {
+			for _, m := range []Model{elections, changes} {
+				m.Without = c
+				expect(t, m, "")
+			}
+		})
+	}
+}
+
+// No clause is there for log matching, so the check is shown logs that do not match.
+func TestMismatchIsSeen(t *testing.T) {
+	s := elections.first()
+	for i, first := range []uint8{1, 2} {
+		s.nodes[i].log.add(newEntry(first, 0))
+		s.nodes[i].log.add(newEntry(3, 0))
+	}
+	if got := elections.check(&s); got != Mismatch {
+		t.Errorf("%s: got %q, want %q", &s, got, Mismatch)
+	}
+}
+
+// expect explores a model, in which this invariant must break, or none.
+func expect(t *testing.T, m Model, want string) {
+	t.Helper()
+	r := m.Explore()
+	t.Log(strings.Join(append([]string{fmt.Sprint(r.States, " states")}, r.Trace...), "\n"))
+	if r.Broken != want {
+		t.Errorf("broken: got %q, want %q", r.Broken, want)
+	}
+}
