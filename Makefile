@@ -119,7 +119,7 @@ compat: redis valkey ## run COMMANDS (1000000) random commands here and on a rea
 clients: redis programs ## run real clients through kill -9, SIGTERM and a partition, here and on Redis, and print errors and pauses; ONLY=ioredis,sentinel,kill
 	@$(GO) run ./tests/clients/run -only "$(ONLY)"
 
-model: ## visit every state of a model of the commit rule, within larger bounds than make test; takes 2 GB
+model: ## visit every state of a model of the commit rule, within larger bounds than make test; takes 1 GB
 	RAFTKV_MODEL=large $(GO) test -count=1 -timeout 30m -v ./tests/model
 
 powerloss: ROUNDS = 20
