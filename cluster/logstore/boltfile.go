@@ -166,6 +166,13 @@ func openFile(path string, k sealed) (*boltFile, error) {
 	if err != nil {
 		return nil, openError(path, err)
 	}
+	// A process that was killed before its sync has left its last write in the system's cache. Raft
+	// would acknowledge those entries, or repeat that vote, without writing them again.
+	if !k.readOnly {
+		if err := f.db.Sync(); err != nil {
+			return nil, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
+		}
+	}
 	return f, nil
 }
 

@@ -64,7 +64,7 @@ func needLoop(t *testing.T) {
 	if os.Geteuid() != 0 {
 		why = "it needs root, to mount images"
 	}
-	for _, tool := range []string{"mkfs.ext4", "mount", "umount", "losetup"} {
+	for _, tool := range []string{"mkfs.ext4", "mount", "umount", "losetup", "fsfreeze"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			why = "there is no " + tool
 		}
@@ -91,10 +91,7 @@ func losePower(t *testing.T, nodes []*proc.Node, rounds int) (acked int, gone []
 	for i, n := range nodes {
 		d := newDisk(t)
 		disks[i], n.Dir = d, d.mount+"/data"
-		t.Cleanup(func() {
-			n.Kill()
-			d.unmount(t)
-		})
+		t.Cleanup(n.Kill) // before its disk is unmounted
 	}
 	if len(nodes) == 1 {
 		nodes[0].Start().WaitReady(proc.Patience)
@@ -192,19 +189,26 @@ func (w *writers) run(nodes []*proc.Node, prefix string) {
 
 // disk is an ext4 file system on an image.
 type disk struct {
-	image, mount string
-	mounted      bool
+	image, copy, mount string
+	mounted            bool
 }
 
 func newDisk(t *testing.T) *disk {
 	t.Helper()
+	return newDiskIn(t, t.TempDir())
+}
+
+// newDiskIn puts the image into a directory.
+func newDiskIn(t *testing.T, home string) *disk {
+	t.Helper()
 	dir := t.TempDir()
-	d := &disk{image: dir + "/image", mount: dir + "/mount"}
+	d := &disk{image: home + "/image", copy: dir + "/copy", mount: dir + "/mount"}
 	proc.Must(t, os.Mkdir(d.mount, 0o700))
 	proc.Must(t, os.WriteFile(d.image, nil, 0o600))
 	proc.Must(t, os.Truncate(d.image, imageSize))
 	run(t, "mkfs.ext4", "-q", "-F", "-E", "lazy_itable_init=0,lazy_journal_init=0", d.image)
 	d.doMount(t)
+	t.Cleanup(func() { d.unmount(t) })
 	return d
 }
 
@@ -237,7 +241,7 @@ func (d *disk) scribble(t *testing.T) {
 // copyImage copies the data that has reached the disk.
 func (d *disk) copyImage(t *testing.T) {
 	t.Helper()
-	run(t, "cp", "--sparse=always", d.image, d.image+".copy")
+	run(t, "cp", "--sparse=always", d.image, d.copy)
 }
 
 // swap replaces the image by the copy. The control must be gone, or the test would only show
@@ -245,7 +249,7 @@ func (d *disk) copyImage(t *testing.T) {
 func (d *disk) swap(t *testing.T) {
 	t.Helper()
 	d.unmount(t)
-	proc.Must(t, os.Rename(d.image+".copy", d.image))
+	run(t, "mv", d.copy, d.image)
 	d.doMount(t)
 	text, err := os.ReadFile(d.mount + "/scribbled")
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
