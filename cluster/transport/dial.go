@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"strings"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/sock"
 )
 
 // Pinned returns an address that is dialled at one of the IP addresses of addr's host. A
@@ -36,6 +38,7 @@ func (t *Transport) dial(ctx context.Context, addr string, s stream, receiver st
 	if err != nil {
 		return nil, notSent{err}
 	}
+	c = sock.Wrap(c)
 	tune(c, t.limits.unacked)
 	c.SetDeadline(time.Now().Add(t.limits.handshake))
 	stop := context.AfterFunc(ctx, func() { c.SetDeadline(time.Unix(1, 0)) })

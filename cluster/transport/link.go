@@ -4,6 +4,8 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/sock"
 )
 
 // link is a connection whose handshake is done. Close also removes it from the Transport.
@@ -153,11 +155,11 @@ func (t *Transport) closeLinks(match func(*link) bool) {
 // never hears of it. That side waits for the answer and has sent nothing that could remain
 // unacknowledged, so only a keep-alive probe tells it.
 func tune(c net.Conn, unacked time.Duration) {
-	tcp, ok := socket(c).(*net.TCPConn)
+	tcp, ok := socket(c).(*sock.Conn)
 	if !ok {
 		return
 	}
 	tcp.SetNoDelay(true)
 	tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 3})
-	setUserTimeout(tcp, unacked)
+	setUserTimeout(tcp.TCPConn, unacked)
 }

@@ -5,6 +5,8 @@ import (
 	"math"
 	"net"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/sock"
 )
 
 // accept takes connections until the listener is closed.
@@ -15,7 +17,7 @@ func (t *Transport) accept() {
 		c, err := t.listener.Accept()
 		if err == nil {
 			pause = 5 * time.Millisecond
-			t.greet(c)
+			t.greet(sock.Wrap(c))
 			continue
 		}
 		if errors.Is(err, net.ErrClosed) {

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/sock"
 )
 
 // outbox holds the frames that wait to be written to a connection. Frames that are added
@@ -77,9 +79,7 @@ func (o *outbox) sendLocked() (left bool) {
 	o.mu.Unlock()
 	sent := 0
 	_ = o.direct.Write(func(fd uintptr) bool { // run meets the same error again and closes the connection
-		if n, err := syscall.Write(int(fd), out); err == nil {
-			sent = n
-		}
+		sent, _ = sock.Write(fd, out)
 		return true
 	})
 	o.mu.Lock()

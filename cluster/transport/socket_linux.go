@@ -4,6 +4,8 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/sock"
 )
 
 // tcpUserTimeout is TCP_USER_TIMEOUT from linux/tcp.h, which package syscall lacks.
@@ -36,8 +38,8 @@ func quiet(c net.Conn) bool {
 	open := false
 	err = raw.Control(func(fd uintptr) {
 		var b [1]byte
-		_, _, err := syscall.Recvfrom(int(fd), b[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
-		open = err == syscall.EAGAIN || err == syscall.EINTR
+		_, err := sock.Peek(fd, b[:])
+		open = err == syscall.EAGAIN
 	})
 	return err == nil && open
 }

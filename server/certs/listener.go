@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/sock"
 )
 
 const (
@@ -55,24 +57,21 @@ func (p *Port) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	if p.tls == nil {
-		return &plainConn{TCPConn: c, port: p}, nil
+		return &plainConn{Conn: sock.New(c), port: p}, nil
 	}
-	return &Conn{Conn: tls.Server(c, p.tls), tcp: c, port: p}, nil
+	return &Conn{Conn: tls.Server(sock.New(c), p.tls), tcp: c, port: p}, nil
 }
 
 // plainConn is a client's connection without TLS.
 type plainConn struct {
-	*net.TCPConn
+	*sock.Conn
 	port  *Port
 	heard bool // something was read; only the reader uses this field
 }
 
-// TCP returns the connection itself, for its socket options.
-func (c *plainConn) TCP() *net.TCPConn { return c.TCPConn }
-
 // Read implements net.Conn.
 func (c *plainConn) Read(b []byte) (int, error) {
-	n, err := c.TCPConn.Read(b)
+	n, err := c.Conn.Read(b)
 	if c.heard || n == 0 {
 		return n, err
 	}

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"sync"
 	"syscall"
+
+	"github.com/raftkv/raftkv/cluster/sock"
 )
 
 // courier writes messages to the clients. A message to 1,000 clients would otherwise wake a
@@ -113,7 +115,7 @@ func newSocket(conn net.Conn) *socket {
 		return nil
 	}
 	s := &socket{raw: raw}
-	s.write = func(fd uintptr) { s.n, _ = syscall.Write(int(fd), s.b) }
+	s.write = func(fd uintptr) { s.n, _ = sock.Write(fd, s.b) }
 	return s
 }
 
@@ -122,7 +124,7 @@ func (s *socket) try(b []byte) int {
 	s.b, s.n = b, 0
 	_ = s.raw.Control(s.write)
 	s.b = nil
-	return max(s.n, 0)
+	return s.n
 }
 
 // deliver writes the messages that wait. If the client does not take them at once, a goroutine

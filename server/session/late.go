@@ -6,6 +6,7 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/raftkv/raftkv/cluster/sock"
 	"github.com/raftkv/raftkv/server/guard"
 )
 
@@ -59,23 +60,18 @@ func (k *rawReader) read(m guard.Memory) (int, error) {
 // attempt reads, and returns false if nothing has arrived.
 func (k *rawReader) attempt(fd uintptr) bool {
 	b := k.memory.Lend()
-	for {
-		n, err := syscall.Read(int(fd), b)
-		switch {
-		case err == syscall.EINTR:
-			continue
-		case err == syscall.EAGAIN:
-			k.memory.Return()
-			return false
-		case err != nil:
-			k.err = os.NewSyscallError("read", err)
-		case n == 0:
-			k.err = io.EOF
-		default:
-			k.got = b[:n]
-		}
-		return true
+	switch n, err := sock.Read(fd, b); {
+	case err == syscall.EAGAIN:
+		k.memory.Return()
+		return false
+	case err != nil:
+		k.err = os.NewSyscallError("read", err)
+	case n == 0:
+		k.err = io.EOF
+	default:
+		k.got = b[:n]
 	}
+	return true
 }
 
 // await waits until a read would not, or until the read deadline.
@@ -83,6 +79,6 @@ func (k *rawReader) await() { _ = k.raw.Read(readable) }
 
 func readable(fd uintptr) bool {
 	var one [1]byte
-	_, _, err := syscall.Recvfrom(int(fd), one[:], syscall.MSG_PEEK)
+	_, err := sock.Peek(fd, one[:])
 	return err != syscall.EAGAIN
 }

@@ -62,11 +62,13 @@ var rooms = []room{
 	{"cluster/pulse", nil},
 	{"cluster/relay", []string{"cluster/api", "cluster/batch", "cluster/faults", "cluster/gather", "fsm/entry", "fsm/pieces", "resp"}},
 	{"cluster/spool", []string{"cluster/datadir", "fsm"}},
-	{"cluster/transport", nil},
+	{"cluster/sock", nil},
+	{"cluster/transport", []string{"cluster/sock"}},
 	{"cluster/waiting", []string{"cluster/api", "fsm"}},
 	{"server", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/*"}},
 	{"server/commands", []string{"cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/acl", "server/backup", "server/pubsub", "server/latency", "server/session", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users", "server/export"}}, // glob: patterns of CONFIG GET and COMMAND LIST
-	{"server/session", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/acl", "server/eviction", "server/guard", "server/latency", "server/notify", "server/pubsub", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users"}},
+	{"server/certs", []string{"cluster/sock", "server/textfile"}},
+	{"server/session", []string{"cluster/api", "cluster/sock", "fsm", "fsm/system", "resp", "resp/spec", "server/acl", "server/eviction", "server/guard", "server/latency", "server/notify", "server/pubsub", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users"}},
 	{"server/eviction", []string{"cluster/api", "fsm", "fsm/system", "server/settings"}}, // the Machine shows the keys
 	{"server/export", []string{"cluster/api", "fsm", "fsm/journal", "resp", "resp/spec", "server/settings"}},
 	{"server/pubsub", []string{"fsm/glob", "resp"}},

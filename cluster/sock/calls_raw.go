@@ -1,0 +1,26 @@
+//go:build linux && (amd64 || arm64) && !race
+
+package sock
+
+import (
+	"syscall"
+	"unsafe"
+)
+
+// Unlike read and write, these calls go straight to the socket, past the checks for files.
+
+func recv(fd uintptr, b []byte, flags int) (int, error) {
+	return call(syscall.SYS_RECVFROM, fd, b, flags)
+}
+
+func send(fd uintptr, b []byte, flags int) (int, error) {
+	return call(syscall.SYS_SENDTO, fd, b, flags|syscall.MSG_NOSIGNAL)
+}
+
+func call(number, fd uintptr, b []byte, flags int) (int, error) {
+	n, _, errno := syscall.RawSyscall6(number, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), uintptr(flags|syscall.MSG_DONTWAIT), 0, 0)
+	if errno != 0 {
+		return 0, errno
+	}
+	return int(n), nil
+}
