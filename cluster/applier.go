@@ -28,6 +28,7 @@ type applier struct {
 	audits      *audits
 	book        *datadir.Book
 	clock       *clock.Clock
+	disk        *diskState
 	diverged    *diverged
 	leadership  *leadership
 	outbox      *outbox
@@ -47,6 +48,9 @@ var errBroken = errors.New("this node stopped at an entry that it could not appl
 
 // Apply applies one entry, and answers its proposals if they come from this node.
 func (a *applier) Apply(l *raft.Log) any {
+	if !a.disk.Await(l.Index) {
+		a.applied.broken.Store(true)
+	}
 	if a.applied.broken.Load() {
 		return nil
 	}

@@ -23,6 +23,7 @@ func (n *claimsNode) Servers() []raft.Server                 { return n.core.ser
 func (n *claimsNode) Member(id string) (system.Member, bool) { return n.leadership.member(id) }
 func (n *claimsNode) Committed(ctx context.Context) uint64   { return n.reader.committed(ctx) }
 func (n *claimsNode) LastEntry() (term, index uint64)        { return n.core.raft.Load().lastEntry() }
+func (n *claimsNode) CommitIndex() uint64                    { return n.core.raft.Load().CommitIndex() }
 func (n *claimsNode) Serves() bool {
 	_, ok := n.leadership.serving()
 	return ok

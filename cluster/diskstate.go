@@ -41,18 +41,23 @@ func newDiskState(c *core, p *pulse.Pulse) *diskState {
 			r := c.raft.Load()
 			return r == nil || r.State() == raft.Leader
 		},
+		Proposes: func() bool {
+			r := c.raft.Load()
+			return r != nil && r.State() == raft.Leader
+		},
 		Cut: c.applied.cut, Fail: c.fail, Ended: c.ctx.Done(),
 	})}
 }
 
 // hangs reports whether a write has been under way for longer than hangLimit. This node then
-// leads no more. The library, whose main loop waits for that write, does not know it yet.
+// leads no more. The library may not know it yet.
 func (d *diskState) hangs() bool { return d.hanging.Load() }
 
-// deposed reports whether this node hangs and leads in the library's eyes only.
+// deposed reports whether this node hangs in a write that it began as the leader. The library cannot
+// learn of the next leader before that has ended.
 func (d *diskState) deposed() bool {
 	r := d.raft.Load()
-	return d.hangs() && r != nil && r.State() == raft.Leader
+	return d.hangs() && r != nil && (r.State() == raft.Leader || d.Overlaps())
 }
 
 // successor is who leads while this node hangs.

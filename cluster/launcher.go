@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/claims"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/disk"
 	"github.com/raftkv/raftkv/cluster/logger"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -90,7 +91,7 @@ func (l *launcher) start() error {
 		return closeStores(fmt.Errorf("start Raft: %w", err))
 	}
 	l.disk.Arm(true)
-	node := &raftNode{Raft: r, logs: joint, votes: votes, snaps: snaps, stopped: make(chan struct{})}
+	node := &raftNode{Raft: r, disk: l.disk.Disk, logs: joint, votes: votes, snaps: snaps, stopped: make(chan struct{})}
 	l.raft.Store(node)
 	observed := make(chan raft.Observation, 16)
 	r.RegisterObserver(raft.NewObserver(observed, true, func(o *raft.Observation) bool {
@@ -219,6 +220,7 @@ func (l *launcher) raftConfig() *raft.Config {
 // raftNode is the library's node, with its stores.
 type raftNode struct {
 	*raft.Raft
+	disk  *disk.Disk
 	logs  logstore.Store
 	votes *logstore.Vote
 	snaps *logstore.Snapshots
@@ -228,6 +230,10 @@ type raftNode struct {
 	stopOnce sync.Once
 	stopped  chan struct{} // closed when the library's goroutines have ended
 }
+
+// CommitIndex returns how far the log is known to be committed. The library's own figure may count an
+// entry that this node is still writing.
+func (r *raftNode) CommitIndex() uint64 { return r.disk.Durable(r.Raft.CommitIndex()) }
 
 // ask makes a request of the library and waits for its answer. Every request whose answer passes
 // the library's buffers must be made here. If the library ends while one waits in them, it is

@@ -100,7 +100,7 @@ func (n *Node) makeParts() error {
 		core: c, clock: n.clock, clockWatch: n.clockWatch, diverged: n.diverged, succession: n.succession,
 	}
 	n.launcher = &launcher{core: c, disk: n.disk, succession: n.succession, claims: n.claims, terms: terms, applier: &applier{
-		core: c, audits: n.audits, book: n.book, clock: n.clock, diverged: n.diverged, leadership: n.leadership,
+		core: c, audits: n.audits, book: n.book, clock: n.clock, disk: n.disk, diverged: n.diverged, leadership: n.leadership,
 		outbox: n.outbox, rebuilds: n.rebuilds, relayer: n.relayer, snapshotter: n.snapshotter, terms: terms,
 	}}
 	n.lifecycle.startRaft = n.launcher.start
@@ -113,7 +113,7 @@ func (n *Node) bind() (err error) {
 		Addr: n.cfg.RaftAddr, Advertise: n.cfg.RaftAdvertise, Self: n.wireIdentity(),
 		Resolve: n.book.Address, Learned: n.claims.Learned, Replicates: n.replicates,
 		Counts: n.claims.Counts, Newcomer: n.claims.Newcomer, Gated: true,
-		Storing: n.disk.storesFor, Stored: n.holders.stored, Lost: n.succession.notice,
+		Durable: n.disk.Durable, Storing: n.disk.storesFor, Stored: n.holders.stored, Lost: n.succession.notice,
 		Dir: func() string { return n.identity().DirName() }, Fits: n.claims.Fits, Claimed: n.lifecycle.claimed,
 		TLS: n.cfg.TLS, Logger: logger.New(n.log),
 	})

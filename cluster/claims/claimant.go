@@ -169,7 +169,7 @@ func (c *claimant) tell() {
 	if _, upTo := aLeader(said); upTo > 0 {
 		c.owe(upTo)
 	}
-	if owes := c.owes.Load(); c.Node.Serves() || owes > 0 && c.Node.Raft().CommitIndex() >= owes {
+	if owes := c.owes.Load(); c.Node.Serves() || owes > 0 && c.Node.CommitIndex() >= owes {
 		c.owe(0)
 	}
 	c.asks = c.owes.Load() == math.MaxUint64
@@ -180,7 +180,7 @@ func (c *claimant) claim() claim {
 	r := c.Node.Raft()
 	last := r.LastIndex()
 	me := claim{
-		Process: c.starts.self(), Term: r.CurrentTerm(), Last: last, Commit: min(r.CommitIndex(), last),
+		Process: c.starts.self(), Term: r.CurrentTerm(), Last: last, Commit: min(c.Node.CommitIndex(), last),
 		Asks: c.asks, Owes: c.owes.Load(), Anew: c.heir.Load() != nil,
 	}
 	if me.Owes == math.MaxUint64 {

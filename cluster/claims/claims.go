@@ -25,6 +25,8 @@ type Node interface {
 	Identity() datadir.Identity
 	// Raft is the library's node, or nil while this one is fresh.
 	Raft() *raft.Raft
+	// CommitIndex is how far the log is known to be committed. The library's own may be too high.
+	CommitIndex() uint64
 	// LastEntry is the end of the log, or of the newest snapshot if that is further.
 	LastEntry() (term, index uint64)
 	// HadLog reports whether the log held entries when the process started.

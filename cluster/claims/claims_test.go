@@ -37,6 +37,7 @@ type voters []string
 func (v voters) Identity() datadir.Identity {
 	return datadir.Identity{UUID: "u", State: datadir.Pledged, Cluster: "c"}
 }
+func (v voters) CommitIndex() uint64                 { return 0 }
 func (v voters) Raft() *raft.Raft                    { return nil }
 func (v voters) LastEntry() (term, index uint64)     { return 3, 30 }
 func (v voters) HadLog() bool                        { return true }

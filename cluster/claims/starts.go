@@ -81,7 +81,7 @@ func (s *starts) self() Process {
 // place at the same time are heard one after the other. So the second one finds the first.
 func (s *starts) judge(ctx context.Context, id string, c claim) (v verdict) {
 	if r := s.Node.Raft(); r != nil {
-		v.Commit = min(r.CommitIndex(), r.LastIndex())
+		v.Commit = min(s.Node.CommitIndex(), r.LastIndex())
 	}
 	if c.Asks {
 		v.UpTo = s.Node.Committed(ctx)

@@ -32,6 +32,8 @@ type Config struct {
 	// Leads reports whether the library's node leads, or has not started yet. It is called
 	// from the library's main loop, which changes that.
 	Leads func() bool
+	// Proposes is Leads, but false before the start.
+	Proposes func() bool
 	// Cut is called when the log's entries from an index on were removed.
 	Cut func(from uint64)
 	// Wrote, if set, is called with how long each write took, until it was on the disk.
@@ -48,6 +50,8 @@ type Disk struct {
 	began  atomic.Int64 // when the current write began, by Now; 0 if there is none
 	stores atomic.Int64 // when the current write of entries began, by Now; 0 if there is none
 	cut    atomic.Bool  // the end of the log was removed, and nothing has been written since
+
+	pending atomic.Pointer[pending] // the append that is under way, if the library does not wait for it
 
 	short  atomic.Bool  // below the reserve
 	denied atomic.Int64 // how many bytes last found no space; 0 once there is space again
@@ -69,7 +73,8 @@ func New(cfg Config) *Disk {
 
 // Guard puts the disk between the library and its stores.
 func (d *Disk) Guard(logs raft.LogStore, votes raft.StableStore) (raft.LogStore, raft.StableStore) {
-	return &guardedLog{LogStore: faults.Log(logs), d: d}, &guardedVote{StableStore: votes, d: d}
+	logs = faults.Log(logs)
+	return &guardedLog{LogStore: logs, early: early(logs), d: d}, &guardedVote{StableStore: votes, d: d}
 }
 
 // Arm says whether the library runs. While it does, an error that it could not bear ends the
@@ -82,11 +87,22 @@ func (d *Disk) WritingSince() time.Duration { return time.Duration(d.began.Load(
 // StoringSince is WritingSince for writes of entries only.
 func (d *Disk) StoringSince() time.Duration { return time.Duration(d.stores.Load()) }
 
-// write runs one write, and notes when it began.
+// write runs one write, after all earlier ones.
 func (d *Disk) write(fn func() error) error {
+	if err := d.settle(); err != nil {
+		return err
+	}
+	return d.timed(func() error {
+		faults.AwaitDisk()
+		faults.SlowDisk()
+		return fn()
+	})
+}
+
+// timed runs a write, and notes when it began.
+func (d *Disk) timed(fn func() error) error {
 	began := d.cfg.Now()
 	d.began.Store(max(1, int64(began)))
-	faults.AwaitDisk()
 	err := fn()
 	d.began.Store(0)
 	if d.cfg.Wrote != nil {
@@ -110,10 +126,14 @@ func (d *Disk) halt(err error) error {
 // guardedLog is the Raft log as the library sees it.
 type guardedLog struct {
 	raft.LogStore
-	d *Disk
+	early logstore.Early // the same store; nil if the library has to wait for each append
+	d     *Disk
 }
 
 func (g *guardedLog) GetLog(index uint64, log *raft.Log) error {
+	if g.d.getPending(index, log) {
+		return nil
+	}
 	err := g.LogStore.GetLog(index, log)
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
 		return g.d.halt(fmt.Errorf("the Raft log cannot be read: %w", err))
@@ -132,12 +152,12 @@ func (g *guardedLog) StoreLogs(es []*raft.Log) error {
 	defer g.d.stores.Store(0)
 	err := logstore.ErrNoSpace
 	if g.d.hasRoom(bytesOf(es)) {
-		err = g.d.write(func() error { return g.LogStore.StoreLogs(es) })
+		err = g.append(es)
 	}
 	if errors.Is(err, logstore.ErrNoSpace) {
 		g.d.deny(bytesOf(es))
 		if bytesOf(es) <= ballastFor && g.d.dropBallast() {
-			err = g.d.write(func() error { return g.LogStore.StoreLogs(es) })
+			err = g.append(es)
 		}
 	}
 	switch {
@@ -148,6 +168,16 @@ func (g *guardedLog) StoreLogs(es []*raft.Log) error {
 		return err
 	}
 	return g.d.halt(fmt.Errorf("the Raft log cannot be written: %w", err))
+}
+
+func (g *guardedLog) append(es []*raft.Log) error {
+	if !g.overlaps(es) {
+		return g.d.write(func() error { return g.LogStore.StoreLogs(es) })
+	}
+	if err := g.d.settle(); err != nil {
+		return err
+	}
+	return g.begin(es)
 }
 
 // appoints reports whether entries hold a configuration that this node, as the leader, has just
@@ -165,8 +195,8 @@ func bytesOf(es []*raft.Log) (size int) {
 
 func (g *guardedLog) DeleteRange(min, max uint64) error {
 	g.d.makeRoom()
-	last, err := g.LogStore.LastIndex()
-	if err == nil {
+	last, err := g.LastIndex()
+	if err = errors.Join(err, g.d.settle()); err == nil {
 		err = g.LogStore.DeleteRange(min, max)
 	}
 	switch {

@@ -34,7 +34,8 @@ func newTestDisk(t *testing.T) *testDisk {
 	d := &testDisk{now: time.Second, failed: make(chan error, 1), ended: make(chan struct{})}
 	d.Disk = New(Config{
 		Dir: dir, Reserve: 64 << 20, Log: slog.New(slog.DiscardHandler), Now: func() time.Duration { return d.now },
-		Leads: func() bool { return d.leads }, Cut: func(from uint64) { d.cut = append(d.cut, from) },
+		Leads: func() bool { return d.leads }, Proposes: func() bool { return d.leads },
+		Cut:  func(from uint64) { d.cut = append(d.cut, from) },
 		Fail: func(err error) { d.failed <- err }, Ended: d.ended,
 	})
 	return d

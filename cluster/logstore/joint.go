@@ -128,6 +128,20 @@ func (j *Joint) StoreLogs(logs []*raft.Log) error {
 	return j.Store.StoreLogs(logs)
 }
 
+// StoresEarly implements Early.
+func (j *Joint) StoresEarly() bool {
+	e, ok := j.Store.(Early)
+	return ok && e.StoresEarly()
+}
+
+// StoreLogsEarly implements Early.
+func (j *Joint) StoreLogsEarly(logs []*raft.Log, begun func()) error {
+	if j.void.Load() > 0 {
+		return j.StoreLogs(logs)
+	}
+	return j.Store.(Early).StoreLogsEarly(logs, begun)
+}
+
 // DeleteRange removes entries. If the log does not lead to the snapshot, DeleteRange
 // removes all entries at once, or none yet. What is left must still show that the log
 // does not fit.

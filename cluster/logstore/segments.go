@@ -104,7 +104,13 @@ func (s *Segments) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Lo
 // StoreLogs returns once all entries are on disk. They must be consecutive and come after
 // the log's last entry. An installed snapshot leaves a gap before them. Then the log
 // begins anew, and the older entries are removed. After ErrNoSpace nothing was stored.
-func (s *Segments) StoreLogs(logs []*raft.Log) error {
+func (s *Segments) StoreLogs(logs []*raft.Log) error { return s.StoreLogsEarly(logs, nil) }
+
+// StoresEarly implements Early. An append overwrites what is on disk already.
+func (s *Segments) StoresEarly() bool { return true }
+
+// StoreLogsEarly implements Early; begun may be nil.
+func (s *Segments) StoreLogsEarly(logs []*raft.Log, begun func()) error {
 	if len(logs) == 0 {
 		return nil
 	}
@@ -122,7 +128,7 @@ func (s *Segments) StoreLogs(logs []*raft.Log) error {
 			size += logSize(logs[n])
 			n++
 		}
-		err := s.append(logs[:n], size)
+		err := s.append(logs[:n], size, begun)
 		if err != nil {
 			if !first && s.failed == nil { // a part of them is stored
 				s.failed = err
@@ -130,7 +136,7 @@ func (s *Segments) StoreLogs(logs []*raft.Log) error {
 			}
 			return err
 		}
-		logs = logs[n:]
+		logs, begun = logs[n:], nil
 	}
 	return nil
 }
@@ -161,7 +167,7 @@ func (s *Segments) follow(logs []*raft.Log) error {
 }
 
 // append writes entries of that total size as one append. The caller holds s.writing.
-func (s *Segments) append(logs []*raft.Log, size int64) error {
+func (s *Segments) append(logs []*raft.Log, size int64, begun func()) error {
 	anew := !s.bounds.empty() && logs[0].Index > s.bounds.last+1
 	if anew {
 		size += recordHead
@@ -169,6 +175,9 @@ func (s *Segments) append(logs []*raft.Log, size int64) error {
 	seg, err := s.begin(size, boundsRoom)
 	if err != nil {
 		return err
+	}
+	if begun != nil {
+		begun()
 	}
 	if anew {
 		s.enc.addBounds(bounds{})

@@ -36,6 +36,15 @@ type Store interface {
 	Close() error
 }
 
+// Early is a Store that may know before an append is durable that there is room for it.
+type Early interface {
+	// StoresEarly reports whether it does.
+	StoresEarly() bool
+	// StoreLogsEarly is StoreLogs, and calls begun once no ErrNoSpace can come any more. It does not
+	// call it if it fails before. Until it returns, the entries cannot be read.
+	StoreLogsEarly(logs []*raft.Log, begun func()) error
+}
+
 // Kind is a format of the log on disk.
 type Kind string
 

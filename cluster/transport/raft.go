@@ -77,7 +77,7 @@ func (r *raftTransport) LocalAddr() raft.ServerAddress {
 // req.Entries, and the library sends them next (replication.go, updateLastAppended). If the
 // node cannot be reached, AppendEntries waits for it (reach.go).
 func (r *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	shorten(req)
+	r.outgoing(req)
 	for !r.t.muted.Load() {
 		back := r.t.arrival(string(id))
 		err := r.exchange(string(id), req, resp)
@@ -193,6 +193,14 @@ func (r *raftTransport) closed() bool {
 		return true
 	default:
 		return false
+	}
+}
+
+// outgoing prepares a request for its way. Every AppendEntries that leaves this node passes here.
+func (r *raftTransport) outgoing(req *raft.AppendEntriesRequest) {
+	shorten(req)
+	if durable := r.t.cfg.Durable; durable != nil {
+		req.LeaderCommitIndex = durable(req.LeaderCommitIndex)
 	}
 }
 

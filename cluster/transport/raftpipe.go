@@ -60,7 +60,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 		p.c.link.Close() // answers may still be coming, so we do not replace the connection: the library falls back to single requests
 		return nil, errMoved
 	}
-	shorten(req)
+	p.c.r.outgoing(req)
 	f := &appendFuture{start: time.Now(), req: req, resp: resp}
 	f.answered.Add(1)
 	if f.start.After(p.c.rearm) {

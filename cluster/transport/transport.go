@@ -82,6 +82,9 @@ type Config struct {
 	// writing to the log. ok is false if it writes none, or has been writing for too long.
 	// Meanwhile the transport answers that leader's heartbeats. It must be quick.
 	Storing func() (leader string, term uint64, ok bool)
+	// Durable, if set, lowers an index of the log to the last one that is on this node's disk. No
+	// higher one is told as committed. It must be quick.
+	Durable func(index uint64) uint64
 	// Stored, if set, is called when another node has answered that it has this node's log
 	// of that term on its disk, up to an index. It must be quick, and is called from any
 	// goroutine.

@@ -1,0 +1,64 @@
+//go:build slowdisk && linux
+
+package faults
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+var slow = openDelay(os.Getenv("RAFTKV_SLOW_DISK"))
+
+// delay is a timer of the kernel. Go's own are late by up to a millisecond in an idle process.
+type delay struct {
+	sync.Mutex
+	by    unix.ItimerSpec
+	timer syscall.RawConn
+}
+
+// openDelay returns nil if the disk stays as it is.
+func openDelay(text string) *delay {
+	by, err := time.ParseDuration(cmp.Or(text, "0"))
+	if err == nil && by <= 0 {
+		return nil
+	}
+	d, fd := &delay{by: unix.ItimerSpec{Value: unix.NsecToTimespec(int64(by))}}, 0
+	if err == nil {
+		fd, err = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
+	}
+	if err == nil {
+		d.timer, err = os.NewFile(uintptr(fd), "timer").SyscallConn()
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "RAFTKV_SLOW_DISK:", err)
+		os.Exit(2)
+	}
+	return d
+}
+
+// SlowDisk waits for the time in RAFTKV_SLOW_DISK. Like a wait for the disk, it holds no thread.
+func SlowDisk() {
+	if slow == nil {
+		return
+	}
+	slow.Lock()
+	defer slow.Unlock()
+	set := false
+	_ = slow.timer.Read(func(fd uintptr) bool { // the timer is never closed
+		if !set {
+			set = true
+			_, _, errno := unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, fd, 0, uintptr(unsafe.Pointer(&slow.by)), 0, 0, 0)
+			return errno != 0
+		}
+		var count uint64
+		_, _, errno := unix.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(&count)), 8)
+		return errno != unix.EAGAIN
+	})
+}
