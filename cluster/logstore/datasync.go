@@ -1,7 +1,14 @@
 package logstore
 
-import "os"
+import (
+	"os"
+
+	"github.com/raftkv/raftkv/cluster/procs"
+)
 
 // Datasync returns once what was written to a file is on disk. Unlike File.Sync it does not
 // wait for the file's times.
-func Datasync(f *os.File) error { return datasync(f) }
+func Datasync(f *os.File) error {
+	procs.Blocks()
+	return datasync(f)
+}

@@ -13,9 +13,8 @@ const (
 	// directBlock is the alignment of direct writes: position, length and memory must be
 	// multiples of it. No disk on the market has larger blocks.
 	directBlock = 4096
-	// directMost is the longest append that bypasses the system's cache. For longer ones,
-	// the copy in the cache costs less than preparing the buffer here.
-	directMost = 256 << 10
+	// directMost is the longest append that bypasses the system's cache. It limits the buffer.
+	directMost = keptBuffer
 )
 
 // directWriter writes to disk without the system's cache. That takes one system call, not
@@ -30,22 +29,22 @@ type directWriter struct {
 
 // write writes b at that position and returns once it is on disk. If done is false,
 // nothing was written, and the caller must write b in another way.
-func (w *directWriter) write(f *os.File, b []byte, at int64) (done bool, err error) {
+func (w *directWriter) write(f *osFile, b []byte, at int64) (done bool, err error) {
 	if w.useless || len(b) > directMost {
 		w.end = 0
 		return false, nil
 	}
-	if w.file == nil && !w.open(f) {
+	if w.file == nil && !w.open(f.File) {
 		return false, nil
 	}
 	head := int(at % directBlock)
 	length := (head + len(b) + directBlock - 1) / directBlock * directBlock
-	if err := w.prepare(f, at, length); err != nil {
+	if err := w.prepare(f.File, at, length); err != nil {
 		return false, err
 	}
 	copy(w.buf[head:], b)
 	clear(w.buf[head+len(b) : length])
-	_, err = w.file.WriteAt(w.buf[:length], at-int64(head))
+	err = f.writeDurably(w.file, w.buf[:length], at-int64(head))
 	if errors.Is(err, unix.EINVAL) { // refused, not failed: this file system needs another alignment
 		w.useless = true
 		return false, nil

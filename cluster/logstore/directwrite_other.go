@@ -2,12 +2,10 @@
 
 package logstore
 
-import "os"
-
 // directWriter bypasses the system's cache, but only on Linux.
 type directWriter struct{}
 
-func (*directWriter) write(*os.File, []byte, int64) (done bool, err error) { return false, nil }
+func (*directWriter) write(*osFile, []byte, int64) (done bool, err error) { return false, nil }
 
 func (*directWriter) release() {}
 

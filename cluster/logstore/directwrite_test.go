@@ -22,7 +22,7 @@ func TestAppendsReadBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	const size = 8 << 20
+	const size = 2*directMost + 8<<20
 	if err := zero(f, 0, size); err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/procs"
 )
 
 const (
@@ -124,6 +126,7 @@ func (d *disposal) cut(path string, rest func(time.Duration) bool) error {
 	for err == nil && size > d.step {
 		size -= d.step
 		from := time.Now()
+		procs.Blocks()
 		if err = f.Truncate(size); err != nil {
 			break
 		}

@@ -172,6 +172,11 @@ func (f *memFile) WriteAt(b []byte, at int64) (int, error) {
 	return len(b), err
 }
 
+func (f *memFile) post(b []byte) error {
+	_, err := f.WriteAt(b, 0)
+	return err
+}
+
 func (f *memFile) append(b []byte, at int64) error {
 	if _, err := f.WriteAt(b, at); err != nil {
 		return err

@@ -41,6 +41,9 @@ type file interface {
 	// append writes b at that position, after which there must be only zeroes. It returns
 	// once b is on disk.
 	append(b []byte, at int64) error
+	// post writes b at the file's beginning, and may return a moment before that is done. Then the
+	// next post, Sync or Close waits for it, and returns its error.
+	post(b []byte) error
 	// full says that nothing more will be appended, so that what only append needs can be
 	// freed.
 	full()
@@ -163,39 +166,6 @@ func await(limit time.Duration, fn func() error) error {
 			return err
 		}
 	}
-}
-
-type osFile struct {
-	*os.File
-	direct directWriter
-}
-
-// Sync does not wait for what is not needed to read the data, such as the time of the
-// last change.
-func (f *osFile) Sync() error { return datasync(f.File) }
-
-func (f *osFile) append(b []byte, at int64) error {
-	if done, err := f.direct.write(f.File, b, at); done || err != nil {
-		return err
-	}
-	if _, err := f.WriteAt(b, at); err != nil {
-		return err
-	}
-	return f.Sync()
-}
-
-func (f *osFile) full() { f.direct.release() }
-
-func (f *osFile) Close() error { return errors.Join(f.direct.close(), f.File.Close()) }
-
-func (f *osFile) reserve(size int64) error { return reserve(f.File, size) }
-
-func (f *osFile) Size() (int64, error) {
-	info, err := f.Stat()
-	if err != nil {
-		return 0, err
-	}
-	return info.Size(), nil
 }
 
 // diskFull reports whether an error says that there is no space.

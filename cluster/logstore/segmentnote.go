@@ -106,8 +106,7 @@ func (n *tailNote) write() error {
 	binary.LittleEndian.PutUint32(b[80:], uint32(len(n.who.uuid)))
 	copy(b[noteUUID:], n.who.uuid)
 	binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[12:], castagnoli))
-	_, err := n.file.WriteAt(b, 0)
-	return err
+	return n.file.post(b)
 }
 
 // openNote opens and reads the note of a log. The log must belong to this cluster, unless

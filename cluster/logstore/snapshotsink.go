@@ -9,6 +9,8 @@ import (
 	"os"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/procs"
 )
 
 // The format of a snapshot file; numbers are little-endian:
@@ -106,6 +108,7 @@ func (k *sink) flush() error {
 	k.blocks++
 	k.total += uint64(len(content))
 	k.block = k.block[:blockPrefix]
+	procs.Blocks()
 	return k.file.Sync()
 }
 

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster"
+	"github.com/raftkv/raftkv/cluster/procs"
+	"github.com/raftkv/raftkv/cluster/uring"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server"
 	"github.com/raftkv/raftkv/server/config"
@@ -88,12 +90,14 @@ func runNode(args []string, env environment) error {
 		failed: make(chan error, 1), stop: make(chan struct{}), output: output, notify: notify,
 	}
 	p.ver, p.build = config.Release()
+	uring.Allow(cfg.IOUring != "no")
 	if err := p.start(); err != nil {
 		return err
 	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go procs.Govern(ctx)
 	if !tunedOutside(env.variables) {
-		ctx, cancel := context.WithCancel(context.Background())
-		defer cancel()
 		go reclaim(ctx, p.machine.Bytes)
 	}
 	ended := make(chan struct{})

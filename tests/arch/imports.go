@@ -55,15 +55,17 @@ var rooms = []room{
 	{"cluster/faults", nil},
 	{"cluster/gather", nil},
 	{"cluster/logger", nil},
-	{"cluster/logstore", nil},
+	{"cluster/logstore", []string{"cluster/procs", "cluster/uring"}},
 	// What is done to a stopped node's directory. It asks other nodes who lives, and runs none.
 	{"cluster/offline", []string{"cluster/datadir", "cluster/logstore", "cluster/transport", "fsm", "fsm/entry", "fsm/system"}},
 	{"cluster/pace", nil},
+	{"cluster/procs", nil},
 	{"cluster/pulse", nil},
 	{"cluster/relay", []string{"cluster/api", "cluster/batch", "cluster/faults", "cluster/gather", "fsm/entry", "fsm/pieces", "resp"}},
 	{"cluster/spool", []string{"cluster/datadir", "fsm"}},
 	{"cluster/sock", nil},
 	{"cluster/transport", []string{"cluster/sock"}},
+	{"cluster/uring", nil},
 	{"cluster/waiting", []string{"cluster/api", "fsm"}},
 	{"server", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/*"}},
 	{"server/commands", []string{"cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/acl", "server/backup", "server/pubsub", "server/latency", "server/session", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users", "server/export"}}, // glob: patterns of CONFIG GET and COMMAND LIST
