@@ -124,7 +124,7 @@ model: ## visit every state of a model of the commit rule, within larger bounds 
 
 powerloss: ROUNDS = 20
 powerloss: ## cut the power of one and of three nodes ROUNDS (20) times under load, and count lost writes; needs root
-	RAFTKV_POWERLOSS_ROUNDS=$(ROUNDS) $(GO) test -count=1 -timeout 2h -v -run '^TestPowerLoss$$' ./tests/disk
+	RAFTKV_POWERLOSS_ROUNDS=$(ROUNDS) $(GO) test -count=1 -timeout 2h -v -run '^TestPowerLoss(WhileTheLeaderWrites)?$$' ./tests/disk
 
 bench: ROUNDS = 3
 bench: build peers ## compare the speed with Redis, etcd and a bare redcon, in ROUNDS (3); ONLY=kill,memory QUICK=1 WITHOUT=etcd DATA=DIR

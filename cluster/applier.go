@@ -48,7 +48,7 @@ var errBroken = errors.New("this node stopped at an entry that it could not appl
 
 // Apply applies one entry, and answers its proposals if they come from this node.
 func (a *applier) Apply(l *raft.Log) any {
-	if !a.disk.Await(l.Index) {
+	if !faults.On(faults.ApplyEarly) && !a.disk.Await(l.Index) {
 		a.applied.broken.Store(true)
 	}
 	if a.applied.broken.Load() {

@@ -43,6 +43,7 @@ type testNode struct {
 	cadence    *pace.Cadence         // for snapshots; nil for the usual one
 	logs       io.Writer             // nil to print the end of the log if the test fails
 	evictor    func() Evictor        // makes that of its Machine; nil for none
+	hold       *writeHold            // holds back its writes; nil for none
 	refusal    atomic.Pointer[error] // the error for commands that are forwarded to it; nil to run them
 	refused    atomic.Int64          // how many got that error
 }
@@ -72,13 +73,17 @@ func (tn *testNode) run(t testing.TB, id string, join ...string) {
 	if testing.Verbose() {
 		level = slog.LevelInfo
 	}
-	n, err := Open(Config{
+	cfg := Config{
 		NodeID: id, DataDir: tn.dir, RaftAddr: tn.addr, RaftAdvertise: tn.addr,
 		RESPAdvertise: "127.0.0.1:6" + id[len(id)-1:], HTTPAdvertise: "127.0.0.1:8" + id[len(id)-1:],
 		Join: join, newAddress: !tn.known, LeaderWait: tn.wait, Clock: tn.wall, AuditInterval: tn.auditEvery,
 		LogStore: testKind(), Network: tn.network, knows: tn.knows,
 		Logger: slog.New(slog.NewTextHandler(tn.logs, &slog.HandlerOptions{Level: level})).With("node", id),
-	}, tn.machine)
+	}
+	if tn.hold != nil { // bbolt's writes never return early
+		cfg.LogStore, cfg.OnDiskWrite = logstore.Segmented, tn.hold.wait
+	}
+	n, err := Open(cfg, tn.machine)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -33,7 +33,7 @@ type peers struct {
 type progress struct {
 	Role        api.Role
 	Term        uint64
-	Last        uint64  // the last index in its log, on its disk
+	Last        uint64  // the last index in its log; a leader may still be writing it
 	Commit      uint64  // the last index that it has and knows to be committed
 	LastContact int64   // ms since it heard from the leader; 0 on the leader
 	Short       bool    // its disk is nearly full, or hangs

@@ -19,6 +19,9 @@ const (
 	VerifyLeader Switch = "verify-leader"
 	// AckEarly reports log entries as stored before they are on disk.
 	AckEarly Switch = "ack-before-disk"
+	// ApplyEarly makes a leader apply an entry, and answer its clients, while its own disk still
+	// writes it.
+	ApplyEarly Switch = "apply-before-disk"
 	// LocalClock makes Apply use the node's own clock.
 	LocalClock Switch = "local-clock"
 	// DropTail makes a follower skip the last proposal of an entry that has several.

@@ -1,0 +1,157 @@
+package cluster
+
+import (
+	"sync"
+	"testing"
+	"time"
+)
+
+// writeHold keeps a node from learning that its writes have ended. The watch for a disk that hangs does
+// not count that time, so a test may take as long as it needs.
+type writeHold struct{ sync.RWMutex }
+
+func (h *writeHold) wait(time.Duration) {
+	h.RLock()
+	defer h.RUnlock()
+}
+
+// heldWrite is SET k new, in a cluster in which k was old. The library has committed it, but the
+// leader's own write has not ended.
+type heldWrite struct {
+	index    uint64
+	answered chan error
+	release  func()
+}
+
+// heldTrio returns a leader whose writes can be held, and its followers. With the long timeouts, a busy
+// machine causes no election.
+func heldTrio(t *testing.T) []*testNode {
+	t.Helper()
+	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
+	for _, tn := range nodes {
+		tn.network = WAN
+	}
+	nodes[0].hold = new(writeHold)
+	startTrio(t, nodes)
+	inForce(t, nodes)
+	return nodes
+}
+
+func holdWrite(t *testing.T, leader *testNode) *heldWrite {
+	t.Helper()
+	leader.write(t, "SET k old")
+	library := leader.raft.Load().Raft
+	leader.hold.Lock()
+	w := &heldWrite{index: library.LastIndex() + 1, answered: make(chan error, 1), release: sync.OnceFunc(leader.hold.Unlock)}
+	t.Cleanup(w.release)
+	go func() {
+		_, err := leader.do(0, words("SET k new"))
+		w.answered <- err
+	}()
+	eventually(t, "a follower stores the entry, and the library commits it", func() bool { return library.CommitIndex() == w.index })
+	return w
+}
+
+// awaitClaim waits until the leader has told a follower how much it has committed.
+func (w *heldWrite) awaitClaim(t *testing.T, follower *testNode) {
+	t.Helper()
+	eventually(t, "the leader's claim", func() bool { return follower.claims.Known()["n1"].Commit >= w.index-1 })
+}
+
+const (
+	oldValue = "$3\r\nold\r\n"
+	newValue = "$3\r\nnew\r\n"
+)
+
+func TestHeldWriteIsStoredButNotSeen(t *testing.T) {
+	nodes := heldTrio(t)
+	leader := nodes[0]
+	w := holdWrite(t, leader)
+	for _, tn := range nodes[1:] {
+		eventually(t, "each follower stores the entry", func() bool { return tn.raft.Load().LastIndex() == w.index })
+	}
+	// A new process knows of no commit, so what it learns was sent after the library's.
+	nodes[2].stop(t)
+	nodes[2].run(t, "n3")
+	eventually(t, "n3 hears what is committed", func() bool { return nodes[2].raft.Load().CommitIndex() >= w.index-1 })
+	w.awaitClaim(t, nodes[1])
+
+	for _, tn := range nodes {
+		if got := tn.read(t, "GET k"); got != oldValue {
+			t.Errorf("%s: GET k = %q while the leader writes, want %q", tn.cfg.NodeID, got, oldValue)
+		}
+	}
+	atOnce, answers := leader.atOnce("n2", 0)
+	if !answers {
+		t.Error("the leader gives no read index at once")
+	}
+	for what, got := range map[string]uint64{
+		"the read index at once":    atOnce,
+		"the read index of a round": leader.reader.committed(background(t)),
+		"the leader's progress":     leader.peers.progress().Commit,
+		"the leader's status":       leader.Status(background(t)).CommitIndex,
+		"the leader's claim":        nodes[1].claims.Known()["n1"].Commit,
+		"what the leader applied":   leader.applied.index.Load(),
+		"n2's commit index":         nodes[1].raft.Load().CommitIndex(),
+		"n3's commit index":         nodes[2].raft.Load().CommitIndex(),
+	} {
+		if got >= w.index {
+			t.Errorf("%s is %d, but entry %d is not durable on the leader", what, got, w.index)
+		}
+	}
+	if len(w.answered) > 0 {
+		t.Error("the client was answered while the leader writes")
+	}
+
+	w.release()
+	must(t, <-w.answered)
+	for _, tn := range nodes {
+		if got := tn.read(t, "GET k"); got != newValue {
+			t.Errorf("%s: GET k = %q after the write, want %q", tn.cfg.NodeID, got, newValue)
+		}
+	}
+}
+
+// The leader loses an entry that only n2 has stored. Whichever node comes back with it, the two elect
+// a leader: the old one is not taken for an older copy of itself. The third node agrees with them.
+func TestHeldWriteIsLostInACrash(t *testing.T) {
+	for _, tt := range []struct {
+		name        string
+		first, last int
+		want        string
+	}{
+		{"with the follower that has it", 1, 2, newValue},
+		{"with the follower that lacks it", 2, 1, oldValue},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			nodes := heldTrio(t)
+			leader := nodes[0]
+			nodes[2].stop(t)
+			w := holdWrite(t, leader)
+			w.awaitClaim(t, nodes[1])
+			nodes[1].stop(t)
+			if len(w.answered) > 0 {
+				t.Error("the client was answered while the leader writes")
+			}
+			w.release() // nobody is left to hear of it
+			<-w.answered
+			library := leader.raft.Load()
+			must(t, library.stop())
+			must(t, library.logs.DeleteRange(w.index, library.LastIndex()))
+			leader.stop(t)
+
+			for _, up := range [][]*testNode{{leader, nodes[tt.first]}, {nodes[tt.last]}} {
+				for _, tn := range up {
+					tn.network = LAN
+					tn.run(t, tn.cfg.NodeID)
+				}
+				leaderOf(t, nodes)
+				for _, tn := range up {
+					if got := tn.read(t, "GET k"); got != tt.want {
+						t.Errorf("%s: GET k = %q, want %q", tn.cfg.NodeID, got, tt.want)
+					}
+				}
+			}
+		})
+	}
+}

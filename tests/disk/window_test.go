@@ -1,0 +1,145 @@
+package disk
+
+import (
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// The power fails at the worst moment: the leader's write is under way, one follower has the entry,
+// and the other one is down. Then those two that lack the entry come back first.
+func TestPowerLossWhileTheLeaderWrites(t *testing.T) {
+	needLoop(t)
+	w := newWindow(t, proc.Build(t))
+	for range proc.EnvInt(t, powerEnv, 1) {
+		for _, what := range w.losePower() {
+			t.Error(what)
+		}
+	}
+}
+
+// The test must find a planted bug: a leader that applies an entry before its own disk has it.
+func TestPowerLossFindsEarlyApply(t *testing.T) {
+	needLoop(t)
+	w := newWindow(t, proc.BuildFaults(t), "RAFTKV_FAULT=apply-before-disk")
+	for range 5 {
+		if gone := w.losePower(); len(gone) > 0 {
+			t.Log(gone[0])
+			return
+		}
+	}
+	t.Error("a write that was applied early survived five times: nothing would be found")
+}
+
+// window is a cluster whose first node has a disk that can be stopped. Its image lies on another
+// file system. While that one is frozen, the kernel takes the node's writes and ends none of them.
+type window struct {
+	t           *testing.T
+	cluster     *proc.Cluster
+	disk, below *disk
+	keys        []string // acknowledged
+}
+
+func newWindow(t *testing.T, binary string, env ...string) *window {
+	t.Helper()
+	w := &window{t: t, below: newDisk(t)}
+	w.disk = newDiskIn(t, w.below.mount)
+	var nodes []*proc.Node
+	for i := range 3 {
+		n := proc.NewNode(t, fmt.Sprint("node", i+1), "--log-store", "segments") // bbolt's writes never return early
+		n.Binary, n.Env = binary, env
+		nodes = append(nodes, n)
+	}
+	nodes[0].Dir = w.disk.mount + "/data"
+	w.cluster = proc.StartClusterOf(t, nodes...)
+	return w
+}
+
+// losePower cuts the power once, and returns what the nodes lack afterwards. The followers are only
+// killed: that leaves them as much as they can have.
+func (w *window) losePower() (gone []string) {
+	t, nodes := w.t, w.cluster.Nodes
+	leader, ahead, away := nodes[0], nodes[1], nodes[2]
+	w.lead(leader)
+	away.Kill()
+	key := w.cutInWindow(leader, ahead)
+	w.disk.swap(t)
+
+	leader.Start()
+	away.Start()
+	leader.WaitReady(proc.Patience)
+	if len(leader.Lost([]string{key})) == 0 {
+		t.Errorf("%s survived: the leader's write was not under way", key)
+	}
+	ahead.Start()
+	for _, n := range nodes {
+		if missing := n.WaitReady(proc.Patience).Lost(w.keys); len(missing) > 0 {
+			gone = append(gone, fmt.Sprintf("%s lacks acknowledged writes: %s", n.ID, strings.Join(missing, ", ")))
+		}
+	}
+	return gone
+}
+
+// lead makes a node the leader, and has it acknowledge a write.
+func (w *window) lead(n *proc.Node) {
+	key := fmt.Sprint("before-", len(w.keys))
+	proc.Eventually(w.t, proc.Patience, n.ID+" takes a write", func() error {
+		if other := w.cluster.Leader(); other != n {
+			_, _ = other.Do("RAFT.TRANSFER", n.ID) // if it fails, so does the write
+		}
+		_, err := n.Do("SET", key, key)
+		return err
+	})
+	w.keys = append(w.keys, key)
+}
+
+// cutInWindow stops the leader's disk and sends a write. When the follower has stored it, both nodes
+// end, and what is on the leader's disk is copied. It returns the key of the write.
+func (w *window) cutInWindow(leader, follower *proc.Node) (key string) {
+	t := w.t
+	key = fmt.Sprint("window-", len(w.keys))
+	before, err := leader.Status()
+	proc.Must(t, err)
+	client := redis.NewClient(&redis.Options{Addr: leader.RESP, ReadTimeout: -1, MaxRetries: -1})
+	defer client.Close()
+	proc.Must(t, client.Ping(ctx).Err())
+	w.disk.scribble(t)
+
+	answer := make(chan error, 1)
+	w.frozen(func() {
+		go func() { answer <- client.Set(ctx, key, key, 0).Err() }()
+		proc.Eventually(t, proc.Patience, "the follower stores what the leader's disk has not", func() error {
+			s, err := follower.Status()
+			if err == nil && s.LastLogIndex <= before.LastLogIndex {
+				err = fmt.Errorf("its log ends at %d", s.LastLogIndex)
+			}
+			return err
+		})
+		select { // a leader that answers too early gets the time to do so
+		case err := <-answer:
+			answer <- err
+		case <-time.After(200 * time.Millisecond):
+		}
+		leader.Signal(syscall.SIGKILL) // it ends only when its write does
+		follower.Kill()
+		w.disk.copyImage(t)
+	})
+	leader.Kill()
+	if <-answer == nil {
+		w.keys = append(w.keys, key)
+	}
+	return key
+}
+
+// frozen runs fn while nothing reaches the disk.
+func (w *window) frozen(fn func()) {
+	run(w.t, "fsfreeze", "--freeze", w.below.mount)
+	defer run(w.t, "fsfreeze", "--unfreeze", w.below.mount)
+	fn()
+}
