@@ -27,6 +27,10 @@ ONLY ?=
 QUICK ?=
 WITHOUT ?=
 DATA ?=
+# Also for make bench: the times that its part disks adds to each fsync, such as 0,200us,1ms,2ms, and
+# how long one load runs, such as 2s.
+DELAY ?=
+LONG ?= 0
 # For make release: three numbers, such as 1.2.3 (empty: 0.0. and the time of the commit).
 VERSION ?=
 RELEASE := .build/release
@@ -40,7 +44,7 @@ LDFLAGS := -X github.com/raftkv/raftkv/server/config.commit=$(COMMIT)
 SOURCES = $(shell find . -name '*.go' -not -path './.*' -not -path './data/*')
 
 .DEFAULT_GOAL := help
-.PHONY: help build release test-release packaging-tools run test race lint verify fuzz kill model powerloss limits security chaos stale scan clients bench moving compat cover docs clean redis valkey servers strace programs peers left-out
+.PHONY: help build release test-release packaging-tools run test race lint verify fuzz kill model powerloss limits security chaos stale scan clients bench moving compat cover docs clean redis valkey servers strace perf programs peers left-out
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -56,12 +60,12 @@ release: ## build programs, Debian packages, images and the chart for amd64 and 
 run: build ## run three nodes on this machine until Ctrl-C; PORT=, HTTP_PORT= and RAFT_PORT= set the ports
 	@./raftkv run-local --port $(PORT) --http-port $(HTTP_PORT) --raft-port $(RAFT_PORT)
 
-test: redis valkey servers strace programs packaging-tools ## run all tests; as root, first install what the tests need, with apt-get and npm
+test: redis valkey servers strace perf programs packaging-tools ## run all tests; as root, first install what the tests need, with apt-get and npm
 	@echo "Running all tests. The first time, building them takes a minute or two."
 	$(SUITE) -timeout 20m ./...
 	@$(MAKE) --no-print-directory left-out
 
-race: redis valkey servers strace programs packaging-tools ## run all tests under the race detector
+race: redis valkey servers strace perf programs packaging-tools ## run all tests under the race detector
 	$(SUITE) -race -timeout 40m ./...
 	@$(MAKE) --no-print-directory left-out
 
@@ -126,10 +130,12 @@ powerloss: ROUNDS = 20
 powerloss: ## cut the power of one and of three nodes ROUNDS (20) times under load, and count lost writes; needs root
 	RAFTKV_POWERLOSS_ROUNDS=$(ROUNDS) $(GO) test -count=1 -timeout 2h -v -run '^TestPowerLoss(WhileTheLeaderWrites)?$$' ./tests/disk
 
-bench: ROUNDS = 3
-bench: build peers ## compare the speed with Redis, etcd and a bare redcon, in ROUNDS (3); ONLY=kill,memory QUICK=1 WITHOUT=etcd DATA=DIR
-	PATH="$(CURDIR)/$(ETCD)/usr/bin:$$PATH" $(GO) run ./tests/bench/run -raftkv ./raftkv -rounds $(ROUNDS) \
-		-only "$(ONLY)" -without "$(WITHOUT)" -data "$(DATA)" $(if $(QUICK),-quick)
+SLOW := .build/raftkv-slowdisk
+bench: ROUNDS = 0
+bench: build peers ## compare the speed with Redis, Valkey and etcd; ONLY=disks,memory DELAY=0,1ms ROUNDS=7 LONG=1s QUICK=1 WITHOUT=etcd DATA=DIR
+	$(if $(DELAY),$(GO) build -tags slowdisk -ldflags "$(LDFLAGS)" -o $(SLOW) ./cmd/raftkv)
+	PATH="$(CURDIR)/$(ETCD)/usr/bin:$$PATH:$(CURDIR)/$(VALKEY)/usr/bin" $(GO) run ./tests/bench/run -raftkv ./raftkv -rounds $(ROUNDS) -long $(LONG) \
+		-only "$(ONLY)" -without "$(WITHOUT)" -data "$(DATA)" $(if $(QUICK),-quick) $(if $(DELAY),-delay "$(DELAY)" -slow $(SLOW))
 
 moving: ROUNDS = 3
 moving: redis ## time backup, restore and import of KEYS (1000000) values of SIZE (100) bytes on NODES (3), beside Redis, in ROUNDS (3); DATA=DIR
@@ -205,6 +211,14 @@ strace:
 			|| echo "strace could not be installed"; \
 	fi
 
+# The bench counts system calls with perf.
+perf:
+	@if ! command -v perf >/dev/null && [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
+		echo "installing linux-perf for the bench"; \
+		{ apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends linux-perf; } >/dev/null \
+			|| echo "linux-perf could not be installed"; \
+	fi
+
 # Programs that people run on Redis, for tests/programs, and client libraries, for tests/clients: from
 # Debian, and for Node.js from npm.
 PROGRAMS := php-cli php-illuminate-bus php-illuminate-cache php-illuminate-config php-illuminate-events \
@@ -239,7 +253,7 @@ programs:
 # The bench also compares with etcd. Debian's etcd-server would start a service when installed, so
 # it is only unpacked.
 ETCD := .build/etcd
-peers: redis strace
+peers: redis valkey strace perf
 	@if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
 		if ! command -v etcd >/dev/null && ! [ -x $(ETCD)/usr/bin/etcd ]; then \
 			echo "unpacking etcd-server for the bench"; \

@@ -25,13 +25,17 @@ import (
 type Options struct {
 	Out    io.Writer // progress, a line each
 	RaftKV string    // the binary under test
+	Slow   string    // the same, built with the tag slowdisk; only needed for Delays above 0
 	Self   string    // a program that serves package echo where peers.EchoEnv is set
 	Work   string    // an empty directory for data, on a real disk
 	Only   []string  // names of parts; all if empty
 	// Without names systems to leave out.
 	Without []string
-	Rounds  int
-	Scale   Scale
+	// Delays are the times that the part "disks" adds to each wait for the disk, one after the
+	// other. Without any, it measures the disk as it is.
+	Delays []time.Duration
+	Rounds int // 0 for each part's usual number
+	Scale  Scale
 }
 
 // stand says which servers a part needs.
@@ -61,6 +65,8 @@ var parts = []part{
 	{"waiting", "clients that wait for elements, messages and changes", field, (*runner).waiting},
 	{"large", "SET of 4 KB and 1 MB", field, throughput("large")},
 	{"costs", "CPU, bytes written and disk waits per write", field, (*runner).costs},
+	{"disks", "the main loads beside all peers, and what a request costs, for each delay of the disk", alone, (*runner).disks},
+	{"idle", "what servers use at rest", alone, (*runner).rest},
 	{"memory", "resident memory per key", laden, (*runner).memory},
 	{"cold", "time to the first write after a restart of all", laden, (*runner).cold},
 	{"snapshot", "latency of writes while a snapshot is written", laden, (*runner).snapshot},
@@ -85,14 +91,23 @@ type runner struct {
 	Options
 	res     *Results
 	started time.Time
-	dirs    int // how many directories dir has made
+	ticks   ticks // at the start
+	turns   int   // rounds of the part "disks"
+	dirs    int   // how many directories dir has made
 
 	field  []peers.Server // nil while it is not up
 	laden  *ladenServers
 	rates  map[string]float64  // last throughput, by shape and system
 	filled map[string]*filling // what the types last stored, by system
+	noPerf bool                // system calls cannot be counted here
 	certs  *peers.Certs        // nil before the part that needs them
 }
+
+// The rounds of a run that asks for no number.
+const (
+	usualRounds = 3
+	usualTurns  = 7 // of the part "disks"
+)
 
 // Run measures. If a part fails, the results say so and the other parts go on. Run returns an
 // error only if the run is impossible.
@@ -102,6 +117,9 @@ func Run(ctx context.Context, opts Options) (*Results, error) {
 		return nil, err
 	}
 	r := &runner{Options: opts, res: &Results{}, started: time.Now(), rates: map[string]float64{}}
+	if r.turns = r.Rounds; r.Rounds == 0 {
+		r.Rounds, r.turns = usualRounds, usualTurns
+	}
 	if err := r.look(); err != nil {
 		return nil, err
 	}
@@ -142,11 +160,24 @@ func (r *runner) one(ctx context.Context, p part) (err error) {
 	return p.run(r, ctx)
 }
 
-// check refuses unknown systems, and a run without RaftKV.
+// check refuses unknown systems, a run without RaftKV, and delays that would not be added.
 func (o *Options) check() error {
+	others := append(slices.Clone(systems[1:]), peers.RedisWait, peers.Valkey)
 	for _, name := range o.Without {
-		if name == peers.RaftKV || !slices.Contains(systems, name) {
-			return fmt.Errorf("%q cannot be left out, only some of %s", name, strings.Join(systems[1:], ","))
+		if !slices.Contains(others, name) {
+			return fmt.Errorf("%q cannot be left out, only some of %s", name, strings.Join(others, ","))
+		}
+	}
+	for i, delay := range o.Delays {
+		switch {
+		case delay < 0 || delay > maxDelay:
+			return fmt.Errorf("a delay must be from 0 to %s, not %s", maxDelay, delay)
+		case slices.Contains(o.Delays[:i], delay):
+			return fmt.Errorf("the delay %s is there twice", delay)
+		case delay > 0 && len(o.Only) > 0 && !slices.Contains(o.Only, "disks"):
+			return errors.New("only the part disks adds delays, and it is not among those to run")
+		case delay > 0 && o.Slow == "":
+			return errors.New("a delay needs a RaftKV that was built with the tag slowdisk")
 		}
 	}
 	return nil
@@ -199,7 +230,11 @@ func (r *runner) start(ctx context.Context, name string, trace bool) (peers.Serv
 }
 
 // with is what a system is started with besides its defaults.
-type with struct{ trace, tls bool }
+type with struct {
+	trace, tls bool
+	delay      time.Duration
+	nodes      int
+}
 
 func (r *runner) startWith(ctx context.Context, name string, more with) (peers.Server, error) {
 	if slices.Contains(r.Without, name) {
@@ -210,13 +245,15 @@ func (r *runner) startWith(ctx context.Context, name string, more with) (peers.S
 	if err != nil {
 		return nil, err
 	}
-	opts := peers.Options{Dir: dir, Trace: more.trace}
+	opts := peers.Options{Dir: dir, Trace: more.trace, Delay: more.delay, Nodes: more.nodes}
 	if more.tls {
 		opts.Certs = r.certs
 	}
 	switch name {
 	case peers.RaftKV:
-		opts.Binary = r.RaftKV
+		if opts.Binary = r.RaftKV; more.delay > 0 {
+			opts.Binary = r.Slow
+		}
 		return some(peers.StartRaftKV(ctx, opts))
 	case peers.Echo:
 		opts.Binary = r.Self
@@ -228,15 +265,15 @@ func (r *runner) startWith(ctx context.Context, name string, more with) (peers.S
 		}
 		return some(peers.StartEtcd(ctx, opts))
 	}
-	if _, err := peers.Find("redis-server"); err != nil {
-		r.leaveOut("redis: %v", err)
+	program := "redis-server"
+	if name == peers.Valkey {
+		program = "valkey-server"
+	}
+	if _, err := peers.Find(program); err != nil {
+		r.leaveOut("%s: %v", name, err)
 		return nil, nil
 	}
-	fsync := "always"
-	if name == peers.RedisEverysec {
-		fsync = "everysec"
-	}
-	return some(peers.StartRedis(ctx, fsync, opts))
+	return some(peers.StartRedis(ctx, name, opts))
 }
 
 // some returns a server as an interface, which is nil if there is an error.
@@ -266,7 +303,8 @@ func (r *runner) closeStands() {
 // quiet waits until the servers are nearly idle, so that work left from the last load does not
 // disturb the next measurement. After quietLimit it gives up and says so.
 func (r *runner) quiet(ctx context.Context, servers ...peers.Server) error {
-	const look, enough = 500 * time.Millisecond, 0.1
+	const enough = 0.1
+	look := min(r.Scale.Long, 500*time.Millisecond)
 	var pids []int
 	for _, s := range servers {
 		pids = append(pids, s.PIDs()...)
@@ -288,13 +326,8 @@ const quietLimit = 20 * time.Second
 // share is how much of one core processes use over a time.
 func share(ctx context.Context, pids []int, over time.Duration) (float64, error) {
 	before, err := peers.UsageOf(pids)
-	if err != nil {
+	if err = errors.Join(err, pause(ctx, over)); err != nil {
 		return 0, err
-	}
-	select {
-	case <-time.After(over):
-	case <-ctx.Done():
-		return 0, ctx.Err()
 	}
 	after, err := peers.UsageOf(pids)
 	return after.Since(before).CPU.Seconds() / over.Seconds(), err

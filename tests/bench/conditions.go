@@ -20,7 +20,7 @@ import (
 // look notes the conditions before the run. It returns an error if they make the run impossible.
 func (r *runner) look() (err error) {
 	c := &r.res.Conditions
-	c.Started, c.Rounds, c.Quick = r.started, r.Rounds, r.Scale != FullScale
+	c.Started, c.Rounds, c.Quick = r.started, r.Rounds, r.Scale.Keys != FullScale.Keys
 	c.Go, c.Cores = runtime.Version(), runtime.NumCPU()
 	if c.Filesystem, err = Filesystem(r.Work); err != nil {
 		return err
@@ -34,6 +34,13 @@ func (r *runner) look() (err error) {
 	if c.Fdatasync[0], err = fdatasync(r.Work); err != nil {
 		return err
 	}
+	if c.WakeUp, err = wakeUps(); err != nil {
+		return err
+	}
+	if r.ticks, err = cpuTimes(); err != nil {
+		return err
+	}
+	c.Hypervisor = hypervisor()
 	c.Commit = output("git", "describe", "--always", "--dirty", "--abbrev=12")
 	c.Kernel = output("uname", "-sr")
 	c.CPU, c.MemoryGB = processor(), memoryGB()
@@ -49,6 +56,11 @@ func (r *runner) look() (err error) {
 func (r *runner) lookAgain() (err error) {
 	c := &r.res.Conditions
 	c.Took = time.Since(r.started).Seconds()
+	now, err := cpuTimes()
+	if err != nil {
+		return err
+	}
+	c.Steal = float64(now.stolen-r.ticks.stolen) / float64(max(1, now.all-r.ticks.all))
 	c.Fdatasync[1], err = fdatasync(r.Work)
 	return err
 }
@@ -132,45 +144,51 @@ func loadAverage() (load float64, err error) {
 
 // busyShare is the share of all cores that is in use over a time.
 func busyShare(over time.Duration) (float64, error) {
-	busy, all, err := cpuTimes()
+	before, err := cpuTimes()
 	if err != nil {
 		return 0, err
 	}
 	time.Sleep(over) // the measurement itself, nothing is waited for
-	busyAfter, allAfter, err := cpuTimes()
-	if err != nil || allAfter == all {
+	after, err := cpuTimes()
+	if err != nil || after.all == before.all {
 		return 0, err
 	}
-	return float64(busyAfter-busy) / float64(allAfter-all), nil
+	return float64(after.busy-before.busy) / float64(after.all-before.all), nil
 }
 
-func cpuTimes() (busy, all uint64, err error) {
+// ticks are the times of all cores since the machine started. busy includes stolen.
+type ticks struct{ busy, stolen, all uint64 }
+
+func cpuTimes() (ticks, error) {
 	text, err := os.ReadFile("/proc/stat")
 	if err != nil {
-		return 0, 0, err
+		return ticks{}, err
 	}
 	return parseCPU(string(text))
 }
 
 // parseCPU adds up the first line of /proc/stat. Guests' time is in the users' too.
-func parseCPU(text string) (busy, all uint64, err error) {
+func parseCPU(text string) (t ticks, err error) {
 	const idle, iowait, steal = 3, 4, 7
 	line, _, _ := strings.Cut(text, "\n")
 	fields := strings.Fields(line)
 	if len(fields) < 5 || fields[0] != "cpu" {
-		return 0, 0, errors.New("/proc/stat does not begin with cpu")
+		return t, errors.New("/proc/stat does not begin with cpu")
 	}
 	for i, field := range fields[1:min(len(fields), steal+2)] {
-		ticks, err := strconv.ParseUint(field, 10, 64)
+		count, err := strconv.ParseUint(field, 10, 64)
 		if err != nil {
-			return 0, 0, fmt.Errorf("/proc/stat: %w", err)
+			return t, fmt.Errorf("/proc/stat: %w", err)
 		}
-		all += ticks
+		t.all += count
 		if i != idle && i != iowait {
-			busy += ticks
+			t.busy += count
+		}
+		if i == steal {
+			t.stolen = count
 		}
 	}
-	return busy, all, nil
+	return t, nil
 }
 
 // output is what a program prints, or "unknown" if it fails.
@@ -218,8 +236,10 @@ func versions() map[string]string {
 			found[program] = v
 		}
 	}
-	if path, err := peers.Find("redis-server"); err == nil {
-		found["redis-server"] = output(path, "--version")
+	for _, program := range []string{"redis-server", "valkey-server"} {
+		if path, err := peers.Find(program); err == nil {
+			found[program] = output(path, "--version")
+		}
 	}
 	return found
 }

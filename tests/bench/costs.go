@@ -152,7 +152,7 @@ func (r *runner) fillPair(ctx context.Context, l *ladenServers, keys int) error 
 		r.say("  %s: %d keys stored in %.1f s", s.Name(), keys, time.Since(start).Seconds())
 	}
 	if l.redis != nil {
-		if err := l.redis.Rewritten(ctx); err != nil {
+		if err := l.redis.Settled(ctx); err != nil {
 			return err
 		}
 	}

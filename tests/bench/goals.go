@@ -4,6 +4,9 @@ package bench
 
 import (
 	"fmt"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/raftkv/raftkv/tests/bench/peers"
 )
@@ -30,23 +33,130 @@ type Verdict struct {
 }
 
 // peerNames are the names of the systems in goals.
-var peerNames = map[string]string{peers.RedisAlways: "Redis always", peers.Etcd: "etcd", peers.Echo: "redcon echo"}
+var peerNames = map[string]string{peers.RedisAlways: "Redis always", peers.RedisWait: "Redis with WAIT 2", peers.Etcd: "etcd", peers.Echo: "redcon echo"}
+
+// slowDisk is the delay for which there are goals.
+const slowDisk = time.Millisecond
+
+// mainLoads are the shapes of the part "disks", with the ratios to one Redis that they should reach
+// on the disk as it is, and with slowDisk added. Large values come last, because they replace
+// small ones.
+var mainLoads = []struct {
+	shape        string
+	asIs, slowed float64
+}{
+	{loneSET, 0.5, 0.8},
+	{manySETs, 0.8, 0.9},
+	{"SET c=50 P=16", 1.1, 1},
+	{"GET c=50 P=1", 0.8, 0.8},
+	{"GET c=50 P=16", 1, 1},
+	{"MIX c=50 P=1", 0.75, 0.9},
+	{"SET 4 KB c=50 P=1", 0.75, 0.9},
+	{"SET 1 MB c=4 P=1", 0.6, 0.8},
+}
+
+// The shapes whose costs have goals.
+const (
+	loneSET  = "SET c=1 P=1"
+	manySETs = "SET c=50 P=1"
+)
+
+// Limit is the ratio to a peer that a shape should reach on this disk. ok is false if it has no goal.
+func (d *Disk) Limit(shape, peer string) (limit float64, ok bool) {
+	for _, l := range mainLoads {
+		switch {
+		case l.shape != shape || d.Delay != 0 && d.Delay != slowDisk:
+		case peer == peers.RedisWait:
+			return 1.5, strings.HasPrefix(shape, "SET")
+		case d.Delay == 0:
+			return l.asIs, peer == peers.RedisAlways
+		default:
+			return l.slowed, peer == peers.RedisAlways
+		}
+	}
+	return 0, false
+}
+
+func diskGoals() (goals []Goal) {
+	for _, d := range []Disk{{}, {Delay: slowDisk}} {
+		for _, peer := range []string{peers.RedisAlways, peers.RedisWait} {
+			for _, l := range mainLoads {
+				limit, ok := d.Limit(l.shape, peer)
+				if !ok {
+					continue
+				}
+				g := Goal{What: l.shape + ", ratio to " + peerNames[peer] + ", " + d.Words(), Limit: limit, AtLeast: true}
+				if strings.HasSuffix(l.shape, "P=16") {
+					g.Note = "with a core for each node"
+				}
+				g.measure = func(res *Results) (float64, bool) {
+					return res.onDisk(d.Delay, l.shape, peers.RaftKV).Ratio(res.onDisk(d.Delay, l.shape, peer))
+				}
+				goals = append(goals, g)
+			}
+		}
+	}
+	return goals
+}
+
+// costGoals are for the disk as it is. Of the followers, the dearer one counts.
+func costGoals() []Goal {
+	goal := func(shape, role string, limit float64, unit string) Goal {
+		what, of := "CPU time", func(c Cost) float64 { return c.CPU }
+		if unit == "switches" {
+			what, of = "context switches", func(c Cost) float64 { return c.Switches }
+		}
+		return Goal{What: shape + ", " + what + " per request, " + role, Limit: limit, Unit: unit, measure: func(res *Results) (float64, bool) {
+			return atRole(each(res.onDisk(0, shape, peers.RaftKV).Costs(), of), role)
+		}}
+	}
+	return []Goal{
+		goal(loneSET, leads, 6, "switches"), goal(loneSET, follows, 4, "switches"),
+		goal(manySETs, leads, 20, "µs"), goal(manySETs, follows, 5, "µs"),
+	}
+}
+
+func restGoals() (goals []Goal) {
+	for _, role := range []string{leads, follows} {
+		at := func(of func(Rest) float64) func(*Results) (float64, bool) {
+			return func(res *Results) (float64, bool) {
+				ours := slices.DeleteFunc(slices.Clone(res.Rest), func(r Rest) bool { return r.System != peers.RaftKV })
+				return atRole(each(ours, of), role)
+			}
+		}
+		goals = append(goals,
+			Goal{What: "at rest, context switches, " + role, Limit: 200, Unit: "a second", measure: at(func(r Rest) float64 { return r.Switches })},
+			Goal{What: "at rest, share of a core, " + role, Limit: 0.5, Unit: "%", measure: at(func(r Rest) float64 { return 100 * r.Busy })})
+	}
+	return goals
+}
+
+// The roles in goals.
+const (
+	leads   = "leader"
+	follows = "follower"
+)
+
+// atRole is the leader's value, which is the first, or the largest of the followers'.
+func atRole(values []float64, role string) (float64, bool) {
+	switch {
+	case len(values) < 2:
+		return 0, false
+	case role == leads:
+		return values[0], true
+	}
+	return slices.Max(values[1:]), true
+}
 
 // Goals are the goals of the project.
 func Goals() []Goal {
 	setAgainst := func(name, peer string, limit float64) Goal { return shapeGoal("SET "+name, peer, limit) }
 	getAgainst := func(name, peer string, limit float64) Goal { return shapeGoal("GET "+name, peer, limit) }
-	overlap := setAgainst("c=1 P=1", peers.RedisAlways, 0.35)
-	overlap.Note = "0.5 once followers' disk waits overlap the leader's"
 	goals := []Goal{
-		overlap,
-		setAgainst("c=50 P=1", peers.RedisAlways, 0.6),
 		setAgainst("c=200 P=1", peers.Echo, 0.75),
-		setAgainst("c=50 P=16", peers.RedisAlways, 0.8),
 		setAgainst("c=50 P=128", peers.RedisAlways, 1),
 		getAgainst("c=50 P=1", peers.Echo, 0.85),
 		getAgainst("c=200 P=1", peers.Echo, 0.85),
-		getAgainst("c=50 P=16", peers.RedisAlways, 0.8),
 		getAgainst("c=50 P=128", peers.RedisAlways, 0.8),
 		setAgainst("c=50 P=1", peers.Etcd, 5),
 		setAgainst("c=200 P=1", peers.Etcd, 5),
@@ -74,6 +184,7 @@ func Goals() []Goal {
 		besideGoal(notified),
 		oneKeyGoal(),
 	}
+	goals = slices.Concat(diskGoals(), costGoals(), restGoals(), goals)
 	for _, shape := range FullScale.scriptedShapes() {
 		if shape.typed.script != "" && shape.Command != oneScript {
 			goals = append(goals, scriptGoal(shape))
@@ -112,6 +223,10 @@ func (g *Goal) Show(value float64) string {
 		return fmt.Sprintf("%.2f", value)
 	case "errors":
 		return fmt.Sprintf("%.0f", value)
+	case "switches", "µs":
+		return fmt.Sprintf("%.1f %s", value, g.Unit)
+	case "%":
+		return fmt.Sprintf("%.2f %%", value)
 	}
 	return fmt.Sprintf("%.0f %s", value, g.Unit)
 }

@@ -68,7 +68,7 @@ func (r *runner) coldStarts(ctx context.Context, state string) error {
 			return err
 		}
 		redis.Seconds = append(redis.Seconds, took)
-		if err := r.laden.redis.Rewritten(ctx); err != nil {
+		if err := r.laden.redis.Settled(ctx); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,8 @@ import (
 type Results struct {
 	Conditions Conditions     `json:"conditions"`
 	Shapes     []ShapeResult  `json:"shapes,omitempty"`
+	Disks      []Disk         `json:"disks,omitempty"`
+	Rest       []Rest         `json:"rest,omitempty"`
 	Costs      []ShapeResult  `json:"costs,omitempty"`
 	Syncs      []Syncs        `json:"syncs,omitempty"`
 	Memory     []MemoryUse    `json:"memory,omitempty"`
@@ -37,6 +39,8 @@ type Round struct {
 	CPU float64 `json:"cpu_s_per_100k"`
 	// Written is how many bytes all of the server's processes wrote to disks per request.
 	Written float64 `json:"bytes_written_per_request"`
+	// Costs are those of each process, the leader first. Only the part "disks" has them.
+	Costs []Cost `json:"costs,omitempty"`
 }
 
 // ShapeResult is the result of one system in one shape.
@@ -44,6 +48,8 @@ type ShapeResult struct {
 	Shape  Shape   `json:"shape"`
 	System string  `json:"system"`
 	Rounds []Round `json:"rounds,omitempty"`
+	// Calls are the system calls per request of each process, the leader first, if they were counted.
+	Calls []float64 `json:"calls_per_request,omitempty"`
 }
 
 // PerSecond is the median throughput, or 0 if there is none.
@@ -68,14 +74,26 @@ func (r *ShapeResult) Ratio(other *ShapeResult) (ratio float64, ok bool) {
 	return ratioOf(r.Rounds, other.Rounds)
 }
 
+// Ratios are those of which Ratio is the median.
+func (r *ShapeResult) Ratios(other *ShapeResult) []float64 {
+	if r == nil || other == nil {
+		return nil
+	}
+	return ratiosOf(r.Rounds, other.Rounds)
+}
+
 func ratioOf(rounds, others []Round) (ratio float64, ok bool) {
-	var ratios []float64
+	ratios := ratiosOf(rounds, others)
+	return Median(ratios), len(ratios) > 0
+}
+
+func ratiosOf(rounds, others []Round) (ratios []float64) {
 	for i := range min(len(rounds), len(others)) {
 		if others[i].PerSecond > 0 {
 			ratios = append(ratios, rounds[i].PerSecond/others[i].PerSecond)
 		}
 	}
-	return Median(ratios), len(ratios) > 0
+	return ratios
 }
 
 // Find returns a system's result for the shape with this name, or nil.
@@ -191,8 +209,14 @@ type Conditions struct {
 	Filesystem string    `json:"filesystem"`
 	// Fdatasync is the median time of an append of 64 B with fdatasync, in
 	// microseconds, before and after the run.
-	Fdatasync [2]float64 `json:"fdatasync_us"`
-	Load      float64    `json:"load_average"`
+	Fdatasync  [2]float64 `json:"fdatasync_us"`
+	Load       float64    `json:"load_average"`
+	Hypervisor string     `json:"hypervisor"` // "none" on a real machine
+	// Steal is the share of the cores' time during the run that the hypervisor gave to others.
+	Steal float64 `json:"steal"`
+	// WakeUp is the median time to wake a thread on another core, in microseconds: one that has just
+	// gone to sleep, and one that has slept for a millisecond.
+	WakeUp [2]float64 `json:"wake_up_us"`
 	// Busy is the share of all cores that other processes used just before the run.
 	Busy     float64           `json:"busy"`
 	Versions map[string]string `json:"versions"`
@@ -214,6 +238,9 @@ func (c *Conditions) Warnings() (warnings []string) {
 	}
 	if c.Busy > 0.1 {
 		warnings = append(warnings, "other processes were busy when the run began")
+	}
+	if c.Steal > 0.05 {
+		warnings = append(warnings, "the hypervisor gave the cores to others for much of the time")
 	}
 	if before, after := c.Fdatasync[0], c.Fdatasync[1]; before > 0 && after > 0 && max(before, after) > 1.5*min(before, after) {
 		warnings = append(warnings, "the disk's speed changed much during the run")

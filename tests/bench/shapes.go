@@ -64,6 +64,7 @@ const mixReads = 0.9
 // Scale says how large everything is.
 type Scale struct {
 	Long      time.Duration // of one measurement
+	Turn      time.Duration // of one in the part "disks", which has many more
 	Keys      int           // keyspace of the throughput shapes
 	Million   int           // keys for memory, snapshots and cold starts
 	Many      int           // keys for the growth of costs, compared with Keys
@@ -87,13 +88,13 @@ func (s *Scale) long(shape Shape) time.Duration {
 
 // FullScale has the sizes for which the goals are meant.
 var FullScale = Scale{
-	Long: 1500 * time.Millisecond, Keys: 100_000, Million: 1_000_000, Many: 5_000_000, Kills: 20, PeerKills: 5,
+	Long: 1500 * time.Millisecond, Turn: time.Second, Keys: 100_000, Million: 1_000_000, Many: 5_000_000, Kills: 20, PeerKills: 5,
 	Window: 4 * time.Second, Rate: 4000, Around: 3 * time.Second, Waiting: 10_000, Idle: time.Minute,
 }
 
 // QuickScale is for development.
 var QuickScale = Scale{
-	Long: 300 * time.Millisecond, Keys: 10_000, Million: 50_000, Many: 200_000, Kills: 3, PeerKills: 2,
+	Long: 300 * time.Millisecond, Turn: 300 * time.Millisecond, Keys: 10_000, Million: 50_000, Many: 200_000, Kills: 3, PeerKills: 2,
 	Window: time.Second, Rate: 2000, Around: 2 * time.Second, Waiting: 1000, Idle: 2 * time.Second,
 }
 
@@ -150,7 +151,7 @@ func (s Shape) fits(system string) bool {
 		return plain || s.Command == mix
 	case peers.Etcd:
 		return plain && s.Pipeline == 1
-	case peers.RedisEverysec:
+	case peers.RedisEverysec, peers.RedisWait:
 		return s.Command != "GET"
 	}
 	return true

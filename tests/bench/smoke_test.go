@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -56,7 +57,12 @@ func disk(t *testing.T) string {
 
 // TestSmoke runs all parts with next to no load, against everything but etcd.
 func TestSmoke(t *testing.T) {
-	for _, program := range []string{"redis-server", "redis-benchmark"} {
+	valkey, err := filepath.Abs("../../.build/valkey/usr/bin") // where make valkey unpacks it
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", os.Getenv("PATH")+":"+valkey)
+	for _, program := range []string{"redis-server", "redis-benchmark", "valkey-server", "cc"} {
 		if _, err := peers.Find(program); err != nil {
 			unavailable(t, err.Error())
 		}
@@ -65,11 +71,16 @@ func TestSmoke(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	slow := filepath.Join(t.TempDir(), "raftkv")
+	if err := proc.BuildTo(slow, "-tags", "slowdisk"); err != nil {
+		t.Fatal(err)
+	}
 	var progress strings.Builder
 	res, err := bench.Run(t.Context(), bench.Options{
 		Out: &progress, RaftKV: proc.Build(t), Self: self, Work: disk(t), Rounds: 1, Without: []string{peers.Etcd, peers.RedisEverysec},
+		Slow: slow, Delays: []time.Duration{0, time.Millisecond},
 		Scale: bench.Scale{
-			Long: 50 * time.Millisecond, Keys: 1000, Million: 2000, Many: 4000, Kills: 1, PeerKills: 1,
+			Long: 50 * time.Millisecond, Turn: 20 * time.Millisecond, Keys: 1000, Million: 2000, Many: 4000, Kills: 1, PeerKills: 1,
 			Window: 200 * time.Millisecond, Rate: 500, Around: 300 * time.Millisecond, Waiting: 20, Idle: 200 * time.Millisecond,
 		},
 	})
@@ -79,7 +90,9 @@ func TestSmoke(t *testing.T) {
 	if len(res.Failed) > 0 {
 		t.Fatalf("%q\n%s", res.Failed, progress.String())
 	}
+	t.Log(progress.String())
 	checkShapes(t, res)
+	checkDisks(t, res)
 	checkRest(t, res)
 	for _, v := range bench.Judge(res) {
 		if against := strings.HasSuffix(v.What, "etcd"); v.Measured == against {
@@ -101,6 +114,29 @@ func checkShapes(t *testing.T, res *bench.Results) {
 	}
 	if systems[peers.RedisAlways] != 86 || systems[peers.Echo] != 14 || systems[peers.RaftKV] != 86 {
 		t.Errorf("shapes by system: %v", systems)
+	}
+}
+
+// checkDisks expects each load on RaftKV, Redis and Valkey, those that write on Redis with
+// replicas too, and what they cost each process.
+func checkDisks(t *testing.T, res *bench.Results) {
+	counted := !slices.ContainsFunc(res.LeftOut, func(line string) bool { return strings.HasPrefix(line, "system calls") })
+	processes := map[string]int{peers.RaftKV: 3, peers.RedisAlways: 1, peers.RedisWait: 3, peers.Valkey: 1}
+	for i, d := range res.Disks {
+		if len(d.Shapes) != 3*8+6 {
+			t.Errorf("%s: %d results", d.Words(), len(d.Shapes))
+		}
+		for _, r := range d.Shapes {
+			if costs := r.Costs(); r.PerSecond() <= 0 || len(costs) != processes[r.System] || costs[0].CPU <= 0 {
+				t.Errorf("%s, %s %s: %+v", d.Words(), r.Shape.Name, r.System, r.Rounds)
+			}
+			if counted && i == 0 && r.System == peers.RaftKV && (len(r.Calls) != 3 || r.Calls[0] <= 0) {
+				t.Errorf("%s: system calls %v", r.Shape.Name, r.Calls)
+			}
+		}
+	}
+	if len(res.Disks) != 2 || len(res.Rest) != 4 || res.Conditions.WakeUp[1] <= 0 {
+		t.Errorf("%d disks, %d processes at rest, wake-ups of %v µs", len(res.Disks), len(res.Rest), res.Conditions.WakeUp)
 	}
 }
 

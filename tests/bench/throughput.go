@@ -221,10 +221,7 @@ func (r *runner) measure(ctx context.Context, s peers.Server, shape Shape) (roun
 			return round, err
 		}
 		requests = out.Requests
-		round = Round{
-			PerSecond: out.PerSecond(),
-			P50:       load.Milliseconds(out.Latency.Quantile(0.5)), P99: load.Milliseconds(out.Latency.Quantile(0.99)),
-		}
+		round = roundOf(out)
 	}
 	after, err := peers.UsageOf(s.PIDs())
 	used := after.Since(before)
@@ -232,6 +229,11 @@ func (r *runner) measure(ctx context.Context, s peers.Server, shape Shape) (roun
 	round.Written = float64(used.Written) / float64(requests)
 	r.rates[rateKey(s, shape)] = round.PerSecond
 	return round, err
+}
+
+// roundOf is the throughput and the latencies of one of our own loads.
+func roundOf(out *load.Outcome) Round {
+	return Round{PerSecond: out.PerSecond(), P50: load.Milliseconds(out.Latency.Quantile(0.5)), P99: load.Milliseconds(out.Latency.Quantile(0.99))}
 }
 
 // load runs one of our own loads for a time.
@@ -248,5 +250,9 @@ func (r *runner) load(ctx context.Context, s peers.Server, shape Shape, long tim
 	case s.Name() == peers.Etcd:
 		return load.Etcd{Endpoint: addr, Callers: shape.Conns, Reads: shape.Command == "GET", Over: shape.keyspace()}.Run(ctx, long)
 	}
-	return load.Closed{Addr: addr, Conns: shape.Conns, Pipeline: shape.Pipeline, Reads: shape.reads(), Over: shape.keyspace()}.Run(ctx, long)
+	closed := load.Closed{Addr: addr, Conns: shape.Conns, Pipeline: shape.Pipeline, Reads: shape.reads(), Over: shape.keyspace()}
+	if s.Name() == peers.RedisWait {
+		closed.Replicas = peers.Replicas
+	}
+	return closed.Run(ctx, long)
 }

@@ -1,15 +1,24 @@
+//go:build linux
+
 package load
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"io"
+	"math/rand/v2"
+	"net"
+	"strconv"
+	"syscall"
 	"time"
+	"unsafe"
 )
 
 // Closed is a closed loop. Each connection sends a pipeline, waits for all replies, and sends
-// the next one.
+// the next one. It shares the cores with the servers, so one thread polls all connections, and
+// a pipeline costs it one write and one read.
 type Closed struct {
 	Addr     string
 	Others   []string // further nodes, over which the connections are spread
@@ -17,171 +26,286 @@ type Closed struct {
 	Conns    int
 	Pipeline int
 	Reads    float64 // share of GETs, from 0 to 1; the rest are SETs
+	// Replicas, if not 0, ends each pipeline that has a SET with a WAIT for so many replicas. The
+	// WAIT does not count as a request.
+	Replicas int
 	Over     Keyspace
 }
-
-// Outcome is what a load measured.
-type Outcome struct {
-	Requests int
-	Elapsed  time.Duration
-	Latency  Latencies // of pipelines, where there are any
-}
-
-// PerSecond is the throughput.
-func (o *Outcome) PerSecond() float64 { return float64(o.Requests) / o.Elapsed.Seconds() }
 
 // Run loads the server for this long. Any error reply ends it, because errors are fast and
 // would count as throughput.
 func (l Closed) Run(ctx context.Context, long time.Duration) (*Outcome, error) {
-	conns, err := l.dial(ctx, long)
-	defer closeAll(conns)
+	poller, err := syscall.EpollCreate1(syscall.EPOLL_CLOEXEC)
 	if err != nil {
 		return nil, err
 	}
-	start := time.Now()
-	return together(l.Conns, start, func(caller int) (Outcome, error) {
-		return l.call(ctx, conns[caller], caller, start.Add(long))
-	})
-}
-
-// dial returns the connections that it has opened, with an error too.
-func (l Closed) dial(ctx context.Context, long time.Duration) (conns []*Conn, err error) {
+	key := AppendKey(nil, 0)
+	p := &loop{
+		Closed: l, poller: poller, random: l.Over.random(rand.Int()), in: make([]byte, 256<<10),
+		get: encode(wordGet, key), set: encode(wordSet, key, l.Over.value()),
+		wait: encode([]byte("WAIT"), []byte(strconv.Itoa(l.Replicas)), []byte("0")),
+	}
+	defer p.close()
 	addrs := append([]string{l.Addr}, l.Others...)
-	for i, addr := range addrs {
-		some, err := dialFor(ctx, long, addr, (l.Conns+i)/len(addrs))
-		if conns = append(conns, some...); err != nil {
-			return conns, err
+	for i := range l.Conns {
+		if err := p.dial(ctx, addrs[i%len(addrs)]); err != nil {
+			return nil, err
 		}
 	}
-	var first [][]byte
-	for _, word := range l.First {
-		first = append(first, []byte(word))
-	}
-	for i := 0; i < len(conns) && first != nil && err == nil; i++ {
-		err = conns[i].Do(first...)
-	}
-	return conns, err
+	return &p.out, p.run(ctx, long)
 }
 
-// replyLimit is how long a load waits for a single reply.
-const replyLimit = 30 * time.Second
-
-func (l Closed) call(ctx context.Context, c *Conn, caller int, end time.Time) (out Outcome, err error) {
-	var key []byte
-	value, random := l.Over.value(), l.Over.random(caller)
-	for now := time.Now(); now.Before(end); {
-		if err := ctx.Err(); err != nil {
-			return out, err
-		}
-		for range l.Pipeline {
-			key = AppendKey(key, random.IntN(l.Over.Keys))
-			if random.Float64() < l.Reads {
-				c.Queue(wordGet, key)
-			} else {
-				c.Queue(wordSet, key, value)
-			}
-		}
-		if err := c.Flush(); err != nil {
-			return out, err
-		}
-		for range l.Pipeline {
-			if err := c.Skip(); err != nil {
-				return out, err
-			}
-		}
-		after := time.Now()
-		out.Requests += l.Pipeline
-		out.Latency = append(out.Latency, after.Sub(now))
-		now = after
-	}
-	return out, nil
+func encode(words ...[]byte) []byte {
+	var c Conn
+	c.Queue(words...)
+	return c.out
 }
 
-// together runs callers at the same time and combines their measurements.
-func together(callers int, start time.Time, call func(caller int) (Outcome, error)) (*Outcome, error) {
-	outs, errs := make([]Outcome, callers), make([]error, callers)
-	var wg sync.WaitGroup
-	for i := range callers {
-		wg.Go(func() { outs[i], errs[i] = call(i) })
-	}
-	wg.Wait()
-	sum := &Outcome{Elapsed: time.Since(start)}
-	for _, o := range outs {
-		sum.Requests += o.Requests
-		sum.Latency = append(sum.Latency, o.Latency...)
-	}
-	return sum, first(errs)
+// loop is a Closed that runs.
+type loop struct {
+	Closed
+	poller         int
+	callers        []caller
+	get, set, wait []byte // commands as they are sent, with the key of the number 0
+	random         *rand.Rand
+	in             []byte
+	out            Outcome
 }
 
-// first returns one of many errors, because a thousand callers usually fail for the same reason.
-func first(errs []error) error {
-	failed := 0
-	var one error
-	for _, err := range errs {
-		if err != nil {
-			failed++
-			one = err
-		}
-	}
-	if one == nil {
-		return nil
-	}
-	return fmt.Errorf("%d of %d callers failed, the last with: %w", failed, len(errs), one)
+// caller is a connection with one pipeline under way.
+type caller struct {
+	fd       int
+	pipeline []byte
+	unsent   []byte // the end of pipeline
+	full     bool   // the poller tells when the socket has room again
+	sent     time.Time
+	replies
 }
 
-func dialAll(ctx context.Context, addr string, count int) (conns []*Conn, err error) {
-	for range count {
-		c, err := Dial(ctx, addr)
-		if err != nil {
-			return conns, err
-		}
-		conns = append(conns, c)
-	}
-	return conns, nil
-}
-
-// dialFor opens connections for a load that lasts so long.
-func dialFor(ctx context.Context, long time.Duration, addr string, count int) ([]*Conn, error) {
-	conns, err := dialAll(ctx, addr, count)
-	for _, c := range conns {
-		err = errors.Join(err, c.Deadline(time.Now().Add(long+replyLimit)))
-	}
-	return conns, err
-}
-
-func closeAll(conns []*Conn) {
-	for _, c := range conns {
-		c.Close()
-	}
-}
-
-// Fill stores every key of a keyspace once, in pipelines over several connections.
-func Fill(ctx context.Context, addr string, over Keyspace) error {
-	const callers, pipeline = 16, 256
-	conns, err := dialAll(ctx, addr, callers)
-	defer closeAll(conns)
+// dial connects, and takes the socket away from Go's poller, which would wake a second thread.
+func (p *loop) dial(ctx context.Context, addr string) error {
+	c, err := Dial(ctx, addr)
 	if err != nil {
 		return err
 	}
-	errs := make([]error, callers)
-	var wg sync.WaitGroup
-	for i, c := range conns {
-		wg.Go(func() {
-			value := over.value()
-			var key []byte
-			for from := i * pipeline; from < over.Keys && errs[i] == nil; from += callers * pipeline {
-				to := min(from+pipeline, over.Keys)
-				for number := from; number < to; number++ {
-					key = AppendKey(key, number)
-					c.Queue(wordSet, key, value)
-				}
-				errs[i] = errors.Join(ctx.Err(), c.Deadline(time.Now().Add(replyLimit)), c.Flush())
-				for number := from; number < to && errs[i] == nil; number++ {
-					errs[i] = c.Skip()
-				}
-			}
-		})
+	defer c.Close()
+	if p.First != nil {
+		var first [][]byte
+		for _, word := range p.First {
+			first = append(first, []byte(word))
+		}
+		if err := errors.Join(c.Deadline(time.Now().Add(replyLimit)), c.Do(first...)); err != nil {
+			return err
+		}
 	}
-	wg.Wait()
-	return first(errs)
+	raw, err := c.conn.(*net.TCPConn).SyscallConn()
+	if err != nil {
+		return err
+	}
+	var fd uintptr
+	var errno syscall.Errno
+	if err := raw.Control(func(own uintptr) { fd, _, errno = syscall.Syscall(syscall.SYS_FCNTL, own, syscall.F_DUPFD_CLOEXEC, 0) }); err != nil {
+		return err
+	}
+	if errno != 0 {
+		return errno
+	}
+	p.callers = append(p.callers, caller{fd: int(fd)})
+	return p.watch(syscall.EPOLL_CTL_ADD, len(p.callers)-1, syscall.EPOLLIN)
+}
+
+func (p *loop) watch(op, number int, events uint32) error {
+	return syscall.EpollCtl(p.poller, op, p.callers[number].fd, &syscall.EpollEvent{Events: events, Fd: int32(number)})
+}
+
+func (p *loop) close() {
+	for i := range p.callers {
+		syscall.Close(p.callers[i].fd)
+	}
+	syscall.Close(p.poller)
+}
+
+func (p *loop) run(ctx context.Context, long time.Duration) error {
+	start := time.Now()
+	end := start.Add(long)
+	for i := range p.callers {
+		if err := p.begin(i, time.Now()); err != nil {
+			return err
+		}
+	}
+	events := make([]syscall.EpollEvent, min(len(p.callers), 1024))
+	for busy := len(p.callers); busy > 0; {
+		ready, err := p.poll(events)
+		if err = errors.Join(err, ctx.Err()); err != nil {
+			return err
+		}
+		if ready == 0 && time.Since(end) > replyLimit {
+			return fmt.Errorf("%d of %d callers got no reply", busy, len(p.callers))
+		}
+		for _, e := range events[:ready] {
+			ended, err := p.serve(e, end)
+			if err != nil {
+				return err
+			}
+			if ended {
+				busy--
+			}
+		}
+	}
+	p.out.Elapsed = time.Since(start)
+	return nil
+}
+
+// poll waits for sockets. Like read and write, it goes past Go's scheduler, whose monitor thread
+// would otherwise wake up all the time. The scheduler can still interrupt it by a signal.
+func (p *loop) poll(events []syscall.EpollEvent) (int, error) {
+	const milliseconds = 100
+	n, _, errno := syscall.RawSyscall6(syscall.SYS_EPOLL_PWAIT, uintptr(p.poller), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), milliseconds, 0, 0)
+	return result(n, errno)
+}
+
+// transfer reads or writes what the socket allows now.
+func transfer(call uintptr, fd int, data []byte) (int, error) {
+	n, _, errno := syscall.RawSyscall(call, uintptr(fd), uintptr(unsafe.Pointer(&data[0])), uintptr(len(data)))
+	if n == 0 {
+		return 0, io.EOF
+	}
+	return result(n, errno)
+}
+
+func result(n uintptr, errno syscall.Errno) (int, error) {
+	switch errno {
+	case 0:
+		return int(n), nil
+	case syscall.EINTR, syscall.EAGAIN:
+		return 0, nil
+	}
+	return 0, errno
+}
+
+// serve does what a socket is ready for. It says whether the caller has got its last reply.
+func (p *loop) serve(e syscall.EpollEvent, end time.Time) (ended bool, err error) {
+	number := int(e.Fd)
+	c := &p.callers[number]
+	if e.Events&syscall.EPOLLOUT != 0 {
+		if err := p.send(number); err != nil || e.Events == syscall.EPOLLOUT {
+			return false, err
+		}
+	}
+	n, err := transfer(syscall.SYS_READ, c.fd, p.in)
+	if err != nil || n == 0 {
+		return false, err
+	}
+	if err := c.take(p.in[:n], p.Replicas); err != nil || c.due > 0 {
+		return false, err
+	}
+	now := time.Now()
+	p.out.Requests += p.Pipeline
+	p.out.Latency = append(p.out.Latency, now.Sub(c.sent))
+	if !now.Before(end) {
+		return true, nil
+	}
+	return false, p.begin(number, now)
+}
+
+// begin sends a caller's next pipeline.
+func (p *loop) begin(number int, now time.Time) error {
+	const keyAt = len("*3\r\n$3\r\nSET\r\n$16\r\n")
+	c := &p.callers[number]
+	// If the commands are always the same, only their keys are written again, and no value is copied.
+	same := len(c.pipeline) > 0 && (p.Reads == 0 || p.Reads == 1)
+	pipeline, writes := c.pipeline[:0], false
+	for range p.Pipeline {
+		command, at := p.get, len(pipeline)
+		if p.random.Float64() >= p.Reads {
+			command, writes = p.set, true
+		}
+		if same {
+			pipeline = pipeline[:at+len(command)]
+		} else {
+			pipeline = append(pipeline, command...)
+		}
+		AppendKey(pipeline[at+keyAt:], p.random.IntN(p.Over.Keys))
+	}
+	c.due = p.Pipeline
+	if writes && p.Replicas > 0 {
+		pipeline = append(pipeline, p.wait...)
+		c.due++
+	}
+	c.pipeline, c.unsent, c.sent = pipeline, pipeline, now
+	return p.send(number)
+}
+
+func (p *loop) send(number int) error {
+	c := &p.callers[number]
+	n, err := transfer(syscall.SYS_WRITE, c.fd, c.unsent)
+	c.unsent = c.unsent[n:]
+	if err != nil || c.full == (len(c.unsent) > 0) {
+		return err
+	}
+	events := uint32(syscall.EPOLLIN)
+	if c.full = !c.full; c.full {
+		events |= syscall.EPOLLOUT
+	}
+	return p.watch(syscall.EPOLL_CTL_MOD, number, events)
+}
+
+// replies counts the replies to SET, GET and WAIT, wherever reads cut them.
+type replies struct {
+	due  int
+	line []byte // the beginning of a line whose end has not come yet
+	skip int    // bytes of a value that have not come yet
+}
+
+// take counts what has arrived. A number is the reply to WAIT, and must be at least replicas.
+func (r *replies) take(data []byte, replicas int) error {
+	for len(data) > 0 {
+		if r.skip > 0 {
+			n := min(r.skip, len(data))
+			if data, r.skip = data[n:], r.skip-n; r.skip == 0 {
+				r.due--
+			}
+			continue
+		}
+		line, rest, whole := bytes.Cut(data, []byte("\n"))
+		if !whole || len(r.line) > 0 {
+			r.line = append(r.line, line...)
+			line = r.line
+		}
+		if !whole {
+			break
+		}
+		if err := r.begins(line, replicas); err != nil {
+			return err
+		}
+		data, r.line = rest, r.line[:0]
+	}
+	return nil
+}
+
+// begins takes the first line of a reply, up to its \r.
+func (r *replies) begins(line []byte, replicas int) error {
+	if len(line) < 2 || r.due == 0 {
+		return fmt.Errorf("a reply that load does not expect: %q", line)
+	}
+	kind, rest := line[0], line[1:len(line)-1]
+	switch kind {
+	case '-':
+		return ReplyError(rest)
+	case '+':
+		r.due--
+		return nil
+	}
+	n, err := strconv.Atoi(string(rest))
+	switch {
+	case err != nil || kind != '$' && kind != ':':
+		return fmt.Errorf("a reply that load does not expect: %q", line)
+	case kind == ':' && n < replicas:
+		return fmt.Errorf("%d replicas have the write, not %d", n, replicas)
+	case kind == '$' && n >= 0:
+		r.skip = n + len("\r\n")
+	default:
+		r.due--
+	}
+	return nil
 }

@@ -110,6 +110,60 @@ func TestClosedCountsWhatWasAnswered(t *testing.T) {
 	}
 }
 
+// Values that are larger than a socket's buffers go out and come back in pieces.
+func TestClosedWithLargeValues(t *testing.T) {
+	const size = 8 << 20
+	addr := serve(t, func(args []string) string {
+		if args[0] == "GET" {
+			return "$8388608\r\n" + strings.Repeat("\n", size) + "\r\n"
+		}
+		if len(args[2]) != size || strings.Trim(args[2], "v") != "" {
+			return "-ERR another value\r\n"
+		}
+		return "+OK\r\n"
+	})
+	for _, reads := range []float64{0, 0.5, 1} {
+		out, err := Closed{Addr: addr, Conns: 2, Pipeline: 2, Reads: reads, Over: Keyspace{Keys: 10, Size: size}}.Run(t.Context(), 0)
+		if err != nil || out.Requests != 4 {
+			t.Fatalf("%.1f reads: %+v, %v", reads, out, err)
+		}
+	}
+}
+
+func TestClosedWaitsForReplicas(t *testing.T) {
+	var sets, waits atomic.Int64
+	addr := serve(t, func(args []string) string {
+		if args[0] == "WAIT" {
+			waits.Add(1)
+			return ":2\r\n"
+		}
+		sets.Add(1)
+		return "+OK\r\n"
+	})
+	l := Closed{Addr: addr, Conns: 2, Pipeline: 4, Replicas: 2, Over: Keyspace{Keys: 10, Size: 3}}
+	out, err := l.Run(t.Context(), 50*time.Millisecond)
+	if err != nil || int64(out.Requests) != sets.Load() || 4*waits.Load() != sets.Load() {
+		t.Fatalf("%d SETs and %d WAITs: %+v, %v", sets.Load(), waits.Load(), out, err)
+	}
+	l.Replicas = 3
+	if _, err := l.Run(t.Context(), 0); err == nil || !strings.Contains(err.Error(), "2 replicas have the write, not 3") {
+		t.Errorf("too few replicas: %v", err)
+	}
+}
+
+func TestRepliesAreCountedWhereverTheyAreCut(t *testing.T) {
+	const text = "+OK\r\n$4\r\n-\r\n+\r\n$-1\r\n$0\r\n\r\n:2\r\n"
+	for at := range len(text) {
+		r := replies{due: 5}
+		if err := r.take([]byte(text[:at]), 2); err != nil || r.due == 0 {
+			t.Errorf("up to %d: %d are due, %v", at, r.due, err)
+		}
+		if err := r.take([]byte(text[at:]), 2); err != nil || r.due != 0 {
+			t.Errorf("from %d: %d are due, %v", at, r.due, err)
+		}
+	}
+}
+
 // A server that refuses requests is fast. This must not count as throughput.
 func TestErrorsEndALoad(t *testing.T) {
 	addr := serve(t, func([]string) string { return "-CLUSTERDOWN no leader\r\n" })

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -36,6 +37,14 @@ func StartEtcd(ctx context.Context, opts Options) (*EtcdCluster, error) {
 }
 
 func (e *EtcdCluster) start(ctx context.Context) error {
+	program := []string{e.opts.Binary}
+	if e.opts.Delay > 0 {
+		wrapper, err := e.wrapper(ctx)
+		if err != nil {
+			return err
+		}
+		program = []string{wrapper, e.opts.Binary}
+	}
 	var peers, initial []string
 	for i := range clusterSize {
 		peer, err := ports.Find()
@@ -56,13 +65,13 @@ func (e *EtcdCluster) start(ctx context.Context) error {
 			return err
 		}
 		client, peer := "http://"+e.endpoints[i], "http://"+peers[i]
-		n.args = []string{
-			e.opts.Binary, "--name", name, "--data-dir", filepath.Join(data, "data"),
+		n.args = slices.Concat(program, []string{
+			"--name", name, "--data-dir", filepath.Join(data, "data"),
 			"--listen-client-urls", client, "--advertise-client-urls", client,
 			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
 			"--initial-cluster", strings.Join(initial, ","), "--initial-cluster-state", "new",
 			"--quota-backend-bytes", fmt.Sprint(etcdQuota), "--logger", "zap", "--log-level", "warn",
-		}
+		})
 		if runtime.GOARCH != "amd64" { // 3.4 needs a confirmation for other architectures
 			n.env = append(os.Environ(), "ETCD_UNSUPPORTED_ARCH="+runtime.GOARCH)
 		}

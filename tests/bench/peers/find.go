@@ -17,6 +17,9 @@ var sources = map[string]struct {
 }{
 	"redis-server":    {[]string{"redis-server", "redis-check-rdb"}, "redis-tools", ""},
 	"redis-benchmark": {[]string{"redis-benchmark"}, "redis-tools", "--version"},
+	"valkey-server":   {[]string{"valkey-server", "valkey-check-rdb"}, "valkey-tools", ""},
+	"perf":            {[]string{"perf"}, "linux-perf", "--version"},
+	"cc":              {[]string{"cc"}, "gcc", "--version"},
 	"etcd":            {[]string{"etcd"}, "etcd-server", "--version"},
 	"strace":          {[]string{"strace"}, "strace", "--version"},
 }

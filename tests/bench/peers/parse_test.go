@@ -5,28 +5,10 @@ package peers
 import (
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 )
-
-func TestParseStat(t *testing.T) {
-	const after = " S 1 2 3 4 5 6 7 8 9 10 250 50 0 0 20 0 5 0 100"
-	for _, tt := range []struct {
-		name, text string
-		want       time.Duration
-		fails      bool
-	}{
-		{"plain", "42 (raftkv)" + after, 3 * time.Second, false},
-		{"a name that looks like fields", "42 (a b) 1 (c)" + after, 3 * time.Second, false},
-		{"cut off", "42 (raftkv) S 1 2", 0, true},
-		{"no number", "42 (x) S 1 2 3 4 5 6 7 8 9 10 x 50", 0, true},
-	} {
-		got, err := parseStat(tt.text)
-		if got != tt.want || (err != nil) != tt.fails {
-			t.Errorf("%s: %s, %v, want %s", tt.name, got, err, tt.want)
-		}
-	}
-}
 
 func TestField(t *testing.T) {
 	const text = "Name:\tx\nVmHWM:\t    2048 kB\nVmRSS:\t    1024 kB\n"
@@ -44,13 +26,20 @@ func TestUsageOfThisProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for start := time.Now(); time.Since(start) < 100*time.Millisecond; { // work, in user mode
+	worked := func() time.Duration {
+		var u syscall.Rusage
+		if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
+			t.Fatal(err)
+		}
+		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	}
+	for start := worked(); worked()-start < 100*time.Millisecond; {
 	}
 	after, err := UsageOf([]int{os.Getpid()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if used := after.Since(before).CPU; used < 30*time.Millisecond || used > 2*time.Second {
+	if used := after.Since(before).CPU; used < 99*time.Millisecond || used > 2*time.Second {
 		t.Errorf("100 ms of work are %s of CPU", used)
 	}
 	m, err := MemoryOf(os.Getpid())
@@ -103,7 +92,7 @@ func TestFindKnowsOtherNames(t *testing.T) {
 		t.Errorf("%s, %v", path, err)
 	}
 	data := t.TempDir()
-	link, err := redisServer(data)
+	link, err := serverNamed("redis-server", data)
 	if err != nil || link != filepath.Join(data, "redis-server") {
 		t.Fatalf("%s, %v", link, err)
 	}

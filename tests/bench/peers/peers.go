@@ -1,9 +1,9 @@
 //go:build linux
 
 // Package peers runs the systems that are compared, as processes on this machine: three nodes
-// of RaftKV, one redis-server, three nodes of etcd, and a bare redcon echo. It starts, kills
-// and restarts them, knows their addresses, and measures their use of CPU, memory and disk. It
-// does not make load.
+// of RaftKV, Redis with and without replicas, Valkey, three nodes of etcd, and a bare redcon
+// echo. It starts, kills and restarts them, slows their disks down,
+// knows their addresses, and measures their use of CPU, memory and disk. It does not make load.
 package peers
 
 import (
@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/raftkv/raftkv/tests/bench/load"
@@ -25,6 +26,8 @@ const (
 	RaftKV        = "raftkv"
 	RedisAlways   = "redis"
 	RedisEverysec = "redis everysec"
+	RedisWait     = "redis wait" // appendfsync always, with two replicas that clients WAIT for
+	Valkey        = "valkey"     // appendfsync always
 	Etcd          = "etcd"
 	Echo          = "echo"
 )
@@ -38,6 +41,10 @@ type Server interface {
 	PIDs() []int
 	// Dir is the directory of its data and logs.
 	Dir() string
+	// Settled waits until no snapshot is being written, and no append-only file rewritten.
+	Settled(ctx context.Context) error
+	// SignalAll sends all processes a signal.
+	SignalAll(sig os.Signal)
 	// Close kills all processes.
 	Close()
 }
@@ -51,6 +58,11 @@ type Options struct {
 	Trace bool
 	// Flags are further ones for the nodes of RaftKV.
 	Flags []string
+	// Delay is added to each wait for the disk. For RaftKV, Binary must have been built with the
+	// tag slowdisk.
+	Delay time.Duration
+	// Nodes is the size of a cluster of RaftKV, if it is not three.
+	Nodes int
 	// Certs, if set, makes Redis and RaftKV, also between its nodes, use TLS only.
 	Certs *Certs
 }
@@ -113,6 +125,35 @@ func (p *processes) PIDs() (pids []int) {
 		}
 	}
 	return pids
+}
+
+// SignalAll sends all processes a signal.
+func (p *processes) SignalAll(sig os.Signal) {
+	for _, n := range p.nodes {
+		n.Signal(sig)
+	}
+}
+
+// Settled returns at once, for a system that cannot be asked.
+func (p *processes) Settled(context.Context) error { return nil }
+
+// saved waits until INFO shows no work on files at these addresses. Redis and RaftKV have the
+// same fields.
+func (p *processes) saved(ctx context.Context, addrs []string) error {
+	return p.await(ctx, commandLimit, func() error {
+		for _, addr := range addrs {
+			info, err := p.do(ctx, addr, "INFO", "persistence").Text()
+			if err != nil {
+				return err
+			}
+			for _, busy := range []string{"aof_rewrite_in_progress:1", "aof_rewrite_scheduled:1", "rdb_bgsave_in_progress:1", "loading:1"} {
+				if strings.Contains(info, busy) {
+					return errors.New(busy)
+				}
+			}
+		}
+		return nil
+	})
 }
 
 // Close kills all processes.

@@ -3,6 +3,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,7 +51,7 @@ type addresses struct{ raft, resp, http string }
 // clusterSize is how many nodes the clusters have.
 const clusterSize = 3
 
-// StartRaftKV starts three nodes and waits until all of them vote.
+// StartRaftKV starts the nodes and waits until all of them vote.
 func StartRaftKV(ctx context.Context, opts Options) (*Raft, error) {
 	r := &Raft{processes: processes{name: RaftKV, opts: opts}}
 	return started(r, r.start(ctx))
@@ -60,7 +61,7 @@ func (r *Raft) start(ctx context.Context) error {
 	if err := r.encrypt(); err != nil {
 		return err
 	}
-	for i := range clusterSize {
+	for i := range cmp.Or(r.opts.Nodes, clusterSize) {
 		if err := r.prepare(fmt.Sprintf("node%d", i+1)); err != nil {
 			return err
 		}
@@ -104,11 +105,14 @@ func (r *Raft) prepare(name string) (err error) {
 		n.args = append(n.args, "--join", r.addrs[0].raft)
 	}
 	n.env = proc.Environ()
+	if r.opts.Delay > 0 {
+		n.env = append(n.env, slowDiskEnv+"="+r.opts.Delay.String())
+	}
 	r.addrs = append(r.addrs, a)
 	return nil
 }
 
-// Size is three.
+// Size is the number of nodes.
 func (r *Raft) Size() int { return len(r.nodes) }
 
 // Addrs are the RESP addresses of all nodes.
@@ -184,6 +188,36 @@ func (r *Raft) Whole(ctx context.Context) error {
 	})
 }
 
+// Steady waits until all nodes have applied a new write in the leader's term. After they were
+// stopped for a while, this shows that any election is over.
+func (r *Raft) Steady(ctx context.Context) error {
+	return r.await(ctx, 2*startLimit, func() error {
+		leader, err := r.Leader(ctx)
+		if err != nil {
+			return err
+		}
+		if err := r.do(ctx, r.addrs[leader].resp, "SET", "probe", "1").Err(); err != nil {
+			return err
+		}
+		s, err := r.status(ctx, leader)
+		if err != nil {
+			return err
+		}
+		return proc.Poll(time.Second, func() error {
+			for i, n := range r.nodes {
+				own, err := r.status(ctx, i)
+				if err != nil {
+					return err
+				}
+				if own.Term != s.Term || own.AppliedIndex < s.CommitIndex || (own.Role == "leader") != (i == leader) {
+					return fmt.Errorf("%s is %s in term %d, and has applied %d of %d", n.Name, own.Role, own.Term, own.AppliedIndex, s.CommitIndex)
+				}
+			}
+			return nil
+		})
+	})
+}
+
 // Probe returns a client of one node.
 func (r *Raft) Probe(node int) (load.Prober, error) { return load.NewProbe(r.addrs[node].resp), nil }
 
@@ -203,6 +237,9 @@ func (r *Raft) Snapshot(ctx context.Context) error {
 func (r *Raft) SnapshotOf(ctx context.Context, node int) error {
 	return r.do(ctx, r.addrs[node].resp, "RAFT.SNAPSHOT").Err()
 }
+
+// Settled waits until no node writes a snapshot.
+func (r *Raft) Settled(ctx context.Context) error { return r.saved(ctx, r.Addrs()) }
 
 // Snapshots changes whenever a node has written a snapshot.
 func (r *Raft) Snapshots(ctx context.Context) (string, error) {

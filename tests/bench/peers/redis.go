@@ -4,8 +4,7 @@ package peers
 
 import (
 	"context"
-	"errors"
-	"net"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,60 +15,105 @@ import (
 	"github.com/raftkv/raftkv/tests/ports"
 )
 
-// Redis is one redis-server that appends to a file.
+// Redis is a redis-server or a valkey-server that appends to a file, and its replicas if it has any.
 type Redis struct {
 	processes
-	addr string
+	addr  string
+	addrs []string // of the server and its replicas
 }
 
-// StartRedis starts a redis-server with appendonly yes. fsync is the value of appendfsync:
-// always or everysec. RDB files are off, because the append-only file has everything. All
-// other settings are Redis's defaults.
-func StartRedis(ctx context.Context, fsync string, opts Options) (*Redis, error) {
-	r := &Redis{processes: processes{name: RedisAlways, opts: opts}}
-	if fsync != "always" {
-		r.name = "redis " + fsync
-	}
-	return started(r, r.start(ctx, fsync))
+// Replicas is how many replicas the system RedisWait has.
+const Replicas = 2
+
+// StartRedis starts the system RedisAlways, RedisEverysec, RedisWait or Valkey, with appendonly
+// yes. RDB files are off, because the append-only file has everything. All other settings that
+// bear on speed are the defaults.
+func StartRedis(ctx context.Context, system string, opts Options) (*Redis, error) {
+	r := &Redis{processes: processes{name: system, opts: opts}}
+	return started(r, r.start(ctx))
 }
 
-func (r *Redis) start(ctx context.Context, fsync string) (err error) {
-	if r.addr, err = ports.Find(); err != nil {
-		return err
-	}
-	host, port, err := net.SplitHostPort(r.addr)
-	if err != nil {
-		return err
-	}
-	n, data, err := r.add("redis-" + fsync)
-	if err != nil {
-		return err
-	}
-	binary, err := redisServer(r.opts.Dir)
-	if err != nil {
-		return err
-	}
-	n.args = []string{
-		binary, "--bind", host, "--dir", data, "--save", "", "--appendonly", "yes", "--appendfsync", fsync,
-	}
+func (r *Redis) start(ctx context.Context) error {
 	if err := r.encrypt(); err != nil {
 		return err
+	}
+	program, fsync, count := "redis-server", "always", 1
+	switch r.name {
+	case RedisEverysec:
+		fsync = "everysec"
+	case RedisWait:
+		count += Replicas
+	case Valkey:
+		program = "valkey-server"
+	}
+	binary, err := serverNamed(program, r.opts.Dir)
+	if err != nil {
+		return err
+	}
+	env := os.Environ()
+	if r.opts.Delay > 0 {
+		preload, err := r.preload(ctx)
+		if err != nil {
+			return err
+		}
+		env = append(env, preload)
+	}
+	for i := range count {
+		n, err := r.prepare(fmt.Sprintf("%s%d", program, i+1), binary, fsync)
+		if err != nil {
+			return err
+		}
+		n.env = env
+		if err := r.launch(n); err != nil {
+			return err
+		}
+		if err := r.await(ctx, startLimit, func() error { return r.do(ctx, r.addrs[i], "PING").Err() }); err != nil {
+			return err
+		}
+	}
+	if count == 1 {
+		return nil
+	}
+	return r.await(ctx, startLimit, func() error {
+		info, err := r.do(ctx, r.addr, "INFO", "replication").Text()
+		if online := strings.Count(info, "state=online"); err == nil && online < Replicas {
+			err = fmt.Errorf("%d replicas are online", online)
+		}
+		return err
+	})
+}
+
+// prepare makes a server. All but the first are replicas of the first.
+func (r *Redis) prepare(name, binary, fsync string) (*node, error) {
+	addr, err := ports.Find()
+	if err != nil {
+		return nil, err
+	}
+	n, data, err := r.add(name)
+	if err != nil {
+		return nil, err
+	}
+	host, port, _ := strings.Cut(addr, ":")
+	n.args = []string{
+		binary, "--bind", host, "--dir", data, "--save", "", "--appendonly", "yes", "--appendfsync", fsync,
+		"--repl-diskless-sync-delay", "0", "--repl-timeout", "3600", // the bench stops it while others are measured
 	}
 	if r.opts.Certs == nil {
 		n.args = append(n.args, "--port", port)
 	} else {
 		n.args = append(append(n.args, "--port", "0", "--tls-port", port), r.opts.Certs.flags("node1")...)
 	}
-	if err := r.launch(n); err != nil {
-		return err
+	if r.addrs = append(r.addrs, addr); r.addr == "" {
+		r.addr = addr
+	} else {
+		n.args = append(append(n.args, "--replicaof"), strings.Split(r.addr, ":")...)
 	}
-	return r.await(ctx, startLimit, func() error { return r.do(ctx, r.addr, "PING").Err() })
+	return n, nil
 }
 
-// redisServer is the path of a redis-server. If the program has another name here, it gets a
-// link called redis-server in dir, because it looks at its name.
-func redisServer(dir string) (string, error) {
-	const name = "redis-server"
+// serverNamed is the path of a redis-server or a valkey-server. If the program has another name
+// here, it gets a link with this name in dir, because it looks at its name.
+func serverNamed(name, dir string) (string, error) {
 	path, err := Find(name)
 	if err != nil || filepath.Base(path) == name {
 		return path, err
@@ -93,7 +137,7 @@ func (r *Redis) Snapshot(ctx context.Context) error {
 	if err := r.do(ctx, r.addr, "BGREWRITEAOF").Err(); err != nil {
 		return err
 	}
-	return r.Rewritten(ctx)
+	return r.Settled(ctx)
 }
 
 // Snapshots changes whenever a rewrite of the file begins or ends.
@@ -111,21 +155,8 @@ func (r *Redis) Snapshots(ctx context.Context) (string, error) {
 	return strings.Join(all, " "), nil
 }
 
-// Rewritten waits until no rewrite of the append-only file is in progress.
-func (r *Redis) Rewritten(ctx context.Context) error {
-	return r.await(ctx, commandLimit, func() error {
-		info, err := r.do(ctx, r.addr, "INFO", "persistence").Text()
-		if err != nil {
-			return err
-		}
-		for _, busy := range []string{"aof_rewrite_in_progress:1", "aof_rewrite_scheduled:1", "loading:1"} {
-			if strings.Contains(info, busy) {
-				return errors.New(busy)
-			}
-		}
-		return nil
-	})
-}
+// Settled waits until no rewrite of an append-only file is in progress.
+func (r *Redis) Settled(ctx context.Context) error { return r.saved(ctx, r.addrs) }
 
 // EchoEnv makes the program run as the echo. Its value is the address.
 const EchoEnv = "RAFTKV_BENCH_ECHO"

@@ -8,32 +8,34 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
+	"unsafe"
 )
 
-// Usage is what processes have used since they started, or between two times.
+// Usage is what processes have used since they started, or between two times. Their children do
+// not count.
 type Usage struct {
-	CPU     time.Duration
-	Written int64 // bytes handed to disks
+	CPU time.Duration // as the scheduler measures it, to the nanosecond
+	// The kernel only samples in which mode a process is, at each tick. So these two tell how CPU
+	// divides, but do not add up to it.
+	UserTicks, SystemTicks time.Duration
+	Switches               int64 // of all threads that still exist, voluntary or not
+	Written                int64 // bytes handed to disks
 }
 
 // Memory is the memory of processes, in bytes. Resident includes mapped pages of files, and
 // Anonymous does not.
 type Memory struct{ Resident, Anonymous, Peak int64 }
 
-// tick is the unit of CPU time in /proc: USER_HZ is 100 wherever Go runs.
-const tick = 10 * time.Millisecond
-
 // UsageOf adds up what these processes have used.
 func UsageOf(pids []int) (sum Usage, err error) {
 	for _, pid := range pids {
-		stat, err := procFile(pid, "stat")
-		if err != nil {
-			return sum, err
-		}
-		cpu, err := parseStat(stat)
-		if err != nil {
-			return sum, err
+		var clocks [3]time.Duration
+		for kind := range clocks {
+			if clocks[kind], err = cpuClock(pid, kind); err != nil {
+				return sum, err
+			}
 		}
 		io, err := procFile(pid, "io")
 		if err != nil {
@@ -43,7 +45,14 @@ func UsageOf(pids []int) (sum Usage, err error) {
 		if err != nil {
 			return sum, err
 		}
-		sum.CPU += cpu
+		switches, err := switchesOf(pid)
+		if err != nil {
+			return sum, err
+		}
+		sum.CPU += clocks[exactClock]
+		sum.UserTicks += clocks[userClock]
+		sum.SystemTicks += clocks[tickClock] - clocks[userClock]
+		sum.Switches += switches
 		sum.Written += written
 	}
 	return sum, nil
@@ -51,7 +60,57 @@ func UsageOf(pids []int) (sum Usage, err error) {
 
 // Since is the difference to an earlier Usage.
 func (u Usage) Since(before Usage) Usage {
-	return Usage{CPU: u.CPU - before.CPU, Written: u.Written - before.Written}
+	return Usage{
+		CPU: u.CPU - before.CPU, UserTicks: u.UserTicks - before.UserTicks, SystemTicks: u.SystemTicks - before.SystemTicks,
+		Switches: u.Switches - before.Switches, Written: u.Written - before.Written,
+	}
+}
+
+// User is the part of CPU that was spent in user mode.
+func (u Usage) User() time.Duration {
+	ticks := u.UserTicks + u.SystemTicks
+	if ticks <= 0 {
+		return 0
+	}
+	return time.Duration(float64(u.CPU) * min(1, float64(u.UserTicks)/float64(ticks)))
+}
+
+// The kernel's three clocks of a process: CPUCLOCK_PROF, CPUCLOCK_VIRT and CPUCLOCK_SCHED.
+const (
+	tickClock = iota
+	userClock
+	exactClock
+)
+
+// cpuClock reads a clock of all threads of a process. Its id is made as clock_getcpuclockid(3) does.
+func cpuClock(pid, kind int) (time.Duration, error) {
+	var t syscall.Timespec
+	if _, _, errno := syscall.Syscall(syscall.SYS_CLOCK_GETTIME, uintptr(^pid<<3|kind), uintptr(unsafe.Pointer(&t)), 0); errno != 0 {
+		return 0, fmt.Errorf("the clock of process %d: %w", pid, errno)
+	}
+	return time.Duration(t.Nano()), nil
+}
+
+// switchesOf adds up the context switches of all threads. /proc/PID/status has only the first one's.
+func switchesOf(pid int) (sum int64, err error) {
+	threads, err := os.ReadDir(filepath.Join("/proc", strconv.Itoa(pid), "task"))
+	if err != nil {
+		return 0, err
+	}
+	for _, thread := range threads {
+		status, err := procFile(pid, filepath.Join("task", thread.Name(), "status"))
+		if err != nil {
+			continue // it has just ended
+		}
+		for _, name := range []string{"voluntary_ctxt_switches", "nonvoluntary_ctxt_switches"} {
+			count, err := field(status, name)
+			if err != nil {
+				return 0, err
+			}
+			sum += count
+		}
+	}
+	return sum, nil
 }
 
 // MemoryOf is the memory of one process.
@@ -73,25 +132,6 @@ func MemoryOf(pid int) (m Memory, err error) {
 func procFile(pid int, name string) (string, error) {
 	text, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), name))
 	return string(text), err
-}
-
-// parseStat is the time in user and kernel mode of /proc/PID/stat. The program's
-// name, in parentheses, may hold anything.
-func parseStat(text string) (time.Duration, error) {
-	const user, kernel = 11, 12 // behind the name
-	fields := strings.Fields(text[strings.LastIndexByte(text, ')')+1:])
-	if len(fields) <= kernel {
-		return 0, fmt.Errorf("/proc/PID/stat has only %d fields", len(fields))
-	}
-	var sum time.Duration
-	for _, at := range []int{user, kernel} {
-		ticks, err := strconv.ParseInt(fields[at], 10, 64)
-		if err != nil {
-			return 0, fmt.Errorf("/proc/PID/stat: %w", err)
-		}
-		sum += time.Duration(ticks) * tick
-	}
-	return sum, nil
 }
 
 // field is the number that stands behind a name in a file of lines `name: number`.

@@ -82,6 +82,7 @@ func conditions(c *bench.Conditions) []string {
 			strings.Join(c.Parts, " ")),
 		fmt.Sprintf("%s, %d cores, %.0f GB; %s; %s, fdatasync of 64 B %.0f µs before, %.0f µs after", c.CPU, c.Cores, c.MemoryGB, c.Kernel, c.Filesystem,
 			c.Fdatasync[0], c.Fdatasync[1]),
+		machine(c),
 		fmt.Sprintf("load average %.2f at the start, others used %.0f %% of the cores", c.Load, 100*c.Busy),
 		"clients and all servers share these cores; three nodes each of RaftKV (default flags) and etcd, one redis-server; all data on one disk",
 	}
@@ -156,12 +157,37 @@ func Speed(w io.Writer, res *bench.Results) {
 		}
 		fmt.Fprintf(w, "<!-- %s: end -->\n", part.mark)
 	}
+	speedOnDisks(w, res)
+	block(w, "cost of idle", &res.Conditions, rest(res))
 }
 
-// measured says when and where.
+// block writes tables for the manual, with their titles as text. It writes nothing if all are empty.
+func block(w io.Writer, mark string, c *bench.Conditions, tables ...*table) {
+	if tables = slices.DeleteFunc(tables, func(t *table) bool { return len(t.rows) == 0 }); len(tables) == 0 {
+		return
+	}
+	fmt.Fprintf(w, "<!-- %s: begin; printed by make bench -->\n%s\n", mark, where(c))
+	for _, t := range tables {
+		fmt.Fprintf(w, "%s:\n\n", t.title)
+		(&table{header: t.header, rows: t.rows, notes: t.notes}).markdown(w)
+	}
+	fmt.Fprintf(w, "<!-- %s: end -->\n", mark)
+}
+
+// machine says what virtualisation costs here.
+func machine(c *bench.Conditions) string {
+	return fmt.Sprintf("Hypervisor: %s, steal time %.1f %%. A wake-up takes %.0f µs, after 1 ms of sleep %.0f µs.", c.Hypervisor, 100*c.Steal, c.WakeUp[0], c.WakeUp[1])
+}
+
+// where says when and where.
+func where(c *bench.Conditions) string {
+	return fmt.Sprintf("%s, commit %s: %s,\n%d cores that clients and all nodes share, %s, fdatasync %.0f µs.\n%s\n",
+		c.Started.Format("2006-01-02"), c.Commit, c.CPU, c.Cores, c.Filesystem, c.Fdatasync[0], machine(c))
+}
+
+// measured is what stands above a table of throughput.
 func measured(c *bench.Conditions) string {
-	return fmt.Sprintf("%s, commit %s: %s,\n%d cores that clients and all nodes share, %s, fdatasync %.0f µs.\nReplies per second, medians of %d rounds.\n",
-		c.Started.Format("2006-01-02"), c.Commit, c.CPU, c.Cores, c.Filesystem, c.Fdatasync[0], c.Rounds)
+	return where(c) + fmt.Sprintf("Replies per second, medians of %d rounds.\n", c.Rounds)
 }
 
 // speedOfTypes has a line for each of the main commands of each type.

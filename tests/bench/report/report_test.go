@@ -78,9 +78,11 @@ func results() *bench.Results {
 		curve[i] = float64(i + 1)
 	}
 	distribution := []bench.Distribution{{Count: 9, P50: 1, P99: 2, P999: 3, Max: 4, Curve: curve}}
+	costs := []bench.Cost{{CPU: 5, User: 2, Switches: 0.06}, {CPU: 2, User: 1.5, Switches: 0.04}}
 	return &bench.Results{
 		Conditions: bench.Conditions{
 			Started: time.Date(2026, 11, 26, 17, 0, 0, 0, time.UTC), Commit: "abc", CPU: "Some CPU", Cores: 2, Rounds: 3, Filesystem: "ext4",
+			Hypervisor: "KVM", Steal: 0.02, WakeUp: [2]float64{20, 45},
 			Fdatasync: [2]float64{60, 61}, Versions: map[string]string{"etcd": "3.4"}, Idle: map[string]float64{peers.RaftKV: 0.08},
 		},
 		Shapes: []bench.ShapeResult{
@@ -91,6 +93,14 @@ func results() *bench.Results {
 			of(script(1, 1), peers.RaftKV, 300), of(script(1, 1), peers.RedisAlways, 1000),
 			of(script(50, 16), peers.RaftKV, 9000), of(script(50, 16), peers.RedisAlways, 10000),
 		},
+		Disks: []bench.Disk{{Delay: time.Millisecond, Shapes: []bench.ShapeResult{
+			{Shape: shape, System: peers.RaftKV, Calls: []float64{0.25, 0.125}, Rounds: []bench.Round{
+				{PerSecond: 90, Costs: costs}, {PerSecond: 50, Costs: costs}, {PerSecond: 60, Costs: costs},
+			}},
+			{Shape: shape, System: peers.RedisAlways, Rounds: []bench.Round{{PerSecond: 100}, {PerSecond: 100}, {PerSecond: 100}}},
+			of(shape, peers.Valkey, 45),
+		}}},
+		Rest:      []bench.Rest{{System: peers.RaftKV, Switches: 1200, Busy: 0.004}, {System: peers.RaftKV, Switches: 90, Busy: 0.001}},
 		Costs:     []bench.ShapeResult{of(shape, peers.RaftKV, 1)},
 		Syncs:     []bench.Syncs{{System: peers.RaftKV, Shape: shape.Name, PerSecond: 1000, Syncs: 60}},
 		Memory:    []bench.MemoryUse{{System: peers.RaftKV, Keys: 1_000_000, Resident: 300 << 20}},
@@ -124,7 +134,8 @@ func TestText(t *testing.T) {
 		"SET c=50 P=16 RaftKV 2.00 10.0 3.33", // CPU; 800 bytes written for 16 and 64; a third of it per node
 		"SET c=50 P=16 RaftKV 60.0 1,000 60.0", "RaftKV 1,000,000 0 300 0 0 315", "RaftKV 1,000,000 after a snapshot 2.00 3.00",
 		"RaftKV 1,000,000 4,000 with 1.00 2.00 3.00 4.00 1.00", "RaftKV SIGTERM 1 8.00 8.00 8.00 9.00 9.00 5 1 12.0", "go-redis, SIGTERM: gone",
-		"RaftKV GET 100 10 5,000 9 0.90", "SET c=50 P=16 RaftKV 10 (1.00) 8 (1.50) 0.80", "LEFT OUT: etcd: there is none", "FAILED: growth: it broke", "SET c=50 P=16, ratio to Redis always ≥ 0.80 0.50 NO",
+		"RaftKV GET 100 10 5,000 9 0.90", "SET c=50 P=16 RaftKV 10 (1.00) 8 (1.50) 0.80", "LEFT OUT: etcd: there is none", "FAILED: growth: it broke", "SET c=50 P=16, ratio to Redis always, 1 ms added to each fsync (with a core for each node) ≥ 1.00 0.60 NO",
+		"0.90 0.50 0.60", "Hypervisor: KVM, steal time 2.0 %. A wake-up takes 20 µs, after 1 ms of sleep 45 µs.",
 		"of one core, idle: RaftKV 8 %")
 }
 
@@ -134,6 +145,15 @@ func TestSpeed(t *testing.T) {
 	lacks(t, got.String(), "<!-- speed: begin; printed by make bench -->\n2026-11-26, commit abc: Some CPU,\n2 cores", "| SET, 50 clients, pipelines of 16 | 120,000 | 240,000 | 0.50 | – | – |",
 		"| hash: HGET | 500 | 0.50 |\n| hash: HSET | 600 | 0.60 |\n| sorted set: ZADD | 700 | 0.70 |\n\n<!-- speed of types: end -->", "SIGTERM of the leader, 1 times: next write after 8 ms in the median",
 		"| lock | 300 (0.30) | – | 9,000 (0.90) |\n\n- memory of 10,000 known scripts of 500 bytes: RaftKV 15.0 MB, each node\n<!-- speed of scripts: end -->")
+}
+
+func TestSpeedOnDisks(t *testing.T) {
+	var got bytes.Buffer
+	Speed(&got, results())
+	lacks(t, got.String(), "Ratios, 1 ms added to each fsync; median of 3 rounds", "| load | RaftKV per second | to Redis always | goal | to Valkey always |",
+		"| SET, 50 clients, pipelines of 16 | 60 | 0.60 (0.50–0.90) | 1.00 | 2.00 (2.00–2.00) |\n\n<!-- speed on disks: end -->",
+		"| leader | 5.00 (2.00 + 3.00) | 0.060 | 0.250 |\n|  | follower | 2.00 (1.50 + 0.50) | 0.040 | 0.125 |",
+		"| leader | 1,200 | 0.40 % |\n| follower | 90 | 0.10 % |\n\n<!-- cost of idle: end -->")
 }
 
 // TestSpeedOfWaiting: these loads are measured system by system, and still have one line each.

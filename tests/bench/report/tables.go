@@ -12,8 +12,11 @@ import (
 
 // tables are all tables for which a run has data.
 func tables(res *bench.Results) (all []*table) {
+	for i := range res.Disks {
+		all = append(all, diskTables(&res.Disks[i])...)
+	}
 	for _, make := range []func(*bench.Results) *table{
-		throughput, types, scripts, costs, syncs, memory, cold, snapshots, failovers, growth, followers, encrypted, waiting, goals,
+		throughput, types, scripts, costs, syncs, rest, memory, cold, snapshots, failovers, growth, followers, encrypted, waiting, goals,
 	} {
 		if t := make(res); len(t.rows) > 0 {
 			all = append(all, t)
@@ -121,7 +124,7 @@ func reached(r *bench.ShapeResult) string {
 // names are the names of the systems in tables.
 var names = map[string]string{
 	peers.RaftKV: "RaftKV", peers.RedisAlways: "Redis always", peers.RedisEverysec: "Redis everysec",
-	peers.Etcd: "etcd", peers.Echo: "redcon echo",
+	peers.RedisWait: "Redis with WAIT 2", peers.Valkey: "Valkey always", peers.Etcd: "etcd", peers.Echo: "redcon echo",
 }
 
 func costs(res *bench.Results) *table {

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/redis/go-redis/v9/logging"
 
@@ -52,12 +53,16 @@ func fail(err error) {
 
 func parse() (*settings, error) {
 	s := &settings{Options: bench.Options{Out: os.Stdout}}
-	var only, without string
+	var only, without, delays string
+	var long time.Duration
 	var quick bool
 	flag.StringVar(&s.RaftKV, "raftkv", "./raftkv", "the binary to measure")
+	flag.StringVar(&s.Slow, "slow", "", "the same binary, built with the tag slowdisk")
+	flag.StringVar(&delays, "delay", "", "comma-separated times that the part disks adds to each fsync, such as 0,200us,1ms")
+	flag.DurationVar(&long, "long", 0, "how long one load runs (default: 1s in the part disks, else 1.5s)")
 	flag.StringVar(&only, "only", "", "comma-separated, some of the parts:\n"+list())
-	flag.StringVar(&without, "without", "", "comma-separated systems to leave out: redis,redis everysec,echo,etcd")
-	flag.IntVar(&s.Rounds, "rounds", 3, "how often each figure is measured")
+	flag.StringVar(&without, "without", "", "comma-separated systems to leave out: redis,redis everysec,redis wait,valkey,echo,etcd")
+	flag.IntVar(&s.Rounds, "rounds", 0, "how often each figure is measured (default: 7 in the part disks, else 3)")
 	flag.BoolVar(&quick, "quick", false, "small sizes, for development")
 	flag.StringVar(&s.results, "results", "tests/bench/results", "where a folder for the results is made")
 	flag.StringVar(&s.data, "data", "", "directory on a disk for the servers' data (default: that of the results)")
@@ -65,14 +70,24 @@ func parse() (*settings, error) {
 	if flag.NArg() > 0 {
 		return nil, fmt.Errorf("unknown argument %q", flag.Arg(0))
 	}
-	if s.Rounds < 1 {
-		return nil, fmt.Errorf("-rounds must be at least 1, not %d", s.Rounds)
+	if s.Rounds < 0 || long < 0 {
+		return nil, errors.New("-rounds and -long must not be negative")
 	}
 	comma := func(r rune) bool { return r == ',' }
 	s.Only, s.Without = strings.FieldsFunc(only, comma), strings.FieldsFunc(without, comma)
 	s.Scale = bench.FullScale
 	if quick {
 		s.Scale = bench.QuickScale
+	}
+	if long > 0 {
+		s.Scale.Long, s.Scale.Turn = long, long
+	}
+	for _, word := range strings.FieldsFunc(delays, comma) {
+		delay, err := time.ParseDuration(strings.TrimSpace(word))
+		if err != nil {
+			return nil, fmt.Errorf("-delay takes times such as 0,200us,1ms: %w", err)
+		}
+		s.Delays = append(s.Delays, delay)
 	}
 	return s, nil
 }

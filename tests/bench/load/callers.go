@@ -1,0 +1,111 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+)
+
+// Outcome is what a load measured.
+type Outcome struct {
+	Requests int
+	Elapsed  time.Duration
+	Latency  Latencies // of pipelines, where there are any
+}
+
+// PerSecond is the throughput.
+func (o *Outcome) PerSecond() float64 { return float64(o.Requests) / o.Elapsed.Seconds() }
+
+// replyLimit is how long a load waits for a single reply.
+const replyLimit = 30 * time.Second
+
+// together runs callers at the same time and combines their measurements.
+func together(callers int, start time.Time, call func(caller int) (Outcome, error)) (*Outcome, error) {
+	outs, errs := make([]Outcome, callers), make([]error, callers)
+	var wg sync.WaitGroup
+	for i := range callers {
+		wg.Go(func() { outs[i], errs[i] = call(i) })
+	}
+	wg.Wait()
+	sum := &Outcome{Elapsed: time.Since(start)}
+	for _, o := range outs {
+		sum.Requests += o.Requests
+		sum.Latency = append(sum.Latency, o.Latency...)
+	}
+	return sum, first(errs)
+}
+
+// first returns one of many errors, because a thousand callers usually fail for the same reason.
+func first(errs []error) error {
+	failed := 0
+	var one error
+	for _, err := range errs {
+		if err != nil {
+			failed++
+			one = err
+		}
+	}
+	if one == nil {
+		return nil
+	}
+	return fmt.Errorf("%d of %d callers failed, the last with: %w", failed, len(errs), one)
+}
+
+func dialAll(ctx context.Context, addr string, count int) (conns []*Conn, err error) {
+	for range count {
+		c, err := Dial(ctx, addr)
+		if err != nil {
+			return conns, err
+		}
+		conns = append(conns, c)
+	}
+	return conns, nil
+}
+
+// dialFor opens connections for a load that lasts so long.
+func dialFor(ctx context.Context, long time.Duration, addr string, count int) ([]*Conn, error) {
+	conns, err := dialAll(ctx, addr, count)
+	for _, c := range conns {
+		err = errors.Join(err, c.Deadline(time.Now().Add(long+replyLimit)))
+	}
+	return conns, err
+}
+
+func closeAll(conns []*Conn) {
+	for _, c := range conns {
+		c.Close()
+	}
+}
+
+// Fill stores every key of a keyspace once, in pipelines over several connections.
+func Fill(ctx context.Context, addr string, over Keyspace) error {
+	const callers, pipeline = 16, 256
+	conns, err := dialAll(ctx, addr, callers)
+	defer closeAll(conns)
+	if err != nil {
+		return err
+	}
+	errs := make([]error, callers)
+	var wg sync.WaitGroup
+	for i, c := range conns {
+		wg.Go(func() {
+			value := over.value()
+			var key []byte
+			for from := i * pipeline; from < over.Keys && errs[i] == nil; from += callers * pipeline {
+				to := min(from+pipeline, over.Keys)
+				for number := from; number < to; number++ {
+					key = AppendKey(key, number)
+					c.Queue(wordSet, key, value)
+				}
+				errs[i] = errors.Join(ctx.Err(), c.Deadline(time.Now().Add(replyLimit)), c.Flush())
+				for number := from; number < to && errs[i] == nil; number++ {
+					errs[i] = c.Skip()
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return first(errs)
+}
