@@ -25,6 +25,7 @@ type delay struct {
 
 // openDelay returns nil if the disk stays as it is.
 func openDelay(text string) *delay {
+	os.Unsetenv("RAFTKV_SLOW_DISK") // the server refuses variables that are not settings
 	by, err := time.ParseDuration(cmp.Or(text, "0"))
 	if err == nil && by <= 0 {
 		return nil
