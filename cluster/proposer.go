@@ -230,19 +230,15 @@ func (p *proposer) newBatch(ps []entry.Proposal) entry.Batch {
 }
 
 // encode returns the binary form of a batch, which has at most that size. The log's cache
-// keeps it for long, so it gets no more memory than it needs. Only the goroutine of propose
+// keeps it for long, so it gets little more memory than it needs. Only the goroutine of propose
 // calls this, writer and reuse.
 func (p *proposer) encode(b *entry.Batch, size int) []byte {
-	const largest = 2 * maxEntry // buffer that is kept for the next entry
-	if cap(p.encoded) < size {
-		p.encoded = make([]byte, 0, size)
+	const large = 64 << 10 // from here on, the copy costs more than the spare bytes
+	if size >= large {
+		return entry.Append(make([]byte, 0, size), b)
 	}
 	p.encoded = entry.Append(p.encoded[:0], b)
-	data := bytes.Clone(p.encoded)
-	if cap(p.encoded) > largest {
-		p.encoded = nil
-	}
-	return data
+	return bytes.Clone(p.encoded)
 }
 
 // writer returns an empty writer for one reply.

@@ -14,7 +14,7 @@ const (
 	// multiples of it. No disk on the market has larger blocks.
 	directBlock = 4096
 	// directMost is the longest append that bypasses the system's cache. It limits the buffer.
-	directMost = keptBuffer
+	directMost = 4 << 20
 )
 
 // directWriter writes to disk without the system's cache. That takes one system call, not
@@ -38,11 +38,13 @@ func (w *directWriter) write(f *osFile, b []byte, at int64) (done bool, err erro
 		return false, nil
 	}
 	head := int(at % directBlock)
-	length := (head + len(b) + directBlock - 1) / directBlock * directBlock
-	if err := w.prepare(f.File, at, length); err != nil {
-		return false, err
+	length := w.grow(head + len(b))
+	if head > 0 && w.end != at {
+		if _, err := f.ReadAt(w.buf[:head], at-int64(head)); err != nil {
+			return false, err
+		}
 	}
-	copy(w.buf[head:], b)
+	copy(w.buf[head:], b) // costs nothing if b is there already
 	clear(w.buf[head+len(b) : length])
 	err = f.writeDurably(w.file, w.buf[:length], at-int64(head))
 	if errors.Is(err, unix.EINVAL) { // refused, not failed: this file system needs another alignment
@@ -65,22 +67,28 @@ func (w *directWriter) open(f *os.File) bool {
 	return err == nil
 }
 
-// prepare makes the buffer at least that long. The buffer begins with the bytes before at
-// in the same block.
-func (w *directWriter) prepare(f *os.File, at int64, length int) error {
-	head := at % directBlock
-	known := w.end == at && len(w.buf) > 0
-	if len(w.buf) < length {
-		old := w.buf
-		w.buf = aligned(max(length, 2*len(old)))
-		copy(w.buf, old)
-	}
-	if known || head == 0 {
+// buffer returns the place where write wants bytes for that position, or nil if it will not write them.
+func (w *directWriter) buffer(at int64, size int) []byte {
+	if w.useless || size > directMost {
 		return nil
 	}
-	_, err := f.ReadAt(w.buf[:head], at-head)
-	return err
+	head := int(at % directBlock)
+	w.grow(head + size)
+	return w.buf[head : head : head+size]
 }
+
+// grow makes the buffer long enough for the whole blocks that n bytes take, and returns their length.
+func (w *directWriter) grow(n int) (length int) {
+	length = (n + directBlock - 1) / directBlock * directBlock
+	if old := w.buf; len(old) < length {
+		w.buf = aligned(max(length, 2*len(old)))
+		copy(w.buf, old[:min(len(old), directBlock)])
+	}
+	return length
+}
+
+// shrink gives up the buffer.
+func (w *directWriter) shrink() { w.buf, w.end = nil, 0 }
 
 func aligned(size int) []byte {
 	b := make([]byte, size+directBlock)

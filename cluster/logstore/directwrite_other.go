@@ -10,3 +10,7 @@ func (*directWriter) write(*osFile, []byte, int64) (done bool, err error) { retu
 func (*directWriter) release() {}
 
 func (*directWriter) close() error { return nil }
+
+func (*directWriter) buffer(int64, int) []byte { return nil }
+
+func (*directWriter) shrink() {}

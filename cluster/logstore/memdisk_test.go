@@ -177,6 +177,10 @@ func (f *memFile) post(b []byte) error {
 	return err
 }
 
+func (f *memFile) fill(size int64) error { return zero(f, 0, size) }
+
+func (*memFile) buffer(int64, int) []byte { return nil }
+
 func (f *memFile) append(b []byte, at int64) error {
 	if _, err := f.WriteAt(b, at); err != nil {
 		return err

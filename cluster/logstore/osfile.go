@@ -59,6 +59,29 @@ func (f *osFile) failure(err error) error {
 	return &os.PathError{Op: "write", Path: f.Name(), Err: err}
 }
 
+// fill takes the way of appends, past the system's cache and without a waiting thread. Small steps
+// leave the disk to the log's own appends in between.
+func (f *osFile) fill(size int64) error {
+	zeroes := f.buffer(0, fillStep)[:fillStep]
+	clear(zeroes)
+	for at := int64(0); at < size; at += fillStep {
+		if err := f.append(zeroes[:min(fillStep, size-at)], at); err != nil {
+			return err
+		}
+	}
+	f.direct.shrink()
+	return nil
+}
+
+const fillStep = 512 << 10
+
+func (f *osFile) buffer(at int64, size int) []byte {
+	if b := f.direct.buffer(at, size); b != nil {
+		return b
+	}
+	return make([]byte, 0, size)
+}
+
 func (f *osFile) append(b []byte, at int64) error {
 	if done, err := f.direct.write(f, b, at); done || err != nil {
 		return err

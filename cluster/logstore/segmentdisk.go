@@ -38,6 +38,11 @@ type file interface {
 	reserve(size int64) error
 	// Sync returns once what was written, and the file's size, are on disk.
 	Sync() error
+	// fill writes zeroes from the beginning up to size, a multiple of segmentStep, and waits for the disk.
+	fill(size int64) error
+	// buffer returns empty memory for an append of that size at that position, from which it is
+	// written without a copy. It may be the memory of the last append.
+	buffer(at int64, size int) []byte
 	// append writes b at that position, after which there must be only zeroes. It returns
 	// once b is on disk.
 	append(b []byte, at int64) error

@@ -42,7 +42,16 @@ type segment struct {
 	base   uint64
 	places []uint32
 	end    int64 // where the last record ends; guarded by Segments.mu
+	// appends is how many this process has made here. guarded by Segments.writing
+	appends int64
 }
+
+// largeAppend is the size from which it costs more to write zeroes first than to have the file
+// system note, with each append, that reserved blocks are now in use.
+const largeAppend = 256 << 10
+
+// tookLarge reports whether the appends to a full segment were large on average.
+func (seg *segment) tookLarge() bool { return seg.appends > 0 && seg.end/seg.appends >= largeAppend }
 
 func segmentName(id uint64) string { return fmt.Sprintf("%016d%s", id, segmentExt) }
 
@@ -121,8 +130,8 @@ func (h *headOf) check(who identity, id uint64, path string) error {
 }
 
 // makeSegment makes a segment full of zeroes, which is then durable under its name. After
-// an error nothing is left of it.
-func makeSegment(disk files, dir string, h headOf) (_ *segment, err error) {
+// an error nothing is left of it. If it is for large appends, the zeroes are only reserved.
+func makeSegment(disk files, dir string, h headOf, large bool) (_ *segment, err error) {
 	seg := &segment{id: h.id, path: filepath.Join(dir, segmentName(h.id)), size: h.size, end: segmentStart}
 	tmp := seg.path + tmpSuffix
 	if seg.file, err = disk.create(tmp); err != nil {
@@ -136,8 +145,10 @@ func makeSegment(disk files, dir string, h headOf) (_ *segment, err error) {
 	if err := seg.file.reserve(h.size); err != nil {
 		return nil, err
 	}
-	if err := zero(seg.file, 0, h.size); err != nil {
-		return nil, err
+	if reserved, err := seg.file.Size(); err != nil || reserved < h.size || !large {
+		if err := seg.file.fill(h.size); err != nil {
+			return nil, err
+		}
 	}
 	if err := seg.writeHead(h.who); err != nil {
 		return nil, err

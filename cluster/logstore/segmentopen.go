@@ -77,7 +77,7 @@ func createSegments(path, uuid string, o segmentOptions) (*Segments, error) {
 // freshSegments makes the files of an empty log: its note and its first segment.
 func freshSegments(o segmentOptions, dir, uuid string) error {
 	who := newIdentity(uuid)
-	seg, err := makeSegment(o.disk, dir, headOf{id: 1, size: o.size, who: who})
+	seg, err := makeSegment(o.disk, dir, headOf{id: 1, size: o.size, who: who}, false)
 	if err != nil {
 		return err
 	}

@@ -155,10 +155,7 @@ type encoder struct {
 
 // reset prepares the encoder for an append of that size.
 func (e *encoder) reset(seg *segment, prev uint32, size int64) {
-	e.seed, e.batch, e.prev, e.buf = seg.seed, uint32(seg.end), prev, e.buf[:0]
-	if int64(cap(e.buf)) < size {
-		e.buf = make([]byte, 0, size)
-	}
+	e.seed, e.batch, e.prev, e.buf = seg.seed, uint32(seg.end), prev, seg.file.buffer(seg.end, int(size))
 }
 
 // at is where in the segment the next record will begin.

@@ -20,8 +20,6 @@ const (
 	// maxAppend is the most that is written at once. Only a larger StoreLogs waits for
 	// the disk more than once.
 	maxAppend = 1 << 30
-	// keptBuffer is the largest buffer that is kept for the next append.
-	keptBuffer = 4 << 20
 )
 
 // Segments is Raft's log in a directory of segments. These are files that are made in
@@ -222,6 +220,7 @@ func (s *Segments) begin(size, room int64) (*segment, error) {
 			return seg, nil
 		}
 		before = seg.end
+		s.spare.large.Store(seg.tookLarge())
 	}
 	size += recordHead
 	seg, err := s.spare.take(segmentStart + size + boundsRoom) // after an error the newest segment stays in use
@@ -247,13 +246,12 @@ func (s *Segments) begin(size, room int64) (*segment, error) {
 func (s *Segments) commit(seg *segment, b bounds) error {
 	buf := s.enc.finish()
 	err := seg.file.append(buf, seg.end)
+	seg.appends++
 	at := position{seg.id, seg.end + int64(len(buf)), s.enc.prev, b.last}
 	if err == nil {
 		err = s.note.set(at)
 	}
-	if cap(s.enc.buf) > keptBuffer {
-		s.enc.buf = nil
-	}
+	s.enc.buf = nil
 	if err != nil {
 		s.failed = err
 		return fmt.Errorf("%s: %w", seg.path, reasonOf(err))

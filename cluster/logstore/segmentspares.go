@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -17,6 +18,7 @@ type spares struct {
 	note *tailNote
 	// waste has files that still use disk space, which may be needed here.
 	waste *disposal
+	large atomic.Bool // the last full segment took large appends, and the next ones may, too
 
 	mu     sync.Mutex // held while a segment is made
 	ready  []*segment // the oldest first; guarded by mu
@@ -122,7 +124,7 @@ func (p *spares) make(need int64) error {
 
 // makeSize makes a segment of that size. The caller holds p.mu.
 func (p *spares) makeSize(size int64) error {
-	seg, err := makeSegment(p.disk, p.dir, headOf{id: p.newest + 1, size: size, who: p.note.who})
+	seg, err := makeSegment(p.disk, p.dir, headOf{id: p.newest + 1, size: size, who: p.note.who}, p.large.Load())
 	if err != nil {
 		return spaceless(p.dir, err)
 	}

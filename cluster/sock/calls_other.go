@@ -15,3 +15,8 @@ func recv(fd uintptr, b []byte, flags int) (int, error) {
 }
 
 func send(fd uintptr, b []byte, _ int) (int, error) { return syscall.Write(int(fd), b) }
+
+// gathers is false, because package net does that as well.
+const gathers = false
+
+func sendAll(uintptr, [][]byte) (int, error) { return 0, syscall.ENOSYS }

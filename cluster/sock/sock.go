@@ -5,6 +5,7 @@
 package sock
 
 import (
+	"cmp"
 	"io"
 	"net"
 	"os"
@@ -63,6 +64,39 @@ func (c *Conn) Read(b []byte) (int, error) {
 func (c *Conn) Write(b []byte) (int, error) {
 	n, err := c.out.run(b, c.raw, syscall.RawConn.Write)
 	return n, c.explain("write", err)
+}
+
+// WriteAll writes pieces to any connection, and takes them out of the list. A Conn gathers them in
+// few system calls.
+func WriteAll(to net.Conn, pieces *net.Buffers) error {
+	c, ok := to.(*Conn)
+	if !ok || !gathers {
+		_, err := pieces.WriteTo(to)
+		return err
+	}
+	c.out.mu.Lock()
+	defer c.out.mu.Unlock()
+	var failed error
+	err := c.raw.Write(func(fd uintptr) bool {
+		for failed = nil; len(*pieces) > 0 && (failed == nil || failed == syscall.EINTR); {
+			var n int
+			n, failed = sendAll(fd, *pieces)
+			consume(pieces, n)
+		}
+		return failed != syscall.EAGAIN
+	})
+	return c.explain("writev", cmp.Or(err, failed))
+}
+
+// consume takes n bytes from the front of the pieces.
+func consume(pieces *net.Buffers, n int) {
+	for len(*pieces) > 0 && n >= len((*pieces)[0]) {
+		n -= len((*pieces)[0])
+		*pieces = (*pieces)[1:]
+	}
+	if n > 0 {
+		(*pieces)[0] = (*pieces)[0][n:]
+	}
 }
 
 // explain gives an error the form that it has in package net.

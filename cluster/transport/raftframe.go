@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+
+	"github.com/raftkv/raftkv/cluster/sock"
 )
 
 const (
@@ -76,8 +78,8 @@ func (w *raftWriter) gather() error {
 	if from < len(w.msg.buf) {
 		w.out = append(w.out, w.msg.buf[from:])
 	}
-	w.vec = w.out // WriteTo advances w.out
-	_, err := w.out.WriteTo(w.conn)
+	w.vec = w.out // WriteAll advances w.out
+	err := sock.WriteAll(w.conn, &w.out)
 	clear(w.vec) // so that the pieces can be freed
 	clear(w.msg.large)
 	return err
