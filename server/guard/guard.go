@@ -88,6 +88,7 @@ type Reader struct {
 	start  int        // where the current command begins
 	frames []Frame
 	filled bool   // the last read filled the buffer, so a larger one would be better
+	last   int    // how much the buffer held when it was last emptied
 	spare  bool   // the buffer was abandoned and must not be written to again
 	place  *Place // counts the memory of a buffer above keptBuffer; nil if nobody counts it
 	large  bool   // place counts something now
@@ -186,6 +187,9 @@ func (r *Reader) shrink() {
 		return
 	}
 	used := r.start
+	if used > 0 {
+		r.last = used
+	}
 	if c := cap(r.buf); r.spare || c > keptBuffer || c > steadyBuffer && used < c/4 {
 		r.buf = nil
 	}

@@ -2,7 +2,9 @@ package guard
 
 import (
 	"io"
+	"math/bits"
 	"sync"
+	"unsafe"
 )
 
 // LateReader is a source that needs memory only once something has arrived. So a client that
@@ -25,8 +27,12 @@ type Memory interface {
 type lender Reader
 
 func (l *lender) Lend() []byte {
-	if l.buf == nil {
-		l.buf = borrow(l.filled)
+	switch {
+	case l.buf != nil:
+	case l.filled:
+		l.buf = borrow(steadyBuffer)
+	default:
+		l.buf = borrow(l.last)
 	}
 	return l.buf[:cap(l.buf)]
 }
@@ -36,25 +42,27 @@ func (l *lender) Return() {
 	l.buf = nil
 }
 
-// small and steady are the buffers that nobody uses at the moment.
-var (
-	small  = sync.Pool{New: func() any { return new([firstBuffer]byte) }}
-	steady = sync.Pool{New: func() any { return new([steadyBuffer]byte) }}
-)
+// unused has the buffers that nobody uses at the moment, by size: firstBuffer, twice that, and so on
+// up to steadyBuffer.
+var unused [5]sync.Pool
 
-func borrow(large bool) []byte {
-	if large {
-		return steady.Get().(*[steadyBuffer]byte)[:0]
+// sizeClass returns the place in unused of the smallest buffer that is longer than n bytes, or of the
+// largest one.
+func sizeClass(n int) int { return min(bits.Len(uint(n/firstBuffer)), len(unused)-1) }
+
+// borrow returns a buffer for input that is likely to have that many bytes.
+func borrow(likely int) []byte {
+	class := sizeClass(likely)
+	if first, ok := unused[class].Get().(*byte); ok {
+		return unsafe.Slice(first, firstBuffer<<class)[:0]
 	}
-	return small.Get().(*[firstBuffer]byte)[:0]
+	return make([]byte, 0, firstBuffer<<class)
 }
 
+// giveBack keeps a pointer, because a slice in a pool would take memory of its own.
 func giveBack(b []byte) {
-	switch cap(b) {
-	case firstBuffer:
-		small.Put((*[firstBuffer]byte)(b[:firstBuffer]))
-	case steadyBuffer:
-		steady.Put((*[steadyBuffer]byte)(b[:steadyBuffer]))
+	if class := sizeClass(max(cap(b)-1, 0)); cap(b) == firstBuffer<<class {
+		unused[class].Put(unsafe.SliceData(b))
 	}
 }
 
