@@ -12,16 +12,22 @@ import (
 // or a read round costs about the same however many clients share it. Without a Crowd, the
 // clients fall into two groups that take turns, and each waits for the other's entry or
 // round. So after a shared one, the next waits until as many clients have come as were just
-// answered, but not for long, and not at all if only one was answered. If the clients do not
-// come back (because they send at their own times), it soon waits only now and then.
+// answered, but not for long, and not at all if only one was answered. Clients that send at
+// their own times gain nothing by that. Either they do not come back in time, or others keep
+// coming while all should be waiting for their answer. Then it soon waits only now and then.
 // One goroutine calls Await; any may call the other methods.
 type Crowd struct {
-	skip, misses int // only used by the goroutine that calls Await
-	full         chan struct{}
+	// Only the goroutine that calls Await uses these:
+	skip, misses int
+	gathered     bool // the last Await waited, and as many came as it expected
+
+	full chan struct{}
 
 	mu       sync.Mutex
 	answered int  // guarded by mu: clients that got the last answer
 	missing  int  // guarded by mu: those of them that have not come yet
+	came     int  // guarded by mu: clients that came since Await returned
+	stray    int  // guarded by mu: those of them that came before the answer
 	waits    bool // guarded by mu: Await waits for a value from full
 }
 
@@ -40,14 +46,14 @@ func New() *Crowd { return &Crowd{full: make(chan struct{}, 1)} }
 func (g *Crowd) Expect(n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.answered, g.missing = n, n
+	g.answered, g.missing, g.stray = n, n, g.came
 }
 
 // Come says that n clients have come.
 func (g *Crowd) Come(n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.missing = max(g.missing-n, 0)
+	g.missing, g.came = max(g.missing-n, 0), g.came+n
 	if g.waits && g.missing == 0 {
 		g.waits = false
 		g.full <- struct{}{}
@@ -58,20 +64,37 @@ func (g *Crowd) Come(n int) {
 func (g *Crowd) Await(ctx context.Context, took time.Duration) {
 	g.mu.Lock()
 	answered, missing := g.answered, g.missing
+	vain := g.gathered && 4*g.stray > answered
 	g.answered = 0
-	g.waits = answered > 1 && g.skip == 0 && missing > 0
+	g.waits = answered > 1 && g.skip == 0 && missing > 0 && !vain
 	waits := g.waits
 	g.mu.Unlock()
+	if g.gathered && !vain {
+		g.misses = 0
+	}
+	g.gathered = false
 	switch {
 	case answered < 2:
+	case vain:
+		g.miss()
 	case g.skip > 0:
 		g.skip--
-	case !waits || g.wait(ctx, min(mostTimes*took, most), missing):
+	case !waits:
 		g.misses = 0
+	case g.wait(ctx, min(mostTimes*took, most), missing):
+		g.gathered = true
 	default:
-		g.misses = min(g.misses+1, missesMost)
-		g.skip = 1<<g.misses - 1
+		g.miss()
 	}
+	g.mu.Lock()
+	g.came = 0
+	g.mu.Unlock()
+}
+
+// miss notes a wait in vain.
+func (g *Crowd) miss() {
+	g.misses = min(g.misses+1, missesMost)
+	g.skip = 1<<g.misses - 1
 }
 
 // wait reports whether the missing clients have come.

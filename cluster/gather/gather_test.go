@@ -85,6 +85,27 @@ func TestAwait(t *testing.T) {
 				c.t.Errorf("waited %d times of %d", waits, rounds)
 			}
 		},
+		"seldom where clients come at an even pace": func(c *crowdTest) {
+			const rounds, took, each = 1000, 500 * time.Microsecond, 5
+			waited, waiting := time.Duration(0), each
+			for range rounds {
+				c.g.Come(each) // while the answer is made
+				c.g.Expect(waiting)
+				var next []*time.Timer
+				for i := range waiting {
+					next = append(next, time.AfterFunc(time.Duration(i+1)*took/each, func() { c.g.Come(1) }))
+				}
+				start := time.Now()
+				c.g.Await(c.t.Context(), took)
+				waited, waiting = waited+time.Since(start), each+int(time.Since(start)*each/took)
+				for _, t := range next {
+					t.Stop()
+				}
+			}
+			if waited > rounds*took/20 {
+				c.t.Errorf("waited for %s in each round", waited/rounds)
+			}
+		},
 		"again once they do": func(c *crowdTest) {
 			c.await(5, time.Millisecond, time.Millisecond)
 			c.await(5, time.Millisecond, 0) // skipped
