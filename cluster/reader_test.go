@@ -96,18 +96,3 @@ func TestPoll(t *testing.T) {
 		})
 	}
 }
-
-// The next round first asks the voters that answered the last one.
-func TestPromptFirst(t *testing.T) {
-	var rs rounds
-	for range 50 {
-		rs.prompt = []string{"d", "b"}
-		got := rs.promptFirst([]string{"a", "b", "c", "d", "e"})
-		if first := got[0] + got[1]; first != "db" && first != "bd" {
-			t.Fatalf("asked in the order %v, though b and d answered last time", got)
-		}
-		if len(rs.prompt) != 0 {
-			t.Fatal("the answers of the last round are not forgotten")
-		}
-	}
-}

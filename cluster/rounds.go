@@ -14,15 +14,27 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// rounds lets readers share rounds: all readers that wait when a round begins are in it.
+// rounds lets readers share rounds: all readers that wait when a round begins are in it. Where the
+// other nodes are far away, a round begins before the last one has ended.
 type rounds struct {
 	kick   chan struct{}
 	crowd  *gather.Crowd
-	prompt []string // the nodes that answered the last round in time; only used by the goroutine of serve
+	prompt atomic.Pointer[[]string] // the nodes that answered the last round in time
 
-	mu   sync.Mutex
-	next *round // guarded by mu; the round that has not begun
+	mu      sync.Mutex
+	next    *round        // guarded by mu; the round that has not begun
+	running int           // guarded by mu; rounds that have begun and not ended
+	began   time.Time     // guarded by mu; when the last one did
+	trip    time.Duration // guarded by mu; how long the quickest of the recent ones took
 }
+
+const (
+	// farTrip is the round trip from which rounds overlap. Below it, the CPU time of more rounds
+	// costs the readers more than the wait for the last one does.
+	farTrip = 500 * time.Microsecond
+	// mostRounds is how many are under way then, evenly spaced.
+	mostRounds = 4
+)
 
 // round is one proof that nothing newer was acknowledged than what is applied here.
 type round struct {
@@ -58,44 +70,84 @@ func (rs *rounds) begin() {
 }
 
 func (rs *rounds) beginLocked() {
-	if rs.next != nil {
-		return
+	if rs.next == nil {
+		rs.next = &round{done: make(chan struct{})}
 	}
-	rs.next = &round{done: make(chan struct{})}
-	select {
-	case rs.kick <- struct{}{}:
-	default:
+	rs.kickLocked()
+}
+
+// dueLocked reports whether the next round is wanted and may begin.
+func (rs *rounds) dueLocked() bool {
+	return rs.next != nil && (rs.running == 0 ||
+		rs.trip >= farTrip && rs.running < mostRounds && time.Since(rs.began) >= rs.trip/mostRounds)
+}
+
+func (rs *rounds) kickLocked() {
+	if rs.dueLocked() {
+		select {
+		case rs.kick <- struct{}{}:
+		default:
+		}
 	}
 }
 
-// take closes the next round to newcomers and returns it.
-func (rs *rounds) take() *round {
+// take closes the next round to newcomers and returns it, if it is due. far says that others may
+// begin before its end.
+func (rs *rounds) take() (r *round, far bool) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	r := rs.next
-	rs.next = nil
-	return r
+	if !rs.dueLocked() {
+		return nil, false
+	}
+	r, rs.next, rs.began = rs.next, nil, time.Now()
+	rs.running++
+	return r, rs.trip >= farTrip
 }
 
-// serve runs one round after another until ctx ends.
+// serve runs rounds until ctx ends.
 func (rs *rounds) serve(ctx context.Context, run func(*round) error) {
+	var overlapping sync.WaitGroup
+	defer overlapping.Wait()
 	for {
 		select {
 		case <-rs.kick:
 		case <-ctx.Done():
-			if r := rs.take(); r != nil {
-				r.err = errRound
-				close(r.done)
-			}
+			rs.giveUp()
 			return
 		}
-		if r := rs.take(); r != nil {
-			start := time.Now()
-			r.err = run(r)
-			rs.crowd.Expect(r.size)
-			close(r.done)
-			rs.crowd.Await(ctx, time.Since(start))
+		switch r, far := rs.take(); {
+		case r == nil:
+		case far:
+			overlapping.Go(func() { rs.complete(r, run) })
+		default:
+			rs.crowd.Await(ctx, rs.complete(r, run))
 		}
+	}
+}
+
+// complete runs a round, lets its readers go, and returns how long it took.
+func (rs *rounds) complete(r *round, run func(*round) error) time.Duration {
+	start := time.Now()
+	r.err = run(r)
+	took := time.Since(start)
+	rs.mu.Lock()
+	if rs.running--; r.err == nil { // a slow round raises it a little, a quick one lowers it at once
+		rs.trip = min(took, rs.trip+rs.trip/16+time.Microsecond)
+	}
+	rs.kickLocked()
+	rs.mu.Unlock()
+	rs.crowd.Expect(r.size)
+	close(r.done)
+	return took
+}
+
+// giveUp fails the round that has not begun.
+func (rs *rounds) giveUp() {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if r := rs.next; r != nil {
+		r.err, rs.next = errRound, nil
+		close(r.done)
 	}
 }
 
@@ -103,14 +155,13 @@ func (rs *rounds) serve(ctx context.Context, run func(*round) error) {
 // gone costs only one wait. The order of the rest is random.
 func (rs *rounds) promptFirst(ids []string) []string {
 	rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
-	next := 0
+	prompt, next := rs.prompt.Load(), 0
 	for i, id := range ids {
-		if slices.Contains(rs.prompt, id) {
+		if prompt != nil && slices.Contains(*prompt, id) {
 			ids[i], ids[next] = ids[next], id
 			next++
 		}
 	}
-	rs.prompt = rs.prompt[:0]
 	return ids
 }
 
@@ -144,6 +195,8 @@ func (p *poll) run(ids []string, need int) bool {
 	late := time.NewTimer(atOnce)
 	defer late.Stop()
 	patient := false // atOnce is over
+	var prompt []string
+	defer p.r.leading.prompt.Store(&prompt)
 	for got := 0; got < len(ids); {
 		select {
 		case a := <-p.answers:
@@ -155,7 +208,7 @@ func (p *poll) run(ids []string, need int) bool {
 				askRest()
 				continue
 			}
-			p.r.leading.prompt = append(p.r.leading.prompt, a.id)
+			prompt = append(prompt, a.id)
 			if need--; need == 0 {
 				return true
 			}

@@ -1,0 +1,73 @@
+package cluster
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// The next round first asks the voters that answered the last one.
+func TestPromptFirst(t *testing.T) {
+	var rs rounds
+	rs.prompt.Store(&[]string{"d", "b"})
+	for range 50 {
+		got := rs.promptFirst([]string{"a", "b", "c", "d", "e"})
+		if first := got[0] + got[1]; first != "db" && first != "bd" {
+			t.Fatalf("asked in the order %v, though b and d answered last time", got)
+		}
+	}
+}
+
+// Readers come at an even pace. Each is in a round that began after it came. Far from the other
+// nodes it waits for little more than one round trip, and near them for the last round to end.
+func TestRoundsOverlapWhereNodesAreFar(t *testing.T) {
+	for _, tt := range []struct {
+		trip, longest time.Duration
+		atOnce        int
+	}{
+		{farTrip / 2, farTrip * 2, 1},
+		{20 * time.Millisecond, 26 * time.Millisecond, mostRounds},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			rs, start := newRounds(), time.Now()
+			var all sync.WaitGroup
+			var mu sync.Mutex
+			running, most, longest := 0, 0, time.Duration(0)
+			count := func(by int) {
+				mu.Lock()
+				defer mu.Unlock()
+				running += by
+				most = max(most, running)
+			}
+			go rs.serve(ctx, func(r *round) error {
+				r.began = time.Since(start)
+				count(1)
+				defer count(-1)
+				time.Sleep(tt.trip)
+				return nil
+			})
+			for i := range 8000 {
+				time.Sleep(tt.trip / 20)
+				all.Go(func() {
+					came, r := time.Since(start), rs.join()
+					if <-r.done; r.began < came {
+						t.Errorf("a reader that came at %s is in a round that began at %s", came, r.began)
+					}
+					mu.Lock()
+					defer mu.Unlock()
+					if i > 6000 { // the round trip is known by then
+						longest = max(longest, time.Since(start)-came)
+					}
+				})
+			}
+			all.Wait()
+			cancel()
+			if most != tt.atOnce || longest > tt.longest {
+				t.Errorf("round trip %s: %d rounds at once, and a reader waited for %s", tt.trip, most, longest)
+			}
+		})
+	}
+}
