@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -16,6 +17,11 @@ import (
 // appends take turns, with other writes between them. The file then holds what was
 // written, both through the system's cache and when it is opened again.
 func TestAppendsReadBack(t *testing.T) {
+	t.Run("as the kernel allows", func(t *testing.T) { appendsReadBack(t, true) })
+	t.Run("by ordinary calls", func(t *testing.T) { appendsReadBack(t, false) })
+}
+
+func appendsReadBack(t *testing.T, ring bool) {
 	path := filepath.Join(t.TempDir(), "f")
 	f, err := osFiles{}.create(path)
 	if err != nil {
@@ -23,7 +29,8 @@ func TestAppendsReadBack(t *testing.T) {
 	}
 	defer f.Close()
 	const size = 2*directMost + 8<<20
-	if err := zero(f, 0, size); err != nil {
+	f.(*osFile).tried = !ring
+	if err := f.fill(size); err != nil {
 		t.Fatal(err)
 	}
 	want := make([]byte, size)
@@ -32,13 +39,16 @@ func TestAppendsReadBack(t *testing.T) {
 	put := func(n int, write func([]byte, int64) error) {
 		t.Helper()
 		b := make([]byte, n)
+		if random.IntN(2) == 0 {
+			b = f.buffer(int64(end), n)[:n]
+		}
 		for i := range b {
 			b[i] = byte(random.Uint32()) | 1
 		}
+		copy(want[end:], b)
 		if err := write(b, int64(end)); err != nil {
 			t.Fatal(err)
 		}
-		copy(want[end:], b)
 		from, to := end-directBlock, end+n+directBlock
 		end += n
 		got := make([]byte, to-from)
@@ -89,6 +99,87 @@ func TestAppendsWhereDirectWritesAreRefused(t *testing.T) {
 	}
 }
 
+// What was posted is in the file after a Sync or Close, and a later post is never overtaken.
+func TestPostsStayInOrder(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "f")
+	f, err := osFiles{}.create(path)
+	check(t, err)
+	b := make([]byte, 1)
+	for i, end := range []func() error{f.Sync, f.Close} {
+		for n := range 100 {
+			b[0] = byte(100*i + n)
+			check(t, f.post(b))
+			b[0] = 255 // the caller's memory is its own again
+		}
+		check(t, end())
+		if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, []byte{byte(100*i + 99)}) {
+			t.Errorf("the file has %v, %v", got, err)
+		}
+	}
+}
+
+// filling counts the segments that get their zeroes written.
+type filling struct {
+	osFiles
+	filled *atomic.Int32
+}
+
+type fillingFile struct {
+	*osFile
+	filled *atomic.Int32
+}
+
+func (d filling) create(path string) (file, error) {
+	f, err := d.osFiles.create(path)
+	if err != nil || filepath.Base(path) == noteName {
+		return f, err
+	}
+	return fillingFile{f.(*osFile), d.filled}, nil
+}
+
+func (f fillingFile) fill(size int64) error {
+	f.filled.Add(1)
+	return f.osFile.fill(size)
+}
+
+// Large entries are written once, not over zeroes that were written before. Small ones get those again.
+func TestLargeAppendsNeedNoZeroes(t *testing.T) {
+	var filled atomic.Int32
+	o := smallSegments()
+	o.disk, o.size = filling{filled: &filled}, 4*largeAppend
+	path := filepath.Join(t.TempDir(), "log")
+	s, err := createSegments(path, "uuid", o)
+	check(t, err)
+	var sizes []int
+	store := func(n, size int) (fills int32) {
+		before := filled.Load()
+		for range n {
+			sizes = append(sizes, size)
+			logs := testEntries(uint64(len(sizes)), uint64(len(sizes)))
+			logs[0].Data = bytes.Repeat([]byte{byte(len(sizes))}, size)
+			check(t, s.StoreLogs(logs))
+		}
+		return filled.Load() - before
+	}
+	store(9, largeAppend)
+	if fills := store(15, largeAppend); fills > 0 {
+		t.Errorf("%d segments for large appends were filled", fills)
+	}
+	if store(100, largeAppend/4) == 0 {
+		t.Error("no segment for smaller appends was filled")
+	}
+	check(t, s.Close())
+	s, err = OpenSegments(path, "uuid")
+	check(t, err)
+	defer s.Close()
+	for i, size := range sizes {
+		var l raft.Log
+		if err := s.GetLog(uint64(i+1), &l); err != nil || !bytes.Equal(l.Data, bytes.Repeat([]byte{byte(i + 1)}, size)) {
+			t.Fatalf("entry %d: %d bytes, %v", i+1, len(l.Data), err)
+		}
+	}
+}
+
 // TestOnlyTheNewestSegmentKeepsABuffer: a long log has many full segments, which need
 // neither a buffer nor a second open file. Their entries can still be read.
 func TestOnlyTheNewestSegmentKeepsABuffer(t *testing.T) {
@@ -102,7 +193,7 @@ func TestOnlyTheNewestSegmentKeepsABuffer(t *testing.T) {
 	}
 	kept := 0
 	for _, seg := range s.segs {
-		if d := &seg.file.(*osFile).direct; d.buf != nil || d.file != nil {
+		if d := &seg.file.(*osFile).direct; d.buf != nil || d.file != nil || seg.file.(*osFile).ring != nil {
 			kept++
 		}
 	}

@@ -2,8 +2,10 @@ package guard
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"weak"
@@ -112,4 +114,24 @@ func TestReleasedBufferIsFreed(t *testing.T) {
 		t.Error("the buffer is still in use")
 	}
 	runtime.KeepAlive(r)
+}
+
+// A client that sends commands of one size gets a buffer that takes each in one read.
+func TestLentBufferFitsTheLastCommand(t *testing.T) {
+	for _, size := range []int{10, firstBuffer, 3 * firstBuffer, steadyBuffer - 100} {
+		command := fmt.Sprintf("*1\r\n$%d\r\n%s\r\n", size, strings.Repeat("x", size))
+		src := &lateSource{parts: slices.Repeat([]string{command}, 10)}
+		r := NewReader(src)
+		for i := range 10 {
+			if frames, err := r.Next(wide); err != nil || len(frames) != 1 || string(frames[0].Raw) != command {
+				t.Fatalf("%d bytes: %d frames, %v", size, len(frames), err)
+			}
+			if i == 0 {
+				src.plain = 0
+			}
+		}
+		if src.plain > 0 || cap(r.buf) > max(firstBuffer, 2*len(command)) {
+			t.Errorf("%d bytes: %d further reads, and a buffer of %d", size, src.plain, cap(r.buf))
+		}
+	}
 }

@@ -1,0 +1,88 @@
+package uring
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+)
+
+func open(t *testing.T) (*Ring, *os.File) {
+	t.Helper()
+	r, err := Open()
+	if err != nil && os.Getenv("CI") == "" {
+		t.Skip("LEFT OUT: io_uring (this system does not allow it)")
+	}
+	f, created := os.Create(filepath.Join(t.TempDir(), "f"))
+	if err = errors.Join(err, created); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := errors.Join(r.Close(), f.Close()); err != nil {
+			t.Error(err)
+		}
+	})
+	return r, f
+}
+
+// Steps are done in order, many more of them than the ring has places.
+func TestStepsAreDoneInOrder(t *testing.T) {
+	r, f := open(t)
+	var want []byte
+	for i := range 50 {
+		at := int64(len(want))
+		r.Start(Step{f.Fd(), []byte("old"), at}, Step{f.Fd(), []byte{byte(i)}, at}, Step{FD: f.Fd()})
+		want = append(want, byte(i), 'l', 'd')
+		err := r.Wait()
+		if got, _ := os.ReadFile(f.Name()); err != nil || !bytes.Equal(got, want) {
+			t.Fatalf("got %q, %v, want %q", got, err, want)
+		}
+	}
+	if err := r.Wait(); err != nil {
+		t.Errorf("without steps: %v", err)
+	}
+}
+
+// The error is that of the step that failed. The later ones are not done, and the ring goes on.
+func TestAFailedStepEndsTheRest(t *testing.T) {
+	r, f := open(t)
+	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer full.Close()
+	r.Start(Step{full.Fd(), []byte("x"), 0}, Step{f.Fd(), []byte("no"), 0})
+	if err := r.Wait(); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("got %v, want ENOSPC", err)
+	}
+	r.Start(Step{f.Fd(), []byte("y"), 0})
+	err = r.Wait()
+	if got, _ := os.ReadFile(f.Name()); err != nil || string(got) != "y" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+// A write that ends early must not count as done.
+func TestAShortWriteIsUndone(t *testing.T) {
+	r, _ := open(t)
+	out, in, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer out.Close()
+	defer in.Close()
+	r.Start(Step{in.Fd(), make([]byte, 4<<20), -1})
+	if err := r.Wait(); err != ErrUndone {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestAllow(t *testing.T) {
+	Allow(false)
+	defer Allow(true)
+	if _, err := Open(); err == nil {
+		t.Error("a ring was opened")
+	}
+}
