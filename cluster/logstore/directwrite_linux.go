@@ -59,10 +59,14 @@ func (w *directWriter) write(f *osFile, b []byte, at int64) (done bool, err erro
 	return true, nil
 }
 
-// open opens the file again. This works even if it was renamed.
+// open opens the file again. This works even if it was renamed. A write through a ring can outlive a
+// process that is killed, and keeps this file open until it ends. So the lock does, too (awaitWrites).
 func (w *directWriter) open(f *os.File) bool {
 	var err error
 	w.file, err = os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", f.Fd()), os.O_RDWR|unix.O_DIRECT|unix.O_DSYNC, 0)
+	if err == nil {
+		err = Lock(w.file, true)
+	}
 	w.useless = err != nil
 	return err == nil
 }

@@ -53,3 +53,30 @@ func TestLockErrors(t *testing.T) {
 		}
 	}
 }
+
+// The lock of a segment stands for a write that has outlived its process.
+func TestLogIsNotOpenedBeforeAnOldWriteEnds(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "log")
+	s, err := CreateSegments(path, "a-cluster")
+	if err == nil {
+		err = s.Close()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	old, err := os.Open(filepath.Join(path, segmentName(1)))
+	if err == nil {
+		err = Lock(old, true)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := OpenSegments(path, "a-cluster"); !errors.Is(err, ErrInUse) {
+		t.Errorf("while the write is under way: got %v, want ErrInUse", err)
+	}
+	old.Close()
+	if s, err = OpenSegments(path, "a-cluster"); err != nil {
+		t.Fatalf("after the write: %v", err)
+	}
+	s.Close()
+}

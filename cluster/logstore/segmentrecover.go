@@ -84,6 +84,9 @@ func (r *recovery) list() ([]uint64, error) {
 
 func (r *recovery) openSegment(id uint64) (*segment, error) {
 	seg := &segment{id: id, path: filepath.Join(r.dir, segmentName(id)), end: segmentStart}
+	if err := r.awaitWrites(seg.path); err != nil {
+		return nil, err
+	}
 	f, err := r.disk.open(seg.path, r.write)
 	if err != nil {
 		return nil, err
@@ -93,6 +96,19 @@ func (r *recovery) openSegment(id uint64) (*segment, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	return seg, nil
+}
+
+// awaitWrites waits until no write of an earlier process to a segment is under way. It could land on
+// top of a later one. If the disk holds it for long, the error is ErrInUse.
+func (r *recovery) awaitWrites(path string) error {
+	if !r.write {
+		return nil
+	}
+	f, err := r.disk.open(path, true)
+	if err != nil {
+		return err
+	}
+	return errors.Join(r.disk.lock(f, path, false), f.Close())
 }
 
 func (r *recovery) loadHead(seg *segment) error {

@@ -1,7 +1,10 @@
 package disk
 
 import (
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -9,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
@@ -126,7 +130,11 @@ func (w *window) cutInWindow(leader, follower *proc.Node) (key string) {
 			answer <- err
 		case <-time.After(200 * time.Millisecond):
 		}
-		leader.Signal(syscall.SIGKILL) // it ends only when its write does
+		select {
+		case <-leader.Signal(syscall.SIGKILL):
+			w.wantLocked(leader)
+		case <-time.After(200 * time.Millisecond): // without io_uring, a process ends only when its write does
+		}
 		follower.Kill()
 		w.disk.copyImage(t)
 	})
@@ -135,6 +143,23 @@ func (w *window) cutInWindow(leader, follower *proc.Node) (key string) {
 		w.keys = append(w.keys, key)
 	}
 	return key
+}
+
+// wantLocked checks the log of a process that has ended before its write. The next one must not use
+// that segment yet: the old write could land on top of its own.
+func (w *window) wantLocked(n *proc.Node) {
+	files, err := filepath.Glob(filepath.Join(n.Dir, logstore.Segmented.Name(), "*"))
+	proc.Must(w.t, err)
+	for _, path := range files {
+		f, err := os.Open(path)
+		proc.Must(w.t, err)
+		err = logstore.Lock(f, false)
+		proc.Must(w.t, f.Close())
+		if errors.Is(err, logstore.ErrInUse) {
+			return
+		}
+	}
+	w.t.Errorf("%s has ended while its write is under way, and none of %q is locked", n.ID, files)
 }
 
 // frozen runs fn while nothing reaches the disk.
