@@ -156,6 +156,7 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	s.s.recent.writing.Add(1)
 	defer s.s.recent.writing.Add(-1)
 	defer s.s.recent.begin()()
+	s.state.Once()
 	size, err := s.state.WriteTo(pace.NewWriter(s.s.ctx, sink, s.haste))
 	if err != nil {
 		sink.Cancel()

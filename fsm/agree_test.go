@@ -24,7 +24,8 @@ import (
 // restored from its snapshot. At that index and at the end, both snapshots must be the
 // same bytes. The memory of each batch is reused for the next one, because a Machine must
 // not keep any of it. The cluster begins at any version, mostly the newest, and may be
-// raised on the way. The leaders' wall clocks go forward and back.
+// raised on the way. The leaders' wall clocks go forward and back. Snapshots that are taken on
+// the way must show their own positions at the end.
 func FuzzReplicasAgree(f *testing.F) {
 	for seed := range uint64(8) {
 		f.Add(seed, uint8(60), uint8(seed*7))
@@ -35,6 +36,7 @@ func FuzzReplicasAgree(f *testing.F) {
 		found := &entry.Batch{Version: entry.Version, Proposals: []entry.Proposal{
 			{System: true, Commands: []entry.Command{system.ClusterInit("agree"), system.ClusterVersion(versionOf(seed))}},
 		}}
+		var kept []keptSnapshot
 		for i := range int(entries) + 1 {
 			at := Position{Index: uint64(i + 1), Term: uint64(i/10 + 1)}
 			b := found
@@ -46,6 +48,12 @@ func FuzzReplicasAgree(f *testing.F) {
 			if i == int(cut) {
 				other.Machine = cutOff(t, whole, other.Machine)
 			}
+			if i%(int(entries)/6+1) == int(cut)%3 {
+				kept = append(kept, keptSnapshot{whole.Snapshot(), stream(t, other.Machine)})
+			}
+		}
+		for _, k := range kept {
+			k.check(t, func() {})
 		}
 		if a, b := stream(t, whole), stream(t, other.Machine); !bytes.Equal(a, b) {
 			t.Fatalf("two states of one log, %d and %d bytes, first difference at %d", len(a), len(b), difference(a, b))

@@ -73,7 +73,7 @@ type RDB struct {
 }
 
 // RDB returns the snapshot as an RDB file, without what had expired at its position. It looks
-// at every key once, and takes no lock. The error is a *FieldExpiryError.
+// at every key once. The error is a *FieldExpiryError.
 func (s *Snapshot) RDB(o RDBOptions) (*RDB, error) {
 	r := &RDB{s: s, options: o}
 	if o.Content&RDBKeys != 0 {
@@ -109,8 +109,11 @@ func (r *RDB) Keys() int { return r.keys.Len() }
 // file with some needs Redis 7.4, and older servers refuse all of it.
 func (r *RDB) TimedHashes() int { return r.keys.TimedHashes }
 
-// WriteTo writes the file: the same bytes each time, and on every replica. It takes no lock,
-// and its memory does not grow with the data.
+// Once says that the file will be written only once more: see Snapshot.Once.
+func (r *RDB) Once() { r.s.Once() }
+
+// WriteTo writes the file: the same bytes each time, and on every replica. Its memory does not
+// grow with the data.
 func (r *RDB) WriteTo(w io.Writer) (int64, error) {
 	state := &r.s.state
 	wall := state.Now + state.Keys.Ahead()

@@ -115,7 +115,9 @@ func (r *rig) copy() *Machine {
 func stream(t testing.TB, m *Machine) []byte {
 	t.Helper()
 	var buf bytes.Buffer
-	n, err := m.Snapshot().WriteTo(&buf)
+	s := m.Snapshot()
+	defer s.Release()
+	n, err := s.WriteTo(&buf)
 	if err != nil || n != int64(buf.Len()) {
 		t.Fatalf("WriteTo = %d, %v; %d bytes came", n, err, buf.Len())
 	}

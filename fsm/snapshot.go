@@ -18,7 +18,8 @@ import (
 const DigestForm = 2
 
 // Snapshot is the state at one position. Any goroutine may write it out while the Machine
-// goes on, any number of times, until it is released.
+// goes on, any number of times, until it is released. Writing takes the readers' lock for some
+// ten microseconds at a time, and never while it calls the io.Writer.
 type Snapshot struct {
 	m     *Machine
 	state snapshot.Frozen
@@ -37,13 +38,18 @@ func (m *Machine) snapshotLocked() *Snapshot {
 	return &Snapshot{m, snapshot.Frozen{
 		Meta:      snapshot.Meta{Index: s.at.Index, Term: s.at.Term, Now: s.now},
 		System:    s.system,
-		Keys:      m.keys.Snapshot(),
+		Keys:      m.keys.SnapshotWith(m.mu.RLocker()),
 		Pieces:    m.shelf.Parts(),
 		Scripts:   m.scripts.freeze(),
 		Libraries: m.scripts.known.Libraries.Codes(),
 		Once:      m.once.Freeze(),
 	}}
 }
+
+// Once says that the snapshot will be written out only once more, as itself or as an RDB file that
+// was already made. Then the Machine need not keep the old values of keys that have been written.
+// Nobody may be reading the snapshot during the call. Writing it a second time panics.
+func (s *Snapshot) Once() { s.state.Keys.Once() }
 
 // Release says that the snapshot is no longer needed. Writing it out after that panics.
 // Until the release, the Machine must copy what the snapshot shows before it changes it.
@@ -78,6 +84,7 @@ func (s *Snapshot) Digest() [32]byte {
 func (m *Machine) Digest() [32]byte {
 	s := m.Snapshot()
 	defer s.Release()
+	s.Once()
 	return s.Digest()
 }
 
@@ -113,7 +120,8 @@ func Newer(err error) bool {
 }
 
 // Become replaces the state, with its position and clock, by that of another Machine, in
-// one step. The other Machine must not be changed any more.
+// one step. The other Machine must not be changed any more, and its snapshots must have been
+// released.
 func (m *Machine) Become(other *Machine) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -125,6 +126,88 @@ func TestSnapshotBesideApply(t *testing.T) {
 				r.m.Stats()
 			}
 		})
+	}
+}
+
+// keptSnapshot is a snapshot and the bytes that it must give.
+type keptSnapshot struct {
+	*Snapshot
+	want []byte
+}
+
+// check writes the snapshot out for the last time, and calls between for each chunk.
+func (k keptSnapshot) check(t *testing.T, between func()) {
+	t.Helper()
+	defer k.Release()
+	k.Once()
+	got := interrupted{between: between}
+	if _, err := k.WriteTo(&got); err != nil || !bytes.Equal(got.data, k.want) {
+		t.Fatalf("the snapshot at %v differs at byte %d, error %v", k.Position(), difference(got.data, k.want), err)
+	}
+}
+
+type interrupted struct {
+	data    []byte
+	between func()
+}
+
+func (w *interrupted) Write(b []byte) (int, error) {
+	w.between()
+	w.data = append(w.data, b...)
+	return len(b), nil
+}
+
+// TestSnapshotWhileItIsWritten: keys before and behind the one that is being written change in all
+// ways, and whole databases are swapped and flushed, with several snapshots open.
+func TestSnapshotWhileItIsWritten(t *testing.T) {
+	const keys = 20_000
+	r, step := newRig(t), 0
+	fill(t, r, keys)
+	change := func() {
+		for range 20 {
+			step++
+			key := func(salt int) string { return fmt.Sprintf("key:%012d", (step*7919+salt*104729)%(keys+keys/4)) }
+			r.do("SET "+key(0)+" short", "APPEND "+key(1)+" more", "SETRANGE "+key(2)+" 3 x", "DEL "+key(3),
+				"PEXPIRE "+key(4)+" 5", "RENAME "+key(5)+" "+key(6), fmt.Sprintf("HSET h%d f%d v", step%50, step))
+			r.now++
+		}
+		switch step / 20 {
+		case 30, 32:
+			r.do("SWAPDB 0 1")
+		case 120:
+			r.do("FLUSHALL")
+		}
+	}
+	var kept []keptSnapshot
+	for range 6 {
+		change()
+		want := stream(t, r.m)
+		kept = append(kept, keptSnapshot{r.m.Snapshot(), want})
+	}
+	for _, i := range []int{5, 0, 3, 4, 1, 2} {
+		kept[i].check(t, change)
+	}
+	if step/20 < 120 {
+		t.Errorf("only %d rounds of changes", step/20)
+	}
+}
+
+// TestWritesBesideSnapshotCopyNoPages: what they take is about the size of the old values.
+func TestWritesBesideSnapshotCopyNoPages(t *testing.T) {
+	const keys, writes = 50_000, 1000
+	r := newRig(t)
+	fill(t, r, keys)
+	allocated := func() int {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		fill(t, r, writes)
+		runtime.ReadMemStats(&after)
+		return int(after.TotalAlloc - before.TotalAlloc)
+	}
+	alone := allocated()
+	defer r.m.Snapshot().Release()
+	if more := (allocated() - alone) / writes; more > 1000 {
+		t.Errorf("a write of 100 bytes allocates %d more beside a snapshot", more)
 	}
 }
 

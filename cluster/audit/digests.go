@@ -78,6 +78,7 @@ func (ds *Digests) work() {
 			return
 		}
 		h, sum := sha256.New(), ""
+		d.state.Once()
 		if _, err := d.state.WriteTo(until{ds.ctx, h}); err == nil {
 			sum = hex.EncodeToString(h.Sum(nil))
 		}

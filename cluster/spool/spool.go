@@ -128,6 +128,7 @@ func (sp *Spools) fill(s *Spool, state *fsm.Snapshot) {
 	var size int64
 	if err == nil {
 		b := bufio.NewWriterSize(frugal{sp, file}, MaxPart)
+		state.Once()
 		if size, err = state.WriteTo(io.MultiWriter(b, sum)); err == nil {
 			err = b.Flush()
 		}

@@ -91,8 +91,8 @@ func (c *Cursor[P]) seek(pos uint64, key []byte) {
 // followed by data. key must be the one given to Seek. data must not point into the
 // table.
 func (c *Cursor[P]) Put(key, head, data []byte, ref *P) {
-	if c.t.log != nil {
-		c.note(key)
+	if c.t.watched() {
+		c.announce(key, false)
 	}
 	c.own()
 	c.t.writes++
@@ -133,8 +133,8 @@ func (c *Cursor[P]) replace(key, head, data []byte, ref *P) {
 // must be a record with this key, and its data must be at least as long as head. None of
 // the three may point into the table.
 func (c *Cursor[P]) Append(key, head, tail []byte) {
-	if c.t.log != nil {
-		c.note(key)
+	if c.t.watched() {
+		c.announce(key, false)
 	}
 	c.own()
 	n := c.leaf
@@ -154,8 +154,8 @@ func (c *Cursor[P]) Append(key, head, tail []byte) {
 // head, and the bytes from an offset on with part. There must be a record, and both must
 // fit in its data. Neither may point into the table.
 func (c *Cursor[P]) Patch(head []byte, at int, part []byte) {
-	if c.t.log != nil {
-		c.note(c.leaf.key(c.i))
+	if c.t.watched() {
+		c.announce(c.leaf.key(c.i), false)
 	}
 	c.own()
 	c.t.writes++
@@ -196,6 +196,17 @@ func (c *Cursor[P]) seekLast() {
 	if c.i >= 0 {
 		c.pos, c.found = n.pos(c.i), true
 	}
+}
+
+// watched says whether anybody needs a record before it changes.
+func (t *Table[P]) watched() bool { return t.open != nil || t.log.On() }
+
+// announce shows the record at the cursor to the log and the checkpoints, before it changes.
+func (c *Cursor[P]) announce(key []byte, deleting bool) {
+	if c.t.log.On() {
+		c.note(key)
+	}
+	c.preserve(key, deleting)
 }
 
 // own makes the cursor's whole path writable: nodes that a snapshot may still use are

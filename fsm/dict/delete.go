@@ -5,8 +5,8 @@ func (c *Cursor[P]) Delete() (ok bool) {
 	if !c.found || c.writes != c.t.writes {
 		return false
 	}
-	if c.t.log != nil {
-		c.note(c.leaf.key(c.i))
+	if c.t.watched() {
+		c.announce(c.leaf.key(c.i), true)
 	}
 	c.own()
 	c.findPath()

@@ -21,9 +21,10 @@ type Table[P any] struct {
 	root   node[P]
 	size   int
 	epochs Epochs
-	writes uint64 // counts writes: a cursor's position is valid until the next one
-	moves  uint64 // counts writes that moved nodes: a probe's leaf is valid until the next one
-	log    *Log   // where changes are noted, or nil
+	writes uint64         // counts writes: a cursor's position is valid until the next one
+	moves  uint64         // counts writes that moved nodes: a probe's leaf is valid until the next one
+	log    *Log           // where changes are noted, or nil
+	open   *Checkpoint[P] // the newest of those that need old records, or nil
 
 	// For a snapshot: the table it was taken of, and the last epoch that it shows. The
 	// table is nil after the release, and in tables that are not snapshots.

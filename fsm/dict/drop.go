@@ -12,6 +12,7 @@ func (c *Cursor[P]) DropFirst(t *Table[P], n int) {
 	if t.log.On() {
 		t.noteFirst(min(n, t.size))
 	}
+	t.freeze(0) // the records do not change one by one
 	t.writes++
 	t.moves++
 	if n >= t.size {

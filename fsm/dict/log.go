@@ -106,7 +106,6 @@ func (t *Table[P]) Track(l *Log) {
 // note notes the record at the cursor, or that there is none, before that changes.
 func (c *Cursor[P]) note(key []byte) {
 	switch l := c.t.log; {
-	case !l.on:
 	case l.Full():
 		c.t.noteAll()
 	case c.found:
@@ -152,6 +151,7 @@ func (t *Table[P]) noteAll() {
 	l, before := t.log, t.Snapshot()
 	t.log = nil
 	l.Note(func() {
+		t.freeze(0)
 		t.root, t.size = before.root, before.size
 		t.writes++
 		t.moves++

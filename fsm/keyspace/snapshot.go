@@ -10,11 +10,19 @@ import (
 // Snapshot is a space at one point in time. Any goroutine may read it while the space
 // changes.
 type Snapshot struct {
-	dbs     [Databases]database
+	dbs     [Databases]frozen
 	counter uint64
 	ahead   int64
 	of      *Space // nil after the release
 	last    uint64 // the last epoch of objects that it shows
+	once    bool   // see Once
+}
+
+// frozen is a database in a snapshot.
+type frozen struct {
+	keys          *dict.Checkpoint[object]
+	created       []uint64
+	base, arrived uint64
 }
 
 // Item is a key as snapshots store it.
@@ -30,17 +38,27 @@ type Item struct {
 
 // Snapshot returns the space as it is now. The time this takes does not depend on the
 // number of keys.
-func (s *Space) Snapshot() *Snapshot {
+func (s *Space) Snapshot() *Snapshot { return s.SnapshotWith(nil) }
+
+// SnapshotWith is Snapshot for a space with a lock that keeps its writer out. Such a snapshot costs
+// the writer far less time and memory. Each takes the lock from time to time, so its caller must not
+// hold it.
+func (s *Space) SnapshotWith(lock dict.Lock) *Snapshot {
 	snap := &Snapshot{counter: s.counter, ahead: s.ahead, of: s, last: s.epochs.Copy()}
 	for i, d := range s.dbs {
-		snap.dbs[i] = database{
-			keys:    d.keys.Snapshot(),
+		snap.dbs[i] = frozen{
+			keys:    d.keys.Checkpoint(lock),
 			created: append([]uint64(nil), d.created...), // 128 KiB at most
-			sums:    sums{base: d.base, arrived: d.arrived},
+			base:    d.base,
+			arrived: d.arrived,
 		}
 	}
 	return snap
 }
+
+// Once says that Each will be called only once more for each database. From then on the snapshot
+// lets go of each key that it has shown.
+func (s *Snapshot) Once() { s.once = true }
 
 // Release says that nobody reads the snapshot any more. Until then, the space has to copy
 // what the snapshot shows before it changes it. Only the space's writer may call it.
@@ -88,7 +106,11 @@ func (s *Snapshot) Len(db int) int {
 func (s *Snapshot) Each(db int, fn func(Item) error) error {
 	s.use()
 	var err error
-	s.dbs[db].keys.Ascend(0, func(_ uint64, r dict.Record[object]) bool {
+	walk := s.dbs[db].keys.Ascend
+	if s.once {
+		walk = s.dbs[db].keys.Drain
+	}
+	walk(func(_ uint64, r dict.Record[object]) bool {
 		e := entryOf(r)
 		m := e.head()
 		it := Item{Key: r.Key, Type: byte(e.Type()), ExpireAt: m.expireAt, Version: m.version}

@@ -144,6 +144,7 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 		b.Release()
 		return nil, err
 	}
+	b.file.Once()
 	b.Keys, b.UsersWithheld = b.file.Keys(), extras.UsersWithheld
 	if lost := b.file.Dropped(); lost != nil {
 		b.Dropped = lost.Error()
@@ -166,7 +167,7 @@ func (s *Source) awaitCurrent(ctx context.Context) (now int64, err error) {
 // Release ends the backup. A second call does nothing.
 func (b *Backup) Release() { b.release() }
 
-// Write writes the file, until ctx ends, and logs how that went.
+// Write writes the file, until ctx ends, and logs how that went. It may be called only once.
 func (b *Backup) Write(ctx context.Context, w io.Writer, log *slog.Logger) error {
 	began := time.Now()
 	size, err := b.file.WriteTo(b.source.Paced(ctx, w))

@@ -97,6 +97,7 @@ func (c *Client) file(snap *fsm.Snapshot, d dialect, aux []fsm.AuxField) (*fsm.R
 // send sends a file in the way that the client knows.
 func (c *Client) send(ctx context.Context, w io.Writer, file *fsm.RDB, index uint64) (err error) {
 	if c.EOF {
+		file.Once()
 		err = sendMarked(w, file)
 	} else {
 		err = sendSized(&keepAlive{ctx: ctx, w: w, now: time.Now, last: time.Now()}, file)
