@@ -7,11 +7,15 @@ import (
 )
 
 // The limits of the cache. Only the newest entry may be larger by itself. A follower that
-// keeps up is at most two requests behind. The cache holds half a second of the heaviest
-// load of small writes. Followers that are further behind are served from disk.
+// keeps up is at most two requests behind. Followers that are further behind than the cache
+// reaches are served from disk.
 const (
 	cacheEntries = 4096
 	cacheBytes   = 16 << 20
+	// Only a few large entries may take that much. More than cacheFew take at most
+	// cacheUsual, which is a tenth of a second of the heaviest load of small writes.
+	cacheFew   = 16
+	cacheUsual = 4 << 20
 )
 
 // cache keeps the newest entries of the log in memory, because replication and Apply read
@@ -53,7 +57,7 @@ func (c *cache) add(logs []*raft.Log) {
 		*c.at(log.Index) = *log
 		c.next++
 		c.bytes += entryBytes(log)
-		for c.bytes > cacheBytes && c.next-c.first > 1 {
+		for c.bytes > cacheBytes && c.next-c.first > 1 || c.bytes > cacheUsual && c.next-c.first > cacheFew {
 			c.dropFirst()
 		}
 	}

@@ -223,6 +223,17 @@ func TestCacheBounds(t *testing.T) {
 	}
 }
 
+// Only few entries may take all of the cache's memory.
+func TestCacheOfSmallEntries(t *testing.T) {
+	c, data := newCache(), make([]byte, cacheUsual/100)
+	for i := uint64(1); i <= 1000; i++ {
+		c.add([]*raft.Log{{Index: i, Data: data}})
+	}
+	if c.next-c.first != 100 {
+		t.Errorf("%d bytes in %d entries, want at most %d in 100", c.bytes, c.next-c.first, cacheUsual)
+	}
+}
+
 // Random operations compare the cache with a simple model.
 func TestCacheAgreesWithModel(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
