@@ -9,19 +9,22 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-// How much the heap may grow between two collections: by a quarter of the live data, but
-// at least by leastHeadroom. Go's default is to grow by as much as is alive, which is
-// wrong for small and for large heaps. Under writes, a small heap would be collected
+// How much the heap may grow between two collections. Go's default is to grow by as much as is
+// alive, which is wrong for small and for large heaps. Under writes, a small heap would be collected
 // dozens of times a second. A large one would take twice the memory of its keys, although
 // collecting it is cheap, because keys are in pages without pointers. DESIGN.md has the
 // measurements.
 const (
 	leastHeadroom = 32 << 20
-	headroomShare = 4 // the divisor: one quarter
+	// The divisors of what is alive: from a tenth to a quarter.
+	leastShare, mostShare = 10, 4
+	// cyclesPerSecond is how many collections are too many, if more headroom can avoid them.
+	cyclesPerSecond = 5
 
 	// memoryShare is the part of the available memory that the process uses before the
 	// collector runs more often. The rest is for mapped files, the system, and pages of
@@ -29,21 +32,46 @@ const (
 	memoryShare = 0.9
 )
 
-// headroom is how many bytes the heap may grow if that many are alive.
-func headroom(live uint64) uint64 { return max(live/headroomShare, leastHeadroom) }
+// heapUse is what decides how much collections cost.
+type heapUse struct {
+	live    uint64 // bytes that the last cycle marked
+	scanned uint64 // how many of them are in objects with pointers
+	rate    uint64 // bytes allocated in a second
+}
+
+// headroom is how many bytes the heap may grow: a tenth, or up to a quarter if collections have
+// many pointers to follow or would come too often.
+func (h heapUse) headroom() uint64 {
+	costly := min(max(h.scanned, h.rate/cyclesPerSecond), h.live/mostShare)
+	return max(leastHeadroom, h.live/leastShare, costly)
+}
 
 // percent is the setting of debug.SetGCPercent for that headroom. The runtime never
 // collects below a heap of 4 MB times percent / 100, so live counts as at least 4 MB.
-func percent(live uint64) int {
+func (h heapUse) percent() int {
 	const least = 4 << 20
-	return int(headroom(live) * 100 / max(live, least))
+	live := max(h.live, least)
+	return int((h.headroom()*100 + live/2) / live)
 }
+
+// metric reads one of the runtime's figures.
+func metric(name string) uint64 {
+	sample := []metrics.Sample{{Name: name}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
+}
+
+func allocated() uint64 { return metric("/gc/heap/allocs:bytes") }
 
 // collector adjusts the garbage collector after each cycle, depending on how much is alive.
 type collector struct {
 	mu      sync.Mutex
 	stopped bool // guarded by mu
 	now     int  // the current setting; guarded by mu
+	// The time of the last cycle, and how much had been allocated then. guarded by mu
+	then      time.Time
+	allocated uint64
+	rest      *settler
 }
 
 // tuneCollector sets the runtime's soft memory limit, and adjusts the collector until
@@ -53,7 +81,7 @@ func tuneCollector(variables []string, log *slog.Logger) (stop func()) {
 	if tunedOutside(variables) {
 		return func() {}
 	}
-	c := &collector{}
+	c := &collector{then: time.Now(), allocated: allocated(), rest: newSettler(quietFor)}
 	before := c.set()
 	c.await()
 	limit := limitMemory(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem), log)
@@ -63,6 +91,7 @@ func tuneCollector(variables []string, log *slog.Logger) (stop func()) {
 		defer c.mu.Unlock()
 		if !c.stopped {
 			c.stopped = true
+			c.rest.stop()
 			debug.SetGCPercent(before)
 		}
 	}
@@ -102,17 +131,22 @@ func (c *collector) cycled() {
 	defer c.mu.Unlock()
 	if !c.stopped {
 		c.await()
+		c.rest.watch()
 	}
 }
 
 // set updates the setting and returns the former one. Each change stops all goroutines
 // for some ten microseconds, so small changes are skipped.
 func (c *collector) set() (before int) {
-	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}} // as the last cycle marked them
-	metrics.Read(sample)
-	want := percent(sample[0].Value.Uint64())
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	now, total := time.Now(), allocated()
+	want := heapUse{
+		live:    metric("/gc/heap/live:bytes"),
+		scanned: metric("/gc/scan/heap:bytes"),
+		rate:    uint64(float64(total-c.allocated) / max(now.Sub(c.then), time.Millisecond).Seconds()),
+	}.percent()
+	c.then, c.allocated = now, total
 	before = c.now
 	if off := want - c.now; !c.stopped && max(off, -off) > c.now/16 {
 		before = debug.SetGCPercent(want)

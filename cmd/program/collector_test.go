@@ -14,21 +14,28 @@ import (
 
 func TestHeadroom(t *testing.T) {
 	for _, tt := range []struct {
-		live     uint64
+		use      heapUse
 		headroom uint64
 		percent  int
 	}{
-		{0, leastHeadroom, leastHeadroom * 100 >> 22},
-		{leastHeadroom, leastHeadroom, 100},
-		{2 * leastHeadroom, leastHeadroom, 50},
-		{1 << 30, 1 << 30 / headroomShare, 100 / headroomShare},
-		{1 << 40, 1 << 40 / headroomShare, 100 / headroomShare},
+		{heapUse{}, leastHeadroom, leastHeadroom * 100 >> 22},
+		{heapUse{live: leastHeadroom}, leastHeadroom, 100},
+		{heapUse{live: 2 * leastHeadroom, rate: 1 << 30}, leastHeadroom, 50},
+		{heapUse{live: 1000 << 20, scanned: 30 << 20, rate: 100 << 20}, 100 << 20, 10},
+		{heapUse{live: 1000 << 20, scanned: 150 << 20}, 150 << 20, 15},
+		{heapUse{live: 1000 << 20, scanned: 900 << 20}, 250 << 20, 25},
+		{heapUse{live: 1000 << 20, rate: 1000 << 20}, 200 << 20, 20},
+		{heapUse{live: 1000 << 20, rate: 1 << 40}, 250 << 20, 25},
+		{heapUse{live: 10 << 40}, 1 << 40, 10},
 	} {
-		if h, p := headroom(tt.live), percent(tt.live); h != tt.headroom || p != tt.percent {
-			t.Errorf("%d bytes alive: headroom %d, %d %%; want %d, %d %%", tt.live, h, p, tt.headroom, tt.percent)
+		if h, p := tt.use.headroom(), tt.use.percent(); h != tt.headroom || p != tt.percent {
+			t.Errorf("%+v: headroom %d, %d %%; want %d, %d %%", tt.use, h, p, tt.headroom, tt.percent)
 		}
 	}
 }
+
+// headroom is the least for that many bytes alive.
+func headroom(live uint64) uint64 { return heapUse{live: live}.headroom() }
 
 // heap is what is alive since the last cycle, where the next one begins, and how many
 // there were.

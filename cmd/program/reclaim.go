@@ -69,7 +69,7 @@ func (r *reclaimer) look(now time.Time) {
 // The headroom is set before. With that of the large heap, the next cycle would begin at once,
 // and whichever client's goroutine then needs memory would have to free all that was removed.
 func collect(data int64) {
-	debug.SetGCPercent(percent(uint64(max(data, 0))))
+	debug.SetGCPercent(heapUse{live: uint64(max(data, 0))}.percent())
 	runtime.GC()
 	runtime.GC()
 }

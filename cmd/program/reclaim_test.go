@@ -49,7 +49,7 @@ func TestCollectFrees(t *testing.T) {
 	if after := usedByObjects(); with-min(after, with) < 190<<20 {
 		t.Errorf("%d bytes in use before, %d after", with, after)
 	}
-	if got := gcPercent(); got != percent(0) {
-		t.Errorf("the headroom is %d %%, want %d", got, percent(0))
+	if got, want := gcPercent(), (heapUse{}).percent(); got != want {
+		t.Errorf("the headroom is %d %%, want %d", got, want)
 	}
 }
