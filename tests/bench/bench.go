@@ -70,10 +70,11 @@ var parts = []part{
 	{"memory", "resident memory per key", laden, (*runner).memory},
 	{"cold", "time to the first write after a restart of all", laden, (*runner).cold},
 	{"snapshot", "latency of writes while a snapshot is written", laden, (*runner).snapshot},
+	{"overwrites", "resident memory under steady overwrites, and after a restart", alone, (*runner).overwrites},
 	{"blocked", "clients that wait while nothing happens", alone, (*runner).blocked},
 	{"kill", "kill -9 of the leader", alone, (*runner).kill},
 	{"term", "SIGTERM of the leader", alone, (*runner).term},
-	{"growth", "throughput with many keys", alone, (*runner).growth},
+	{"growth", "ten times the keys, connections and members, and five nodes", alone, (*runner).growth},
 	{"followers", "SET and GET at a follower, and reads on all nodes", alone, (*runner).followers},
 	{"tls", "throughput with TLS and ACLs beside without", alone, (*runner).tls},
 }
@@ -231,9 +232,9 @@ func (r *runner) start(ctx context.Context, name string, trace bool) (peers.Serv
 
 // with is what a system is started with besides its defaults.
 type with struct {
-	trace, tls bool
-	delay      time.Duration
-	nodes      int
+	trace, tls     bool
+	delay          time.Duration
+	nodes, clients int
 }
 
 func (r *runner) startWith(ctx context.Context, name string, more with) (peers.Server, error) {
@@ -245,7 +246,7 @@ func (r *runner) startWith(ctx context.Context, name string, more with) (peers.S
 	if err != nil {
 		return nil, err
 	}
-	opts := peers.Options{Dir: dir, Trace: more.trace, Delay: more.delay, Nodes: more.nodes}
+	opts := peers.Options{Dir: dir, Trace: more.trace, Delay: more.delay, Nodes: more.nodes, Clients: more.clients}
 	if more.tls {
 		opts.Certs = r.certs
 	}

@@ -87,7 +87,7 @@ func (r *runner) disks(ctx context.Context) error {
 }
 
 func (r *runner) disk(ctx context.Context, d *Disk) error {
-	st := &stage{runner: r}
+	st := &stage{runner: r, long: r.Scale.Turn}
 	defer st.close()
 	for _, name := range Rivals {
 		s, err := st.add(ctx, name, with{delay: d.Delay}, r.Scale.Keys)
@@ -159,7 +159,7 @@ func (st *stage) callsOf(ctx context.Context, s peers.Server, result *ShapeResul
 	}
 	var out *load.Outcome
 	counts, err := peers.CountCalls(ctx, pids, func() (err error) {
-		out, err = st.load(ctx, s, result.Shape, st.Scale.Turn/2)
+		out, err = st.load(ctx, s, result.Shape, st.long/2)
 		return err
 	})
 	if err == nil {

@@ -162,7 +162,9 @@ func Goals() []Goal {
 		setAgainst("c=200 P=1", peers.Etcd, 5),
 		getAgainst("c=50 P=1", peers.Etcd, 4),
 		getAgainst("c=200 P=1", peers.Etcd, 3),
-		{What: "memory per key, ratio to Redis", Limit: 1.5, measure: memoryRatio},
+		{What: "memory per key, ratio to Redis", Limit: 1.1, measure: memoryRatio},
+		overwrittenGoal("under steady overwrites", func(o Overwritten) int64 { return o.Steady }),
+		overwrittenGoal("after a restart", func(o Overwritten) int64 { return o.Restarted }),
 		{What: "p99.9 of SETs with a snapshot in progress, ratio to without", Limit: 2, measure: snapshotRatio},
 		{What: "kill -9 of the leader to the next write, p95", Limit: 1000, Unit: "ms", measure: failoverP95(KillSignal)},
 		{What: "SIGTERM of the leader to the next leader's first write, p95", Limit: 150, Unit: "ms", measure: failoverP95(TermSignal)},
@@ -256,6 +258,15 @@ func memoryRatio(res *Results) (float64, bool) {
 	return ours / redis, true
 }
 
+func overwrittenGoal(when string, of func(Overwritten) int64) Goal {
+	return Goal{What: "memory " + when + ", ratio to Redis", Limit: 1.3, measure: func(res *Results) (float64, bool) {
+		if len(res.Overwritten) != len(oursAndRedis) {
+			return 0, false
+		}
+		return float64(of(res.Overwritten[0])) / float64(of(res.Overwritten[1])), true
+	}}
+}
+
 func snapshotRatio(res *Results) (float64, bool) {
 	for i := range res.Snapshots {
 		if s := &res.Snapshots[i]; s.System == peers.RaftKV {
@@ -308,7 +319,7 @@ func growthGoal(test string) Goal {
 		What: test + " with many keys, ratio to with few", Limit: 0.8, AtLeast: true,
 		measure: func(res *Results) (float64, bool) {
 			for i := range res.Growth {
-				if g := &res.Growth[i]; g.System == peers.RaftKV && g.Test == test {
+				if g := &res.Growth[i]; g.System == peers.RaftKV && g.Of == ofKeys && g.Figure == perSecond(test) {
 					return g.Ratio()
 				}
 			}

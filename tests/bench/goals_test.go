@@ -51,14 +51,15 @@ func TestJudge(t *testing.T) {
 			shape("SET c=50 P=1", peers.Etcd, 12.1, 12.1, 12.1),
 			shape("GET c=50 P=1", peers.RaftKV, 80), shape("GET c=50 P=1", peers.Echo, 100),
 		},
-		Memory:    []MemoryUse{{System: peers.RaftKV, Keys: 10, Resident: 1501}, {System: peers.RedisAlways, Keys: 10, Resident: 1000}},
+		Memory:    []MemoryUse{{System: peers.RaftKV, Keys: 10, Resident: 1101}, {System: peers.RedisAlways, Keys: 10, Resident: 1000}},
 		Snapshots: []SnapshotLoad{{System: peers.RedisAlways, With: distributions(9), Without: distributions(1)}, {System: peers.RaftKV, With: distributions(4, 2, 30), Without: distributions(2, 2, 3)}},
 		Failovers: []Failover{
 			{System: peers.Etcd, Signal: KillSignal, Next: []float64{9000}},
 			{System: peers.RaftKV, Signal: KillSignal, Next: twentyKills},
 			{System: peers.RaftKV, Signal: TermSignal, Next: []float64{10, 160}, Calls: 7, Errors: []string{"x"}},
 		},
-		Growth: []Growth{{System: peers.RaftKV, Test: "GET", AtFew: rounds(10, 10), AtMany: rounds(8, 9)}},
+		Growth:      []Growth{{System: peers.RaftKV, Of: ofKeys, Figure: "GET per second", AtFew: []float64{10, 10}, AtMany: []float64{8, 9}}},
+		Overwritten: []Overwritten{{Steady: 140, Restarted: 90}, {Steady: 100, Restarted: 100}},
 		Encrypted: []Encrypted{
 			{Shape: Shape{Name: "GET c=50 P=16"}, System: peers.RaftKV, Plain: rounds(10, 10), TLS: rounds(6, 6)},
 			{Shape: Shape{Name: "GET c=50 P=16"}, System: peers.RedisAlways, Plain: rounds(20, 20), TLS: rounds(10, 10)},
@@ -79,7 +80,9 @@ func TestJudge(t *testing.T) {
 		{"at rest, share of a core, follower", 0.2, true},
 		{"SET c=50 P=1, ratio to etcd", 60 / 12.1, false},
 		{"GET c=50 P=1, ratio to redcon", 0.8, false},
-		{"memory per key", 1.501, false},
+		{"memory per key", 1.101, false},
+		{"memory under steady", 1.4, false},
+		{"memory after a restart", 0.9, true},
 		{"p99.9 of SETs", 2, true},
 		{"kill -9", 900, true},
 		{"SIGTERM", 160, false},
@@ -148,7 +151,9 @@ SET c=50 P=1, ratio to etcd ≥ 5.00
 SET c=200 P=1, ratio to etcd ≥ 5.00
 GET c=50 P=1, ratio to etcd ≥ 4.00
 GET c=200 P=1, ratio to etcd ≥ 3.00
-memory per key, ratio to Redis ≤ 1.50
+memory per key, ratio to Redis ≤ 1.10
+memory under steady overwrites, ratio to Redis ≤ 1.30
+memory after a restart, ratio to Redis ≤ 1.30
 p99.9 of SETs with a snapshot in progress, ratio to without ≤ 2.00
 kill -9 of the leader to the next write, p95 ≤ 1000 ms
 SIGTERM of the leader to the next leader's first write, p95 ≤ 150 ms

@@ -12,8 +12,11 @@ import (
 )
 
 // memory measures the memory of the processes. In a cluster, the largest node counts.
-func (r *runner) memory(context.Context) error {
+func (r *runner) memory(ctx context.Context) error {
 	for _, s := range r.laden.servers() {
+		if err := r.atRest(ctx, s); err != nil {
+			return err
+		}
 		use := MemoryUse{System: s.Name(), Keys: r.Scale.Million}
 		for _, pid := range s.PIDs() {
 			m, err := peers.MemoryOf(pid)

@@ -9,24 +9,25 @@ import (
 
 // Results are all measurements of a run. Fields of parts that did not run are empty.
 type Results struct {
-	Conditions Conditions     `json:"conditions"`
-	Shapes     []ShapeResult  `json:"shapes,omitempty"`
-	Disks      []Disk         `json:"disks,omitempty"`
-	Rest       []Rest         `json:"rest,omitempty"`
-	Costs      []ShapeResult  `json:"costs,omitempty"`
-	Syncs      []Syncs        `json:"syncs,omitempty"`
-	Memory     []MemoryUse    `json:"memory,omitempty"`
-	Cold       []ColdStart    `json:"cold,omitempty"`
-	Snapshots  []SnapshotLoad `json:"snapshots,omitempty"`
-	Failovers  []Failover     `json:"failovers,omitempty"`
-	Around     []Point        `json:"around,omitempty"` // writes around a kill -9 of the leader
-	Growth     []Growth       `json:"growth,omitempty"`
-	Encrypted  []Encrypted    `json:"encrypted,omitempty"`
-	Elsewhere  []Elsewhere    `json:"elsewhere,omitempty"`
-	Waiting    []Waiting      `json:"waiting,omitempty"`
-	Known      []KnownScripts `json:"known_scripts,omitempty"`
-	LeftOut    []string       `json:"left_out,omitempty"` // what could not run, and why
-	Failed     []string       `json:"failed,omitempty"`   // parts that ended with an error
+	Conditions  Conditions     `json:"conditions"`
+	Shapes      []ShapeResult  `json:"shapes,omitempty"`
+	Disks       []Disk         `json:"disks,omitempty"`
+	Rest        []Rest         `json:"rest,omitempty"`
+	Costs       []ShapeResult  `json:"costs,omitempty"`
+	Syncs       []Syncs        `json:"syncs,omitempty"`
+	Memory      []MemoryUse    `json:"memory,omitempty"`
+	Overwritten []Overwritten  `json:"overwritten,omitempty"`
+	Cold        []ColdStart    `json:"cold,omitempty"`
+	Snapshots   []SnapshotLoad `json:"snapshots,omitempty"`
+	Failovers   []Failover     `json:"failovers,omitempty"`
+	Around      []Point        `json:"around,omitempty"` // writes around a kill -9 of the leader
+	Growth      []Growth       `json:"growth,omitempty"`
+	Encrypted   []Encrypted    `json:"encrypted,omitempty"`
+	Elsewhere   []Elsewhere    `json:"elsewhere,omitempty"`
+	Waiting     []Waiting      `json:"waiting,omitempty"`
+	Known       []KnownScripts `json:"known_scripts,omitempty"`
+	LeftOut     []string       `json:"left_out,omitempty"` // what could not run, and why
+	Failed      []string       `json:"failed,omitempty"`   // parts that ended with an error
 }
 
 // Round is one measurement of a shape. Latencies are in milliseconds; with
@@ -182,19 +183,6 @@ type Point struct {
 	At      float64 `json:"at_s"`
 	Latency float64 `json:"ms"`
 }
-
-// Growth is throughput with few and with many keys.
-type Growth struct {
-	System string  `json:"system"`
-	Test   string  `json:"test"`
-	Few    int     `json:"few"`
-	Many   int     `json:"many"`
-	AtFew  []Round `json:"at_few"`
-	AtMany []Round `json:"at_many"`
-}
-
-// Ratio is the throughput with many keys by that with few.
-func (g *Growth) Ratio() (ratio float64, ok bool) { return ratioOf(g.AtMany, g.AtFew) }
 
 // Conditions are what the figures depend on.
 type Conditions struct {

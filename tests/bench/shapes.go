@@ -67,13 +67,14 @@ type Scale struct {
 	Turn      time.Duration // of one in the part "disks", which has many more
 	Keys      int           // keyspace of the throughput shapes
 	Million   int           // keys for memory, snapshots and cold starts
-	Many      int           // keys for the growth of costs, compared with Keys
+	Many      int           // keys and members for growth, compared with Million
+	Steady    time.Duration // of overwrites
 	Kills     int           // of the leader, and as many SIGTERMs
 	PeerKills int           // of etcd's
 	Window    time.Duration // of writes without, and with a snapshot in progress
 	Rate      int           // of these writes, a second
 	Around    time.Duration // shown before and after a kill
-	Waiting   int           // clients that wait while nothing happens
+	Waiting   int           // clients that wait while nothing happens, and the most connections
 	Idle      time.Duration // for how long
 }
 
@@ -88,14 +89,14 @@ func (s *Scale) long(shape Shape) time.Duration {
 
 // FullScale has the sizes for which the goals are meant.
 var FullScale = Scale{
-	Long: 1500 * time.Millisecond, Turn: time.Second, Keys: 100_000, Million: 1_000_000, Many: 5_000_000, Kills: 20, PeerKills: 5,
-	Window: 4 * time.Second, Rate: 4000, Around: 3 * time.Second, Waiting: 10_000, Idle: time.Minute,
+	Long: 1500 * time.Millisecond, Turn: time.Second, Keys: 100_000, Million: 1_000_000, Many: 10_000_000, Kills: 20, PeerKills: 5,
+	Window: 4 * time.Second, Rate: 4000, Around: 3 * time.Second, Waiting: 10_000, Idle: time.Minute, Steady: 40 * time.Second,
 }
 
 // QuickScale is for development.
 var QuickScale = Scale{
-	Long: 300 * time.Millisecond, Turn: 300 * time.Millisecond, Keys: 10_000, Million: 50_000, Many: 200_000, Kills: 3, PeerKills: 2,
-	Window: time.Second, Rate: 2000, Around: 2 * time.Second, Waiting: 1000, Idle: 2 * time.Second,
+	Long: 300 * time.Millisecond, Turn: 300 * time.Millisecond, Keys: 10_000, Million: 50_000, Many: 500_000, Kills: 3, PeerKills: 2,
+	Window: time.Second, Rate: 2000, Around: 2 * time.Second, Waiting: 1000, Idle: 2 * time.Second, Steady: 2 * time.Second,
 }
 
 // usual is the size of values.

@@ -82,6 +82,7 @@ func TestSmoke(t *testing.T) {
 		Scale: bench.Scale{
 			Long: 50 * time.Millisecond, Turn: 20 * time.Millisecond, Keys: 1000, Million: 2000, Many: 4000, Kills: 1, PeerKills: 1,
 			Window: 200 * time.Millisecond, Rate: 500, Around: 300 * time.Millisecond, Waiting: 20, Idle: 200 * time.Millisecond,
+			Steady: 100 * time.Millisecond,
 		},
 	})
 	if err != nil {
@@ -153,12 +154,22 @@ func checkRest(t *testing.T, res *bench.Results) {
 			t.Errorf("memory: %+v", m)
 		}
 	}
+	for _, g := range res.Growth {
+		if _, ok := g.Slope(); !ok {
+			t.Errorf("growth: %+v", g)
+		}
+	}
+	for _, o := range res.Overwritten {
+		if o.Steady < 1<<20 || o.Highest < o.Steady || o.Restarted < 1<<20 || o.PerSecond <= 0 {
+			t.Errorf("overwrites: %+v", o)
+		}
+	}
 	for _, s := range res.Snapshots {
 		if with := s.With[0]; len(s.Took) == 0 || with.Count == 0 || with.P999 < with.P50 {
 			t.Errorf("snapshot: %+v", s)
 		}
 	}
-	if len(res.Memory) != 2 || len(res.Cold) != 4 || len(res.Snapshots) != 2 || len(res.Failovers) != 2 || len(res.Growth) != 4 || len(res.Encrypted) != 8 || len(res.Waiting) != 2 || len(res.Known) != 2 {
+	if len(res.Memory) != 2 || len(res.Cold) != 4 || len(res.Snapshots) != 2 || len(res.Failovers) != 2 || len(res.Growth) != 21 || len(res.Encrypted) != 8 || len(res.Waiting) != 2 || len(res.Known) != 2 {
 		t.Errorf("memory %d, cold %d, snapshots %d, failovers %d, growth %d, TLS %d, waiting %d, known scripts %d",
 			len(res.Memory), len(res.Cold), len(res.Snapshots), len(res.Failovers), len(res.Growth), len(res.Encrypted), len(res.Waiting), len(res.Known))
 	}

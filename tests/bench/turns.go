@@ -18,6 +18,7 @@ import (
 // neither their heartbeats nor work that they have put off take anything from it.
 type stage struct {
 	*runner
+	long    time.Duration // of one load
 	servers []peers.Server
 	running peers.Server // nil if all are stopped
 	// backwards says in which order the next round goes.
@@ -117,14 +118,14 @@ func (st *stage) turn(ctx context.Context, s peers.Server, shape Shape) (round R
 }
 
 // costed warms a system up, measures one round, and notes what it cost each process.
-func (r *runner) costed(ctx context.Context, s peers.Server, shape Shape) (round Round, err error) {
-	pids, err := r.warm(ctx, s, shape)
+func (st *stage) costed(ctx context.Context, s peers.Server, shape Shape) (round Round, err error) {
+	pids, err := st.warm(ctx, s, shape)
 	if err != nil {
 		return round, err
 	}
 	var out *load.Outcome
 	used, err := usedBy(pids, func() (err error) {
-		out, err = r.load(ctx, s, shape, r.Scale.Turn)
+		out, err = st.load(ctx, s, shape, st.long)
 		return err
 	})
 	if err != nil {
@@ -143,8 +144,8 @@ func (r *runner) costed(ctx context.Context, s peers.Server, shape Shape) (round
 }
 
 // warm runs a load for a moment, and returns the system's processes, the leader first.
-func (r *runner) warm(ctx context.Context, s peers.Server, shape Shape) ([]int, error) {
-	if _, err := r.load(ctx, s, shape, r.Scale.Turn/10); err != nil {
+func (st *stage) warm(ctx context.Context, s peers.Server, shape Shape) ([]int, error) {
+	if _, err := st.load(ctx, s, shape, st.long/10); err != nil {
 		return nil, err
 	}
 	return leaderFirst(ctx, s)

@@ -14,6 +14,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -63,6 +65,8 @@ type Options struct {
 	Delay time.Duration
 	// Nodes is the size of a cluster of RaftKV, if it is not three.
 	Nodes int
+	// Clients is maxclients of Redis and RaftKV, if it is not the default.
+	Clients int
 	// Certs, if set, makes Redis and RaftKV, also between its nodes, use TLS only.
 	Certs *Certs
 }
@@ -89,6 +93,9 @@ type node struct {
 // launch starts the process, under strace if the options ask for it.
 func (p *processes) launch(n *node) error {
 	args := n.args
+	if p.opts.Clients > 0 {
+		args = append(slices.Clone(args), "--maxclients", strconv.Itoa(p.opts.Clients))
+	}
 	if p.opts.Trace {
 		args = append(traced(p.traceFile(n)), args...)
 	}

@@ -159,6 +159,8 @@ func Speed(w io.Writer, res *bench.Results) {
 	}
 	speedOnDisks(w, res)
 	block(w, "cost of idle", &res.Conditions, rest(res))
+	block(w, "memory", &res.Conditions, memoryBesideRedis(res))
+	block(w, "growth", &res.Conditions, growth(res))
 }
 
 // block writes tables for the manual, with their titles as text. It writes nothing if all are empty.

@@ -108,7 +108,11 @@ func results() *bench.Results {
 		Snapshots: []bench.SnapshotLoad{{System: peers.RaftKV, Keys: 1_000_000, Rate: 4000, Without: distribution, With: distribution, Took: []float64{1}}},
 		Failovers: []bench.Failover{{System: peers.RaftKV, Signal: bench.TermSignal, Next: []float64{8}, Gap: []float64{9}, Calls: 5, Errors: []string{"gone"}, Slowest: 12}},
 		Around:    []bench.Point{{At: -0.5, Latency: 1}, {At: 0, Latency: 900}},
-		Growth:    []bench.Growth{{System: peers.RaftKV, Test: "GET", Few: 100, Many: 5000, AtFew: []bench.Round{{PerSecond: 10}}, AtMany: []bench.Round{{PerSecond: 9}}}},
+		Growth:    []bench.Growth{{System: peers.RaftKV, Of: "keys", Figure: "SAVE in s", Few: 100, Many: 10_000, AtFew: []float64{2}, AtMany: []float64{20}}},
+		Overwritten: []bench.Overwritten{
+			{System: peers.RaftKV, Keys: 1000, Size: 200, Steady: 360 << 20, Highest: 450 << 20, Restarted: 270 << 20},
+			{System: peers.RedisAlways, Keys: 1000, Size: 200, Steady: 300 << 20, Highest: 300 << 20, Restarted: 300 << 20},
+		},
 		Encrypted: []bench.Encrypted{{Shape: shape, System: peers.RaftKV, Plain: []bench.Round{{PerSecond: 10, CPU: 1}}, TLS: []bench.Round{{PerSecond: 8, CPU: 1.5}}}},
 		Known:     []bench.KnownScripts{{System: peers.RaftKV, Scripts: 10_000, Size: 500, Bytes: 15 << 20}},
 		LeftOut:   []string{"etcd: there is none"},
@@ -134,7 +138,7 @@ func TestText(t *testing.T) {
 		"SET c=50 P=16 RaftKV 2.00 10.0 3.33", // CPU; 800 bytes written for 16 and 64; a third of it per node
 		"SET c=50 P=16 RaftKV 60.0 1,000 60.0", "RaftKV 1,000,000 0 300 0 0 315", "RaftKV 1,000,000 after a snapshot 2.00 3.00",
 		"RaftKV 1,000,000 4,000 with 1.00 2.00 3.00 4.00 1.00", "RaftKV SIGTERM 1 8.00 8.00 8.00 9.00 9.00 5 1 12.0", "go-redis, SIGTERM: gone",
-		"RaftKV GET 100 10 5,000 9 0.90", "SET c=50 P=16 RaftKV 10 (1.00) 8 (1.50) 0.80", "LEFT OUT: etcd: there is none", "FAILED: growth: it broke", "SET c=50 P=16, ratio to Redis always, 1 ms added to each fsync (with a core for each node) ≥ 1.00 0.60 NO",
+		"100 to 10,000 keys SAVE in s RaftKV 2.00 20.0 10.00 0.50", "SET c=50 P=16 RaftKV 10 (1.00) 8 (1.50) 0.80", "LEFT OUT: etcd: there is none", "FAILED: growth: it broke", "SET c=50 P=16, ratio to Redis always, 1 ms added to each fsync (with a core for each node) ≥ 1.00 0.60 NO",
 		"0.90 0.50 0.60", "Hypervisor: KVM, steal time 2.0 %. A wake-up takes 20 µs, after 1 ms of sleep 45 µs.",
 		"of one core, idle: RaftKV 8 %")
 }
@@ -154,6 +158,13 @@ func TestSpeedOnDisks(t *testing.T) {
 		"| SET, 50 clients, pipelines of 16 | 60 | 0.60 (0.50–0.90) | 1.00 | 2.00 (2.00–2.00) |\n\n<!-- speed on disks: end -->",
 		"| leader | 5.00 (2.00 + 3.00) | 0.060 | 0.250 |\n|  | follower | 2.00 (1.50 + 0.50) | 0.040 | 0.125 |",
 		"| leader | 1,200 | 0.40 % |\n| follower | 90 | 0.10 % |\n\n<!-- cost of idle: end -->")
+}
+
+func TestSpeedOfSizes(t *testing.T) {
+	var got bytes.Buffer
+	Speed(&got, results())
+	lacks(t, got.String(), "| 1,000 values of 200 B, overwritten all the time | 360 | 300 | 1.20 |\n| the highest meanwhile | 450 | 300 | 1.50 |\n| after a restart | 270 | 300 | 0.90 |",
+		"<!-- memory: end -->\n<!-- growth: begin", "| 100 to 10,000 keys | SAVE in s | RaftKV | 2.00 | 20.0 | 10.00 | 0.50 |")
 }
 
 // TestSpeedOfWaiting: these loads are measured system by system, and still have one line each.

@@ -16,7 +16,7 @@ func tables(res *bench.Results) (all []*table) {
 		all = append(all, diskTables(&res.Disks[i])...)
 	}
 	for _, make := range []func(*bench.Results) *table{
-		throughput, types, scripts, costs, syncs, rest, memory, cold, snapshots, failovers, growth, followers, encrypted, waiting, goals,
+		throughput, types, scripts, costs, syncs, rest, memory, memoryBesideRedis, cold, snapshots, failovers, growth, followers, encrypted, waiting, goals,
 	} {
 		if t := make(res); len(t.rows) > 0 {
 			all = append(all, t)
@@ -253,22 +253,6 @@ func failovers(res *bench.Results) *table {
 
 // shownErrors is how many of a client's errors a report shows.
 const shownErrors = 5
-
-func growth(res *bench.Results) *table {
-	t := &table{
-		title:  "Throughput with many keys, c=50 P=16, replies per second",
-		header: []string{"system", "command", "few keys", "reached", "many keys", "reached", "×"},
-	}
-	for i := range res.Growth {
-		g := &res.Growth[i]
-		at := func(rounds []bench.Round) string {
-			r := bench.ShapeResult{Rounds: rounds}
-			return thousands(r.PerSecond())
-		}
-		t.add(names[g.System], g.Test, thousands(float64(g.Few)), at(g.AtFew), thousands(float64(g.Many)), at(g.AtMany), ratio(g.Ratio()))
-	}
-	return t
-}
 
 func followers(res *bench.Results) *table {
 	t := speedOfFollowers(res)
