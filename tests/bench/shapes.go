@@ -3,6 +3,7 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -69,6 +70,7 @@ type Scale struct {
 	Million   int           // keys for memory, snapshots and cold starts
 	Many      int           // keys and members for growth, compared with Million
 	Steady    time.Duration // of overwrites
+	Conns     int           // the most that redis-benchmark opens; 0 for as many as a shape has
 	Kills     int           // of the leader, and as many SIGTERMs
 	PeerKills int           // of etcd's
 	Window    time.Duration // of writes without, and with a snapshot in progress
@@ -86,6 +88,9 @@ func (s *Scale) long(shape Shape) time.Duration {
 	}
 	return s.Long
 }
+
+// conns is how many connections redis-benchmark opens for a shape.
+func (s *Scale) conns(shape Shape) int { return min(shape.Conns, cmp.Or(s.Conns, shape.Conns)) }
 
 // FullScale has the sizes for which the goals are meant.
 var FullScale = Scale{

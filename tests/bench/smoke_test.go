@@ -82,7 +82,7 @@ func TestSmoke(t *testing.T) {
 		Scale: bench.Scale{
 			Long: 50 * time.Millisecond, Turn: 20 * time.Millisecond, Keys: 1000, Million: 2000, Many: 4000, Kills: 1, PeerKills: 1,
 			Window: 200 * time.Millisecond, Rate: 500, Around: 300 * time.Millisecond, Waiting: 20, Idle: 200 * time.Millisecond,
-			Steady: 100 * time.Millisecond,
+			Steady: 100 * time.Millisecond, Conns: 5,
 		},
 	})
 	if err != nil {

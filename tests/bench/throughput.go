@@ -151,7 +151,7 @@ func rateKey(s peers.Server, shape Shape) string { return shape.Name + " " + s.N
 // a duration. It runs redis-benchmark until one run was long enough to tell.
 func (r *runner) gauge(ctx context.Context, s peers.Server, shape Shape) error {
 	long := r.Scale.long(shape).Seconds() / 5
-	for requests := shape.Conns * shape.Pipeline * 2; ; {
+	for requests := r.Scale.conns(shape) * shape.Pipeline * 2; ; {
 		if err := r.ready(ctx, s, shape, requests); err != nil {
 			return err
 		}
@@ -174,7 +174,7 @@ func (r *runner) redisBenchmark(ctx context.Context, s peers.Server, shape Shape
 		return nil, err
 	}
 	b := load.RedisBenchmark{
-		Addr: addr, Test: strings.ToLower(shape.Command), Conns: shape.Conns, Pipeline: shape.Pipeline, Over: shape.keyspace(),
+		Addr: addr, Test: strings.ToLower(shape.Command), Conns: r.Scale.conns(shape), Pipeline: shape.Pipeline, Over: shape.keyspace(),
 		TLS: encryption(s), As: userOf(s),
 	}
 	if shape.typed != nil {
@@ -198,7 +198,7 @@ func (s Shape) keyspace() load.Keyspace { return load.Keyspace{Keys: s.Keys, Siz
 
 // measure makes one round, and notes what it cost the server.
 func (r *runner) measure(ctx context.Context, s peers.Server, shape Shape) (round Round, err error) {
-	requests := max(shape.Conns*shape.Pipeline, int(r.rates[rateKey(s, shape)]*r.Scale.long(shape).Seconds()))
+	requests := max(r.Scale.conns(shape)*shape.Pipeline, int(r.rates[rateKey(s, shape)]*r.Scale.long(shape).Seconds()))
 	if err := r.ready(ctx, s, shape, requests); err != nil {
 		return round, err
 	}

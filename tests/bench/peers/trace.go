@@ -18,7 +18,7 @@ import (
 // process keeps its PID.
 func traced(file string) []string {
 	return []string{
-		"strace", "-D", "-f", "--seccomp-bpf", "-ttt", "-e", "trace=fsync,fdatasync,msync,sync_file_range,syncfs,openat,pwrite64", "-e", "signal=none",
+		"strace", "-D", "-f", "--seccomp-bpf", "-ttt", "-e", "trace=fsync,fdatasync,msync,sync_file_range,syncfs,openat,pwrite64,io_uring_enter", "-e", "signal=none",
 		"-o", file, "--",
 	}
 }
@@ -75,6 +75,8 @@ func (t *trace) wait(line string) (at float64, is bool) {
 		} else {
 			t.opened(result, waits)
 		}
+		return 0, false
+	case name == "io_uring_enter" && (len(f) < 4 || f[3] == "0,"): // RaftKV submits only writes that wait; this submits none
 		return 0, false
 	case name == "pwrite64" && !t.descriptors[strings.TrimSuffix(rest, ",")]:
 		return 0, false

@@ -23,6 +23,8 @@ func TestTraceWaits(t *testing.T) {
 - 11 2.4 <... pwrite64 resumed>)           = 4096
 - 12 2.5 <... openat resumed>)             = 6
 + 12 2.6 pwrite64(6, "x"..., 4096, 0)      = 4096
++ 12 2.6 io_uring_enter(7, 2, 0, 0, NULL, 0) = 2
+- 12 2.6 io_uring_enter(7, 0, 1, IORING_ENTER_GETEVENTS, NULL, 0) = 0
 - 12 2.7 openat(AT_FDCWD, "/none", O_RDWR|O_DSYNC) = -1 ENOENT (No such file or directory)
 - 12 2.8 openat(AT_FDCWD, "/d", O_RDONLY)  = 5
 - 12 2.9 pwrite64(5, "x"..., 4096, 0)      = 4096
