@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
@@ -20,7 +21,7 @@ const (
 	maxEntry    = 1 << 20
 	maxQueued   = 256 << 20
 	retryPause  = 20 * time.Millisecond
-	sweepPause  = 50 * time.Millisecond
+	sweepPause  = beat.Shortest
 	outcomeWait = 10 * time.Second // for the outcome of an entry after leadership was lost
 	roundWait   = time.Second      // for a majority to answer a read round
 	adminWait   = 10 * time.Second
@@ -103,9 +104,9 @@ type timing struct {
 }
 
 var timings = map[Network]timing{
-	LAN: {heartbeat: 300 * time.Millisecond, lease: 250 * time.Millisecond, commit: 10 * time.Millisecond,
+	LAN: {heartbeat: 300 * time.Millisecond, lease: 300 * time.Millisecond, commit: 10 * time.Millisecond,
 		turn: 100 * time.Millisecond, leaderless: 5 * time.Second},
-	WAN: {heartbeat: 1500 * time.Millisecond, lease: 1250 * time.Millisecond, commit: 50 * time.Millisecond,
+	WAN: {heartbeat: 1500 * time.Millisecond, lease: 1500 * time.Millisecond, commit: 50 * time.Millisecond,
 		turn: 600 * time.Millisecond, leaderless: 15 * time.Second},
 }
 
@@ -120,6 +121,9 @@ func timingOf(n Network) (Network, timing, error) {
 	}
 	return n, t, nil
 }
+
+// beat is the longest time between two of the library's heartbeats.
+func (t timing) beat() time.Duration { return t.heartbeat / 5 }
 
 // set sets the library's timeouts.
 func (t timing) set(c *raft.Config) {

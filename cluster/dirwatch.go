@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logstore"
 )
@@ -50,12 +51,15 @@ func (w *dirWatch) watch() {
 	// names mean anything.
 	numberless := errors.Is(w.aside(w.look).err, logstore.ErrReplaced)
 	before := ""
+	var quiet lull // what is not written cannot be lost
 	for w.ctx.Err() == nil {
 		f := w.aside(w.look)
 		switch {
 		case f.err == nil, numberless && errors.Is(f.err, logstore.ErrReplaced), w.identity().State == datadir.Left:
 			before = ""
-			pause(w.ctx, lookPause)
+			for beat.Await(w.ctx, lookPause); w.ctx.Err() == nil && quiet.lasts(w.core); {
+				beat.Await(w.ctx, lookPause)
+			}
 			continue
 		case before != f.err.Error():
 			before = f.err.Error()

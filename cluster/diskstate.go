@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/disk"
 	"github.com/raftkv/raftkv/cluster/pulse"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -15,7 +16,7 @@ const (
 	// hangLimit is how long one write may take before this node gives up leading: far above
 	// what a busy disk needs, well below a client's patience.
 	hangLimit = 2 * time.Second
-	hangPause = 50 * time.Millisecond
+	hangPause = beat.Shortest
 	// storeLimit is how long one write of entries may take on a follower before its leader no
 	// longer hears that the follower is alive.
 	storeLimit = time.Second

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -27,7 +28,7 @@ type diskWatch struct {
 // clients are redirected there.
 func (w *diskWatch) watchHang() {
 	for w.ctx.Err() == nil {
-		pause(w.ctx, hangPause)
+		w.awaitBeat(w.disk.WritingSince() > 0 || w.disk.hangs(), hangPause)
 		began := w.disk.WritingSince()
 		hanging := began > 0 && w.disk.now()-began > hangLimit
 		if hanging != w.disk.hanging.Load() {
@@ -78,9 +79,12 @@ func (w *diskWatch) findSuccessor() {
 func (w *diskWatch) watchSpace() {
 	led := w.disk.now()
 	w.disk.Begin()
+	var quiet lull
 	for w.ctx.Err() == nil {
-		pause(w.ctx, spacePause)
-		w.disk.Measure()
+		beat.Await(w.ctx, spacePause)
+		if w.disk.Short() || !quiet.lasts(w.core) {
+			w.disk.Measure()
+		}
 		if _, _, ok := w.leadership.leader(); ok {
 			led = w.disk.now()
 		}

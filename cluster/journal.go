@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/datadir"
 )
 
@@ -45,12 +46,15 @@ func newJournal(c *core, l *leadership, p *peers) *journal {
 // watch keeps asking the other members whether they are there, and logs what changed.
 func (j *journal) watch() {
 	j.led = time.Now()
+	var quiet lull
 	for j.ctx.Err() == nil {
-		j.peers.round()
+		if !quiet.lasts(j.core) || !j.peers.allThere() {
+			j.peers.round()
+		}
 		if j.ctx.Err() == nil && !j.peers.liveness.ending.Load() {
 			j.look(time.Now())
 		}
-		pause(j.ctx, livenessPause)
+		beat.Await(j.ctx, livenessPause)
 	}
 }
 

@@ -83,7 +83,7 @@ func (l *launcher) start() error {
 	conf.NotifyCh = notify
 	machine := l.applier
 	machine.start, machine.unreadable = newestIndex(metas), nil
-	r, err := raft.NewRaft(conf, restorer{machine, joint}, store, stable, snaps, trans)
+	r, err := raft.NewRaft(conf, restorer{machine, joint}, rousingLog{store, l.trans}, stable, snaps, trans)
 	if err != nil && machine.unreadable != nil {
 		return closeStores(machine.unreadable)
 	}

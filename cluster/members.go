@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logger"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -229,7 +230,7 @@ func (m *members) awaitVoter(ctx context.Context, id string) error {
 // their vote when they have caught up, and takes removed ones out of the configuration.
 func (m *members) reconcile() {
 	for m.ctx.Err() == nil {
-		pause(m.ctx, 5*retryPause)
+		m.awaitBeat(m.hasCompany(), 2*beat.Shortest)
 		term, ok := m.leadership.serving()
 		if !ok {
 			continue

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,7 @@ type testNode struct {
 	machine    *fsm.Machine
 	dir        string
 	addr       string
+	advertise  string // the address that others are told; "" for addr
 	wall       func() time.Time
 	wait       time.Duration // how long to wait for a leader
 	auditEvery time.Duration // the interval between audits; 0 for no automatic ones
@@ -74,7 +76,7 @@ func (tn *testNode) run(t testing.TB, id string, join ...string) {
 		level = slog.LevelInfo
 	}
 	cfg := Config{
-		NodeID: id, DataDir: tn.dir, RaftAddr: tn.addr, RaftAdvertise: tn.addr,
+		NodeID: id, DataDir: tn.dir, RaftAddr: tn.addr, RaftAdvertise: cmp.Or(tn.advertise, tn.addr),
 		RESPAdvertise: "127.0.0.1:6" + id[len(id)-1:], HTTPAdvertise: "127.0.0.1:8" + id[len(id)-1:],
 		Join: join, newAddress: !tn.known, LeaderWait: tn.wait, Clock: tn.wall, AuditInterval: tn.auditEvery,
 		LogStore: testKind(), Network: tn.network, knows: tn.knows,

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/clock"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logger"
@@ -13,7 +14,7 @@ import (
 // makeParts makes each part after those that it uses.
 func (n *Node) makeParts() error {
 	c := n.core
-	pulse := pulse.New(clock.Monotonic(), c.timing.heartbeat/2)
+	pulse := pulse.New(clock.Monotonic(), c.timing.heartbeat/2-beat.Period(c.timing.beat()))
 	newest, oneChange := &recent{}, newTurn()
 	n.clock = clock.New(c.cfg.Clock, clock.SinceBoot())
 	n.book = datadir.OpenBook(c.dir, c.log)
@@ -111,7 +112,7 @@ func (n *Node) makeParts() error {
 func (n *Node) bind() (err error) {
 	n.trans, err = transport.New(transport.Config{
 		Addr: n.cfg.RaftAddr, Advertise: n.cfg.RaftAdvertise, Self: n.wireIdentity(),
-		Resolve: n.book.Address, Learned: n.claims.Learned, Replicates: n.replicates,
+		Resolve: n.book.Address, Learned: n.claims.Learned, Replicates: n.replicates, Beat: n.succession.restBeat,
 		Counts: n.claims.Counts, Newcomer: n.claims.Newcomer, Gated: true,
 		Durable: n.disk.Durable, Storing: n.disk.storesFor, Stored: n.holders.stored, Lost: n.succession.notice,
 		Dir: func() string { return n.identity().DirName() }, Fits: n.claims.Fits, Claimed: n.lifecycle.claimed,

@@ -182,6 +182,22 @@ func (p *peers) round() {
 	wg.Wait()
 }
 
+// allThere reports whether every other member answered the last question, and nothing says that
+// one has gone since. A member that hangs keeps its connections, but is soon missed as a leader.
+func (p *peers) allThere() bool {
+	if _, known := p.reign(); !known {
+		return false
+	}
+	for _, s := range p.servers() {
+		if id := string(s.ID); id != p.cfg.NodeID {
+			if m := p.liveness.status(id); !m.Alive || m.Missed || !p.trans.Connected(id) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
 // note records something about a member, and signals if clients are told something else now.
 func (p *peers) note(id string, record func()) {
 	before := p.liveness.status(id)

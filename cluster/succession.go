@@ -63,7 +63,7 @@ func (s *succession) notice(id string) {
 
 // watch looks for a successor each time a leader is gone.
 func (s *succession) watch() {
-	s.wg.Go(func() { s.pulse.Watch(s.ctx.Done()) })
+	s.wg.Go(func() { s.pulse.Watch(s.ctx, s.pulsePause) })
 	for {
 		select {
 		case <-s.lost:
@@ -74,6 +74,24 @@ func (s *succession) watch() {
 			s.succeed(now)
 		}
 	}
+}
+
+// pulsePause is the time between two looks for a standstill. A node without company holds no
+// election back, so only standstills as long as a disk's hang matter to it.
+func (s *succession) pulsePause() time.Duration {
+	if s.hasCompany() {
+		return s.restBeat()
+	}
+	return calmPause
+}
+
+// restBeat is the time between two requests to a follower at rest. What it takes of the lease is
+// not left for a standstill, so it is short on a host that has stood still.
+func (s *succession) restBeat() time.Duration {
+	if s.pulse.Steady() {
+		return 2 * s.timing.beat()
+	}
+	return s.timing.beat()
 }
 
 // succeed makes this node or another follower lead after a leader that is gone. It gives

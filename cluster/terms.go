@@ -44,6 +44,7 @@ func (t *terms) watch(r *raftNode, notify <-chan bool, observed <-chan raft.Obse
 				select {
 				case <-notify:
 				case <-observed:
+					t.trans.Rouse()
 				case <-r.stopped:
 					return
 				}
@@ -51,6 +52,7 @@ func (t *terms) watch(r *raftNode, notify <-chan bool, observed <-chan raft.Obse
 		}
 		if r.State() != raft.Leader {
 			t.clock.Follow()
+			t.trans.Rouse()
 		}
 		if term := r.CurrentTerm(); r.State() == raft.Leader && term != opened {
 			opened = term

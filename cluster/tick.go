@@ -6,15 +6,17 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/beat"
 )
 
 // sweep refuses proposals that have waited too long. A client that waits for a key waits for
 // a leader as long as others do. This node may have been cut off from one.
 func (p *proposer) sweep() {
 	led := time.Now()
-	for p.ctx.Err() == nil {
-		pause(p.ctx, sweepPause)
-		if _, _, known := p.leadership.leader(); known {
+	for known := false; p.ctx.Err() == nil; {
+		p.awaitBeat(!known || p.outbox.queue.Len() > 0 || p.outbox.waiters.Due() || p.disk.hangs(), sweepPause)
+		knew := known
+		if _, _, known = p.leadership.leader(); known || knew {
 			led = time.Now()
 		} else if p.outbox.waiters.Any() && time.Since(led) > p.cfg.LeaderWait {
 			p.outbox.waiters.Refuse(api.ErrNoLeader, p.cfg.LeaderWait)
@@ -38,24 +40,41 @@ func (p *proposer) sweep() {
 // cluster too.
 func (p *proposer) expire() {
 	for p.ctx.Err() == nil {
-		pause(p.ctx, sweepPause)
+		moved, changed := p.applied.C(), p.changed.C()
 		if _, ok := p.leadership.serving(); !ok {
+			moved = nil
+		} else if p.logDue() {
+			beat.Await(p.ctx, sweepPause)
 			continue
 		}
-		for now := p.clock.Now(); p.ctx.Err() == nil; {
-			due, ok := p.machine.NextDue()
-			if _, _, set := p.clock.Stamp(); !set && (!ok || due > now) && !p.overfull() {
-				break
-			}
-			if p.reachTick(p.ctx, max(min(due, now), p.machine.Now()+1)) != nil {
-				break
-			}
+		select {
+		case <-beat.Next(calmPause): // nobody tells that the wall clock was set
+			continue
+		case <-moved:
+		case <-changed:
+		case <-p.ctx.Done():
 		}
+		beat.Await(p.ctx, sweepPause)
 	}
 }
 
+// logDue logs the time until nothing is due. It reports whether something may be due before
+// calmPause is over.
+func (p *proposer) logDue() (soon bool) {
+	for now := p.clock.Now(); p.ctx.Err() == nil; {
+		due, ok := p.machine.NextDue()
+		if _, _, set := p.clock.Stamp(); !set && (!ok || due > now) && !p.overfull() {
+			return ok && due <= now+calmPause.Milliseconds()
+		}
+		if p.reachTick(p.ctx, max(min(due, now), p.machine.Now()+1)) != nil {
+			break
+		}
+	}
+	return true
+}
+
 // longDue is when something should have been logged as expired: expire is late.
-const longDue = 4 * sweepPause
+const longDue = 200 * time.Millisecond
 
 // overdue reports whether the log lacks what expired long ago. Older programs decide on a follower
 // by the log's time what exists, and if there was no leader for long, that is behind.

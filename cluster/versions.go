@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/logger"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -31,7 +32,7 @@ type versions struct {
 func (v *versions) watch() {
 	var c logger.Complaint
 	for v.ctx.Err() == nil {
-		pause(v.ctx, versionPause)
+		beat.Await(v.ctx, versionPause)
 		if _, ok := v.leadership.serving(); !ok || v.machine.Version() >= v.cfg.knows {
 			c = logger.Complaint{}
 			continue

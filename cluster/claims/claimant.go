@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logger"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -17,6 +19,7 @@ import (
 
 const (
 	claimPause = 500 * time.Millisecond // between two claims
+	sameAgain  = 2 * time.Second        // between two claims that say the same
 	claimAgain = 20 * time.Millisecond  // between the first ones of a process that was not let in
 	// rivalPatience is how long another process must be in the way before this one ends. The
 	// other one may be about to end itself.
@@ -35,10 +38,19 @@ type claimant struct {
 	rivalry   time.Time     // since when another process is in the way
 	warned    logger.OnceAMinute
 
+	granted grant // the last claim, if all members have written it down
+
 	leaderless time.Time // since when there could be an heir; see inherit
 
 	mu      sync.Mutex
 	callers map[string]time.Time // guarded by mu; members that have connected, and when
+}
+
+// grant is a claim that some members have written down. It need not be repeated for a while.
+type grant struct {
+	claim claim
+	by    []string
+	stale <-chan struct{}
 }
 
 func newClaimant(s *shared, judge *starts) *claimant {
@@ -67,14 +79,18 @@ func (c *claimant) watch() {
 			c.tell()
 			wait = claimPause
 		}
-		t := time.NewTimer(wait)
+		var soon <-chan time.Time
+		if wait < claimPause {
+			soon = time.After(wait)
+		}
 		select {
-		case <-t.C:
+		case <-soon:
 			wait = min(2*wait, claimPause)
+		case <-beat.Next(claimPause):
 		case <-c.call:
+			c.granted = grant{}
 		case <-c.Ctx.Done():
 		}
-		t.Stop()
 	}
 }
 
@@ -162,7 +178,15 @@ func (c *claimant) tell() {
 	c.starts.keep()
 	me := c.claim()
 	me.Take = true
-	said := c.claimFrom(me, c.andCallers(members), nil)
+	members = c.andCallers(members)
+	if c.known(me, members) {
+		return
+	}
+	said := c.claimFrom(me, members, nil)
+	c.granted = grant{}
+	if !slices.ContainsFunc(members, func(id string) bool { return !said[id].Kept }) {
+		c.granted = grant{me, members, beat.Next(sameAgain)}
+	}
 	if c.heed(me.Process, said) {
 		c.inherit(said)
 	}
@@ -173,6 +197,19 @@ func (c *claimant) tell() {
 		c.owe(0)
 	}
 	c.asks = c.owes.Load() == math.MaxUint64
+}
+
+// known reports whether these members have just written the same claim down. One that has let
+// another process in since, or was restarted, has closed its connection.
+func (c *claimant) known(me claim, members []string) bool {
+	g := &c.granted
+	select {
+	case <-g.stale:
+		return false
+	default:
+	}
+	return c.owes.Load() == 0 && reflect.DeepEqual(me, g.claim) && slices.Equal(members, g.by) &&
+		!slices.ContainsFunc(members, func(id string) bool { return !c.trans.Connected(id) })
 }
 
 // claim returns this process's current claim.

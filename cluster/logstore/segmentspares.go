@@ -6,7 +6,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
+
+	"github.com/raftkv/raftkv/cluster/beat"
 )
 
 // spares makes segments in its own goroutine, before they are needed. The goroutine also
@@ -47,8 +48,6 @@ func (p *spares) stop() {
 }
 
 func (p *spares) run(failed func(error)) {
-	idle := time.NewTicker(idlePause)
-	defer idle.Stop()
 	var seen position
 	for {
 		select {
@@ -58,7 +57,7 @@ func (p *spares) run(failed func(error)) {
 			if err := p.prepare(); err != nil && errors.Is(err, ErrWriteFailed) {
 				failed(err)
 			}
-		case <-idle.C:
+		case <-beat.Next(idlePause):
 			at, durable := p.note.now()
 			if at == seen && !durable {
 				if err := p.note.sync(); err != nil {

@@ -2,49 +2,49 @@
 package pulse
 
 import (
+	"context"
 	"sync"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/beat"
 )
 
 // Pulse tells whether this process stood still. That happens when its machine is moved,
 // saved or starved; afterwards every timer is late.
 type Pulse struct {
 	clock func() time.Duration // monotonic
-	still time.Duration        // a longer gap between two looks is a standstill
+	still time.Duration        // a look that is later by more than this shows a standstill
 
 	mu    sync.Mutex
-	beats bool          // guarded by mu; Watch looks often, so a gap means something
+	every time.Duration // guarded by mu; the longest pause of Watch; 0 if it does not run, and a gap means nothing
 	last  time.Duration // guarded by mu; the time of the last look
 	woke  time.Duration // guarded by mu; when the last standstill ended
+	late  time.Duration // guarded by mu; when a look last was half as late as after a standstill
 	lost  time.Duration // guarded by mu; the total length of all standstills
 }
 
-// New returns a Pulse that uses a monotonic clock. If there was no look for longer than
-// still, the process stood still.
+// New returns a Pulse that uses a monotonic clock. If a look is late by more than still,
+// the process stood still.
 func New(clock func() time.Duration, still time.Duration) *Pulse {
-	return &Pulse{clock: clock, still: still, woke: -time.Hour}
+	return &Pulse{clock: clock, still: still, woke: -time.Hour, late: -time.Hour}
 }
 
-// Watch looks often enough to notice a standstill, until done is closed.
-func (p *Pulse) Watch(done <-chan struct{}) {
-	p.begin(true)
-	defer p.begin(false)
-	t := time.NewTicker(p.still / 4)
-	defer t.Stop()
-	for {
-		select {
-		case <-t.C:
-			p.Look()
-		case <-done:
-			return
-		}
+// Watch looks at each beat of a period, until ctx ends. It asks for the period each time.
+func (p *Pulse) Watch(ctx context.Context, period func() time.Duration) {
+	defer p.expect(0)
+	for ctx.Err() == nil {
+		every := beat.Period(period())
+		p.expect(every)
+		beat.Await(ctx, every)
 	}
 }
 
-func (p *Pulse) begin(beats bool) {
+// expect looks, and says when the next look comes at the latest.
+func (p *Pulse) expect(every time.Duration) {
+	p.Look()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.beats, p.last = beats, p.clock()
+	p.every = every
 }
 
 // Look returns the time without standstills, and how long the process has been running
@@ -53,12 +53,24 @@ func (p *Pulse) Look() (now, since time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now = p.clock()
-	if gap := now - p.last; p.beats && gap > p.still {
+	gap := now - p.last
+	if p.every > 0 && gap > p.every+p.still/2 {
+		p.late = now
+	}
+	if p.every > 0 && gap > p.every+p.still {
 		p.woke = now
 		p.lost += gap
 	}
 	p.last = now
 	return now - p.lost, now - p.woke
+}
+
+// Steady reports whether nothing has come near a standstill for some minutes.
+func (p *Pulse) Steady() bool {
+	const memory = 10 * time.Minute
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.last-p.late > memory
 }
 
 // Awake is a clock that stands still when this process does.

@@ -9,7 +9,7 @@ import (
 func TestPulse(t *testing.T) {
 	const ms = time.Millisecond
 	var clock time.Duration
-	p := New(func() time.Duration { return clock }, 150*ms)
+	p := New(func() time.Duration { return clock }, 110*ms)
 	for _, tt := range []struct {
 		at         time.Duration
 		begin      bool
@@ -24,10 +24,34 @@ func TestPulse(t *testing.T) {
 	} {
 		clock = tt.at
 		if tt.begin {
-			p.begin(true)
+			p.expect(40 * ms)
 		}
 		if now, awake := p.Look(); now != tt.now || awake != tt.awake {
 			t.Errorf("at %s: look() = %s, %s; want %s, %s", tt.at, now, awake, tt.now, tt.awake)
 		}
+	}
+}
+
+// A look that is late, but no standstill yet, is remembered for some minutes.
+func TestSteady(t *testing.T) {
+	const ms = time.Millisecond
+	var clock time.Duration
+	p := New(func() time.Duration { return clock }, 90*ms)
+	p.expect(120 * ms)
+	after := func(looks int, gap time.Duration) bool {
+		for range looks {
+			clock += gap
+			p.Look()
+		}
+		return p.Steady()
+	}
+	if !after(10, 130*ms) {
+		t.Error("not steady although every look came in time")
+	}
+	if after(1, 180*ms) || after(1000, 120*ms) {
+		t.Error("steady soon after a late look")
+	}
+	if !after(5000, 120*ms) {
+		t.Error("not steady again after ten minutes")
 	}
 }

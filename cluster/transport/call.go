@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/beat"
 )
 
 // Call sends a request to the member with this id and returns its handler's answer. All
@@ -271,11 +273,9 @@ func (c *caller) hear() { c.heard.Store(int64(time.Since(c.born))) }
 // sign of life, it ends the connection. A handler may be slow, but a ping must be answered.
 func (c *caller) watch() {
 	lim := c.link.t.limits
-	tick := time.NewTicker(lim.ping)
-	defer tick.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-beat.Next(lim.ping):
 		case <-c.out.done:
 			return
 		}

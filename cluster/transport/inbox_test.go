@@ -21,8 +21,8 @@ func behind(t *testing.T, storing func() (string, uint64, bool)) (leader, f *Tra
 	return leader, f
 }
 
-// beat sends a heartbeat of a leader in a term, and returns the result.
-func beat(from *Transport, id string, term uint64) <-chan error {
+// heartbeatOf sends a heartbeat of a leader in a term, and returns the result.
+func heartbeatOf(from *Transport, id string, term uint64) <-chan error {
 	header := raft.RPCHeader{ProtocolVersion: 3, ID: []byte(id), Addr: []byte(id)}
 	done := make(chan error, 1)
 	var resp raft.AppendEntriesResponse
@@ -44,7 +44,7 @@ func TestHeartbeatsAreAnsweredWhileEntriesAreStored(t *testing.T) {
 	leader, f := behind(t, func() (string, uint64, bool) { return "node1", 7, busy.Load() })
 	requests := f.Raft().Consumer()
 
-	early := beat(leader, "node1", 7) // it arrives before the main loop begins to store
+	early := heartbeatOf(leader, "node1", 7) // it arrives before the main loop begins to store
 	wait(t, "it waits for the main loop", func() bool { return linked(f, func(l *link) bool { return l.stream == streamRaft }) == 1 })
 	entries := make(chan error, 1)
 	r := leader.Raft()
@@ -63,7 +63,7 @@ func TestHeartbeatsAreAnsweredWhileEntriesAreStored(t *testing.T) {
 	}
 
 	busy.Store(true)
-	for what, done := range map[string]<-chan error{"the early heartbeat": early, "a later one": beat(leader, "node1", 7)} {
+	for what, done := range map[string]<-chan error{"the early heartbeat": early, "a later one": heartbeatOf(leader, "node1", 7)} {
 		select {
 		case err := <-done:
 			if err != nil {
@@ -73,7 +73,7 @@ func TestHeartbeatsAreAnsweredWhileEntriesAreStored(t *testing.T) {
 			t.Fatalf("%s was not answered", what)
 		}
 	}
-	others := map[string]<-chan error{"a later term": beat(leader, "node1", 8), "another leader": beat(leader, "node3", 7)}
+	others := map[string]<-chan error{"a later term": heartbeatOf(leader, "node1", 8), "another leader": heartbeatOf(leader, "node3", 7)}
 	for what, done := range others {
 		select {
 		case err := <-done:

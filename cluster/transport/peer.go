@@ -90,6 +90,9 @@ func (t *Transport) callerNow(id string) *caller {
 	return nil
 }
 
+// Connected reports whether a call to a member would find an open connection.
+func (t *Transport) Connected(id string) bool { return t.callerNow(id) != nil }
+
 // peer returns the state for a member, and creates it if necessary.
 func (t *Transport) peer(id string) (*peer, error) {
 	t.mu.Lock()

@@ -78,6 +78,11 @@ func (r *raftTransport) LocalAddr() raft.ServerAddress {
 // node cannot be reached, AppendEntries waits for it (reach.go).
 func (r *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	r.outgoing(req)
+	if isHeartbeat(req) {
+		if err := r.t.holdHeartbeat(string(id), req.Term); err != nil {
+			return err
+		}
+	}
 	for !r.t.muted.Load() {
 		back := r.t.arrival(string(id))
 		err := r.exchange(string(id), req, resp)

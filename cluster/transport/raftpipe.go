@@ -25,6 +25,8 @@ type pipeline struct {
 	ready chan raft.AppendFuture // has room for all unanswered requests, so that receive need not wait for the library
 	done  chan struct{}          // closed by Close
 	once  sync.Once
+	ended chan struct{} // closed when err is set
+	last  *appendFuture // the newest request, as it was sent; only the sender uses it
 
 	mu     sync.Mutex
 	freed  sync.Cond       // uses mu; signals that an answer came, or that the pipeline has ended
@@ -34,7 +36,7 @@ type pipeline struct {
 }
 
 func (r *raftTransport) newPipeline(c *raftConn) (*pipeline, error) {
-	p := &pipeline{c: c, ready: make(chan raft.AppendFuture, inFlight), done: make(chan struct{}), answer: time.Now()}
+	p := &pipeline{c: c, ready: make(chan raft.AppendFuture, inFlight), done: make(chan struct{}), ended: make(chan struct{}), answer: time.Now()}
 	p.freed.L = &p.mu
 	c.link.SetReadDeadline(p.answer.Add(r.t.limits.rpc))
 	if !r.t.spawn(p.receive) {
@@ -48,10 +50,10 @@ func (r *raftTransport) newPipeline(c *raftConn) (*pipeline, error) {
 // failed. It includes those that were sent only in part.
 func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.ready }
 
-// AppendEntries sends a request, and shortens it like raftTransport.AppendEntries. It
+// send sends a request, and shortens it like raftTransport.AppendEntries. It
 // returns once fewer than inFlight requests are unanswered. So the library's next request
 // has all entries that have come until then.
-func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	t := p.c.r.t
 	if t.muted.Load() {
 		return nil, errMuted
@@ -74,6 +76,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 		p.end(err) // receive returns it to the library, like all that fail
 		return nil, err
 	}
+	p.last = f
 	return f, p.room()
 }
 
@@ -111,6 +114,7 @@ func (p *pipeline) end(why error) {
 	p.mu.Lock()
 	if p.err == nil {
 		p.err = why
+		close(p.ended)
 	}
 	p.mu.Unlock()
 	p.freed.Broadcast()

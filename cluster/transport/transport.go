@@ -61,6 +61,9 @@ type Config struct {
 	// node in its configuration. If so, entries for a node that cannot be reached wait in
 	// the transport until it comes back. It must be quick.
 	Replicates func(id string, term uint64) bool
+	// Beat, if set beside Replicates, lets pipelines rest (rest.go). It returns the longest time
+	// between two requests to a follower then, and must be quick. See Appending.
+	Beat func() time.Duration
 	// Dir, if set, returns the UUID of this node's data directory. Other nodes are told it.
 	Dir func() string
 	// Fits, if set, reports whether that data directory belongs to the node with that id,
@@ -114,6 +117,7 @@ type Transport struct {
 	muted     atomic.Bool // see Mute
 	abstains  atomic.Bool // see Abstain
 	warned    warnings
+	rests     rests
 	full      atomic.Int64 // see Syncs
 	partial   atomic.Int64
 

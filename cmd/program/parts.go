@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster"
+	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/server"
 	"github.com/raftkv/raftkv/server/commands"
@@ -59,7 +60,7 @@ func (p *process) makeServers() {
 			Version: p.ver, Commit: p.build, ConfigFile: p.cfg.ConfigFile, DataDir: absolute(p.cfg.DataDir), TLS: p.secrets.shown(p.cfg),
 			RoomFor: func(clients int64) int64 { return roomFor(clients, p.share.http, p.log) },
 			Crash:   crash, Stop: p.askToStop, LogLevel: p.level, Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
-			Backups: p.backups.source, Schedule: p.backups.schedule,
+			Backups: p.backups.source, Schedule: p.backups.schedule, Await: beat.Await,
 		},
 	}, p.node, p.machine)
 	p.watch()

@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/beat"
 )
 
 // reclaimer runs the garbage collector soon after much data was removed (FLUSHALL, expiry,
@@ -29,12 +31,10 @@ const (
 // reclaim watches the size of the data until ctx ends.
 func reclaim(ctx context.Context, data func() int64) {
 	r := &reclaimer{data: data, used: usedByObjects, run: collect}
-	again := time.NewTicker(reclaimEvery)
-	defer again.Stop()
 	for {
 		select {
-		case now := <-again.C:
-			r.look(now)
+		case <-beat.Next(reclaimEvery):
+			r.look(time.Now())
 		case <-ctx.Done():
 			return
 		}

@@ -105,15 +105,20 @@ type peak struct {
 
 // Watch measures the memory in use until ctx ends, so that INFO knows its peak.
 func (srv *Server) Watch(ctx context.Context) {
-	again := time.NewTicker(memoryPause)
-	defer again.Stop()
-	for {
-		select {
-		case <-again.C:
-			srv.memory.remember(usedMemory())
-		case <-ctx.Done():
-			return
-		}
+	for srv.pause(ctx, memoryPause); ctx.Err() == nil; srv.pause(ctx, memoryPause) {
+		srv.memory.remember(usedMemory())
+	}
+}
+
+// pause waits for d at most, or until ctx ends.
+func (srv *Server) pause(ctx context.Context, d time.Duration) {
+	if srv.Await != nil {
+		srv.Await(ctx, d)
+		return
+	}
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
 	}
 }
 

@@ -73,6 +73,9 @@ type Process struct {
 	Crash func(how string)
 	// Stop asks the process to end, for SHUTDOWN; nil: SHUTDOWN is refused.
 	Stop func()
+	// Await waits for d at most, or until ctx ends. Regular work waits with it, so that the
+	// process wakes once for all of it; nil: a timer of its own.
+	Await func(ctx context.Context, d time.Duration)
 	// LogLevel is the log's level, for CONFIG SET loglevel; nil: it cannot be changed.
 	LogLevel *slog.LevelVar
 	Wall     func() time.Time // the clock that clients see; nil: time.Now
