@@ -1,0 +1,60 @@
+package cluster
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// A node at rest wakes seldom. The limits are far above what it needs, even on a busy machine.
+// Only voluntary switches count, because the others depend on what else runs.
+func TestIdleNodesWakeSeldom(t *testing.T) {
+	const window = 2 * time.Second
+	for size, most := range map[int]float64{1: 150, 3: 300} {
+		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
+			first := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
+			first.MustDo("SET", "k", "v", "EX", 3600)
+			c := proc.ClusterOf(t, first)
+			for i := 2; i <= size; i++ {
+				c.Add(proc.NewNode(t, fmt.Sprint("node", i)).Start("--join", first.Raft))
+			}
+			c.WaitVoters(size)
+			proc.Eventually(t, 30*time.Second, "a cluster at rest", func() error {
+				before, began := switches(t, c), time.Now()
+				time.Sleep(window)
+				for i, n := range switches(t, c) {
+					rate := float64(n-before[i]) / time.Since(began).Seconds()
+					if t.Logf("%s: %.0f switches a second", c.Nodes[i].ID, rate); rate > most {
+						return fmt.Errorf("%s makes %.0f context switches a second, want at most %.0f", c.Nodes[i].ID, rate, most)
+					}
+				}
+				return nil
+			})
+		})
+	}
+}
+
+// switches returns how often the threads of each node have gone to sleep.
+func switches(t *testing.T, c *proc.Cluster) []int {
+	t.Helper()
+	sums := make([]int, len(c.Nodes))
+	for i, n := range c.Nodes {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", n.PID()))
+		for _, path := range threads {
+			text, _ := os.ReadFile(path) // the thread may have ended
+			_, after, _ := strings.Cut(string(text), "\nvoluntary_ctxt_switches:")
+			var count int
+			_, _ = fmt.Sscan(after, &count)
+			sums[i] += count
+		}
+		if sums[i] == 0 {
+			t.Fatalf("/proc tells no context switches of %s", n.ID)
+		}
+	}
+	return sums
+}
