@@ -4,6 +4,7 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -62,16 +63,16 @@ type figure struct {
 const ofKeys = "keys"
 
 // growth measures each dimension at two sizes. Two of each system run, and take turns.
-func (r *runner) growth(ctx context.Context) error {
+// If one dimension fails, the others go on.
+func (r *runner) growth(ctx context.Context) (failed error) {
 	st := &stage{runner: r, long: r.Scale.Long}
-	defer st.close()
 	for _, d := range []dimension{st.keys(), st.connections(), st.members(), st.nodes()} {
 		if err := st.grow(ctx, d); err != nil {
-			return fmt.Errorf("%s: %w", d.of, err)
+			failed = errors.Join(failed, fmt.Errorf("%s: %w", d.of, err))
 		}
 		st.close()
 	}
-	return nil
+	return failed
 }
 
 func (st *stage) grow(ctx context.Context, d dimension) error {
