@@ -149,7 +149,11 @@ func (n *Node) Tokens(ctx context.Context) (open []system.Token, required bool, 
 func (n *Node) DropTokens(ctx context.Context) error { return n.tokens.drop(ctx) }
 
 // Snapshot writes a snapshot now and removes all log entries that it covers.
-func (n *Node) Snapshot(ctx context.Context) error { return n.snapshotter.write(ctx, 0) }
+func (n *Node) Snapshot(ctx context.Context) error {
+	n.snapshotter.awaited.Add(1)
+	defer n.snapshotter.awaited.Add(-1)
+	return n.snapshotter.write(ctx, 0)
+}
 
 // LastSnapshot returns when the last snapshot was finished, in Unix seconds.
 func (n *Node) LastSnapshot() int64 { return n.snapshotter.recent.at.Load() }

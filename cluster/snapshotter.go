@@ -31,6 +31,7 @@ type snapshotter struct {
 	cadence    pace.Cadence
 	cutting    sync.Mutex              // one snapshot at a time, with its own TrailingLogs
 	rebuilding atomic.Pointer[rebuild] // the rebuild of this node's state; until it ends, only it may write snapshots
+	awaited    atomic.Int32            // how many clients wait for a snapshot
 }
 
 // watch writes a snapshot whenever one is due and no other member is writing one.
@@ -149,6 +150,7 @@ type snapshot struct {
 	s      *snapshotter
 	state  *fsm.Snapshot
 	covers extent // what had been applied when it was taken
+	lull   pace.Lull
 }
 
 // Persist writes the snapshot while the Machine continues to work. It writes slowly,
@@ -175,12 +177,16 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 
 // haste grows with the log. It is 1 once half of what makes the next snapshot due has
 // been written. It is also 1 while this node is being rebuilt: a diverged node serves
-// nobody until its new state is on disk.
+// nobody until its new state is on disk. And it is 1 while a client waits for a snapshot
+// and none writes.
 func (s *snapshot) haste() float64 {
 	if s.s.rebuilding.Load() != nil {
 		return 1
 	}
 	r := s.s.recent
+	if s.s.awaited.Load() > 0 && s.lull.Lasts(r.applied.writes.Load(), time.Now()) {
+		return 1
+	}
 	return 2 * float64(r.applied.bytes.Load()-s.covers.bytes) / float64(s.s.cadence.Enough(r.size.Load()))
 }
 

@@ -159,3 +159,17 @@ func TestSnapshotOfARebuildIsNotPaced(t *testing.T) {
 		t.Errorf("while it is rebuilt: haste %v, want 1", got)
 	}
 }
+
+// A client that waits for a snapshot need not wait for rests that help nobody.
+func TestAwaitedSnapshotHurriesInALull(t *testing.T) {
+	tn := newNode(t, "n1")
+	tn.run(t, "n1")
+	tn.write(t, "SET k v")
+	s := &snapshot{s: tn.snapshotter, covers: tn.snapshotter.recent.applied.now()}
+	tn.snapshotter.awaited.Add(1)
+	eventually(t, "full haste", func() bool { return s.haste() == 1 })
+	tn.snapshotter.recent.applied.writes.Add(1)
+	if got := s.haste(); got > 0.5 {
+		t.Errorf("after a write: haste %v, want next to none", got)
+	}
+}

@@ -39,7 +39,7 @@ storage:
   # The default is the cluster's. Each write waits for this disk.
   className: ""
 
-# A node takes about 2.5 times its maxmemory.
+# A node takes up to 2.5 times its maxmemory.
 resources:
   requests:
     cpu: 100m
