@@ -67,7 +67,6 @@ func allocated() uint64 { return metric("/gc/heap/allocs:bytes") }
 type collector struct {
 	mu      sync.Mutex
 	stopped bool // guarded by mu
-	now     int  // the current setting; guarded by mu
 	// The time of the last cycle, and how much had been allocated then. guarded by mu
 	then      time.Time
 	allocated uint64
@@ -147,10 +146,9 @@ func (c *collector) set() (before int) {
 		rate:    uint64(float64(total-c.allocated) / max(now.Sub(c.then), time.Millisecond).Seconds()),
 	}.percent()
 	c.then, c.allocated = now, total
-	before = c.now
-	if off := want - c.now; !c.stopped && max(off, -off) > c.now/16 {
-		before = debug.SetGCPercent(want)
-		c.now = want
+	before = int(metric("/gc/gogc:percent")) // collect changes it, too
+	if off := want - before; !c.stopped && max(off, -off) > before/16 {
+		debug.SetGCPercent(want)
 	}
 	return before
 }

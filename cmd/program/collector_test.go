@@ -93,6 +93,22 @@ func TestCollectorFollowsTheHeap(t *testing.T) {
 	}
 }
 
+// TestCollectorCorrectsTheReclaimer: after FLUSHALL, collect sets the headroom of an empty heap. If a
+// snapshot still holds the data, the heap is as large as before, and must get its own setting back.
+func TestCollectorCorrectsTheReclaimer(t *testing.T) {
+	defer debug.SetGCPercent(gcPercent())
+	kept = make([]byte, 256<<20)
+	defer func() { kept = nil }()
+	runtime.GC()
+	c := &collector{then: time.Now(), allocated: allocated()}
+	c.set()
+	collect(0)
+	c.set()
+	if got, most := gcPercent(), 100/mostShare; got > most {
+		t.Errorf("a heap of 256 MiB may grow by %d %%, want %d at most", got, most)
+	}
+}
+
 // gcPercent reads the setting.
 func gcPercent() int {
 	s := []metrics.Sample{{Name: "/gc/gogc:percent"}}
