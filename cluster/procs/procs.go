@@ -35,7 +35,8 @@ var governor struct {
 func Blocks() {
 	governor.needed.Store(true)
 	if governor.narrow.Load() {
-		set(false)
+		go set(false) // the runtime lets that wait for the end of a collection, and the caller must not
+		runtime.Gosched()
 	}
 }
 
