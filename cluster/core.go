@@ -91,14 +91,19 @@ func (c *core) wireIdentity() transport.Identity {
 
 // self returns this node with the addresses that it advertises.
 func (c *core) self() system.Member {
-	m := system.Member{
-		ID: c.cfg.NodeID, Raft: c.trans.Addr(), RESP: c.cfg.RESPAdvertise, HTTP: c.cfg.HTTPAdvertise,
-		Dir: c.identity().DirName(),
-	}
+	m := c.selfAsVoter()
 	if known, ok := c.machine.Member(m.ID); ok {
 		m.Learner = known.Learner
 	}
 	return m
+}
+
+// selfAsVoter is self for a node that is known to vote. It does not need the Machine's lock.
+func (c *core) selfAsVoter() system.Member {
+	return system.Member{
+		ID: c.cfg.NodeID, Raft: c.trans.Addr(), RESP: c.cfg.RESPAdvertise, HTTP: c.cfg.HTTPAdvertise,
+		Dir: c.identity().DirName(),
+	}
 }
 
 // reign is the leadership of a node in a term.

@@ -71,7 +71,7 @@ func (l *leadership) leader() (m system.Member, self, ok bool) {
 	case string(id) == l.cfg.NodeID && l.diverged.on(): // not for long
 		return system.Member{}, false, false
 	case string(id) == l.cfg.NodeID:
-		return l.self(), true, true
+		return l.selfAsVoter(), true, true
 	}
 	if !l.trans.Linked(string(id)) {
 		// Its process is gone. Clients are not sent there, but wait for the next leader.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -75,6 +76,7 @@ func (p *proposer) refusal() error {
 // an entry is on its way goes into the next.
 func (p *proposer) propose() {
 	for p.ctx.Err() == nil {
+		runtime.Gosched() // clients whose commands have arrived go first, and share the entry
 		changed := p.changed.C()
 		wanted := p.wanted()
 		if (wanted || p.outbox.waiters.Any()) && p.mayPropose() && wanted {

@@ -5,12 +5,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/gather"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -18,7 +18,6 @@ import (
 // other nodes are far away, a round begins before the last one has ended.
 type rounds struct {
 	kick   chan struct{}
-	crowd  *gather.Crowd
 	prompt atomic.Pointer[[]string] // the nodes that answered the last round in time
 
 	mu      sync.Mutex
@@ -38,7 +37,6 @@ const (
 
 // round is one proof that nothing newer was acknowledged than what is applied here.
 type round struct {
-	size  int           // how many wait for it; guarded by rounds.mu until it is taken
 	done  chan struct{} // closed at the end; the rest is set before
 	err   error
 	index uint64 // what was waited for
@@ -50,15 +48,13 @@ type round struct {
 // errRound says that a round proved nothing, because there was no leader or no majority.
 var errRound = errors.New("read round failed")
 
-func newRounds() rounds { return rounds{kick: make(chan struct{}, 1), crowd: gather.New()} }
+func newRounds() rounds { return rounds{kick: make(chan struct{}, 1)} }
 
 // join returns the next round that begins.
 func (rs *rounds) join() *round {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.beginLocked()
-	rs.next.size++
-	rs.crowd.Come(1)
 	return rs.next
 }
 
@@ -115,18 +111,19 @@ func (rs *rounds) serve(ctx context.Context, run func(*round) error) {
 			rs.giveUp()
 			return
 		}
+		runtime.Gosched() // clients whose commands have arrived go first, and share the round
 		switch r, far := rs.take(); {
 		case r == nil:
 		case far:
 			overlapping.Go(func() { rs.complete(r, run) })
 		default:
-			rs.crowd.Await(ctx, rs.complete(r, run))
+			rs.complete(r, run)
 		}
 	}
 }
 
-// complete runs a round, lets its readers go, and returns how long it took.
-func (rs *rounds) complete(r *round, run func(*round) error) time.Duration {
+// complete runs a round, and lets its readers go.
+func (rs *rounds) complete(r *round, run func(*round) error) {
 	start := time.Now()
 	r.err = run(r)
 	took := time.Since(start)
@@ -136,9 +133,7 @@ func (rs *rounds) complete(r *round, run func(*round) error) time.Duration {
 	}
 	rs.kickLocked()
 	rs.mu.Unlock()
-	rs.crowd.Expect(r.size)
 	close(r.done)
-	return took
 }
 
 // giveUp fails the round that has not begun.

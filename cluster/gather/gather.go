@@ -9,9 +9,9 @@ import (
 )
 
 // Crowd keeps clients together that wait for an answer before they send again. A log entry
-// or a read round costs about the same however many clients share it. Without a Crowd, the
-// clients fall into two groups that take turns, and each waits for the other's entry or
-// round. So after a shared one, the next waits until as many clients have come as were just
+// costs about the same however many clients share it. Without a Crowd, the
+// clients fall into two groups that take turns, and each waits for the other's entry.
+// So after a shared one, the next waits until as many clients have come as were just
 // answered, but not for long, and not at all if only one was answered. Clients that send at
 // their own times gain nothing by that. Either they do not come back in time, or others keep
 // coming while all should be waiting for their answer. Then it soon waits only now and then.

@@ -8,7 +8,27 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// read answers a segment without writes.
+// readAll answers a segment without writes. Its proposals never leave the session, so a lone command
+// needs no new memory.
+func (g *segment) readAll() {
+	commands := g.lone.command[:0]
+	if n := g.commandCount(); n > len(g.lone.command) {
+		commands = make([]api.Command, 0, n)
+	}
+	if ps := g.proposeInto(g.lone.proposal[:0], commands, 0); len(ps) > 0 {
+		g.read(ps)
+	} else {
+		g.replies(g.answer)
+	}
+}
+
+// lone is the memory for a segment's only read.
+type lone struct {
+	proposal [1]api.Proposal
+	command  [1]api.Command
+}
+
+// read answers the proposals of such a segment.
 func (g *segment) read(ps []api.Proposal) {
 	now, err := g.awaitLevel(g.s.readsHere())
 	if err != nil {

@@ -19,6 +19,7 @@ type segment struct {
 	items []item
 	buf   *resp.Writer // replies made here, while data commands before them wait
 	wait  outcome
+	lone  lone
 	now   barrier // of a follower, for the reads of this segment
 
 	next, mark int         // the first item without a reply, and where in the output its reply begins
@@ -154,6 +155,7 @@ func (g *segment) finish() {
 func (g *segment) clear() {
 	g.release()
 	clear(g.items)
+	g.lone = lone{}
 	g.items, g.data, g.reads, g.writes = g.items[:0], 0, 0, false
 	if cap(g.items) > pipelineKept {
 		g.items = nil
@@ -201,6 +203,10 @@ func (g *segment) run() {
 			return
 		}
 	}
+	if here && !g.writes && !g.blocks {
+		g.readAll()
+		return
+	}
 	ps := g.propose(nil, 0)
 	switch {
 	case len(ps) == 0:
@@ -209,10 +215,8 @@ func (g *segment) run() {
 		g.follow(leader)
 	case g.blocks:
 		g.park(ps)
-	case g.writes:
-		g.submit(ps)
 	default:
-		g.read(ps)
+		g.submit(ps)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"time"
@@ -168,6 +169,8 @@ func (s *Session) answer() bool {
 	if s.Subscribed() {
 		s.out.endReplies()
 	}
+	// The client needs a moment for its next command. If others go first, the read mostly finds it.
+	runtime.Gosched()
 	return !s.closing && !s.astray
 }
 

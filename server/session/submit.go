@@ -20,7 +20,11 @@ const slowScript = 20_000
 // propose appends the proposals of the items from one on. Consecutive commands of one database
 // share a proposal; an EXEC has one of its own.
 func (g *segment) propose(ps []api.Proposal, from int) []api.Proposal {
-	commands := make([]api.Command, 0, g.commandCount())
+	return g.proposeInto(ps, make([]api.Command, 0, g.commandCount()), from)
+}
+
+// proposeInto is propose with memory for all commands.
+func (g *segment) proposeInto(ps []api.Proposal, commands []api.Command, from int) []api.Proposal {
 	open := -1 // the item that began the proposal that the next command may join
 	size := 0
 	for i := from; i < len(g.items); i++ {
