@@ -30,13 +30,19 @@ var governor struct {
 	mu     sync.Mutex  // held while narrow changes
 }
 
+// urgent has the governor look at once.
+var urgent = make(chan struct{}, 1)
+
 // Blocks says that the caller is about to wait in a system call. That would hold up the only
 // processor until the scheduler notices, for up to 20 ms.
 func Blocks() {
 	governor.needed.Store(true)
 	if governor.narrow.Load() {
-		go set(false) // the runtime lets that wait for the end of a collection, and the caller must not
-		runtime.Gosched()
+		select {
+		case urgent <- struct{}{}:
+		default:
+		}
+		runtime.Gosched() // the change itself may have to wait for a collection, and the caller must not
 	}
 }
 
@@ -69,6 +75,7 @@ func Govern(ctx context.Context) {
 	for {
 		select {
 		case <-timer.C:
+		case <-urgent:
 		case <-ctx.Done():
 			return
 		}
