@@ -21,6 +21,8 @@ const (
 	// pieceSize is the size of a piece while others write, because they wait until the piece is
 	// on the disks. If nobody else writes, a piece is as large as any entry.
 	pieceSize = 256 << 10
+	// keyRoom lets a value of exactly 1 MiB go into one entry, with its key.
+	keyRoom = 4 << 10
 )
 
 // maxProposal returns the size of the largest proposal that is accepted at a cluster
@@ -34,7 +36,11 @@ func maxProposal(version uint64) int {
 
 // inPieces reports whether a proposal is logged in pieces.
 func (p *proposer) inPieces(it *batch.Item) bool {
-	return it.Size > batch.Whole && !it.System && (p.machine.Version() >= piecesVersion || it.Size > MaxCommand)
+	whole := batch.Whole
+	if it.Ticket.Term == 0 { // a follower counts on the exact limit
+		whole += keyRoom
+	}
+	return it.Size > whole && !it.System && (p.machine.Version() >= piecesVersion || it.Size > MaxCommand)
 }
 
 // proposePiece logs the next piece of a large proposal and waits for its outcome. Until

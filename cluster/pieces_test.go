@@ -64,7 +64,7 @@ func TestLargeCommands(t *testing.T) {
 		}
 	})
 	var large sync.WaitGroup
-	for i, size := range []int{batch.Whole - 30, batch.Whole, batch.Whole + 1, pieceSize * 5, MaxCommand - 1, MaxCommand, 2*MaxCommand + 7} {
+	for i, size := range []int{batch.Whole - 30, batch.Whole, batch.Whole + 1, batch.Whole + keyRoom, pieceSize * 5, MaxCommand - 1, MaxCommand, 2*MaxCommand + 7} {
 		large.Go(func() {
 			key := fmt.Appendf(nil, "k%d", i)
 			want := text(uint64(i), size)
@@ -83,6 +83,20 @@ func TestLargeCommands(t *testing.T) {
 		t.Errorf("another client had %d SETs done meanwhile", wrote)
 	}
 	sameState(t, nodes)
+}
+
+func TestValueOfOneMebibyteTakesOneEntry(t *testing.T) {
+	a := trio(t)[0]
+	for range 3 { // the cluster may log something of its own
+		before := a.machine.Applied().Index
+		if _, err := a.do(0, [][]byte{[]byte("SET"), []byte("k"), text(1, 1<<20)}); err != nil {
+			t.Fatal(err)
+		}
+		if a.machine.Applied().Index == before+1 {
+			return
+		}
+	}
+	t.Error("it took more than one")
 }
 
 // A transaction takes effect when its last piece is applied: only then its reads run and

@@ -19,8 +19,9 @@ const (
 	maxRaft = 1 << 30
 	// keepBuffer is the largest buffer that is kept for the next message.
 	keepBuffer = 1 << 20
-	// firstBody is how much memory is allocated for a body before any of it has arrived.
-	firstBody = 1 << 20
+	// firstBody is how much memory is allocated for a body before any of it has arrived. The
+	// largest usual entry fits.
+	firstBody = 1<<20 + 64<<10
 
 	requestBuffer = 64 << 10 // buffer for reading requests; larger ones get their own
 	answerBuffer  = 4 << 10  // buffer for reading answers; none is larger
