@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/procs"
 )
 
 const (
@@ -173,6 +175,7 @@ func (s *Snapshots) removeLeftovers() error {
 // Create begins a snapshot, which exists once the sink's Close has returned nil.
 func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+	procs.Blocks()
 	if version != 1 {
 		return nil, fmt.Errorf("unsupported snapshot version %d", version)
 	}
