@@ -155,7 +155,7 @@ func (st *stage) connections() dimension {
 func (st *stage) members() dimension {
 	add, rank := st.Scale.shape("ZADD in 1 M c=50 P=16"), st.Scale.shape("ZRANK in 1 M c=50 P=16")
 	return dimension{
-		of: "members of a sorted set", sizes: [2]int{st.Scale.Million, st.Scale.Many}, systems: oursAndRedis,
+		of: "sorted members", sizes: [2]int{st.Scale.Million, st.Scale.Many}, systems: oursAndRedis,
 		start: func(ctx context.Context, name string, size int) (peers.Server, error) {
 			s, err := st.add(ctx, name, with{}, 0)
 			if err != nil || s == nil {

@@ -13,7 +13,9 @@ import (
 )
 
 // diskTables are all tables about one disk.
-func diskTables(d *bench.Disk) []*table { return []*table{rates(d), ratios(d), requestCosts(d)} }
+func diskTables(d *bench.Disk) []*table {
+	return slices.Concat([]*table{rates(d)}, ratios(d), []*table{requestCosts(d)})
+}
 
 // speedOnDisks writes the manual's blocks: the ratios on each disk, and the costs on the first.
 func speedOnDisks(w io.Writer, res *bench.Results) {
@@ -22,7 +24,7 @@ func speedOnDisks(w io.Writer, res *bench.Results) {
 	}
 	var all []*table
 	for i := range res.Disks {
-		all = append(all, ratios(&res.Disks[i]))
+		all = append(all, ratios(&res.Disks[i])...)
 	}
 	block(w, "speed on disks", &res.Conditions, all...)
 	block(w, "cost of a request", &res.Conditions, requestCosts(&res.Disks[0]))
@@ -52,15 +54,29 @@ func rates(d *bench.Disk) *table {
 	return t
 }
 
-func ratios(d *bench.Disk) *table {
-	t := &table{
+// ratios has one table for the single Redis and one for the other peers. Together they would be wider
+// than a terminal.
+func ratios(d *bench.Disk) []*table {
+	first := &table{
 		title:  fmt.Sprintf("Ratios, %s; median of %d rounds (lowest–highest)", d.Words(), len(d.Shapes[0].Rounds)),
 		header: []string{"load", "RaftKV per second"},
 	}
+	all, others := []*table{first}, rivals(d)[1:]
+	compare(first, d, others[:min(1, len(others))])
+	if len(others) > 1 {
+		all = append(all, &table{title: "The same beside the other peers", header: []string{"load"}})
+		compare(all[1], d, others[1:])
+	}
+	return all
+}
+
+// compare adds a row for each load, and columns for some peers.
+func compare(t *table, d *bench.Disk, with []string) {
+	own := len(t.header)
 	for i, shape := range shapesOf(d.Shapes, "") {
 		ours := bench.Find(d.Shapes, shape, peers.RaftKV)
-		row := []string{ours.Shape.Words(), perSecond(ours)}
-		for _, peer := range rivals(d)[1:] {
+		row := []string{ours.Shape.Words(), perSecond(ours)}[:own]
+		for _, peer := range with {
 			heads, cells := []string{"to " + names[peer]}, []string{spread(ours.Ratios(bench.Find(d.Shapes, shape, peer)))}
 			if _, hasGoals := d.Limit(d.Shapes[0].Shape.Name, peer); hasGoals {
 				heads, cells = append(heads, "goal"), append(cells, ratio(d.Limit(shape, peer)))
@@ -71,7 +87,6 @@ func ratios(d *bench.Disk) *table {
 		}
 		t.add(row...)
 	}
-	return t
 }
 
 // spread writes the median of ratios, and their range.

@@ -154,8 +154,8 @@ func TestSpeed(t *testing.T) {
 func TestSpeedOnDisks(t *testing.T) {
 	var got bytes.Buffer
 	Speed(&got, results())
-	lacks(t, got.String(), "Ratios, 1 ms added to each fsync; median of 3 rounds", "| load | RaftKV per second | to Redis always | goal | to Valkey always |",
-		"| SET, 50 clients, pipelines of 16 | 60 | 0.60 (0.50–0.90) | 1.00 | 2.00 (2.00–2.00) |\n\n<!-- speed on disks: end -->",
+	lacks(t, got.String(), "Ratios, 1 ms added to each fsync; median of 3 rounds", "| load | RaftKV per second | to Redis always | goal |\n", "| load | to Valkey always |",
+		"| SET, 50 clients, pipelines of 16 | 60 | 0.60 (0.50–0.90) | 1.00 |\n", "| SET, 50 clients, pipelines of 16 | 2.00 (2.00–2.00) |\n\n<!-- speed on disks: end -->",
 		"| leader | 5.00 (2.00 + 3.00) | 0.060 | 0.250 |\n|  | follower | 2.00 (1.50 + 0.50) | 0.040 | 0.125 |",
 		"| leader | 1,200 | 0.40 % |\n| follower | 90 | 0.10 % |\n\n<!-- cost of idle: end -->")
 }
