@@ -6,7 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
+
+	"github.com/raftkv/raftkv/cluster/sock"
 )
 
 // Feed is a connection between two members on which both sides send messages whenever they
@@ -112,11 +113,7 @@ func (f *Feed) Receive() (code uint8, body []byte, err error) {
 
 // Abort ends the feed like Close, and the kernel does not go on sending what it has.
 func (f *Feed) Abort() {
-	conn := f.link.Conn
-	if secure, ok := conn.(interface{ NetConn() net.Conn }); ok {
-		conn = secure.NetConn()
-	}
-	if c, ok := conn.(*net.TCPConn); ok {
+	if c, ok := socket(f.link.Conn).(*sock.Conn); ok {
 		_ = c.SetLinger(0)
 		_ = c.Close() // first, since TLS says goodbye and would wait for that
 	}

@@ -2,6 +2,8 @@ package transport
 
 import (
 	"bytes"
+	"errors"
+	"syscall"
 	"testing"
 )
 
@@ -65,8 +67,8 @@ func TestAbortedFeed(t *testing.T) {
 		t.Fatal("the feed does not work", err)
 	}
 	f.Abort()
-	if err := <-ended; err == nil {
-		t.Error("something came after the end")
+	if err := <-ended; !errors.Is(err, syscall.ECONNRESET) { // after an orderly end, the kernel goes on sending
+		t.Errorf("the feed ended with %v, want a reset", err)
 	}
 	if err := f.Send(1, nil); err == nil {
 		t.Error("an aborted feed takes messages")
