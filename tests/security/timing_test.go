@@ -39,8 +39,8 @@ const alike = 0.03
 
 // TestAnswersTakeTheSameTime: how long an answer takes tells neither whether the name
 // exists nor how much of the password is right. Passwords are so long that hashing and
-// comparing them is much of the work; tries are interleaved, and of each kind the time that
-// a quarter of its tries kept is taken, which load from outside hardly moves. Chance may
+// comparing them is much of the work; tries are interleaved, and each is compared with its
+// neighbours, which load from outside moves alike. Chance may
 // do that all the same, so a difference counts only if it is there in each of five series.
 func TestAnswersTakeTheSameTime(t *testing.T) {
 	n := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
@@ -59,7 +59,8 @@ func TestAnswersTakeTheSameTime(t *testing.T) {
 	}
 	alone(t, "timing", "AUTH", func(t *testing.T) (string, string) {
 		c := bufio.NewReadWriter(both(connect(t, n.RESP)))
-		return compare(t, 250, guesses("redis", redis), func(g guess) {
+		const burst = 8
+		return compare(t, bursts{250, burst}, guesses("redis", redis), func(g guess) {
 			say(t, c, strings.Repeat(line("AUTH", g.user, g.password), burst))
 			for range burst {
 				if got, err := c.ReadString('\n'); got != wrongPass {
@@ -70,18 +71,17 @@ func TestAnswersTakeTheSameTime(t *testing.T) {
 	})
 	alone(t, "timing", "HTTP Basic", func(t *testing.T) (string, string) {
 		c := bufio.NewReadWriter(both(connect(t, n.HTTP)))
-		return compare(t, 150, guesses("web", web), func(g guess) {
+		// One request is long enough to be timed, and short enough that most are not interrupted.
+		return compare(t, bursts{1200, 1}, guesses("web", web), func(g guess) {
 			basic := base64.StdEncoding.EncodeToString([]byte(g.user + ":" + g.password))
-			say(t, c, strings.Repeat("GET /key/k HTTP/1.1\r\nHost: x\r\nAuthorization: Basic "+basic+"\r\n\r\n", burst))
-			for range burst {
-				res, err := http.ReadResponse(c.Reader, nil)
-				if err != nil {
-					t.Fatal(err)
-				}
-				_, _ = io.Copy(io.Discard, res.Body)
-				if res.StatusCode != http.StatusUnauthorized {
-					t.Fatalf("%s: %s", g.name, res.Status)
-				}
+			say(t, c, "GET /key/k HTTP/1.1\r\nHost: x\r\nAuthorization: Basic "+basic+"\r\n\r\n")
+			res, err := http.ReadResponse(c.Reader, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, _ = io.Copy(io.Discard, res.Body)
+			if res.StatusCode != http.StatusUnauthorized {
+				t.Fatalf("%s: %s", g.name, res.Status)
 			}
 		})
 	})
@@ -102,56 +102,73 @@ func say(t *testing.T, c *bufio.ReadWriter, text string) {
 	}
 }
 
-const (
-	burst  = 8 // tries that are timed together
-	series = 5
-)
+const series = 5
+
+// bursts says how many rounds a series has, and how many tries are timed together.
+type bursts struct{ rounds, tries int }
 
 // compare times so many rounds of one burst of each guess. It fails if one of them is slower
 // than both of the first two in each of several series, or faster in each; a series counts
 // with those before it.
-func compare(t *testing.T, rounds int, all []guess, try func(guess)) (tried, did string) {
+func compare(t *testing.T, b bursts, all []guess, try func(guess)) (tried, did string) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	slower, faster := make([]int, len(all)), make([]int, len(all))
 	tried = fmt.Sprintf("%d kinds of wrong, interleaved, passwords of %d characters: ", len(all), len(all[0].password))
 	times := make([][]time.Duration, len(all))
 	for n := 1; n <= series; n++ {
-		quarter := timed(times, rounds, rnd, func(i int) { try(all[i]) })
+		usual := timed(times, b, rnd, func(i int) { try(all[i]) })
 		suspect := false
 		var list []string
-		for i, q := range quarter {
-			switch low, high := min(quarter[0], quarter[1]), max(quarter[0], quarter[1]); {
+		for i, q := range usual {
+			switch low, high := min(usual[0], usual[1]), max(usual[0], usual[1]); {
 			case float64(q) >= float64(high)*(1+alike):
 				slower[i]++
 			case float64(q) <= float64(low)*(1-alike):
 				faster[i]++
 			}
-			off := float64(q)/float64(quarter[0]) - 1
+			off := float64(q)/float64(usual[0]) - 1
 			suspect = suspect || max(slower[i], faster[i]) == n
 			list = append(list, fmt.Sprintf("%s %+.1f %%", all[i].name, 100*off))
 		}
-		did = fmt.Sprintf("%s: %s", quarter[0].Round(100*time.Nanosecond), strings.Join(list[1:], ", "))
+		did = fmt.Sprintf("%s: %s", usual[0].Round(100*time.Nanosecond), strings.Join(list[1:], ", "))
 		t.Log(did)
 		if !suspect {
-			return tried + fmt.Sprintf("%d tries", n*rounds*burst*len(all)), "one answer, after " + did
+			return tried + fmt.Sprintf("%d tries", n*b.rounds*b.tries*len(all)), "one answer, after " + did
 		}
 	}
 	t.Errorf("in each of %d series the time tells what is wrong: %s", series, did)
 	return tried, did
 }
 
-// timed adds to the times of each guess and returns what a quarter of its tries kept.
-func timed(times [][]time.Duration, rounds int, rnd *rand.Rand, try func(i int)) (quarter []time.Duration) {
-	for range rounds {
+// timed adds rounds, each with one time for each guess, and returns the usual time of each guess. The
+// machine's speed drifts, so a time counts by how far it is from the middle of its own round.
+func timed(times [][]time.Duration, b bursts, rnd *rand.Rand, try func(i int)) (usual []time.Duration) {
+	for range b.rounds {
 		for _, i := range rnd.Perm(len(times)) {
 			begin := time.Now()
 			try(i)
-			times[i] = append(times[i], time.Since(begin)/burst)
+			times[i] = append(times[i], time.Since(begin)/time.Duration(b.tries))
 		}
 	}
-	for _, one := range times {
-		slices.Sort(one)
-		quarter = append(quarter, one[len(one)/4])
+	middles := make([]time.Duration, len(times[0]))
+	for r := range middles {
+		var round []time.Duration
+		for _, one := range times {
+			round = append(round, one[r])
+		}
+		middles[r] = median(round)
 	}
-	return quarter
+	for _, one := range times {
+		var off []time.Duration
+		for r, took := range one {
+			off = append(off, took-middles[r])
+		}
+		usual = append(usual, median(middles)+median(off))
+	}
+	return usual
+}
+
+func median(all []time.Duration) time.Duration {
+	sorted := slices.Sorted(slices.Values(all))
+	return (sorted[(len(all)-1)/2] + sorted[len(all)/2]) / 2
 }
