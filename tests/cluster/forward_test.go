@@ -162,7 +162,12 @@ func TestForwardedWaitsThroughFailovers(t *testing.T) {
 		replaceLeader(t, c, node, round)
 	}
 	stopPushing()
-	awaitSteps(t, &count, pushed.Load()-count.Load())
+	proc.Eventually(t, proc.Patience, "all are taken", func() error {
+		if n := count.Load(); n < pushed.Load() && !t.Failed() {
+			return fmt.Errorf("%d of %d, and %d are in the list", n, pushed.Load(), client.LLen(ctx, "jobs").Val())
+		}
+		return nil
+	})
 	stopTaking()
 	if count.Load() != pushed.Load() {
 		t.Errorf("%d were pushed, and %d taken", pushed.Load(), count.Load())
