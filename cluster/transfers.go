@@ -104,6 +104,7 @@ func (t *transfers) to(ctx context.Context, id string) error {
 		}
 		pause(ctx, time.Millisecond)
 	}
+	defer t.trans.KeepAwake()()
 	r := t.raft.Load()
 	t.offered.Store(r.CurrentTerm())
 	if err := r.ask(func() raft.Future {

@@ -24,6 +24,7 @@ var errDeposed = errors.New("this node no longer leads that node")
 type rests struct {
 	last  atomic.Uint64 // see Appending
 	count atomic.Int32  // len(of), so that an append need not lock
+	awake atomic.Int32  // calls of KeepAwake that are not released
 
 	mu sync.Mutex
 	of map[string]chan struct{} // guarded by mu; by node id; closed and removed when the rest ends
@@ -49,6 +50,14 @@ func (t *Transport) Rouse() {
 	}
 	clear(s.of)
 	s.count.Store(0)
+}
+
+// KeepAwake lets no pipeline rest until release is called. A handover needs that: the library may
+// still ask a pipeline to send when the follower has just caught up, and waits until it has.
+func (t *Transport) KeepAwake() (release func()) {
+	t.rests.awake.Add(1)
+	t.Rouse()
+	return func() { t.rests.awake.Add(-1) }
 }
 
 // begin returns a channel that is closed when the node's rest is over. It returns nil if a
@@ -102,11 +111,10 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 }
 
 // knows reports whether the follower has confirmed the last request, and that one said that the
-// log ends and is committed where req begins. The library must have taken the answer, too: a
-// handover waits for this goroutine as long as the library thinks that entries are missing.
+// log ends and is committed where req begins. The library must have taken the answer, too.
 func (p *pipeline) knows(req *raft.AppendEntriesRequest) bool {
 	t, f := p.c.r.t, p.last
-	if f == nil || t.cfg.Beat == nil || t.cfg.Replicates == nil {
+	if f == nil || t.cfg.Beat == nil || t.cfg.Replicates == nil || t.rests.awake.Load() > 0 {
 		return false
 	}
 	p.mu.Lock()

@@ -111,6 +111,22 @@ func TestWhatEndsARest(t *testing.T) {
 	}
 }
 
+// During a handover the library waits for requests that tell nothing new.
+func TestNoRestWhileKeptAwake(t *testing.T) {
+	r := newResting(t, noBeat)
+	follow(t, r.to)
+	held := r.rest(t)
+	release := r.from.KeepAwake()
+	if err := returned(t, held); err != nil {
+		t.Fatal(err)
+	}
+	r.tell(t, 5, 5)
+	release()
+	r.offer(5, 5)
+	wait(t, "a rest", func() bool { return r.from.rests.count.Load() == 1 })
+	r.from.Rouse()
+}
+
 // A heartbeat waits for the end of the rest. It is not sent if the term has ended by then.
 func TestHeartbeatsAtRest(t *testing.T) {
 	for _, leads := range []bool{true, false} {
