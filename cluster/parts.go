@@ -47,7 +47,7 @@ func (n *Node) makeParts() error {
 		core: c, clock: n.clock, diverged: n.diverged, leadership: n.leadership, lifecycle: n.lifecycle,
 		claims: n.claims, proposer: n.proposer,
 	})
-	n.waits = &waits{core: c, clock: n.clock, outbox: n.outbox, proposer: n.proposer, reader: n.reader}
+	n.waits = &waits{core: c, clock: n.clock, leadership: n.leadership, outbox: n.outbox, proposer: n.proposer, reader: n.reader}
 	n.relayer = newRelayer(&relayer{core: c, leadership: n.leadership, outbox: n.outbox, proposer: n.proposer, waits: n.waits})
 	claimant.leadership, claimant.reader = n.leadership, n.reader
 

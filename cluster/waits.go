@@ -15,10 +15,11 @@ import (
 // waits takes the blocking commands that may have to wait.
 type waits struct {
 	*core
-	clock    *clock.Clock
-	outbox   *outbox
-	proposer *proposer
-	reader   *reader
+	clock      *clock.Clock
+	leadership *leadership
+	outbox     *outbox
+	proposer   *proposer
+	reader     *reader
 }
 
 // begin takes a command; see Node.Wait.
@@ -47,9 +48,11 @@ const (
 )
 
 // enlist puts a command into the list of waiters if it has to wait. One that changes
-// something comes there even if it does not have to: the next entry answers it.
+// something comes there even if it does not have to: the next entry answers it. It also goes into
+// that entry if the look may be stale, because a key of the wrong type wakes nobody later.
 func (ws *waits) enlist(w *waiting.Waiter) (n need) {
 	var err error
+	stale := !w.Commands[0].Read && ws.behind() // a read has passed a barrier
 	ws.machine.Await(&w.Proposal.Proposal, ws.clock.Now(), func(want *fsm.Wait, run bool) {
 		switch {
 		case want == nil:
@@ -57,13 +60,23 @@ func (ws *waits) enlist(w *waiting.Waiter) (n need) {
 			n = notNow
 		default:
 			n = now
-			err = ws.outbox.waiters.Add(w, want, run)
+			err = ws.outbox.waiters.Add(w, want, run || stale)
 		}
 	})
 	if err != nil {
 		w.Done(nil, err)
 	}
 	return n
+}
+
+// behind reports whether a write may have been acknowledged that is not applied here: by an
+// earlier leader, or by a follower that has applied its client's entry first.
+func (ws *waits) behind() bool {
+	if _, ok := ws.leadership.serving(); !ok {
+		return !ws.leadership.lifecycle.alone()
+	}
+	committed := ws.raft.Load().CommitIndex()
+	return ws.applied.index.Load() < committed && ws.machine.Applied().Index < committed
 }
 
 // read answers an XREAD that finds something. Otherwise it waits for what comes after the

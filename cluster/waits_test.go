@@ -115,6 +115,37 @@ func TestWaitForStreams(t *testing.T) {
 	c2.want("-NOGROUP")
 }
 
+// TestWaitAtALeaderThatIsBehind: a follower may answer a write before the leader has applied it. A
+// command that comes after that answer must not wait for a key that has another type by now.
+func TestWaitAtALeaderThatIsBehind(t *testing.T) {
+	nodes := heldTrio(t)
+	leader, follower := nodes[0], nodes[1]
+	held, goOn := make(chan struct{}), make(chan struct{})
+	release := sync.OnceFunc(func() { close(goOn) })
+	defer release()
+	leader.Submit([]api.Proposal{{
+		Proposal: entry.Proposal{Commands: []entry.Command{{Args: words("SET k v")}}}, Proto: 2,
+		Done: func([]byte, error) { // the applier calls it
+			close(held)
+			<-goOn
+		},
+	}})
+	<-held
+	index := leader.raft.Load().LastIndex() + 1
+	set := leader.proposer.newBatch([]entry.Proposal{{Commands: []entry.Command{{Args: words("SET text x")}}}})
+	leader.raft.Load().Apply(entry.Append(nil, &set), 0)
+	eventually(t, "a follower applies the write", func() bool { return follower.machine.Applied().Index >= index })
+
+	wrong, empty := leader.waiter(t, "BLPOP text 0"), leader.waiter(t, "BLPOP q 0")
+	release()
+	wrong.want("-WRONGTYPE")
+	leader.write(t, "SET q x") // as in Redis, this does not end a wait that has begun
+	leader.write(t, "DEL q")
+	empty.wantNone()
+	leader.write(t, "RPUSH q a")
+	empty.want("*2 $1 q $1 a")
+}
+
 // TestWaitingIsFree: while nothing comes, the log gets no entries.
 func TestWaitingIsFree(t *testing.T) {
 	a := newNode(t, "n1")
