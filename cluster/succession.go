@@ -37,7 +37,7 @@ type succession struct {
 	transfers *transfers
 
 	lost   chan struct{}         // signals that the last connection from the leader has closed
-	sender atomic.Pointer[reign] // who last sent entries; nil if nobody did
+	sender atomic.Pointer[reign] // who last sent entries, be it this node; nil if nobody did
 	held   atomic.Pointer[hold]  // nil if no pre-vote was held back since the last entries came
 
 	mu    sync.Mutex
@@ -259,6 +259,9 @@ func (s *succession) heard(req *raft.AppendEntriesRequest) {
 	}
 }
 
+// leads records that this node sends the entries of a term.
+func (s *succession) leads(term uint64) { s.sender.Store(&reign{s.cfg.NodeID, term}) }
+
 // holdsBack reports whether this node should not grant a pre-vote yet, nor ask for one: it
 // stood still a moment ago, and what it missed may be on its way. The node that led the
 // candidate's term need not wait. Others wait for one heartbeat timeout in total: a starved
@@ -268,6 +271,9 @@ func (s *succession) holdsBack(req *raft.RequestPreVoteRequest) bool {
 	last := s.sender.Load()
 	if since >= s.timing.heartbeat || last == nil || *last == (reign{string(req.ID), req.Term - 1}) {
 		return false
+	}
+	if r := s.raft.Load(); r != nil && r.State() == raft.Leader { // its wait begins when it has stepped down
+		return true
 	}
 	h := s.held.Load()
 	if h == nil || h.term != req.Term {

@@ -1,12 +1,16 @@
 package cluster
 
 import (
+	"context"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/beat"
+	"github.com/raftkv/raftkv/cluster/pulse"
 )
 
 // patientTrio starts three nodes whose election timers do not fire during a test.
@@ -128,6 +132,55 @@ func TestLeaderThatHandsOverDoesNotComeBack(t *testing.T) {
 	leader.succession.comeBack(now.Term)
 	if got := r.State(); got != raft.Follower {
 		t.Errorf("it is a %s, want a follower", got)
+	}
+}
+
+// steeredPulse returns a Pulse, and a function that moves its clock in steps of that length.
+func steeredPulse(t *testing.T) (p *pulse.Pulse, pass func(total, step time.Duration)) {
+	t.Helper()
+	var now, looks atomic.Int64
+	p = pulse.New(func() time.Duration { return time.Duration(now.Load()) }, beat.Shortest)
+	ctx, cancel := context.WithCancel(background(t))
+	t.Cleanup(cancel)
+	go p.Watch(ctx, func() time.Duration {
+		looks.Add(1)
+		return beat.Shortest
+	})
+	eventually(t, "the pulse watches", func() bool { return looks.Load() > 1 })
+	return p, func(total, step time.Duration) {
+		for ; total > 0; total -= step {
+			now.Add(int64(step))
+			p.Look()
+		}
+	}
+}
+
+// A leader that stood still must not help a follower to its place. That holds if it has never followed
+// anybody, and if it has got over an earlier standstill in the same term.
+func TestLeaderThatStoodStillHoldsBack(t *testing.T) {
+	_, leader, others := patientTrio(t)
+	now, _ := leader.reign()
+	p, pass := steeredPulse(t)
+	s := newSuccession(&succession{core: leader.core, pulse: p})
+	s.sender.Store(leader.succession.sender.Load())
+	holdsBack := func(tn *testNode) bool {
+		return s.holdsBack(&raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte(tn.cfg.NodeID)}, Term: now.Term + 1})
+	}
+	pass(time.Second, time.Second)
+	if !holdsBack(others[0]) {
+		t.Error("it would grant a pre-vote if it stepped down just now")
+	}
+	pass(time.Minute, time.Millisecond)
+
+	leader.transfers.offered.Store(now.Term) // so it does not come back by itself
+	leader.trans.Mute(true)
+	eventually(t, "it steps down", func() bool { return leader.raft.Load().State() != raft.Leader })
+	pass(time.Second, time.Second)
+	if other, own := holdsBack(others[0]), holdsBack(leader); !other || own {
+		t.Errorf("holds back a follower: %v, itself: %v; want only the follower", other, own)
+	}
+	if pass(s.timing.heartbeat, time.Millisecond); holdsBack(others[0]) {
+		t.Error("it still holds back after a heartbeat timeout")
 	}
 }
 

@@ -56,6 +56,7 @@ func (t *terms) watch(r *raftNode, notify <-chan bool, observed <-chan raft.Obse
 		}
 		if term := r.CurrentTerm(); r.State() == raft.Leader && term != opened {
 			opened = term
+			t.succession.leads(term)
 			t.wg.Go(func() { t.open(r, term) })
 		}
 		t.changed.Broadcast()
