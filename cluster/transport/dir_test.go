@@ -35,6 +35,7 @@ func TestDirBelongsToID(t *testing.T) {
 	if has("node2") || n.Linked("node2") {
 		t.Error("the stray's address was believed, or its connection counted")
 	}
+	right := start(t, b, Identity{"node2", "X"}, "", func(n *Transport) { n.cfg.Dir = func() string { return "d2" } })
 	for _, tt := range []struct {
 		name string
 		h    hello
@@ -47,12 +48,12 @@ func TestDirBelongsToID(t *testing.T) {
 		{"raft from an older program", hello{stream: streamRaft, peer: Peer{"node2", "X", ""}}, 0},
 	} {
 		tt.h.version, tt.h.receiver = protocolVersion, "node1"
+		tt.h.instance = right.instance // word of another process would end the call below, if it is heeded late
 		_, a := dialRaw(t, n, tt.h)
 		if a.refusal != tt.want || a.dir != "d1" {
 			t.Errorf("%s: refusal %d by %q, want %d", tt.name, a.refusal, a.dir, tt.want)
 		}
 	}
-	right := start(t, b, Identity{"node2", "X"}, "", func(n *Transport) { n.cfg.Dir = func() string { return "d2" } })
 	mustEcho(t, n, "node2")
 	if !has("node2") {
 		t.Errorf("the right node's address %s was not learned", right.Addr())
