@@ -27,6 +27,8 @@ var replicaLimits = guard.Limits{MaxBulk: 1 << 10, MaxCommand: 4 << 10, MaxQuery
 
 // Replicate is Download for a client that goes on talking. Its commands are not run.
 func (s *Session) Replicate(r Replica) error {
+	s.replica.Store(true)
+	defer s.replica.Store(false)
 	in := &replicaInput{s: s, to: r}
 	return s.download(r.Serve, in.listen)
 }
@@ -45,8 +47,6 @@ type replicaInput struct {
 // listen is like input.readOn.
 func (in *replicaInput) listen(over *atomic.Bool, gone func()) {
 	defer gone()
-	in.s.replica.Store(true)
-	defer in.s.replica.Store(false)
 	in.over = over
 	reader := guard.NewReader(in)
 	for {
