@@ -106,10 +106,11 @@ func (t *transfers) to(ctx context.Context, id string) error {
 	}
 	defer t.trans.KeepAwake()()
 	r := t.raft.Load()
-	t.offered.Store(r.CurrentTerm())
+	term := r.CurrentTerm()
+	t.offered.Store(term)
 	if err := r.ask(func() raft.Future {
 		return r.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(id))
-	}); err != nil {
+	}); err != nil && !t.takesOver(ctx, id, term) {
 		return refusedf("leadership not transferred: %v", err)
 	}
 	wait, cancel := context.WithTimeout(ctx, t.cfg.LeaderWait)
@@ -125,6 +126,19 @@ func (t *transfers) to(ctx context.Context, id string) error {
 		}
 	}
 	return nil
+}
+
+// takesOver reports whether a voter wins a term after this one, although the library has given the
+// handover up. The library waits for one election timeout, which a slow disk can use up.
+func (t *transfers) takesOver(ctx context.Context, id string, term uint64) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*t.timing.heartbeat)
+	defer cancel()
+	for ; ctx.Err() == nil; pause(ctx, retryPause) {
+		if p, err := t.peers.askProgress(ctx, id); err != nil || p.Role != api.Candidate {
+			return err == nil && p.Role == api.Leader && p.Term > term
+		}
+	}
+	return false
 }
 
 // successor returns the voter that should lead next, or "". One that is about to stop is not
