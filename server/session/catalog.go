@@ -19,6 +19,9 @@ type Catalog struct {
 func newCatalog(session []Command, data []spec.Command) *Catalog {
 	self := func(c *spec.Command) *spec.Command { return c }
 	list := slices.Clone(data)
+	for i := range list { // the table writes to them, and all Machines share them
+		list[i].Subcommands = slices.Clone(list[i].Subcommands)
+	}
 	for i := range session {
 		one := session[i].Command
 		if at := slices.IndexFunc(list, func(c spec.Command) bool { return c.Name == one.Name }); at >= 0 {
