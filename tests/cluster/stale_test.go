@@ -22,68 +22,73 @@ const (
 	staleLead = 150 * time.Millisecond
 )
 
-// A leader that was replaced without noticing must not answer from its own data. The followers
+// A leader that was replaced while it was paused must not answer from its own data. The followers
 // are paused first, so that the leader's heartbeats wait for them, and then the leader is. The
 // followers resume, answer those heartbeats, elect one of them and acknowledge a write. Then
 // reads are sent to the old leader. It resumes, and finds both the reads and the answers.
-// Raft's own VerifyLeader would count those answers.
 func TestNoStaleRead(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		learner bool
 	}{{"voters only", false}, {"with a learner", true}} {
 		t.Run(tt.name, func(t *testing.T) {
-			c := proc.StartCluster(t, 3)
-			if tt.learner {
-				addLearner(t, c)
+			nodes := staleNodes(t, tt.learner)
+			for _, n := range nodes { // with one processor, it always steps down before it reads
+				n.Env = []string{"GOMAXPROCS=16"}
 			}
-			rounds := proc.EnvInt(t, staleEnv, 2)
-			p := &staleProbe{c: c}
-			for i := range rounds {
-				p.round(t, i)
+			p := startStaleProbe(t, nodes)
+			for i := range proc.EnvInt(t, staleEnv, 2) {
+				p.pause(t, i)
 			}
-			t.Logf("%d rounds, %d reads: %d stale, %d redirected or refused, %d of the new value", rounds, p.stale+p.refused+p.fresh, p.stale, p.refused, p.fresh)
-			if p.stale > 0 {
-				t.Errorf("%d stale reads", p.stale)
-			}
-			if p.refused+p.fresh == 0 {
-				t.Error("no read was answered: the probe proves nothing")
-			}
+			p.wantNoneStale(t)
 		})
 	}
 }
 
-// The probe must find a planted bug: if VerifyLeader is the read barrier, a stale read must
-// show within a limited number of rounds.
-func TestStaleProbeFindsVerifyLeader(t *testing.T) {
-	rounds := proc.EnvInt(t, staleEnv, 40)
-	var nodes []*proc.Node
-	for i := range 3 {
-		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1))
-		n.Binary, n.Env = proc.BuildFaults(t), []string{"RAFTKV_FAULT=verify-leader"}
-		nodes = append(nodes, n)
+// misleaders are what could make a leader that is cut off believe that it still leads.
+var misleaders = []struct {
+	name    string
+	learner bool
+}{{"late answers", false}, {"a learner", true}}
+
+// Nor may a leader answer that was replaced so quickly that its lease still lasts.
+func TestNoStaleReadWhileCutOff(t *testing.T) {
+	for _, tt := range misleaders {
+		t.Run(tt.name, func(t *testing.T) { cutOffLeader(t, staleNodes(t, tt.learner)).wantNoneStale(t) })
 	}
-	c := proc.StartClusterOf(t, nodes...)
-	addLearner(t, c)
-	p := &staleProbe{c: c}
-	start := time.Now()
-	for i := range rounds {
-		if p.round(t, i); p.stale > 0 {
-			t.Logf("the planted bug was found in round %d, after %.1f s: %d stale reads", i+1, time.Since(start).Seconds(), p.stale)
-			return
-		}
-	}
-	t.Fatalf("no stale read in %d rounds with the planted bug: the probe proves nothing", rounds)
 }
 
-// addLearner starts one more node and adds it without a vote.
-func addLearner(t *testing.T, c *proc.Cluster) {
+// That probe must find a planted bug: Raft's own VerifyLeader as the read barrier. It misses only
+// if the machine is so slow that the lease ends first.
+func TestStaleProbeFindsVerifyLeader(t *testing.T) {
+	for _, tt := range misleaders {
+		t.Run(tt.name, func(t *testing.T) {
+			const tries = 5
+			for i := range tries {
+				nodes := staleNodes(t, tt.learner)
+				for _, n := range nodes {
+					n.Binary, n.Env = proc.BuildFaults(t), []string{"RAFTKV_FAULT=verify-leader"}
+				}
+				if p := cutOffLeader(t, nodes); p.stale > 0 {
+					t.Logf("the planted bug was found in try %d: %d stale reads", i+1, p.stale)
+					return
+				}
+			}
+			t.Fatalf("no stale read in %d tries with the planted bug: the probe proves nothing", tries)
+		})
+	}
+}
+
+// staleNodes are three voters, and perhaps a learner behind them, that were not started yet.
+func staleNodes(t *testing.T, learner bool) (nodes []*proc.Node) {
 	t.Helper()
-	n := proc.NewNode(t, "learner")
-	n.Binary, n.Env = c.Nodes[0].Binary, c.Nodes[0].Env
-	n.Start().WaitReady(proc.Patience)
-	c.Leader().MustDo("RAFT.JOIN", n.ID, n.Raft, "LEARNER")
-	n.WaitReady(proc.Patience)
+	for i := range 3 {
+		nodes = append(nodes, proc.NewNode(t, fmt.Sprintf("node%d", i+1)))
+	}
+	if learner {
+		nodes = append(nodes, proc.NewNode(t, "learner"))
+	}
+	return nodes
 }
 
 // staleProbe counts the answers of a deposed leader.
@@ -92,22 +97,71 @@ type staleProbe struct {
 	stale, refused, fresh int
 }
 
-func (p *staleProbe) round(t *testing.T, i int) {
+func startStaleProbe(t *testing.T, nodes []*proc.Node) *staleProbe {
 	t.Helper()
-	old := p.c.Leader()
-	var others []*proc.Node
-	for _, n := range p.c.Nodes {
+	c := proc.StartClusterOf(t, nodes[:3:3]...)
+	for _, n := range nodes[3:] {
+		n.Start().WaitReady(proc.Patience)
+		c.Leader().MustDo("RAFT.JOIN", n.ID, n.Raft, "LEARNER")
 		n.WaitReady(proc.Patience)
-		if n != old {
+	}
+	return &staleProbe{c: c}
+}
+
+// roles returns the leader and the other voters, once all are ready.
+func (p *staleProbe) roles() (leader *proc.Node, others []*proc.Node) {
+	leader = p.c.Leader()
+	for _, n := range p.c.Nodes {
+		if n.WaitReady(proc.Patience); n != leader {
 			others = append(others, n)
 		}
 	}
+	return leader, others
+}
+
+// cutOffLeader starts the nodes, and cuts the leader off while the answers to a write are on their
+// way. The other voters elect one of them at once. A learner stays with the old leader. If there
+// is none, those answers arrive after the reads.
+func cutOffLeader(t *testing.T, nodes []*proc.Node) *staleProbe {
+	t.Helper()
+	for _, n := range nodes {
+		n.Flags = append(n.Flags, "--network", "wan", "--leader-wait", "500ms") // a lease of 1.5 s
+	}
+	board := startSwitchboard(t, nodes)
+	p := startStaleProbe(t, nodes)
+	old, others := p.roles()
+	old.MustDo("SET", "k", "old")
+	readers, writer := dialMany(t, old, staleReaders), dialMany(t, old, 1)
+	defer writer[0].Close()
+	inside := map[string]bool{old.ID: true}
+	for _, learner := range nodes[3:] {
+		inside[learner.ID] = true
+	}
+	release := board.holdAnswers(func(from, to string) bool { return from == old.ID && !inside[to] })
+	defer release()
+	send(t, writer, "SET other 1")
+	time.Sleep(staleLead)
+	board.cutOff(inside)
+	overwrite(t, others, "new")
+	send(t, readers, "GET k")
+	if len(nodes) == 3 {
+		time.Sleep(staleLead)
+		release()
+	}
+	p.count(t, readers, "old", "new")
+	return p
+}
+
+// pause is one round of TestNoStaleRead.
+func (p *staleProbe) pause(t *testing.T, i int) {
+	t.Helper()
+	old, others := p.roles()
 	before, after := fmt.Sprint("old", i), fmt.Sprint("new", i)
 	if _, err := old.Do("SET", "k", before); err != nil {
 		t.Logf("round %d: leadership moved (%v), left out", i, err)
 		return
 	}
-	readers := p.dial(t, old)
+	readers := dialMany(t, old, staleReaders)
 	for _, n := range others {
 		n.Signal(syscall.SIGSTOP)
 	}
@@ -116,29 +170,28 @@ func (p *staleProbe) round(t *testing.T, i int) {
 	for _, n := range others {
 		n.Signal(syscall.SIGCONT)
 	}
+	overwrite(t, others, after)
+	send(t, readers, "GET k")
+	old.Signal(syscall.SIGCONT)
+	p.count(t, readers, before, after)
+}
+
+// overwrite sets k at whichever of some nodes becomes leader.
+func overwrite(t *testing.T, nodes []*proc.Node, value string) {
+	t.Helper()
 	proc.Eventually(t, proc.Patience, "a new leader acknowledges", func() (err error) {
-		for _, n := range others {
-			if _, err = n.Do("SET", "k", after); err == nil {
+		for _, n := range nodes {
+			if _, err = n.Do("SET", "k", value); err == nil {
 				return nil
 			}
 		}
 		return err
 	})
-	for _, conn := range readers {
-		_, err := conn.Write([]byte("GET k\r\n"))
-		proc.Must(t, err)
-	}
-	old.Signal(syscall.SIGCONT)
-	for _, conn := range readers {
-		proc.Must(t, conn.SetReadDeadline(time.Now().Add(proc.Patience)))
-		p.count(t, conn, before, after)
-		conn.Close()
-	}
 }
 
-func (p *staleProbe) dial(t *testing.T, n *proc.Node) (conns []net.Conn) {
+func dialMany(t *testing.T, n *proc.Node, count int) (conns []net.Conn) {
 	t.Helper()
-	for range staleReaders {
+	for range count {
 		conn, err := net.Dial("tcp", n.RESP)
 		proc.Must(t, err)
 		conns = append(conns, conn)
@@ -146,24 +199,47 @@ func (p *staleProbe) dial(t *testing.T, n *proc.Node) (conns []net.Conn) {
 	return conns
 }
 
-// count reads one reply: an error, or a bulk string.
-func (p *staleProbe) count(t *testing.T, conn net.Conn, before, after string) {
+func send(t *testing.T, conns []net.Conn, command string) {
 	t.Helper()
-	in := bufio.NewReader(conn)
-	line, err := in.ReadString('\n')
-	proc.Must(t, err)
-	if strings.HasPrefix(line, "-") {
-		p.refused++
-		return
+	for _, conn := range conns {
+		_, err := conn.Write([]byte(command + "\r\n"))
+		proc.Must(t, err)
 	}
-	value, err := in.ReadString('\n')
-	proc.Must(t, err)
-	switch strings.TrimSpace(value) {
-	case before:
-		p.stale++
-	case after:
-		p.fresh++
-	default:
-		t.Errorf("a read was answered with %q", value)
+}
+
+// count reads one reply from each connection, an error or a bulk string, and closes it.
+func (p *staleProbe) count(t *testing.T, conns []net.Conn, before, after string) {
+	t.Helper()
+	for _, conn := range conns {
+		defer conn.Close()
+		proc.Must(t, conn.SetReadDeadline(time.Now().Add(proc.Patience)))
+		in := bufio.NewReader(conn)
+		line, err := in.ReadString('\n')
+		proc.Must(t, err)
+		if strings.HasPrefix(line, "-") {
+			p.refused++
+			continue
+		}
+		value, err := in.ReadString('\n')
+		proc.Must(t, err)
+		switch strings.TrimSpace(value) {
+		case before:
+			p.stale++
+		case after:
+			p.fresh++
+		default:
+			t.Errorf("a read was answered with %q", value)
+		}
+	}
+}
+
+func (p *staleProbe) wantNoneStale(t *testing.T) {
+	t.Helper()
+	t.Logf("%d reads: %d stale, %d redirected or refused, %d of the new value", p.stale+p.refused+p.fresh, p.stale, p.refused, p.fresh)
+	if p.stale > 0 {
+		t.Errorf("%d stale reads", p.stale)
+	}
+	if p.refused+p.fresh == 0 {
+		t.Error("no read was answered: the probe proves nothing")
 	}
 }
