@@ -29,7 +29,7 @@ func newPublisher(p *publisher) *publisher {
 
 // watch has the hub lead or follow as this node does.
 func (p *publisher) watch() {
-	defer p.hub.Rest()
+	defer p.hub.Leave()
 	for p.ctx.Err() == nil {
 		changed := p.changed.C()
 		switch now, still := p.role(); {
@@ -73,12 +73,16 @@ func (p *publisher) role() (now reign, still func() bool) {
 // may just be back, and may have heard the last leader all along.
 func (p *publisher) others() (ids []string) {
 	for _, s := range p.servers() {
-		if id := string(s.ID); id != p.cfg.NodeID && !p.peers.liveness.refuses(id) {
+		if id := string(s.ID); id != p.cfg.NodeID && !p.gone(id) {
 			ids = append(ids, id)
 		}
 	}
 	return ids
 }
+
+// gone reports whether a member's process has ended. One that refused the last question may have
+// started again since, and then it has called this node.
+func (p *publisher) gone(id string) bool { return p.peers.liveness.refuses(id) && !p.trans.Linked(id) }
 
 // awaitEnd waits until this node no longer leads.
 func (p *publisher) awaitEnd(still func() bool) {
@@ -112,8 +116,9 @@ func (p *publisher) pause(why error) {
 	}
 }
 
-// lastWords is how long a former leader may still send what it had put into the order.
-const lastWords = 100 * time.Millisecond
+// lastWords is how long a former leader may still send what it had put into the order. The new
+// one waits a little longer than that for this node.
+const lastWords = 200 * time.Millisecond
 
 // follow joins a leader until there is another one.
 func (p *publisher) follow(leader reign) {

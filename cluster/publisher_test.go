@@ -3,19 +3,24 @@ package cluster
 import (
 	"io"
 	"slices"
+	"syscall"
 	"testing"
 )
 
-// A new leader holds messages back for a member whose connection has only just broken, or its
-// subscribers would miss them. It does not wait for a process that has ended.
+// A new leader holds messages back for a member whose connection has only just broken, or that has
+// only just started again, or its subscribers would miss them. It does not wait for a
+// process that has ended.
 func TestWhoIsAwaitedForMessages(t *testing.T) {
 	nodes := trio(t)
 	leader := leaderOf(t, nodes)
 	member := nodes[slices.IndexFunc(nodes, func(tn *testNode) bool { return tn != leader })]
 	id := member.cfg.NodeID
-	leader.peers.liveness.miss(id, io.EOF, true)
-	if others := leader.publisher.others(); !slices.Contains(others, id) {
-		t.Errorf("it waits for %q, and not for %s", others, id)
+	eventually(t, "the member has called", func() bool { return leader.trans.Linked(id) })
+	for _, why := range []error{io.EOF, syscall.ECONNREFUSED} {
+		leader.peers.liveness.miss(id, why, true)
+		if others := leader.publisher.others(); !slices.Contains(others, id) {
+			t.Errorf("after %v it waits for %q, and not for %s", why, others, id)
+		}
 	}
 	member.stop(t)
 	eventually(t, "it waits for one member", func() bool { return len(leader.publisher.others()) == 1 })

@@ -44,10 +44,11 @@ type Hub struct {
 	mu   sync.Mutex
 	lead *lead         // guarded by mu: nil unless this node leads
 	up   *uplink       // guarded by mu: nil unless this node follows
-	news chan struct{} // guarded by mu: closed when lead or up changes; nil while nobody waits
+	news chan struct{} // guarded by mu: closed when lead, up or fed changes; nil while nobody waits
 	held []*posting    // guarded by mu: those that wait for a leader, in order
 	size int           // guarded by mu: the bytes that were copied for held
 	body []byte        // guarded by mu: memory for encoding
+	fed  int           // guarded by mu: the followers that have joined, in any term, and not closed their feed
 }
 
 // New returns a Hub that waits for a leader.

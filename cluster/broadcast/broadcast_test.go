@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -178,6 +179,34 @@ func TestNothingIsLostWhenLeadersChange(t *testing.T) {
 	work.Wait()
 	a.want(t, "c=1/0", "c=2/0", "c=33/7")
 	b.want(t, "c=1/7", "c=2/7", "c=33/0")
+}
+
+// A leader that stops lasts until its followers have read all, but not for one that never does.
+func TestLeaveWaitsForFollowers(t *testing.T) {
+	for _, closes := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			a := newNode("a")
+			a.Lead(1, always, nil)
+			ours, theirs := feed("b", "a")
+			defer ours.Close()
+			go a.Accept(theirs)
+			_ = ours.Send(codeJoin, []byte{1, 0, 0, 0, 0, 0, 0, 0, 1})
+			synctest.Wait()
+			began, want := time.Now(), joinTime
+			if closes {
+				want /= 3
+				time.AfterFunc(want, ours.Close)
+			}
+			if a.Leave(); time.Since(began) != want {
+				t.Errorf("it left after %s, want %s", time.Since(began), want)
+			}
+			for _, want := range []uint8{codeWelcome, codeEnd} {
+				if code, _, err := ours.Receive(); code != want {
+					t.Errorf("got code %d and %v, want %d", code, err, want)
+				}
+			}
+		})
+	}
 }
 
 // If a leader is lost, nobody knows what it has sent. So nothing is sent again.

@@ -131,15 +131,7 @@ func (h *Hub) Listen(ctx context.Context) {
 	defer cancel()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for !h.hearsLocked() && ctx.Err() == nil {
-		news := h.newsLocked()
-		h.mu.Unlock()
-		select {
-		case <-news:
-		case <-ctx.Done():
-		}
-		h.mu.Lock()
-	}
+	h.awaitLocked(ctx, h.hearsLocked)
 }
 
 // hearsLocked says whether this node gets all messages. If it does not, it asks for them.

@@ -1,6 +1,7 @@
 package broadcast
 
 import (
+	"context"
 	"encoding/binary"
 	"slices"
 	"time"
@@ -57,6 +58,17 @@ func (h *Hub) Rest() {
 	h.restLocked()
 }
 
+// Leave is Rest for a node that stops. It waits a moment until the followers have closed their
+// feeds, and so have all that was sent. What is still on its way would be lost with the process.
+func (h *Hub) Leave() {
+	ctx, cancel := context.WithTimeout(context.Background(), joinTime)
+	defer cancel()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.restLocked()
+	h.awaitLocked(ctx, func() bool { return h.fed == 0 })
+}
+
 func (h *Hub) restLocked() {
 	if h.lead == nil {
 		return
@@ -77,12 +89,25 @@ func (h *Hub) restLocked() {
 // leadsLocked says whether this node decides the order now.
 func (h *Hub) leadsLocked() bool { return h.lead != nil && h.lead.open && h.lead.still() }
 
-// newsLocked returns a channel that is closed when lead or up changes.
-func (h *Hub) newsLocked() <-chan struct{} {
-	if h.news == nil {
-		h.news = make(chan struct{})
+// awaitLocked waits until done says so, and reports whether that was before ctx ended. It asks
+// again when lead, up or fed changes, and releases mu in between.
+func (h *Hub) awaitLocked(ctx context.Context, done func() bool) bool {
+	for !done() {
+		if ctx.Err() != nil {
+			return false
+		}
+		if h.news == nil {
+			h.news = make(chan struct{})
+		}
+		news := h.news
+		h.mu.Unlock()
+		select {
+		case <-news:
+		case <-ctx.Done():
+		}
+		h.mu.Lock()
 	}
-	return h.news
+	return true
 }
 
 func (h *Hub) tellLocked() {
@@ -148,31 +173,26 @@ func (h *Hub) Accept(f Feed) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(l.feeds, f)
+	h.fed--
+	h.tellLocked()
 }
 
 // join has a follower get all messages from now on. It waits until this node leads in the
 // follower's term, and returns nil if that does not happen.
 func (h *Hub) join(f Feed, term uint64, listens bool) *lead {
-	late := time.NewTimer(joinTime)
-	defer late.Stop()
+	ctx, cancel := context.WithTimeout(context.Background(), joinTime)
+	defer cancel()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for h.lead == nil || h.lead.term < term {
-		news := h.newsLocked()
-		h.mu.Unlock()
-		select {
-		case <-news:
-		case <-late.C:
-			h.mu.Lock()
-			return nil
-		}
-		h.mu.Lock()
+	if !h.awaitLocked(ctx, func() bool { return h.lead != nil && h.lead.term >= term }) {
+		return nil
 	}
 	l := h.lead
 	if l.term != term || f.Send(codeWelcome, nil) != nil {
 		return nil
 	}
 	l.feeds[f] = listens
+	h.fed++
 	if l.awaited = slices.DeleteFunc(l.awaited, func(id string) bool { return id == f.ID() }); len(l.awaited) == 0 {
 		h.openLocked(l)
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -114,6 +115,21 @@ func (p *publishers) end() {
 	p.work.Wait()
 }
 
+// wantAllHeard ends them, and checks that everybody got all their messages, in one order.
+func (p *publishers) wantAllHeard(t *testing.T, listeners []*listener) {
+	t.Helper()
+	p.end()
+	for _, l := range listeners {
+		proc.Eventually(t, proc.Patience, "all messages", func() error {
+			if got := len(l.messages()); int64(got) != p.sent.Load() {
+				return fmt.Errorf("%s got %d of %d messages", l.node, got, p.sent.Load())
+			}
+			return nil
+		})
+	}
+	wantOrder(t, listeners)
+}
+
 // wantOrder checks that nobody got a message twice, nor a publisher's messages in another order
 // than it sent them, and that all have got what they share in the same order.
 func wantOrder(t *testing.T, listeners []*listener) {
@@ -160,16 +176,24 @@ func TestMessagesInOneOrder(t *testing.T) {
 		c.Leader().MustDo("RAFT.TRANSFER")
 	}
 	p.more(t)
-	p.end()
-	for _, l := range listeners {
-		proc.Eventually(t, proc.Patience, "all messages", func() error {
-			if got := len(l.messages()); int64(got) != p.sent.Load() {
-				return fmt.Errorf("%s got %d of %d messages", l.node, got, p.sent.Load())
-			}
-			return nil
-		})
+	p.wantAllHeard(t, listeners)
+}
+
+// Nor is one lost when the nodes are restarted in turn, each right after the last one is back.
+func TestMessagesWhileLeadersStop(t *testing.T) {
+	c := proc.StartCluster(t, 3)
+	for round := range 6 {
+		leader := c.Leader()
+		stay := proc.ClusterOf(t, slices.DeleteFunc(slices.Clone(c.Nodes), func(n *proc.Node) bool { return n == leader })...)
+		channel := fmt.Sprint("news", round)
+		listeners := listenEverywhere(t, stay, channel)
+		p := publish(stay, channel)
+		p.more(t)
+		<-leader.Signal(syscall.SIGTERM)
+		p.more(t)
+		p.wantAllHeard(t, listeners)
+		c.WaitCaughtUp(leader.Start())
 	}
-	wantOrder(t, listeners)
 }
 
 // What scripts and transactions publish has its place in the same order, and a script that a limit
