@@ -166,9 +166,9 @@ func TestUsualWork(t *testing.T) {
 func TestUsualWorkAtAFollower(t *testing.T) {
 	c := proc.StartCluster(t, 3, "--follower-mode", "forward")
 	for _, p := range usual {
+		leader, url := c.Leader(), "redis://"+c.Follower().RESP+"/0"
 		t.Run(p.name, func(t *testing.T) {
 			need(t, p.need[0], p.need[1:]...)
-			leader, url := c.Leader(), "redis://"+c.Follower().RESP+"/0"
 			atFollower := func(args []string) *exec.Cmd {
 				cmd := program(c, args[0], args[1:]...)
 				cmd.Env = append(cmd.Env, "REDIS_URL="+url, "RQ_REDIS_URL="+url)
@@ -187,8 +187,10 @@ func TestUsualWorkAtAFollower(t *testing.T) {
 				t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 			}
 			proc.Must(t, <-ended)
-			c.WaitCaughtUp(leader.Start())
 		})
+		if !leader.Running() { // also after a failure, or the next program would lose the majority
+			c.WaitCaughtUp(leader.Start())
+		}
 	}
 }
 
