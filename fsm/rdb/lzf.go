@@ -201,7 +201,7 @@ func decompressInto(buf, in []byte, size int) []byte {
 		return nil
 	}
 	out := buf[:0]
-	if cap(out) < size {
+	if out == nil || cap(out) < size { // nil stands for damage, also if size is 0
 		out = make([]byte, 0, size)
 	}
 	for len(in) > 0 {

@@ -216,7 +216,7 @@ func (s *source) string(dst []byte, most int) (_ []byte, size uint64) {
 
 func (s *source) compressed(dst []byte, most int) (_ []byte, size uint64) {
 	packed, size := s.length(), s.length()
-	if packed/2 > size || size == 0 {
+	if packed/2 > size {
 		s.damaged("a compressed string is longer than the plain one")
 	}
 	if size > uint64(most) {

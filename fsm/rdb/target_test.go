@@ -47,6 +47,7 @@ func FuzzConvert(f *testing.F) {
 	}
 	f.Add([]byte("\xf3\x01meta\x02\x05\x00\x00\x01v"), false)
 	f.Add([]byte("\x16\x02\x01a\x011\xff\xff\xff\xff\xff\xff\xff\xff\x01b\x012\x05\x00\x00\x00\x00\x00\x00\x00"), true)
+	f.Add([]byte("\x00\xc3\x00\x00"), true) // an empty string, compressed
 	f.Fuzz(func(t *testing.T, body []byte, valkey bool) {
 		payload := Seal(bytes.Clone(body), map[bool]uint16{false: versionRedis88, true: versionValkey9}[valkey])
 		rec, unframed := Inspect(payload)
