@@ -17,6 +17,7 @@ const (
 	opWrite = 23
 
 	sqeLink     = 1 << 2
+	sqeAsync    = 1 << 4
 	onlyData    = 1 // of a fsync
 	getEvents   = 1 // makes io_uring_enter wait
 	offsetSQEs  = 0x10000000
@@ -124,8 +125,9 @@ func (r *Ring) Close() (err error) {
 }
 
 // Start hands over up to four steps. Each is done only after the one before has succeeded. It never
-// blocks, however the disk behaves. The caller must call Wait before it changes their data, closes
-// their files, or starts others.
+// blocks, however the disk behaves: a worker of the kernel does them all. A write that began in this
+// call could wait for the file system's journal. The caller must call Wait before it changes their
+// data, closes their files, or starts others.
 func (r *Ring) Start(steps ...Step) {
 	if r.broken {
 		r.err = ErrUndone
@@ -133,14 +135,14 @@ func (r *Ring) Start(steps ...Step) {
 	}
 	tail := *r.sqTail
 	for i, s := range steps {
-		e := sqe{opcode: opFsync, detail: onlyData, fd: int32(s.FD)}
+		e := sqe{opcode: opFsync, flags: sqeAsync, detail: onlyData, fd: int32(s.FD)}
 		if len(s.Data) > 0 {
 			r.pins.Pin(&s.Data[0])
 			e.opcode, e.detail, e.offset = opWrite, 0, uint64(s.At)
 			e.addr, e.length = uint64(uintptr(unsafe.Pointer(&s.Data[0]))), uint32(len(s.Data))
 		}
 		if e.userData = uint64(len(s.Data)); i < len(steps)-1 { // the result of a whole step
-			e.flags = sqeLink
+			e.flags |= sqeLink
 		}
 		r.sqes[(tail+uint32(i))%uint32(len(r.sqes))] = e
 	}

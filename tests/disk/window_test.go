@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -39,6 +41,40 @@ func TestPowerLossFindsEarlyApply(t *testing.T) {
 		}
 	}
 	t.Error("a write that was applied early survived five times: nothing would be found")
+}
+
+// A write changes its file's time, and waits for that if the file system's journal is stuck. The
+// rest of the node must go on, also on one processor.
+func TestNodeAnswersWhileTheJournalHangs(t *testing.T) {
+	needLoop(t)
+	w := newWindow(t, proc.Build(t), "GOMAXPROCS=1")
+	for range 5 { // something else may get stuck before the journal does
+		w.pingBesideJournal(w.cluster.Nodes[0])
+	}
+}
+
+// pingBesideJournal has the journal get stuck with the times of the leader's files, and sends a
+// write and then a PING.
+func (w *window) pingBesideJournal(leader *proc.Node) {
+	w.lead(leader)
+	client := redis.NewClient(&redis.Options{Addr: leader.RESP, ReadTimeout: 10 * time.Second, MaxRetries: -1})
+	defer client.Close()
+	dir := filepath.Join(leader.Dir, logstore.Segmented.Name())
+	run(w.t, "sync", "--file-system", dir)
+	for _, path := range append(w.logFiles(leader), dir) {
+		if err := os.Chtimes(path, time.Time{}, time.Now().Add(-time.Hour)); !errors.Is(err, os.ErrNotExist) { // a new segment is renamed
+			proc.Must(w.t, err)
+		}
+	}
+	var stuck sync.WaitGroup
+	defer stuck.Wait()
+	w.frozen(func() {
+		stuck.Go(func() { _ = exec.Command("sync", dir).Run() })
+		time.Sleep(200 * time.Millisecond)
+		stuck.Go(func() { client.Set(ctx, "k", "v", 0) })
+		time.Sleep(200 * time.Millisecond)
+		proc.Must(w.t, client.Ping(ctx).Err())
+	})
 }
 
 // window is a cluster whose first node has a disk that can be stopped. Its image lies on another
@@ -148,8 +184,7 @@ func (w *window) cutInWindow(leader, follower *proc.Node) (key string) {
 // wantLocked checks the log of a process that has ended before its write. The next one must not use
 // that segment yet: the old write could land on top of its own.
 func (w *window) wantLocked(n *proc.Node) {
-	files, err := filepath.Glob(filepath.Join(n.Dir, logstore.Segmented.Name(), "*"))
-	proc.Must(w.t, err)
+	files := w.logFiles(n)
 	for _, path := range files {
 		f, err := os.Open(path)
 		proc.Must(w.t, err)
@@ -160,6 +195,12 @@ func (w *window) wantLocked(n *proc.Node) {
 		}
 	}
 	w.t.Errorf("%s has ended while its write is under way, and none of %q is locked", n.ID, files)
+}
+
+func (w *window) logFiles(n *proc.Node) []string {
+	files, err := filepath.Glob(filepath.Join(n.Dir, logstore.Segmented.Name(), "*"))
+	proc.Must(w.t, err)
+	return files
 }
 
 // frozen runs fn while nothing reaches the disk.
