@@ -1,22 +1,15 @@
 // Package ports finds free ports of 127.0.0.1 for the servers that tests and measurements
-// start. A port stays free until its server listens there, and while that server restarts.
+// start. A port stays free until its server listens there, and while that server restarts:
+// it is given away only once, also among processes that run side by side.
 package ports
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
-	"sync"
+	"syscall"
 	"testing"
 )
-
-// given are the ports that were given away in this process.
-var given struct {
-	mu   sync.Mutex
-	used map[int]bool
-}
 
 // Free returns Find's address for a test.
 func Free(tb testing.TB) string {
@@ -57,35 +50,65 @@ func row(count int) (first int, err error) {
 	if low < lowest+2000 {
 		low = 32768 // the kernel's range leaves no room: take the risk
 	}
-	given.mu.Lock()
-	defer given.mu.Unlock()
-	if given.used == nil {
-		given.used = map[int]bool{}
-	}
 	for range 1000 {
-		first := lowest + rand.IntN(low-lowest-count)
-		if !free(first, count) {
-			continue
+		first = lowest + rand.IntN(low-lowest-count)
+		if err = claim(first, count); err == nil {
+			return first, nil
 		}
-		for port := first; port < first+count; port++ {
-			given.used[port] = true
-		}
-		return first, nil
 	}
-	return 0, errors.New("no free port found")
+	return 0, fmt.Errorf("no free port found: %w", err)
 }
 
-// free says whether count ports from first on were not given away and nobody listens there.
-func free(first, count int) bool {
-	for port := first; port < first+count; port++ {
-		if given.used[port] {
-			return false
-		}
-		ln, err := net.Listen("tcp", address(port))
+// claim takes count ports from first on, unless one was given away or somebody listens there.
+//
+// The sign that a TCP port was given away is a socket on the UDP port of the same number. It
+// is in no server's way, all processes see it, and it goes when this process ends.
+func claim(first, count int) (err error) {
+	var signs []int
+	defer func() {
 		if err != nil {
-			return false
+			for _, fd := range signs {
+				syscall.Close(fd)
+			}
 		}
-		ln.Close()
+	}()
+	for port := first; port < first+count; port++ {
+		sign, err := bind(syscall.SOCK_DGRAM, port)
+		if err != nil {
+			return err
+		}
+		signs = append(signs, sign)
+		// The probe does not listen: a process that starts just now gets a copy of it, and
+		// that would keep the server from listening.
+		probe, err := bind(syscall.SOCK_STREAM, port)
+		if err != nil {
+			return err
+		}
+		syscall.Close(probe)
 	}
-	return true
+	return nil
+}
+
+// bind returns a socket on a port of 127.0.0.1. For TCP it binds as servers do, so that closed
+// connections are not in its way.
+func bind(kind, port int) (fd int, err error) {
+	syscall.ForkLock.RLock()
+	if fd, err = syscall.Socket(syscall.AF_INET, kind, 0); err == nil {
+		syscall.CloseOnExec(fd)
+	}
+	syscall.ForkLock.RUnlock()
+	if err != nil {
+		return -1, err
+	}
+	if kind == syscall.SOCK_STREAM {
+		err = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1)
+	}
+	if err == nil {
+		err = syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: port})
+	}
+	if err != nil {
+		syscall.Close(fd)
+		return -1, err
+	}
+	return fd, nil
 }

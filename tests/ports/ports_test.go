@@ -1,7 +1,12 @@
 package ports
 
 import (
+	"fmt"
 	"net"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
 	"testing"
 )
 
@@ -19,14 +24,68 @@ func TestRow(t *testing.T) {
 }
 
 func TestTakenPortIsNotFree(t *testing.T) {
-	ln, err := net.Listen("tcp", Free(t))
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer ln.Close()
-	port := ln.Addr().(*net.TCPAddr).Port
-	delete(given.used, port)
-	if free(port, 1) {
+	if port := ln.Addr().(*net.TCPAddr).Port; claim(port, 1) == nil {
 		t.Errorf("port %d is called free while somebody listens there", port)
+	}
+}
+
+// go test runs packages side by side, each in its own process. If they only looked whether
+// somebody listens, two processes with 500 ports each would have about ten in common.
+func TestProcessesGetDifferentPorts(t *testing.T) {
+	const asChild = "PORTS_TEST_CHILD"
+	var ours []string
+	for range 500 {
+		ours = append(ours, Free(t))
+	}
+	if os.Getenv(asChild) != "" {
+		fmt.Println(strings.Join(ours, "\n"))
+		return
+	}
+	child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+	child.Env = append(os.Environ(), asChild+"=1")
+	theirs, err := child.CombinedOutput()
+	if err != nil || strings.Count(string(theirs), "127.0.0.1:") != len(ours) {
+		t.Fatalf("the other process: %v\n%s", err, theirs)
+	}
+	for _, addr := range ours {
+		if strings.Contains(string(theirs), addr+"\n") {
+			t.Errorf("both processes got %s", addr)
+		}
+	}
+}
+
+// A new process has a copy of each of its parent's sockets until it runs its program. So a
+// socket that was only opened to try a port can outlive its Close.
+func TestPortIsFreeWhileProcessesStart(t *testing.T) {
+	var starting sync.WaitGroup
+	defer starting.Wait()
+	done := make(chan struct{})
+	defer close(done)
+	for range 4 {
+		starting.Go(func() {
+			for {
+				select {
+				case <-done:
+					return
+				default:
+				}
+				if err := exec.Command("true").Run(); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	for range 1000 {
+		ln, err := net.Listen("tcp", Free(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		ln.Close()
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftkv/raftkv/tests/chaos/check"
 	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/ports"
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
@@ -30,7 +31,9 @@ func redisNode(t *testing.T) Place {
 	}
 	t.Cleanup(func() { ln.Close() })
 	addr := fmt.Sprintf("%s:%d", n.Side(0).Host(), lastPort)
-	srv := realredis.Followed.Run(t, "--cluster-enabled", "yes", "--cluster-announce-ip", n.Side(0).Host(), "--cluster-announce-port", fmt.Sprint(lastPort))
+	host, bus, _ := net.SplitHostPort(ports.Free(t)) // or the bus is on port 10000
+	srv := realredis.Followed.Run(t, "--cluster-enabled", "yes", "--bind", host, "--cluster-port", bus,
+		"--cluster-announce-ip", n.Side(0).Host(), "--cluster-announce-port", fmt.Sprint(lastPort))
 	c := srv.Client(t)
 	ask := func(line string) error {
 		if reply, err := c.Do(bytes.Fields([]byte(line))); err != nil || reply[0] != '+' {
