@@ -51,6 +51,15 @@ func (m *Machine) Await(p *entry.Proposal, now int64, begin func(w *Wait, run bo
 	begin(&w, run)
 }
 
+// Mistyped says whether a key of a blocking command has another type than the command asks for.
+func (m *Machine) Mistyped(p *entry.Proposal) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	s := m.shown
+	w, waits := s.awaited(p.Commands[0].Args)
+	return waits && isDB(p.DB) && w.Mistyped(m.keys.View(p.DB, keyspace.Instant{Logged: s.now, Now: s.now}))
+}
+
 // Serving calls fn with a function that says how many calls like one that waits can be
 // answered now because of its key i. Nothing changes before fn returns, which must not
 // call the Machine.

@@ -96,6 +96,23 @@ func TestTimeoutOfSlowLog(t *testing.T) {
 	c.expect("*2\r\n$1\r\nk\r\n$1\r\na\r\n:1\r\n")
 }
 
+// TestTimeoutHidesNoWrongType: a key that has another type from the start is an error, also if the
+// log is slower than the timeout. One that gets another type during the wait is none.
+func TestTimeoutHidesNoWrongType(t *testing.T) {
+	s := newTestServer(t)
+	c := s.dial()
+	c.roundTrip("SET text a\r\n", "+OK\r\n")
+	s.fake.waiters.stalled.Store(true)
+	for _, call := range []string{"BLPOP text 0.001", "BRPOP none text 0.001", "BLMOVE text l LEFT RIGHT 0.001", "BLMPOP 0.001 1 text LEFT",
+		"BZPOPMIN text 0.001", "BZMPOP 0.001 1 text MAX", "XREADGROUP GROUP g c BLOCK 1 STREAMS text >"} {
+		c.roundTrip(call+"\r\n", "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n")
+	}
+	id := c.id()
+	s.blocks(c, "BLPOP k 100\r\n")
+	s.dial().roundTrip("SET k a\r\nCLIENT UNBLOCK "+id+"\r\n", "+OK\r\n:1\r\n")
+	c.expect("*-1\r\n")
+}
+
 func TestClientUnblock(t *testing.T) {
 	s := newTestServer(t)
 	c, other := s.dial(), s.dial()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -19,6 +20,8 @@ import (
 type waiters struct {
 	mu   sync.Mutex
 	list []*waiter // guarded by mu
+
+	stalled atomic.Bool // none of them is run, as if the entry before took very long
 }
 
 type waiter struct {
@@ -53,7 +56,7 @@ func (f *fake) Wait(p api.Proposal) (takeBack func()) {
 
 // serve runs the waiting commands until none is served any more.
 func (f *fake) serve() {
-	for again := true; again; {
+	for again := !f.waiters.stalled.Load(); again; {
 		again = false
 		f.waiters.mu.Lock()
 		list := slices.Clone(f.waiters.list)

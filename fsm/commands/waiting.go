@@ -26,12 +26,22 @@ type Wait struct {
 // Answered says whether the call must run now, because it finds something, gets an error,
 // or has to tell that its consumer is there.
 func (w *Wait) Answered(v *keyspace.View) bool {
-	for i, key := range w.Keys {
-		if e, ok := v.Peek(key); ok && e.Type() != w.For || w.Serves(v, i) > 0 {
+	for i := range w.Keys {
+		if w.Serves(v, i) > 0 {
 			return true
 		}
 	}
-	return w.Group != nil && w.unseen(v)
+	return w.Mistyped(v) || w.Group != nil && w.unseen(v)
+}
+
+// Mistyped says whether one of the keys has another type than the call asks for.
+func (w *Wait) Mistyped(v *keyspace.View) bool {
+	for _, key := range w.Keys {
+		if e, ok := v.Peek(key); ok && e.Type() != w.For {
+			return true
+		}
+	}
+	return false
 }
 
 // Serves returns how many calls that wait for the same can be answered because of key i.

@@ -65,6 +65,7 @@ func (g *segment) park(ps []api.Proposal) {
 		it.shown = true
 	}
 	g.parked = ps
+	g.mistyped = g.writes && g.patience > 0 && s.Machine.Mistyped(&ps[0].Proposal)
 }
 
 // enlistParked hands the parked command to the leader's list of waiters.
@@ -119,7 +120,7 @@ func (g *segment) unpark(why Ending) {
 			// Another node may lead by now, and have what the client waits for.
 			if _, err := s.barrier(s.Relays()); err != nil {
 				why = Gone
-			} else if s.found(&ps[0].Proposal) {
+			} else if p := &ps[0].Proposal; s.found(p) || g.mistyped && s.Machine.Mistyped(p) {
 				// The log was slower than the timeout, which only counts for who finds nothing.
 				g.submit(ps)
 				return

@@ -35,6 +35,7 @@ type segment struct {
 	// patience is how long that command waits; 0 is for ever.
 	patience time.Duration
 	parked   []api.Proposal // that command, while it waits
+	mistyped bool           // one of its keys had another type before the wait
 	start    time.Time      // when the segment began to run
 
 	relayed  bool   // its proposals are for another node to log
