@@ -49,6 +49,12 @@ func TestWaiting(t *testing.T) {
 			then:  "EXISTS k", left: ":0",
 		},
 		{
+			name:  "a list that is stored over a string serves, though in Redis it does not",
+			entry: []string{"wait BLPOP k 0", "SET k text", "RPUSH from a", "SORT from ALPHA STORE k"},
+			want:  []string{"*2 $1 k $1 a", "+OK", ":1", ":1"},
+			then:  "EXISTS k", left: ":0",
+		},
+		{
 			name:  "nothing comes",
 			entry: []string{"wait BLPOP k 0", "wait BLMOVE k l LEFT LEFT 0", "wait BZPOPMIN k 0", "RPUSH other a"},
 			want:  []string{"", "", "", ":1"},
