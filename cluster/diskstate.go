@@ -61,12 +61,13 @@ func (d *diskState) deposed() bool {
 	return d.hangs() && r != nil && (r.State() == raft.Leader || d.Overlaps())
 }
 
-// successor is who leads while this node hangs.
-func (d *diskState) successor() (m system.Member, self, ok bool) {
+// successor is who leads while this node hangs. The library cannot know, on a follower either: it
+// hears nothing during the write.
+func (d *diskState) successor() (m system.Member, ok bool) {
 	if next := d.next.Load(); next != nil {
-		return *next, false, true
+		return *next, true
 	}
-	return system.Member{}, false, false
+	return system.Member{}, false
 }
 
 // refuses reports whether clients' writes are refused for lack of space.

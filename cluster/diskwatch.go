@@ -34,7 +34,7 @@ func (w *diskWatch) watchHang() {
 		if hanging != w.disk.hanging.Load() {
 			w.setHanging(hanging)
 		}
-		if w.disk.deposed() {
+		if hanging && w.raft.Load() != nil {
 			w.findSuccessor()
 		}
 	}
@@ -60,12 +60,13 @@ func (w *diskWatch) findSuccessor() {
 	ctx, cancel := context.WithTimeout(w.ctx, 4*hangPause)
 	defer cancel()
 	var next *system.Member
+	term := w.raft.Load().CurrentTerm()
 	for id, p := range w.peers.askVoters(ctx) {
-		if p.Role != api.Leader || p.Term <= w.raft.Load().CurrentTerm() {
+		if p.Role != api.Leader || p.Term < term {
 			continue
 		}
 		if m, ok := w.machine.Member(id); ok {
-			next = &m
+			next, term = &m, p.Term
 		}
 	}
 	if was := w.disk.next.Swap(next); next != nil && (was == nil || was.ID != next.ID) {

@@ -61,8 +61,8 @@ func (l *leadership) leader() (m system.Member, self, ok bool) {
 	case r == nil:
 		return system.Member{}, false, false
 	}
-	if l.disk.deposed() {
-		return l.disk.successor()
+	if m, ok = l.disk.successor(); ok || l.disk.deposed() {
+		return m, false, ok
 	}
 	_, id := r.LeaderWithID()
 	switch {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -230,4 +231,28 @@ func TestHungDisk(t *testing.T) {
 	w.end()
 	c.WaitVoters(3)
 	proc.WantKeys(t, nodes, w.acked)
+}
+
+// A follower whose disk hangs cannot store a new term. It must send its clients to the next leader
+// all the same.
+func TestHungFollowerLearnsOfTheNextLeader(t *testing.T) {
+	c := proc.StartClusterOf(t, hangingNodes(t)...)
+	old, hung := c.Leader(), c.Follower()
+	next := c.Nodes[slices.IndexFunc(c.Nodes, func(n *proc.Node) bool { return n != old && n != hung })]
+	hangDisk(t, hung)
+	defer freeDisk(t, hung)
+	old.MustDo("SET", "k", "v")
+	proc.Eventually(t, proc.Patience, "the follower notices", func() error {
+		if log := hung.LogTail(10); !strings.Contains(log, "the disk hangs") {
+			return errors.New(log)
+		}
+		return nil
+	})
+	old.MustDo("RAFT.TRANSFER", next.ID)
+	proc.Eventually(t, 10*time.Second, "MOVED to the next leader", func() error {
+		if _, err := hung.Do("SET", "k", "w"); err == nil || !strings.HasPrefix(err.Error(), "MOVED") || !strings.HasSuffix(err.Error(), next.RESP) {
+			return fmt.Errorf("SET there: %v", err)
+		}
+		return nil
+	})
 }
