@@ -22,9 +22,6 @@ const (
 	termGoal           = 150 * time.Millisecond // from SIGTERM to it
 	// noTimer is shorter than any timer by which a node notices that the leader is gone.
 	noTimer = 250 * time.Millisecond
-	// roundsForP95 is how many rounds it takes to say that a goal is missed. Of fewer, the p95 is
-	// just the slowest.
-	roundsForP95 = 20
 )
 
 // How long writes stop when the leader is killed, and when it is asked to go.
@@ -40,12 +37,12 @@ func TestFailoverTime(t *testing.T) {
 		{"SIGTERM", syscall.SIGTERM, termGoal},
 	} {
 		var took, gaps []time.Duration
-		for len(took) < rounds || len(took) < roundsForP95 && percentile(took, 0.95) > way.goal {
+		for range rounds {
 			first, gap := takeLeader(t, c, way.sig)
 			took, gaps = append(took, first), append(gaps, gap)
 		}
 		fmt.Printf("%s of the leader to the next acknowledged write, %d times: %s; longest pause of a cluster client: %s\n",
-			way.name, len(took), spread(took), spread(gaps))
+			way.name, rounds, spread(took), spread(gaps))
 		if got := percentile(took, 0.95); got > way.goal {
 			t.Errorf("%s: p95 %s, want at most %s", way.name, got, way.goal)
 		}
