@@ -3,7 +3,6 @@ package live
 import (
 	"fmt"
 	"math/rand/v2"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -42,19 +41,7 @@ func makeLines(seed, number uint64) []string {
 	for range 10 + m.IntN(50) {
 		lines = append(lines, m.next()...)
 	}
-	return append(clearStores(lines), "a> DEBUG DIGEST")
-}
-
-// store finds a line's client, its choice of protocol, its command, and the key that it stores to.
-var store = regexp.MustCompile(`^(\w+> )(!3 )?(Z\w+STORE (\w+) .*|SORT .* STORE (\w+))$`)
-
-// clearStores deletes the key before each STORE. If that overwrites a key of another type, Redis
-// lets a client wait next to what it waits for. Here that client is served.
-func clearStores(lines []string) (cleared []string) {
-	for _, line := range lines {
-		cleared = append(cleared, strings.Split(store.ReplaceAllString(line, "$1${2}DEL $4$5\n$1$3"), "\n")...)
-	}
-	return cleared
+	return append(lines, "a> DEBUG DIGEST")
 }
 
 // next is one command of some client, or a transaction.
