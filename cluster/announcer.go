@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/clock"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logger"
@@ -34,7 +33,7 @@ func (a *announcer) watch() {
 	led, failing := time.Now(), time.Time{}
 	var warned logger.OnceAMinute
 	for a.ctx.Err() == nil {
-		beat.Await(a.ctx, announcePause)
+		a.cfg.Ticker.Await(a.ctx, announcePause)
 		if a.identity().State == datadir.Left {
 			a.former.lookBack()
 			continue

@@ -40,7 +40,7 @@ func (n *claimsNode) Raft() *raft.Raft {
 func newClaims(n *claimsNode, book *datadir.Book, s *suffrage) *claims.Claims {
 	c := n.core
 	return claims.New(claims.Config{
-		Node: n, NodeID: c.cfg.NodeID, Dir: c.dir, Book: book, Machine: c.machine, Log: c.log,
+		Node: n, NodeID: c.cfg.NodeID, Dir: c.dir, Book: book, Machine: c.machine, Log: c.log, Ticker: c.cfg.Ticker,
 		Heartbeat: c.timing.heartbeat, Leaderless: c.timing.leaderless, Ctx: c.ctx, Changed: &c.changed, Fail: c.fail,
 		Behind: func(on bool) { s.abstain(isBehind, on) },
 	})

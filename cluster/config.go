@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -69,6 +71,11 @@ type Config struct {
 	TLS *transport.TLS
 	// Clock is the wall clock; nil means the system's.
 	Clock func() time.Time
+	// Listen binds RaftAddr, and Dial opens connections to other nodes; nil means TCP.
+	Listen func(network, addr string) (net.Listener, error)
+	Dial   func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Ticker schedules all of the node's periodic work; nil means the process-wide ticker.
+	Ticker *beat.Ticker
 
 	// knows is the newest cluster version that the node claims to support, so that tests can
 	// simulate older programs. 0 means system.NewestVersion.
@@ -76,6 +83,11 @@ type Config struct {
 	// newAddress says that no other node can know RaftAddr yet. Then a new node in a test
 	// does not wait for calls from members of a cluster.
 	newAddress bool
+	// elapsed is the monotonic clock behind the log's time; nil means clock.SinceBoot, which asks
+	// the kernel and so does not follow simulated time.
+	elapsed func() time.Duration
+	// segmentSize is the size of a log segment in bytes; 0 means the log's default.
+	segmentSize int64
 }
 
 // Network names the timeouts that suit a kind of network. All members of a cluster should

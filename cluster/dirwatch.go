@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logstore"
 )
@@ -57,8 +56,8 @@ func (w *dirWatch) watch() {
 		switch {
 		case f.err == nil, numberless && errors.Is(f.err, logstore.ErrReplaced), w.identity().State == datadir.Left:
 			before = ""
-			for beat.Await(w.ctx, lookPause); w.ctx.Err() == nil && quiet.lasts(w.core); {
-				beat.Await(w.ctx, lookPause)
+			for w.cfg.Ticker.Await(w.ctx, lookPause); w.ctx.Err() == nil && quiet.lasts(w.core); {
+				w.cfg.Ticker.Await(w.ctx, lookPause)
 			}
 			continue
 		case before != f.err.Error():

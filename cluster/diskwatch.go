@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -82,7 +81,7 @@ func (w *diskWatch) watchSpace() {
 	w.disk.Begin()
 	var quiet lull
 	for w.ctx.Err() == nil {
-		beat.Await(w.ctx, spacePause)
+		w.cfg.Ticker.Await(w.ctx, spacePause)
 		if w.disk.Short() || !quiet.lasts(w.core) {
 			w.disk.Measure()
 		}

@@ -24,7 +24,7 @@ func (c *core) awaitBeat(busy bool, d time.Duration) {
 	if !busy {
 		d = max(d, calmPause)
 	}
-	beat.Await(c.ctx, d)
+	c.cfg.Ticker.Await(c.ctx, d)
 }
 
 // hasCompany reports whether the cluster has another member.
@@ -49,7 +49,7 @@ func (l *lull) lasts(c *core) bool {
 			return true
 		}
 	}
-	l.last, l.over = last, beat.Next(restPause)
+	l.last, l.over = last, c.cfg.Ticker.Next(restPause)
 	return false
 }
 

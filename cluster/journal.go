@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/datadir"
 )
 
@@ -54,7 +53,7 @@ func (j *journal) watch() {
 		if j.ctx.Err() == nil && !j.peers.liveness.ending.Load() {
 			j.look(time.Now())
 		}
-		beat.Await(j.ctx, livenessPause)
+		j.cfg.Ticker.Await(j.ctx, livenessPause)
 	}
 }
 

@@ -44,7 +44,7 @@ type launcher struct {
 func (l *launcher) start() error {
 	defer l.succession.tellRestart(l.applier.book.Others(l.cfg.NodeID))()
 	l.disk.Arm(false)
-	logs, votes, err := l.dir.OpenStores(l.cfg.LogStore)
+	logs, votes, err := l.dir.OpenStores(l.cfg.LogStore, logstore.WithTicker(l.cfg.Ticker), logstore.WithSegmentSize(l.cfg.segmentSize))
 	if err != nil {
 		return err
 	}

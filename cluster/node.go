@@ -75,6 +75,9 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 	if cfg.Clock == nil {
 		cfg.Clock = faults.Now
 	}
+	if cfg.elapsed == nil {
+		cfg.elapsed = clock.SinceBoot()
+	}
 	if cfg.DiskReserve == 0 {
 		cfg.DiskReserve = DefaultDiskReserve
 	}

@@ -16,7 +16,7 @@ func (n *Node) makeParts() error {
 	c := n.core
 	pulse := pulse.New(clock.Monotonic(), c.timing.heartbeat/2-beat.Period(c.timing.beat()))
 	newest, oneChange := &recent{}, newTurn()
-	n.clock = clock.New(c.cfg.Clock, clock.SinceBoot())
+	n.clock = clock.New(c.cfg.Clock, c.cfg.elapsed)
 	n.book = datadir.OpenBook(c.dir, c.log)
 	n.outbox = newOutbox(c)
 	n.suffrage = &suffrage{core: c}
@@ -112,6 +112,7 @@ func (n *Node) makeParts() error {
 func (n *Node) bind() (err error) {
 	n.trans, err = transport.New(transport.Config{
 		Addr: n.cfg.RaftAddr, Advertise: n.cfg.RaftAdvertise, Self: n.wireIdentity(),
+		Listen: n.cfg.Listen, Dial: n.cfg.Dial, Ticker: n.cfg.Ticker,
 		Resolve: n.book.Address, Learned: n.claims.Learned, Replicates: n.replicates, Beat: n.succession.restBeat,
 		Counts: n.claims.Counts, Newcomer: n.claims.Newcomer, Gated: true,
 		Durable: n.disk.Durable, Storing: n.disk.storesFor, Stored: n.holders.stored, Lost: n.succession.notice,

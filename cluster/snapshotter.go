@@ -13,7 +13,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/logger"
 	"github.com/raftkv/raftkv/cluster/pace"
 	"github.com/raftkv/raftkv/fsm"
@@ -39,7 +38,7 @@ func (s *snapshotter) watch() {
 	idle, before := 0, int64(0)
 	var c logger.Complaint
 	for s.ctx.Err() == nil {
-		beat.Await(s.ctx, s.cadence.Tick)
+		s.cfg.Ticker.Await(s.ctx, s.cadence.Tick)
 		behind, size := s.recent.since(), s.recent.size.Load()
 		if idle++; behind-before > pace.Trickle || behind < before {
 			idle = 0

@@ -63,7 +63,7 @@ func (s *succession) notice(id string) {
 
 // watch looks for a successor each time a leader is gone.
 func (s *succession) watch() {
-	s.wg.Go(func() { s.pulse.Watch(s.ctx, s.pulsePause) })
+	s.wg.Go(func() { s.pulse.Watch(s.ctx, s.cfg.Ticker, s.pulsePause) })
 	for {
 		select {
 		case <-s.lost:

@@ -142,7 +142,7 @@ func steeredPulse(t *testing.T) (p *pulse.Pulse, pass func(total, step time.Dura
 	p = pulse.New(func() time.Duration { return time.Duration(now.Load()) }, beat.Shortest)
 	ctx, cancel := context.WithCancel(background(t))
 	t.Cleanup(cancel)
-	go p.Watch(ctx, func() time.Duration {
+	go p.Watch(ctx, beat.NewTicker(), func() time.Duration {
 		looks.Add(1)
 		return beat.Shortest
 	})

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/beat"
 )
 
 // sweep refuses proposals that have waited too long. A client that waits for a key waits for
@@ -44,17 +43,17 @@ func (p *proposer) expire() {
 		if _, ok := p.leadership.serving(); !ok {
 			moved = nil
 		} else if p.logDue() {
-			beat.Await(p.ctx, sweepPause)
+			p.cfg.Ticker.Await(p.ctx, sweepPause)
 			continue
 		}
 		select {
-		case <-beat.Next(calmPause): // nobody tells that the wall clock was set
+		case <-p.cfg.Ticker.Next(calmPause): // nobody tells that the wall clock was set
 			continue
 		case <-moved:
 		case <-changed:
 		case <-p.ctx.Done():
 		}
-		beat.Await(p.ctx, sweepPause)
+		p.cfg.Ticker.Await(p.ctx, sweepPause)
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/logger"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -32,7 +31,7 @@ type versions struct {
 func (v *versions) watch() {
 	var c logger.Complaint
 	for v.ctx.Err() == nil {
-		beat.Await(v.ctx, versionPause)
+		v.cfg.Ticker.Await(v.ctx, versionPause)
 		if _, ok := v.leadership.serving(); !ok || v.machine.Version() >= v.cfg.knows {
 			c = logger.Complaint{}
 			continue

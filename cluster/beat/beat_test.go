@@ -3,6 +3,7 @@ package beat
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -17,31 +18,46 @@ func TestPeriod(t *testing.T) {
 	}
 }
 
-// Those who wait for different periods wake together, and a long wait does not hold up a short one.
+// Waiters for different periods wake together, and a long wait does not delay a short wait.
 func TestBeatsAreShared(t *testing.T) {
-	never := Next(1000 * time.Hour)
-	for shared := false; !shared; { // a busy machine may miss the beat in between
-		long := Next(2 * Shortest)
-		short := Next(Shortest)
-		<-short
-		shared = short == long || Next(Shortest) == long
-		<-long
-		if time.Since(epoch) > time.Minute {
-			t.Fatal("no beat of the long period is one of the short period")
+	synctest.Test(t, func(t *testing.T) {
+		ticker, start := NewTicker(), time.Now()
+		never, long := ticker.Next(1000*time.Hour), ticker.Next(2*Shortest)
+		time.Sleep(Shortest / 3)
+		<-ticker.Next(Shortest)
+		if got := time.Since(start); got != Shortest {
+			t.Errorf("the first short beat came after %s, want %s", got, Shortest)
 		}
-	}
-	select {
-	case <-never:
-		t.Error("a beat came early")
-	default:
-	}
+		if ticker.Next(Shortest) != long {
+			t.Error("the second short beat is not the first long beat")
+		}
+		<-long
+		if got := time.Since(start); got != 2*Shortest {
+			t.Errorf("the long beat came after %s, want %s", got, 2*Shortest)
+		}
+		select {
+		case <-never:
+			t.Error("a beat came early")
+		default:
+		}
+	})
 }
 
 func TestAwaitEndsWithItsContext(t *testing.T) {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	began := time.Now()
-	if Await(ctx, time.Hour); time.Since(began) > time.Minute {
-		t.Error("it waited for the beat")
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		start := time.Now()
+		if NewTicker().Await(ctx, time.Hour); time.Since(start) != 0 {
+			t.Error("Await waited for the beat")
+		}
+	})
+}
+
+func TestNilTickerIsTheProcessTicker(t *testing.T) {
+	var ticker *Ticker
+	if ticker.Next(1000*time.Hour) != Next(1000*time.Hour) {
+		t.Error("a nil Ticker and the process-wide ticker have different beats")
 	}
+	Await(t.Context(), Shortest)
 }

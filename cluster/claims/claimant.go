@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logger"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -86,7 +85,7 @@ func (c *claimant) watch() {
 		select {
 		case <-soon:
 			wait = min(2*wait, claimPause)
-		case <-beat.Next(claimPause):
+		case <-c.Ticker.Next(claimPause):
 		case <-c.call:
 			c.granted = grant{}
 		case <-c.Ctx.Done():
@@ -185,7 +184,7 @@ func (c *claimant) tell() {
 	said := c.claimFrom(me, members, nil)
 	c.granted = grant{}
 	if !slices.ContainsFunc(members, func(id string) bool { return !said[id].Kept }) {
-		c.granted = grant{me, members, beat.Next(sameAgain)}
+		c.granted = grant{me, members, c.Ticker.Next(sameAgain)}
 	}
 	if c.heed(me.Process, said) {
 		c.inherit(said)

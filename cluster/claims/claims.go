@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
@@ -56,6 +57,7 @@ type Config struct {
 	Book    *datadir.Book
 	Machine *fsm.Machine
 	Log     *slog.Logger
+	Ticker  *beat.Ticker // nil means the process-wide ticker
 	// Heartbeat is Raft's heartbeat timeout. Leaderless is how long there must be no leader before
 	// an heir is looked for.
 	Heartbeat, Leaderless time.Duration

@@ -15,7 +15,7 @@ func (d *Dir) Store(name string) string { return filepath.Join(d.Stores(), name)
 // OpenStores opens the log and the vote store. They are created once in a data directory's
 // life; fresh is the kind of log that is made then, and empty stands for the usual one. From
 // then on a missing or empty store is an error: a node that forgot its vote could vote twice.
-func (d *Dir) OpenStores(fresh logstore.Kind) (logstore.Store, *logstore.Vote, error) {
+func (d *Dir) OpenStores(fresh logstore.Kind, opts ...logstore.Option) (logstore.Store, *logstore.Vote, error) {
 	id := d.Identity()
 	openLog, openVote := id.LogKind().Open, logstore.OpenVote
 	if !id.Stores {
@@ -27,7 +27,7 @@ func (d *Dir) OpenStores(fresh logstore.Kind) (logstore.Store, *logstore.Vote, e
 		}
 		openLog, openVote = id.LogKind().Create, logstore.CreateVote
 	}
-	logs, err := openLog(d.Stores(), id.Cluster)
+	logs, err := openLog(d.Stores(), id.Cluster, opts...)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -8,34 +8,59 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+
+	"github.com/raftkv/raftkv/cluster/beat"
 )
 
 // segmentOptions are settings that only tests change.
 type segmentOptions struct {
 	disk     files
 	size     int64 // of a segment
+	ticker   *beat.Ticker
 	readOnly bool
 	quiet    bool  // no goroutines: segments are made when they are needed, and removed at once
 	step     int64 // how much is cut off a segment at once when it is removed
 }
 
-func defaultSegments() segmentOptions {
-	return segmentOptions{disk: osFiles{}, size: segmentSize, step: disposalStep}
+// Option changes a setting of a segmented log. A bolt log ignores it.
+type Option func(*segmentOptions)
+
+// WithTicker sets the ticker for the log's periodic work; nil means the process-wide ticker.
+func WithTicker(t *beat.Ticker) Option {
+	return func(o *segmentOptions) { o.ticker = t }
+}
+
+// WithSegmentSize sets the size of new segments, rounded up to a multiple of 64 KiB; 0 keeps the
+// default.
+func WithSegmentSize(bytes int64) Option {
+	return func(o *segmentOptions) {
+		if bytes > 0 {
+			o.size = roundUp(bytes)
+		}
+	}
+}
+
+func defaultSegments(opts ...Option) segmentOptions {
+	o := segmentOptions{disk: osFiles{}, size: segmentSize, step: disposalStep}
+	for _, set := range opts {
+		set(&o)
+	}
+	return o
 }
 
 // CreateSegments makes a new, empty log in its own directory, for the cluster with this
 // UUID, and opens it. After a crash the directory is either missing or complete. An
 // existing log without entries is replaced. For one with entries, CreateSegments returns
 // ErrHasState.
-func CreateSegments(path, uuid string) (*Segments, error) {
-	return createSegments(path, uuid, defaultSegments())
+func CreateSegments(path, uuid string, opts ...Option) (*Segments, error) {
+	return createSegments(path, uuid, defaultSegments(opts...))
 }
 
 // OpenSegments opens the log that CreateSegments made. It reads everything, and removes
 // what a crash left of an unfinished append. Errors wrap ErrMissing, ErrInUse, ErrForeign
 // or ErrDamaged.
-func OpenSegments(path, uuid string) (*Segments, error) {
-	return openSegments(path, uuid, defaultSegments())
+func OpenSegments(path, uuid string, opts ...Option) (*Segments, error) {
+	return openSegments(path, uuid, defaultSegments(opts...))
 }
 
 // ReadSegments opens the log for reading only. It changes nothing, and nobody can open
@@ -143,7 +168,10 @@ func openSegments(path, uuid string, o segmentOptions) (_ *Segments, err error) 
 		waste: &disposal{disk: o.disk, step: o.step, inline: o.quiet},
 		dir:   path, disk: o.disk, cache: newCache(), note: note, at: r.at,
 		segs: r.segs[:r.used:r.used], bounds: r.bounds,
-		spare: &spares{disk: o.disk, dir: path, size: o.size, note: note, ready: slices.Clone(r.segs[r.used:]), newest: r.segs[len(r.segs)-1].id},
+		spare: &spares{
+			disk: o.disk, dir: path, size: o.size, note: note, ticker: o.ticker,
+			ready: slices.Clone(r.segs[r.used:]), newest: r.segs[len(r.segs)-1].id,
+		},
 	}
 	s.waste.failed, s.spare.waste = s.fail, s.waste
 	if o.readOnly {

@@ -13,10 +13,11 @@ import (
 // spares makes segments in its own goroutine, before they are needed. The goroutine also
 // makes the note durable when the log is idle.
 type spares struct {
-	disk files
-	dir  string
-	size int64 // of a segment
-	note *tailNote
+	disk   files
+	dir    string
+	size   int64 // of a segment
+	note   *tailNote
+	ticker *beat.Ticker
 	// waste has files that still use disk space, which may be needed here.
 	waste *disposal
 	large atomic.Bool // the last full segment took large appends, and the next ones may, too
@@ -57,7 +58,7 @@ func (p *spares) run(failed func(error)) {
 			if err := p.prepare(); err != nil && errors.Is(err, ErrWriteFailed) {
 				failed(err)
 			}
-		case <-beat.Next(idlePause):
+		case <-p.ticker.Next(idlePause):
 			at, durable := p.note.now()
 			if at == seen && !durable {
 				if err := p.note.sync(); err != nil {

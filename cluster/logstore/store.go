@@ -95,18 +95,18 @@ func Find(dir string) (found []Kind, err error) {
 // Create makes a new, empty log in dir for the cluster with this UUID, and opens it. After
 // a crash there is either no log or a complete one. An existing log without entries is
 // replaced. For one with entries, Create returns ErrHasState.
-func (k Kind) Create(dir, uuid string) (Store, error) {
+func (k Kind) Create(dir, uuid string, opts ...Option) (Store, error) {
 	if k == Segmented {
-		return opened(CreateSegments(k.Path(dir), uuid))
+		return opened(CreateSegments(k.Path(dir), uuid, opts...))
 	}
 	return opened(CreateLog(k.Path(dir), uuid))
 }
 
 // Open opens the log that Create made. Errors wrap ErrMissing, ErrInUse,
 // ErrForeign or ErrDamaged.
-func (k Kind) Open(dir, uuid string) (Store, error) {
+func (k Kind) Open(dir, uuid string, opts ...Option) (Store, error) {
 	if k == Segmented {
-		return opened(OpenSegments(k.Path(dir), uuid))
+		return opened(OpenSegments(k.Path(dir), uuid, opts...))
 	}
 	return opened(OpenLog(k.Path(dir), uuid))
 }

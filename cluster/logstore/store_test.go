@@ -173,7 +173,8 @@ func TestSegmentsInUse(t *testing.T) {
 	if line, _ := bufio.NewReader(out).ReadString('\n'); line != "held\n" {
 		t.Fatalf("child: %q", line)
 	}
-	for what, open := range map[string]func(string, string) (Store, error){"open": Segmented.Open, "create": Segmented.Create, "read": Segmented.Read} {
+	read := func(dir, uuid string, _ ...Option) (Store, error) { return Segmented.Read(dir, uuid) }
+	for what, open := range map[string]func(string, string, ...Option) (Store, error){"open": Segmented.Open, "create": Segmented.Create, "read": read} {
 		_, err := open(dir, uuid)
 		if !errors.Is(err, ErrInUse) {
 			t.Errorf("%s while another process holds it: %v, want ErrInUse", what, err)

@@ -29,13 +29,13 @@ func New(clock func() time.Duration, still time.Duration) *Pulse {
 	return &Pulse{clock: clock, still: still, woke: -time.Hour, late: -time.Hour}
 }
 
-// Watch looks at each beat of a period, until ctx ends. It asks for the period each time.
-func (p *Pulse) Watch(ctx context.Context, period func() time.Duration) {
+// Watch calls Look at each of the ticker's beats, until ctx ends. It asks for the period each time.
+func (p *Pulse) Watch(ctx context.Context, ticker *beat.Ticker, period func() time.Duration) {
 	defer p.expect(0)
 	for ctx.Err() == nil {
 		every := beat.Period(period())
 		p.expect(every)
-		beat.Await(ctx, every)
+		ticker.Await(ctx, every)
 	}
 }
 

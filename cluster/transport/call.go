@@ -8,8 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/raftkv/raftkv/cluster/beat"
 )
 
 // Call sends a request to the member with this id and returns its handler's answer. All
@@ -275,7 +273,7 @@ func (c *caller) watch() {
 	lim := c.link.t.limits
 	for {
 		select {
-		case <-beat.Next(lim.ping):
+		case <-c.link.t.cfg.Ticker.Next(lim.ping):
 		case <-c.out.done:
 			return
 		}

@@ -32,9 +32,8 @@ func (t *Transport) dial(ctx context.Context, addr string, s stream, receiver st
 	if s == streamRaft && !t.pass(ctx, nil) {
 		return nil, errNotAdmitted
 	}
-	d := net.Dialer{Timeout: t.limits.dial}
 	name, target := unpin(addr)
-	c, err := d.DialContext(ctx, "tcp", target)
+	c, err := t.connect(ctx, target)
 	if err != nil {
 		return nil, notSent{err}
 	}
@@ -61,6 +60,13 @@ func (t *Transport) dial(ctx context.Context, addr string, s stream, receiver st
 	c.SetDeadline(time.Time{})
 	t.met(l)
 	return l, nil
+}
+
+// connect opens a connection to host:port within the dial timeout.
+func (t *Transport) connect(ctx context.Context, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, t.limits.dial)
+	defer cancel()
+	return t.cfg.Dial(ctx, "tcp", addr)
 }
 
 // introduce does the handshake on a new connection.

@@ -6,8 +6,6 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/raftkv/raftkv/cluster/beat"
 )
 
 // The library sends each follower an empty request after every CommitTimeout, and heartbeats
@@ -137,7 +135,7 @@ func (p *pipeline) rest(req *raft.AppendEntriesRequest) (raft.AppendFuture, erro
 	}
 	for {
 		select {
-		case <-beat.Next(t.cfg.Beat()):
+		case <-t.cfg.Ticker.Next(t.cfg.Beat()):
 		case <-over:
 			return p.last, nil
 		case <-p.ended:

@@ -22,6 +22,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/raftkv/raftkv/cluster/beat"
 )
 
 // Kind says which handler a call is for. Kinds are part of the wire format.
@@ -46,6 +48,13 @@ type Config struct {
 	// Transport owns it and closes it.
 	Listener net.Listener
 	Addr     string
+	// Listen binds Addr if there is no Listener; nil means net.Listen.
+	Listen func(network, addr string) (net.Listener, error)
+	// Dial opens every outgoing connection; nil means net.Dialer's DialContext. If nothing
+	// listens at addr, its error must match syscall.ECONNREFUSED (see Refuses).
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Ticker schedules pings and idle heartbeats; nil means the process-wide ticker.
+	Ticker *beat.Ticker
 	// Advertise is the Raft address that others are told; the listener's own if empty.
 	Advertise string
 	// Self is who this node is at the start; see SetIdentity.
@@ -177,10 +186,16 @@ func New(cfg Config) (*Transport, error) {
 	if cfg.Resolve == nil {
 		return nil, errors.New("transport needs Resolve")
 	}
+	if cfg.Listen == nil {
+		cfg.Listen = net.Listen
+	}
+	if cfg.Dial == nil {
+		cfg.Dial = new(net.Dialer).DialContext
+	}
 	ln := cfg.Listener
 	if ln == nil {
 		var err error
-		if ln, err = listen(cfg.Addr); err != nil {
+		if ln, err = listen(cfg); err != nil {
 			return nil, err
 		}
 	}
@@ -202,11 +217,11 @@ func New(cfg Config) (*Transport, error) {
 }
 
 // listen binds a port. Its errors are written for the person who chose it.
-func listen(addr string) (net.Listener, error) {
-	ln, err := net.Listen("tcp", addr)
+func listen(cfg Config) (net.Listener, error) {
+	ln, err := cfg.Listen("tcp", cfg.Addr)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, fmt.Errorf("node-to-node address %s: %w (another process uses this port)", addr, syscall.EADDRINUSE)
+		return nil, fmt.Errorf("node-to-node address %s: %w (another process uses this port)", cfg.Addr, syscall.EADDRINUSE)
 	case err != nil:
 		return nil, fmt.Errorf("node-to-node address: %w", err)
 	}
@@ -298,7 +313,7 @@ func (t *Transport) Refuses(ctx context.Context, id string) bool {
 		return false
 	}
 	for _, ip := range ips {
-		c, err := (&net.Dialer{Timeout: t.limits.dial}).DialContext(ctx, "tcp", net.JoinHostPort(ip, port))
+		c, err := t.connect(ctx, net.JoinHostPort(ip, port))
 		if err == nil {
 			c.Close()
 		}
