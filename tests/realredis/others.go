@@ -4,9 +4,11 @@ import (
 	"errors"
 	"os/exec"
 	"path/filepath"
+
+	"github.com/raftkv/raftkv/tests/repo"
 )
 
-// The other servers that data moves from and to. make servers takes them from conda-forge.
+// The other servers that data moves from and to. make deps takes them from conda-forge.
 var (
 	Redis6  = &Reference{Name: "6.2", version: "6.2.6", find: installed("redis-server-6.2.6"), debugs: true}
 	Redis72 = &Reference{Name: "7.2.11", version: "7.2.11", find: installed("redis-server-7.2.11")}
@@ -18,16 +20,16 @@ var (
 	All = []*Reference{Redis6, Former, Redis72, Followed, Redis74, Redis8, Valkey9}
 )
 
-// installed finds the server of a package where make servers has put it.
+// installed finds the server of a package where make deps has put it.
 func installed(name string) func() (string, error) {
 	return func() (string, error) {
-		root, err := moduleRoot()
+		root, err := repo.Root()
 		if err != nil {
 			return "", err
 		}
 		path, err := exec.LookPath(filepath.Join(root, ".build", "servers", name, "bin", "redis-server"))
 		if err != nil {
-			return "", errors.New("make servers")
+			return "", errors.New("run make deps")
 		}
 		return path, nil
 	}

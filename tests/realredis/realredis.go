@@ -43,7 +43,7 @@ func findRedis() (string, error) {
 			return path, nil
 		}
 	}
-	return "", errors.New("apt-get install redis-tools")
+	return "", errors.New("run make deps")
 }
 
 // Command is a command line of the server, for a caller that starts it itself. The error is

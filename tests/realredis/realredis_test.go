@@ -1,3 +1,5 @@
+//go:build integration
+
 package realredis
 
 import (
@@ -5,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestReferences checks that both references start and answer. In CI both must be installed.
+// TestReferences checks that both references start and answer.
 func TestReferences(t *testing.T) {
 	for _, ref := range []*Reference{Followed, Former} {
 		t.Run(ref.Name, func(t *testing.T) {

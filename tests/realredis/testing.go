@@ -1,27 +1,21 @@
 package realredis
 
 import (
-	"errors"
 	"net"
-	"os"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/ports"
 )
 
-// Must ends the test if there is an error. If the error is that this Redis is not installed, the
-// test is skipped; but in CI, where nothing may be left out, it fails.
+// Must ends the test if there is an error, also if the error is that this Redis is not installed.
 func Must(tb testing.TB, err error) {
 	tb.Helper()
-	if errors.Is(err, ErrUnavailable) && os.Getenv("CI") != "true" {
-		tb.Skip("NOT RUN: ", err)
-	}
 	if err != nil {
 		tb.Fatal(err)
 	}
 }
 
-// Run starts a server that runs until the test ends. Must says what happens without one.
+// Run starts a server that runs until the test ends.
 func (ref *Reference) Run(tb testing.TB, flags ...string) *Server {
 	tb.Helper()
 	s, err := ref.Start(flags...)

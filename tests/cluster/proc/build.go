@@ -1,20 +1,26 @@
-// Package proc runs real raftkv processes for tests. It builds the binary once, starts nodes
-// and clusters on free ports of 127.0.0.1, each node with its own data directory, kills them
-// by process id, and cleans up. It talks to nodes only as a client does. It also has what
-// tests with such nodes share.
+// Package proc runs real raftkv processes for tests. It builds the binary, starts nodes and
+// clusters on free ports of 127.0.0.1, each node with its own data directory, kills them by
+// process id, and cleans up. It talks to nodes only as a client does. It also has what tests
+// with such nodes share.
 package proc
 
 import (
+	"flag"
 	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/redis/go-redis/v9/logging"
+
+	"github.com/raftkv/raftkv/tests/repo"
 )
 
 // BinaryEnv names a binary to use instead of building one.
@@ -37,87 +43,104 @@ const FaultsEnv = "RAFTKV_TEST_FAULTS_BINARY"
 // NextEnv names a binary that was built with the tag `nextversion`.
 const NextEnv = "RAFTKV_TEST_NEXT_BINARY"
 
-// binary is one way of building raftkv.
-type binary struct {
-	env  string
-	args []string
-
-	once sync.Once
-	dir  string
-	path string
-	err  error
-}
-
 var (
-	plain  = &binary{env: BinaryEnv}
-	faulty = &binary{env: FaultsEnv, args: []string{"-tags", "faults"}}
-	next   = &binary{env: NextEnv, args: []string{"-tags", "nextversion"}}
+	plain  = lazy(BinaryEnv, func() (string, error) { return Binary("") })
+	faulty = lazy(FaultsEnv, func() (string, error) { return Binary("faults") })
+	next   = lazy(NextEnv, func() (string, error) { return Binary("nextversion") })
 )
 
-// Build returns the path of the raftkv binary, which it builds at the first call.
+// Build returns the path of an up-to-date raftkv binary.
 func Build(tb testing.TB) string {
 	tb.Helper()
-	return plain.get(tb)
+	return plain(tb)
 }
 
-// BuildFaults builds one with the fault switches that tests need: see package cluster/faults.
+// BuildFaults is Build with the fault switches that tests need: see package cluster/faults.
 func BuildFaults(tb testing.TB) string {
 	tb.Helper()
-	return faulty.get(tb)
+	return faulty(tb)
 }
 
-// BuildNext builds one that knows one more cluster version, like a future release: see package
-// fsm/entry.
+// BuildNext is Build with one more cluster version, like a future release: see package fsm/entry.
 func BuildNext(tb testing.TB) string {
 	tb.Helper()
-	return next.get(tb)
+	return next(tb)
 }
 
-func (b *binary) get(tb testing.TB) string {
-	tb.Helper()
-	b.once.Do(func() { b.path, b.err = b.build() })
-	if b.err != nil {
-		tb.Fatal(b.err)
+// lazy returns a function that calls build once, unless the variable env names a binary.
+func lazy(env string, build func() (string, error)) func(testing.TB) string {
+	once := sync.OnceValues(func() (string, error) {
+		if path := os.Getenv(env); path != "" {
+			return filepath.Abs(path)
+		}
+		return build()
+	})
+	return func(tb testing.TB) string {
+		tb.Helper()
+		path, err := once()
+		Must(tb, err)
+		return path
 	}
-	return b.path
 }
 
-func (b *binary) build() (string, error) {
-	if path := os.Getenv(b.env); path != "" {
-		return filepath.Abs(path)
-	}
-	dir, err := os.MkdirTemp("", "raftkv-test-")
+// Binary brings the binary with this build tag up to date and returns its path; the tag may be
+// empty. All test processes share the file, and go build links it only if the source has changed.
+func Binary(tag string) (string, error) {
+	root, err := NoteSources()
 	if err != nil {
 		return "", err
 	}
-	b.dir = dir
+	dir := filepath.Join(root, ".build", "bin", "raftkv"+strings.TrimSuffix("-"+tag, "-"))
+	unlock, err := lockDir(dir)
+	if err != nil {
+		return "", err
+	}
+	defer unlock()
 	path := filepath.Join(dir, "raftkv")
-	return path, BuildTo(path, b.args...)
+	return path, goBuild(root, "-tags", tag, "-o", path, "./cmd/raftkv")
 }
 
-// BuildTo builds the binary under a path, with these flags of go build.
+// BuildTo builds a private copy of the binary, with these flags of go build. It is for long runs,
+// during which the source may change.
 func BuildTo(path string, flags ...string) error {
-	root, err := NoteSources()
+	root, err := repo.Root()
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command("go", append(append([]string{"build"}, flags...), "-o", path, "./cmd/raftkv")...)
-	cmd.Dir = root
+	return goBuild(root, append(flags, "-o", path, "./cmd/raftkv")...)
+}
+
+// lockDir creates a directory and waits until no other process holds its lock.
+func lockDir(dir string) (unlock func(), err error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	fd, err := syscall.Open(dir, syscall.O_RDONLY|syscall.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", dir, err)
+	}
+	if err := syscall.Flock(fd, syscall.LOCK_EX); err != nil {
+		syscall.Close(fd)
+		return nil, fmt.Errorf("lock %s: %w", dir, err)
+	}
+	return func() { syscall.Close(fd) }, nil
+}
+
+func goBuild(dir string, args ...string) error {
+	cmd := exec.Command("go", append([]string{"build", "-buildvcs=false"}, args...)...)
+	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("go build ./cmd/raftkv: %w\n%s", err, out)
+		return fmt.Errorf("%s: %w\n%s", cmd, err, out)
 	}
 	return nil
 }
 
-// NoteSources looks at all source files of the binary, and returns the module's root. go test
-// notes which files a test opens, so after a change of the server it does not reuse an old
-// result.
+// NoteSources opens all source directories of the binary, and returns the repository's root. go test
+// records which files a test opens, so it does not reuse a cached result after the server changed.
 func NoteSources() (root string, err error) {
-	mod, err := exec.Command("go", "env", "GOMOD").Output()
-	if err != nil {
-		return "", fmt.Errorf("go env GOMOD: %w", err)
+	if root, err = repo.Root(); err != nil {
+		return "", err
 	}
-	root = filepath.Dir(strings.TrimSpace(string(mod)))
 	for _, dir := range []string{"cmd", "cluster", "server", "fsm", "resp"} {
 		err := filepath.WalkDir(filepath.Join(root, dir), func(string, fs.DirEntry, error) error { return nil })
 		if err != nil {
@@ -127,17 +150,19 @@ func NoteSources() (root string, err error) {
 	return root, nil
 }
 
-// Main runs a package's tests and removes the binaries that it built. TestMain calls it.
-// go-redis logs every node that the tests kill; this is dropped, unless LOUD is set.
+// minParallel is how many parallel tests run at once on a small machine. Tests with real nodes
+// spend most of their time waiting, so go test's default of one for each core leaves cores idle.
+const minParallel = 4
+
+// Main runs a package's tests; TestMain calls it. go-redis logs every node that the tests kill;
+// this is dropped, unless LOUD is set.
 func Main(m *testing.M) int {
 	if os.Getenv("LOUD") == "" {
 		logging.Disable()
 	}
-	code := m.Run()
-	for _, b := range []*binary{plain, faulty, next, released} {
-		if b.dir != "" {
-			os.RemoveAll(b.dir)
-		}
+	// m.Run parses the command line after this, so an explicit -parallel wins.
+	if err := flag.Set("test.parallel", strconv.Itoa(max(minParallel, runtime.GOMAXPROCS(0)))); err != nil {
+		panic(err)
 	}
-	return code
+	return m.Run()
 }
