@@ -113,7 +113,7 @@ var owners = []struct {
 	module string
 	rooms  []string
 }{
-	{"github.com/tidwall/redcon", []string{"server/session", "tests/bench/echo"}}, // the bench's ceiling is a bare server of it
+	{"github.com/tidwall/redcon", []string{"server/session", "tests/harness/bench/echo"}}, // the bench's ceiling is a bare server of it
 	{"github.com/hashicorp/raft", []string{"cluster/**"}},
 	{"github.com/hashicorp/raft-boltdb", []string{"cluster/**"}},
 	{"github.com/hashicorp/go-msgpack", []string{"cluster/**"}},
@@ -125,7 +125,7 @@ var owners = []struct {
 	{"github.com/goccy/go-yaml", []string{"server/config", "tests/packaging"}},
 	{"github.com/KimMachineGun/automemlimit", []string{"cmd/program"}},
 	{"github.com/minio/minio-go", []string{"server/backup/store"}},
-	{"github.com/johannesboyne/gofakes3", []string{"tests/s3"}},
+	{"github.com/johannesboyne/gofakes3", []string{"tests/harness/s3"}},
 	{"github.com/coreos/go-systemd", []string{"cmd/program"}},
 	// A module of its own makes the release.
 	{"github.com/goreleaser/nfpm", []string{"cmd/packaging"}},
@@ -136,11 +136,11 @@ var owners = []struct {
 	{"github.com/redis/go-redis", []string{"tests/**"}},
 	{"github.com/redis/rueidis", []string{"tests/cluster"}}, // which keeps what it reads
 	{"github.com/anishathalye/porcupine", []string{"tests/**"}},
-	{"github.com/vishvananda", []string{"tests/chaos/network"}},
+	{"github.com/vishvananda", []string{"tests/harness/chaos/network"}},
 	// The bench drives etcd by its own client, which logs through zap, and draws its figures.
-	{"go.etcd.io/etcd/client", []string{"tests/bench/**"}},
-	{"go.uber.org/zap", []string{"tests/bench/**"}},
-	{"gonum.org/v1/plot", []string{"tests/bench/report"}},
+	{"go.etcd.io/etcd/client", []string{"tests/harness/bench/**"}},
+	{"go.uber.org/zap", []string{"tests/harness/bench/**"}},
+	{"gonum.org/v1/plot", []string{"tests/harness/bench/report"}},
 }
 
 // anyTest may be imported by every test file and by no other.

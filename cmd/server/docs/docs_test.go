@@ -62,7 +62,7 @@ func TestLinks(t *testing.T) {
 			}
 		}
 		for _, m := range regexp.MustCompile("`((?:resp|fsm|cluster|server|cmd|tests)(?:/[a-zA-Z0-9_.]+)+)`").FindAllSubmatch(page, -1) {
-			if _, err := os.Stat(filepath.Join(root, string(m[1]))); err != nil && string(m[1]) != "tests/bench/results" { // make bench writes it
+			if _, err := os.Stat(filepath.Join(root, string(m[1]))); err != nil && string(m[1]) != "tests/harness/bench/results" { // make bench writes it
 				t.Errorf("%s: %v", path, err)
 			}
 		}

@@ -5,14 +5,10 @@ import (
 	"context"
 	"io"
 	"math"
-	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/raftkv/raftkv/tests/s3"
 )
 
 func must(t *testing.T, err error) {
@@ -45,39 +41,6 @@ func want(t *testing.T, s Store, content []byte, names ...string) {
 	}
 }
 
-func TestAFileIsTheOldOneOrTheNew(t *testing.T) {
-	server := s3.Start(t)
-	bucket, err := NewS3("s3://"+s3.Bucket+"/some/path/", "")
-	must(t, err)
-	large := make([]byte, 2*leastPart) // its last part is a full one
-	rand.NewChaCha8([32]byte{}).Read(large)
-	for _, s := range []Store{Dir{Path: filepath.Join(t.TempDir(), "new"), Make: true}, bucket} {
-		old := []byte("old")
-		must(t, begin(t.Context(), t, s, "a", old).Commit())
-		must(t, begin(t.Context(), t, s, "other", old).Commit())
-
-		ctx, cancel := context.WithCancel(t.Context())
-		f := begin(ctx, t, s, "a", large)
-		want(t, s, old, "a", "a.part")
-		cancel()
-		f.Abort()
-		want(t, s, old, "a")
-
-		begin(t.Context(), t, s, "a", large) // its writer dies
-		must(t, s.Remove(t.Context(), "a.part"))
-		must(t, s.Remove(t.Context(), "a.part"))
-		want(t, s, old, "a")
-		if n := server.Uploads(); n != 0 {
-			t.Errorf("%d uploads are left", n)
-		}
-
-		f = begin(t.Context(), t, s, "a", large)
-		must(t, f.Commit())
-		f.Abort()
-		want(t, s, large, "a")
-	}
-}
-
 func TestOfTwoWritersOnlyTheLaterCommits(t *testing.T) {
 	d := Dir{Path: t.TempDir()}
 	first, second := begin(t.Context(), t, d, "a", []byte("1")), begin(t.Context(), t, d, "a", []byte("2"))
@@ -99,30 +62,4 @@ func TestTheSpareStaysFree(t *testing.T) {
 	if _, err := f.Write([]byte("x")); err == nil || !strings.Contains(err.Error(), "must stay free") {
 		t.Errorf("got %v", err)
 	}
-}
-
-func TestWhatS3Needs(t *testing.T) {
-	server := s3.Start(t)
-	refused := func(place, endpoint, why string) {
-		t.Helper()
-		if _, err := NewS3(place, endpoint); err == nil || !strings.Contains(err.Error(), why) || strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("%s at %q: %v; want %q", place, endpoint, err, why)
-		}
-	}
-	refused("s3://", "", "cannot name a bucket")
-	refused("s3://me:hunter2@backups", "", "keys do not belong")
-	refused("s3://me:hunter2/+x@backups", "", "keys do not belong")
-	refused("s3://backups", strings.Replace(server.URL, "//", "//me:hunter2@", 1), "needs its server")
-	t.Setenv("AWS_ENDPOINT_URL", "")
-	refused("s3://backups", "", "needs its server")
-	t.Setenv("AWS_ACCESS_KEY_ID", "")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
-	refused("s3://backups", server.URL, "needs keys")
-
-	keys := filepath.Join(t.TempDir(), "credentials")
-	must(t, os.WriteFile(keys, []byte("[default]\r\naws_access_key_id = a\r\naws_secret_access_key = b\r\n"), 0o600))
-	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", keys)
-	s, err := NewS3("s3://backups", server.URL)
-	must(t, err)
-	must(t, begin(t.Context(), t, s, "a", []byte("x")).Commit())
 }

@@ -1,0 +1,203 @@
+//go:build linux
+
+package peers
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/harness/bench/load"
+	"github.com/raftkv/raftkv/tests/ports"
+)
+
+// Redis is a redis-server or a valkey-server that appends to a file, and its replicas if it has any.
+type Redis struct {
+	processes
+	addr  string
+	addrs []string // of the server and its replicas
+}
+
+// Replicas is how many replicas the system RedisWait has.
+const Replicas = 2
+
+// StartRedis starts the system RedisAlways, RedisEverysec, RedisWait or Valkey, with appendonly
+// yes. RDB files are off, because the append-only file has everything. All other settings that
+// bear on speed are the defaults.
+func StartRedis(ctx context.Context, system string, opts Options) (*Redis, error) {
+	r := &Redis{processes: processes{name: system, opts: opts}}
+	return started(r, r.start(ctx))
+}
+
+func (r *Redis) start(ctx context.Context) error {
+	if err := r.encrypt(); err != nil {
+		return err
+	}
+	program, fsync, count := "redis-server", "always", 1
+	switch r.name {
+	case RedisEverysec:
+		fsync = "everysec"
+	case RedisWait:
+		count += Replicas
+	case Valkey:
+		program = "valkey-server"
+	}
+	binary, err := serverNamed(program, r.opts.Dir)
+	if err != nil {
+		return err
+	}
+	env := os.Environ()
+	if r.opts.Delay > 0 {
+		preload, err := r.preload(ctx)
+		if err != nil {
+			return err
+		}
+		env = append(env, preload)
+	}
+	for i := range count {
+		n, err := r.prepare(fmt.Sprintf("%s%d", program, i+1), binary, fsync)
+		if err != nil {
+			return err
+		}
+		n.env = env
+		if err := r.launch(n); err != nil {
+			return err
+		}
+		if err := r.await(ctx, startLimit, func() error { return r.do(ctx, r.addrs[i], "PING").Err() }); err != nil {
+			return err
+		}
+	}
+	if count == 1 {
+		return nil
+	}
+	return r.await(ctx, startLimit, func() error {
+		info, err := r.do(ctx, r.addr, "INFO", "replication").Text()
+		if online := strings.Count(info, "state=online"); err == nil && online < Replicas {
+			err = fmt.Errorf("%d replicas are online", online)
+		}
+		return err
+	})
+}
+
+// prepare makes a server. All but the first are replicas of the first.
+func (r *Redis) prepare(name, binary, fsync string) (*node, error) {
+	addr, err := ports.Find()
+	if err != nil {
+		return nil, err
+	}
+	n, data, err := r.add(name)
+	if err != nil {
+		return nil, err
+	}
+	host, port, _ := strings.Cut(addr, ":")
+	n.args = []string{
+		binary, "--bind", host, "--dir", data, "--save", "", "--appendonly", "yes", "--appendfsync", fsync,
+		"--repl-diskless-sync-delay", "0", "--repl-timeout", "3600", // the bench stops it while others are measured
+	}
+	if r.opts.Certs == nil {
+		n.args = append(n.args, "--port", port)
+	} else {
+		n.args = append(append(n.args, "--port", "0", "--tls-port", port), r.opts.Certs.flags("node1")...)
+	}
+	if r.addrs = append(r.addrs, addr); r.addr == "" {
+		r.addr = addr
+	} else {
+		n.args = append(append(n.args, "--replicaof"), strings.Split(r.addr, ":")...)
+	}
+	return n, nil
+}
+
+// serverNamed is the path of a redis-server or a valkey-server. If the program has another name
+// here, it gets a link with this name in dir, because it looks at its name.
+func serverNamed(name, dir string) (string, error) {
+	path, err := Find(name)
+	if err != nil || filepath.Base(path) == name {
+		return path, err
+	}
+	link := filepath.Join(dir, name)
+	return link, os.Symlink(path, link)
+}
+
+// Addr is the server's.
+func (r *Redis) Addr(context.Context) (string, error) { return r.addr, nil }
+
+// Launch starts the process again and does not wait.
+func (r *Redis) Launch() error { return r.launch(r.nodes[0]) }
+
+// Probe returns a client.
+func (r *Redis) Probe() load.Prober { return load.NewProbe(r.addr) }
+
+// Snapshot makes Redis rewrite its append-only file, which corresponds to a snapshot, and
+// returns when that is done.
+func (r *Redis) Snapshot(ctx context.Context) error {
+	if err := r.do(ctx, r.addr, "BGREWRITEAOF").Err(); err != nil {
+		return err
+	}
+	return r.Settled(ctx)
+}
+
+// Snapshots changes whenever a rewrite of the file begins or ends.
+func (r *Redis) Snapshots(ctx context.Context) (string, error) {
+	info, err := r.do(ctx, r.addr, "INFO", "persistence").Text()
+	if err != nil {
+		return "", err
+	}
+	var all []string
+	for line := range strings.Lines(info) {
+		if strings.HasPrefix(line, "aof_rewrite") { // in progress, scheduled, how many
+			all = append(all, strings.TrimSpace(line))
+		}
+	}
+	return strings.Join(all, " "), nil
+}
+
+// Settled waits until no rewrite of an append-only file is in progress.
+func (r *Redis) Settled(ctx context.Context) error { return r.saved(ctx, r.addrs) }
+
+// EchoEnv makes the program run as the echo. Its value is the address.
+const EchoEnv = "RAFTKV_BENCH_ECHO"
+
+// EchoServer is a bare redcon server.
+type EchoServer struct {
+	processes
+	addr string
+}
+
+// StartEcho starts opts.Binary, which must serve package echo if EchoEnv is set.
+func StartEcho(ctx context.Context, opts Options) (*EchoServer, error) {
+	e := &EchoServer{processes: processes{name: Echo, opts: opts}}
+	return started(e, e.start(ctx))
+}
+
+func (e *EchoServer) start(ctx context.Context) (err error) {
+	if e.addr, err = ports.Find(); err != nil {
+		return err
+	}
+	n, _, err := e.add(Echo)
+	if err != nil {
+		return err
+	}
+	n.args = []string{e.opts.Binary}
+	n.env = append(proc.Environ(), EchoEnv+"="+e.addr)
+	if err := e.launch(n); err != nil {
+		return err
+	}
+	return e.await(ctx, startLimit, func() error {
+		c, err := load.Dial(ctx, e.addr)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		if err := c.Deadline(time.Now().Add(time.Second)); err != nil {
+			return err
+		}
+		return c.Do([]byte("PING"))
+	})
+}
+
+// Addr is the server's.
+func (e *EchoServer) Addr(context.Context) (string, error) { return e.addr, nil }

@@ -1,0 +1,163 @@
+//go:build linux
+
+package chaos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/harness/chaos/check"
+	"github.com/raftkv/raftkv/tests/harness/chaos/nemesis"
+	"github.com/raftkv/raftkv/tests/harness/chaos/network"
+	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
+)
+
+// seedEnv chooses another schedule than the usual one.
+const seedEnv = "RAFTKV_CHAOS_SEED"
+
+// TestMain builds the binary while the machine's network is available, in case go has to
+// download something. Then it runs the tests in a network of their own.
+func TestMain(m *testing.M) { os.Exit(runTests(m)) }
+
+func runTests(m *testing.M) (code int) {
+	if network.Inside() || os.Getenv(proc.FaultsEnv) != "" {
+		return network.Main(m.Run)
+	}
+	binary, err := proc.Binary("faults")
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	return network.Main(m.Run, proc.FaultsEnv+"="+binary)
+}
+
+// output hands the run's lines to the test's log.
+type output struct{ t *testing.T }
+
+func (o output) Write(p []byte) (int, error) {
+	o.t.Logf("%s", p)
+	return len(p), nil
+}
+
+// TestChaos is a short run of all workloads under all kinds of faults. make chaos runs longer.
+func TestChaos(t *testing.T) { shortRun(t, true) }
+
+// shortRun keeps the files that explain a failure.
+func shortRun(t *testing.T, untimed bool) {
+	if _, err := proc.NoteSources(); err != nil {
+		t.Fatal(err)
+	}
+	seed := uint64(1)
+	if text := os.Getenv(seedEnv); text != "" {
+		var err error
+		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
+			t.Fatalf("%s: %v", seedEnv, err)
+		}
+	}
+	dir, err := os.MkdirTemp("", "raftkv-chaos-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	res, err := Run(context.Background(), Options{
+		Binary: os.Getenv(proc.FaultsEnv), Dir: dir, Nodes: 3, Seed: seed, Duration: 25 * time.Second,
+		Workloads: workload.All, Short: true, Untimed: untimed, Out: output{t},
+	})
+	if err != nil {
+		t.Fatalf("%s=%d, see %s: %v", seedEnv, seed, dir, err)
+	}
+	t.Logf("%s=%d\n%s", seedEnv, seed, res.Summary)
+	for _, v := range res.Violations {
+		t.Error(v)
+	}
+	if t.Failed() {
+		t.Logf("kept in %s: %v", dir, res.Files)
+		return
+	}
+	if err := os.RemoveAll(dir); err != nil {
+		t.Error(err)
+	}
+}
+
+// started is a run with a cluster, and without clients and faults.
+func started(t *testing.T) *run {
+	t.Helper()
+	r, err := begin(Options{Binary: os.Getenv(proc.FaultsEnv), Dir: t.TempDir(), Nodes: 3, Out: output{t}, RightClocks: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(r.close)
+	return r
+}
+
+// A run must notice that a cluster has lost an acknowledged write. The nodes are real; the write
+// is only in the history.
+func TestLostWriteIsNoticed(t *testing.T) {
+	r := started(t)
+	s := workload.NewSession(r.rec, r.env.Places[0], workload.Plain)
+	defer s.Close()
+	op := s.Do(context.Background(), check.Op{Workload: check.Register, Kind: check.Set, Key: "k", Arg: "made"})
+	if op.Outcome != check.OK {
+		t.Fatal(op.Error)
+	}
+	op.Arg, op.Call, op.Return = "never made", r.rec.History.Now(), r.rec.History.Now()
+	r.rec.History.Record(op)
+	r.finish()
+	res, err := r.judge()
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := strings.Join(res.Violations, "\n")
+	if !strings.Contains(all, "not linearizable") || !strings.Contains(all, "audit failed") {
+		t.Errorf("violations %q, want one of the history and one of the audit", all)
+	}
+}
+
+// A run must notice nodes with different keys, even if no client named the key.
+func TestDifferentKeysAreNoticed(t *testing.T) {
+	r := started(t)
+	odd := r.fleet.Nodes[2]
+	// The node that differs is replaced by one that forms a cluster of its own.
+	odd.Kill()
+	if err := odd.Replace(nil); err != nil {
+		t.Fatal(err)
+	}
+	proc.Eventually(t, settleTime, "a write to the odd one", func() error {
+		_, err := odd.Do(context.Background(), "SET", "odd", "1")
+		return err
+	})
+	if err := r.compareKeys(); err == nil || !strings.Contains(err.Error(), "odd") {
+		t.Errorf("%v, want an error that names the key", err)
+	}
+}
+
+// A run must notice a cluster that does not come back, and a process that ended by itself.
+func TestServiceThatStaysAwayIsNoticed(t *testing.T) {
+	r := started(t)
+	r.settle = 3 * time.Second
+	if found := r.fleet.Faults(); len(found) > 0 {
+		t.Fatal(found)
+	}
+	r.fleet.Nodes[0].Kill()
+	ctx, cancel := context.WithTimeout(context.Background(), settleTime)
+	defer cancel()
+	r.fleet.Nodes[1].Do(ctx, "SHUTDOWN") // answers nothing where it works
+	proc.Eventually(t, settleTime, "the node ended", func() error {
+		if r.fleet.Nodes[1].Running() {
+			return errors.New("it runs")
+		}
+		return nil
+	})
+	if r.awaitService(nemesis.Step{Kinds: []string{"kill"}}) || len(r.violations) == 0 {
+		t.Error("two of three nodes are down, and the service is said to be back")
+	}
+	if found := r.fleet.Faults(); len(found) != 1 || !strings.Contains(found[0], "ended by itself") {
+		t.Errorf("faults of the nodes: %q, want the one that ended by itself", found)
+	}
+}

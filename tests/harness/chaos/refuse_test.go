@@ -1,0 +1,48 @@
+//go:build linux
+
+package chaos
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// A leader that all followers are refused by cannot lead; they replace it, and what it
+// acknowledges stays.
+func TestLeaderThatAllAreRefusedByIsReplaced(t *testing.T) {
+	r := started(t)
+	old := r.fleet.AwaitLeader(settleTime)
+	if _, err := old.Do(context.Background(), "SET", "k", "v"); err != nil {
+		t.Fatal(err)
+	}
+	f, err := r.env.Inject("refuse-leader-all", rand.New(rand.NewPCG(1, 0)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = proc.Poll(settleTime, func() error {
+		if now, _ := r.fleet.Leader(); now == nil || now == old {
+			return fmt.Errorf("no new leader")
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := old.Do(context.Background(), "GET", "k"); err == nil {
+		t.Error("the old leader still answers")
+	}
+	now, _ := r.fleet.Leader()
+	if got, err := now.Do(context.Background(), "GET", "k"); err != nil || got != "v" {
+		t.Errorf("GET k = %v, %v", got, err)
+	}
+	if err := r.env.Heal(f); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.fleet.AwaitCaughtUp(settleTime); err != nil {
+		t.Error(err)
+	}
+}

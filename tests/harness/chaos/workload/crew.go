@@ -1,0 +1,288 @@
+//go:build linux
+
+package workload
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/harness/chaos/check"
+)
+
+// All are all workloads.
+var All = []check.Workload{
+	check.Register, check.Counter, check.Appends, check.ListAppend, check.TTL,
+	check.Queue, check.Groups, check.Messages, check.Cached, check.Locks, check.Limits, check.Levels, check.Once,
+}
+
+// modes are dealt to the clients of a workload in turn. Of any three in a row, one is forwarded.
+var modes = []Mode{Plain, Forwarded, Follower, Forwarded, Cluster}
+
+// staying are the modes in which a connection reads at its own side's node.
+var staying = []Mode{Follower, Forwarded}
+
+// Options say how much to run.
+type Options struct {
+	Seed      uint64
+	Places    []Place
+	Workloads []check.Workload
+	// Each is how many clients a workload has on each side.
+	Each int
+	// Pace is the mean pause of a client between two operations. It keeps histories short
+	// enough to be checked.
+	Pace time.Duration
+}
+
+// contenders is how many clients want the same lock.
+const contenders = 20
+
+// Crew is a set of clients that work until they are stopped.
+type Crew struct {
+	opts    Options
+	rec     *Recorder
+	stop    context.CancelFunc
+	working sync.WaitGroup
+}
+
+// Start starts all clients.
+func Start(rec *Recorder, opts Options) *Crew {
+	ctx, cancel := context.WithCancel(context.Background())
+	c := &Crew{opts: opts, rec: rec, stop: cancel}
+	number, deal := 0, int(opts.Seed%uint64(len(modes)))
+	for at, w := range opts.Workloads {
+		if w == check.Levels {
+			c.startReaders(ctx)
+			continue
+		}
+		clients := opts.Each * len(opts.Places)
+		if w == check.Locks {
+			clients = contenders
+		}
+		keys := newKeys(w, clients)
+		for i := range clients {
+			side, row := i%len(opts.Places), i/len(opts.Places)
+			mode := modes[(deal+at+side+3*row)%len(modes)] // so the clients on one side differ, too
+			number++
+			worker := &worker{
+				Session: NewSession(rec, opts.Places[side], mode), keys: keys, workload: w, first: row == 0,
+				groups: map[string]bool{}, read: map[string]string{}, working: ctx,
+				rnd: rand.New(rand.NewPCG(opts.Seed, uint64(number))),
+			}
+			c.working.Go(func() { worker.work(ctx, opts.Pace) })
+		}
+		for i, place := range opts.Places {
+			switch w {
+			case check.Messages:
+				c.working.Go(func() { listen(ctx, rec, place, i) })
+			case check.Cached:
+				c.working.Go(func() { keepValues(ctx, rec, place, opts.Pace) })
+			}
+		}
+	}
+	return c
+}
+
+// Stop ends each client after its current operation.
+func (c *Crew) Stop() {
+	c.stop()
+	c.working.Wait()
+}
+
+// keys hands out the keys of a workload. Two are in use at a time, each for as many operations
+// as can be checked.
+type keys struct {
+	workload check.Workload
+	each     int64
+	given    atomic.Int64
+}
+
+func newKeys(w check.Workload, clients int) *keys {
+	const unknownShare = 0.05
+	return &keys{workload: w, each: int64(check.OpsPerKey(clients, unknownShare))}
+}
+
+// next is the key for one operation.
+func (k *keys) next(r *rand.Rand) string {
+	at := k.given.Add(1) / (2 * k.each)
+	return fmt.Sprintf("%s:%d%c", k.workload, at, 'a'+r.IntN(2))
+}
+
+// group is three keys that belong together, in one slot.
+func (k *keys) group() []string {
+	at := k.given.Add(1) / (2 * k.each)
+	name := fmt.Sprintf("{%s:%d}", k.workload, at)
+	return []string{name + "x", name + "y", name + "z"}
+}
+
+// worker is a client of the crew.
+type worker struct {
+	*Session
+	workload check.Workload
+	keys     *keys
+	rnd      *rand.Rand
+	first    bool              // of its workload on its side
+	groups   map[string]bool   // streams whose group certainly exists
+	read     map[string]string // the last ID that was read of each stream
+	working  context.Context   // ends when the crew is stopped
+	session  string            // for RAFT.ONCE; "" until it is open
+	seq      int               // the last number that was used in it
+}
+
+func (w *worker) work(ctx context.Context, pace time.Duration) {
+	defer w.Close()
+	for ctx.Err() == nil {
+		// The operation itself is not cut off: its outcome would be unknown.
+		w.step(context.WithoutCancel(ctx))
+		pause := time.NewTimer(time.Duration(float64(pace) * (0.5 + w.rnd.Float64())))
+		select {
+		case <-pause.C:
+		case <-ctx.Done():
+			pause.Stop()
+		}
+	}
+}
+
+// step does one operation.
+func (w *worker) step(ctx context.Context) {
+	dice := w.rnd.IntN(100)
+	switch w.workload {
+	case check.Counter:
+		w.counter(ctx, dice)
+	case check.Appends:
+		w.appends(ctx, dice)
+	case check.ListAppend:
+		w.transaction(ctx, dice)
+	case check.TTL:
+		w.expiry(ctx, dice)
+	case check.Queue:
+		w.queue(ctx, dice)
+	case check.Groups:
+		w.group(ctx, dice)
+	case check.Messages:
+		w.publish(ctx)
+	case check.Cached:
+		w.replace(ctx)
+	case check.Locks:
+		w.useLock(ctx, dice)
+	case check.Limits:
+		w.admission(ctx)
+	case check.Once:
+		w.countOnce(ctx, dice)
+	default:
+		w.register(ctx, dice)
+	}
+}
+
+func (w *worker) do(ctx context.Context, kind check.Kind, op check.Op) {
+	op.Kind, op.Workload = kind, w.workload
+	w.Do(ctx, op)
+}
+
+func (w *worker) register(ctx context.Context, dice int) {
+	key, token := w.keys.next(w.rnd), w.Token()
+	switch {
+	case dice < 40:
+		w.do(ctx, check.Get, check.Op{Key: key})
+	case dice < 62:
+		w.do(ctx, check.Set, check.Op{Key: key, Arg: token})
+	case dice < 72:
+		w.do(ctx, check.SetNX, check.Op{Key: key, Arg: token})
+	case dice < 82:
+		w.do(ctx, check.GetSet, check.Op{Key: key, Arg: token})
+	case dice < 87:
+		w.do(ctx, check.Del, check.Op{Key: key})
+	case dice < 90:
+		w.do(ctx, check.Exists, check.Op{Key: key})
+	default:
+		w.CAS(ctx, w.workload, key, token)
+	}
+}
+
+func (w *worker) counter(ctx context.Context, dice int) {
+	key := w.keys.next(w.rnd)
+	switch {
+	case dice < 60:
+		w.do(ctx, check.Incr, check.Op{Key: key})
+	case dice < 70:
+		w.do(ctx, check.IncrBy, check.Op{Key: key, Arg: strconv.Itoa(1 + w.rnd.IntN(9))})
+	default:
+		w.do(ctx, check.Get, check.Op{Key: key})
+	}
+}
+
+func (w *worker) appends(ctx context.Context, dice int) {
+	key := w.keys.next(w.rnd)
+	if dice < 60 {
+		w.do(ctx, check.Append, check.Op{Key: key, Arg: w.Token()})
+	} else {
+		w.do(ctx, check.Get, check.Op{Key: key})
+	}
+}
+
+// transaction reads and appends in one MULTI, in a script, or with a single command, which is a
+// transaction too.
+func (w *worker) transaction(ctx context.Context, dice int) {
+	group := w.keys.group()
+	w.rnd.Shuffle(len(group), func(i, j int) { group[i], group[j] = group[j], group[i] })
+	switch {
+	case dice < 10:
+		w.do(ctx, check.Append, check.Op{Key: group[0], Arg: w.Token()})
+	case dice < 25:
+		w.do(ctx, check.Get, check.Op{Key: group[0]})
+	default:
+		var steps []check.Step
+		for _, key := range group[:2+w.rnd.IntN(2)] {
+			step := check.Step{Kind: check.Get, Key: key}
+			if w.rnd.IntN(2) == 0 {
+				step.Kind, step.Arg = check.Append, w.Token()
+			}
+			steps = append(steps, step)
+		}
+		if dice%2 == 0 {
+			w.Txn(ctx, w.workload, steps)
+		} else {
+			w.Script(ctx, w.workload, steps)
+		}
+	}
+}
+
+func (w *worker) expiry(ctx context.Context, dice int) {
+	key, token := w.keys.next(w.rnd), w.Token()
+	ttl := time.Duration(300+w.rnd.IntN(4000)) * time.Millisecond
+	switch {
+	case dice < 30:
+		w.do(ctx, check.Get, check.Op{Key: key})
+	case dice < 50:
+		w.do(ctx, check.Set, check.Op{Key: key, Arg: token, TTL: ttl})
+	case dice < 55:
+		w.do(ctx, check.Set, check.Op{Key: key, Arg: token})
+	case dice < 65:
+		w.do(ctx, check.SetNX, check.Op{Key: key, Arg: token, TTL: ttl})
+	case dice < 80:
+		w.do(ctx, check.PTTL, check.Op{Key: key})
+	case dice < 86:
+		w.do(ctx, check.Persist, check.Op{Key: key})
+	case dice < 93:
+		w.do(ctx, check.PExpire, check.Op{Key: key, TTL: ttl})
+	case dice < 96:
+		w.do(ctx, check.Exists, check.Op{Key: key})
+	default:
+		w.do(ctx, check.Del, check.Op{Key: key})
+	}
+}
+
+// Known returns an error if one of the names does not belong to a workload.
+func Known(names []check.Workload) error {
+	for _, name := range names {
+		if !slices.Contains(All, name) {
+			return fmt.Errorf("no workload is called %q; there are %v", name, All)
+		}
+	}
+	return nil
+}

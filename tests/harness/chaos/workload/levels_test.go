@@ -1,0 +1,42 @@
+//go:build linux
+
+package workload
+
+import (
+	"bufio"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/harness/chaos/check"
+)
+
+// A node that tells another level than a read can have had is wrong.
+func TestToldAge(t *testing.T) {
+	for _, tt := range []struct {
+		asked check.Kind
+		level string
+		ms    int64
+		wrong bool
+	}{
+		{check.Get, "linearizable", 0, false},
+		{check.Get, "linearizable", 3, true},
+		{check.Get, "local", 0, true},
+		{check.Bounded, "bounded", 7, false},
+		{check.Bounded, "linearizable", 0, false},
+		{check.Bounded, "local", 7, true},
+		{check.Local, "local", -1, false},
+		{check.Local, "linearizable", 0, true},
+	} {
+		reply := fmt.Sprintf("*4\r\n+last_read_level\r\n+%s\r\n+last_read_age_ms\r\n:%d\r\n", tt.level, tt.ms)
+		f, err := readFrame(bufio.NewReader(strings.NewReader(reply)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		age, err := toldAge(&check.Op{Kind: tt.asked}, f.reply)
+		if unexpected(err) != tt.wrong || !tt.wrong && age != time.Duration(tt.ms)*time.Millisecond {
+			t.Errorf("%+v: %v, %v", tt, age, err)
+		}
+	}
+}

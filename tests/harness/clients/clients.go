@@ -1,0 +1,150 @@
+//go:build linux
+
+// Package clients runs real Redis clients against RaftKV and against Redis, makes the leader fail,
+// and measures what programs see of it. It knows the libraries only through their drivers in
+// testdata.
+package clients
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// Mode is a way in which a library finds its server.
+type Mode string
+
+// The modes.
+const (
+	Single    Mode = "single"    // one address: that of a follower that forwards
+	Cluster   Mode = "cluster"   // the nodes' addresses, as those of a Redis Cluster
+	Sentinel  Mode = "sentinel"  // the nodes' addresses, as those of sentinels
+	Universal Mode = "universal" // the nodes' addresses, and the library chooses
+	Redirect  Mode = "redirect"  // a follower's address, and CLIENT CAPA redirect
+)
+
+// database is the one that a driver works in.
+func (m Mode) database() int {
+	if m == Single || m == Sentinel {
+		return 3
+	}
+	return 0
+}
+
+// Client is a library and its driver.
+type Client struct {
+	Name  string
+	Modes []Mode
+
+	build   []string        // a driver in Go: the arguments of go build
+	command []string        // another driver: its command line
+	probe   []string        // a command line that fails if the library is not installed
+	lacks   map[Mode]string // a feature that the library does not have in a mode
+}
+
+// python is Debian's, for which its package of redis-py is made.
+const python = "/usr/bin/python3"
+
+var usual = []Mode{Single, Cluster, Sentinel}
+
+// All are the clients.
+var All = []*Client{
+	{Name: "go-redis-9.23", Modes: []Mode{Single, Cluster, Sentinel, Universal}, build: []string{"-modfile", "older.mod", "./goredis"}},
+	{Name: "go-redis", Modes: []Mode{Single, Cluster, Sentinel, Universal}, build: []string{"./goredis"}},
+	{Name: "rueidis", Modes: []Mode{Single, Cluster, Sentinel, Redirect}, build: []string{"./rueidis"}},
+	{Name: "valkey-go", Modes: []Mode{Single, Cluster, Sentinel, Redirect}, build: []string{"-tags", "valkey", "./rueidis"}},
+	{Name: "redigo", Modes: []Mode{Single}, build: []string{"./redigo"}},
+	{Name: "ioredis", Modes: usual, command: []string{"node", "ioredis.js", "ioredis"}, probe: npm("ioredis")},
+	{Name: "iovalkey", Modes: usual, command: []string{"node", "ioredis.js", "iovalkey"}, probe: npm("iovalkey")},
+	{Name: "node-redis", Modes: usual, command: []string{"node", "node-redis.js", "redis"}, probe: npm("redis")},
+	{
+		Name: "redis-py", Modes: usual, command: []string{python, "redis_py.py"}, probe: []string{python, "-c", "import redis"},
+		lacks: map[Mode]string{Cluster: "transaction"},
+	},
+	{
+		Name: "phpredis", Modes: usual, command: []string{"php", "phpredis.php"}, probe: []string{"php", "--ri", "redis"},
+		lacks: map[Mode]string{Cluster: "pipeline"},
+	},
+	{Name: "predis", Modes: usual, command: []string{"php", "predis.php"}, probe: []string{"php", "-r", "require 'Predis/autoload.php';"}},
+	{Name: "redis-rb", Modes: usual, command: []string{"ruby", "redis_rb.rb"}, probe: []string{"ruby", "-e", "require 'redis'"}},
+	{Name: "redis-lua", Modes: []Mode{Single}, command: []string{"lua5.1", "redis_lua.lua"}, probe: []string{"lua5.1", "-e", "require 'redis'"}},
+	{Name: "perl-redis", Modes: []Mode{Single, Sentinel}, command: []string{"perl", "redis_pl.pl"}, probe: []string{"perl", "-e", "use Redis"}},
+	CLI,
+}
+
+// CLI is hiredis, by way of redis-cli. Its pipelines are those of --pipe, which Tools checks.
+var CLI = &Client{
+	Name: "redis-cli", Modes: []Mode{Single, Cluster}, command: []string{"bash", "redis-cli.sh"}, probe: []string{"redis-cli", "--version"},
+	lacks: map[Mode]string{Single: "pipeline", Cluster: "pipeline"},
+}
+
+func npm(name string) []string { return []string{"node", "-e", "require.resolve('" + name + "')"} }
+
+// Paths say where things are. All are absolute.
+type Paths struct {
+	Root   string // of the module
+	Binary string // raftkv, with the tag faults: package fleet gives each node a clock
+	Dir    string // for data and logs
+}
+
+func (p Paths) drivers() string {
+	return filepath.Join(p.Root, "tests", "harness", "clients", "testdata")
+}
+
+// built is a path among what is installed and built for the drivers.
+func (p Paths) built(names ...string) string {
+	return filepath.Join(p.Root, ".build", "clients", filepath.Join(names...))
+}
+
+// Build builds raftkv, unless the environment names a binary, and the drivers in Go among these
+// clients. It may have to download modules. It returns the path of raftkv.
+func Build(clients []*Client) (binary string, err error) {
+	var p Paths
+	if p.Root, err = proc.NoteSources(); err != nil {
+		return "", err
+	}
+	for _, c := range clients {
+		if c.build == nil {
+			continue
+		}
+		cmd := exec.Command("go", slices.Concat([]string{"build", "-buildvcs=false", "-o", p.built("bin", c.Name)}, c.build)...)
+		cmd.Dir = filepath.Join(p.drivers(), "go")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return "", fmt.Errorf("build the driver for %s: %w\n%s", c.Name, err, out)
+		}
+	}
+	if binary = os.Getenv(proc.FaultsEnv); binary != "" {
+		return filepath.Abs(binary)
+	}
+	return proc.Binary("faults")
+}
+
+// Missing returns an error if the library is not installed.
+func (c *Client) Missing(p Paths) error {
+	if c.probe == nil {
+		return nil
+	}
+	if out, err := p.command(c.probe).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s is not installed: %w\n%s", c.Name, err, out)
+	}
+	return nil
+}
+
+// driver is the command line of the driver.
+func (c *Client) driver(p Paths, args []string) *exec.Cmd {
+	if c.build != nil {
+		return exec.Command(p.built("bin", c.Name), args...)
+	}
+	return p.command(slices.Concat(c.command, args))
+}
+
+func (p Paths) command(words []string) *exec.Cmd {
+	cmd := exec.Command(words[0], words[1:]...)
+	cmd.Dir = p.drivers()
+	cmd.Env = append(os.Environ(), "NODE_PATH="+p.built("node", "node_modules"), "LC_ALL=C.UTF-8")
+	return cmd
+}

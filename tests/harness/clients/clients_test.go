@@ -1,0 +1,88 @@
+//go:build linux
+
+package clients
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/harness/chaos/network"
+)
+
+// TestMain builds raftkv and the drivers while the machine's network is available, in case go has
+// to download something. Then it runs the tests in a network of their own.
+func TestMain(m *testing.M) {
+	code, err := runTests(m)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		code = 1
+	}
+	os.Exit(code)
+}
+
+func runTests(m *testing.M) (code int, err error) {
+	if network.Inside() {
+		return proc.Main(m), nil
+	}
+	binary, err := Build(All)
+	if err != nil {
+		return 0, err
+	}
+	return network.Main(m.Run, proc.FaultsEnv+"="+binary), nil
+}
+
+// paths also looks at the sources and the drivers, so that go test notices when they change.
+func paths(t *testing.T) Paths {
+	t.Helper()
+	root, err := proc.NoteSources()
+	proc.Must(t, err)
+	proc.Must(t, filepath.WalkDir("testdata", func(_ string, _ fs.DirEntry, err error) error { return err }))
+	return Paths{Root: root, Binary: proc.BuildFaults(t), Dir: t.TempDir()}
+}
+
+// need fails the test if a client is not installed.
+func need(t *testing.T, c *Client, p Paths) {
+	t.Helper()
+	if err := c.Missing(p); err != nil {
+		t.Fatalf("%v: run make deps", err)
+	}
+}
+
+// Every client in every mode has its features, loses nothing when the leader is killed, and goes on
+// afterwards. At a follower that forwards, it sees no error. The leader is started again, because some
+// libraries never leave a dead address.
+func TestClientsThroughKill(t *testing.T) {
+	p := paths(t)
+	plan, err := NewPlan("")
+	proc.Must(t, err)
+	for _, c := range All {
+		need(t, c, p)
+	}
+	outcomes, err := Trial{Paths: p, System: RaftKV, Fault: Restart, Pairs: plan.Pairs(RaftKV), Watch: proc.Patience}.Run()
+	proc.Must(t, err)
+	for _, pair := range plan.Pairs(RaftKV) {
+		t.Run(pair.Client.Name+"/"+string(pair.Mode), func(t *testing.T) {
+			o := outcomes[pair]
+			proc.Must(t, o.Broken)
+			if o.Lost > 0 || !o.Recovered || pair.Mode == Single && o.Errors+o.Twice > 0 {
+				t.Errorf("%+v", *o)
+			}
+		})
+	}
+}
+
+func TestTools(t *testing.T) {
+	p := paths(t)
+	need(t, CLI, p)
+	checks, err := Tools(p)
+	proc.Must(t, err)
+	for _, c := range checks {
+		if c.Err != nil {
+			t.Errorf("redis-cli %s: %v", c.Name, c.Err)
+		}
+	}
+}

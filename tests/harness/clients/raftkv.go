@@ -1,0 +1,90 @@
+//go:build linux
+
+package clients
+
+import (
+	"errors"
+	"strings"
+	"syscall"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/harness/chaos/fleet"
+	"github.com/raftkv/raftkv/tests/harness/chaos/network"
+)
+
+// The ports of a node for Redis clients.
+const (
+	respPort    = 6379
+	forwardPort = 6380
+)
+
+// RaftKV is three nodes with a --forward-addr each, and otherwise default settings.
+var RaftKV = &System{Name: "RaftKV", Modes: []Mode{Single, Cluster, Sentinel, Universal, Redirect}, make: newNodes}
+
+type nodes struct{ *fleet.Fleet }
+
+func newNodes(nw *network.Network, p Paths) (servers, error) {
+	f, err := fleet.New(nw, fleet.Options{Binary: p.Binary, Dir: p.Dir})
+	if err != nil {
+		return nil, err
+	}
+	f.Nodes = f.Nodes[:hosts] // the last side is the programs'
+	return nodes{f}, nil
+}
+
+func (n nodes) flags(host int) []string {
+	return []string{"--forward-addr", address(n.Net, host, forwardPort)}
+}
+
+func (n nodes) start() error {
+	for host, node := range n.Nodes {
+		flags := n.flags(host)
+		if host > 0 {
+			flags = append(flags, "--join", n.Nodes[0].RaftAddr())
+		}
+		if err := node.Start(flags...); err != nil {
+			return err
+		}
+		if err := proc.Poll(proc.Patience, node.Ready); err != nil {
+			return err
+		}
+	}
+	return proc.Poll(proc.Patience, n.Whole)
+}
+
+func (n nodes) leader() (host int, addr string, err error) {
+	node := n.AwaitLeader(proc.Patience)
+	if node == nil {
+		return 0, "", errors.New("no node leads")
+	}
+	return node.Index, node.RESPAddr(), nil
+}
+
+func (n nodes) addrs(mode Mode, leader int) []string {
+	switch mode {
+	case Single:
+		return []string{address(n.Net, leader+1, forwardPort)}
+	case Redirect:
+		return []string{address(n.Net, leader+1, respPort)}
+	}
+	return addresses(n.Net, leader, respPort)
+}
+
+func (n nodes) end(host int, signal syscall.Signal) error {
+	if signal == syscall.SIGTERM {
+		return n.Nodes[host].Term()
+	}
+	n.Nodes[host].Kill()
+	return nil
+}
+
+func (n nodes) restart(host int) error { return n.Nodes[host].Start(n.flags(host)...) }
+
+func (n nodes) close() error {
+	n.Close()
+	faults := n.Faults()
+	if len(faults) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(faults, "\n"))
+}

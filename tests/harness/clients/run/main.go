@@ -1,0 +1,131 @@
+//go:build linux
+
+// Command run measures what real clients see when the leader fails, and prints the table: make
+// clients. If a write was lost or a feature failed, the exit code is 1, and the logs are kept.
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/redis/go-redis/v9/logging"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/harness/chaos/network"
+	"github.com/raftkv/raftkv/tests/harness/clients"
+)
+
+// dirEnv tells the isolated process where to write.
+const dirEnv = "RAFTKV_CLIENTS_DIR"
+
+var (
+	only  = flag.String("only", "", "comma-separated clients, modes and faults, and raftkv to leave Redis out; all if empty")
+	watch = flag.Duration("watch", 20*time.Second, "how long to wait after a fault for the clients to recover")
+	keep  = flag.Bool("keep", false, "keep the logs, even if nothing is wrong")
+)
+
+func main() {
+	flag.Parse()
+	logging.Disable()
+	code, err := run()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "clients:", err)
+		code = 2
+	}
+	os.Exit(code)
+}
+
+// run builds raftkv and the drivers while the machine's network is there, and continues in one of its own.
+func run() (code int, err error) {
+	plan, err := clients.NewPlan(*only)
+	if err != nil {
+		return 0, err
+	}
+	paths := clients.Paths{Dir: os.Getenv(dirEnv), Binary: os.Getenv(proc.FaultsEnv)}
+	if paths.Root, err = proc.NoteSources(); err != nil {
+		return 0, err
+	}
+	if network.Inside() {
+		return report(plan, paths)
+	}
+	for _, c := range plan.Clients {
+		err = errors.Join(err, c.Missing(paths))
+	}
+	if err != nil {
+		return 0, err
+	}
+	if paths.Dir, err = os.MkdirTemp("", "raftkv-clients-"); err != nil {
+		return 0, err
+	}
+	if paths.Binary, err = clients.Build(plan.Clients); err == nil {
+		code, err = network.Isolate(dirEnv+"="+paths.Dir, proc.FaultsEnv+"="+paths.Binary)
+	}
+	if err != nil || code == 0 && !*keep {
+		return code, errors.Join(err, os.RemoveAll(paths.Dir))
+	}
+	fmt.Fprintln(os.Stderr, "kept:", paths.Dir)
+	return code, nil
+}
+
+// report prints the table, how the tools did, and what failed.
+func report(plan *clients.Plan, paths clients.Paths) (code int, err error) {
+	table, err := measure(plan, paths)
+	if err != nil {
+		return 0, err
+	}
+	table.Print(os.Stdout)
+	failures := table.Failures()
+	if slices.ContainsFunc(table, func(r clients.Row) bool { return r.Client == clients.CLI }) {
+		checks, err := clients.Tools(paths)
+		if err != nil {
+			return 0, err
+		}
+		fmt.Println("\n| redis-cli | result |\n|---|---|")
+		for _, c := range checks {
+			result := "works"
+			if c.Err != nil {
+				result = "**failed**"
+				failures = append(failures, fmt.Sprintf("redis-cli %s: %v", c.Name, c.Err))
+			}
+			fmt.Printf("| %s | %s |\n", c.Name, result)
+		}
+	}
+	fmt.Println("\nFor cmd/server/docs/failover.md:")
+	table.Summary(os.Stdout)
+	for _, failure := range failures {
+		fmt.Println("\nFAILED", failure)
+	}
+	return min(len(failures), 1), nil
+}
+
+// measure does one trial for each fault and system.
+func measure(plan *clients.Plan, paths clients.Paths) (table clients.Table, err error) {
+	for _, fault := range plan.Faults {
+		ours, theirs := map[clients.Pair]*clients.Outcome{}, map[clients.Pair]*clients.Outcome{}
+		for _, sys := range plan.Systems {
+			trial := clients.Trial{Paths: paths, System: sys, Fault: fault, Pairs: plan.Pairs(sys), Watch: *watch}
+			if len(trial.Pairs) == 0 {
+				continue
+			}
+			fmt.Fprintf(os.Stderr, "%s, %s: %d programs\n", sys.Name, fault, len(trial.Pairs))
+			outcomes, err := trial.Run()
+			if err != nil {
+				return nil, fmt.Errorf("%s, %s: %w", sys.Name, fault, err)
+			}
+			if sys == clients.RaftKV {
+				ours = outcomes
+			} else {
+				maps.Copy(theirs, outcomes)
+			}
+		}
+		for _, pair := range plan.Pairs(clients.RaftKV) {
+			table = append(table, clients.Row{Pair: pair, Fault: fault, Ours: ours[pair], Redis: theirs[pair]})
+		}
+	}
+	return table, nil
+}

@@ -1,0 +1,98 @@
+//go:build linux
+
+package names
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/harness/chaos/network"
+)
+
+func TestMain(m *testing.M) { os.Exit(network.Main(func() int { return proc.Main(m) })) }
+
+var errNotYet = errors.New("not yet")
+
+const (
+	headless = "kv.test"
+	service  = "_raft._tcp.kv.test"
+)
+
+// pod is a node with an IP address and a DNS server of its own. So pods may see different
+// records, as they do behind caches.
+type pod struct {
+	*proc.Node
+	ip    string
+	named bool // it advertises its name, not its IP address
+	dns   *zone
+}
+
+func (p *pod) name() string { return p.ID + "." + headless }
+
+// start starts the node at its present address.
+func (p *pod) start() {
+	p.Raft = p.ip + ":8000"
+	if p.named {
+		p.Start("--raft-advertise", p.name()+":8000")
+	} else {
+		p.Start()
+	}
+}
+
+// newPods returns pods kv-0, kv-1 and so on, which are neither started nor in DNS.
+func newPods(t *testing.T, count int, named bool, join string) (pods []*pod, c *proc.Cluster) {
+	t.Helper()
+	if out, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	c = proc.ClusterOf(t)
+	for i := range count {
+		dir, server := t.TempDir(), fmt.Sprint("127.0.53.", i+1)
+		p := &pod{ip: fmt.Sprint("127.0.1.", i+1), named: named, dns: serveZone(t, server)}
+		p.Node = proc.NewNode(t, fmt.Sprint("kv-", i), "--join", join)
+		conf := filepath.Join(dir, "resolv.conf")
+		proc.Must(t, os.WriteFile(conf, []byte("nameserver "+server+"\n"), 0o600))
+		p.Binary = filepath.Join(dir, "pod")
+		p.Env = []string{"GODEBUG=netdns=go", "POD_CONF=" + conf, "POD_PROGRAM=" + proc.Build(t)}
+		const script = "#!/bin/sh\n" + `exec unshare -m sh -c 'mount --bind "$POD_CONF" /etc/resolv.conf && exec "$POD_PROGRAM" "$@"' raftkv "$@"` + "\n"
+		proc.Must(t, os.WriteFile(p.Binary, []byte(script), 0o700))
+		pods = append(pods, p)
+		c.Add(p.Node)
+	}
+	return pods, c
+}
+
+// publish makes some pods' DNS list exactly these pods, as that of a headless service does.
+func publish(to, listed []*pod) {
+	var ips, targets []string
+	for _, p := range listed {
+		ips, targets = append(ips, p.ip), append(targets, p.name()+":8000")
+	}
+	for _, viewer := range to {
+		for _, p := range listed {
+			viewer.dns.set(p.name(), p.ip)
+		}
+		viewer.dns.set(headless, ips...)
+		viewer.dns.set(service, targets...)
+	}
+}
+
+// wantNoCluster lets each pod ask a few more times, and checks that none has founded or joined a
+// cluster.
+func wantNoCluster(t *testing.T, pods []*pod, name string) {
+	t.Helper()
+	for _, p := range pods {
+		p.dns.await(t, name, 5)
+	}
+	for _, p := range pods {
+		if log := p.LogTail(100); strings.Contains(log, "founding") || strings.Contains(log, "pledged") {
+			t.Fatalf("%s has not waited", p.ID)
+		}
+	}
+}

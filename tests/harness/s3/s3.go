@@ -1,0 +1,67 @@
+// Package s3 gives a test an S3 server in its own process, with a bucket. Its own tests
+// check backups to S3.
+package s3
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/johannesboyne/gofakes3"
+	"github.com/johannesboyne/gofakes3/backend/s3mem"
+)
+
+// Bucket is the name of the bucket.
+const Bucket = "backups"
+
+// Server is a running server.
+type Server struct {
+	URL string
+	// RefuseParts makes it refuse the parts of uploads.
+	RefuseParts atomic.Bool
+
+	tb      testing.TB
+	handler http.Handler
+}
+
+// Start starts one on 127.0.0.1. It replaces all of AWS's variables by its own for the time of the
+// test, so that neither the test nor its processes can reach another server.
+func Start(tb testing.TB) *Server {
+	tb.Helper()
+	backend := s3mem.New()
+	if err := backend.CreateBucket(Bucket); err != nil {
+		tb.Fatal(err)
+	}
+	s := &Server{tb: tb, handler: gofakes3.New(backend).Server()}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if s.RefuseParts.Load() && r.URL.Query().Has("partNumber") {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		s.handler.ServeHTTP(w, r)
+	}))
+	tb.Cleanup(server.Close)
+	s.URL = server.URL
+	for _, v := range os.Environ() {
+		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") {
+			tb.Setenv(name, "")
+		}
+	}
+	for name, value := range map[string]string{
+		"AWS_ENDPOINT_URL": s.URL, "AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test-secret",
+		"AWS_SHARED_CREDENTIALS_FILE": os.DevNull, "AWS_CONFIG_FILE": os.DevNull,
+	} {
+		tb.Setenv(name, value)
+	}
+	return s
+}
+
+// Uploads is how many uploads were begun, and neither completed nor aborted.
+func (s *Server) Uploads() int {
+	w := httptest.NewRecorder()
+	s.handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/"+Bucket+"?uploads", nil))
+	return strings.Count(w.Body.String(), "<Upload>")
+}
