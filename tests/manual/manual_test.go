@@ -1,4 +1,4 @@
-//go:build unix
+//go:build integration
 
 package manual
 
@@ -31,11 +31,8 @@ func TestManual(t *testing.T) {
 		"redis-cli": &programs.RedisCLI, "redis-check-rdb": &programs.RedisServer, "curl": &programs.Curl, "make": &programs.Make, "bash": new(string),
 	} {
 		found, err := exec.LookPath(name)
-		if err != nil && os.Getenv("CI") == "" {
-			t.Skipf("LEFT OUT: the commands of the manual (install %s)", name)
-		}
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("%v: run make deps", err)
 		}
 		*path = found
 	}

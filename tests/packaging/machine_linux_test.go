@@ -1,3 +1,5 @@
+//go:build nightly
+
 package packaging
 
 import (
@@ -76,7 +78,7 @@ func newCgroup(t *testing.T) *os.File {
 	proc.Must(t, err)
 	_, path, found := strings.Cut("\n"+string(own), "\n0::")
 	if len(mount) == 0 || !found {
-		leaveOut(t, "the Debian package (it needs cgroup2)")
+		t.Fatal("the test of the Debian package needs cgroup2")
 	}
 	dir, err := os.MkdirTemp(strings.TrimSpace(string(mount))+strings.TrimSpace(path), "raftkv-test-")
 	proc.Must(t, err)

@@ -1,3 +1,5 @@
+//go:build nightly
+
 // Package packaging tests what make release makes: the Debian package under a real systemd, and the
 // image as the compose file and the chart run it. All of that happens in namespaces.
 package packaging
@@ -33,16 +35,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// leaveOut skips a test, but not in CI.
-func leaveOut(t *testing.T, why string) {
-	t.Helper()
-	if os.Getenv("CI") != "" {
-		t.Fatal(why)
-	}
-	t.Skip("LEFT OUT: " + why)
-}
-
-// tool returns the path of a program that make test has installed, or that is on the PATH.
+// tool returns the path of a program that make deps has installed, or that is on the PATH.
 func tool(t *testing.T, name string) string {
 	t.Helper()
 	root, err := proc.NoteSources()
@@ -52,7 +45,7 @@ func tool(t *testing.T, name string) string {
 			return found
 		}
 	}
-	leaveOut(t, "the packages (install "+name+")")
+	t.Fatalf("%s is not installed: run make deps", name)
 	return ""
 }
 

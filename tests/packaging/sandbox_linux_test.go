@@ -1,3 +1,5 @@
+//go:build nightly
+
 package packaging
 
 import (
@@ -24,7 +26,7 @@ type network struct {
 func newNetwork(t *testing.T) *network {
 	t.Helper()
 	if os.Geteuid() != 0 || exec.Command("unshare", "-nmpf", "true").Run() != nil {
-		leaveOut(t, "the packages (they need root, and namespaces)")
+		t.Fatal("the tests of the packages need root and namespaces")
 	}
 	tool(t, "ip")
 	tool(t, "redis-cli")

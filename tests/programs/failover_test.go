@@ -1,3 +1,5 @@
+//go:build integration
+
 package programs
 
 import (
@@ -20,6 +22,7 @@ type subscribe func(t *testing.T, c *proc.Cluster) <-chan string
 // A subscriber whose node dies subscribes again at another one, as its client does by itself.
 // It gets no message twice, and none after a later one.
 func TestSubscribersThroughFailover(t *testing.T) {
+	t.Parallel()
 	for name, subscribe := range map[string]subscribe{"go-redis": subscribeGoRedis, "ioredis": subscribeIORedis} {
 		t.Run(name, func(t *testing.T) {
 			c := proc.StartCluster(t, 3)
@@ -114,6 +117,7 @@ func subscribeIORedis(t *testing.T, c *proc.Cluster) <-chan string {
 // Programs that follow the cluster go on when the leader dies, and when a follower does. The
 // queue does all of its jobs, and the limiter lets nobody past the limit.
 func TestScriptsThroughFailover(t *testing.T) {
+	t.Parallel()
 	t.Run("BullMQ", func(t *testing.T) {
 		need(t, "node", "-e", `require("bullmq")`)
 		lines := through(t, 100, "bullmq_failover.js", "300")
@@ -133,6 +137,7 @@ func TestScriptsThroughFailover(t *testing.T) {
 // phpredis looks for the leader once, when a RedisCluster is made: so each request of a web server
 // finds the new one.
 func TestPHPThroughFailover(t *testing.T) {
+	t.Parallel()
 	need(t, "php", "-r", "new Redis;")
 	c := proc.StartCluster(t, 3)
 	const request = `

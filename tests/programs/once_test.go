@@ -1,3 +1,5 @@
+//go:build integration
+
 package programs
 
 import (
@@ -19,6 +21,7 @@ import (
 // is killed. They see no error, and each counter is exact. What the same clients count without a
 // hook is only logged: it depends on the moments of the kills. ONCE_KILLS makes the storm longer.
 func TestHooksCountOnce(t *testing.T) {
+	t.Parallel()
 	need(t, "node", "-e", `require("ioredis")`)
 	dir := withHooks(t)
 	build := exec.Command("go", "build", "-o", filepath.Join(dir, "count"), filepath.Join(dir, "count.go"), filepath.Join(dir, "hook.go"))

@@ -1,3 +1,5 @@
+//go:build integration
+
 package programs
 
 import (
@@ -31,7 +33,7 @@ func program(c *proc.Cluster, name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// modules is where `make test` puts the packages for Node.js.
+// modules is where `make deps` puts the packages for Node.js.
 func modules() string {
 	path, err := filepath.Abs("../../.build/node/node_modules")
 	if err != nil {
@@ -40,18 +42,14 @@ func modules() string {
 	return path
 }
 
-// need skips a test if its program is not installed, but fails in CI. `make test` says what was
-// left out.
+// need fails the test if its program is not installed.
 func need(t *testing.T, name string, args ...string) {
 	t.Helper()
 	cmd := exec.Command(name, args...)
 	cmd.Env = append(os.Environ(), "NODE_PATH="+modules())
 	out, err := cmd.CombinedOutput()
-	if err != nil && os.Getenv("CI") != "true" {
-		t.Skipf("NOT RUN: %s %s: %v\n%s", name, strings.Join(args, " "), err, out)
-	}
 	if err != nil {
-		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
+		t.Fatalf("%s %s: %v; run make deps\n%s", name, strings.Join(args, " "), err, out)
 	}
 }
 
@@ -95,6 +93,7 @@ func numbers(n int) (all []string) {
 // Sidekiq's workers wait in BRPOP. Each job runs once, and while there is none, waiting
 // writes nothing to the log.
 func TestSidekiq(t *testing.T) {
+	t.Parallel()
 	need(t, "sidekiq", "--version")
 	c := proc.StartCluster(t, 3)
 	leader := c.Leader()
@@ -136,6 +135,7 @@ func applied(t *testing.T, n *proc.Node) int64 {
 // Sidekiq's jobs that are due later, or failed and are tried again, wait in a sorted set. A
 // script takes them out, so that each runs once.
 func TestSidekiqLater(t *testing.T) {
+	t.Parallel()
 	need(t, "sidekiq", "--version")
 	c := proc.StartCluster(t, 3)
 	worker(t, program(c, "sidekiq", "-r", "./jobs.rb", "-c", "4"))
@@ -149,6 +149,7 @@ func TestSidekiqLater(t *testing.T) {
 
 // A worker of Celery dies during a job, which another one then takes over.
 func TestCeleryWorkerDies(t *testing.T) {
+	t.Parallel()
 	need(t, python, "-c", "import celery, redis")
 	c := proc.StartCluster(t, 3)
 	client := c.Leader().Client()
@@ -167,6 +168,7 @@ func TestCeleryWorkerDies(t *testing.T) {
 // Instances of a socket.io server find each other by PUBSUB NUMSUB, and reach each other's
 // clients by PUBLISH.
 func TestSocketIO(t *testing.T) {
+	t.Parallel()
 	need(t, "node", "-e", `require("socket.io"); require("@socket.io/redis-adapter")`)
 	c := proc.StartCluster(t, 3)
 	got := run(t, program(c, "node", "socketio.js"))

@@ -1,3 +1,5 @@
+//go:build integration
+
 package programs
 
 import (
@@ -147,6 +149,7 @@ readers [true,true,false]`,
 }
 
 func TestUsualWork(t *testing.T) {
+	t.Parallel()
 	c := proc.StartCluster(t, 3)
 	for _, p := range usual {
 		t.Run(p.name, func(t *testing.T) {
@@ -164,6 +167,7 @@ func TestUsualWork(t *testing.T) {
 
 // They do the same at a follower that forwards, although the leader ends while they work.
 func TestUsualWorkAtAFollower(t *testing.T) {
+	t.Parallel()
 	c := proc.StartCluster(t, 3, "--follower-mode", "forward")
 	for _, p := range usual {
 		leader, url := c.Leader(), "redis://"+c.Follower().RESP+"/0"
