@@ -37,6 +37,9 @@ func TestPlanted(t *testing.T) {
 		path, src string
 		want      string // "" where it is allowed
 	}{
+		{"a test does not skip", Skips, "fsm/x_test.go", body("fsm", `t.Skip("no Redis")`), "do not use Skip"},
+		{"nor does it depend on -short", Skips, "fsm/x_test.go", body("fsm", `_ = testing.Short()`), "do not use Short"},
+		{"a reader may skip a reply", Skips, "tests/x/x.go", body("x", `conn.Skip()`), ""},
 		{"server knows no cluster", Imports, "server/x.go", imports("server", ours("cluster")), "server must not import cluster"},
 		{"cluster knows no server", Imports, "cluster/x.go", imports("cluster", ours("server")), "cluster must not import server"},
 		{"server knows no binary form", Imports, "server/x.go", imports("server", ours("fsm/entry")), "must not import fsm/entry"},
@@ -59,12 +62,12 @@ func TestPlanted(t *testing.T) {
 		{"no new rooms", Imports, "server/deep/er/x.go", imports("er", "fmt"), "there is no room server/deep/er"},
 		{"redcon has one owner", Imports, "server/httpapi/x.go", imports("httpapi", "github.com/tidwall/redcon"), "belongs to server"},
 		{"in tests too", Imports, "cluster/x_test.go", imports("cluster", "github.com/tidwall/redcon"), "belongs to server"},
-		{"but for the bench's echo", Imports, "tests/bench/echo/x.go", imports("echo", "github.com/tidwall/redcon"), ""},
-		{"etcd's client is the bench's", Imports, "cluster/x.go", imports("cluster", "go.etcd.io/etcd/client/v3"), "belongs to tests/bench"},
+		{"but for the bench's echo", Imports, "tests/harness/bench/echo/x.go", imports("echo", "github.com/tidwall/redcon"), ""},
+		{"etcd's client is the bench's", Imports, "cluster/x.go", imports("cluster", "go.etcd.io/etcd/client/v3"), "belongs to tests/harness/bench"},
 		{"Raft has one owner", Imports, "server/x.go", imports("server", "github.com/hashicorp/raft"), "belongs to cluster"},
 		{"its store too", Imports, "fsm/x.go", imports("fsm", "github.com/hashicorp/raft-boltdb/v2"), "belongs to cluster"},
 		{"go-redis is for tests", Imports, "server/x_test.go", imports("server", "github.com/redis/go-redis/v9"), "belongs to tests"},
-		{"go-redis in tests", Imports, "tests/clients/x_test.go", imports("clients", "github.com/redis/go-redis/v9"), ""},
+		{"go-redis in tests", Imports, "tests/harness/clients/x_test.go", imports("clients", "github.com/redis/go-redis/v9"), ""},
 		{"porcupine is for tests", Imports, "cluster/x_test.go", imports("cluster", "github.com/anishathalye/porcupine"), "belongs to tests"},
 		{"Prometheus has one owner", Imports, "server/x.go", imports("server", "github.com/prometheus/client_golang/prometheus"), "belongs to server/metrics"},
 		{"a stranger has none", Imports, "server/x.go", imports("server", "example.com/leftpad"), "has no owner"},

@@ -1,0 +1,118 @@
+#!/bin/sh
+# Installs what a tier needs besides Go, and does nothing for what is there already. It is written
+# for Debian 12, whose Redis 7.0.15 the tests compare with. Debian packages are installed with
+# apt-get, through sudo unless this runs as root. Everything else goes into .build.
+#
+# usage: deps.sh integration|nightly|bench|release
+set -eu
+cd "$(dirname "$0")/../.."
+
+fail() {
+	echo "make deps: $*" >&2
+	exit 1
+}
+
+as_root() {
+	if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi
+}
+
+# debian PACKAGE...
+debian() {
+	command -v apt-get >/dev/null || fail "this needs Debian 12; make test needs only Go"
+	missing=
+	for name; do
+		[ "$(dpkg-query -W -f '${db:Status-Status}' "$name" 2>/dev/null)" = installed ] || missing="$missing $name"
+	done
+	[ -n "$missing" ] || return 0
+	echo "apt-get install$missing"
+	as_root apt-get -qq update
+	# shellcheck disable=SC2086 # a list of names
+	as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends $missing >/dev/null
+}
+
+# conda DIRECTORY PACKAGE...
+conda() {
+	dir=.build/$1
+	shift
+	[ "$(cat "$dir/.installed" 2>/dev/null)" != "$*" ] || return 0
+	command -v micromamba >/dev/null || fail "install micromamba, which fetches $* from conda-forge"
+	echo "micromamba create $dir: $*"
+	rm -rf "$dir"
+	micromamba create -y -q -p "$PWD/$dir" -c conda-forge "$@" >/dev/null
+	echo "$*" >"$dir/.installed"
+}
+
+# node_packages TESTDATA DIRECTORY. npm ci starts by removing node_modules, so a copy of the lock file
+# in there shows that it finished.
+node_packages() {
+	dir=.build/$2
+	! cmp -s "$1/package-lock.json" "$dir/node_modules/installed.json" || return 0
+	command -v npm >/dev/null || debian nodejs npm
+	echo "npm ci in $dir"
+	mkdir -p "$dir"
+	cp "$1"/package*.json "$dir"
+	(cd "$dir" && npm ci --no-audit --no-fund --prefer-offline --silent && cp package-lock.json node_modules/installed.json)
+}
+
+# redis-tools has the server under the name redis-check-rdb, and starts no service. Valkey 8.0
+# continues Redis 7.2, which Debian lacks.
+redis() {
+	debian redis-tools
+	[ ! -x .build/valkey/usr/bin/valkey-check-rdb ] || return 0
+	echo "unpacking valkey-tools into .build/valkey"
+	sh tests/tools/valkey.sh .build/valkey
+}
+
+integration() {
+	redis
+	debian curl e2fsprogs gcc iproute2 libc6-dev strace util-linux
+	# The versions that data is imported from and exported to.
+	for server in redis-server=6.2.6 redis-server=7.2.11 redis-server=7.4.7 redis-server=8.8.0 valkey-server=9.1.0; do
+		conda "servers/${server%=*}-${server#*=}" "$server"
+	done
+	# Frameworks, for tests/programs.
+	debian php-cli php-illuminate-bus php-illuminate-cache php-illuminate-config php-illuminate-events \
+		php-illuminate-queue php-illuminate-redis php-redis php-symfony-cache php-symfony-lock \
+		python3-celery python3-channels-redis python3-django-redis python3-limits python3-rq ruby-sidekiq
+	node_packages tests/programs/testdata node
+	# Client libraries, for tests/harness/clients.
+	debian libredis-perl lua-redis lua5.1 php-predis python3-redis ruby ruby-redis
+	node_packages tests/harness/clients/testdata clients/node
+	conda actionlint actionlint
+}
+
+# tests/packaging starts systemd in namespaces, and has Helm and Compose read their files.
+packaging() {
+	debian adduser iproute2 systemd
+	conda packaging/tools kubernetes-helm=4.2.0 docker-compose=5.5.1
+}
+
+# Debian's etcd-server starts a service when it is installed, so it is only unpacked.
+etcd() {
+	[ ! -x .build/etcd/usr/bin/etcd ] || return 0
+	echo "unpacking etcd-server into .build/etcd"
+	as_root apt-get -qq update
+	mkdir -p .build/etcd
+	(cd .build/etcd && apt-get -qq -o APT::Sandbox::User=root download etcd-server && dpkg -x etcd-server_*.deb . && rm etcd-server_*.deb)
+}
+
+case ${1-} in
+integration) integration ;;
+nightly)
+	integration
+	packaging
+	debian linux-perf
+	;;
+bench)
+	integration
+	debian linux-perf
+	etcd
+	;;
+release)
+	redis
+	packaging
+	debian buildah jq lintian openssl
+	conda packaging/kubernetes kubernetes-server=1.34 kubernetes-client=1.34 etcd
+	;;
+*) fail "FOR must be integration, nightly, bench or release, not '${1-}'" ;;
+esac

@@ -1,0 +1,24 @@
+#!/bin/sh
+# Checks the format of all Go files, vets every module with every build tag, and checks that each
+# go.mod is tidy.
+set -eu
+cd "$(dirname "$0")/../.."
+go=${GO:-go}
+
+echo gofmt
+unformatted=$(find cluster cmd fsm resp server tests -name '*.go' -exec "$("$go" env GOROOT)/bin/gofmt" -l {} +)
+[ -z "$unformatted" ] || { printf 'run gofmt -w on:\n%s\n' "$unformatted" && exit 1; }
+
+staticcheck=$("$go" tool -C tests/tools -n staticcheck)
+for module in . tests/harness cmd/packaging; do
+	echo "go vet and staticcheck in $module"
+	"$go" vet -C "$module" -tags integration,nightly ./...
+	"$go" vet -C "$module" -tags integration,timing ./...
+	(cd "$module" && "$staticcheck" -tags integration,nightly,timing ./...)
+done
+"$go" vet -tags faults,slowdisk,nextversion ./cluster/faults ./server/config ./fsm/entry
+
+echo go mod tidy
+for module in . tests/harness tests/tools cmd/packaging; do
+	"$go" mod tidy -C "$module" -diff
+done
