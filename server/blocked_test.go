@@ -78,7 +78,9 @@ func TestBlockedClientTimesOut(t *testing.T) {
 }
 
 // TestTimeoutNeedsLeadership: a node that no longer leads cannot know that nothing came.
-func TestTimeoutNeedsLeadership(t *testing.T) {
+func TestTimeoutNeedsLeadership(t *testing.T) { simulate(t, testTimeoutNeedsLeadership) }
+
+func testTimeoutNeedsLeadership(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
 	s.fake.set(func(f *fake) { f.barrierErr = api.ErrNoLeader })
@@ -88,7 +90,9 @@ func TestTimeoutNeedsLeadership(t *testing.T) {
 
 // TestTimeoutOfSlowLog: what came in time is not kept from a client because the log was slower
 // than its timeout.
-func TestTimeoutOfSlowLog(t *testing.T) {
+func TestTimeoutOfSlowLog(t *testing.T) { simulate(t, testTimeoutOfSlowLog) }
+
+func testTimeoutOfSlowLog(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
 	s.blocks(c, "BLPOP k 0.05\r\nLLEN k\r\n")
@@ -176,7 +180,9 @@ func TestBlockedClientWithoutReplies(t *testing.T) {
 }
 
 // TestBlockedClientIsTold: messages do not wait for the command's reply.
-func TestBlockedClientIsTold(t *testing.T) {
+func TestBlockedClientIsTold(t *testing.T) { simulate(t, testBlockedClientIsTold) }
+
+func testBlockedClientIsTold(t *testing.T) {
 	s := newTestServer(t)
 	c, other := s.dial(), s.dial()
 	c.send("HELLO 3\r\nCLIENT TRACKING ON\r\nGET x\r\n")
@@ -212,7 +218,7 @@ func TestShutdownSendsBlockedClientsAway(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
 	s.blocks(c, "BLPOP k 0\r\n")
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), waitLimit(t))
 	defer cancel()
 	if err := s.Shutdown(ctx); err != nil {
 		t.Error(err)

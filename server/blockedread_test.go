@@ -9,7 +9,9 @@ import (
 
 // TestXReadWaitsOnFollower: after READONLY a follower answers from its own state as soon as
 // it has an entry.
-func TestXReadWaitsOnFollower(t *testing.T) {
+func TestXReadWaitsOnFollower(t *testing.T) { simulate(t, testXReadWaitsOnFollower) }
+
+func testXReadWaitsOnFollower(t *testing.T) {
 	s := newTestServer(t)
 	s.fake.set(func(f *fake) { f.leader, f.self = node2, false })
 	s.fake.hear("XADD k 1-1 f old")

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/server/export"
 	"github.com/raftkv/raftkv/server/httpapi"
@@ -31,10 +30,7 @@ func newFeedServer(t *testing.T) *feedServer {
 	s.http = httpapi.New(httpapi.Options{
 		Denies: s.Denies, Users: s.Server, Feeds: s.Server, MaxConnections: 1000, Logger: slog.New(slog.DiscardHandler),
 	})
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	ln := listen(t)
 	go func() { _ = s.http.Serve(ln) }()
 	t.Cleanup(func() { _ = s.http.Shutdown(context.Background()) })
 	s.url = "http://" + ln.Addr().String() + "/changes?"
@@ -69,7 +65,8 @@ func (s *feedServer) open(query string, header ...string) *feed {
 	for i := 0; i < len(header); i += 2 {
 		req.Header.Set(header[i], header[i+1])
 	}
-	res, err := (&http.Client{Timeout: 20 * time.Second}).Do(req)
+	dial := func(_ context.Context, _, addr string) (net.Conn, error) { return connect(s.t, addr) }
+	res, err := (&http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: 4 * waitLimit(s.t)}).Do(req)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -134,7 +131,9 @@ func TestFeedTellsEffects(t *testing.T) {
 
 // TestFeedFiltersAndSteps: a step ends at the first event without more, whatever is left out, and
 // wherever the reader goes on.
-func TestFeedFiltersAndSteps(t *testing.T) {
+func TestFeedFiltersAndSteps(t *testing.T) { simulate(t, testFeedFiltersAndSteps) }
+
+func testFeedFiltersAndSteps(t *testing.T) {
 	s := newFeedServer(t)
 	s.run("MULTI\r\nSET a1 v\r\nSET b v\r\nLPUSH a2 v\r\nSET c v\r\nEXEC", "MOVE b 2", "SELECT 2", "SET a3 v", "SWAPDB 0 2")
 	f := s.open("from=0&prefix=a")
@@ -156,7 +155,9 @@ func TestFeedFiltersAndSteps(t *testing.T) {
 	}
 }
 
-func TestFeedAsServerSentEvents(t *testing.T) {
+func TestFeedAsServerSentEvents(t *testing.T) { simulate(t, testFeedAsServerSentEvents) }
+
+func testFeedAsServerSentEvents(t *testing.T) {
 	s := newFeedServer(t)
 	s.run("SET a 1", "SET b 2")
 	all := s.open("from=0")
@@ -211,7 +212,9 @@ func TestFeedRefusals(t *testing.T) {
 }
 
 // TestFeedEndsAtAGap: the state is replaced, as by a snapshot from the leader.
-func TestFeedEndsAtAGap(t *testing.T) {
+func TestFeedEndsAtAGap(t *testing.T) { simulate(t, testFeedEndsAtAGap) }
+
+func testFeedEndsAtAGap(t *testing.T) {
 	s := newFeedServer(t)
 	f := s.open("")
 	s.fake.machine.KeepChanges(1 << 20)
@@ -220,7 +223,9 @@ func TestFeedEndsAtAGap(t *testing.T) {
 	}
 }
 
-func TestFeedCutsSlowReader(t *testing.T) {
+func TestFeedCutsSlowReader(t *testing.T) { simulate(t, testFeedCutsSlowReader) }
+
+func testFeedCutsSlowReader(t *testing.T) {
 	s := newFeedServer(t)
 	s.run("CONFIG SET repl-backlog-size 1mb client-output-buffer-limit 'replica 0 1mb 0'")
 	s.open("")
@@ -230,7 +235,9 @@ func TestFeedCutsSlowReader(t *testing.T) {
 	until(t, "the reader's end", func() bool { n := s.Exports().Counts(); return n.Readers == 0 && n.Slow == 1 })
 }
 
-func TestFeedFollowsRights(t *testing.T) {
+func TestFeedFollowsRights(t *testing.T) { simulate(t, testFeedFollowsRights) }
+
+func testFeedFollowsRights(t *testing.T) {
 	s := newFeedServer(t)
 	s.run("ACL SETUSER u on >pw %R~mine* %W~other* +@read", "ACL SETUSER v on >pw ~* +get", "ACL SETUSER w on >pw ~* +dump")
 	if f := s.open("", "Authorization", "Bearer v:pw"); f.StatusCode != 403 {

@@ -66,7 +66,9 @@ func TestClusterNodes(t *testing.T) {
 // TestClusterSlots: SLOTS shows the leader and the nodes that are alive. If there is no
 // leader, it fails and does not show another node in its place. SHARDS shows what is
 // known.
-func TestClusterSlots(t *testing.T) {
+func TestClusterSlots(t *testing.T) { simulate(t, testClusterSlots) }
+
+func testClusterSlots(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
 	slots := func(nodes ...string) string {

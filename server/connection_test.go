@@ -193,7 +193,9 @@ func TestCommandTooLarge(t *testing.T) {
 		"+PONG\r\n-ERR command exceeds the maximum size of 1000 bytes\r\n+PONG\r\n")
 }
 
-func TestMaxClients(t *testing.T) {
+func TestMaxClients(t *testing.T) { simulate(t, testMaxClients) }
+
+func testMaxClients(t *testing.T) {
 	s := newTestServer(t, func(o *Options) { o.Settings.MaxClients.Store(1) })
 	c := s.dial()
 	c.roundTrip("PING\r\n", "+PONG\r\n")
@@ -205,13 +207,17 @@ func TestMaxClients(t *testing.T) {
 	s.dial().roundTrip("PING\r\n", "+PONG\r\n")
 }
 
-func TestIdleTimeout(t *testing.T) {
+func TestIdleTimeout(t *testing.T) { simulate(t, testIdleTimeout) }
+
+func testIdleTimeout(t *testing.T) {
 	s := newTestServer(t, func(o *Options) { o.Settings.Timeout.Store(1) })
 	s.dial().expectEOF()
 }
 
 // A client that waits for messages is not idle, as in Redis, until it has unsubscribed.
-func TestListenersAreNotIdle(t *testing.T) {
+func TestListenersAreNotIdle(t *testing.T) { simulate(t, testListenersAreNotIdle) }
+
+func testListenersAreNotIdle(t *testing.T) {
 	s := newTestServer(t, func(o *Options) { o.Settings.Timeout.Store(1) })
 	listener, monitor, idle := s.dial(), s.dial(), s.dial()
 	listener.send("SUBSCRIBE x\r\n")
@@ -231,7 +237,9 @@ func TestListenersAreNotIdle(t *testing.T) {
 }
 
 // A client that sends a command slowly is not idle, as in Redis.
-func TestSlowIsNotIdle(t *testing.T) {
+func TestSlowIsNotIdle(t *testing.T) { simulate(t, testSlowIsNotIdle) }
+
+func testSlowIsNotIdle(t *testing.T) {
 	s := newTestServer(t, func(o *Options) { o.Settings.Timeout.Store(1) })
 	c := s.dial()
 	const command = "*1\r\n$4\r\nPING\r\n"
@@ -245,7 +253,9 @@ func TestSlowIsNotIdle(t *testing.T) {
 
 // CONFIG SET timeout also applies to clients that are already idle. A client that waits
 // for a command is not idle, but the server still notices when it leaves.
-func TestTimeoutOfTheIdle(t *testing.T) {
+func TestTimeoutOfTheIdle(t *testing.T) { simulate(t, testTimeoutOfTheIdle) }
+
+func testTimeoutOfTheIdle(t *testing.T) {
 	s := newTestServer(t)
 	idle, waiting, admin := s.dial(), s.dial(), s.dial()
 	idle.roundTrip("PING\r\n", "+PONG\r\n")

@@ -45,7 +45,9 @@ func TestDebugProtocol3(t *testing.T) {
 }
 
 // TestDebugSleep: no client is served during a DEBUG SLEEP.
-func TestDebugSleep(t *testing.T) {
+func TestDebugSleep(t *testing.T) { simulate(t, testDebugSleep) }
+
+func testDebugSleep(t *testing.T) {
 	s := newTestServer(t, allowDebug)
 	other, sleeper := s.dial(), s.dial()
 	other.roundTrip("PING\r\n", "+PONG\r\n")
@@ -68,7 +70,7 @@ func TestDebugSleepEnds(t *testing.T) {
 	s := newTestServer(t, allowDebug)
 	s.dial().send("DEBUG SLEEP 1e9\r\n")
 	until(t, "it sleeps", func() bool { return s.shared.Nap.Lasts() })
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), waitLimit(t))
 	defer cancel()
 	if err := s.Shutdown(ctx); err != nil {
 		t.Error(err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -124,10 +123,7 @@ func (s *stage) elect(n int) {
 
 func (s *stage) dial(p session.Port) *client {
 	s.t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	ln := listen(s.t)
 	go func() { _ = s.server.ServeAt(p, ln) }()
 	return (&testServer{addr: ln.Addr().String(), t: s.t}).dial()
 }
@@ -240,7 +236,9 @@ func TestShorterLists(t *testing.T) {
 	c.says("CLUSTER SLOTS", ":16383 10.0.0.1 :6373")
 }
 
-func TestSentinelAnswers(t *testing.T) {
+func TestSentinelAnswers(t *testing.T) { simulate(t, testSentinelAnswers) }
+
+func testSentinelAnswers(t *testing.T) {
 	s := newStage(t)
 	for _, port := range []session.Port{mainPort, forwardPort, sentinelPort} {
 		c := s.dial(port)
@@ -285,7 +283,9 @@ func TestLeaderIsTheLastSentinelToAnswer(t *testing.T) {
 	}
 }
 
-func TestSentinelEvents(t *testing.T) {
+func TestSentinelEvents(t *testing.T) { simulate(t, testSentinelEvents) }
+
+func testSentinelEvents(t *testing.T) {
 	s := newStage(t)
 	listen := func(p session.Port, lines ...string) *client {
 		c := s.dial(p)

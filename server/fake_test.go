@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"math"
-	"math/rand/v2"
 	"net"
 	"strings"
 	"sync"
@@ -56,6 +55,9 @@ type fake struct {
 	admin      func(what string, args ...string) error // guarded by mu
 }
 
+// batchIDs numbers the log entries of all fakes.
+var batchIDs atomic.Uint64
+
 var (
 	node1 = system.Member{ID: "node1", Raft: "127.0.0.1:8000", RESP: "127.0.0.1:6379", HTTP: "127.0.0.1:8080"}
 	node2 = system.Member{ID: "node2", Raft: "127.0.0.1:8001", RESP: "127.0.0.1:6380", HTTP: "127.0.0.1:8081"}
@@ -102,7 +104,7 @@ func (f *fake) entry(ps []api.Proposal) {
 	f.mu.Lock()
 	var refused error
 	var sizes []int
-	b := &entry.Batch{Version: entry.Version, ID: rand.Uint64(), Now: f.now}
+	b := &entry.Batch{Version: entry.Version, ID: batchIDs.Add(1), Now: f.now}
 	for i := range ps {
 		sizes = append(sizes, len(ps[i].Commands))
 		if refused == nil && f.refuse != nil {
@@ -182,7 +184,7 @@ func (f *fake) Tick(_ context.Context, now int64) error {
 	f.index++
 	at := fsm.Position{Index: f.index, Term: 1}
 	f.mu.Unlock()
-	f.machine.Apply(at, &entry.Batch{Version: entry.Version, ID: rand.Uint64(), Now: now}, nil)
+	f.machine.Apply(at, &entry.Batch{Version: entry.Version, ID: batchIDs.Add(1), Now: now}, nil)
 	return nil
 }
 
@@ -313,14 +315,11 @@ func newTestServer(t *testing.T, change ...func(*Options)) *testServer {
 	}
 	s := New(o, f, f.machine)
 	f.own = s
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	ln := listen(t)
 	ended := make(chan error, 1)
 	go func() { ended <- s.Serve(ln) }()
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), waitLimit(t))
 		defer cancel()
 		if err := s.Shutdown(ctx); err != nil {
 			t.Errorf("shutdown: %v", err)
@@ -345,7 +344,7 @@ type client struct {
 
 func (s *testServer) dial() *client {
 	s.t.Helper()
-	conn, err := net.Dial("tcp", s.addr)
+	conn, err := connect(s.t, s.addr)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -376,7 +375,7 @@ func (c *client) send(raw string) {
 func (c *client) expect(want string) {
 	c.t.Helper()
 	got := make([]byte, len(want))
-	_ = c.conn.SetReadDeadline(time.Now().Add(5 * time.Second))
+	_ = c.conn.SetReadDeadline(time.Now().Add(waitLimit(c.t)))
 	n, err := io.ReadFull(c.conn, got)
 	if err != nil || string(got) != want {
 		c.t.Fatalf("got  %q (%v)\nwant %q", got[:n], err, want)
@@ -388,7 +387,7 @@ func (c *client) readUntil(end string) {
 	c.t.Helper()
 	var got []byte
 	b := make([]byte, 1)
-	_ = c.conn.SetReadDeadline(time.Now().Add(5 * time.Second))
+	_ = c.conn.SetReadDeadline(time.Now().Add(waitLimit(c.t)))
 	for !bytes.HasSuffix(got, []byte(end)) {
 		if _, err := c.conn.Read(b); err != nil {
 			c.t.Fatalf("%v after %d bytes, the last are %q; want %q", err, len(got), got[max(0, len(got)-200):], end)
@@ -410,7 +409,7 @@ func (c *client) roundTrip(raw, want string) {
 // expectEOF expects the server to close the connection.
 func (c *client) expectEOF() {
 	c.t.Helper()
-	_ = c.conn.SetReadDeadline(time.Now().Add(5 * time.Second))
+	_ = c.conn.SetReadDeadline(time.Now().Add(waitLimit(c.t)))
 	b := make([]byte, 100)
 	if n, err := c.conn.Read(b); err != io.EOF {
 		c.t.Fatalf("got %q, %v, want the end", b[:n], err)
@@ -420,7 +419,7 @@ func (c *client) expectEOF() {
 // until waits for a condition.
 func until(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(5 * time.Second); !ok(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(waitLimit(t)); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("waited in vain for " + what)
 		}

@@ -44,7 +44,7 @@ func TestResubmit(t *testing.T) {
 		"another node leads":     {&api.NotLeaderError{Leader: node2}, false},
 		"this node leads":        {api.ErrOutdated, true},
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(name, simulated(func(t *testing.T) {
 			s := forwarding(t)
 			forwarded := true
 			s.fake.refuseOnce("INCRBY", tt.err, func() {
@@ -58,11 +58,13 @@ func TestResubmit(t *testing.T) {
 					t.Errorf("forwarded again: %v, after %d barriers", forwarded, f.followers)
 				}
 			})
-		})
+		}))
 	}
 }
 
-func TestWhatIsNotResubmitted(t *testing.T) {
+func TestWhatIsNotResubmitted(t *testing.T) { simulate(t, testWhatIsNotResubmitted) }
+
+func testWhatIsNotResubmitted(t *testing.T) {
 	for _, tt := range []struct {
 		err   error
 		want  string
@@ -116,7 +118,9 @@ func withSlowBarrier(t *testing.T) (*testServer, *slowBarrier) {
 }
 
 // The leader knows users that this node gets only with the barrier.
-func TestPermissionsAreCheckedAgain(t *testing.T) {
+func TestPermissionsAreCheckedAgain(t *testing.T) { simulate(t, testPermissionsAreCheckedAgain) }
+
+func testPermissionsAreCheckedAgain(t *testing.T) {
 	for _, command := range []string{"LPOP l", "BLPOP l 0"} {
 		s, slow := withSlowBarrier(t)
 		word, _, _ := strings.Cut(command, " ")
@@ -138,7 +142,9 @@ func TestPermissionsAreCheckedAgain(t *testing.T) {
 	}
 }
 
-func TestRewait(t *testing.T) {
+func TestRewait(t *testing.T) { simulate(t, testRewait) }
+
+func testRewait(t *testing.T) {
 	s := forwarding(t)
 	c, other := s.dial(), s.dial()
 	s.fake.refuseOnce("BLPOP", api.ErrOutdated, func() {})
@@ -161,7 +167,9 @@ func TestRewait(t *testing.T) {
 }
 
 // A read that waits at the leader goes on here when this node follows.
-func TestRewaitOfARead(t *testing.T) {
+func TestRewaitOfARead(t *testing.T) { simulate(t, testRewaitOfARead) }
+
+func testRewaitOfARead(t *testing.T) {
 	s := forwarding(t)
 	s.fake.set(func(f *fake) { f.self = true })
 	s.fake.refuseOnce("XREAD", &api.NotLeaderError{Leader: node2}, func() { s.fake.self = false })

@@ -55,15 +55,19 @@ func (l *slowLoader) Loading() bool {
 // A client that gets LOADING sends its whole pipeline again. So nothing of it may be done, also
 // if it arrives in parts and the state is there for the second.
 func TestLoadingRefusesAPipelineToItsEnd(t *testing.T) {
+	t.Parallel()
 	f := newFake(t)
 	s := New(Options{NodeID: node1.ID}, f, f.machine)
 	f.own = s
 	t.Cleanup(func() { _ = s.Shutdown(context.Background()) })
 	l := new(slowLoader)
 	var waited atomic.Bool
+	sent, markSent := context.WithCancel(t.Context())
+	defer markSent()
 	l.looked = func() { // the first look after the wait is the last that finds it loading
 		if s.shared.Clients.All()[0].Blocked() {
 			waited.Store(true)
+			<-sent.Done() // the wait must not time out before the second part is sent
 		} else if waited.Load() {
 			l.ended.Store(true)
 		}
@@ -84,6 +88,7 @@ func TestLoadingRefusesAPipelineToItsEnd(t *testing.T) {
 	c.send(inline("DBSIZE", "PUBLISH news x"))
 	until(t, "the client waits", waited.Load)
 	c.send(inline("INCR n", "PING"))
+	markSent()
 	const loading = "-LOADING Redis is loading the dataset in memory\r\n"
 	c.expect(loading + loading + loading + "+PONG\r\n")
 	c.roundTrip(inline("INCR n"), ":1\r\n")

@@ -166,7 +166,9 @@ func TestMaxMemoryGivesBack(t *testing.T) {
 
 // Where keys may be evicted, writes go through at the limit. If only keys that expire may go,
 // and there are none, they are refused. Replies as from redis-server 7.0.15.
-func TestMaxMemoryEvicts(t *testing.T) {
+func TestMaxMemoryEvicts(t *testing.T) { simulate(t, testMaxMemoryEvicts) }
+
+func testMaxMemoryEvicts(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
 	c.roundTrip("SET stays 1\r\nSET goes 1 EX 100\r\n", "+OK\r\n+OK\r\n")

@@ -95,13 +95,15 @@ func TestHardLimitOfReplies(t *testing.T) {
 // If a client does not read, the server does not read from it either. What it sends stays
 // in the system's buffers, so the server holds little for it. CLIENT LIST shows how much.
 func TestUnreadPipelineHoldsLittle(t *testing.T) {
+	t.Parallel()
 	s := newTestServer(t)
 	c := s.dial()
 	c.roundTrip("SETRANGE k 9999 x\r\n", ":10000\r\n")
 	stuck := s.dial()
 	_ = stuck.conn.(*net.TCPConn).SetReadBuffer(4096)
-	sent := 0
 	pipeline := []byte(strings.Repeat("GET k\r\n", 1000))
+	stuck.send(string(pipeline)) // its replies exceed the socket buffers
+	sent := len(pipeline)
 	_ = stuck.conn.SetWriteDeadline(time.Now().Add(2 * time.Second))
 	for {
 		n, err := stuck.conn.Write(pipeline)
@@ -113,6 +115,10 @@ func TestUnreadPipelineHoldsLittle(t *testing.T) {
 			t.Fatal("the server reads on though nobody reads its replies")
 		}
 	}
+	until(t, "unsent replies", func() bool {
+		one, ok := s.shared.Clients.Get(2)
+		return ok && one.Buffers().Replies >= 64<<10
+	})
 	session, _ := s.shared.Clients.Get(2)
 	b := session.Buffers()
 	if b.Replies < 64<<10 || b.Total() > 8<<20 || b.Query == 0 {
@@ -149,7 +155,7 @@ func TestQueryLimit(t *testing.T) {
 				}
 			}
 		}()
-		_ = c.conn.SetReadDeadline(time.Now().Add(5 * time.Second))
+		_ = c.conn.SetReadDeadline(time.Now().Add(waitLimit(c.t)))
 		if n, err := io.Copy(io.Discard, c.conn); n > 0 || errors.Is(err, os.ErrDeadlineExceeded) { // it may be a reset
 			t.Errorf("%q: %d bytes, %v", announced, n, err)
 		}

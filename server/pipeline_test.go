@@ -236,8 +236,12 @@ func TestSlowReader(t *testing.T) {
 	value := strings.Repeat("x", 1_000_000)
 	other.roundTrip("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1000000\r\n"+value+"\r\n", "+OK\r\n")
 	slow := s.dial()
-	_ = slow.conn.SetWriteDeadline(time.Now().Add(5 * time.Second))
+	_ = slow.conn.SetWriteDeadline(time.Now().Add(waitLimit(t)))
 	slow.send(strings.Repeat("GET a\r\n", 100))
+	until(t, "unsent replies", func() bool {
+		one, ok := s.shared.Clients.Get(2)
+		return ok && one.Buffers().Replies > 0
+	})
 	other.roundTrip("GET a\r\n", "$1000000\r\n"+value+"\r\n")
 	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 	defer cancel()

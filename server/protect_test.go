@@ -29,14 +29,11 @@ func (foreignConn) RemoteAddr() net.Addr {
 // dialForeign connects so that the server sees a client on another machine.
 func dialForeign(t *testing.T, s *testServer) func() *client {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	ln := listen(t)
 	ended := make(chan error, 1)
 	go func() { ended <- s.Serve(foreign{ln}) }()
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), waitLimit(t))
 		defer cancel()
 		_ = s.Shutdown(ctx)
 		<-ended
@@ -45,7 +42,9 @@ func dialForeign(t *testing.T, s *testServer) func() *client {
 }
 
 // TestProtectedMode: the text is recorded from redis-server 7.0.15.
-func TestProtectedMode(t *testing.T) {
+func TestProtectedMode(t *testing.T) { simulate(t, testProtectedMode) }
+
+func testProtectedMode(t *testing.T) {
 	const denied = "-DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the default user. In this mode connections are only accepted from the loopback interface. If you want to connect from external computers to Redis you may adopt one of the following solutions: 1) Just disable protected mode sending the command 'CONFIG SET protected-mode no' from the loopback interface by connecting to Redis from the same host the server is running, however MAKE SURE Redis is not publicly accessible from internet if you do so. Use CONFIG REWRITE to make this change permanent. 2) Alternatively you can just disable the protected mode by editing the Redis configuration file, and setting the protected mode option to 'no', and then restarting the server. 3) If you started the server manually just for testing, restart it with the '--protected-mode no' option. 4) Setup a an authentication password for the default user. NOTE: You only need to do one of the above things in order for the server to start accepting connections from the outside.\r\n"
 	s := newTestServer(t, func(o *Options) { o.RequirePass = "secret" })
 	dial := dialForeign(t, s)
@@ -122,7 +121,7 @@ func TestCrossProtocol(t *testing.T) {
 	} {
 		c := s.dial()
 		c.send(tt.in)
-		_ = c.conn.SetReadDeadline(time.Now().Add(5 * time.Second))
+		_ = c.conn.SetReadDeadline(time.Now().Add(waitLimit(c.t)))
 		if got, err := io.ReadAll(c.conn); err != nil || string(got) != tt.want {
 			t.Errorf("%q: got %q, %v, want %q", tt.in, got, err, tt.want)
 		}

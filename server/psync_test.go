@@ -109,7 +109,9 @@ func setCommand(key, value string) string {
 
 // TestPsyncContinues: from every offset that the replica can have, with the same bytes; from any
 // other with a full copy.
-func TestPsyncContinues(t *testing.T) {
+func TestPsyncContinues(t *testing.T) { simulate(t, testPsyncContinues) }
+
+func testPsyncContinues(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
 	r := s.follow(s.dial())
@@ -158,7 +160,9 @@ func TestPsyncContinues(t *testing.T) {
 }
 
 // TestPsyncWaitsBehindTheMark: changes follow a marked file only after an acknowledgement.
-func TestPsyncWaitsBehindTheMark(t *testing.T) {
+func TestPsyncWaitsBehindTheMark(t *testing.T) { simulate(t, testPsyncWaitsBehindTheMark) }
+
+func testPsyncWaitsBehindTheMark(t *testing.T) {
 	s := newTestServer(t)
 	r, _ := s.psync(s.dial(), "capa eof", "?", -2)
 	s.dial().roundTrip("SET k v\r\n", "+OK\r\n")
@@ -246,8 +250,7 @@ func TestReplicaIsCut(t *testing.T) {
 		},
 		"hard limit": func(_ *testServer, c *client) { c.roundTrip(strings.Repeat(megabyte, 6), strings.Repeat("+OK\r\n", 6)) },
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(name, simulated(func(t *testing.T) {
 			s := newTestServer(t)
 			c := s.dial()
 			c.roundTrip("CONFIG SET repl-backlog-size 1mb client-output-buffer-limit 'replica 4mb 0 0'\r\n", "+OK\r\n")
@@ -262,7 +265,7 @@ func TestReplicaIsCut(t *testing.T) {
 			if _, answer := s.psync(s.dial(), "", r.id, r.offset); !strings.HasPrefix(answer, want) {
 				t.Errorf("then PSYNC gets %s", answer)
 			}
-		})
+		}))
 	}
 }
 

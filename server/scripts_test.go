@@ -136,7 +136,9 @@ func TestScriptPublishes(t *testing.T) {
 }
 
 // redis.log writes to the node's log, by its level, and not without end.
-func TestScriptLogs(t *testing.T) {
+func TestScriptLogs(t *testing.T) { simulate(t, testScriptLogs) }
+
+func testScriptLogs(t *testing.T) {
 	var log bytes.Buffer
 	s := newTestServer(t, func(o *Options) {
 		o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelInfo}))

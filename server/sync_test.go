@@ -82,7 +82,9 @@ func (f laterFake) FollowerBarrier(context.Context) (int64, error) {
 
 // TestSyncLeavesOutExpired: a key whose time is over by the leader's clock is not in the file,
 // although no entry of the log has said so yet.
-func TestSyncLeavesOutExpired(t *testing.T) {
+func TestSyncLeavesOutExpired(t *testing.T) { simulate(t, testSyncLeavesOutExpired) }
+
+func testSyncLeavesOutExpired(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
 	c.roundTrip("SET fleeting v PX 10\r\n", "+OK\r\n")

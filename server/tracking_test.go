@@ -71,7 +71,7 @@ func TestTracking(t *testing.T) {
 			{"a", "MULTI\r\nCLIENT TRACKING ON\r\nGET k\r\nEXEC", "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n_\r\n" + invalidate()}}},
 	}
 	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
+		t.Run(tt.name, simulated(func(t *testing.T) {
 			s := newTestServer(t)
 			clients := map[string]*client{"a": s.tracker(tt.options), "b": s.dial()}
 			clients["b"].roundTrip("SET first 1\r\n", "+OK\r\n") // founds the cluster
@@ -84,12 +84,14 @@ func TestTracking(t *testing.T) {
 				}
 				clients[st.who].expect(st.want)
 			}
-		})
+		}))
 	}
 }
 
 // A node that can't know what changes has its clients forget everything, once, and soon enough.
-func TestTrackingOutOfTouch(t *testing.T) {
+func TestTrackingOutOfTouch(t *testing.T) { simulate(t, testTrackingOutOfTouch) }
+
+func testTrackingOutOfTouch(t *testing.T) {
 	s := newTestServer(t)
 	a, b := s.tracker(""), s.dial()
 	b.roundTrip("SET k 1\r\n", "+OK\r\n")
@@ -114,7 +116,9 @@ func TestTrackingOutOfTouch(t *testing.T) {
 }
 
 // Another connection can be told in a client's place. Once that is gone, the client learns it.
-func TestTrackingRedirected(t *testing.T) {
+func TestTrackingRedirected(t *testing.T) { simulate(t, testTrackingRedirected) }
+
+func testTrackingRedirected(t *testing.T) {
 	s := newTestServer(t)
 	b, c := s.dial(), s.dial()
 	b.send("HELLO 3\r\n")
@@ -134,7 +138,9 @@ func TestTrackingRedirected(t *testing.T) {
 }
 
 // Beyond tracking-table-max-keys keys are forgotten, and their clients told.
-func TestTrackingTableIsLimited(t *testing.T) {
+func TestTrackingTableIsLimited(t *testing.T) { simulate(t, testTrackingTableIsLimited) }
+
+func testTrackingTableIsLimited(t *testing.T) {
 	s := newTestServer(t)
 	a := s.tracker("")
 	a.roundTrip("CONFIG SET tracking-table-max-keys 2\r\n", "+OK\r\n")
@@ -148,7 +154,9 @@ func TestTrackingTableIsLimited(t *testing.T) {
 
 // A client that tracks and never reads is cut at the limit for messages. Others are served
 // meanwhile.
-func TestTrackingWithoutReading(t *testing.T) {
+func TestTrackingWithoutReading(t *testing.T) { simulate(t, testTrackingWithoutReading) }
+
+func testTrackingWithoutReading(t *testing.T) {
 	s := newTestServer(t)
 	b := s.dial()
 	b.roundTrip("CONFIG SET client-output-buffer-limit \"pubsub 1mb 0 0\"\r\n", "+OK\r\n")
@@ -167,7 +175,9 @@ func TestTrackingWithoutReading(t *testing.T) {
 }
 
 // A follower cannot know what a script has read that the leader ran for it.
-func TestTrackingOfForwardedScript(t *testing.T) {
+func TestTrackingOfForwardedScript(t *testing.T) { simulate(t, testTrackingOfForwardedScript) }
+
+func testTrackingOfForwardedScript(t *testing.T) {
 	here, _ := follower(t)
 	c := here.tracker("")
 	c.roundTrip(inline(`EVAL "return redis.call('GET', 'k')" 0`), "_\r\n"+invalidate())

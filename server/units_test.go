@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/users"
@@ -128,7 +127,7 @@ func TestShutdownEndsWaits(t *testing.T) {
 		all := s.shared.Clients.All()
 		return len(all) == 2 && all[1].Blocked()
 	})
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), waitLimit(t))
 	defer cancel()
 	if err := s.Shutdown(ctx); err != nil {
 		t.Fatal(err)

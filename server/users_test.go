@@ -222,7 +222,7 @@ func TestFollowerBehind(t *testing.T) {
 			armed = true
 			c.send(inline(tt.in))
 			if tt.rules == "" {
-				_ = c.conn.SetReadDeadline(time.Now().Add(5 * time.Second))
+				_ = c.conn.SetReadDeadline(time.Now().Add(waitLimit(c.t)))
 				if got, _ := io.ReadAll(c.conn); len(got) > 0 && string(got) != "-"+string(resp.ErrNoAuth)+"\r\n" {
 					t.Errorf("got %q", got)
 				}

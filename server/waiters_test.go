@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -127,6 +126,6 @@ func (f *fake) hear(line string) {
 	f.index++
 	at := fsm.Position{Index: f.index, Term: 1}
 	f.mu.Unlock()
-	b := &entry.Batch{Version: entry.Version, ID: rand.Uint64(), Now: f.now, Proposals: []api.Content{{Commands: []api.Command{{Args: args}}}}}
+	b := &entry.Batch{Version: entry.Version, ID: batchIDs.Add(1), Now: f.now, Proposals: []api.Content{{Commands: []api.Command{{Args: args}}}}}
 	f.machine.Apply(at, b, []*resp.Writer{nil})
 }

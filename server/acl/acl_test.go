@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/rights"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/tests/cputime"
 )
 
 // decls is a small table with one command for everything that rules distinguish.
@@ -468,13 +469,14 @@ func TestRulesAreReadFast(t *testing.T) {
 	for i := range maxRules / 2 {
 		words = append(words, fmt.Sprintf("+get|%d", i))
 	}
-	start := time.Now()
-	u := user(t, words...)
-	again, err := commands.Load("u", u.Rules())
-	if err != nil || !slices.Equal(again.Rules(), u.Rules()) || len(u.Rules()) < maxRules/2 {
-		t.Errorf("%d rules, read again %d, %v", len(u.Rules()), len(again.Rules()), err)
-	}
-	if took := time.Since(start); took > 10*time.Second {
-		t.Errorf("it took %v", took)
+	took := cputime.Of(func() {
+		u := user(t, words...)
+		again, err := commands.Load("u", u.Rules())
+		if err != nil || !slices.Equal(again.Rules(), u.Rules()) || len(u.Rules()) < maxRules/2 {
+			t.Errorf("%d rules, read again %d, %v", len(u.Rules()), len(again.Rules()), err)
+		}
+	})
+	if took > 10*time.Second {
+		t.Errorf("it took %v of CPU time", took)
 	}
 }

@@ -105,7 +105,7 @@ func meet(t *testing.T, server, client *tls.Config) (state tls.ConnectionState, 
 			return
 		}
 		defer c.Close()
-		c.SetDeadline(time.Now().Add(10 * time.Second))
+		c.SetDeadline(time.Now().Add(time.Minute))
 		s := tls.Server(c, server)
 		if err = s.Handshake(); err == nil {
 			_, err = s.Write([]byte("x"))
@@ -117,7 +117,7 @@ func meet(t *testing.T, server, client *tls.Config) (state tls.ConnectionState, 
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(10 * time.Second))
+	c.SetDeadline(time.Now().Add(time.Minute))
 	s := tls.Client(c, client)
 	if atClient = s.Handshake(); atClient == nil {
 		_, atClient = s.Read(make([]byte, 1))

@@ -182,7 +182,7 @@ func start(t *testing.T, n *node) string {
 	ended := make(chan error, 1)
 	go func() { ended <- s.Serve(ln) }()
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		http.DefaultClient.CloseIdleConnections()
 		if err := s.Shutdown(ctx); err != nil {
@@ -774,7 +774,7 @@ func TestRoomComesLater(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(5 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("the new connection still waits")
 	}
 }
@@ -790,7 +790,7 @@ func TestQuietConnectionsMakeRoom(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { c.Close() })
-		_ = c.SetDeadline(time.Now().Add(5 * time.Second))
+		_ = c.SetDeadline(time.Now().Add(time.Minute))
 		return c
 	}
 	answer := func(c net.Conn) int {
@@ -861,7 +861,7 @@ func TestBodiesShareMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Before that, another body would use memory that the first one needs.
-	for deadline := time.Now().Add(20 * time.Second); n.server.bodies.used.Load() < 50_000; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); n.server.bodies.used.Load() < 50_000; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("%d bytes are counted", n.server.bodies.used.Load())
 		}

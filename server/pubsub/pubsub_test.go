@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/glob"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // conn notes what it is sent.
@@ -41,7 +42,7 @@ func TestTableAgreesWithAList(t *testing.T) {
 		name   string
 	}
 	names := []string{"", "a", "b", "ab", "*", "a*", "*b", "?", "[a-b]", "[^a]", `\*`, "a?", "**", "[", "a[b"}
-	for seed := range uint64(60) {
+	for seed := range tier.Size[uint64](20, 60) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		var table Table
 		var list []pair

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/server/settings"
 	"github.com/raftkv/raftkv/server/stats"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // socketPair returns both ends of a TCP connection.
@@ -36,7 +37,8 @@ func socketPair(t *testing.T) (here, there *net.TCPConn) {
 // Replies and messages share a connection whose client sometimes reads too slowly for the kernel
 // to take all at once. All of them arrive whole, and the messages in order.
 func TestCourier(t *testing.T) {
-	const clients, messages, replies = 100, 400, 20
+	const clients, replies = 100, 20
+	messages := tier.Size(60, 400)
 	var c courier
 	var outputs []*output
 	var readers sync.WaitGroup

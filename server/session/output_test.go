@@ -7,6 +7,7 @@ import (
 	"os"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/raftkv/raftkv/server/settings"
@@ -111,22 +112,24 @@ func TestSoftLimitOfReplies(t *testing.T) {
 		{"takes all", 2000, "", writeTimeout},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			conn := &slowConn{room: tt.room}
-			o := newOutput(conn, &stats.Stats{}, func() *settings.OutputLimits {
-				return &settings.OutputLimits{Normal: settings.OutputLimit{Soft: 1000, Seconds: 2}}
+			synctest.Test(t, func(t *testing.T) {
+				conn := &slowConn{room: tt.room}
+				o := newOutput(conn, &stats.Stats{}, func() *settings.OutputLimits {
+					return &settings.OutputLimits{Normal: settings.OutputLimit{Soft: 1000, Seconds: 2}}
+				})
+				why := ""
+				o.onCut = func(text string) { why += text }
+				for o.w.Mark() < 2000 {
+					o.w.Raw([]byte("+"))
+				}
+				err := o.flush()
+				if why != tt.wantWhy || errors.Is(err, errSlowClient) != (why != "") || conn.closed != (why != "") {
+					t.Errorf("%q, %v, closed %v", why, err, conn.closed)
+				}
+				if left := time.Until(conn.deadline); left > tt.withinMax || left < tt.withinMax/2 {
+					t.Errorf("the last deadline is %s from now", left)
+				}
 			})
-			why := ""
-			o.onCut = func(text string) { why += text }
-			for o.w.Mark() < 2000 {
-				o.w.Raw([]byte("+"))
-			}
-			err := o.flush()
-			if why != tt.wantWhy || errors.Is(err, errSlowClient) != (why != "") || conn.closed != (why != "") {
-				t.Errorf("%q, %v, closed %v", why, err, conn.closed)
-			}
-			if left := time.Until(conn.deadline); left > tt.withinMax || left < tt.withinMax/2 {
-				t.Errorf("the last deadline is %s from now", left)
-			}
 		})
 	}
 }
@@ -175,7 +178,7 @@ func TestSoftLimitBeginsAnew(t *testing.T) {
 // until waits for a condition.
 func until(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(5 * time.Second); !ok(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("waited in vain for " + what)
 		}

@@ -83,6 +83,10 @@ func TestTouchBetweenDistantNodes(t *testing.T) {
 // What a client's own write has made old is told before its next commands run, not with their
 // replies: those may have to wait.
 func TestOwnChangeComesBeforeTheNextReplies(t *testing.T) {
+	synctest.Test(t, testOwnChangeComesBeforeTheNextReplies)
+}
+
+func testOwnChangeComesBeforeTheNextReplies(t *testing.T) {
 	table, tell := newTable()
 	c := &conn{id: 7}
 	client := table.Enable(nil, c, Mode{})
@@ -102,7 +106,9 @@ func TestOwnChangeComesBeforeTheNextReplies(t *testing.T) {
 
 // Clients are told of the keys with their prefixes and no others. With NOLOOP they are not told
 // of their own changes.
-func TestPrefixes(t *testing.T) {
+func TestPrefixes(t *testing.T) { synctest.Test(t, testPrefixes) }
+
+func testPrefixes(t *testing.T) {
 	table, tell := newTable()
 	modes := []Mode{{Prefixes: []string{"user:", "x"}}, {Prefixes: []string{"user:1"}}, {}, {Prefixes: []string{"user:"}, NoLoop: true}}
 	var conns []*conn

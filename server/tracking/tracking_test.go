@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/raftkv/raftkv/fsm"
 )
@@ -35,7 +36,9 @@ func newTable() (table *Table, tell func([]fsm.Event)) {
 }
 
 // What is to be told after the reply has a limit: a client may be blocked for days.
-func TestManyChangesWhileReading(t *testing.T) {
+func TestManyChangesWhileReading(t *testing.T) { synctest.Test(t, testManyChangesWhileReading) }
+
+func testManyChangesWhileReading(t *testing.T) {
 	table, _ := newTable()
 	c := &conn{id: 7}
 	client := table.Enable(nil, c, Mode{Broadcast: true})
@@ -62,7 +65,9 @@ func TestManyChangesWhileReading(t *testing.T) {
 
 // A change that comes while its key is being read is told twice: at once, for the value that the
 // client has, and after the reply, for the one that it is about to get.
-func TestChangeWhileReading(t *testing.T) {
+func TestChangeWhileReading(t *testing.T) { synctest.Test(t, testChangeWhileReading) }
+
+func testChangeWhileReading(t *testing.T) {
 	table, tell := newTable()
 	changed := func(by int64, key string) {
 		tell([]fsm.Event{{Kind: fsm.Changed, Key: []byte(key), Client: by}})
@@ -101,6 +106,7 @@ func TestChangeWhileReading(t *testing.T) {
 	messages := &conn{id: 8}
 	table.Find = func(int64) (Conn, bool) { return messages, true }
 	client := table.Enable(nil, &conn{id: 7}, Mode{Redirect: 8})
+	defer table.Disable(client)
 	table.Begin(client, [][]byte{[]byte("k")})
 	changed(1, "k")
 	table.Settle(client)
@@ -113,7 +119,9 @@ func TestChangeWhileReading(t *testing.T) {
 }
 
 // What a script has read is told after the reply, too, even if the inbox had no room for it.
-func TestChangeAfterScriptHasRead(t *testing.T) {
+func TestChangeAfterScriptHasRead(t *testing.T) { synctest.Test(t, testChangeAfterScriptHasRead) }
+
+func testChangeAfterScriptHasRead(t *testing.T) {
 	for _, tt := range []struct{ name, changed, want string }{
 		{"the key changes", "k", "k"},
 		{"the inbox is full", strings.Repeat("k", mostWaiting), "_"},

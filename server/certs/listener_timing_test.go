@@ -1,0 +1,52 @@
+//go:build timing
+
+package certs
+
+import (
+	"crypto/tls"
+	"net"
+	"testing"
+	"time"
+)
+
+// TestClosingDoesNotWait: closing a connection does not wait for a client that does not
+// read.
+func TestClosingDoesNotWait(t *testing.T) {
+	dir := made(t)
+	s := open(t, filesOf(dir, "node1"), AuthNo, &lines{})
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := NewPort(ln.(*net.TCPListener), s.Clients(), RESPWords, (&lines{}).logger())
+	defer p.Close()
+	client := tls.Client(dial(t, ln.Addr().String()), trusting(t, dir))
+	go client.Write([]byte("x"))
+	c, err := p.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	stuck := make(chan error, 1)
+	go func() {
+		for {
+			if _, err := c.Write(make([]byte, 1<<20)); err != nil {
+				stuck <- err
+				return
+			}
+		}
+	}()
+	select {
+	case err := <-stuck:
+		t.Fatalf("the client took everything: %v", err)
+	case <-time.After(100 * time.Millisecond): // the buffers are full by now; if not, the test is only easier to pass
+	}
+	start := time.Now()
+	c.Close()
+	if took := time.Since(start); took > 2*time.Second {
+		t.Errorf("closing took %s", took)
+	}
+	<-stuck
+}
