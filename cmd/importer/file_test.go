@@ -2,8 +2,8 @@ package importer
 
 import (
 	"bytes"
-	"crypto/rand"
 	"errors"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -16,7 +16,7 @@ func TestOnlyALocalDestinationTakesMoreThanAStep(t *testing.T) {
 	defer func(was int) { mostStep = was }(mostStep)
 	mostStep = 1 << 20
 	element := make([]byte, mostStep)
-	rand.Read(element)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(element)
 	var file bytes.Buffer
 	m := fsm.New()
 	Applying(m)([][]byte{[]byte("RPUSH"), []byte("large"), element, element})

@@ -69,7 +69,7 @@ func TestCollectorFollowsTheHeap(t *testing.T) {
 		runtime.GC()
 		// The setting follows in a goroutine of the runtime.
 		live, goal, _ := heap()
-		for end := time.Now().Add(10 * time.Second); !near(goal, live+headroom(live)); live, goal, _ = heap() {
+		for end := time.Now().Add(patience); !near(goal, live+headroom(live)); live, goal, _ = heap() {
 			if time.Now().After(end) {
 				t.Fatalf("%d bytes kept, %d alive: the goal stays at %d, want about %d", size, live, goal, live+headroom(live))
 			}
@@ -174,9 +174,12 @@ func TestMemoryLimit(t *testing.T) {
 // machineMemory is what /proc says.
 func machineMemory(t *testing.T) (bytes int64) {
 	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux has /proc/meminfo")
+	}
 	text, err := os.ReadFile("/proc/meminfo")
 	if err != nil {
-		t.Skip("this system has no /proc/meminfo")
+		t.Fatal(err)
 	}
 	if _, err := fmt.Sscanf(string(text), "MemTotal: %d kB", &bytes); err != nil {
 		t.Fatal(err)

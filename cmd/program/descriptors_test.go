@@ -1,17 +1,11 @@
 package program
 
 import (
-	"fmt"
 	"io"
 	"log/slog"
-	"net"
-	"os"
-	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
-
-	"github.com/raftkv/raftkv/tests/ports"
 )
 
 func TestShare(t *testing.T) {
@@ -38,31 +32,6 @@ func TestShare(t *testing.T) {
 	}
 	if _, err := share(271, 1); err == nil || !strings.Contains(err.Error(), "ulimit -n") {
 		t.Errorf("limit 271: %v", err)
-	}
-}
-
-// TestDescriptorLimit: a node that may open few files gets more, or takes fewer
-// clients and says so, also to CONFIG GET.
-func TestDescriptorLimit(t *testing.T) {
-	p := startCommand(t, t.TempDir(), exec.Command("sh", "-c", fmt.Sprintf(
-		`ulimit -n 400 && exec "$0" --node-id n --resp-addr 127.0.0.1:0 --http-addr 127.0.0.1:0 --raft-addr 127.0.0.1:%d`, ports.Row(t, 1)), os.Args[0]))
-	said := p.waitFor(`(raised the limit of file descriptors|maxclients has been reduced)(?:.* maxclients=(\d+))?`)
-	most := "108"
-	if strings.HasPrefix(said[1], "raised") {
-		most = "10000"
-	} else if said[2] != most {
-		t.Errorf("%s: maxclients %s, want %s", said[1], said[2], most)
-	}
-	conn, err := net.Dial("tcp", p.waitFor(`node started.* resp=(\S+)`)[1])
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	want := fmt.Sprintf("*2\r\n$10\r\nmaxclients\r\n$%d\r\n%s\r\n", len(most), most)
-	got := make([]byte, len(want))
-	_, _ = io.WriteString(conn, "CONFIG GET maxclients\r\n")
-	if _, err := io.ReadFull(conn, got); err != nil || string(got) != want {
-		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 }
 

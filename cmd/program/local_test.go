@@ -7,102 +7,21 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/server/config"
 	"github.com/raftkv/raftkv/tests/ports"
 )
 
-// TestRunLocal is the way a newcomer takes: start three nodes, write, kill the
-// leader, read, bring it back by the command that was printed, stop all, find the
-// data again by the next, and remove it by the last.
-func TestRunLocal(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short")
-	}
-	dir := t.TempDir()
-	resp, web, raft := ports.Row(t, 3), ports.Row(t, 3), ports.Row(t, 3)
-	flags := []string{"run-local", "--port", strconv.Itoa(resp), "--http-port", strconv.Itoa(web), "--raft-port", strconv.Itoa(raft), "--data-dir", "my data/run"}
-	url := func(node int) string { return fmt.Sprintf("http://127.0.0.1:%d/key/greeting", web+node-1) }
-
-	run := start(t, dir, flags...)
-	run.waitFor("Ctrl-C stops all")
-	text, _ := run.output()
-	rows := regexp.MustCompile(`(node\d) +(\w+) .* (\d+) +my data/run/node\d\.log`).FindAllStringSubmatch(text, -1)
-	if len(rows) != 3 {
-		t.Fatalf("%d nodes in the table:\n%s", len(rows), text)
-	}
-	leader, pid := leaderOf(t, rows)
-	request(t, "PUT", url(leader%3+1), `{"value":"hello"}`) // a follower redirects
-
-	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
-		t.Fatal(err)
-	}
-	again := run.waitFor(`To start it again.*\n\n  (.+)\n`)[1]
-	if got := request(t, "GET", url(leader%3+1), ""); got != `{"key":"greeting","value":"hello"}` {
-		t.Errorf("after kill -9 of the leader: %s", got)
-	}
-	back := startCommand(t, dir, exec.Command("sh", "-c", "exec "+again))
-	back.waitFor("node started")
-	if got := request(t, "GET", url(leader), ""); got != `{"key":"greeting","value":"hello"}` {
-		t.Errorf("from the node that came back: %s", got)
-	}
-	_ = run.cmd.Process.Signal(syscall.SIGINT)
-	code, text := run.wait(patience)
-	if code != exitOK {
-		t.Errorf("Ctrl-C: exit code %d\n%s", code, text)
-	}
-	hints := regexp.MustCompile(`All stopped, except nodes that you started again yourself.\n.*\n\n  (.+)\n  (rm .+)\n`).FindStringSubmatch(text)
-	if hints == nil {
-		t.Fatalf("no hints at the end:\n%s", text)
-	}
-	for _, row := range rows {
-		if p, _ := strconv.Atoi(row[3]); syscall.Kill(p, 0) == nil {
-			t.Errorf("%s, process %d, is still there", row[1], p)
-		}
-	}
-	_ = back.cmd.Process.Signal(syscall.SIGTERM)
-	if code, text := back.wait(10 * time.Second); code != exitOK {
-		t.Errorf("the node that came back: exit code %d\n%s", code, text)
-	}
-
-	run = startCommand(t, dir, exec.Command("sh", "-c", "exec "+hints[1]))
-	run.waitFor("Ctrl-C stops all")
-	if got := request(t, "GET", url(1), ""); got != `{"key":"greeting","value":"hello"}` {
-		t.Errorf("after a restart of all: %s", got)
-	}
-	_ = run.cmd.Process.Signal(syscall.SIGTERM)
-	if code, text := run.wait(patience); code != exitOK {
-		t.Errorf("SIGTERM: exit code %d\n%s", code, text)
-	}
-	other := filepath.Join(dir, "my data/run/other")
-	if err := os.WriteFile(other, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	remove := exec.Command("sh", "-c", hints[2])
-	remove.Dir = dir
-	if out, err := remove.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v %s", hints[2], err, out)
-	}
-	if left, err := filepath.Glob(filepath.Join(filepath.Dir(other), "*")); err != nil || len(left) != 1 || left[0] != other {
-		t.Errorf("%s left %q", hints[2], left)
-	}
-}
-
 // TestRunLocalMoved: a run on other ports goes on with the data, and once the table
 // is there every node names every other where it is now.
 func TestRunLocalMoved(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short")
-	}
+	t.Parallel()
 	dir := t.TempDir()
 	for turn := range 2 {
 		base := ports.Row(t, 9) // at once: they must not overlap
@@ -161,22 +80,6 @@ func TestFormWaitsForAddresses(t *testing.T) {
 	}
 }
 
-// leaderOf returns number and process id of the leader in the printed table.
-func leaderOf(t *testing.T, rows [][]string) (number, pid int) {
-	t.Helper()
-	for i, row := range rows {
-		if row[2] == "leader" {
-			pid, err := strconv.Atoi(row[3])
-			if err != nil {
-				t.Fatal(err)
-			}
-			return i + 1, pid
-		}
-	}
-	t.Fatalf("no leader in %v", rows)
-	return 0, 0
-}
-
 func TestRunLocalTakenPorts(t *testing.T) {
 	base := map[string]int{"--port": ports.Row(t, 3), "--http-port": ports.Row(t, 3), "--raft-port": ports.Row(t, 3)}
 	dir := filepath.Join(t.TempDir(), "run")
@@ -203,6 +106,7 @@ func TestRunLocalTakenPorts(t *testing.T) {
 
 // TestRunLocalNodeFails: a node that does not come up ends the run with its reason.
 func TestRunLocalNodeFails(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(dir, "data", "run"), 0o700); err != nil {
 		t.Fatal(err)

@@ -3,6 +3,8 @@ package program
 import (
 	"bufio"
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -31,6 +33,10 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" {
 		Main()
 	}
+	// Without DNS, unknown names fail at once on any network.
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		return nil, errors.New("no DNS in tests")
+	}}
 	os.Exit(m.Run())
 }
 
@@ -282,7 +288,8 @@ func TestTakenPorts(t *testing.T) {
 }
 
 func TestForeignAddress(t *testing.T) {
-	code, _, msg := inProcess(nil, "--node-id", "n", "--resp-addr", "192.0.2.1:6379", "--protected-mode", "no", "--data-dir", t.TempDir())
+	code, _, msg := inProcess(nil, "--node-id", "n", "--resp-addr", "192.0.2.1:6379", "--protected-mode", "no", "--data-dir", t.TempDir(),
+		"--http-addr", "127.0.0.1:0", "--raft-addr", ports.Free(t))
 	if code != exitError || !strings.Contains(msg, "192.0.2.1:6379 is not an address of this machine") || !strings.Contains(msg, "--resp-addr") {
 		t.Errorf("%d, %q", code, msg)
 	}
@@ -291,6 +298,7 @@ func TestForeignAddress(t *testing.T) {
 // TestNode: a node of one serves at once, ends well at SIGTERM and at SHUTDOWN,
 // and has its data after a restart, although its ports are others then.
 func TestNode(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	launch := func() (p *program, resp, http string) {
 		p = start(t, dir, "--node-id", "n1", "--resp-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0",
@@ -310,7 +318,7 @@ func TestNode(t *testing.T) {
 		}
 	}
 	_ = p.cmd.Process.Signal(syscall.SIGTERM)
-	if code, text := p.wait(10 * time.Second); code != exitOK {
+	if code, text := p.wait(patience); code != exitOK {
 		t.Fatalf("SIGTERM: exit code %d\n%s", code, text)
 	}
 
@@ -328,7 +336,7 @@ func TestNode(t *testing.T) {
 	if err == nil {
 		t.Errorf("SHUTDOWN answered %q", line)
 	}
-	if code, text := p.wait(10 * time.Second); code != exitOK {
+	if code, text := p.wait(patience); code != exitOK {
 		t.Errorf("SHUTDOWN: exit code %d\n%s", code, text)
 	}
 }
@@ -336,6 +344,7 @@ func TestNode(t *testing.T) {
 // TestSlowlogSettings: what the command line says of the slow log counts from the
 // first command on, and CONFIG GET shows it.
 func TestSlowlogSettings(t *testing.T) {
+	t.Parallel()
 	p := start(t, t.TempDir(), "--node-id", "n1", "--resp-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0",
 		"--raft-addr", ports.Free(t), "--slowlog-log-slower-than", "0", "--slowlog-max-len", "2")
 	conn, err := net.Dial("tcp", p.waitFor(`node started.* resp=(\S+)`)[1])

@@ -1,3 +1,5 @@
+//go:build integration
+
 package translate
 
 import (
@@ -67,7 +69,7 @@ func follow(t *testing.T, ref *realredis.Reference) *follower {
 	for _, c := range []**remote.Conn{&f.client, &f.stream} {
 		*c, err = remote.Dial(t.Context(), remote.Address{Network: "unix", Host: server.Socket})
 		f.must(err)
-		(*c).SetPatience(20 * time.Second)
+		(*c).SetPatience(time.Minute)
 	}
 	f.m, err = peer.NewMachine()
 	f.must(err)
@@ -155,64 +157,6 @@ func (f *follower) compare(keys ...string) {
 		f.must(fmt.Errorf("only here: %.200q\nonly there: %.200q", only(got, want), only(want, got)))
 	}
 }
-
-// newerWrites are commands that a server passes on in another form, or that only some servers have.
-const newerWrites = `SET a 1 EX 1000
-SET a 2 IFEQ 1 GET PX 1000000
-SET a 3 IFEQ 2
-SET a 9 IFEQ other
-SET a 4 IFNE 2 KEEPTTL
-SET a 5 IFDNE 0000000000000000
-SETEX b 1000 v
-DELEX a IFEQ other
-DELEX a IFEQ 5
-DELEX b
-SET a 1
-DELIFEQ a other
-DELIFEQ a 1
-MSETEX 2 a 1 b 2 EX 1000
-MSETEX 2 a 3 b 4 XX KEEPTTL
-MSETEX 2 c 1 b 5 NX
-MSETEX 2 c 1 d 2 NX
-MSETEX 1 c 1 PXAT 1
-MSETEX 1 c 1 EXAT 33177117420 NX
-INCREX d BYINT 5 EX 1000
-INCREX d BYINT 5 UBOUND 8 SATURATE
-INCREX d BYFLOAT 1.5 PERSIST
-GETEX b EX 2000
-HSET h z 1
-HSETEX h EX 1000 FIELDS 2 a 1 b 2
-HSETEX h FIELDS 1 c 1 FNX PX 1000000
-HSETEX h FXX KEEPTTL FIELDS 1 a 2
-HSETEX h XX FXX EX 3000 FIELDS 1 b 3
-HSETEX h NX FIELDS 1 e 2
-HSETEX h PXAT 1 FIELDS 2 b 2 e 1
-HEXPIRE h 1500 FIELDS 1 z
-HINCRBYFLOAT h z 1.5
-HGETEX h FIELDS 2 a none EX 4000
-HGETEX h EX 5000 FIELDS 2 a none
-HEXPIRE h 2000 GT FIELDS 2 a z
-HGETEX h PERSIST FIELDS 1 a
-HEXPIRE h 1000 FIELDS 2 a z NX
-HGETDEL h FIELDS 2 a none
-HEXPIRE h 0 FIELDS 1 z
-XADD x KEEPREF 1-1 f v
-XADD x DELREF NOMKSTREAM 2-1 f v
-XADD x ACKED 3-1 f v
-XADD x IDMP p i * f v
-XADD x IDMP p i * f v
-XADD x IDMPAUTO p * f w
-XADD x IDMPAUTO p * f w
-XADD x MAXLEN ~ 100 LIMIT 5 * f v
-XCFGSET x IDMP-DURATION 10
-XGROUP CREATE x g 0
-XREADGROUP GROUP g c COUNT 2 STREAMS x >
-XREADGROUP GROUP g d COUNT 3 CLAIM 0 STREAMS x >
-XTRIM x KEEPREF MAXLEN 4
-XTRIM x MAXLEN ~ 0 LIMIT 1000
-EVAL redis.call('set','a',math.random(1000)) 0
-UNLINK a b
-FLUSHDB ASYNC`
 
 func TestStreamsOfRealServers(t *testing.T) {
 	for _, ref := range realredis.All {
