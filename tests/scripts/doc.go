@@ -57,6 +57,7 @@
 //	@live       clients wait or listen; it needs a server, and the leader must not change
 //	@spread     of three nodes, a> is at the leader, b> and c> are at the others
 //	@pinned     shows the state of a connection, so the leader must not change
+//	@timed      a stall between two steps changes a reply, so a real server gets several attempts
 //	@cluster    recorded from a Redis in cluster mode
 //	@former     recorded from Redis 7.0.15, with the reason why we follow that version
 //	@since 7.4  written by hand, because the recorded Redis is older
@@ -64,7 +65,7 @@
 //
 // Each script begins with empty databases and new connections. The command
 //
-//	go test ./tests/scripts -rewrite
+//	go test -tags integration ./tests/scripts -run TestRedis -rewrite
 //
 // records the replies, and adds what else the clients of live scripts receive. All of it comes
 // from the real Redis, and never from our server. Patterns stay.

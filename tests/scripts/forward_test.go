@@ -1,3 +1,5 @@
+//go:build integration
+
 package scripts
 
 import (
@@ -31,10 +33,8 @@ func (f *throughFollower) unasked(string) bool { return false }
 // TestThroughFollower runs all scripts on a follower that forwards, but those that ask about the
 // cluster.
 func TestThroughFollower(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short")
-	}
-	c := &threeNodes{cluster: proc.StartCluster(t, 3, "--enable-debug-command", "yes", "--follower-mode", "forward")}
+	t.Parallel()
+	c := &threeNodes{cluster: startThreeNodes(t, "--follower-mode", "forward")}
 	for _, s := range corpus(t) {
 		if s.Has("cluster") {
 			continue

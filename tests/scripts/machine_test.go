@@ -12,10 +12,12 @@ import (
 	"github.com/raftkv/raftkv/tests/scripts/script"
 )
 
-// machine is a Machine with a log of its own.
+// machine is a Machine with a log of its own and a simulated clock.
 type machine struct {
 	stay
 	*peer.Machine
+	now  time.Time
+	tick time.Duration // how far each command advances now
 }
 
 func newMachine(t *testing.T) *machine {
@@ -24,7 +26,15 @@ func newMachine(t *testing.T) *machine {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &machine{Machine: m}
+	return &machine{Machine: m, now: time.Now()}
+}
+
+// between makes time pass faster during a step that waits for an expiry.
+func (m *machine) between(_ *testing.T, st *script.Step) {
+	m.tick = time.Millisecond
+	if st.Until {
+		m.tick = 20 * time.Millisecond
+	}
 }
 
 func (m *machine) open() (client, error) { return &machineClient{machine: m}, nil }
@@ -52,7 +62,8 @@ func (c *machineClient) Do(proto int, args []string) (resp.Value, error) {
 			return resp.Value{Kind: resp.KindSimple, Str: []byte("OK")}, nil
 		}
 	}
-	reply, err := c.Machine.Do(peer.Call{Proto: proto, DB: c.db, Now: time.Now().UnixMilli(), Args: raw})
+	c.now = c.now.Add(c.tick)
+	reply, err := c.Machine.Do(peer.Call{Proto: proto, DB: c.db, Now: c.now.UnixMilli(), Args: raw})
 	if err != nil {
 		return resp.Value{}, err
 	}
@@ -60,12 +71,11 @@ func (c *machineClient) Do(proto int, args []string) (resp.Value, error) {
 }
 
 func TestMachine(t *testing.T) {
+	t.Parallel()
 	for _, s := range corpus(t) {
-		t.Run(s.Path, func(t *testing.T) {
-			if s.Has("session") || s.Has("live") {
-				t.Skip("needs a server")
-			}
-			run(t, newMachine(t), s)
-		})
+		if needsServer(s) {
+			continue
+		}
+		t.Run(s.Path, func(t *testing.T) { play(t, newMachine(t), s, never) })
 	}
 }

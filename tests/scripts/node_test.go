@@ -1,17 +1,10 @@
 package scripts
 
 import (
-	"errors"
-	"fmt"
-	"hash/fnv"
-	"math/rand/v2"
+	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"testing"
-	"time"
 
-	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/scripts/script"
 )
@@ -26,243 +19,24 @@ func (o *oneNode) open() (client, error) { return o.Dial("") }
 
 func (o *oneNode) Dial(string) (*script.Conn, error) { return script.Dial("tcp", o.node.RESP) }
 
+// needsServer reports whether a Machine cannot run the script.
+func needsServer(s *script.Script) bool { return s.Has("session") || s.Has("live") }
+
+// TestOneNode runs the scripts that TestMachine cannot. They mostly wait, so several nodes share them.
 func TestOneNode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short")
+	t.Parallel()
+	scripts := slices.DeleteFunc(corpus(t), func(s *script.Script) bool { return !needsServer(s) })
+	for part := range slices.Chunk(scripts, len(scripts)/3+1) {
+		t.Run("from "+filepath.Dir(part[0].Path), func(t *testing.T) {
+			t.Parallel()
+			runOnOneNode(t, part)
+		})
 	}
-	n := proc.NewNode(t, "node1", "--enable-debug-command", "yes").Start().WaitReady(time.Minute)
-	for _, s := range corpus(t) {
+}
+
+func runOnOneNode(t *testing.T, scripts []*script.Script) {
+	n := proc.NewNode(t, "node1", "--enable-debug-command", "yes").Start().WaitReady(proc.Patience)
+	for _, s := range scripts {
 		t.Run(s.Path, func(t *testing.T) { run(t, &oneNode{node: n}, s) })
-	}
-}
-
-// threeNodes is a cluster whose leader changes during a script. Its clients are connected to
-// the leader, and follow it.
-type threeNodes struct {
-	cluster *proc.Cluster
-	leader  *proc.Node
-	term    int64 // the term in which it was found to lead
-	// faults are the steps before which the leader hands over, or dies.
-	faults map[int]fault
-	step   int
-	spread bool       // the script's clients are on different nodes
-	down   *proc.Node // killed, to be started again
-}
-
-type fault int
-
-const (
-	transfer fault = iota
-	kill
-)
-
-// plan puts at most two faults into a script. The script's name is the seed, so they are the
-// same in each run.
-func (c *threeNodes) plan(s *script.Script) {
-	c.faults, c.step, c.spread = map[int]fault{}, 0, s.Has("spread")
-	if s.Has("pinned") || s.Has("live") {
-		return
-	}
-	h := fnv.New64a()
-	h.Write([]byte(s.Path))
-	r := rand.New(rand.NewPCG(h.Sum64(), 1))
-	steps := len(s.Steps())
-	for range 2 {
-		c.faults[r.IntN(steps)] = transfer
-	}
-	if r.IntN(10) == 0 { // kill -9 in some
-		for at := range c.faults {
-			c.faults[at] = kill
-			break
-		}
-	}
-}
-
-func (c *threeNodes) open() (client, error) { return &follower{cluster: c}, nil }
-
-// dial connects a client to the leader, and those that are not called a to other nodes in turn
-// if the script wants it.
-func (c *threeNodes) Dial(name string) (*script.Conn, error) {
-	node := c.leader
-	if c.spread && name != "a" {
-		others := slices.DeleteFunc(slices.Clone(c.cluster.Nodes), func(n *proc.Node) bool { return n == c.leader })
-		node = others[int(name[0]-'b')%len(others)]
-	}
-	return script.Dial("tcp", node.RESP)
-}
-
-func (c *threeNodes) Orderly() bool { return false }
-
-func (c *threeNodes) between(t *testing.T, _ *script.Step) {
-	t.Helper()
-	what, due := c.faults[c.step]
-	if c.step++; !due {
-		return
-	}
-	switch what {
-	case transfer:
-		old := c.leader
-		old.MustDo("RAFT.TRANSFER")
-		proc.Eventually(t, 30*time.Second, "another leader", func() error {
-			if c.find(); c.leader == old {
-				return errors.New("still " + old.ID)
-			}
-			return nil
-		})
-	case kill:
-		c.down = c.leader
-		c.down.Kill()
-		c.find()
-	}
-}
-
-// find notes who leads, and in which term.
-func (c *threeNodes) find() {
-	c.leader = c.cluster.Leader()
-	c.term = 0
-	if s, err := c.leader.Status(); err == nil {
-		c.term = s.Term
-	}
-}
-
-// unasked says whether the leader has changed by itself, which may happen under load. MOVED or
-// a closed connection without a new leader or term is a failure. When the script begins again, so do its faults.
-func (c *threeNodes) unasked(reply string) bool {
-	if !strings.Contains(reply, "MOVED ") && reply != script.Closed {
-		return false
-	}
-	leader, term := c.leader, c.term
-	if c.find(); c.leader == leader && c.term == term {
-		return false
-	}
-	c.mend()
-	c.step = 0
-	return true
-}
-
-// mend brings back what a script killed.
-func (c *threeNodes) mend() {
-	if c.down == nil {
-		return
-	}
-	c.down.Start()
-	c.cluster.WaitCaughtUp(c.down)
-	c.down = nil
-	c.find()
-}
-
-// follower is a connection to the leader. After a change it connects to the new leader and
-// selects the same database again.
-type follower struct {
-	cluster *threeNodes
-	node    *proc.Node
-	conn    *script.Conn
-	db      int
-}
-
-func (f *follower) Close() {
-	if f.conn != nil {
-		f.conn.Close()
-	}
-}
-
-func (f *follower) Do(proto int, args []string) (resp.Value, error) {
-	if f.node != f.cluster.leader {
-		if err := f.connect(); err != nil {
-			return resp.Value{}, err
-		}
-	}
-	v, err := f.conn.Do(proto, args)
-	if strings.EqualFold(args[0], "SELECT") && v.Kind == resp.KindSimple && string(v.Str) == "OK" {
-		f.db, _ = strconv.Atoi(args[1])
-	}
-	return v, err
-}
-
-func (f *follower) connect() (err error) {
-	f.Close()
-	if f.conn, err = script.Dial("tcp", f.cluster.leader.RESP); err != nil {
-		return err
-	}
-	f.node = f.cluster.leader
-	if f.db != 0 {
-		v, err := f.conn.Do(2, []string{"SELECT", fmt.Sprint(f.db)})
-		if err == nil {
-			err = v.Err()
-		}
-		return err
-	}
-	return nil
-}
-
-func TestThreeNodes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short")
-	}
-	c := &threeNodes{cluster: proc.StartCluster(t, 3, "--enable-debug-command", "yes")}
-	c.find()
-	transfers, kills := 0, 0
-	for _, s := range corpus(t) {
-		t.Run(s.Path, func(t *testing.T) {
-			c.plan(s)
-			run(t, c, s)
-		})
-		for at, what := range c.faults {
-			switch {
-			case at >= c.step: // not reached
-			case what == kill:
-				kills++
-			default:
-				transfers++
-			}
-		}
-		c.mend()
-	}
-	t.Logf("the leader handed over %d times, and was killed %d times", transfers, kills)
-}
-
-// hasty is a cluster of three nodes whose leader hands over once without the runner knowing.
-type hasty struct {
-	*threeNodes
-	at, steps int
-}
-
-func (h *hasty) open() (client, error) {
-	return &intruder{client: &follower{cluster: h.threeNodes}, h: h}, nil
-}
-
-// intruder is a client that makes the leader change before its command with a certain number.
-type intruder struct {
-	client
-	h *hasty
-}
-
-func (i *intruder) Do(proto int, args []string) (resp.Value, error) {
-	if i.h.steps++; i.h.steps == i.h.at {
-		i.h.leader.MustDo("RAFT.TRANSFER")
-		i.h.cluster.Leader()
-	}
-	return i.client.Do(proto, args)
-}
-
-// TestLeaderChangesUnasked checks that a script begins again after an unplanned change of the
-// leader, wherever it happens: also in a transaction, and before the first command.
-func TestLeaderChangesUnasked(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short")
-	}
-	s, err := script.Parse("unasked.txt", "# What a transaction sees.\n\nINCR k\n(integer) 1\n\nMULTI\nOK\n\nINCR k\nQUEUED\n\nEXEC\n1) (integer) 2\n\nGET k\n\"2\"\n")
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := &threeNodes{cluster: proc.StartCluster(t, 3)}
-	for at := 1; at <= 6; at++ {
-		t.Run(fmt.Sprint("command ", at), func(t *testing.T) {
-			c.find()
-			h := &hasty{threeNodes: c, at: at}
-			if run(t, h, s); h.steps <= len(s.Steps())+1 {
-				t.Errorf("%d commands: it did not begin anew", h.steps)
-			}
-		})
 	}
 }

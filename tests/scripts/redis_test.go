@@ -1,3 +1,5 @@
+//go:build integration
+
 package scripts
 
 import (
@@ -5,7 +7,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/cluster/proc"
@@ -48,7 +49,7 @@ func startRedisCluster(t *testing.T) *realRedis {
 	if v, err := c.Do(2, []string{"CLUSTER", "ADDSLOTSRANGE", "0", "16383"}); err != nil || v.Err() != nil {
 		t.Fatal(resp.FormatCLI(v), err)
 	}
-	proc.Eventually(t, 20*time.Second, "the real cluster is up", func() error {
+	proc.Eventually(t, proc.Patience, "the real cluster is up", func() error {
 		v, err := c.Do(2, []string{"CLUSTER", "INFO"})
 		if err == nil && !strings.Contains(v.Text(), "cluster_state:ok") {
 			err = errors.New(v.Text())
@@ -60,12 +61,13 @@ func startRedisCluster(t *testing.T) *realRedis {
 
 // The scripts must have the replies of the real Redis. -rewrite records them.
 func TestRedis(t *testing.T) {
+	t.Parallel()
 	alone, former, cluster := startRedis(t, realredis.Followed), startRedis(t, realredis.Former), startRedisCluster(t)
 	for _, s := range corpus(t) {
+		if s.Has("since") || s.Has("differs") {
+			continue // not recorded from this Redis
+		}
 		t.Run(s.Path, func(t *testing.T) {
-			if s.Has("since") || s.Has("differs") {
-				t.Skip("written by hand: ", s.Marks)
-			}
 			r := alone
 			switch {
 			case s.Has("cluster"):

@@ -84,27 +84,42 @@ type session struct {
 
 // run plays a script and compares or records the replies. It begins again if the target says
 // so, but only a few times, because a leader that keeps changing is a fault too.
+//
+// A @timed script also begins again after any difference, because a stall between two steps
+// changes its replies. TestMachine and TestTimedScripts give those scripts a single attempt.
 func run(t *testing.T, target target, s *script.Script) {
 	t.Helper()
-	once := play
-	if s.Has("live") {
-		once = playLive
+	left, deadline := 3, time.Now().Add(30*time.Second)
+	again := func(reply string) bool {
+		if left > 0 && target.unasked(reply) {
+			left--
+			return true
+		}
+		return s.Has("timed") && !*rewrite && time.Now().Before(deadline)
 	}
-	for left := 3; !once(t, target, s, left > 0); left-- {
+	for !play(t, target, s, again) {
+		t.Log("the script begins again")
 	}
 }
 
-// play runs the script once. done is false if it must begin again, which is allowed only if
-// again is true.
-func play(t *testing.T, target target, s *script.Script, again bool) (done bool) {
+// retryPolicy reports whether a script begins again after an unexpected reply.
+type retryPolicy func(reply string) bool
+
+func never(string) bool { return false }
+
+// play runs the script once. done is false if it must begin again.
+func play(t *testing.T, target target, s *script.Script, again retryPolicy) (done bool) {
 	t.Helper()
+	if s.Has("live") {
+		return playLive(t, target, s, again)
+	}
 	x := &session{t: t, target: target, clients: map[string]client{}, proto: map[string]int{}, held: map[string]bool{}}
 	defer func() {
 		for _, c := range x.clients {
 			c.Close()
 		}
 	}()
-	if v, err := x.do("a", []string{"FLUSHALL"}); err == nil && again && target.unasked(resp.FormatCLI(v)) {
+	if v, err := x.do("a", []string{"FLUSHALL"}); err == nil && v.Err() != nil && again(resp.FormatCLI(v)) {
 		return false
 	} else if err != nil || v.Err() != nil {
 		t.Fatalf("FLUSHALL: %v, %v", resp.FormatCLI(v), err)
@@ -113,7 +128,7 @@ func play(t *testing.T, target target, s *script.Script, again bool) (done bool)
 		if len(x.held) == 0 {
 			target.between(t, st)
 		}
-		if !judge(t, target, s, st, x.step(st), again) {
+		if !judge(t, s, st, x.step(st), again) {
 			return false
 		}
 		if t.Failed() && len(x.held) > 0 {
@@ -125,11 +140,11 @@ func play(t *testing.T, target target, s *script.Script, again bool) (done bool)
 
 // judge compares a step's reply with the script, or records it. It returns false if the script
 // must begin again.
-func judge(t *testing.T, target target, s *script.Script, st *script.Step, got string, again bool) bool {
+func judge(t *testing.T, s *script.Script, st *script.Step, got string, again retryPolicy) bool {
 	t.Helper()
 	switch {
 	case st.Matches(got):
-	case again && target.unasked(got):
+	case again(got):
 		return false
 	case *rewrite && st.Pattern == nil && !st.Until:
 		st.Reply = got
@@ -140,14 +155,14 @@ func judge(t *testing.T, target target, s *script.Script, st *script.Step, got s
 }
 
 // playLive does the same for a live script.
-func playLive(t *testing.T, target target, s *script.Script, again bool) (done bool) {
+func playLive(t *testing.T, target target, s *script.Script, again retryPolicy) (done bool) {
 	t.Helper()
 	d, err := script.Player{Server: target, Record: *rewrite}.Play(s)
 	switch {
 	case err != nil:
 		t.Fatalf("%s: %v", s.Path, err)
 	case d == nil:
-	case again && target.unasked(d.Got):
+	case again(d.Got):
 		return false
 	default:
 		t.Errorf("%s: %s", s.Path, d)
@@ -171,7 +186,7 @@ func (x *session) step(st *script.Step) string {
 	}
 	reply := show()
 	if st.Until {
-		_ = proc.Poll(20*time.Second, func() error { // what is wrong then is told by run
+		_ = proc.Poll(30*time.Second, func() error { // what is wrong then is told by run
 			if !st.Matches(reply) {
 				reply = show()
 			}

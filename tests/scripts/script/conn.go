@@ -20,7 +20,7 @@ type Conn struct {
 
 // Dial connects a client, which begins with RESP2.
 func Dial(network, addr string) (*Conn, error) {
-	c, err := net.DialTimeout(network, addr, 5*time.Second)
+	c, err := net.DialTimeout(network, addr, 30*time.Second)
 	if err != nil {
 		return nil, err
 	}

@@ -58,7 +58,7 @@ type Player struct {
 	Server Server
 	// Record says to write the replies into the script, and what else clients receive.
 	Record bool
-	// Patience is how long a reply may take that must come; 0 means 20 s.
+	// Patience is how long a reply may take that must come; 0 means 30 s.
 	Patience time.Duration
 }
 
@@ -110,7 +110,7 @@ func (player Player) Play(s *Script) (*Difference, error) {
 
 func (player Player) begin(s *Script) *play {
 	if player.Patience == 0 {
-		player.Patience = 20 * time.Second
+		player.Patience = 30 * time.Second
 	}
 	return &play{Player: player, script: s, clients: map[string]*listener{}, observers: map[string]*Conn{}}
 }

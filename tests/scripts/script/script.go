@@ -43,7 +43,7 @@ type Step struct {
 
 var markLine = regexp.MustCompile(`^# @(\w+) ?(.*)$`)
 
-var knownMarks = []string{"session", "pinned", "live", "spread", "cluster", "former", "since", "differs"}
+var knownMarks = []string{"session", "pinned", "timed", "live", "spread", "cluster", "former", "since", "differs"}
 
 // Parse reads a script. The path is for errors.
 func Parse(path, text string) (*Script, error) {
