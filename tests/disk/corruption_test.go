@@ -1,3 +1,5 @@
+//go:build integration
+
 package disk
 
 import (
@@ -10,9 +12,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // seedEnv is the seed for the random places of damage.
@@ -102,12 +104,16 @@ func spoil(t *testing.T, dir, file string, d damage) string {
 
 // Every file of a data directory is damaged in every way, and the node is started. It must
 // either name the file in one line and say what to do, or start with all acknowledged writes.
-// It must never panic.
+// It must never panic. Only the nightly tier tries every combination.
 func TestCorruption(t *testing.T) {
-	seed := uint64(proc.EnvInt(t, seedEnv, int(time.Now().UnixNano()&0xffffff)))
+	t.Parallel()
+	seed := uint64(proc.EnvInt(t, seedEnv, 1))
 	t.Logf("%s=%d", seedEnv, seed)
 	for _, size := range []int{1, 3} {
-		t.Run(fmt.Sprint(size), func(t *testing.T) { corruptAll(t, size, rand.New(rand.NewPCG(seed, uint64(size)))) })
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			t.Parallel()
+			corruptAll(t, size, rand.New(rand.NewPCG(seed, uint64(size))))
+		})
 	}
 }
 
@@ -137,10 +143,15 @@ func corruptAll(t *testing.T, size int, rnd *rand.Rand) {
 		header = append(header, fmt.Sprintf("%-9s", d.name))
 	}
 	table := []string{strings.Join(header, " ")}
-	for _, file := range files(t, good) {
+	stride := tier.Size(4, 1) // each file gets every stride-th kind of damage
+	for i, file := range files(t, good) {
 		label := shortName(file)
 		row := []string{fmt.Sprintf("%-13s", label)}
-		for _, d := range kinds {
+		for j, d := range kinds {
+			if (i+j+size)%stride != 0 {
+				row = append(row, fmt.Sprintf("%-9s", "-"))
+				continue
+			}
 			victim.Dir = spoil(t, good, file, d)
 			verdict := startDamaged(t, victim, damaged{keys, good, file, label + ", " + d.name})
 			row = append(row, fmt.Sprintf("%-9s", verdict))
@@ -162,7 +173,7 @@ func start(t *testing.T, size int) ([]*proc.Node, *proc.Node) {
 		n.MustDo("SET", "first", "1") // it founds its cluster
 		return []*proc.Node{n}, n
 	}
-	c := proc.StartCluster(t, size)
+	c := proc.StartCluster(t, size, slowElections...)
 	return c.Nodes, c.Leader()
 }
 
@@ -267,7 +278,8 @@ func contents(t *testing.T, dir string) (list []string) {
 // needs the entry. The leader must end with one line and must not send wrong data, and the
 // other two must go on with all data.
 func TestDamageMetWhileRunning(t *testing.T) {
-	c := proc.StartCluster(t, 3)
+	t.Parallel()
+	c := proc.StartCluster(t, 3, slowElections...)
 	away := c.Follower()
 	away.Kill()
 	keys := proc.Fill(t, c.Leader().Client(), "spoil-this-key-", 50)

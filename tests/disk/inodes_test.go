@@ -1,3 +1,5 @@
+//go:build integration
+
 package disk
 
 import (
@@ -11,12 +13,14 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // Without a free inode the log cannot have a new segment. Clients' writes must then be refused
 // before they reach the log, as with a full disk, so the term stays. Reads go on, and writes
 // do so when there are inodes again.
 func TestNoInodes(t *testing.T) {
+	t.Parallel()
 	n := proc.NewNode(t, "node1", "--disk-reserve", "8mb")
 	proc.SmallDisk(t, n, "size=300m,nr_inodes=60")
 	n.Start().WaitReady(proc.Patience)
@@ -34,10 +38,21 @@ func TestNoInodes(t *testing.T) {
 		fillers = append(fillers, name)
 	}
 	value := strings.Repeat("x", 4<<20)
-	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		if _, err := n.Do("SET", "large", value); err != nil && !strings.HasPrefix(err.Error(), "MISCONF") {
+	refused := func() bool {
+		_, err := n.Do("SET", "large", value)
+		if err != nil && !strings.HasPrefix(err.Error(), "MISCONF") {
 			t.Fatalf("a write without inodes: %v, want MISCONF", err)
 		}
+		return err != nil
+	}
+	proc.Eventually(t, proc.Patience, "a write is refused", func() error {
+		if !refused() {
+			return errors.New("it was accepted")
+		}
+		return nil
+	})
+	for end := time.Now().Add(tier.Size(2*time.Second, 5*time.Second)); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		refused()
 	}
 	if _, err := n.Do("SET", "k", "w"); err == nil || !strings.HasPrefix(err.Error(), "MISCONF") {
 		t.Errorf("a write without inodes: %v, want MISCONF", err)

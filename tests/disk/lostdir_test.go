@@ -1,3 +1,5 @@
+//go:build integration
+
 package disk
 
 import (
@@ -14,7 +16,8 @@ import (
 // The data directory of a leader disappears under load. The leader must end with one line, and
 // another node must lead. The two nodes that are left must have all acknowledged writes.
 func TestDataDirGone(t *testing.T) {
-	c := proc.StartCluster(t, 3)
+	t.Parallel()
+	c := proc.StartCluster(t, 3, slowElections...)
 	for _, how := range []struct {
 		name string
 		do   func(dir string) error
@@ -26,8 +29,7 @@ func TestDataDirGone(t *testing.T) {
 		}},
 	} {
 		if how.name != "removed" && os.Geteuid() != 0 {
-			t.Log("LEFT OUT: mounting needs root")
-			break
+			t.Fatal("mounting needs root")
 		}
 		w := &writers{stop: make(chan struct{})}
 		for i := range 4 {
@@ -65,7 +67,7 @@ func TestDataDirGone(t *testing.T) {
 			}
 		}
 		if how.name == "removed" { // a new cluster: of two nodes none more may be lost
-			c = proc.StartCluster(t, 3)
+			c = proc.StartCluster(t, 3, slowElections...)
 		}
 	}
 }

@@ -14,6 +14,9 @@ import (
 
 var ctx = context.Background()
 
+// slowElections are flags with which a stall of a second does not change the leader.
+var slowElections = []string{"--network", "wan"}
+
 func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
 
 // raftkv runs a subcommand and returns what it printed, and its exit status.

@@ -1,3 +1,5 @@
+//go:build nightly
+
 package disk
 
 import (
@@ -7,13 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
-
-	"github.com/redis/go-redis/v9"
 
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
@@ -57,28 +54,19 @@ func TestPowerLossFindsEarlyAnswers(t *testing.T) {
 	}
 }
 
-// needLoop skips the test if images cannot be mounted. In CI the test fails instead.
+// needLoop fails the test if images cannot be mounted.
 func needLoop(t *testing.T) {
 	t.Helper()
-	why := ""
 	if os.Geteuid() != 0 {
-		why = "it needs root, to mount images"
+		t.Fatal("mounting images needs root")
 	}
 	for _, tool := range []string{"mkfs.ext4", "mount", "umount", "losetup", "fsfreeze"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			why = "there is no " + tool
+			t.Fatalf("%v: run make deps", err)
 		}
 	}
-	if why == "" {
-		if _, err := os.Stat("/dev/loop-control"); err != nil {
-			why = "this machine has no loop devices"
-		}
-	}
-	switch {
-	case why != "" && os.Getenv("CI") == "true":
-		t.Fatalf("power loss cannot be tested, and in CI it must be: %s", why)
-	case why != "":
-		t.Skipf("LEFT OUT: power loss: %s", why)
+	if _, err := os.Stat("/dev/loop-control"); err != nil {
+		t.Fatalf("this machine has no loop devices: %v", err)
 	}
 }
 
@@ -149,42 +137,6 @@ func cutPower(t *testing.T, nodes []*proc.Node, disks []*disk, round int) []stri
 		d.swap(t)
 	}
 	return w.keys
-}
-
-// writers are clients that write different keys. The value of each key is its name.
-type writers struct {
-	stop  chan struct{}
-	wg    sync.WaitGroup
-	acked atomic.Int64
-
-	mu   sync.Mutex
-	keys []string // acknowledged; guarded by mu
-}
-
-func (w *writers) run(nodes []*proc.Node, prefix string) {
-	o := &redis.UniversalOptions{ReadTimeout: 30 * time.Second, DialTimeout: time.Second, MaxRetries: -1, MaxRedirects: 3, IsClusterMode: len(nodes) > 1}
-	for _, n := range nodes {
-		o.Addrs = append(o.Addrs, n.RESP)
-	}
-	w.wg.Go(func() {
-		client := redis.NewUniversalClient(o)
-		defer client.Close()
-		for i := 0; ; i++ {
-			select {
-			case <-w.stop:
-				return
-			default:
-			}
-			key := fmt.Sprint(prefix, i)
-			if client.Set(ctx, key, key, 0).Err() != nil {
-				continue // not acknowledged: it may be there or not
-			}
-			w.mu.Lock()
-			w.keys = append(w.keys, key)
-			w.mu.Unlock()
-			w.acked.Add(1)
-		}
-	})
 }
 
 // disk is an ext4 file system on an image.

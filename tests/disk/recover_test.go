@@ -18,7 +18,8 @@ import (
 // acknowledged writes, and fresh nodes must be able to join it. A member of the old cluster
 // that comes back must be refused, and must not disturb the new one.
 func TestRecover(t *testing.T) {
-	c := proc.StartCluster(t, 3)
+	t.Parallel()
+	c := proc.StartCluster(t, 3, slowElections...)
 	keys := proc.Fill(t, c.Leader().Client(), "early", 300)
 	c.Leader().MustDo("RAFT.SNAPSHOT")
 	keys = append(keys, proc.Fill(t, c.Leader().Client(), "late", 300)...)
@@ -76,7 +77,7 @@ func TestRecover(t *testing.T) {
 		t.Errorf("recover once more: status %d, %q", status, out)
 	}
 
-	survivor.Flags = nil
+	survivor.Flags = slowElections
 	survivor.Start().WaitReady(proc.Patience)
 	proc.WantKeys(t, []*proc.Node{survivor}, keys)
 	if got, err := survivor.Do("GET", "only-there"); err != redis.Nil {
@@ -84,7 +85,7 @@ func TestRecover(t *testing.T) {
 	}
 	r := proc.ClusterOf(t, survivor)
 	for _, id := range []string{"fresh1", "fresh2"} {
-		fresh := proc.NewNode(t, id).Start().WaitReady(proc.Patience)
+		fresh := proc.NewNode(t, id, slowElections...).Start().WaitReady(proc.Patience)
 		r.Leader().MustDo("RAFT.JOIN", id, fresh.Raft)
 		r.Add(fresh)
 	}

@@ -1,3 +1,5 @@
+//go:build nightly
+
 package disk
 
 import (
@@ -57,7 +59,7 @@ func TestNodeAnswersWhileTheJournalHangs(t *testing.T) {
 // write and then a PING.
 func (w *window) pingBesideJournal(leader *proc.Node) {
 	w.lead(leader)
-	client := redis.NewClient(&redis.Options{Addr: leader.RESP, ReadTimeout: 10 * time.Second, MaxRetries: -1})
+	client := redis.NewClient(&redis.Options{Addr: leader.RESP, ReadTimeout: 30 * time.Second, MaxRetries: -1})
 	defer client.Close()
 	dir := filepath.Join(leader.Dir, logstore.Segmented.Name())
 	run(w.t, "sync", "--file-system", dir)

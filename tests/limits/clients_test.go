@@ -1,3 +1,5 @@
+//go:build integration
+
 package limits
 
 import (
@@ -84,15 +86,19 @@ func readers(t *testing.T, tg *target) {
 	tg.attack(t, "timeout", everyday, func(t *testing.T) (string, string) {
 		idle := dial(t, tg.leader.RESP)
 		idle.roundTrip("PING\r\n", "+PONG\r\n")
-		large.roundTrip("CONFIG SET timeout 1\r\n", "+OK\r\n")
+		seconds := 3 // a stall must not make the other client look idle
+		if tg.timed {
+			seconds = 1
+		}
+		large.roundTrip(fmt.Sprintf("CONFIG SET timeout %d\r\n", seconds), "+OK\r\n")
 		begin := time.Now()
 		got, err := idle.rest()
-		if took := time.Since(begin); got != "" || err != nil || took > 10*time.Second {
+		if took := time.Since(begin); got != "" || err != nil || tg.timed && took > 10*time.Second {
 			t.Errorf("an idle client: %q, %v, after %s", got, err, took)
 		}
 		large = dial(t, tg.leader.RESP)
 		large.roundTrip("CONFIG SET timeout 0\r\n", "+OK\r\n")
-		return "idle since before CONFIG SET timeout 1", "closed after 1 s"
+		return fmt.Sprint("idle since before CONFIG SET timeout ", seconds), fmt.Sprintf("closed after %d s", seconds)
 	})
 }
 

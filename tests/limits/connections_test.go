@@ -1,3 +1,5 @@
+//go:build integration
+
 package limits
 
 import (
@@ -14,8 +16,10 @@ import (
 )
 
 // TestLimits attacks one cluster in many ways.
-func TestLimits(t *testing.T) {
-	tg := start(t)
+func TestLimits(t *testing.T) { testLimits(t, full()) }
+
+func testLimits(t *testing.T, timed bool) {
+	tg := start(t, timed)
 	framing(t, tg)
 	large(t, tg)
 	readers(t, tg)
@@ -25,9 +29,11 @@ func TestLimits(t *testing.T) {
 
 // TestDescriptors connects more clients than there are file descriptors. The extra ones must
 // get an error, and the reserve must be enough for Raft and the disk.
-func TestDescriptors(t *testing.T) {
+func TestDescriptors(t *testing.T) { testDescriptors(t, full()) }
+
+func testDescriptors(t *testing.T, timed bool) {
 	const descriptors = 1024
-	tg := startWith(t, descriptors)
+	tg := startWith(t, descriptors, timed)
 	if n := logged(t, tg.leader, "maxclients has been reduced to"); n != 1 {
 		t.Errorf("%d warnings of maxclients, want 1", n)
 	}
@@ -77,9 +83,11 @@ func openFiles(t *testing.T, n *proc.Node) int {
 
 // TestStrangersOnRaftPort opens more connections to the Raft port than there are file
 // descriptors, and sends nothing. The log and the members must still have enough descriptors.
-func TestStrangersOnRaftPort(t *testing.T) {
+func TestStrangersOnRaftPort(t *testing.T) { testStrangersOnRaftPort(t, full()) }
+
+func testStrangersOnRaftPort(t *testing.T, timed bool) {
 	const descriptors = 1024
-	tg := startWith(t, descriptors)
+	tg := startWith(t, descriptors, timed)
 	tg.attack(t, "silent strangers on the Raft port", everyday, func(t *testing.T) (string, string) {
 		connections := size(1500, 9000)
 		most := 0

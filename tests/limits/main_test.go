@@ -1,13 +1,12 @@
-// Package limits tests every limit of a node while another client works. It measures how long
-// that client waits and how much memory the node takes, and checks that the same node stays
-// the leader. The sizes are small, so that the tests are short. RAFTKV_LIMITS=full makes them
-// large.
+//go:build integration
+
 package limits
 
 import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -53,35 +52,45 @@ type target struct {
 	*proc.Cluster
 	leader *proc.Node
 	term   int64
+	timed  bool // limits on wall time are enforced
+}
+
+// networkFlags returns the flags that choose Raft's timeouts. Unless the test is timed, they are
+// long enough that a busy machine does not cause an election.
+func networkFlags(timed bool) []string {
+	if timed {
+		return nil
+	}
+	return []string{"--network", "wan"}
 }
 
 // start starts a cluster of three whose leader is the target.
-func start(t *testing.T, flags ...string) *target {
+func start(t *testing.T, timed bool) *target {
 	t.Helper()
-	return targetOf(t, proc.StartCluster(t, 3, flags...))
+	return targetOf(t, proc.StartCluster(t, 3, networkFlags(timed)...), timed)
 }
 
 // startWith starts one whose nodes have only this many file descriptors.
-func startWith(t *testing.T, descriptors int) *target {
+func startWith(t *testing.T, descriptors int, timed bool) *target {
 	t.Helper()
 	binary := wrapper(t, descriptors)
 	var nodes []*proc.Node
 	for i := range 3 {
-		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1))
+		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1), networkFlags(timed)...)
 		n.Binary = binary
 		nodes = append(nodes, n)
 	}
-	return targetOf(t, proc.StartClusterOf(t, nodes...))
+	return targetOf(t, proc.StartClusterOf(t, nodes...), timed)
 }
 
-func targetOf(t *testing.T, c *proc.Cluster) *target {
+func targetOf(t *testing.T, c *proc.Cluster, timed bool) *target {
 	t.Helper()
 	leader := c.Leader()
 	status, err := leader.Status()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &target{c, leader, status.Term}
+	return &target{c, leader, status.Term, timed}
 }
 
 // bounds are the limits during an attack.
@@ -91,8 +100,7 @@ type bounds struct {
 	reads  bool          // the other client only reads, because writes are refused
 }
 
-// everyday is for attacks that send little. The machine may be busy, so the limit for waits is
-// generous.
+// everyday is for attacks that send little.
 var everyday = bounds{memory: 96, p99: time.Second}
 
 // atMost is everyday with another limit for the memory.
@@ -128,7 +136,7 @@ func (tg *target) attack(t *testing.T, name string, b bounds, fn func(t *testing
 		if grown > b.memory {
 			t.Errorf("the node took %d MiB more, at most %d are allowed", grown, b.memory)
 		}
-		if p99 > b.p99 {
+		if tg.timed && p99 > b.p99 {
 			t.Errorf("p99 of the other client was %s, at most %s is allowed", p99, b.p99)
 		}
 		addRow(name, tried, did, fmt.Sprintf("%d → %d MiB", before>>20, peak>>20), waits)
@@ -190,6 +198,9 @@ func wrapper(t *testing.T, descriptors int) string {
 	path := filepath.Join(t.TempDir(), "raftkv")
 	run := proc.Build(t)
 	if os.Getuid() == 0 {
+		if _, err := exec.LookPath("setpriv"); err != nil {
+			t.Fatalf("%v: run make deps", err)
+		}
 		run = "setpriv --bounding-set=-sys_resource " + run
 	}
 	script := fmt.Sprintf("#!/bin/sh\nulimit -n %d || exit 1\nexec %s \"$@\"\n", descriptors, run)

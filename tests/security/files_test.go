@@ -18,9 +18,6 @@ func TestFilesArePrivate(t *testing.T) {
 	for _, store := range []string{"segments", "bolt"} {
 		alone(t, onDisk, "files of a node, "+store, func(t *testing.T) (string, string) {
 			n := proc.NewNode(t, "node1", "--log-store", store)
-			if proc.StoreFlags() != nil {
-				t.Skip("the kind of log is chosen for all tests")
-			}
 			proc.Build(t)
 			before := syscall.Umask(0)
 			n.Start()

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/ports"
@@ -48,84 +47,6 @@ func refused(t *testing.T, n *proc.Node, words ...string) string {
 	return "the joiner ends: does not admit this node … " + words[len(words)-1]
 }
 
-const byJoining = "joining"
-
-// TestJoinTokens checks that, after the first token was created, no node can join without one.
-// Each token admits one node, at any member, also after a restart of all nodes.
-func TestJoinTokens(t *testing.T) {
-	t.Parallel()
-	c := proc.StartCluster(t, 3, patient...)
-	w := before(t, c)
-	follower := c.Follower()
-	first := token(t, follower) // created on a follower, valid on all nodes
-	for _, try := range []struct{ name, token, want string }{
-		{"without a token", "", "a join token is needed"},
-		{"with a guessed token", "raftkv-join-GUESSED", "unknown here, or was used already"},
-	} {
-		w.attack(t, byJoining, try.name, func(t *testing.T) (_, did string) {
-			for _, at := range []*proc.Node{w.leader, follower} {
-				did = refused(t, joiner(t, "node4", at.Raft, try.token), at.Raft, try.want)
-			}
-			return "raftkv --join, at the leader and at a follower", did
-		})
-	}
-	logged(t, w.leader, "a node that asks to join was turned away", "member=node4")
-
-	n4 := joiner(t, "node4", follower.Raft, first).Start()
-	c.Add(n4)
-	c.WaitVoters(4)
-	w = w.again(t)
-	w.attack(t, byJoining, "with a used token", func(t *testing.T) (string, string) {
-		return "the token of a node that is in, by a fresh node", refused(t, joiner(t, "node5", w.leader.Raft, first), "unknown here, or was used already")
-	})
-
-	// An expired token. The clock of the log decides, so the test waits for it.
-	second := token(t, w.leader, 1)
-	proc.Eventually(t, proc.Patience, "the token expires", func() error {
-		open := w.leader.MustDo("RAFT.TOKEN", "LIST").(map[any]any)["tokens"].([]any)
-		expires := open[0].(map[any]any)["expires"].(int64)
-		if time.Now().Unix() <= expires+1 {
-			return fmt.Errorf("it expires %d", expires)
-		}
-		return nil
-	})
-	w.attack(t, byJoining, "with an expired token", func(t *testing.T) (string, string) {
-		return "a token of one second, two seconds later", refused(t, joiner(t, "node5", w.leader.Raft, second), "has expired")
-	})
-	w.left()
-
-	// After a restart of all nodes, and after a snapshot, tokens are still needed and valid.
-	third := token(t, w.leader)
-	for _, n := range c.Nodes {
-		n.MustDo("RAFT.SNAPSHOT")
-	}
-	for _, n := range c.Nodes {
-		n.Kill()
-	}
-	for _, n := range c.Nodes {
-		n.Start() // node4 with a token that was spent: it is a member
-	}
-	c.WaitVoters(4)
-	leader := c.Leader()
-	did := refused(t, joiner(t, "node5", leader.Raft, ""), "a join token is needed")
-	table.Add(byJoining, "without a token, after a restart", "kill -9 of all nodes, then raftkv --join", did, "–", "–")
-	n5 := joiner(t, "node5", leader.Raft, third).Start()
-	c.Add(n5)
-	c.WaitVoters(5)
-
-	noSecrets(t, c, first, second, third)
-
-	// An operator needs no token, and can turn tokens off.
-	n6 := proc.NewNode(t, "node6", patient...).Start().WaitReady(proc.Patience)
-	leader.MustDo("RAFT.JOIN", "node6", n6.Raft)
-	c.Add(n6)
-	c.WaitVoters(6)
-	leader.MustDo("RAFT.TOKEN", "OFF")
-	n7 := joiner(t, "node7", leader.Raft, "").Start()
-	c.Add(n7)
-	c.WaitVoters(7)
-}
-
 // noSecrets checks that no token is in a log or in a server's replies.
 func noSecrets(t *testing.T, c *proc.Cluster, tokens ...string) {
 	t.Helper()
@@ -142,33 +63,6 @@ func noSecrets(t *testing.T, c *proc.Cluster, tokens ...string) {
 			t.Errorf("%s tells token %d", n.ID, at+1)
 		}
 	}
-}
-
-// TestATokenWithTLS checks that a node needs both the certificate and the token.
-func TestATokenWithTLS(t *testing.T) {
-	t.Parallel()
-	a, foreign := certs(t), certs(t)
-	c := a.cluster(t)
-	w := before(t, c)
-	secret := token(t, w.leader)
-	const where = "joining, TLS"
-	w.attack(t, where, "a good token and a foreign certificate", func(t *testing.T) (string, string) {
-		stranger := joiner(t, "node4", w.leader.Raft, secret)
-		stranger.Flags = append(stranger.Flags, foreign.flags("node4")...)
-		stranger.Start()
-		logged(t, stranger, "not admitted to a cluster yet", "is not accepted")
-		stranger.Kill()
-		return "raftkv --join", "does not let it in; the token stays unspent"
-	})
-	w.attack(t, where, "a good certificate and no token", func(t *testing.T) (string, string) {
-		uninvited := joiner(t, "node4", w.leader.Raft, "")
-		uninvited.Flags = append(uninvited.Flags, a.flags("node4")...)
-		return "raftkv --join", refused(t, uninvited, "a join token is needed")
-	})
-	w.left()
-	n := a.node(t, "node4", append(patient, "--join", w.leader.Raft, "--join-token", secret)...).Start()
-	c.Add(n)
-	c.WaitVoters(4)
 }
 
 // TestATokenOnAFreshNode checks that creating a token may be the first thing that a cluster does.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package security
 
 import (
@@ -63,11 +65,11 @@ func TestProtectedMode(t *testing.T) {
 }
 
 // insideNamespace is a program that starts raftkv in a new network namespace, which has an
-// address other than loopback. If the machine does not allow this, the test is left out.
+// address other than loopback.
 func insideNamespace(t *testing.T) string {
 	t.Helper()
 	if err := exec.Command("unshare", "-n", "sh", "-c", "ip link set lo up && command -v nsenter bash").Run(); err != nil {
-		t.Skip("no network namespace can be made: it needs root, ip, nsenter and bash")
+		t.Fatalf("creating a network namespace needs root, and ip, nsenter and bash (run make deps): %v", err)
 	}
 	path := filepath.Join(t.TempDir(), "raftkv")
 	inner := fmt.Sprintf(`ip link set lo up && ip address add %s/32 dev lo && exec %s "$@"`, outside, proc.Build(t))

@@ -1,3 +1,5 @@
+//go:build integration
+
 package security
 
 import (
@@ -22,8 +24,8 @@ type forgery struct{ id, receiver, cluster string }
 
 // hello is the handshake, see cluster/transport/DESIGN.md.
 func (f forgery) hello() []byte {
-	body := []byte{1, 0} // a Raft stream, group 0
-	body = binary.LittleEndian.AppendUint64(body, rand.Uint64())
+	body := []byte{1, 0}                                  // a Raft stream, group 0
+	body = binary.LittleEndian.AppendUint64(body, 0x5eed) // the instance of the sender
 	for _, s := range []string{f.receiver, f.id, f.cluster, "127.0.0.1:1", ""} {
 		body = append(append(body, byte(len(s))), s...)
 	}
@@ -51,16 +53,18 @@ func (f forgery) entries() []byte {
 	return append(append(le.AppendUint32(nil, uint32(len(body))), 1), body...)
 }
 
-// attack sends the forgery over a connection and returns the answer. It gives up if there is none.
+// attack sends the forgery over a connection and returns the answer.
 func (f forgery) attack(t *testing.T, c net.Conn) []byte {
 	t.Helper()
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(2 * time.Second))
+	c.SetDeadline(time.Now().Add(proc.Patience))
 	if _, err := c.Write(append(f.hello(), f.entries()...)); err != nil {
 		return nil
 	}
-	got, _ := io.ReadAll(c)
-	return got
+	got, _ := io.ReadAll(io.LimitReader(c, int64(answerHead+1)))
+	c.SetDeadline(time.Now().Add(2 * time.Second)) // an accepted connection stays open
+	rest, _ := io.ReadAll(c)
+	return append(got, rest...)
 }
 
 func connect(t *testing.T, addr string) net.Conn {
@@ -75,20 +79,22 @@ func connect(t *testing.T, addr string) net.Conn {
 // refusals are the codes with which a node refuses a handshake: see cluster/transport/errors.go.
 var refusals = map[byte]string{2: "another cluster", 3: "another node is meant", 4: "the sender is this node itself", 11: "it speaks TLS", 13: "another node's certificate"}
 
+// answerHead is the length of what precedes the code in the answer to a handshake.
+const answerHead = len("RAFTKV\r\n\x02")
+
 // answer is the node's answer to a handshake: "accepted", the reason for a refusal, or "" if
 // there was none.
 func answer(got []byte) string {
-	const head = len("RAFTKV\r\n\x02") // then the code
 	switch {
-	case len(got) <= head:
+	case len(got) <= answerHead:
 		return ""
-	case got[head] == 0:
+	case got[answerHead] == 0:
 		return "accepted"
 	}
-	if why, ok := refusals[got[head]]; ok {
+	if why, ok := refusals[got[answerHead]]; ok {
 		return "refuses: " + why
 	}
-	return fmt.Sprint("refuses: code ", got[head])
+	return fmt.Sprint("refuses: code ", got[answerHead])
 }
 
 // forged waits until a forgery has an effect: the leader knows the term that only the forgery

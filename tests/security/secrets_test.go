@@ -1,3 +1,5 @@
+//go:build integration
+
 package security
 
 import (
@@ -233,16 +235,6 @@ func sendSecrets(t *testing.T, n *proc.Node) string {
 	told.WriteString(speak(t, n.RESP, "*2\r\n$4\r\nAUTH\r\n$10\r\nhush-broken-framing\r\n"))
 	told.WriteString(speak(t, n.RESP, "AUTH \"hush-unbalanced\r\n"))
 	return told.String()
-}
-
-// read returns a file, even if the system says that its size is zero.
-func read(t *testing.T, path string) string {
-	t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
 }
 
 // files returns the contents of all files below a directory.

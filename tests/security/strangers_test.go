@@ -1,3 +1,5 @@
+//go:build integration
+
 package security
 
 import (
@@ -20,9 +22,6 @@ const (
 	wrongPass  = "-WRONGPASS invalid username-password pair or user is disabled.\r\n"
 	noAuth     = "-NOAUTH Authentication required.\r\n"
 )
-
-// password is the default user's password, if there is one.
-const password = "hush-password-of-default"
 
 // guarded starts three nodes with a password, which is in their environment.
 func guarded(t *testing.T, flags ...string) *proc.Cluster {
@@ -228,7 +227,7 @@ func listening(t *testing.T, pid int) (addrs []string) {
 		t.Fatal(err)
 	}
 	if len(fds) == 0 {
-		t.Skip("this system does not tell what a process has open")
+		t.Fatal("this system does not tell what a process has open")
 	}
 	for _, fd := range fds {
 		to, _ := os.Readlink(fd) // it may be closed meanwhile

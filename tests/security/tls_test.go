@@ -25,6 +25,7 @@ func TestAClusterWithTLS(t *testing.T) {
 	c := a.cluster(t)
 	client := redis.NewClusterClient(&redis.ClusterOptions{
 		Addrs: c.Addrs(), TLSConfig: c.Nodes[0].TLS, ClusterStateReloadInterval: 250 * time.Millisecond, DialerRetries: 1, // see cmd/server/docs/clients.md
+		DialTimeout: proc.Patience, ReadTimeout: proc.Patience,
 	})
 	defer client.Close()
 	for _, key := range []string{"a", "b", "c"} {
@@ -75,56 +76,8 @@ func TestAClusterWithTLS(t *testing.T) {
 	}
 }
 
-// TestClientsWithoutACertificate checks that clients without a certificate of the CA get
-// nothing, whatever they ask for.
-func TestClientsWithoutACertificate(t *testing.T) {
-	t.Parallel()
-	a, foreign := certs(t), certs(t)
-	a.sign(t, "late", expired(""))
-	c := a.cluster(t)
-	w := before(t, c)
-	for _, try := range []struct {
-		name   string
-		config *tls.Config
-	}{
-		{"no certificate", a.client(t)},
-		{"a certificate of another CA", mixed(t, a, foreign)},
-		{"an expired certificate", a.client(t, "late")},
-		{"TLS 1.1, a good certificate", old(t, a)},
-	} {
-		w.attack(t, withTLS, try.name, func(t *testing.T) (string, string) {
-			if err := clientOf(t, w.leader.RESP, try.config).Ping(ctx).Err(); err == nil {
-				t.Error("PONG")
-			}
-			web := &http.Client{Transport: &http.Transport{TLSClientConfig: try.config}}
-			if res, err := web.Get(w.leader.URL("/healthz")); err == nil {
-				res.Body.Close()
-				t.Errorf("HTTP %s", res.Status)
-			}
-			web.CloseIdleConnections()
-			logged(t, w.leader, "a client's TLS handshake failed", "port=resp")
-			logged(t, w.leader, "a client's TLS handshake failed", "port=http")
-			return "PING, and GET /healthz over HTTPS", "no handshake; logs: a client's TLS handshake failed"
-		})
-	}
-}
-
 // withTLS is where the ports for clients are attacked.
 const withTLS = "client ports, TLS"
-
-// old is a client whose certificate is good and whose TLS is too old.
-func old(t *testing.T, a authority) *tls.Config {
-	c := a.client(t, "client-app")
-	c.MinVersion, c.MaxVersion = tls.VersionTLS10, tls.VersionTLS11
-	return c
-}
-
-// mixed is a client that trusts one CA and has a certificate of another one.
-func mixed(t *testing.T, a, foreign authority) *tls.Config {
-	c := a.client(t)
-	c.GetClientCertificate = foreign.client(t, "client-app").GetClientCertificate
-	return c
-}
 
 // TestPlaintextOnATLSPort, and TLS on a port of plaintext: both sides learn it.
 func TestPlaintextOnATLSPort(t *testing.T) {
@@ -166,7 +119,7 @@ func speak(t *testing.T, addr, say string) string {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(10 * time.Second))
+	c.SetDeadline(time.Now().Add(proc.Patience))
 	if _, err := c.Write([]byte(say)); err != nil {
 		t.Fatal(err)
 	}

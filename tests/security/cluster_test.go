@@ -1,0 +1,102 @@
+//go:build integration
+
+package security
+
+import (
+	"fmt"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/attack"
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// witness remembers who leads and what was written, and runs another client.
+type witness struct {
+	c      *proc.Cluster
+	leader *proc.Node
+	status *proc.Status
+	keys   int
+	other  *attack.Other
+}
+
+// before writes keys, notes who leads in which term, and starts the other client.
+func before(t *testing.T, c *proc.Cluster) *witness {
+	t.Helper()
+	w := &witness{c: c, leader: c.Leader(), keys: 100}
+	for i := range w.keys {
+		w.leader.MustDo("SET", fmt.Sprint("key", i), fmt.Sprint("value", i))
+	}
+	status, err := w.leader.Status()
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.status = status
+	w.other = attack.Work(t, dialAs(t, w.leader, "default", w.leader.Password), false)
+	return w
+}
+
+// attack runs an attack on the cluster. fn describes what was tried, and what the node did.
+func (w *witness) attack(t *testing.T, where, name string, fn func(t *testing.T) (tried, did string)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) {
+		row := []string{where, name, "", "", "moved", ""}
+		defer addRow(t, row)
+		from := w.other.Replies()
+		row[2], row[3] = fn(t)
+		w.other.AtLeast(t, from+20)
+		waits := w.other.Waits(from)
+		row[5] = fmt.Sprintf("%d replies, p99 %s", len(waits), waits[len(waits)*99/100].Round(100*time.Microsecond))
+		if w.unmoved(t) {
+			row[4] = "stays"
+		}
+	})
+}
+
+// unmoved checks that the same node leads in the same term, that the members are the same,
+// that exactly the expected keys exist, and that new ones are accepted.
+func (w *witness) unmoved(t *testing.T) bool {
+	t.Helper()
+	now, err := w.leader.Status()
+	if err != nil {
+		t.Fatal(err)
+	}
+	stays := now.Role == "leader" && now.Term == w.status.Term && len(now.Nodes) == len(w.status.Nodes)
+	if !stays {
+		t.Errorf("%s is %s in term %d of %d members, was leader in %d of %d", w.leader.ID, now.Role, now.Term, len(now.Nodes), w.status.Term, len(w.status.Nodes))
+	}
+	for i := range w.keys {
+		if got := w.leader.MustDo("GET", fmt.Sprint("key", i)); got != fmt.Sprint("value", i) {
+			t.Fatalf("key%d is %v", i, got)
+		}
+	}
+	w.leader.MustDo("SET", "after", t.Name())
+	if got := w.leader.MustDo("DBSIZE"); got != int64(w.keys+2) { // with "after", and the other client's
+		t.Errorf("%v keys, want %d", got, w.keys+2)
+	}
+	return stays
+}
+
+// again is a new witness after a change of the cluster that the test itself made. The other
+// client continues.
+func (w *witness) again(t *testing.T) *witness {
+	t.Helper()
+	now := *w
+	var err error
+	if now.status, err = w.leader.Status(); err != nil {
+		t.Fatal(err)
+	}
+	if now.status.Role != "leader" || now.status.Term != w.status.Term {
+		t.Fatalf("%s is %s in term %d, was leader in %d", w.leader.ID, now.status.Role, now.status.Term, w.status.Term)
+	}
+	return &now
+}
+
+// left ends the other client, because the test itself changes the cluster from here on.
+func (w *witness) left() { w.other.Stop() }
+
+// portless replaces the random ports in a node's text.
+func portless(text string) string { return anyPort.ReplaceAllString(text, "127.0.0.1:PORT") }
+
+var anyPort = regexp.MustCompile(`127\.0\.0\.1:\d+`)
