@@ -1,3 +1,5 @@
+//go:build integration
+
 package imports
 
 import (
@@ -56,6 +58,7 @@ func until(t *testing.T, c *redis.Client, line, text string) {
 }
 
 func TestMoveFromARedisCluster(t *testing.T) {
+	t.Parallel()
 	m, n := startRedisCluster(t), node(t)
 	all := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{m[0].Addr}, Protocol: 2})
 	defer all.Close()
@@ -114,6 +117,7 @@ func TestMoveFromARedisCluster(t *testing.T) {
 
 // An import that waits must not use its --flush again on a cluster that has taken writes since.
 func TestAbortEndsAnImportThatWaitsForSlots(t *testing.T) {
+	t.Parallel()
 	m, n := startRedisCluster(t), node(t)
 	ours := client(t, n.RESP, 0)
 	run := start(t, n, "--flush", "redis://"+m[0].Addr).says("Following")

@@ -1,8 +1,12 @@
+//go:build integration
+
 package imports
 
 import (
+	"bytes"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/cluster/proc"
@@ -28,6 +32,7 @@ func held(t *testing.T, source string, n *proc.Node) (c *command, url string, go
 }
 
 func TestOvertakenCutOverLeavesTheFence(t *testing.T) {
+	t.Parallel()
 	source, n := realredis.Former.Listen(t), node(t)
 	old := client(t, source.Addr, 0)
 	do(t, old, "SET k v")
@@ -42,6 +47,7 @@ func TestOvertakenCutOverLeavesTheFence(t *testing.T) {
 }
 
 func TestCutOverSeesThatItsFenceIsGone(t *testing.T) {
+	t.Parallel()
 	source, n := realredis.Former.Listen(t), node(t)
 	old := client(t, source.Addr, 0)
 	do(t, old, "SET k v")
@@ -53,6 +59,7 @@ func TestCutOverSeesThatItsFenceIsGone(t *testing.T) {
 }
 
 func TestFenceIsUndoneAfterItsConnectionBreaks(t *testing.T) {
+	t.Parallel()
 	source, n := realredis.Former.Listen(t), node(t)
 	old := client(t, source.Addr, 0)
 	do(t, old, "SET k v")
@@ -64,10 +71,25 @@ func TestFenceIsUndoneAfterItsConnectionBreaks(t *testing.T) {
 }
 
 func TestCutOverSaysIfAnotherImportKeepsTheClusterShut(t *testing.T) {
+	t.Parallel()
 	source, n := realredis.Former.Listen(t), node(t)
 	do(t, client(t, source.Addr, 0), "SET k v")
 	run, _, goOn := held(t, source.Addr, n)
 	do(t, client(t, n.RESP, 0), "RAFT.IMPORT OPEN other owner EXCLUSIVE")
 	goOn()
 	run.ends(1, `"other"`)
+}
+
+// newTrap returns the address of a relay that calls spring before it passes on a word for the first time.
+func newTrap(t *testing.T, to, word string, spring func()) string {
+	var sprung atomic.Bool
+	r := newRelay(t, to)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.sees = func(b []byte) {
+		if bytes.Contains(b, []byte(word)) && !sprung.Swap(true) {
+			spring()
+		}
+	}
+	return r.addr
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package imports
 
 import (
@@ -18,6 +20,7 @@ import (
 
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // writers write 5,000 times a second: nothing of it may be done twice.
@@ -34,14 +37,15 @@ func startWriters(t *testing.T, addr string) *writers {
 	w, c := &writers{}, client(t, addr, 0)
 	t.Cleanup(w.stop)
 	w.wg.Go(func() {
+		rnd := rand.New(rand.NewPCG(1, 2))
 		for began, n := time.Now(), 0; !w.ended.Load(); n++ {
 			time.Sleep(time.Until(began.Add(time.Duration(n*writesInRound) * time.Second / 5000)))
 			_, err := c.TxPipelined(ctx, func(p redis.Pipeliner) error {
 				p.Incr(ctx, "rounds")
 				for i := range writesInRound/3 - 1 {
-					p.IncrBy(ctx, fmt.Sprint("counter", rand.IntN(100)), int64(i))
+					p.IncrBy(ctx, fmt.Sprint("counter", rnd.IntN(100)), int64(i))
 					p.RPush(ctx, fmt.Sprint("list", i), n)
-					p.HIncrBy(ctx, "hash", fmt.Sprint(rand.IntN(1000)), 1)
+					p.HIncrBy(ctx, "hash", fmt.Sprint(rnd.IntN(1000)), 1)
 				}
 				p.LMove(ctx, "list0", "list1", "LEFT", "RIGHT")
 				p.Incr(ctx, "sliding")
@@ -81,7 +85,8 @@ func TestLiveImportThroughFaults(t *testing.T) {
 	fill(t, old, "k:")
 	w, url, began := startWriters(t, source.Addr), "redis://"+way.addr, time.Now()
 	run := start(t, c.Follower(), url).says("Following")
-	faults := proc.EnvInt(t, "RAFTKV_IMPORT_FAULTS", 12)
+	faults := proc.EnvInt(t, "RAFTKV_IMPORT_FAULTS", tier.Size(4, 12))
+	rnd := rand.New(rand.NewPCG(3, 4))
 	for i := range faults {
 		switch i % 4 {
 		case 0, 1:
@@ -101,7 +106,7 @@ func TestLiveImportThroughFaults(t *testing.T) {
 			run.kill()
 			run = start(t, c.Follower(), url).says("Going on")
 		}
-		w.await(t, 20+rand.Int64N(60))
+		w.await(t, 20+rnd.Int64N(60))
 	}
 	last := start(t, c.Follower(), "--cut-over", url).ends(0)
 	w.stop()
@@ -118,6 +123,7 @@ func TestLiveImportThroughFaults(t *testing.T) {
 
 // The source gets its writes back if the last ones cannot be stored.
 func TestCutOverIsGivenUpWithoutACluster(t *testing.T) {
+	t.Parallel()
 	source, n := realredis.Former.Listen(t, diskless...), node(t)
 	old, url := client(t, source.Addr, 0), "redis://"+source.Addr
 	do(t, old, "SET k v", "ACL SETUSER default -config|set")
@@ -164,6 +170,7 @@ func TestLargeValuesComeWhole(t *testing.T) {
 
 // The disk fills up while commands come. The next try goes on behind the last step that was stored.
 func TestImportGoesOnAfterAFullDisk(t *testing.T) {
+	t.Parallel()
 	source, n := realredis.Former.Listen(t, append(diskless, "--repl-backlog-size", "256mb")...), proc.NewNode(t, "n1", "--disk-reserve", "8mb")
 	proc.SmallDisk(t, n, "size=200m")
 	n.Start().WaitReady(patience)
@@ -184,6 +191,7 @@ func TestImportGoesOnAfterAFullDisk(t *testing.T) {
 
 // What a server says is shown as text, and without the password that it may repeat.
 func TestErrorsOfTheSourceAreHarmless(t *testing.T) {
+	t.Parallel()
 	source, n := realredis.Former.Listen(t, append(diskless, "--rename-command", "AUTH", "", "--repl-diskless-sync", "no")...), node(t)
 	if run := start(t, n, "redis://me:secret@"+source.Addr).ends(1, "unknown command"); strings.Contains(run.output(), "secret") {
 		t.Error("the password is shown")

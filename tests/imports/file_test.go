@@ -8,47 +8,33 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/cluster/proc"
-	"github.com/raftkv/raftkv/tests/realredis"
 )
 
+// origin is a server that writes the files to import: a node in the quick tier, and Redis in the
+// integration tier.
+type origin struct{ Addr, Dir string }
+
+func nodeOrigin(t *testing.T) origin {
+	n := node(t, "--enable-debug-command", "yes", "--follower-mode", "forward")
+	return origin{n.RESP, n.Dir}
+}
+
 // saved returns the path of a server's RDB file.
-func saved(t *testing.T, s *realredis.Server) string {
+func saved(t *testing.T, s origin) string {
 	do(t, client(t, s.Addr, 0), "SAVE")
 	return filepath.Join(s.Dir, "dump.rdb")
 }
 
-func TestFilesOfEveryServer(t *testing.T) {
-	n := node(t)
-	for i, ref := range realredis.All {
-		source := ref.Listen(t, "--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", []string{"yes", "no"}[i%2])
-		old := client(t, source.Addr, 0)
-		fill(t, old, ref.Name)
-		_, noFunctions := try(old, library)
-		do(t, old, "SET prolonged 1 PX 2000", "BGREWRITEAOF")
-		until(t, old, "INFO persistence", "aof_rewrite_in_progress:0")
-		do(t, old, "PERSIST prolonged")
-		fill(t, client(t, source.Addr, 5), "later")
-		start(t, n, "--flush", saved(t, source)).ends(0, "Loaded")
-		same(t, n, source.Addr)
-		if i == 0 {
-			time.Sleep(2 * time.Second) // until the key's first time has passed
-		}
-		start(t, n, source.Dir).ends(1, "--flush")
-		start(t, nil, "--dry-run", source.Dir).ends(0, "Nothing was changed", "commands")
-		start(t, n, "--flush", source.Dir).ends(0, "Loaded")
-		same(t, n, source.Addr)
-		if _, err := try(client(t, n.RESP, 0), "FCALL seven 0"); (err == nil) != (noFunctions == nil) {
-			t.Errorf("%s: FCALL: %v", ref.Name, err)
-		}
-		source.Stop()
-	}
+func TestChoosingWhatAFileReplaces(t *testing.T) {
+	t.Parallel()
+	testChoosingWhatAFileReplaces(t, nodeOrigin(t))
 }
 
-func TestChoosingWhatAFileReplaces(t *testing.T) {
-	source, c := realredis.Former.Listen(t), proc.StartCluster(t, 3)
+func testChoosingWhatAFileReplaces(t *testing.T, source origin) {
+	c := proc.StartCluster(t, 3, "--network", "wan") // a stall must not change the leader
 	do(t, client(t, source.Addr, 0), "MSET a:1 file a:2 file b:1 file", "RPUSH a:list file")
 	do(t, client(t, source.Addr, 1), "SET a:1 file")
 	file, to := saved(t, source), c.Follower()
@@ -80,7 +66,12 @@ func TestChoosingWhatAFileReplaces(t *testing.T) {
 }
 
 func TestDamagedFileChangesNothing(t *testing.T) {
-	source, n := realredis.Former.Listen(t), node(t)
+	t.Parallel()
+	testDamagedFileChangesNothing(t, nodeOrigin(t))
+}
+
+func testDamagedFileChangesNothing(t *testing.T, source origin) {
+	n := node(t)
 	fill(t, client(t, source.Addr, 0), "k:")
 	whole, err := os.ReadFile(saved(t, source))
 	proc.Must(t, err)
@@ -112,6 +103,7 @@ func TestDamagedFileChangesNothing(t *testing.T) {
 }
 
 func TestKeysOfModulesAreNamed(t *testing.T) {
+	t.Parallel()
 	// Two values of the module type ReJSON-RL, each a single string, and a string. There is no checksum.
 	module := func(key string) string {
 		return "\x07" + string(rune(len(key))) + key + "\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03" + "\x05\x02{}\x00"
@@ -128,10 +120,52 @@ func TestKeysOfModulesAreNamed(t *testing.T) {
 
 // A cluster that is full says so, keeps whole values, and takes the file once it has room.
 func TestFileThatDoesNotFit(t *testing.T) {
-	source, n := realredis.Former.Listen(t), node(t, "--maxmemory", "2mb")
+	t.Parallel()
+	testFileThatDoesNotFit(t, nodeOrigin(t))
+}
+
+func testFileThatDoesNotFit(t *testing.T, source origin) {
+	n := node(t, "--maxmemory", "2mb")
 	do(t, client(t, source.Addr, 0), "DEBUG POPULATE 20000 key 300")
 	file := saved(t, source)
 	start(t, n, file).ends(1, "OOM", "only some of the keys")
 	do(t, client(t, n.RESP, 0), "CONFIG SET maxmemory 0")
 	start(t, n, "--replace", file).ends(0, "Loaded 20,000 keys")
+}
+
+// An append-only file may begin with an RDB file, and a directory has a manifest that lists such files.
+func TestAppendOnlyFiles(t *testing.T) {
+	t.Parallel()
+	source, n, dir := nodeOrigin(t), node(t), t.TempDir()
+	old := client(t, source.Addr, 0)
+	fill(t, old, "k:")
+	do(t, old, library)
+	base, err := os.ReadFile(saved(t, source))
+	proc.Must(t, err)
+	lines := []string{"SET new 1", "INCR k:number", "DEL k:list", "HSET k:hash c 3"}
+	do(t, old, lines...)
+	commands := resp.NewWriter(2, nil)
+	for _, line := range slices.Concat([]string{"SELECT 0", "MULTI"}, lines, []string{"EXEC"}) {
+		words := strings.Fields(line)
+		commands.Array(len(words))
+		for _, word := range words {
+			commands.BulkString(word)
+		}
+	}
+	proc.Must(t, os.Mkdir(filepath.Join(dir, "appendonlydir"), 0o700))
+	for name, data := range map[string][]byte{
+		"single.aof": slices.Concat(base, commands.Bytes()),
+		"appendonlydir/appendonly.aof.1.base.rdb": base,
+		"appendonlydir/appendonly.aof.1.incr.aof": commands.Bytes(),
+		"appendonlydir/appendonly.aof.manifest":   []byte("file appendonly.aof.1.base.rdb seq 1 type b\nfile appendonly.aof.1.incr.aof seq 1 type i\n"),
+	} {
+		proc.Must(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
+	}
+	for _, path := range []string{filepath.Join(dir, "single.aof"), dir} {
+		start(t, nil, "--dry-run", path).ends(0, "Nothing was changed", "commands")
+		start(t, n, "--flush", path).ends(0, "Loaded")
+		same(t, n, source.Addr)
+		do(t, client(t, n.RESP, 0), "FCALL seven 0", "SET own 1")
+	}
+	start(t, n, dir).ends(1, "--flush")
 }

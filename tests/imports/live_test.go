@@ -1,3 +1,5 @@
+//go:build integration
+
 package imports
 
 import (
@@ -9,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/ports"
 	"github.com/raftkv/raftkv/tests/realredis"
@@ -16,11 +20,11 @@ import (
 
 var diskless = []string{"--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "1"}
 
-const library = "FUNCTION LOAD #!lua␣name=lib⏎redis.register_function('seven',function()return␣7␣end)"
-
 func TestMoveFromEveryServer(t *testing.T) {
+	t.Parallel()
 	for i, ref := range realredis.All {
 		t.Run(ref.Name, func(t *testing.T) {
+			t.Parallel()
 			source, n := ref.Listen(t, diskless...), node(t)
 			old, ours, url := client(t, source.Addr, 0), client(t, n.RESP, 0), "redis://"+source.Addr
 			if i%2 == 0 {
@@ -66,6 +70,7 @@ func TestMoveFromEveryServer(t *testing.T) {
 }
 
 func TestFullResyncBringsDeletions(t *testing.T) {
+	t.Parallel()
 	source, n := realredis.Former.Listen(t, append(diskless, "--repl-backlog-size", "16384")...), node(t)
 	old, way := client(t, source.Addr, 0), newRelay(t, source.Addr)
 	fill(t, old, "a:")
@@ -83,14 +88,15 @@ func TestFullResyncBringsDeletions(t *testing.T) {
 
 // The key's first time passes while the import stands still, and the source prolongs it before.
 func TestProlongedKeySurvivesALateImport(t *testing.T) {
+	t.Parallel()
 	source, n := realredis.Former.Listen(t, diskless...), node(t)
 	old, ours, url := client(t, source.Addr, 0), client(t, n.RESP, 0), "redis://"+source.Addr
 	run := start(t, n, url).says("Following")
-	do(t, old, "SET session me PX 3000", "SET marker 1")
+	do(t, old, "SET session me PX 10000", "SET marker 1")
 	proc.Eventually(t, patience, "the key has come", func() error { return ours.Get(ctx, "marker").Err() })
 	run.kill()
 	if do(t, old, "PERSIST session") != int64(1) {
-		t.Fatal("the machine has stood still for three seconds")
+		t.Fatal("the machine has stood still for ten seconds")
 	}
 	proc.Eventually(t, patience, "the key expires here", func() error {
 		if do(t, ours, "EXISTS session") == int64(1) {
@@ -103,6 +109,7 @@ func TestProlongedKeySurvivesALateImport(t *testing.T) {
 }
 
 func TestImportOverTLSAsAUserWithFewRights(t *testing.T) {
+	t.Parallel()
 	dir, secure := t.TempDir(), ports.Free(t)
 	if out, err := exec.Command(proc.Build(t), "certs", "--dir", dir, "--node-id", "old", "--client", "mover").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -131,6 +138,7 @@ func TestImportOverTLSAsAUserWithFewRights(t *testing.T) {
 }
 
 func TestMistakesDestroyNothing(t *testing.T) {
+	t.Parallel()
 	source, other, n := realredis.Former.Listen(t, diskless...), realredis.Former.Listen(t, diskless...), node(t)
 	ours, url := client(t, n.RESP, 0), "redis://"+source.Addr
 	do(t, client(t, source.Addr, 0), "SET theirs 1")
@@ -157,6 +165,7 @@ func TestMistakesDestroyNothing(t *testing.T) {
 }
 
 func TestCutOverWantsAWholeCopy(t *testing.T) {
+	t.Parallel()
 	source, n := realredis.Former.Listen(t, append(diskless, "--databases", "32")...), node(t)
 	far, url := client(t, source.Addr, 20), "redis://"+source.Addr
 	do(t, far, "SET in\x1bfile 1")
@@ -171,6 +180,7 @@ func TestCutOverWantsAWholeCopy(t *testing.T) {
 }
 
 func TestServerThatRefusesPSYNC(t *testing.T) {
+	t.Parallel()
 	managed := []string{"--rename-command", "PSYNC", "", "--rename-command", "SYNC", "", "--rename-command", "CONFIG", ""}
 	for _, flags := range [][]string{managed, managed[:3]} {
 		source, n := realredis.Former.Listen(t, flags...), node(t)
@@ -198,4 +208,58 @@ func TestServerThatRefusesPSYNC(t *testing.T) {
 			refuses(t, old, "SET late 1", "NOREPLICAS")
 		}
 	}
+}
+
+// TestMoveBetweenClusters takes the steps of changes.md, while a Redis follows the cluster that imports.
+func TestMoveBetweenClusters(t *testing.T) {
+	t.Parallel()
+	source, n, last := node(t, "--follower-mode", "forward"), node(t, "--follower-mode", "forward"), realredis.Former.Listen(t)
+	old, ours, follower := client(t, source.RESP, 0), client(t, n.RESP, 0), client(t, last.Addr, 0)
+	host, port, _ := net.SplitHostPort(n.RESP)
+	do(t, ours, "SET flushed 1")
+	do(t, follower, "REPLICAOF "+host+" "+port)
+	exported(t, ours)
+	fill(t, old, "file:")
+	do(t, old, library)
+
+	start(t, n, "--flush", "--cut-over", "redis://"+source.RESP).ends(1, "cannot be cut over")
+	run := start(t, n, "--flush", "redis://"+source.RESP).says("Following")
+	fill(t, client(t, source.RESP, 3), "stream:")
+	do(t, old, "DEL file:number", "MOVE file:list 7", "SWAPDB 3 4", "PEXPIRE file:set 1")
+	proc.Eventually(t, patience, "the key expires", func() error {
+		if do(t, old, "EXISTS file:set") == int64(1) {
+			return os.ErrExist
+		}
+		return nil
+	})
+	exported(t, old)
+	run.kill()
+	start(t, n, "--abort").ends(0)
+	same(t, n, source.RESP)
+
+	do(t, ours, "SET late 1")
+	exported(t, ours)
+	do(t, follower, "REPLICAOF NO ONE")
+	same(t, n, last.Addr)
+	if do(t, follower, "FCALL seven 0") != int64(7) || info(t, follower, "unexpected_error_replies") != "0" || info(t, ours, "export_sync_full") != "1" {
+		t.Errorf("the Redis has missed something:\n%s", do(t, follower, "INFO everything"))
+	}
+}
+
+// exported waits until a node's one replica has confirmed every write.
+func exported(t *testing.T, c *redis.Client) {
+	t.Helper()
+	proc.Eventually(t, patience, "the replica's confirmation", func() error {
+		if got := do(t, c, "RAFT.WAITEXPORT 1 1000"); got != int64(1) {
+			return fmt.Errorf("%v have confirmed", got)
+		}
+		return nil
+	})
+}
+
+// info returns a field of INFO.
+func info(t *testing.T, c *redis.Client, field string) string {
+	_, rest, _ := strings.Cut(do(t, c, "INFO everything").(string), "\n"+field+":")
+	value, _, _ := strings.Cut(rest, "\r")
+	return value
 }

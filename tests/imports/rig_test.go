@@ -1,7 +1,6 @@
 package imports
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -12,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,6 +25,8 @@ var ctx = context.Background()
 
 // patience is how long a test waits for anything.
 const patience = time.Minute
+
+const library = "FUNCTION LOAD #!lua␣name=lib⏎redis.register_function('seven',function()return␣7␣end)"
 
 // command is a raftkv import that runs.
 type command struct {
@@ -153,13 +153,6 @@ func refuses(t *testing.T, c redis.UniversalClient, line, code string) {
 	if _, err := try(c, line); err == nil || !strings.HasPrefix(err.Error(), code) {
 		t.Errorf("%s: %v, want %s", line, err, code)
 	}
-}
-
-// info returns a field of INFO.
-func info(t *testing.T, c *redis.Client, field string) string {
-	_, rest, _ := strings.Cut(do(t, c, "INFO everything").(string), "\n"+field+":")
-	value, _, _ := strings.Cut(rest, "\r")
-	return value
 }
 
 // fill writes each type in its small and its large form. Each key begins with prefix.
@@ -293,20 +286,6 @@ func (r *relay) cut(down bool) {
 		c.Close()
 	}
 	r.conns, r.down = nil, down
-}
-
-// newTrap returns the address of a relay that calls spring before it passes on a word for the first time.
-func newTrap(t *testing.T, to, word string, spring func()) string {
-	var sprung atomic.Bool
-	r := newRelay(t, to)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.sees = func(b []byte) {
-		if bytes.Contains(b, []byte(word)) && !sprung.Swap(true) {
-			spring()
-		}
-	}
-	return r.addr
 }
 
 type seeing func([]byte)

@@ -1,0 +1,54 @@
+//go:build integration
+
+package imports
+
+import (
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/realredis"
+)
+
+func TestFilesOfEveryServer(t *testing.T) {
+	t.Parallel()
+	n := node(t)
+	for i, ref := range realredis.All {
+		source := ref.Listen(t, "--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", []string{"yes", "no"}[i%2])
+		old := client(t, source.Addr, 0)
+		fill(t, old, ref.Name)
+		_, noFunctions := try(old, library)
+		do(t, old, "SET prolonged 1 PX 2000", "BGREWRITEAOF")
+		until(t, old, "INFO persistence", "aof_rewrite_in_progress:0")
+		do(t, old, "PERSIST prolonged")
+		fill(t, client(t, source.Addr, 5), "later")
+		start(t, n, "--flush", saved(t, origin{source.Addr, source.Dir})).ends(0, "Loaded")
+		same(t, n, source.Addr)
+		if i == 0 {
+			time.Sleep(2 * time.Second) // until the key's first time has passed
+		}
+		start(t, n, source.Dir).ends(1, "--flush")
+		start(t, nil, "--dry-run", source.Dir).ends(0, "Nothing was changed", "commands")
+		start(t, n, "--flush", source.Dir).ends(0, "Loaded")
+		same(t, n, source.Addr)
+		if _, err := try(client(t, n.RESP, 0), "FCALL seven 0"); (err == nil) != (noFunctions == nil) {
+			t.Errorf("%s: FCALL: %v", ref.Name, err)
+		}
+		source.Stop()
+	}
+}
+
+// TestFilesOfRedis repeats the tests of files with Redis as their source.
+func TestFilesOfRedis(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]func(*testing.T, origin){
+		"ChoosingWhatAFileReplaces": testChoosingWhatAFileReplaces,
+		"DamagedFileChangesNothing": testDamagedFileChangesNothing,
+		"FileThatDoesNotFit":        testFileThatDoesNotFit,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			source := realredis.Former.Listen(t)
+			test(t, origin{source.Addr, source.Dir})
+		})
+	}
+}
