@@ -73,6 +73,7 @@ func (e *end) Receive() (uint8, []byte, error) {
 // node is a Hub with its clients.
 type node struct {
 	*Hub
+	t  *testing.T
 	id string
 	mu sync.Mutex
 	// got is what its clients got: channel, payload, and the number of the client that comes
@@ -80,8 +81,8 @@ type node struct {
 	got []string // guarded by mu
 }
 
-func newNode(id string) *node {
-	n := &node{id: id}
+func newNode(t *testing.T, id string) *node {
+	n := &node{t: t, id: id}
 	n.Hub = New(Options{Listening: always, Patience: 20 * time.Second, Log: slog.New(slog.DiscardHandler), Deliver: func(ms []api.Message) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -97,6 +98,7 @@ func newNode(id string) *node {
 // follow has a node join another one.
 func (n *node) follow(leader *node, term uint64) (f *end, ended <-chan error) {
 	ours, theirs := feed(n.id, leader.id)
+	n.t.Cleanup(ours.Close)
 	done := make(chan error, 1)
 	go leader.Accept(theirs)
 	go func() { done <- n.Follow(ours, term) }()
@@ -143,49 +145,53 @@ func (n *node) mustPublish(t *testing.T, payload string) {
 // What one node publishes reaches all. Only there the publisher is known, and it gets the number
 // of its own node's receivers.
 func TestEverybodyGetsEverything(t *testing.T) {
-	a, b, c := newNode("a"), newNode("b"), newNode("c")
-	a.Lead(1, always, []string{"b", "c"})
-	b.follow(a, 1)
-	c.follow(a, 1)
-	b.mustPublish(t, "1")
-	a.mustPublish(t, "22")
-	c.mustPublish(t, "333")
-	b.Post(api.Message{Channel: []byte("p"), Payload: []byte("4")})
-	a.want(t, "c=1/0", "c=22/7", "c=333/0", "p=4/0")
-	b.want(t, "c=1/7", "c=22/0", "c=333/0", "p=4/0")
-	c.want(t, "c=1/0", "c=22/0", "c=333/7", "p=4/0")
+	synctest.Test(t, func(t *testing.T) {
+		a, b, c := newNode(t, "a"), newNode(t, "b"), newNode(t, "c")
+		a.Lead(1, always, []string{"b", "c"})
+		b.follow(a, 1)
+		c.follow(a, 1)
+		b.mustPublish(t, "1")
+		a.mustPublish(t, "22")
+		c.mustPublish(t, "333")
+		b.Post(api.Message{Channel: []byte("p"), Payload: []byte("4")})
+		a.want(t, "c=1/0", "c=22/7", "c=333/0", "p=4/0")
+		b.want(t, "c=1/7", "c=22/0", "c=333/0", "p=4/0")
+		c.want(t, "c=1/0", "c=22/0", "c=333/7", "p=4/0")
+	})
 }
 
 // A leader that ends in order has said so. What it did not take goes to the next one, once.
 func TestNothingIsLostWhenLeadersChange(t *testing.T) {
-	a, b := newNode("a"), newNode("b")
-	var deposed atomic.Bool
-	a.Lead(1, func() bool { return !deposed.Load() }, []string{"b"})
-	_, ended := b.follow(a, 1)
-	b.mustPublish(t, "1")
-	deposed.Store(true) // and its hub does not know yet
-	var work sync.WaitGroup
-	work.Go(func() { b.mustPublish(t, "2") })
-	work.Go(func() { a.mustPublish(t, "33") })
-	for a.holds() < 2 {
-		time.Sleep(time.Millisecond)
-	}
-	a.Rest()
-	if err := <-ended; err != nil {
-		t.Fatal(err)
-	}
-	b.Lead(2, always, []string{"a"})
-	a.follow(b, 2)
-	work.Wait()
-	a.want(t, "c=1/0", "c=2/0", "c=33/7")
-	b.want(t, "c=1/7", "c=2/7", "c=33/0")
+	synctest.Test(t, func(t *testing.T) {
+		a, b := newNode(t, "a"), newNode(t, "b")
+		var deposed atomic.Bool
+		a.Lead(1, func() bool { return !deposed.Load() }, []string{"b"})
+		_, ended := b.follow(a, 1)
+		b.mustPublish(t, "1")
+		deposed.Store(true) // and its hub does not know yet
+		var work sync.WaitGroup
+		work.Go(func() { b.mustPublish(t, "2") })
+		work.Go(func() { a.mustPublish(t, "33") })
+		for a.holds() < 2 {
+			time.Sleep(time.Millisecond)
+		}
+		a.Rest()
+		if err := <-ended; err != nil {
+			t.Fatal(err)
+		}
+		b.Lead(2, always, []string{"a"})
+		a.follow(b, 2)
+		work.Wait()
+		a.want(t, "c=1/0", "c=2/0", "c=33/7")
+		b.want(t, "c=1/7", "c=2/7", "c=33/0")
+	})
 }
 
 // A leader that stops lasts until its followers have read all, but not for one that never does.
 func TestLeaveWaitsForFollowers(t *testing.T) {
 	for _, closes := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			a := newNode("a")
+			a := newNode(t, "a")
 			a.Lead(1, always, nil)
 			ours, theirs := feed("b", "a")
 			defer ours.Close()
@@ -211,128 +217,140 @@ func TestLeaveWaitsForFollowers(t *testing.T) {
 
 // If a leader is lost, nobody knows what it has sent. So nothing is sent again.
 func TestNothingIsSentTwice(t *testing.T) {
-	a, b := newNode("a"), newNode("b")
-	ours, theirs := feed("b", "a")
-	ended := make(chan error, 1)
-	go func() { ended <- b.Follow(ours, 1) }()
-	if code, _, _ := theirs.Receive(); code != codeJoin {
-		t.Fatalf("code %d", code)
-	}
-	_ = theirs.Send(codeWelcome, nil)
-	got := make(chan error, 1)
-	go func() {
-		receivers, err := b.publish("1")
-		if receivers != 0 {
-			err = fmt.Errorf("%d receivers", receivers)
+	synctest.Test(t, func(t *testing.T) {
+		a, b := newNode(t, "a"), newNode(t, "b")
+		ours, theirs := feed("b", "a")
+		ended := make(chan error, 1)
+		go func() { ended <- b.Follow(ours, 1) }()
+		if code, _, _ := theirs.Receive(); code != codeJoin {
+			t.Fatalf("code %d", code)
 		}
-		got <- err
-	}()
-	if code, _, _ := theirs.Receive(); code != codePublish {
-		t.Fatalf("code %d", code)
-	}
-	theirs.Close()
-	if err := errors.Join(<-got, <-ended); err != nil {
-		t.Fatal(err)
-	}
-	a.Lead(2, always, []string{"b"})
-	b.follow(a, 2)
-	b.mustPublish(t, "2")
-	a.want(t, "c=2/0")
+		_ = theirs.Send(codeWelcome, nil)
+		got := make(chan error, 1)
+		go func() {
+			receivers, err := b.publish("1")
+			if receivers != 0 {
+				err = fmt.Errorf("%d receivers", receivers)
+			}
+			got <- err
+		}()
+		if code, _, _ := theirs.Receive(); code != codePublish {
+			t.Fatalf("code %d", code)
+		}
+		theirs.Close()
+		if err := errors.Join(<-got, <-ended); err != nil {
+			t.Fatal(err)
+		}
+		a.Lead(2, always, []string{"b"})
+		b.follow(a, 2)
+		b.mustPublish(t, "2")
+		a.want(t, "c=2/0")
+	})
 }
 
 // Without a leader a message waits for a while. Then it is certain that nobody gets it.
 func TestNoLeader(t *testing.T) {
-	a := newNode("a")
-	a.Patience = 20 * time.Millisecond
-	if _, err := a.publish("1"); !errors.Is(err, api.ErrNoLeader) {
-		t.Fatalf("error %v", err)
-	}
-	a.Patience = 20 * time.Second
-	a.Post(api.Message{Channel: []byte("p"), Payload: []byte("2")})
-	go a.Lead(1, always, nil)
-	a.mustPublish(t, "3")
-	a.want(t, "p=2/0", "c=3/7")
+	synctest.Test(t, func(t *testing.T) {
+		a := newNode(t, "a")
+		a.Patience = 20 * time.Millisecond
+		if _, err := a.publish("1"); !errors.Is(err, api.ErrNoLeader) {
+			t.Fatalf("error %v", err)
+		}
+		a.Patience = 20 * time.Second
+		a.Post(api.Message{Channel: []byte("p"), Payload: []byte("2")})
+		go a.Lead(1, always, nil)
+		a.mustPublish(t, "3")
+		a.want(t, "p=2/0", "c=3/7")
+	})
 }
 
 // A message that its publisher has given up does not arrive later, when the network works again.
 func TestLateMessageDoesNotArrive(t *testing.T) {
-	b := newNode("b")
-	b.Patience = 20 * time.Millisecond
-	ours, theirs := feed("b", "a")
-	go b.Follow(ours, 1)
-	if code, _, err := theirs.Receive(); code != codeJoin || err != nil {
-		t.Fatal(code, err)
-	}
-	if err := theirs.Send(codeWelcome, nil); err != nil {
-		t.Fatal(err)
-	}
-	b.Listen(context.Background())
-	if receivers, err := b.publish("1"); receivers != 0 || err != nil {
-		t.Errorf("%d receivers, %v", receivers, err)
-	}
-	if code, body, err := theirs.Receive(); err == nil {
-		t.Errorf("the leader still gets code %d, %q", code, body)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		b := newNode(t, "b")
+		b.Patience = 20 * time.Millisecond
+		ours, theirs := feed("b", "a")
+		go b.Follow(ours, 1)
+		if code, _, err := theirs.Receive(); code != codeJoin || err != nil {
+			t.Fatal(code, err)
+		}
+		if err := theirs.Send(codeWelcome, nil); err != nil {
+			t.Fatal(err)
+		}
+		b.Listen(context.Background())
+		if receivers, err := b.publish("1"); receivers != 0 || err != nil {
+			t.Errorf("%d receivers, %v", receivers, err)
+		}
+		if code, body, err := theirs.Receive(); err == nil {
+			t.Errorf("the leader still gets code %d, %q", code, body)
+		}
+	})
 }
 
 // A leader that has no room for a message ends the feed. Otherwise its publisher would get the
 // number of receivers of the next one.
 func TestNoRoomAtTheLeader(t *testing.T) {
-	a, b := newNode("a"), newNode("b")
-	var serves atomic.Bool // until then, a holds what comes
-	a.Lead(1, serves.Load, nil)
-	b.follow(a, 1)
-	b.Listen(context.Background())
-	ms := []api.Message{{Payload: make([]byte, mostBytes+1)}, {Payload: []byte("22")}}
-	published := make(chan error, 1)
-	go func() { published <- b.Publish(context.Background(), ms) }()
-	for len(published) == 0 && a.holds() == 0 {
-		time.Sleep(time.Millisecond)
-	}
-	serves.Store(true)
-	a.mustPublish(t, "3")
-	if err := <-published; err != nil || ms[0].Receivers != 0 || ms[1].Receivers != 0 {
-		t.Errorf("%d and %d receivers, %v", ms[0].Receivers, ms[1].Receivers, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		a, b := newNode(t, "a"), newNode(t, "b")
+		var serves atomic.Bool // until then, a holds what comes
+		a.Lead(1, serves.Load, nil)
+		b.follow(a, 1)
+		b.Listen(context.Background())
+		ms := []api.Message{{Payload: make([]byte, mostBytes+1)}, {Payload: []byte("22")}}
+		published := make(chan error, 1)
+		go func() { published <- b.Publish(context.Background(), ms) }()
+		for len(published) == 0 && a.holds() == 0 {
+			time.Sleep(time.Millisecond)
+		}
+		serves.Store(true)
+		a.mustPublish(t, "3")
+		if err := <-published; err != nil || ms[0].Receivers != 0 || ms[1].Receivers != 0 {
+			t.Errorf("%d and %d receivers, %v", ms[0].Receivers, ms[1].Receivers, err)
+		}
+	})
 }
 
 // What comes back from a leader that has ended counts as held again.
 func TestHeldAgain(t *testing.T) {
-	a, b := newNode("a"), newNode("b")
-	a.Lead(1, func() bool { return false }, nil)
-	_, ended := b.follow(a, 1)
-	b.Listen(context.Background())
-	b.Post(api.Message{Channel: []byte("p"), Payload: []byte("12")})
-	a.Rest()
-	if err := <-ended; err != nil {
-		t.Fatal(err)
-	}
-	b.Hub.mu.Lock()
-	defer b.Hub.mu.Unlock()
-	if len(b.held) != 1 || b.size != len("p12") {
-		t.Errorf("%d messages of %d bytes are held, want one of 3", len(b.held), b.size)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		a, b := newNode(t, "a"), newNode(t, "b")
+		a.Lead(1, func() bool { return false }, nil)
+		_, ended := b.follow(a, 1)
+		b.Listen(context.Background())
+		b.Post(api.Message{Channel: []byte("p"), Payload: []byte("12")})
+		a.Rest()
+		if err := <-ended; err != nil {
+			t.Fatal(err)
+		}
+		b.Hub.mu.Lock()
+		defer b.Hub.mu.Unlock()
+		if len(b.held) != 1 || b.size != len("p12") {
+			t.Errorf("%d messages of %d bytes are held, want one of 3", len(b.held), b.size)
+		}
+	})
 }
 
 // A node that leads in another term takes nobody, and one that does not read is left behind.
 func TestRefusedAndSlow(t *testing.T) {
-	a, b := newNode("a"), newNode("b")
-	a.Lead(2, always, nil)
-	if _, ended := b.follow(a, 1); !errors.Is(<-ended, ErrNotLeading) {
-		t.Error("joined in another term")
-	}
-	if _, ended := b.follow(a, 3); !errors.Is(<-ended, ErrNotLeading) {
-		t.Error("joined in a later term")
-	}
-	f, ended := b.follow(a, 2)
-	b.mustPublish(t, "1")
-	f.Close()
-	<-ended
-	a.mustPublish(t, "2")
-	b.follow(a, 2)
-	b.mustPublish(t, "3")
-	b.want(t, "c=1/7", "c=3/7")
-	a.want(t, "c=1/0", "c=2/7", "c=3/0")
+	synctest.Test(t, func(t *testing.T) {
+		a, b := newNode(t, "a"), newNode(t, "b")
+		a.Lead(2, always, nil)
+		if _, ended := b.follow(a, 1); !errors.Is(<-ended, ErrNotLeading) {
+			t.Error("joined in another term")
+		}
+		if _, ended := b.follow(a, 3); !errors.Is(<-ended, ErrNotLeading) {
+			t.Error("joined in a later term")
+		}
+		f, ended := b.follow(a, 2)
+		b.mustPublish(t, "1")
+		f.Close()
+		<-ended
+		a.mustPublish(t, "2")
+		b.follow(a, 2)
+		b.mustPublish(t, "3")
+		b.want(t, "c=1/7", "c=3/7")
+		a.want(t, "c=1/0", "c=2/7", "c=3/0")
+	})
 }
 
 // FuzzMessage: what can be read is written in the same way again.
@@ -355,46 +373,48 @@ func FuzzMessage(f *testing.F) {
 // A node where nobody listens gets nothing but what it has published. It gets everything again
 // once Listen has returned.
 func TestOnlyListenersGetMessages(t *testing.T) {
-	a, b := newNode("a"), newNode("b")
-	var listens atomic.Bool
-	b.Listening = listens.Load
-	a.Lead(1, always, []string{"b"})
-	b.follow(a, 1)
-	a.mustPublish(t, "1")
-	b.mustPublish(t, "2")
-	listens.Store(true)
-	b.Listen(context.Background())
-	a.mustPublish(t, "3")
-	b.want(t, "c=2/7", "c=3/0")
-	listens.Store(false)
-	for range mostVain + 1 {
-		a.mustPublish(t, "4")
-	}
-	got := func() int {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		return len(b.got)
-	}
-	for deadline := time.Now().Add(5 * time.Second); got() < 2+mostVain+1 && time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-	}
-	b.mustPublish(t, "5") // after it, the leader knows
-	a.mustPublish(t, "6")
-	b.mustPublish(t, "7")
-	if n := got(); n != 2+mostVain+1+2 {
-		t.Errorf("%d messages came", n)
-	}
-	listens.Store(true)
-	b.Listen(context.Background())
-	a.mustPublish(t, "8")
-	for deadline := time.Now().Add(5 * time.Second); got() < 2+mostVain+1+3; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("nothing comes again")
+	synctest.Test(t, func(t *testing.T) {
+		a, b := newNode(t, "a"), newNode(t, "b")
+		var listens atomic.Bool
+		b.Listening = listens.Load
+		a.Lead(1, always, []string{"b"})
+		b.follow(a, 1)
+		a.mustPublish(t, "1")
+		b.mustPublish(t, "2")
+		listens.Store(true)
+		b.Listen(context.Background())
+		a.mustPublish(t, "3")
+		b.want(t, "c=2/7", "c=3/0")
+		listens.Store(false)
+		for range mostVain + 1 {
+			a.mustPublish(t, "4")
 		}
-	}
+		got := func() int {
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			return len(b.got)
+		}
+		for deadline := time.Now().Add(5 * time.Second); got() < 2+mostVain+1 && time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		}
+		b.mustPublish(t, "5") // after it, the leader knows
+		a.mustPublish(t, "6")
+		b.mustPublish(t, "7")
+		if n := got(); n != 2+mostVain+1+2 {
+			t.Errorf("%d messages came", n)
+		}
+		listens.Store(true)
+		b.Listen(context.Background())
+		a.mustPublish(t, "8")
+		for deadline := time.Now().Add(5 * time.Second); got() < 2+mostVain+1+3; time.Sleep(time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatal("nothing comes again")
+			}
+		}
 
-	start := time.Now()
-	newNode("c").Listen(context.Background())
-	if time.Since(start) < joinTime {
-		t.Error("Listen did not wait for a leader")
-	}
+		start := time.Now()
+		newNode(t, "c").Listen(context.Background())
+		if time.Since(start) < joinTime {
+			t.Error("Listen did not wait for a leader")
+		}
+	})
 }

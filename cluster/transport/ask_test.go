@@ -11,10 +11,7 @@ import (
 	"time"
 )
 
-const (
-	kindQuick Kind = 40 // answers what it got, backwards
-	never          = 10 * time.Second
-)
+const kindQuick Kind = 40 // answers what it got, backwards
 
 // told is what Ask's callback got.
 type told struct {

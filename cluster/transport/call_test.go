@@ -218,42 +218,46 @@ func TestTooManyHandlers(t *testing.T) {
 // TestSlowHandlerIsNotStuck: a handler may take far longer than the limit for silence. Its
 // connection stays open, because pings are answered meanwhile.
 func TestSlowHandlerIsNotStuck(t *testing.T) {
-	_, n1, n2 := pair(t, func(n *Transport) { n.limits.ping, n.limits.stuck = 20*time.Millisecond, 300*time.Millisecond })
-	n2.Handle(5, false, func(ctx context.Context, _ Peer, _ []byte) ([]byte, error) {
-		select {
-		case <-ctx.Done():
-		case <-time.After(900 * time.Millisecond):
+	simulate(t, func(t *testing.T) {
+		_, n1, n2 := pair(t, func(n *Transport) { n.limits.ping, n.limits.stuck = 20*time.Millisecond, 300*time.Millisecond })
+		n2.Handle(5, false, func(ctx context.Context, _ Peer, _ []byte) ([]byte, error) {
+			select {
+			case <-ctx.Done():
+			case <-time.After(900 * time.Millisecond):
+			}
+			return []byte("at last"), ctx.Err()
+		})
+		if got, err := n1.Call(soon(t), "node2", 5, nil); err != nil || string(got) != "at last" {
+			t.Errorf("slow call: %q, %v", got, err)
 		}
-		return []byte("at last"), ctx.Err()
 	})
-	if got, err := n1.Call(soon(t), "node2", 5, nil); err != nil || string(got) != "at last" {
-		t.Errorf("slow call: %q, %v", got, err)
-	}
 }
 
 // TestStuckConnection: if nothing comes back, the connection is closed. Its calls fail
 // with an unknown outcome, long before their deadlines. Nothing else is affected.
 func TestStuckConnection(t *testing.T) {
-	b := newBook()
-	n := start(t, b, Identity{"node1", "X"}, "", func(n *Transport) { n.limits.ping, n.limits.stuck = 10*time.Millisecond, 80*time.Millisecond })
-	start(t, b, Identity{"node3", "X"}, "")
-	b.set("node2", fake(t, func(c net.Conn) {
-		readHello(c)
-		msg, _ := (&answer{version: protocolVersion, peer: Peer{"node2", "X", ""}}).append(nil)
-		c.Write(msg)
-		for err := error(nil); err == nil; { // reads everything, answers nothing
-			_, err = c.Read(make([]byte, 4096))
+	simulate(t, func(t *testing.T) {
+		b := newBook()
+		n := start(t, b, Identity{"node1", "X"}, "", func(n *Transport) { n.limits.ping, n.limits.stuck = 10*time.Millisecond, 80*time.Millisecond })
+		start(t, b, Identity{"node3", "X"}, "")
+		b.set("node2", fake(t, func(c net.Conn) {
+			readHello(c)
+			msg, _ := (&answer{version: protocolVersion, peer: Peer{"node2", "X", ""}}).append(nil)
+			c.Write(msg)
+			for err := error(nil); err == nil; { // reads everything, answers nothing
+				_, err = c.Read(make([]byte, 4096))
+			}
+		}))
+		mustEcho(t, n, "node3")
+		_, err := n.Call(soon(t), "node2", kindEcho, []byte("x"))
+		if !errors.Is(err, ErrConnLost) || errors.Is(err, ErrNotSent) {
+			t.Errorf("call on a stuck connection: %v, want ErrConnLost and not ErrNotSent", err)
 		}
-	}))
-	mustEcho(t, n, "node3")
-	_, err := n.Call(soon(t), "node2", kindEcho, []byte("x"))
-	if !errors.Is(err, ErrConnLost) || errors.Is(err, ErrNotSent) {
-		t.Errorf("call on a stuck connection: %v, want ErrConnLost and not ErrNotSent", err)
-	}
-	if k := linked(n, func(l *link) bool { return l.peer.ID == "node2" }); k != 0 {
-		t.Errorf("%d stuck connections are left", k)
-	}
-	mustEcho(t, n, "node3")
+		if k := linked(n, func(l *link) bool { return l.peer.ID == "node2" }); k != 0 {
+			t.Errorf("%d stuck connections are left", k)
+		}
+		mustEcho(t, n, "node3")
+	})
 }
 
 // TestPeerRestart: pending calls fail at once, and the first call after the restart
@@ -337,20 +341,22 @@ func TestWrongNodeAtAddress(t *testing.T) {
 }
 
 func TestCallerDeadlineWhileDialling(t *testing.T) {
-	silent := fake(t, func(c net.Conn) { c.Read(make([]byte, 4096)); c.Read(make([]byte, 1)) })
-	b := newBook()
-	n := start(t, b, Identity{"node1", "X"}, "")
-	b.set("node2", silent)
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
-	defer cancel()
-	if _, err := n.Call(ctx, "node2", kindEcho, nil); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, ErrNotSent) {
-		t.Errorf("got %v, want DeadlineExceeded and ErrNotSent", err)
-	}
-	begin := time.Now()
-	n.Close()
-	if took := time.Since(begin); took > n.limits.handshake/2 {
-		t.Errorf("Close took %v: it waits for the handshake that goes on", took)
-	}
+	simulate(t, func(t *testing.T) {
+		silent := fake(t, func(c net.Conn) { c.Read(make([]byte, 4096)); c.Read(make([]byte, 1)) })
+		b := newBook()
+		n := start(t, b, Identity{"node1", "X"}, "")
+		b.set("node2", silent)
+		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
+		defer cancel()
+		if _, err := n.Call(ctx, "node2", kindEcho, nil); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, ErrNotSent) {
+			t.Errorf("got %v, want DeadlineExceeded and ErrNotSent", err)
+		}
+		begin := time.Now()
+		n.Close()
+		if took := time.Since(begin); took > n.limits.handshake/2 {
+			t.Errorf("Close took %v: it waits for the handshake that goes on", took)
+		}
+	})
 }
 
 func TestCloseEndsCalls(t *testing.T) {
@@ -400,7 +406,7 @@ func FuzzSession(f *testing.F) {
 			var wg sync.WaitGroup
 			wg.Go(func() { n.serveCalls(l) })
 			wg.Go(func() { io.Copy(io.Discard, near) })
-			near.SetDeadline(time.Now().Add(10 * time.Second))
+			near.SetDeadline(time.Now().Add(never))
 			near.Write(data)
 			near.Close()
 			wg.Wait()

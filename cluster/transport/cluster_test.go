@@ -86,56 +86,58 @@ func leaderOf(t *testing.T, ms []*member) (leader *member) {
 // replicate entries that must be shortened, and hand over the leadership. A member
 // restarts twice: first at the same address, then at another.
 func TestCluster(t *testing.T) {
-	b := newBook()
-	var ms []*member
-	var conf raft.Configuration
-	for _, id := range []string{"node1", "node2", "node3"} {
-		m := &member{id: id, book: b, store: raft.NewInmemStore()}
-		m.start(t)
-		ms = append(ms, m)
-		conf.Servers = append(conf.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
-	}
-	t.Cleanup(func() {
-		for _, m := range ms {
-			m.stop()
+	simulate(t, func(t *testing.T) {
+		b := newBook()
+		var ms []*member
+		var conf raft.Configuration
+		for _, id := range []string{"node1", "node2", "node3"} {
+			m := &member{id: id, book: b, store: raft.NewInmemStore()}
+			m.start(t)
+			ms = append(ms, m)
+			conf.Servers = append(conf.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
 		}
-	})
-	if err := ms[0].raft.BootstrapCluster(conf).Error(); err != nil {
-		t.Fatal(err)
-	}
-	var want []string
-	apply := func(n, size int) {
-		t.Helper()
-		leader := leaderOf(t, ms)
-		var futures []raft.ApplyFuture
-		for range n {
-			line := fmt.Sprintf("%d %0*d", len(want), size, 0)
-			want = append(want, line)
-			futures = append(futures, leader.raft.Apply([]byte(line), 10*time.Second))
-		}
-		for _, f := range futures {
-			if err := f.Error(); err != nil {
-				t.Fatal(err)
+		t.Cleanup(func() {
+			for _, m := range ms {
+				m.stop()
 			}
-		}
-		for _, m := range ms {
-			wait(t, m.id+" has applied all", func() bool { return slices.Equal(m.log.read(), want) })
-		}
-	}
-	apply(200, 1)
-	apply(20, 1<<20)
-	for round := range 3 {
-		old := leaderOf(t, ms)
-		if err := old.raft.LeadershipTransfer().Error(); err != nil {
+		})
+		if err := ms[0].raft.BootstrapCluster(conf).Error(); err != nil {
 			t.Fatal(err)
 		}
-		wait(t, "another leads", func() bool { return old.raft.State() != raft.Leader })
-		victim := ms[round]
-		victim.stop()
-		if round == 2 {
-			victim.addr = "" // comes back elsewhere
+		var want []string
+		apply := func(n, size int) {
+			t.Helper()
+			leader := leaderOf(t, ms)
+			var futures []raft.ApplyFuture
+			for range n {
+				line := fmt.Sprintf("%d %0*d", len(want), size, 0)
+				want = append(want, line)
+				futures = append(futures, leader.raft.Apply([]byte(line), never))
+			}
+			for _, f := range futures {
+				if err := f.Error(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for _, m := range ms {
+				wait(t, m.id+" has applied all", func() bool { return slices.Equal(m.log.read(), want) })
+			}
 		}
-		victim.start(t)
-		apply(10, 1)
-	}
+		apply(200, 1)
+		apply(20, 1<<20)
+		for round := range 3 {
+			old := leaderOf(t, ms)
+			if err := old.raft.LeadershipTransfer().Error(); err != nil {
+				t.Fatal(err)
+			}
+			wait(t, "another leads", func() bool { return old.raft.State() != raft.Leader })
+			victim := ms[round]
+			victim.stop()
+			if round == 2 {
+				victim.addr = "" // comes back elsewhere
+			}
+			victim.start(t)
+			apply(10, 1)
+		}
+	})
 }

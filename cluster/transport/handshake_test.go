@@ -130,7 +130,7 @@ func TestDialledHandshakes(t *testing.T) {
 // fake is a listener that passes each connection to a function and then closes it.
 func fake(t testing.TB, f func(net.Conn)) (addr string) {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := testListen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,7 +143,7 @@ func fake(t testing.TB, f func(net.Conn)) (addr string) {
 			}
 			wg.Go(func() {
 				defer c.Close()
-				c.SetDeadline(time.Now().Add(10 * time.Second))
+				c.SetDeadline(time.Now().Add(never))
 				if secret := testTLS(t); secret != nil {
 					c = secureConn{tls.Server(c, secret.Accept())}
 				}
@@ -174,16 +174,18 @@ func TestGarbageIsDropped(t *testing.T) {
 }
 
 func TestHandshakeDeadline(t *testing.T) {
-	n := start(t, newBook(), Identity{"node1", "X"}, "", func(n *Transport) { n.limits.handshake = 50 * time.Millisecond })
-	c := raw(t, n)
-	c.Write([]byte(magic[:3])) // and nothing more
-	wantClosed(t, c)
+	simulate(t, func(t *testing.T) {
+		n := start(t, newBook(), Identity{"node1", "X"}, "", func(n *Transport) { n.limits.handshake = 50 * time.Millisecond })
+		c := raw(t, n)
+		c.Write([]byte(magic[:3])) // and nothing more
+		wantClosed(t, c)
 
-	silent := fake(t, func(c net.Conn) { c.Read(make([]byte, 4096)); c.Read(make([]byte, 1)) })
-	_, _, err := n.CallAddr(soon(t), silent, kindIntro, nil)
-	if !errors.Is(err, ErrNotSent) || err == nil || !strings.Contains(err.Error(), "no handshake from "+silent) {
-		t.Errorf("CallAddr to a silent listener: %v", err)
-	}
+		silent := fake(t, func(c net.Conn) { c.Read(make([]byte, 4096)); c.Read(make([]byte, 1)) })
+		_, _, err := n.CallAddr(soon(t), silent, kindIntro, nil)
+		if !errors.Is(err, ErrNotSent) || err == nil || !strings.Contains(err.Error(), "no handshake from "+silent) {
+			t.Errorf("CallAddr to a silent listener: %v", err)
+		}
+	})
 }
 
 // TestLorisMakesWay: strangers that connect and send nothing do not keep members out.

@@ -7,12 +7,57 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/raftkv/raftkv/cluster/beat"
+	"github.com/raftkv/raftkv/tests/memnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// never is how long a test waits before it reports a hang.
+const never = 30 * time.Second
+
+// simulated is the network of the test that runs in simulate, or nil. Tests of this package
+// are not parallel.
+var simulated *memnet.Network
+
+// simulate runs f with a simulated clock and network, so that a timeout fires only when every
+// goroutine is blocked, however busy the machine is.
+func simulate(t *testing.T, f func(t *testing.T)) {
+	t.Helper()
+	testTLS(t) // creates the certificates on the real clock
+	now := time.Now()
+	simulated = new(memnet.Network)
+	defer func() { simulated = nil }()
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(now)) // the certificates are not valid earlier
+		f(t)
+	})
+}
+
+// onBothNetworks runs f over TCP and in simulate.
+func onBothNetworks(t *testing.T, f func(t *testing.T)) {
+	t.Run("tcp", f)
+	t.Run("simulated", func(t *testing.T) { simulate(t, f) })
+}
+
+func testListen(network, addr string) (net.Listener, error) {
+	if simulated != nil {
+		return simulated.Listen(network, addr)
+	}
+	return net.Listen(network, addr)
+}
+
+func testDial(ctx context.Context, network, addr string) (net.Conn, error) {
+	if simulated != nil {
+		return simulated.Dial(ctx, network, addr)
+	}
+	return new(net.Dialer).DialContext(ctx, network, addr)
+}
 
 // book is the address book that the nodes of a test share.
 type book struct {
@@ -49,9 +94,17 @@ func start(t testing.TB, b *book, self Identity, addr string, tweak ...func(*Tra
 	if addr == "" {
 		addr = "127.0.0.1:0"
 	}
-	n, err := New(Config{Addr: addr, Self: self, Resolve: b.resolve, TLS: testTLS(t)})
+	cfg := Config{Addr: addr, Self: self, Resolve: b.resolve, TLS: testTLS(t)}
+	if simulated != nil {
+		cfg.Listen, cfg.Dial, cfg.Ticker = simulated.Listen, simulated.Dial, beat.NewTicker()
+	}
+	n, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if simulated == nil { // a busy machine must not trigger these timeouts
+		l := &n.limits
+		l.dial, l.handshake, l.rpc, l.stuck, l.unacked = 2*never, 2*never, 2*never, 2*never, 2*never
 	}
 	t.Cleanup(func() { n.Close() })
 	b.set(self.ID, n.Addr())
@@ -76,7 +129,7 @@ func start(t testing.TB, b *book, self Identity, addr string, tweak ...func(*Tra
 // soon is a context for one call of a test.
 func soon(t testing.TB) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), never)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -84,9 +137,9 @@ func soon(t testing.TB) context.Context {
 // wait returns once cond holds.
 func wait(t testing.TB, what string, cond func() bool) {
 	t.Helper()
-	for end := time.Now().Add(10 * time.Second); !cond(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(never); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("still not so after 10 s: %s", what)
+			t.Fatalf("still not so after %v: %s", never, what)
 		}
 	}
 }
@@ -118,12 +171,12 @@ func wantRefusal(t testing.TB, err error, want Refusal) *HandshakeError {
 // raw opens a plain connection to a node.
 func raw(t testing.TB, n *Transport) net.Conn {
 	t.Helper()
-	c, err := net.Dial("tcp", n.Addr())
+	c, err := testDial(t.Context(), "tcp", n.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(10 * time.Second))
+	c.SetDeadline(time.Now().Add(never))
 	if s := testTLS(t); s != nil {
 		return secureConn{tls.Client(c, s.Dial("127.0.0.1"))}
 	}

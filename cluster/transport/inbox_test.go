@@ -69,7 +69,7 @@ func TestHeartbeatsAreAnsweredWhileEntriesAreStored(t *testing.T) {
 			if err != nil {
 				t.Errorf("%s: %v", what, err)
 			}
-		case <-time.After(10 * time.Second):
+		case <-time.After(never):
 			t.Fatalf("%s was not answered", what)
 		}
 	}
@@ -174,7 +174,6 @@ func TestLost(t *testing.T) {
 func TestRefuses(t *testing.T) {
 	b := newBook()
 	a := start(t, b, Identity{"node1", "X"}, "")
-	a.limits.dial = 200 * time.Millisecond
 	full, err := net.Listen("tcp", "127.0.0.1:0") // nobody accepts
 	if err != nil {
 		t.Fatal(err)
@@ -185,7 +184,7 @@ func TestRefuses(t *testing.T) {
 	_, port, _ := net.SplitHostPort(gone.Addr())
 	b.set("full", full.Addr().String())
 	b.set("named", "localhost:"+port)
-	b.set("nameless", "no-such-host.invalid:1")
+	b.set("nameless", "no..such..host:1") // malformed, so no name server is asked
 	b.set("self", a.Addr())
 	for id, want := range map[string]bool{"gone": true, "named": true, "self": false, "full": false, "nameless": false, "unknown": false} {
 		if got := a.Refuses(soon(t), id); got != want {
@@ -201,6 +200,7 @@ func TestRefuses(t *testing.T) {
 		}
 		defer c.Close()
 	}
+	a.limits.dial = 200 * time.Millisecond
 	if a.Refuses(soon(t), "full") {
 		t.Error("a node whose queue is full was taken for gone")
 	}

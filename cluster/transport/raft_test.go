@@ -195,12 +195,12 @@ func pool(t testing.TB, trans raft.Transport) {
 	wg.Wait()
 }
 
-// mustVote sends one request, which must succeed at once.
+// mustVote sends one request, which must succeed; on the simulated clock, at once.
 func mustVote(t testing.TB, trans raft.Transport) {
 	t.Helper()
 	begin := time.Now()
 	err := trans.RequestVote("node2", "node2", &raft.RequestVoteRequest{Term: 2}, new(raft.RequestVoteResponse))
-	if took := time.Since(begin); err != nil || took > 2*time.Second {
+	if took := time.Since(begin); err != nil || simulated != nil && took > 2*time.Second {
 		t.Errorf("vote: %v after %v", err, took)
 	}
 }
@@ -208,48 +208,52 @@ func mustVote(t testing.TB, trans raft.Transport) {
 // TestRaftPoolAfterRestart: pooled connections to a peer's former process cause no
 // timeout and no failed request.
 func TestRaftPoolAfterRestart(t *testing.T) {
-	b, n1, n2 := pair(t)
-	follow(t, n2)
-	trans := n1.Raft()
-	pool(t, trans)
-	pooled := linked(n1, func(l *link) bool { return true })
-	if pooled < 2 {
-		t.Fatalf("%d pooled connections: nothing to test", pooled)
-	}
-	n2.Close()
-	err := trans.RequestVote("node2", "node2", &raft.RequestVoteRequest{Term: 2}, new(raft.RequestVoteResponse))
-	if err == nil {
-		t.Error("a vote without a voter")
-	}
-	follow(t, start(t, b, Identity{"node2", "X"}, n2.Addr()))
-	for range 2 * pooled {
-		mustVote(t, trans)
-	}
+	onBothNetworks(t, func(t *testing.T) {
+		b, n1, n2 := pair(t)
+		follow(t, n2)
+		trans := n1.Raft()
+		pool(t, trans)
+		pooled := linked(n1, func(l *link) bool { return true })
+		if pooled < 2 {
+			t.Fatalf("%d pooled connections: nothing to test", pooled)
+		}
+		n2.Close()
+		err := trans.RequestVote("node2", "node2", &raft.RequestVoteRequest{Term: 2}, new(raft.RequestVoteResponse))
+		if err == nil {
+			t.Error("a vote without a voter")
+		}
+		follow(t, start(t, b, Identity{"node2", "X"}, n2.Addr()))
+		for range 2 * pooled {
+			mustVote(t, trans)
+		}
+	})
 }
 
 // TestRaftPoolAfterMove: the same if the peer has a new address, even if something still
 // answers at the old one. A pipeline to the old address ends.
 func TestRaftPoolAfterMove(t *testing.T) {
-	b, n1, old := pair(t)
-	before := follow(t, old)
-	trans := n1.Raft()
-	pool(t, trans)
-	pipe, err := trans.AppendEntriesPipeline("node2", "node2")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer pipe.Close()
-	count := len(before.got)
-	moved := follow(t, start(t, b, Identity{"node2", "X"}, ""))
-	for range 8 {
-		mustVote(t, trans)
-	}
-	if _, err := pipe.AppendEntries(&raft.AppendEntriesRequest{Term: 1}, new(raft.AppendEntriesResponse)); err == nil {
-		t.Error("the pipeline still leads to the old address")
-	}
-	if len(before.got) != count || len(moved.got) != 8 {
-		t.Errorf("%d requests went to the old address, %d to the new", len(before.got)-count, len(moved.got))
-	}
+	onBothNetworks(t, func(t *testing.T) {
+		b, n1, old := pair(t)
+		before := follow(t, old)
+		trans := n1.Raft()
+		pool(t, trans)
+		pipe, err := trans.AppendEntriesPipeline("node2", "node2")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer pipe.Close()
+		count := len(before.got)
+		moved := follow(t, start(t, b, Identity{"node2", "X"}, ""))
+		for range 8 {
+			mustVote(t, trans)
+		}
+		if _, err := pipe.AppendEntries(&raft.AppendEntriesRequest{Term: 1}, new(raft.AppendEntriesResponse)); err == nil {
+			t.Error("the pipeline still leads to the old address")
+		}
+		if len(before.got) != count || len(moved.got) != 8 {
+			t.Errorf("%d requests went to the old address, %d to the new", len(before.got)-count, len(moved.got))
+		}
+	})
 }
 
 // TestRaftAfterIdentityChange: pooled streams of the former cluster are not used again.

@@ -48,7 +48,7 @@ func next(t testing.TB, p raft.AppendPipeline) raft.AppendFuture {
 	select {
 	case f := <-p.Consumer():
 		return f
-	case <-time.After(10 * time.Second):
+	case <-time.After(never):
 		t.Fatal("no answer")
 		return nil
 	}
@@ -180,91 +180,97 @@ func TestPipelineBreaks(t *testing.T) {
 // A pipeline still works after it was idle for longer than an answer may take. It fails
 // if an answer does not come in time.
 func TestPipelineDeadline(t *testing.T) {
-	const patience = 150 * time.Millisecond
-	_, n1, n2 := pair(t)
-	n1.limits.rpc = patience
-	requests := n2.Raft().Consumer()
-	p := pipe(t, n1)
-	begin := time.Now()
-	for time.Since(begin) < 3*patience {
-		sent := sendAll(p, 1)
-		rpc := <-requests
-		rpc.Respond(&raft.AppendEntriesResponse{Term: 1, Success: true}, nil)
-		if f := next(t, p); f.Error() != nil || <-sent != nil {
-			t.Fatalf("after %v: %v", time.Since(begin), f.Error())
+	simulate(t, func(t *testing.T) {
+		const patience = 150 * time.Millisecond
+		_, n1, n2 := pair(t)
+		n1.limits.rpc = patience
+		requests := n2.Raft().Consumer()
+		p := pipe(t, n1)
+		begin := time.Now()
+		for time.Since(begin) < 3*patience {
+			sent := sendAll(p, 1)
+			rpc := <-requests
+			rpc.Respond(&raft.AppendEntriesResponse{Term: 1, Success: true}, nil)
+			if f := next(t, p); f.Error() != nil || <-sent != nil {
+				t.Fatalf("after %v: %v", time.Since(begin), f.Error())
+			}
+			idle := time.NewTimer(patience * 3 / 2)
+			<-idle.C
 		}
-		idle := time.NewTimer(patience * 3 / 2)
-		<-idle.C
-	}
-	sendAll(p, 1)
-	<-requests
-	f := next(t, p)
-	if err := f.Error(); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("no answer: %v, want a timeout", err)
-	}
-	if took := time.Since(f.Start()); took < patience || took > 10*patience {
-		t.Errorf("it took %v, want %v", took, patience)
-	}
+		sendAll(p, 1)
+		<-requests
+		f := next(t, p)
+		if err := f.Error(); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("no answer: %v, want a timeout", err)
+		}
+		if took := time.Since(f.Start()); took < patience || took > 10*patience {
+			t.Errorf("it took %v, want %v", took, patience)
+		}
+	})
 }
 
 // A single request times out as well, and its connection is not used again.
 func TestExchangeDeadline(t *testing.T) {
-	const patience = 200 * time.Millisecond
-	_, n1, n2 := pair(t)
-	n1.limits.rpc = patience
-	requests := n2.Raft().Consumer()
-	begin := time.Now()
-	err := n1.Raft().RequestVote("node2", "node2", &raft.RequestVoteRequest{Term: 1}, new(raft.RequestVoteResponse))
-	if took := time.Since(begin); !errors.Is(err, os.ErrDeadlineExceeded) || took < patience*3/4 {
-		t.Errorf("%v after %v, want a timeout", err, took)
-	}
-	late := <-requests
-	late.Respond(&raft.RequestVoteResponse{Term: 1, Granted: true}, nil)
-	answered := make(chan struct{})
-	go func() {
-		defer close(answered)
-		rpc := <-requests
-		rpc.Respond(&raft.RequestVoteResponse{Term: rpc.Command.(*raft.RequestVoteRequest).Term}, nil)
-	}()
-	var resp raft.RequestVoteResponse
-	if err := n1.Raft().RequestVote("node2", "node2", &raft.RequestVoteRequest{Term: 2}, &resp); err != nil || resp.Term != 2 || resp.Granted {
-		t.Errorf("the next vote: %v, %+v", err, resp)
-	}
-	<-answered
+	simulate(t, func(t *testing.T) {
+		const patience = 200 * time.Millisecond
+		_, n1, n2 := pair(t)
+		n1.limits.rpc = patience
+		requests := n2.Raft().Consumer()
+		begin := time.Now()
+		err := n1.Raft().RequestVote("node2", "node2", &raft.RequestVoteRequest{Term: 1}, new(raft.RequestVoteResponse))
+		if took := time.Since(begin); !errors.Is(err, os.ErrDeadlineExceeded) || took < patience*3/4 {
+			t.Errorf("%v after %v, want a timeout", err, took)
+		}
+		late := <-requests
+		late.Respond(&raft.RequestVoteResponse{Term: 1, Granted: true}, nil)
+		answered := make(chan struct{})
+		go func() {
+			defer close(answered)
+			rpc := <-requests
+			rpc.Respond(&raft.RequestVoteResponse{Term: rpc.Command.(*raft.RequestVoteRequest).Term}, nil)
+		}()
+		var resp raft.RequestVoteResponse
+		if err := n1.Raft().RequestVote("node2", "node2", &raft.RequestVoteRequest{Term: 2}, &resp); err != nil || resp.Term != 2 || resp.Granted {
+			t.Errorf("the next vote: %v, %+v", err, resp)
+		}
+		<-answered
+	})
 }
 
 // After a refusal the library takes no more answers. But it may still send requests,
 // because its select picks at random. Nobody takes the answers to those, and the library
 // must not wait for them for ever, or it would never close the pipeline.
 func TestPipelineNobodyTakesTheAnswers(t *testing.T) {
-	_, n1, n2 := pair(t)
-	n1.limits.rpc = 200 * time.Millisecond
-	requests := n2.Raft().Consumer()
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	over := make(chan struct{})
-	defer close(over)
-	wg.Go(func() {
-		for {
-			select {
-			case rpc := <-requests:
-				rpc.Respond(&raft.AppendEntriesResponse{Term: 1}, nil)
-			case <-over:
-				return
+	simulate(t, func(t *testing.T) {
+		_, n1, n2 := pair(t)
+		n1.limits.rpc = 200 * time.Millisecond
+		requests := n2.Raft().Consumer()
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		over := make(chan struct{})
+		defer close(over)
+		wg.Go(func() {
+			for {
+				select {
+				case rpc := <-requests:
+					rpc.Respond(&raft.AppendEntriesResponse{Term: 1}, nil)
+				case <-over:
+					return
+				}
 			}
+		})
+		p := pipe(t, n1)
+		sent := sendAll(p, 1000)
+		next(t, p) // the refusal is the last answer that is taken
+		select {
+		case err := <-sent:
+			if err == nil {
+				t.Error("all was taken")
+			}
+		case <-time.After(never):
+			t.Fatal("the library still waits to send")
 		}
 	})
-	p := pipe(t, n1)
-	sent := sendAll(p, 1000)
-	next(t, p) // the refusal is the last answer that is taken
-	select {
-	case err := <-sent:
-		if err == nil {
-			t.Error("all was taken")
-		}
-	case <-time.After(10 * time.Second):
-		t.Fatal("the library still waits to send")
-	}
 }
 
 // breakingConn breaks its connection during a write. The write returns once the request has

@@ -50,21 +50,23 @@ func TestSnapshotCut(t *testing.T) {
 		"silent": {func(io.Closer) {}, os.ErrDeadlineExceeded},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := start(t, newBook(), Identity{"node1", "X"}, "", func(n *Transport) { n.limits.unackedBulk = 200 * time.Millisecond })
-			requests := n.Raft().Consumer()
-			conn := rawRaft(t, n)
-			write(t, conn, &raft.InstallSnapshotRequest{Size: 1 << 20})
-			conn.Write(make([]byte, 1000))
-			rpc := <-requests
-			got := make([]byte, 1000)
-			if _, err := io.ReadFull(rpc.Reader, got); err != nil {
-				t.Fatal(err)
-			}
-			c.cut(conn)
-			if rest, err := io.ReadAll(rpc.Reader); !errors.Is(err, c.want) || len(rest) > 0 {
-				t.Errorf("%d bytes more, and %v, want %v", len(rest), err, c.want)
-			}
-			rpc.Respond(&raft.InstallSnapshotResponse{}, errors.New("cut"))
+			simulate(t, func(t *testing.T) {
+				n := start(t, newBook(), Identity{"node1", "X"}, "", func(n *Transport) { n.limits.unackedBulk = 200 * time.Millisecond })
+				requests := n.Raft().Consumer()
+				conn := rawRaft(t, n)
+				write(t, conn, &raft.InstallSnapshotRequest{Size: 1 << 20})
+				conn.Write(make([]byte, 1000))
+				rpc := <-requests
+				got := make([]byte, 1000)
+				if _, err := io.ReadFull(rpc.Reader, got); err != nil {
+					t.Fatal(err)
+				}
+				c.cut(conn)
+				if rest, err := io.ReadAll(rpc.Reader); !errors.Is(err, c.want) || len(rest) > 0 {
+					t.Errorf("%d bytes more, and %v, want %v", len(rest), err, c.want)
+				}
+				rpc.Respond(&raft.InstallSnapshotResponse{}, errors.New("cut"))
+			})
 		})
 	}
 }
@@ -136,22 +138,24 @@ func TestRaftStreamThatIsNone(t *testing.T) {
 // Nodes with the former format of Raft's messages are refused in both directions, with a
 // clear reason.
 func TestOldForm(t *testing.T) {
-	_, n1, n2 := pair(t)
-	follow(t, n2)
-	_, a := dialRaw(t, n2, hello{version: 1, stream: streamRaft, receiver: "node2", peer: Peer{ID: "node1", Cluster: "X"}})
-	if a.refusal != RefusedVersion {
-		t.Errorf("refused for %d, want %d", a.refusal, RefusedVersion)
-	}
-	b := newBook()
-	n := start(t, b, Identity{"node1", "X"}, "")
-	b.set("node2", fake(t, func(c net.Conn) {
-		readHello(c)
-		msg, _ := (&answer{version: 1, refusal: RefusedVersion, peer: Peer{"node2", "X", ""}}).append(nil)
-		c.Write(msg)
-	}))
-	err := n.Raft().RequestVote("node2", "node2", &raft.RequestVoteRequest{}, new(raft.RequestVoteResponse))
-	if h := wantRefusal(t, err, RefusedVersion); !strings.Contains(h.Error(), "another version of the node-to-node protocol than 2") {
-		t.Errorf("it says %q", h.Error())
-	}
-	mustVote(t, n1.Raft())
+	onBothNetworks(t, func(t *testing.T) {
+		_, n1, n2 := pair(t)
+		follow(t, n2)
+		_, a := dialRaw(t, n2, hello{version: 1, stream: streamRaft, receiver: "node2", peer: Peer{ID: "node1", Cluster: "X"}})
+		if a.refusal != RefusedVersion {
+			t.Errorf("refused for %d, want %d", a.refusal, RefusedVersion)
+		}
+		b := newBook()
+		n := start(t, b, Identity{"node1", "X"}, "")
+		b.set("node2", fake(t, func(c net.Conn) {
+			readHello(c)
+			msg, _ := (&answer{version: 1, refusal: RefusedVersion, peer: Peer{"node2", "X", ""}}).append(nil)
+			c.Write(msg)
+		}))
+		err := n.Raft().RequestVote("node2", "node2", &raft.RequestVoteRequest{}, new(raft.RequestVoteResponse))
+		if h := wantRefusal(t, err, RefusedVersion); !strings.Contains(h.Error(), "another version of the node-to-node protocol than 2") {
+			t.Errorf("it says %q", h.Error())
+		}
+		mustVote(t, n1.Raft())
+	})
 }

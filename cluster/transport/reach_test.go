@@ -27,7 +27,7 @@ func absentPeer(t *testing.T, leads *atomic.Bool) (b *book, a *Transport, addr s
 	a.Handle(kindIntro, true, func(_ context.Context, _ Peer, req []byte) ([]byte, error) { return req, nil })
 	b.set("node1", a.Addr())
 	a.Start()
-	a.limits.again = time.Minute // only the test itself may wake it
+	a.limits.again = time.Hour // only the test itself may wake it
 	return b, a, addr
 }
 
@@ -71,7 +71,7 @@ func TestEntriesWaitForTheirNode(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(5 * time.Second):
+	case <-time.After(never):
 		t.Fatal("the entries were not sent when the node came back")
 	}
 	serve.(*raftTransport).Close()
@@ -103,7 +103,7 @@ func TestEntriesThatDoNotWait(t *testing.T) {
 				if err == nil {
 					t.Error("no error of a node that is not there")
 				}
-			case <-time.After(5 * time.Second):
+			case <-time.After(never):
 				t.Fatal("it still waits")
 			}
 		})

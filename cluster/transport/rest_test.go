@@ -72,7 +72,7 @@ func returned(t *testing.T, done <-chan error) error {
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(10 * time.Second):
+	case <-time.After(never):
 		t.Fatal("the request is held")
 		return nil
 	}
@@ -151,27 +151,29 @@ func TestHeartbeatsAtRest(t *testing.T) {
 
 // The library gets an answer at each beat. If none comes, it gets its goroutines back.
 func TestBeatsAtRest(t *testing.T) {
-	r := newResting(t, time.Millisecond)
-	go func() {
-		for range 4 {
-			rpc := <-r.to.Raft().Consumer()
-			rpc.Respond(&raft.AppendEntriesResponse{Term: 7, Success: true}, nil)
+	simulate(t, func(t *testing.T) {
+		r := newResting(t, time.Millisecond)
+		go func() {
+			for range 4 {
+				rpc := <-r.to.Raft().Consumer()
+				rpc.Respond(&raft.AppendEntriesResponse{Term: 7, Success: true}, nil)
+			}
+		}()
+		r.tell(t, 5, 5)
+		held := r.offer(5, 5)
+		for answers := 1; answers < 4; {
+			select {
+			case <-r.Consumer():
+				answers++
+			case <-held: // on a busy machine an answer may miss its beat
+				wait(t, "the late answer", func() bool { return r.AppendPipeline.(*pipeline).oldest() == nil })
+				held = r.offer(5, 5)
+			case <-time.After(never):
+				t.Fatal("no request at the beat")
+			}
 		}
-	}()
-	r.tell(t, 5, 5)
-	held := r.offer(5, 5)
-	for answers := 1; answers < 4; {
-		select {
-		case <-r.Consumer():
-			answers++
-		case <-held: // on a busy machine an answer may miss its beat
-			wait(t, "the late answer", func() bool { return r.AppendPipeline.(*pipeline).oldest() == nil })
-			held = r.offer(5, 5)
-		case <-time.After(10 * time.Second):
-			t.Fatal("no request at the beat")
+		if err := returned(t, held); err != nil {
+			t.Error(err)
 		}
-	}
-	if err := returned(t, held); err != nil {
-		t.Error(err)
-	}
+	})
 }

@@ -9,9 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -26,19 +24,6 @@ import (
 
 // tlsEnv, if set, makes all tests of this package use TLS.
 const tlsEnv = "RAFTKV_TEST_TRANSPORT_TLS"
-
-// TestEverythingWithTLS runs the other tests once more with TLS. Everything must work as
-// it does in plaintext.
-func TestEverythingWithTLS(t *testing.T) {
-	if os.Getenv(tlsEnv) != "" {
-		t.Skip("this is that run")
-	}
-	cmd := exec.Command(os.Args[0], "-test.timeout=5m", "-test.short="+strconv.FormatBool(testing.Short()))
-	cmd.Env = append(os.Environ(), tlsEnv+"=1")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
-	}
-}
 
 // shared are the certificates for such a run, whose nodes have many names.
 var shared struct {
@@ -258,7 +243,7 @@ func TestSecureToldAreBounded(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer conn.Close()
-			conn.SetDeadline(time.Now().Add(10 * time.Second))
+			conn.SetDeadline(time.Now().Add(never))
 			conn.Write([]byte(c.say))
 			if got, _ := io.ReadAll(conn); !strings.HasPrefix(string(got), magic) {
 				t.Fatalf("%s: told %q, want an answer", what, got)
@@ -287,7 +272,7 @@ func TestSecureStrangersAreDropped(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.SetDeadline(time.Now().Add(10 * time.Second))
+		c.SetDeadline(time.Now().Add(never))
 		c.Write([]byte(say))
 		got, _ := io.ReadAll(c) // until the end, which may be a reset
 		if strings.Contains(string(got), "node1") || strings.Contains(string(got), "X") {
@@ -318,7 +303,7 @@ func TestSecureForgedEntriesNeedACertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(10 * time.Second))
+	c.SetDeadline(time.Now().Add(never))
 	s := tls.Client(c, attacker.Dial("127.0.0.1"))
 	msg, err := (&hello{version: protocolVersion, stream: streamRaft, receiver: "node1", peer: Peer{"node2", "X", ""}}).append(nil)
 	if err != nil {

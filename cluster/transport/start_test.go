@@ -11,42 +11,44 @@ import (
 // Raft's traffic passes only between processes that count, in both directions. A stream
 // that comes too early waits. Calls always pass, because they decide who counts.
 func TestRaftWaitsForWhoCounts(t *testing.T) {
-	b := newBook()
-	var counts atomic.Uint64 // the word of node1's process that counts
-	var knocked atomic.Uint64
-	gated := func(n *Transport) { n.gate, n.limits.hold = newGate(false), 200*time.Millisecond }
-	n1 := start(t, b, Identity{"node1", "X"}, "", gated)
-	n2 := start(t, b, Identity{"node2", "X"}, "", gated, func(n *Transport) {
-		n.cfg.Counts = func(id, _ string, start uint64) bool { return id != "node1" || start == counts.Load() }
-		n.cfg.Newcomer = func(_, _ string, start uint64) { knocked.Store(start) }
-		follow(t, n)
-	})
-	mustEcho(t, n1, "node2")
-	wait(t, "node2 is told of a process that does not count", func() bool { return knocked.Load() == n1.Word() })
-	trans := n1.Raft()
-	vote := func() error {
-		var resp raft.RequestVoteResponse
-		return trans.RequestVote("node2", "node2", &raft.RequestVoteRequest{Term: 1}, &resp)
-	}
-	refused := func(why string) {
-		t.Helper()
-		if vote() == nil {
-			t.Errorf("a request for votes passed though %s", why)
+	simulate(t, func(t *testing.T) {
+		b := newBook()
+		var counts atomic.Uint64 // the word of node1's process that counts
+		var knocked atomic.Uint64
+		gated := func(n *Transport) { n.gate, n.limits.hold = newGate(false), 200*time.Millisecond }
+		n1 := start(t, b, Identity{"node1", "X"}, "", gated)
+		n2 := start(t, b, Identity{"node2", "X"}, "", gated, func(n *Transport) {
+			n.cfg.Counts = func(id, _ string, start uint64) bool { return id != "node1" || start == counts.Load() }
+			n.cfg.Newcomer = func(_, _ string, start uint64) { knocked.Store(start) }
+			follow(t, n)
+		})
+		mustEcho(t, n1, "node2")
+		wait(t, "node2 is told of a process that does not count", func() bool { return knocked.Load() == n1.Word() })
+		trans := n1.Raft()
+		vote := func() error {
+			var resp raft.RequestVoteResponse
+			return trans.RequestVote("node2", "node2", &raft.RequestVoteRequest{Term: 1}, &resp)
 		}
-	}
-	refused("neither was admitted")
-	n1.Admit()
-	refused("node2 was not")
-	n2.Admit()
-	refused("node1's start does not count")
-	done := make(chan error, 1)
-	go func() { done <- vote() }()
-	counts.Store(n1.Word())
-	n2.Recount("node1")
-	if err := <-done; err != nil {
-		t.Errorf("it does not pass once node1's process counts: %v", err)
-	}
-	counts.Store(0)
-	n2.Recount("node1")
-	refused("another start counts by now")
+		refused := func(why string) {
+			t.Helper()
+			if vote() == nil {
+				t.Errorf("a request for votes passed though %s", why)
+			}
+		}
+		refused("neither was admitted")
+		n1.Admit()
+		refused("node2 was not")
+		n2.Admit()
+		refused("node1's start does not count")
+		done := make(chan error, 1)
+		go func() { done <- vote() }()
+		counts.Store(n1.Word())
+		n2.Recount("node1")
+		if err := <-done; err != nil {
+			t.Errorf("it does not pass once node1's process counts: %v", err)
+		}
+		counts.Store(0)
+		n2.Recount("node1")
+		refused("another start counts by now")
+	})
 }
