@@ -10,15 +10,15 @@ import (
 )
 
 // SmallDisk gives a node's data directory a tmpfs of its own, with options such as
-// size=1000000 or nr_inodes=60. It needs root, which CI has.
+// size=1000000 or nr_inodes=60. It needs root.
 func SmallDisk(t testing.TB, n *Node, options string) {
 	t.Helper()
 	if err := os.MkdirAll(n.Dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	err := syscall.Mount("tmpfs", n.Dir, "tmpfs", 0, "mode=0700,"+options)
-	if errors.Is(err, syscall.EPERM) && os.Getenv("CI") == "" {
-		t.Skip("LEFT OUT: mounting a small disk needs root")
+	if errors.Is(err, syscall.EPERM) {
+		t.Fatalf("mounting a small disk needs root: %v", err)
 	}
 	if err != nil {
 		t.Fatal(err)

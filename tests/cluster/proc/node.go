@@ -98,15 +98,15 @@ func (n *Node) Kill() {
 	n.closeClient()
 }
 
-// Term sends SIGTERM and expects the process to exit with 0 within 10 s, as it
-// promises.
+// Term sends SIGTERM and expects the process to exit with 0. The node enforces its limit of 10 s
+// itself: a slower shutdown exits with an error.
 func (n *Node) Term() {
 	n.tb.Helper()
 	exited := n.Signal(syscall.SIGTERM)
 	if exited == nil {
 		n.tb.Fatalf("%s does not run", n.ID)
 	}
-	if err := n.Wait(10 * time.Second); err != nil {
+	if err := n.Wait(Patience); err != nil {
 		n.tb.Fatalf("%s after SIGTERM: %v", n.ID, err)
 	}
 	n.closeClient()
@@ -184,7 +184,7 @@ func (n *Node) Client() *redis.Client {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.client == nil {
-		n.client = redis.NewClient(&redis.Options{Addr: n.RESP, MaxRetries: -1, DisableIdentity: true, DialTimeout: time.Second, ReadTimeout: 30 * time.Second, TLSConfig: n.TLS, Password: n.Password})
+		n.client = redis.NewClient(&redis.Options{Addr: n.RESP, MaxRetries: -1, DisableIdentity: true, DialTimeout: 30 * time.Second, ReadTimeout: 30 * time.Second, TLSConfig: n.TLS, Password: n.Password})
 	}
 	return n.client
 }
