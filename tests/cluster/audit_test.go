@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -17,7 +19,7 @@ func dropping(t *testing.T, flags ...string) (c *proc.Cluster, bad *proc.Node) {
 	t.Helper()
 	var nodes []*proc.Node
 	for i := range 3 {
-		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1), flags...)
+		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1), append(flags, stable)...)
 		n.Binary = proc.BuildFaults(t)
 		nodes = append(nodes, n)
 	}
@@ -56,6 +58,7 @@ func diverges(t *testing.T, n *proc.Node) {
 // An audit finds a node that drops a batch's tail. The node stops serving, also after a
 // restart, and one command rebuilds it.
 func TestAuditFindsADroppedTail(t *testing.T) {
+	t.Parallel()
 	c, bad := dropping(t)
 	w := startWriters(t, c, 8) // so that entries hold several proposals
 	w.writes(t, proc.Patience, "at first")
@@ -112,6 +115,7 @@ func TestAuditFindsADroppedTail(t *testing.T) {
 
 // Audits run by themselves, and INFO and /metrics tell of them.
 func TestAuditByItself(t *testing.T) {
+	t.Parallel()
 	c, bad := dropping(t, "--audit-interval", "1s")
 	w := startWriters(t, c, 8)
 	w.writes(t, proc.Patience, "at first")

@@ -40,7 +40,8 @@ func receive(t *testing.T, from <-chan string) string {
 // A worker waits at the leader while that is killed, and while it hands over. It calls again
 // where a call fails, as programs do, and gets each element once.
 func TestBlockedWorkerAndNewLeader(t *testing.T) {
-	c := proc.StartCluster(t, 3)
+	t.Parallel()
+	c := startStable(t, 3)
 	worker, pusher := attentive(t, c), attentive(t, c)
 	var got []string
 	for round, change := range []func(leader *proc.Node){
@@ -86,7 +87,12 @@ func TestBlockedWorkerAndNewLeader(t *testing.T) {
 
 // A program reads a stream at a follower, and is answered there.
 func TestBlockedReaderAtFollower(t *testing.T) {
-	c := proc.StartCluster(t, 3)
+	t.Parallel()
+	testBlockedReaderAtFollower(t, relaxed)
+}
+
+func testBlockedReaderAtFollower(t *testing.T, lim limits) {
+	c := proc.StartCluster(t, 3, lim.network())
 	follower, leader := c.Follower(), c.Leader()
 	reader := follower.ReadOnly()
 	entries := make(chan string)
@@ -106,7 +112,14 @@ func TestBlockedReaderAtFollower(t *testing.T) {
 	conn := leader.Client().Conn()
 	defer conn.Close()
 	proc.Must(t, conn.Set(ctx, "k", "v", 0).Err())
-	if got, err := conn.Do(ctx, "WAITAOF", 1, 2, 100).Int64Slice(); !slices.Equal(got, []int64{1, 1}) || err != nil {
-		t.Errorf("WAITAOF 1 2 100 with a node dead: %v, %v", got, err)
-	}
+	proc.Eventually(t, lim.within(0), "WAITAOF 1 2 100 with a node dead", func() error {
+		got, err := conn.Do(ctx, "WAITAOF", 1, 2, 100).Int64Slice()
+		if err == nil && slices.Equal(got, []int64{1, 1}) {
+			return nil
+		}
+		if err != nil || len(got) != 2 || got[0] > 1 || got[1] > 1 { // waiting cannot explain these
+			t.Fatalf("WAITAOF 1 2 100 with a node dead: %v, %v", got, err)
+		}
+		return fmt.Errorf("got %v, want [1 1]", got)
+	})
 }

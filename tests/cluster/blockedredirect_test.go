@@ -8,7 +8,8 @@ import (
 
 // After CLIENT CAPA redirect, a blocked client is sent to the next leader and stays connected.
 func TestBlockedClientIsRedirected(t *testing.T) {
-	c := proc.StartCluster(t, 3)
+	t.Parallel()
+	c := startStable(t, 3)
 	leader, next := c.Leader(), c.Follower()
 	conn := plainAt(t, leader.RESP).Conn()
 	defer conn.Close()

@@ -1,6 +1,9 @@
+//go:build integration
+
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -42,10 +45,15 @@ func (a *acked) age(value int, read time.Time) time.Duration {
 	return max(0, read.Sub(a.at[value+1]))
 }
 
-// rueidis keeps what it reads, at the leader and at followers, while leaders are killed. A value
-// that it answers from its own memory is never older than the manual says.
+// rueidis keeps what it reads, at the leader and at followers, while leaders are killed. Every change
+// invalidates the cached value. The timing tier checks that this is as fast as the manual says.
 func TestCachedValuesAreNotOld(t *testing.T) {
-	c := proc.StartCluster(t, 3)
+	t.Parallel()
+	testCachedValuesAreNotOld(t, relaxed)
+}
+
+func testCachedValuesAreNotOld(t *testing.T, lim limits) {
+	c := proc.StartCluster(t, 3, lim.network())
 	writer := attentive(t, c)
 	proc.Must(t, writer.Set(ctx, "counter", 0, 0).Err())
 	a := &acked{}
@@ -63,25 +71,34 @@ func TestCachedValuesAreNotOld(t *testing.T) {
 			return true
 		}
 	}
+	var lastWrite atomic.Bool
+	written := make(chan struct{})
 	work.Go(func() {
+		defer close(written)
 		for value := 1; running(); {
 			if writer.Set(ctx, "counter", value, 0).Err() == nil { // else the same value again
 				a.add()
 				value++
+				if lastWrite.Load() {
+					return
+				}
 			}
 			time.Sleep(5 * time.Millisecond)
 		}
 	})
 	readers := map[string]func(rueidis.Completed) bool{"leader": nil, "followers": func(cmd rueidis.Completed) bool { return cmd.IsReadOnly() }}
 	var hits, reads, oldest atomic.Int64
+	lastHit := map[string]*atomic.Int64{} // the value of each reader's latest cache hit
 	for name, toReplicas := range readers {
+		hit := new(atomic.Int64)
+		lastHit[name] = hit
 		client, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: c.Addrs(), SendToReplicas: toReplicas})
 		proc.Must(t, err)
 		defer client.Close()
 		work.Go(func() {
 			for running() {
 				start := time.Now()
-				r := client.DoCache(ctx, client.B().Get().Key("counter").Cache(), time.Minute)
+				r := client.DoCache(ctx, client.B().Get().Key("counter").Cache(), time.Hour)
 				value, err := r.AsInt64()
 				if err != nil {
 					continue
@@ -89,9 +106,10 @@ func TestCachedValuesAreNotOld(t *testing.T) {
 				reads.Add(1)
 				if r.IsCacheHit() {
 					hits.Add(1)
+					hit.Store(value)
 				}
 				age := a.age(int(value), start)
-				if oldest.Store(max(oldest.Load(), int64(age))); age > tracking.Oldest {
+				if oldest.Store(max(oldest.Load(), int64(age))); lim == strict && age > tracking.Oldest {
 					t.Errorf("%s: a value was %v old", name, age)
 				}
 				time.Sleep(200 * time.Microsecond)
@@ -99,7 +117,7 @@ func TestCachedValuesAreNotOld(t *testing.T) {
 		})
 	}
 	progress := func() {
-		want := a.count() + 200
+		want := a.count() + lim.size(50, 200)
 		proc.Eventually(t, proc.Patience, "writes go on", func() error {
 			if got := a.count(); got < want {
 				return fmt.Errorf("%d of %d writes", got, want)
@@ -116,9 +134,23 @@ func TestCachedValuesAreNotOld(t *testing.T) {
 		c.WaitCaughtUp(victim)
 	}
 	progress()
+	lastWrite.Store(true)
+	for name, hit := range lastHit {
+		proc.Eventually(t, proc.Patience, name+": the last value comes from the cache", func() error {
+			select {
+			case <-written:
+			default:
+				return errors.New("the last write is in flight")
+			}
+			if got, want := hit.Load(), int64(a.count()-1); got != want {
+				return fmt.Errorf("got %d, want %d", got, want)
+			}
+			return nil
+		})
+	}
 	stopOnce()
 	t.Logf("%d reads, %d from the client's memory, the oldest value %v", reads.Load(), hits.Load(), time.Duration(oldest.Load()))
-	if hits.Load() < reads.Load()/10 {
+	if lim == strict && hits.Load() < reads.Load()/10 {
 		t.Error("nearly nothing came from the client's memory: this proves nothing")
 	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -66,7 +68,8 @@ func (f *feedReader) readUpTo(n *proc.Node, count int) {
 // TestFeedAcrossNodes: a reader that moves between the nodes, also in the middle of an entry and
 // while they are killed, sees each change once and in order.
 func TestFeedAcrossNodes(t *testing.T) {
-	c := proc.StartCluster(t, 3, "--leader-wait", "1s")
+	t.Parallel()
+	c := startStable(t, 3, "--leader-wait", "1s")
 	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ClusterStateReloadInterval: 250 * time.Millisecond, DialerRetries: 1})
 	defer client.Close()
 	var over atomic.Bool
@@ -100,15 +103,18 @@ func TestFeedAcrossNodes(t *testing.T) {
 	}
 	over.Store(true)
 	<-ended
-	want, err := c.Leader().Client().LRange(ctx, "list", 0, -1).Result()
-	proc.Must(t, err)
+	var want []string
+	proc.Eventually(t, proc.Patience, "the list", func() (err error) { // a busy machine can exceed --leader-wait
+		want, err = c.Leader().Client().LRange(ctx, "list", 0, -1).Result()
+		return err
+	})
 	last := c.Follower()
 	f.readUpTo(last, len(want))
 	if !slices.Equal(f.seen, want) {
 		t.Errorf("the reader has seen %d elements, the list has %d, or they differ", len(f.seen), len(want))
 	}
 
-	err = f.read(last, func() bool {
+	err := f.read(last, func() bool {
 		for _, n := range c.Nodes {
 			if n != last {
 				n.Kill()

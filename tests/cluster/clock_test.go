@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -42,7 +44,8 @@ func wantTTL(t *testing.T, n *proc.Node, key string, seconds int64) {
 
 // The founder's clock is a day ahead, and those of the next leaders are right.
 func TestFounderADayAhead(t *testing.T) {
-	c := proc.StartClusterOf(t, misset(t, proc.NewNode(t, "node1"), day), proc.NewNode(t, "node2"), proc.NewNode(t, "node3"))
+	t.Parallel()
+	c := proc.StartClusterOf(t, misset(t, proc.NewNode(t, "node1", stable), day), proc.NewNode(t, "node2", stable), proc.NewNode(t, "node3", stable))
 	old := c.Leader()
 	old.MustDo("SET", "relative", "v", "EX", "1000")
 	c.Nodes[0].Kill()
@@ -75,6 +78,7 @@ func TestFounderADayAhead(t *testing.T) {
 
 // The only node's clock is 30 days slow when it founds the cluster, and is corrected afterwards.
 func TestClockPutRight(t *testing.T) {
+	t.Parallel()
 	n := misset(t, proc.NewNode(t, "single"), -30*day).Start().WaitReady(proc.Patience)
 	n.MustDo("SET", "relative", "v", "EX", "1000")
 	setClock(t, n, 0)

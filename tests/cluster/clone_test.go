@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -25,9 +27,9 @@ func copied(t *testing.T, n *proc.Node) *proc.Node {
 }
 
 // remains waits until one of two processes has ended, and returns the other one.
-func remains(t *testing.T, a, b *proc.Node) (winner, loser *proc.Node) {
+func remains(t *testing.T, limit time.Duration, a, b *proc.Node) (winner, loser *proc.Node) {
 	t.Helper()
-	err := proc.Poll(5*time.Second, func() error {
+	err := proc.Poll(limit, func() error {
 		if a.Running() && b.Running() {
 			return errors.New("both run")
 		}
@@ -49,8 +51,13 @@ func remains(t *testing.T, a, b *proc.Node) (winner, loser *proc.Node) {
 // killed, too. Whichever comes back must have all writes. If two processes counted as one
 // member, writes that only one of them acknowledged would be lost.
 func TestClonedMember(t *testing.T) {
-	c := proc.StartCluster(t, 3)
-	for round := range proc.EnvInt(t, cloneRoundsEnv, 3) {
+	t.Parallel()
+	testClonedMember(t, relaxed)
+}
+
+func testClonedMember(t *testing.T, lim limits) {
+	c := proc.StartCluster(t, 3, lim.network())
+	for round := range proc.EnvInt(t, cloneRoundsEnv, lim.size(1, 3)) {
 		a := c.Leader()
 		others := without(c.Nodes, a)
 		b, down := others[round%2], others[1-round%2]
@@ -58,7 +65,7 @@ func TestClonedMember(t *testing.T) {
 		twin := copied(t, b)
 		b.Start()
 		twin.Start()
-		winner, loser := remains(t, b, twin)
+		winner, loser := remains(t, lim.within(5*time.Second), b, twin)
 		c.Nodes = []*proc.Node{a, winner, down}
 		c.WaitVoters(3)
 		down.Kill()
@@ -97,8 +104,9 @@ func TestClonedMember(t *testing.T) {
 // a leader, because only the third one has those writes. They must be there when that one is
 // back.
 func TestOlderCopyPutBack(t *testing.T) {
-	c := proc.StartCluster(t, 3)
-	c.Leader().MustDo("SET", "before", "1")
+	t.Parallel()
+	c := proc.StartCluster(t, 3) // with the short election timeout, so that a wrong election would show
+	overwrite(t, c.Nodes, "before")
 	a := c.Leader()
 	others := without(c.Nodes, a)
 	b, down := others[0], others[1]
@@ -113,7 +121,7 @@ func TestOlderCopyPutBack(t *testing.T) {
 	client := attentive(t, c)
 	for i := range 100 {
 		key := fmt.Sprint("k", i)
-		proc.Must(t, client.Set(ctx, key, key, 0).Err())
+		proc.Eventually(t, proc.Patience, "a write", func() error { return client.Set(ctx, key, key, 0).Err() })
 		acked = append(acked, key)
 	}
 	b.Kill()
@@ -133,9 +141,9 @@ func TestOlderCopyPutBack(t *testing.T) {
 	if proc.Poll(2*time.Second, func() error { return down.Ready() }) == nil {
 		t.Error("an older copy has elected a leader")
 	}
-	a.Start()
+	a.Start(longLeaderWait)
 	c.WaitVoters(3)
-	if gone := c.Leader().Lost(acked); len(gone) > 0 {
+	if gone := a.Lost(acked); len(gone) > 0 {
 		t.Errorf("%d of %d acknowledged writes are gone", len(gone), len(acked))
 	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -45,13 +47,16 @@ type writers struct {
 
 	mu    sync.Mutex
 	acked []string
-	last  time.Time // of an acknowledgement
-	err   error     // the last one
-	told  time.Time // of err
+	last  time.Time            // of an acknowledgement
+	err   error                // the last one
+	codes map[string]time.Time // when an error with this first word last occurred
 }
 
 func startWriters(t *testing.T, c *proc.Cluster, count int) *writers {
-	w := &writers{client: c.Client()}
+	// A client timeout would hide the error that the node sends.
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ReadTimeout: proc.Patience})
+	t.Cleanup(func() { client.Close() })
+	w := &writers{client: client, codes: map[string]time.Time{}}
 	ctx, cancel := context.WithCancel(ctx)
 	w.stop = cancel
 	for i := range count {
@@ -63,7 +68,8 @@ func startWriters(t *testing.T, c *proc.Cluster, count int) *writers {
 				if err == nil {
 					w.acked, w.last = append(w.acked, key), time.Now()
 				} else {
-					w.err, w.told = err, time.Now()
+					code, _, _ := strings.Cut(err.Error(), " ")
+					w.err, w.codes[code] = err, time.Now()
 				}
 				w.mu.Unlock()
 				time.Sleep(5 * time.Millisecond)
@@ -101,7 +107,7 @@ func (w *writers) refused(t *testing.T, limit time.Duration, word string) {
 	proc.Eventually(t, limit, "an error "+word, func() error {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if w.told.Before(since) || !strings.HasPrefix(w.err.Error(), word) {
+		if w.codes[word].Before(since) {
 			return fmt.Errorf("last error: %v", w.err)
 		}
 		return nil
@@ -123,9 +129,15 @@ func steady(t *testing.T, c *proc.Cluster, d time.Duration) {
 }
 
 func TestFullDisk(t *testing.T) {
+	t.Parallel()
+	testFullDisk(t, relaxed)
+}
+
+func testFullDisk(t *testing.T, lim limits) {
+	observe := time.Duration(lim.size(1, 5)) * time.Second
 	var nodes []*proc.Node
 	for i := range 3 {
-		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1), "--disk-reserve", "8mb")
+		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1), lim.network(), "--disk-reserve", "8mb")
 		proc.SmallDisk(t, n, fmt.Sprint("size=", 64<<20))
 		nodes = append(nodes, n)
 	}
@@ -135,22 +147,22 @@ func TestFullDisk(t *testing.T) {
 
 	old := c.Leader()
 	fillDisk(t, old)
-	w.writes(t, 5*time.Second, "with the leader's disk full")
-	proc.Eventually(t, 5*time.Second, "leadership moves", func() error {
+	w.writes(t, lim.within(5*time.Second), "with the leader's disk full")
+	proc.Eventually(t, lim.within(5*time.Second), "leadership moves", func() error {
 		if now := c.Leader(); now == old {
 			return fmt.Errorf("%s still leads", now.ID)
 		}
 		return nil
 	})
-	steady(t, c, 5*time.Second)
+	steady(t, c, observe)
 
 	for _, n := range nodes {
 		if n != old {
 			fillDisk(t, n)
 		}
 	}
-	w.refused(t, 5*time.Second, "MISCONF")
-	steady(t, c, 5*time.Second)
+	w.refused(t, lim.within(5*time.Second), "MISCONF")
+	steady(t, c, observe)
 	if err := w.client.Get(ctx, "w0:0").Err(); err != nil {
 		t.Errorf("reads must go on: %v", err)
 	}
@@ -160,18 +172,18 @@ func TestFullDisk(t *testing.T) {
 		}
 		proc.Must(t, os.Remove(filler(n)))
 	}
-	w.writes(t, 30*time.Second, "with space again")
-	steady(t, c, 5*time.Second)
+	w.writes(t, lim.within(30*time.Second), "with space again")
+	steady(t, c, observe)
 	w.end()
 	c.WaitVoters(3)
 	proc.WantKeys(t, nodes, w.acked)
 }
 
 // hangingNodes are three nodes whose disks a test can hang.
-func hangingNodes(t *testing.T) (nodes []*proc.Node) {
+func hangingNodes(t *testing.T, flags ...string) (nodes []*proc.Node) {
 	t.Helper()
 	for i := range 3 {
-		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1))
+		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1), flags...)
 		n.Binary = proc.BuildFaults(t)
 		n.Env = []string{"RAFTKV_FAULT_DISK=" + hangFile(n)}
 		nodes = append(nodes, n)
@@ -195,34 +207,39 @@ func freeDisk(t testing.TB, n *proc.Node) {
 // A leader whose disk hangs still sends heartbeats. It must let another node lead all the
 // same, and no client may wait for it.
 func TestHungDisk(t *testing.T) {
-	nodes := hangingNodes(t)
+	t.Parallel()
+	testHungDisk(t, relaxed)
+}
+
+func testHungDisk(t *testing.T, lim limits) {
+	nodes := hangingNodes(t, lim.network())
 	c := proc.StartClusterOf(t, nodes...)
 	w := startWriters(t, c, 4)
 	w.writes(t, proc.Patience, "at first")
 
 	old := c.Leader()
 	hangDisk(t, old)
-	w.refused(t, 5*time.Second, "UNKNOWN")
-	w.writes(t, 5*time.Second, "with the leader's disk hanging")
+	w.refused(t, lim.within(5*time.Second), "UNKNOWN")
+	w.writes(t, lim.within(5*time.Second), "with the leader's disk hanging")
 	if now := c.Leader(); now == old {
 		t.Errorf("%s still leads", now.ID)
 	}
 	// A client of the old leader finds the new one.
-	plain := redis.NewClient(&redis.Options{Addr: old.RESP, MaxRetries: -1, ReadTimeout: 10 * time.Second})
+	plain := redis.NewClient(&redis.Options{Addr: old.RESP, MaxRetries: -1, ReadTimeout: lim.within(10 * time.Second)})
 	defer plain.Close()
-	proc.Eventually(t, 5*time.Second, "MOVED from the hanging node", func() error {
+	proc.Eventually(t, lim.within(5*time.Second), "MOVED from the hanging node", func() error {
 		if err := plain.Set(ctx, "k", "v", 0).Err(); err == nil || !strings.HasPrefix(err.Error(), "MOVED") {
 			return fmt.Errorf("SET there: %v", err)
 		}
 		return nil
 	})
 	freeDisk(t, old)
-	w.writes(t, 5*time.Second, "with the disk back")
+	w.writes(t, lim.within(5*time.Second), "with the disk back")
 
 	// A follower whose disk hangs disturbs nobody. Its clients are sent to the leader.
 	follower := c.Follower()
 	hangDisk(t, follower)
-	w.writes(t, 5*time.Second, "with a follower's disk hanging")
+	w.writes(t, lim.within(5*time.Second), "with a follower's disk hanging")
 	time.Sleep(3 * time.Second) // past the watchdog's limit
 	if err := follower.Client().Set(ctx, "k", "v", 0).Err(); err == nil || !strings.HasPrefix(err.Error(), "MOVED") {
 		t.Errorf("SET at a follower whose disk hangs: %v, want MOVED", err)
@@ -236,7 +253,12 @@ func TestHungDisk(t *testing.T) {
 // A follower whose disk hangs cannot store a new term. It must send its clients to the next leader
 // all the same.
 func TestHungFollowerLearnsOfTheNextLeader(t *testing.T) {
-	c := proc.StartClusterOf(t, hangingNodes(t)...)
+	t.Parallel()
+	testHungFollowerLearnsOfTheNextLeader(t, relaxed)
+}
+
+func testHungFollowerLearnsOfTheNextLeader(t *testing.T, lim limits) {
+	c := proc.StartClusterOf(t, hangingNodes(t, lim.network())...)
 	old, hung := c.Leader(), c.Follower()
 	next := c.Nodes[slices.IndexFunc(c.Nodes, func(n *proc.Node) bool { return n != old && n != hung })]
 	hangDisk(t, hung)
@@ -249,7 +271,7 @@ func TestHungFollowerLearnsOfTheNextLeader(t *testing.T) {
 		return nil
 	})
 	old.MustDo("RAFT.TRANSFER", next.ID)
-	proc.Eventually(t, 10*time.Second, "MOVED to the next leader", func() error {
+	proc.Eventually(t, lim.within(10*time.Second), "MOVED to the next leader", func() error {
 		if _, err := hung.Do("SET", "k", "w"); err == nil || !strings.HasPrefix(err.Error(), "MOVED") || !strings.HasSuffix(err.Error(), next.RESP) {
 			return fmt.Errorf("SET there: %v", err)
 		}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -32,6 +34,7 @@ func awaitMetrics(t *testing.T, n *proc.Node, lines ...string) {
 }
 
 func TestExportFlagsAndMetrics(t *testing.T) {
+	t.Parallel()
 	n := proc.NewNode(t, "node1", "--export-target", "Redis-7.2", "--export-drop-field-expiry", "yes", "--repl-backlog-size", "64kb")
 	n.Start().WaitReady(proc.Patience)
 	n.MustDo("HSETEX", "visits", "EX", 10000, "FIELDS", 1, "a", 1)

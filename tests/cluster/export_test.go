@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -143,7 +145,8 @@ func keepWriting(t *testing.T, n *proc.Node) (more func(int64), stop func()) {
 // TestEveryServerFollows: under writes, through broken links and the death of the leader, each
 // with one full copy.
 func TestEveryServerFollows(t *testing.T) {
-	c := proc.StartCluster(t, 3, exporting...)
+	t.Parallel()
+	c := startStable(t, 3, exporting...)
 	n := c.Follower()
 	more, stop := keepWriting(t, n)
 	more(500)
@@ -178,7 +181,8 @@ func TestEveryServerFollows(t *testing.T) {
 // TestReplicaOutlivesItsNode: a node that starts again, and another one, give a full copy. One
 // that is cut off lets its replica know.
 func TestReplicaOutlivesItsNode(t *testing.T) {
-	c := proc.StartCluster(t, 3, append(exporting, "--leader-wait", "1s")...)
+	t.Parallel()
+	c := startStable(t, 3, append(exporting, "--leader-wait", "1s")...)
 	leader, n := c.Leader(), c.Follower()
 	more, stop := keepWriting(t, leader)
 	r := follow(t, realredis.Former, n)
@@ -217,7 +221,8 @@ func TestReplicaOutlivesItsNode(t *testing.T) {
 // TestWayBack takes the manual's steps while clients write: the Redis has every write that was
 // acknowledged.
 func TestWayBack(t *testing.T) {
-	c := proc.StartCluster(t, 3, exporting...)
+	t.Parallel()
+	c := startStable(t, 3, exporting...)
 	n := c.Follower()
 	n.MustDo("ACL", "SETUSER", "app", "on", ">app", "~*", "+@all")
 	n.MustDo("ACL", "SETUSER", "replica", "on", ">secret", "+psync", "+replconf", "+ping")
@@ -240,6 +245,7 @@ func TestWayBack(t *testing.T) {
 	}
 	r := follow(t, realredis.Followed, n, "--masteruser", "replica", "--masterauth", "secret")
 	awaitExports(t, n, 1)
+	awaitSteps(t, &highest, 1)
 
 	n.MustDo("ACL", "SETUSER", "app", "-@write")
 	for _, each := range c.Nodes {
@@ -256,6 +262,7 @@ func TestWayBack(t *testing.T) {
 // TestExportOfFieldExpiry: a server that has it gets it. Another one is refused, also later, until
 // the setting allows to drop it.
 func TestExportOfFieldExpiry(t *testing.T) {
+	t.Parallel()
 	n := proc.NewNode(t, "node1", exporting...).Start().WaitReady(proc.Patience)
 	n.MustDo("HSET", "visits", "a", 1, "b", 2, "c", 3)
 	old := follow(t, realredis.Former, n)
@@ -301,6 +308,7 @@ func TestExportOfFieldExpiry(t *testing.T) {
 // TestExportOfLargeValue: a value that is larger than the journal passes in the stream. With
 // EXPORT_MB=100 it has the size that the manual names.
 func TestExportOfLargeValue(t *testing.T) {
+	t.Parallel()
 	n := proc.NewNode(t, "node1", append(exporting, "--repl-backlog-size", "1mb")...).Start().WaitReady(proc.Patience)
 	n.MustDo("SET", "k", "v")
 	r := follow(t, realredis.Former, n)

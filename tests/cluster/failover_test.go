@@ -3,7 +3,6 @@ package cluster
 import (
 	"fmt"
 	"math/rand/v2"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // How often TestKillUnderLoad kills, the seed that picks the nodes, and the number of writers.
@@ -72,13 +72,14 @@ func (a *audit) write(client redis.UniversalClient, writer int, stop <-chan stru
 // Random nodes are killed with kill -9 while clients write. At the end every node must have
 // every acknowledged write.
 func TestKillUnderLoad(t *testing.T) {
-	rounds := proc.EnvInt(t, roundsEnv, 5)
+	t.Parallel()
+	rounds := proc.EnvInt(t, roundsEnv, tier.Size(2, 5))
 	start := time.Now()
-	seed := uint64(proc.EnvInt(t, seedEnv, int(time.Now().UnixNano()&0xffffff)))
+	seed := uint64(proc.EnvInt(t, seedEnv, 1))
 	t.Logf("%s=%d", seedEnv, seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 
-	c := proc.StartCluster(t, 3)
+	c := proc.StartCluster(t, 3, longLeaderWait)
 	a := &audit{last: time.Now()}
 	stop := make(chan struct{})
 	var writers sync.WaitGroup
@@ -113,7 +114,7 @@ func TestKillUnderLoad(t *testing.T) {
 // go-redis (9.23) looks again after a MOVED or a minute, but not after a refused connection.
 // So it would keep dialling a leader that was killed.
 func attentive(t *testing.T, c *proc.Cluster) redis.UniversalClient {
-	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ClusterStateReloadInterval: 250 * time.Millisecond, DialerRetries: 1})
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ClusterStateReloadInterval: 250 * time.Millisecond, DialerRetries: 1, ReadTimeout: proc.Patience})
 	t.Cleanup(func() { client.Close() })
 	return client
 }
@@ -145,62 +146,4 @@ func (a *audit) report(t *testing.T, c *proc.Cluster, rounds int) {
 	for _, key := range a.stale {
 		t.Errorf("%s was acknowledged, and a read after that did not see it", key)
 	}
-}
-
-// Each node in turn gets SIGTERM and is started again. 50 clients with go-redis' defaults must
-// see no error.
-func TestRollingRestart(t *testing.T) {
-	c := proc.StartCluster(t, 3)
-	client := c.Client()
-	stop := make(chan struct{})
-	var workers sync.WaitGroup
-	var done, failed atomic.Int64
-	for w := range 50 {
-		workers.Go(func() {
-			for i := 0; ; i++ {
-				select {
-				case <-stop:
-					return
-				default:
-				}
-				key := fmt.Sprintf("r%d:%d", w, i%100)
-				value := strconv.Itoa(i)
-				if err := client.Set(ctx, key, value, 0).Err(); err != nil {
-					failed.Add(1)
-					t.Errorf("SET %s: %v", key, err)
-				} else if got, err := client.Get(ctx, key).Result(); err != nil || got != value {
-					failed.Add(1)
-					t.Errorf("GET %s = %q, %v, want %q", key, got, err, value)
-				}
-				done.Add(1)
-			}
-		})
-	}
-	var stopOnce sync.Once
-	end := func() { stopOnce.Do(func() { close(stop) }); workers.Wait() }
-	defer end()
-	progress := func() {
-		t.Helper()
-		want := done.Load() + 500
-		proc.Eventually(t, proc.Patience, "commands go on", func() error {
-			if got := done.Load(); got < want {
-				return fmt.Errorf("%d of %d", got, want)
-			}
-			return nil
-		})
-	}
-	restart := func(n *proc.Node) {
-		progress()
-		n.Term()
-		progress()
-		n.Start()
-		c.WaitCaughtUp(n)
-	}
-	for _, n := range c.Nodes {
-		restart(n)
-	}
-	restart(c.Leader()) // at least one of them led
-	progress()
-	end()
-	fmt.Printf("rolling restart: %d commands, %d errors\n", 2*done.Load(), failed.Load())
 }

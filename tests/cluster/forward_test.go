@@ -1,14 +1,10 @@
 package cluster
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"net/http"
 	"strings"
-	"sync"
-	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -18,7 +14,7 @@ import (
 )
 
 func forwarding(t *testing.T, flags ...string) *proc.Cluster {
-	return proc.StartCluster(t, 3, append(flags, "--follower-mode", "forward", "--leader-wait", "30s")...)
+	return startStable(t, 3, append(flags, "--follower-mode", "forward", "--leader-wait", "30s")...)
 }
 
 // plain is a client of one node that follows nothing and tries nothing again.
@@ -32,214 +28,9 @@ func plain(t *testing.T, n *proc.Node, change ...func(*redis.Options)) *redis.Cl
 	return client
 }
 
-// replaceLeader has another node lead. By turns the leader hands over, is stopped, or is killed;
-// but from spared it only takes the lead.
-func replaceLeader(t *testing.T, c *proc.Cluster, spared *proc.Node, round int) {
-	t.Helper()
-	switch leader := c.Leader(); {
-	case leader == spared:
-		leader.MustDo("RAFT.TRANSFER")
-	case round%4 == 0:
-		leader.MustDo("RAFT.TRANSFER", spared.ID)
-	case round%4 == 1:
-		leader.Term()
-		c.WaitCaughtUp(leader.Start())
-	default:
-		leader.Kill()
-		c.Leader()
-		c.WaitCaughtUp(leader.Start())
-	}
-}
-
-// traffic runs steps in several goroutines until the function that it returns is called. steps
-// counts them.
-func traffic(t *testing.T, workers int, step func(worker int) error) (steps *atomic.Int64, stop func()) {
-	var over atomic.Bool
-	var wg sync.WaitGroup
-	steps = new(atomic.Int64)
-	for w := range workers {
-		wg.Go(func() {
-			for !over.Load() {
-				if err := step(w); err != nil {
-					t.Errorf("worker %d: %v", w, err)
-					return
-				}
-				steps.Add(1)
-			}
-		})
-	}
-	stop = func() {
-		over.Store(true)
-		wg.Wait()
-	}
-	t.Cleanup(stop)
-	return steps, stop
-}
-
-// awaitSteps waits until there were that many more.
-func awaitSteps(t *testing.T, steps *atomic.Int64, more int64) {
-	t.Helper()
-	want := steps.Load() + more
-	proc.Eventually(t, proc.Patience, "the clients go on", func() error {
-		if steps.Load() < want && !t.Failed() {
-			return errors.New("not yet")
-		}
-		return nil
-	})
-}
-
-// Clients that follow nothing see no error while leaders come and go, and each of their commands is
-// done once, in its order.
-func TestForwardingThroughFailovers(t *testing.T) {
-	c := forwarding(t)
-	node := c.Follower()
-	client := plain(t, node)
-	const workers = 8
-	var counts [workers]int64
-	steps, stop := traffic(t, workers, func(w int) error {
-		key := fmt.Sprint("count", w)
-		p := client.Pipeline()
-		first := p.Incr(ctx, key)
-		p.Ping(ctx) // what follows is another proposal
-		read := p.Get(ctx, key)
-		p.Do(ctx, "MULTI")
-		p.Do(ctx, "INCR", key)
-		p.Do(ctx, "EXEC")
-		last := p.Eval(ctx, "return redis.call('INCR', KEYS[1])", []string{key})
-		if _, err := p.Exec(ctx); err != nil {
-			return err
-		}
-		had := counts[w]
-		if counts[w] += 3; first.Val() != had+1 || read.Val() != fmt.Sprint(had+1) || last.Val() != had+3 {
-			return fmt.Errorf("after %d: %v, %v, %v", had, first, read, last)
-		}
-		return nil
-	})
-	for round := range proc.EnvInt(t, "RAFTKV_FORWARD_ROUNDS", 10) {
-		awaitSteps(t, steps, 100)
-		replaceLeader(t, c, node, round)
-	}
-	awaitSteps(t, steps, 100)
-	stop()
-	for w, want := range counts {
-		if got, err := plain(t, c.Leader()).Get(ctx, fmt.Sprint("count", w)).Int64(); err != nil || got != want {
-			t.Errorf("worker %d counted to %d, and the leader has %d, %v", w, want, got, err)
-		}
-	}
-}
-
-// Workers that wait at a follower go on waiting through failovers, and get each element once.
-func TestForwardedWaitsThroughFailovers(t *testing.T) {
-	c := forwarding(t)
-	node := c.Follower()
-	client := plain(t, node)
-	var pushed atomic.Int64
-	var taken sync.Map
-	var count atomic.Int64
-	_, stopTaking := traffic(t, 6, func(w int) error {
-		got, err := client.BLPop(ctx, time.Second, "jobs").Result()
-		if errors.Is(err, redis.Nil) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		if _, twice := taken.LoadOrStore(got[1], true); twice {
-			return errors.New("taken twice: " + got[1])
-		}
-		count.Add(1)
-		return nil
-	})
-	entries := make(chan string, 1)
-	go func() {
-		got, err := client.XRead(ctx, &redis.XReadArgs{Streams: []string{"log", "$"}}).Result()
-		entries <- fmt.Sprint(got, err)
-	}()
-	awaitBlocked(t, node, 7)
-	steps, stopPushing := traffic(t, 2, func(int) error { return client.RPush(ctx, "jobs", pushed.Add(1)).Err() })
-	for round := range proc.EnvInt(t, "RAFTKV_FORWARD_ROUNDS", 8) {
-		awaitSteps(t, steps, 100)
-		replaceLeader(t, c, node, round)
-	}
-	stopPushing()
-	proc.Eventually(t, proc.Patience, "all are taken", func() error {
-		if n := count.Load(); n < pushed.Load() && !t.Failed() {
-			return fmt.Errorf("%d of %d, and %d are in the list", n, pushed.Load(), client.LLen(ctx, "jobs").Val())
-		}
-		return nil
-	})
-	stopTaking()
-	if count.Load() != pushed.Load() {
-		t.Errorf("%d were pushed, and %d taken", pushed.Load(), count.Load())
-	}
-	c.Leader().MustDo("XADD", "log", "1-1", "a", "b")
-	if got := receive(t, entries); !strings.Contains(got, "1-1") {
-		t.Errorf("XREAD has waited all along, and got %s", got)
-	}
-}
-
-// A leader that hangs keeps its connections. Clients of the others do not wait for it.
-func TestForwardingPastAHangingLeader(t *testing.T) {
-	c := forwarding(t)
-	leader, client := c.Leader(), plain(t, c.Follower())
-	var count int64
-	steps, stop := traffic(t, 2, func(w int) error {
-		if w == 0 {
-			return client.Exists(ctx, "count").Err()
-		}
-		n, err := client.Incr(ctx, "count").Result()
-		if count++; err == nil && n != count {
-			err = fmt.Errorf("INCR number %d gave %d", count, n)
-		}
-		return err
-	})
-	awaitSteps(t, steps, 100)
-	leader.Signal(syscall.SIGSTOP)
-	awaitSteps(t, steps, 100)
-	leader.Signal(syscall.SIGCONT)
-	c.WaitCaughtUp(leader)
-	awaitSteps(t, steps, 100)
-	stop()
-}
-
-func TestForwardedLargeValues(t *testing.T) {
-	c := forwarding(t)
-	node := c.Follower()
-	client := plain(t, node)
-	value := bytes.Repeat([]byte("0123456789"), 500_000)
-	length := int64(0)
-	steps, stop := traffic(t, 1, func(int) error {
-		p := client.Pipeline()
-		p.Set(ctx, "before", "x", 0)
-		grown := p.Append(ctx, "large", string(value))
-		p.Set(ctx, "after", "x", 0)
-		if _, err := p.Exec(ctx); err != nil {
-			return err
-		}
-		if length += int64(len(value)); grown.Val() != length {
-			return fmt.Errorf("the value has %d bytes, want %d", grown.Val(), length)
-		}
-		if length < 20<<20 {
-			return nil
-		}
-		length = 0
-		return client.Del(ctx, "large").Err()
-	})
-	for round := 2; round < 6; round++ {
-		awaitSteps(t, steps, 1)
-		replaceLeader(t, c, node, round)
-	}
-	stop()
-	tx := client.TxPipeline()
-	tx.Set(ctx, "large", value, 0)
-	read := tx.Get(ctx, "large")
-	if _, err := tx.Exec(ctx); err != nil || read.Val() != string(value) {
-		t.Errorf("a transaction read %d bytes, %v; want the %d that it wrote", len(read.Val()), err, len(value))
-	}
-}
-
 // What was taken from a user at the leader is not possible at a follower, from that moment on.
 func TestForwardingAsTheSameUser(t *testing.T) {
+	t.Parallel()
 	c := forwarding(t)
 	leader, node := c.Leader(), c.Follower()
 	leader.MustDo("ACL", "SETUSER", "ann", "on", ">secret", "+@all", "~*")
@@ -273,6 +64,7 @@ func TestForwardingAsTheSameUser(t *testing.T) {
 
 // A follower reads by the leader's clock, although an idle cluster logs no time.
 func TestTimeAtAFollower(t *testing.T) {
+	t.Parallel()
 	c := forwarding(t)
 	client := plain(t, c.Follower())
 	proc.Must(t, client.Set(ctx, "long", "v", time.Hour).Err())
@@ -292,16 +84,28 @@ func TestTimeAtAFollower(t *testing.T) {
 }
 
 func TestWaitAndHTTPAtAFollower(t *testing.T) {
-	c := forwarding(t)
+	t.Parallel()
+	testWaitAndHTTPAtAFollower(t, relaxed)
+}
+
+func testWaitAndHTTPAtAFollower(t *testing.T, lim limits) {
+	c := forwarding(t, lim.network())
 	node := c.Follower()
 	conn := plain(t, node).Conn()
 	proc.Must(t, conn.Set(ctx, "k", "v", 0).Err())
 	if n, err := conn.Wait(ctx, 2, 0).Result(); n != 2 || err != nil {
 		t.Errorf("WAIT 2 0 = %d, %v", n, err)
 	}
-	if n, err := conn.Wait(ctx, 3, 50*time.Millisecond).Result(); n != 2 || err != nil {
-		t.Errorf("WAIT 3 50 = %d, %v", n, err)
-	}
+	proc.Eventually(t, lim.within(0), "WAIT 3 50", func() error {
+		n, err := conn.Wait(ctx, 3, 50*time.Millisecond).Result()
+		if n > 2 || err != nil {
+			t.Fatalf("WAIT 3 50 = %d, %v", n, err)
+		}
+		if n < 2 {
+			return fmt.Errorf("got %d, want 2", n)
+		}
+		return nil
+	})
 	web, done := node.HTTPClient()
 	defer done()
 	web.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
@@ -316,33 +120,10 @@ func TestWaitAndHTTPAtAFollower(t *testing.T) {
 	}
 }
 
-// The leader evicts by how the clients of all nodes use the keys.
-func TestEvictionKnowsUsesAtFollowers(t *testing.T) {
-	c := forwarding(t, "--maxmemory", "1mb", "--maxmemory-policy", "allkeys-lfu")
-	client := plain(t, c.Follower())
-	value := strings.Repeat("x", 1000)
-	var hot []string
-	for i := range 50 {
-		hot = append(hot, fmt.Sprint("hot", i))
-		proc.Must(t, client.Set(ctx, hot[i], value, 0).Err())
-	}
-	for round := range 100 {
-		p := client.Pipeline()
-		p.MGet(ctx, hot...)
-		for i := range 50 {
-			p.Set(ctx, fmt.Sprint("cold", round, "-", i), value, 0)
-		}
-		_, err := p.Exec(ctx)
-		proc.Must(t, err)
-	}
-	if left := client.Exists(ctx, hot...).Val(); left < 45 {
-		t.Errorf("%d of the 50 keys that are read all the time are left", left)
-	}
-}
-
 // A client that follows nothing gets no MOVED from a node that was removed. Its connection is closed,
 // so that a load balancer can choose another.
 func TestRemovedNodeForwardsNothing(t *testing.T) {
+	t.Parallel()
 	c := forwarding(t)
 	node := c.Follower()
 	conn := plain(t, node).Conn()

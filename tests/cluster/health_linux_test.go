@@ -25,21 +25,8 @@ func wantHealth(t *testing.T, addr, flags string, code int, says string) {
 	}
 }
 
-func TestHealthOfLearnerAndMinority(t *testing.T) {
-	voter := proc.NewNode(t, "voter").Start()
-	learner := proc.NewNode(t, "learner").Start().WaitReady(proc.Patience)
-	wantHealth(t, voter.HTTP, "--voter --wait 1m", 0, "ready")
-	voter.MustDo("RAFT.JOIN", "learner", learner.Raft, "LEARNER")
-	proc.ClusterOf(t, voter, learner).WaitCaughtUp(learner)
-	wantHealth(t, learner.HTTP, "--ready --wait 1m", 0, "ready")
-	wantHealth(t, learner.HTTP, "--voter", 1, "has no vote")
-	voter.Kill()
-	wantHealth(t, voter.HTTP, "--wait 200ms", 1, "connection refused")
-	wantHealth(t, learner.HTTP, "", 0, "ok")
-	wantHealth(t, learner.HTTP, "--ready", 1, "not ready")
-}
-
 func TestHealthReadsTheSettings(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for _, ca := range []string{"ours", "theirs"} {
 		proc.Must(t, exec.Command(proc.Build(t), "certs", "--dir", filepath.Join(dir, ca), "--node-id", "node1", "--host", "kv.example").Run())
@@ -65,6 +52,7 @@ func TestHealthReadsTheSettings(t *testing.T) {
 
 // A node is ready for systemd, and alive, while it still loads its snapshot.
 func TestSystemdIsTold(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "notify")
 	systemd, err := net.ListenPacket("unixgram", path)
 	proc.Must(t, err)

@@ -6,24 +6,34 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
 // A follower that has lost the others answers as long as the level allows it, and says how old
 // that is.
 func TestLevelsWithoutALeader(t *testing.T) {
-	c := proc.StartCluster(t, 3, "--leader-wait", "1s")
+	t.Parallel()
+	c := startStable(t, 3, "--leader-wait", "1s")
 	node := c.Follower()
-	c.Leader().MustDo("SET", "k", "v", "EX", 3600)
+	retry(t, c.Leader(), "SET", "k", "v", "EX", 3600)
 	conn := plain(t, node).Conn()
 	read := func(level ...any) (value, how string, age int64, err error) {
 		value, err = conn.Do(ctx, append(append([]any{"RAFT.READ"}, level...), "GET", "k")...).Text()
 		told, _ := conn.Do(ctx, "RAFT.LEVEL").Val().(map[any]any)
 		return value, told["last_read_level"].(string), told["last_read_age_ms"].(int64), err
 	}
-	if value, how, age, err := read("BOUNDED", 0); value != "v" || how != "linearizable" || age != 0 {
-		t.Errorf("within 0 ms: %q, %s, %d ms old, %v", value, how, age, err)
-	}
+	proc.Eventually(t, proc.Patience, "a read within 0 ms", func() error {
+		value, how, age, err := read("BOUNDED", 0)
+		if redis.HasErrorPrefix(err, "CLUSTERDOWN") { // a busy machine can exceed --leader-wait
+			return err
+		}
+		if value != "v" || how != "linearizable" || age != 0 {
+			t.Errorf("within 0 ms: %q, %s, %d ms old, %v", value, how, age, err)
+		}
+		return nil
+	})
 	for _, n := range c.Nodes {
 		if n != node {
 			n.Kill()

@@ -97,7 +97,8 @@ func awaitInfo(t *testing.T, n *proc.Node, line string) {
 }
 
 func TestLoadingNodeNamesTheLeader(t *testing.T) {
-	c := proc.StartCluster(t, 3)
+	t.Parallel()
+	c := startStable(t, 3)
 	n := c.Leader()
 	n.MustDo("SET", "k", "v")
 	n.MustDo("RAFT.SNAPSHOT")
@@ -126,7 +127,8 @@ func TestLoadingNodeNamesTheLeader(t *testing.T) {
 
 // A client that follows no redirect gets none.
 func TestLoadingNodeThatForwards(t *testing.T) {
-	c := proc.StartCluster(t, 3, "--follower-mode", "forward")
+	t.Parallel()
+	c := startStable(t, 3, "--follower-mode", "forward")
 	n := c.Follower()
 	n.MustDo("SET", "k", "v")
 	c.WaitCaughtUp(n)
@@ -151,6 +153,7 @@ func besides(c *proc.Cluster, than *proc.Node) (nodes []*proc.Node) {
 }
 
 func TestLoadingNodeWithoutLeader(t *testing.T) {
+	t.Parallel()
 	n := proc.NewNode(t, "node1", "--requirepass", "secret")
 	n.Password = "secret"
 	n.Start().WaitReady(proc.Patience)
@@ -168,24 +171,4 @@ func TestLoadingNodeWithoutLeader(t *testing.T) {
 	finish()
 	n.WaitReady(proc.Patience)
 	one.say("GET k\r\n", "$1", "v")
-}
-
-// The password was set while the node was down. Its clients wait until it knows, however long
-// that takes.
-func TestLoadingNodeWaitsForNewPassword(t *testing.T) {
-	c := proc.StartCluster(t, 3)
-	n := c.Follower()
-	c.WaitCaughtUp(n)
-	n.MustDo("RAFT.SNAPSHOT")
-	n.Kill()
-	c.Leader().MustDo("CONFIG", "SET", "requirepass", "secret")
-	finish := startLoading(t, n)
-	one := talkTo(t, n)
-	one.say("PING\r\n")
-	for range 2 { // each takes 2 s: longer than a node waits that hears of no leader
-		wantStatus(t, n, "/readyz", http.StatusServiceUnavailable)
-	}
-	finish()
-	one.say("", "-NOAUTH")
-	one.say("AUTH secret\r\n", "+OK")
 }

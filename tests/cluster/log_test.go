@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -6,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -49,7 +52,11 @@ func linesOf(t *testing.T, n *proc.Node) (lines []line) {
 // one by one and together, and leave.
 func TestAHealthyDayIsQuiet(t *testing.T) {
 	t.Parallel()
-	c := proc.StartCluster(t, 4, "--log-format", "json")
+	testAHealthyDayIsQuiet(t, relaxed)
+}
+
+func testAHealthyDayIsQuiet(t *testing.T, lim limits) {
+	c := proc.StartCluster(t, 4, lim.network(), "--log-format", "json")
 	for range 3 {
 		proc.Eventually(t, proc.Patience, "another leader", func() error {
 			_, err := c.Leader().Do("RAFT.TRANSFER")
@@ -76,7 +83,7 @@ func TestAHealthyDayIsQuiet(t *testing.T) {
 	for _, n := range c.Nodes {
 		lines := linesOf(t, n)
 		for _, l := range lines {
-			if (l.Level == "WARN" || l.Level == "ERROR") && n != leaves {
+			if (l.Level == "WARN" || l.Level == "ERROR") && n != leaves && !lim.excuses(l.Msg) {
 				t.Errorf("%s: %+v", n.ID, l)
 			}
 		}
@@ -90,7 +97,7 @@ func TestAHealthyDayIsQuiet(t *testing.T) {
 // must agree about it.
 func TestADeadMemberIsToldOfOnce(t *testing.T) {
 	t.Parallel()
-	c := proc.StartCluster(t, 3, "--log-format", "json")
+	c := startStable(t, 3, "--log-format", "json")
 	leader, dead := c.Leader(), c.Follower()
 	dead.Kill()
 	count := func(level, word string) (n int) {
@@ -141,3 +148,10 @@ func want(n, got int) error {
 
 // port is the port of an address, with the colon.
 func port(addr string) string { return addr[strings.LastIndexByte(addr, ':')+1:] }
+
+// excuses reports whether a log line only reports a delay, which a busy machine can cause in a
+// healthy cluster. The timing tier excuses nothing.
+func (l limits) excuses(line string) bool {
+	delays := []string{"a member does not answer", "a member answers again", "not admitted to a cluster yet", "the disk hangs", "the disk answers again"}
+	return l == relaxed && slices.ContainsFunc(delays, func(text string) bool { return strings.Contains(line, text) })
+}

@@ -13,10 +13,11 @@ import (
 // A node joins a cluster that has data, first as a learner and then as a voter, and leaves
 // again. Then the leader leaves, at the request of a client of a follower.
 func TestJoinAndLeave(t *testing.T) {
-	c := proc.StartCluster(t, 3)
+	t.Parallel()
+	c := startStable(t, 3)
 	keys := proc.Fill(t, c.Client(), "k", 300)
 
-	n4 := proc.NewNode(t, "node4").Start().WaitReady(proc.Patience)
+	n4 := proc.NewNode(t, "node4", stable).Start().WaitReady(proc.Patience)
 	c.Follower().MustDo("RAFT.JOIN", "node4", n4.Raft)
 	c.Add(n4)
 	c.WaitVoters(4)
@@ -68,59 +69,11 @@ func waitGone(t *testing.T, c *proc.Cluster, left *proc.Node) {
 	left.Kill()
 }
 
-// A learner has the data and answers reads, but has no vote. It does not help a cluster that
-// lost its quorum, and its absence does not disturb one that has it.
-func TestLearner(t *testing.T) {
-	c := proc.StartCluster(t, 3)
-	learner := proc.NewNode(t, "learner").Start().WaitReady(proc.Patience)
-	c.Leader().MustDo("RAFT.JOIN", "learner", learner.Raft, "LEARNER")
-	keys := proc.Fill(t, c.Client(), "k", 200)
-	c.WaitCaughtUp(learner)
-	proc.WantKeys(t, []*proc.Node{learner}, keys)
-	s, err := learner.Status()
-	proc.Must(t, err)
-	if m, _ := s.Member("learner"); s.Role != "learner" || m.Role != "learner" || s.Voters() != 3 {
-		t.Errorf("role %q, listed as %q, %d voters; want learner and 3", s.Role, m.Role, s.Voters())
-	}
-
-	learner.Kill() // the others do not notice
-	c.Leader().MustDo("SET", "without the learner", "1")
-	learner.Start()
-	c.WaitCaughtUp(learner)
-
-	follower := c.Follower()
-	leader := c.Leader()
-	for _, n := range c.Nodes {
-		if n != leader && n != follower {
-			n.Kill()
-		}
-	}
-	c.Leader().MustDo("SET", "two of three", "1")
-	follower.Kill()
-	if _, err := leader.Do("SET", "one of three and a learner", "1"); err == nil {
-		t.Error("a write was acknowledged by one voter of three and a learner")
-	}
-	if _, err := leader.Do("GET", "two of three"); err == nil {
-		t.Error("a read was answered by one voter of three and a learner")
-	}
-	follower.Start()
-	c.Leader().MustDo("SET", "again two", "1")
-
-	c.Add(learner)
-	c.Leader().MustDo("RAFT.JOIN", "learner", learner.Raft) // now with a vote
-	proc.Eventually(t, proc.Patience, "the learner is a voter", func() error {
-		s, err := c.Leader().Status()
-		if err == nil && s.Voters() != 4 {
-			err = fmt.Errorf("%d voters", s.Voters())
-		}
-		return err
-	})
-}
-
 // Adding a node that cannot be reached is an error without consequences. Above all, a cluster
 // of one must keep its quorum.
 func TestJoinUnreachable(t *testing.T) {
-	n := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
+	t.Parallel()
+	n := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Patience)
 	n.MustDo("SET", "k", "v")
 	dead := ports.Free(t)
 	_, err := n.Do("RAFT.JOIN", "node2", dead)
@@ -133,12 +86,12 @@ func TestJoinUnreachable(t *testing.T) {
 	}
 
 	// A wrong id for a node that is there, and an id that is taken.
-	other := proc.NewNode(t, "node2").Start().WaitReady(proc.Patience)
+	other := proc.NewNode(t, "node2", stable).Start().WaitReady(proc.Patience)
 	if _, err := n.Do("RAFT.JOIN", "wrong", other.Raft); err == nil || !strings.Contains(err.Error(), "node2") {
 		t.Errorf("RAFT.JOIN with a wrong id: %v, want an error that names node2", err)
 	}
 	n.MustDo("RAFT.JOIN", "node2", other.Raft)
-	impostor := proc.NewNode(t, "node2").Start().WaitReady(proc.Patience)
+	impostor := proc.NewNode(t, "node2", stable).Start().WaitReady(proc.Patience)
 	if _, err := n.Do("RAFT.JOIN", "node2", impostor.Raft); err == nil {
 		t.Error("a second node2 was taken in")
 	}
@@ -147,6 +100,7 @@ func TestJoinUnreachable(t *testing.T) {
 
 // Two nodes that both have data refuse each other, whichever is asked, and both go on as before.
 func TestTwoClustersRefuseEachOther(t *testing.T) {
+	t.Parallel()
 	a := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
 	b := proc.NewNode(t, "node2").Start().WaitReady(proc.Patience)
 	a.MustDo("SET", "k", "a")
@@ -171,8 +125,9 @@ func TestTwoClustersRefuseEachOther(t *testing.T) {
 
 // A fresh node that is invited by another fresh node; both before any write.
 func TestTwoFreshNodes(t *testing.T) {
-	a := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
-	b := proc.NewNode(t, "node2").Start().WaitReady(proc.Patience)
+	t.Parallel()
+	a := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Patience)
+	b := proc.NewNode(t, "node2", stable).Start().WaitReady(proc.Patience)
 	a.MustDo("RAFT.JOIN", "node2", b.Raft)
 	proc.Eventually(t, proc.Patience, "both are voters", func() error {
 		s, err := b.Status()
@@ -189,7 +144,8 @@ func TestTwoFreshNodes(t *testing.T) {
 
 // Leadership moves on request, to a named node or to any.
 func TestTransfer(t *testing.T) {
-	c := proc.StartCluster(t, 3)
+	t.Parallel()
+	c := startStable(t, 3)
 	old, target := c.Leader(), c.Follower()
 	target.MustDo("RAFT.TRANSFER", target.ID)
 	if now := c.Leader(); now != target {

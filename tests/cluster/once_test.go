@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"io"
-	"net/http"
 	"strings"
 	"testing"
 
@@ -38,75 +36,9 @@ func onceOf(t *testing.T, c redis.UniversalClient) string {
 	return "RAFT.ONCE " + id
 }
 
-// idempotent sends a request with an Idempotency-Key, and returns status, mark and body.
-func idempotent(t *testing.T, n *proc.Node, request, key string) string {
-	t.Helper()
-	var user, method, path, body string
-	_, _ = fmt.Sscan(request, &user, &method, &path, &body)
-	r, err := http.NewRequest(method, n.URL(path), strings.NewReader(body))
-	proc.Must(t, err)
-	r.SetBasicAuth(user, "secret")
-	r.Header.Set("Idempotency-Key", key)
-	client, done := n.HTTPClient()
-	defer done()
-	res, err := client.Do(r)
-	proc.Must(t, err)
-	defer res.Body.Close()
-	answer, err := io.ReadAll(res.Body)
-	proc.Must(t, err)
-	return fmt.Sprintf("%d %s %s", res.StatusCode, res.Header.Get("Idempotent-Replayed"), strings.TrimSpace(string(answer)))
-}
-
-// What one leader has done, the next one only answers: in either protocol, and to the same user.
-func TestOnceOnThreeNodes(t *testing.T) {
-	c := proc.StartCluster(t, 3)
-	leader := c.Leader()
-	leader.MustDo("ACL", "SETUSER", "ann", "on", ">secret", "~a*", "+@all")
-	leader.MustDo("ACL", "SETUSER", "bob", "on", ">secret", "~*", "+@all")
-	follower, ann := connectAs(t, c.Follower(), "ann", 2), connectAs(t, leader, "ann", 2)
-	once := onceOf(t, follower)
-	says(t, follower, once+" 1 INCR a", "MOVED 15495 ")
-	says(t, follower, once+" 1 EVAL return␣redis.call('INCR','a') 0", "1")
-	says(t, follower, once+" 2 EVAL return␣redis.call('INCR','b') 0", "ERR ACL failure in script")
-	says(t, follower, once+" 3 EVAL_RO return␣redis.call('GET','a') 0", "1")
-	says(t, ann, "ZADD az 1.5 m 2 n", "2")
-	says(t, ann, once+" 4 ZPOPMIN az 1", "[m 1.5]")
-	long := once + " 5 APPEND along " + strings.Repeat("x", 12<<20) // in pieces
-	says(t, ann, long, "12582912")
-	says(t, ann, "SET ah v", "OK")
-	if got := idempotent(t, leader, "ann DELETE /key/ah", `"one"`); got != `200  {"key":"ah","deleted":true}` {
-		t.Errorf("the first DELETE: %s", got)
-	}
-	if all, nodes := verdict(t, leader); all != "ok" {
-		t.Errorf("audit: %s, %v", all, nodes)
-	}
-
-	leader.Kill()
-	leader = c.Leader()
-	ann = connectAs(t, leader, "ann", 3)
-	says(t, ann, once+" 1 EVAL return␣redis.call('INCR','a') 0", "1")
-	says(t, ann, once+" 4 ZPOPMIN az 1", "[[m 1.5]]")
-	says(t, ann, long, "12582912")
-	says(t, connectAs(t, leader, "bob", 3), once+" 4 ZPOPMIN az 1", "NOSESSION")
-	for _, step := range [][3]string{
-		{"ann DELETE /key/ah", "one", `200 true {"key":"ah","deleted":true}`},
-		{"bob DELETE /key/ah", "one", `200  {"key":"ah","deleted":false}`},
-		{"ann PUT /key/ah v", "one", "422 "},
-		{"ann PUT /key/b v", "two", "403 "},
-		{"ann PUT /key/ah first", "two", `200  {"key":"ah"}`},
-		{"ann PUT /key/ah second", "two", "422 "},
-		{"ann PUT /key/ah third", "three", `200  {"key":"ah"}`},
-		{"ann PUT /key/ah first", "two", `200 true {"key":"ah"}`},
-	} {
-		if got := idempotent(t, leader, step[0], step[1]); !strings.HasPrefix(got, step[2]) {
-			t.Errorf("%q: got %s", step, got)
-		}
-	}
-	says(t, ann, "GET ah", "third")
-}
-
 // The command behind a prefix is treated as if it stood alone.
 func TestOnceKeepsTheRules(t *testing.T) {
+	t.Parallel()
 	n := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
 	n.MustDo("ACL", "SETUSER", "ann", "on", ">secret", "~a*", "+@all", "-del", "-raft.fence")
 	admin, ann := n.Client(), connectAs(t, n, "ann", 3)
@@ -172,27 +104,4 @@ func TestOnceKeepsTheRules(t *testing.T) {
 	says(t, admin, "ACL DELUSER ann", "1")
 	says(t, admin, "ACL SETUSER ann on >secret ~* +@all", "OK")
 	says(t, connectAs(t, n, "ann", 2), once+" 3 INCR a", "NOSESSION")
-}
-
-// A follower that forwards makes the reply itself, and the others keep the same.
-func TestOnceIsForwarded(t *testing.T) {
-	c := forwarding(t)
-	c.Leader().MustDo("ACL", "SETUSER", "ann", "on", ">secret", "~*", "+@all")
-	follower := connectAs(t, c.Follower(), "ann", 2)
-	once := onceOf(t, follower)
-	long := once + " 3 APPEND long " + strings.Repeat("x", 12<<20) // in pieces
-	for _, client := range []*redis.Client{follower, connectAs(t, c.Leader(), "ann", 3), follower} {
-		says(t, client, once+" 1 INCR n", "1")
-		says(t, client, once+" 2 RAFT.FENCE SET lock me NX", "[OK ")
-		says(t, client, long, "12582912")
-	}
-	says(t, c.Follower().Client(), once+" 1 INCR n", "NOSESSION")
-	for _, want := range []string{`200  {"key":"n","deleted":true}`, `200 true {"key":"n","deleted":true}`} {
-		if got := idempotent(t, c.Follower(), "ann DELETE /key/n", "one"); got != want {
-			t.Errorf("DELETE at a follower: %s", got)
-		}
-	}
-	if all, nodes := verdict(t, c.Leader()); all != "ok" {
-		t.Errorf("audit: %s, %v", all, nodes)
-	}
 }

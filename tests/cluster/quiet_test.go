@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -8,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +21,11 @@ import (
 // A healthy cluster that only serves must not log anything, whatever it does periodically, and
 // however often somebody checks whether it is alive. Its start must not log warnings.
 func TestServingIsQuiet(t *testing.T) {
+	t.Parallel()
+	testServingIsQuiet(t, relaxed)
+}
+
+func testServingIsQuiet(t *testing.T, lim limits) {
 	certs := filepath.Join(t.TempDir(), "certs")
 	if out, err := exec.Command(proc.Build(t), "certs", "--dir", certs, "--node-id", "node1,node2,node3").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -25,7 +33,7 @@ func TestServingIsQuiet(t *testing.T) {
 	var nodes []*proc.Node
 	for i := range 3 {
 		id := fmt.Sprint("node", i+1)
-		n := proc.NewNode(t, id, "--audit-interval", "1s", "--tls-auth-clients", "no", "--tls-ca-cert-file", filepath.Join(certs, "ca.crt"),
+		n := proc.NewNode(t, id, lim.network(), "--audit-interval", "1s", "--tls-auth-clients", "no", "--tls-ca-cert-file", filepath.Join(certs, "ca.crt"),
 			"--tls-cert-file", filepath.Join(certs, id+".crt"), "--tls-key-file", filepath.Join(certs, id+".key"))
 		n.TLS = &tls.Config{InsecureSkipVerify: true}
 		nodes = append(nodes, n)
@@ -40,7 +48,7 @@ func TestServingIsQuiet(t *testing.T) {
 	// is there each time.
 	var said string
 	for range 3 {
-		before := logs(t, nodes)
+		before := logs(t, lim, nodes)
 		if all := strings.Join(before, ""); strings.Contains(all, "level=WARN") || strings.Contains(all, "level=ERROR") {
 			t.Fatalf("a healthy cluster warns:\n%s", all)
 		}
@@ -48,7 +56,7 @@ func TestServingIsQuiet(t *testing.T) {
 			serve(t, c)
 		}
 		said = ""
-		for i, text := range logs(t, nodes) {
+		for i, text := range logs(t, lim, nodes) {
 			said += strings.TrimPrefix(text, before[i])
 		}
 		if said == "" {
@@ -86,13 +94,14 @@ func serve(t *testing.T, c *proc.Cluster) {
 	}
 }
 
-// logs returns what each node has written.
-func logs(t *testing.T, nodes []*proc.Node) (all []string) {
+// logs returns what each node has written, without the lines that lim excuses.
+func logs(t *testing.T, lim limits, nodes []*proc.Node) (all []string) {
 	t.Helper()
 	for _, n := range nodes {
 		text, err := os.ReadFile(n.LogPath)
 		proc.Must(t, err)
-		all = append(all, string(text))
+		lines := slices.Collect(strings.Lines(string(text)))
+		all = append(all, strings.Join(slices.DeleteFunc(lines, lim.excuses), ""))
 	}
 	return all
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -7,8 +9,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -19,7 +19,8 @@ import (
 
 // TestRDBFile: the real clients fetch RDB files, and the real servers start from them.
 func TestRDBFile(t *testing.T) {
-	c := proc.StartCluster(t, 3, "--enable-debug-command", "yes")
+	t.Parallel()
+	c := startStable(t, 3, "--enable-debug-command", "yes")
 	client := c.Client()
 	proc.Fill(t, client, "key", 3000)
 	for _, line := range []string{"RPUSH l a b", "HSET h f v", "SADD s 1 x", "ZADD z 1.5 m", "XADD x * f v", "SET t v EX 100000"} {
@@ -69,41 +70,6 @@ func TestRDBFile(t *testing.T) {
 	}
 }
 
-func argsOfRDB(line string) (args []any) {
-	for word := range strings.FieldsSeq(line) {
-		args = append(args, word)
-	}
-	return args
-}
-
-// keepCounting gives two keys the same rising number until stop is called. It returns after
-// the first write.
-func keepCounting(t *testing.T, client *redis.ClusterClient) (acknowledged *atomic.Int64, stop func()) {
-	acknowledged = new(atomic.Int64)
-	count := func() error {
-		n := acknowledged.Load() + 1
-		err := client.MSet(ctx, "{n}a", n, "{n}b", n).Err()
-		if err == nil {
-			acknowledged.Store(n)
-		}
-		return err
-	}
-	proc.Eventually(t, proc.Patience, "the first write", count)
-	var over atomic.Bool
-	var writer sync.WaitGroup
-	writer.Go(func() {
-		for !over.Load() {
-			_ = count() // it is tried again
-		}
-	})
-	stop = func() {
-		over.Store(true)
-		writer.Wait()
-	}
-	t.Cleanup(stop)
-	return acknowledged, stop
-}
-
 // cliOf is the path of the client that comes with a real server.
 func cliOf(t *testing.T, ref *realredis.Reference) string {
 	if ref == realredis.Former {
@@ -114,7 +80,7 @@ func cliOf(t *testing.T, ref *realredis.Reference) string {
 		path, err = exec.LookPath("../../.build/valkey/usr/bin/valkey-cli")
 	}
 	if err != nil {
-		realredis.Must(t, fmt.Errorf("%w: make valkey: %w", realredis.ErrUnavailable, err))
+		realredis.Must(t, fmt.Errorf("%w: %w", realredis.ErrUnavailable, err))
 	}
 	return path
 }
@@ -134,4 +100,14 @@ func startFrom(t *testing.T, ref *realredis.Reference, path string) *redis.Clien
 	t.Cleanup(func() { client.Close() })
 	proc.Eventually(t, proc.Patience, "the end of loading", func() error { return client.DBSize(ctx).Err() })
 	return client
+}
+
+// redisCLI returns the path of redis-cli.
+func redisCLI(t *testing.T) string {
+	t.Helper()
+	path, err := exec.LookPath("redis-cli")
+	if err != nil {
+		t.Fatalf("%v: run make deps", err)
+	}
+	return path
 }

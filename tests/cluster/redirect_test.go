@@ -16,7 +16,8 @@ import (
 var slots = map[string]int{"foo": 12182, "bar": 5061, "{user}:1": 5474, "{user}:2": 5474, "": 0}
 
 func TestRedirects(t *testing.T) {
-	c := proc.StartCluster(t, 3)
+	t.Parallel()
+	c := startStable(t, 3)
 	leader, follower := c.Leader(), c.Follower()
 
 	t.Run("plain client gets MOVED with the real slot", func(t *testing.T) {
@@ -124,46 +125,5 @@ func useClient(t *testing.T, client redis.UniversalClient) {
 	}
 	if got, err := client.Get(ctx, "{tx}n").Int(); err != nil || got != 3 {
 		t.Errorf("{tx}n = %d, %v, want 3", got, err)
-	}
-}
-
-// A follower that has lost the other nodes must not answer from its own copy.
-func TestMinorityAnswersNothing(t *testing.T) {
-	c := proc.StartCluster(t, 3, "--leader-wait", "200ms")
-	leader, follower := c.Leader(), c.Follower()
-	leader.MustDo("SET", "k", "v")
-	for _, n := range c.Nodes {
-		if n != follower {
-			n.Kill()
-		}
-	}
-	for _, client := range []*redis.Client{follower.Client(), follower.ReadOnly()} {
-		for _, args := range [][]any{{"GET", "k"}, {"SET", "k", "w"}} {
-			err := client.Do(ctx, args...).Err()
-			// A leader that is gone may be named until its absence is noticed.
-			if err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN ") && !strings.HasPrefix(err.Error(), "MOVED ") {
-				t.Errorf("%v in a minority: %v, want CLUSTERDOWN", args, err)
-			}
-		}
-	}
-	proc.Eventually(t, proc.Patience, "CLUSTERDOWN", func() error {
-		_, err := follower.Do("SET", "k", "w")
-		if err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN ") {
-			return fmt.Errorf("got %v", err)
-		}
-		return nil
-	})
-	s, err := follower.Status()
-	if err != nil || s.NodeID != follower.ID || len(s.Nodes) != 3 {
-		t.Errorf("RAFT.STATUS in a minority: %+v, %v, want all three nodes", s, err)
-	}
-	for _, n := range c.Nodes {
-		if n != follower {
-			n.Start()
-		}
-	}
-	c.WaitVoters(3)
-	if got := c.Leader().MustDo("GET", "k"); got != "v" {
-		t.Errorf("k = %v, want v", got)
 	}
 }

@@ -4,43 +4,15 @@ import (
 	"errors"
 	"os"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/ports"
 )
 
-// All nodes are killed at once, under load, and must come back with all data.
-func TestKillAll(t *testing.T) {
-	c := proc.StartCluster(t, 3)
-	keys := proc.Fill(t, c.Client(), "before", 500)
-	a := &audit{last: time.Now()}
-	stop := make(chan struct{})
-	var writers sync.WaitGroup
-	for w := range 4 {
-		client := attentive(t, c)
-		writers.Go(func() { a.write(client, w, stop) })
-	}
-	a.waitProgress(t, 200)
-	for _, n := range c.Nodes {
-		n.Kill()
-	}
-	close(stop)
-	for _, n := range c.Nodes {
-		n.Start()
-	}
-	writers.Wait()
-	c.WaitVoters(3)
-	for _, n := range c.Nodes {
-		c.WaitCaughtUp(n)
-	}
-	proc.WantKeys(t, c.Nodes, append(keys, a.acked...))
-}
-
 // A cluster of one is killed after each of its first steps, and must keep all acknowledged writes.
 func TestKillSingle(t *testing.T) {
+	t.Parallel()
 	n := proc.NewNode(t, "single").Start().WaitReady(proc.Patience)
 	n.Kill() // still pristine
 	n.Start().WaitReady(proc.Patience)
@@ -62,7 +34,8 @@ func TestKillSingle(t *testing.T) {
 // A node comes back with all its addresses changed while the others run. They learn the new
 // addresses from it.
 func TestRestartElsewhere(t *testing.T) {
-	c := proc.StartCluster(t, 3)
+	t.Parallel()
+	c := startStable(t, 3)
 	keys := proc.Fill(t, c.Client(), "k", 100)
 	moved := c.Follower()
 	moved.Term()
@@ -84,28 +57,9 @@ func TestRestartElsewhere(t *testing.T) {
 	proc.WantKeys(t, c.Nodes, keys)
 }
 
-// All nodes come back at once with new addresses, and find each other by --join.
-func TestRestartAllElsewhere(t *testing.T) {
-	c := proc.StartCluster(t, 3)
-	keys := proc.Fill(t, c.Client(), "k", 100)
-	for _, n := range c.Nodes {
-		n.Kill()
-		n.Raft, n.RESP, n.HTTP = ports.Free(t), ports.Free(t), ports.Free(t)
-	}
-	for _, n := range c.Nodes {
-		n.Flags = []string{"--join", c.Nodes[0].Raft + "," + c.Nodes[1].Raft + "," + c.Nodes[2].Raft}
-		n.Start()
-	}
-	c.WaitVoters(3)
-	keys = append(keys, proc.Fill(t, c.Client(), "after", 100)...)
-	for _, n := range c.Nodes {
-		c.WaitCaughtUp(n)
-	}
-	proc.WantKeys(t, c.Nodes, keys)
-}
-
 // A node that cannot start must say why in one line, and end with an error.
 func TestRefusedStarts(t *testing.T) {
+	t.Parallel()
 	running := proc.NewNode(t, "running").Start().WaitReady(proc.Patience)
 	running.MustDo("SET", "k", "v")
 	for _, c := range []struct {

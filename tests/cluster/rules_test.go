@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -17,10 +19,11 @@ import (
 // When the last node is upgraded, all rules are accepted, and apply on all nodes, also after a
 // restart.
 func TestUsersDuringUpgrade(t *testing.T) {
+	t.Parallel()
 	old := proc.BuildReleased(t)
 	var nodes []*proc.Node
 	for i := range 3 {
-		n := proc.NewNode(t, fmt.Sprint("node", i+1))
+		n := proc.NewNode(t, fmt.Sprint("node", i+1), stable)
 		n.Binary = old
 		nodes = append(nodes, n)
 	}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -8,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // scanEnv is the number of keys, and of members of each collection, in TestScanDuringWrites.
@@ -19,8 +22,9 @@ const scanEnv = "RAFTKV_SCAN_KEYS"
 // the next one; and on a READONLY follower that is killed half way, misses a part of the log,
 // and comes back with a snapshot.
 func TestScanDuringWrites(t *testing.T) {
-	total := proc.EnvInt(t, scanEnv, 50_000)
-	c := proc.StartCluster(t, 3)
+	t.Parallel()
+	total := proc.EnvInt(t, scanEnv, tier.Size(10_000, 50_000))
+	c := startStable(t, 3)
 	start := time.Now()
 	fillScanned(t, c.Client(), total)
 	t.Logf("%d keys and three collections of as many members: filled in %.1f s", total, time.Since(start).Seconds())

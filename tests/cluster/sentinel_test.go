@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -8,16 +10,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/ports"
 	"github.com/raftkv/raftkv/tests/realredis"
-
-	"github.com/redis/go-redis/v9"
 )
 
 // A real Sentinel that watches the cluster gives the same errors, and the same fields in the same
 // order and types.
 func TestSentinelIsRedis(t *testing.T) {
+	t.Parallel()
 	path, err := exec.LookPath("redis-check-rdb") // the whole server, which goes by its name
 	if err != nil {
 		realredis.Must(t, fmt.Errorf("%w: %w", realredis.ErrUnavailable, err))
@@ -91,7 +94,8 @@ func shape(reply any) any {
 // A member with the last release's program can be the master, but is no Sentinel. It cannot read a
 // rule about SENTINEL.
 func TestSentinelBesideAnOlderMember(t *testing.T) {
-	old, fresh := proc.NewNode(t, "node1"), proc.NewNode(t, "node2", "--forward-addr", ports.Free(t))
+	t.Parallel()
+	old, fresh := proc.NewNode(t, "node1", stable), proc.NewNode(t, "node2", stable, "--forward-addr", ports.Free(t))
 	old.Binary = proc.BuildReleased(t)
 	proc.StartClusterOf(t, old, fresh)
 	proc.Eventually(t, proc.Patience, "the older member is no Sentinel", func() error {

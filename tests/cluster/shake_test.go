@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -61,6 +63,7 @@ func shakeScans(t *testing.T, from, to *redis.Client) {
 }
 
 func TestRedisShakeWritesAndScans(t *testing.T) {
+	t.Parallel()
 	n := proc.NewNode(t, "node1", exporting...).Start().WaitReady(proc.Patience)
 	r := &foreign{redis.NewClient(&redis.Options{Network: "unix", Addr: realredis.Followed.Run(t).Socket}), t}
 	defer r.Close()
@@ -131,6 +134,7 @@ func (l shakeLink) marked(mark string) (file []byte) {
 }
 
 func TestRedisShakeSyncs(t *testing.T) {
+	t.Parallel()
 	n := proc.NewNode(t, "node1", exporting...).Start().WaitReady(proc.Patience)
 	shakeWrites(t, n.Client(), shakeData)
 	for _, diskless := range []bool{false, true} {

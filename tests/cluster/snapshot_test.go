@@ -9,7 +9,8 @@ import (
 // A snapshot brings a node up to date that was down while the others cut their logs, and also
 // an empty node.
 func TestSnapshotAndInstall(t *testing.T) {
-	c := proc.StartCluster(t, 3)
+	t.Parallel()
+	c := startStable(t, 3)
 	client := c.Client()
 	keys := proc.Fill(t, client, "early", 1000)
 
@@ -34,7 +35,7 @@ func TestSnapshotAndInstall(t *testing.T) {
 	c.WaitCaughtUp(lagging)
 	proc.WantKeys(t, []*proc.Node{lagging}, keys)
 
-	fresh := proc.NewNode(t, "fresh").Start().WaitReady(proc.Patience)
+	fresh := proc.NewNode(t, "fresh", stable).Start().WaitReady(proc.Patience)
 	c.Leader().MustDo("RAFT.JOIN", "fresh", fresh.Raft)
 	c.Add(fresh)
 	c.WaitVoters(4)

@@ -1,9 +1,13 @@
 package cluster
 
 import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -12,7 +16,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
@@ -84,6 +90,7 @@ func upTo(version int, lines []string, of map[int][]string) []string {
 // TestStoredData opens the data of older programs and reads all of it. It does so again after
 // a restart, when this program has stored the data in its own form.
 func TestStoredData(t *testing.T) {
+	t.Parallel()
 	if *record != "" {
 		for _, kind := range []string{"segments", "bolt"} {
 			recordStored(t, kind)
@@ -102,8 +109,7 @@ func TestStoredData(t *testing.T) {
 			version, err := strconv.Atoi(number)
 			proc.Must(t, err)
 			n := proc.NewNode(t, "node1", "--log-store", kind)
-			proc.Must(t, os.MkdirAll(n.Dir, 0o700))
-			proc.Must(t, exec.Command("tar", "xJf", strings.TrimSuffix(file, ".txt")+".tar.xz", "-C", n.Dir).Run())
+			unpack(t, strings.TrimSuffix(file, ".txt")+".tar.gz", n.Dir)
 			want, err := os.ReadFile(file)
 			proc.Must(t, err)
 			for _, when := range []string{"as it was stored", "after a restart"} {
@@ -163,7 +169,7 @@ func recordStored(t *testing.T, kind string) {
 	base := filepath.Join("testdata", "stored", *record+"-"+kind)
 	proc.Must(t, os.MkdirAll(filepath.Dir(base), 0o755))
 	proc.Must(t, os.WriteFile(base+".txt", []byte(answers), 0o644))
-	out, err := exec.Command("tar", "cJf", base+".tar.xz", "--sparse", "--owner=0", "--group=0", "--exclude=ballast", "-C", n.Dir, ".").CombinedOutput()
+	out, err := exec.Command("tar", "czf", base+".tar.gz", "--sparse", "--owner=0", "--group=0", "--exclude=ballast", "-C", n.Dir, ".").CombinedOutput()
 	if err != nil {
 		t.Fatalf("tar: %v: %s", err, out)
 	}
@@ -177,31 +183,48 @@ func words(line string) (args []any) {
 	return args
 }
 
-// redisCLI is the path of redis-cli. Without it the test is skipped, but fails in CI; make test
-// says what was left out.
-func redisCLI(t *testing.T) string {
+// unpack extracts a gzipped tar archive of directories and regular files.
+func unpack(t *testing.T, archive, dir string) {
 	t.Helper()
-	path, err := exec.LookPath("redis-cli")
-	if err != nil && os.Getenv("CI") != "true" {
-		t.Skip("NOT RUN: ", err)
-	}
+	unzipped, err := gzip.NewReader(bytes.NewReader(readFile(t, archive)))
 	proc.Must(t, err)
-	return path
+	for files := tar.NewReader(unzipped); ; {
+		header, err := files.Next()
+		if err == io.EOF {
+			return
+		}
+		proc.Must(t, err)
+		path := filepath.Join(dir, header.Name)
+		if header.Typeflag == tar.TypeDir {
+			proc.Must(t, os.MkdirAll(path, 0o700))
+			continue
+		}
+		data := make([]byte, header.Size)
+		_, err = io.ReadFull(files, data)
+		proc.Must(t, err)
+		// Log files are preallocated. Their trailing zeros become a hole, which saves writing them.
+		proc.Must(t, os.WriteFile(path, bytes.TrimRight(data, "\x00"), 0o600))
+		proc.Must(t, os.Truncate(path, header.Size))
+	}
 }
 
 // transcript has the node's replies to all reads, as redis-cli shows them.
 func transcript(t *testing.T, n *proc.Node, version int) string {
 	t.Helper()
-	host, port, err := net.SplitHostPort(n.RESP)
+	conn, err := net.Dial("tcp", n.RESP)
 	proc.Must(t, err)
-	cli := redisCLI(t)
+	defer conn.Close()
+	proc.Must(t, conn.SetDeadline(time.Now().Add(proc.Patience)))
+	replies := resp.NewReader(conn)
 	var b strings.Builder
 	for _, line := range upTo(version, reads, readsOf) {
-		answer, err := exec.Command(cli, append([]string{"-h", host, "-p", port, "--no-raw"}, strings.Fields(line)...)...).CombinedOutput()
+		_, err := io.WriteString(conn, line+"\r\n")
+		proc.Must(t, err)
+		reply, err := replies.Read()
 		if err != nil {
-			t.Fatalf("redis-cli %s: %v: %s", line, err, answer)
+			t.Fatalf("%s: %v", line, err)
 		}
-		fmt.Fprintf(&b, "> %s\n%s", line, answer)
+		fmt.Fprintf(&b, "> %s\n%s\n", line, resp.FormatCLI(reply))
 	}
 	return b.String()
 }

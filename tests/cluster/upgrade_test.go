@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -93,8 +95,9 @@ func checkCounters(t *testing.T, nodes []*proc.Node, want map[string]int64) {
 // can go back to the old program. No write may be lost, and no states may differ. After that
 // the old program cannot be used any more, and says so in its last line.
 func TestRollingUpgrade(t *testing.T) {
+	t.Parallel()
 	next := proc.BuildNext(t)
-	c := proc.StartCluster(t, 3)
+	c := startStable(t, 3)
 	first, _, err := versions(c.Nodes)
 	proc.Must(t, err)
 	old := first[0]
@@ -156,7 +159,7 @@ func checkOldProgram(t *testing.T, c *proc.Cluster, old int64) {
 			}
 		}
 	}
-	ends(proc.NewNode(t, "node4", "--join", c.Leader().Raft).Start(), fmt.Sprintf("knows cluster versions up to %d, and the cluster is at %d", old, old+1))
+	ends(proc.NewNode(t, "node4", stable, "--join", c.Leader().Raft).Start(), fmt.Sprintf("knows cluster versions up to %d, and the cluster is at %d", old, old+1))
 	knows := fmt.Sprintf("version %d, this program knows up to %d; start this node with the version of raftkv that wrote it", old+1, old)
 	n := c.Follower()
 	next := n.Binary

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -20,13 +19,14 @@ import (
 // and survive kill -9 of all nodes. After its deletion it must be gone everywhere, with its
 // connections.
 func TestUsers(t *testing.T) {
-	c := proc.StartCluster(t, 3)
+	t.Parallel()
+	c := startStable(t, 3)
 	leader, follower := c.Leader(), c.Follower()
 	follower.MustDo("ACL", "SETUSER", "app", "on", ">pw", "+@all", "-@dangerous", "~app:*", "&*")
 	list := fmt.Sprint(follower.MustDo("ACL", "LIST"))
 	for _, n := range c.Nodes {
 		n := n
-		proc.Eventually(t, 10*time.Second, n.ID+" knows the user", func() error {
+		proc.Eventually(t, proc.Patience, n.ID+" knows the user", func() error {
 			if got := fmt.Sprint(n.MustDo("ACL", "LIST")); got != list {
 				return errors.New(got)
 			}
@@ -46,7 +46,7 @@ func TestUsers(t *testing.T) {
 	}
 
 	for _, n := range c.Nodes {
-		proc.Eventually(t, 10*time.Second, n.ID+" keeps the users beside its log", func() error {
+		proc.Eventually(t, proc.Patience, n.ID+" keeps the users beside its log", func() error {
 			text, err := os.ReadFile(filepath.Join(n.Dir, "users.json"))
 			if err == nil && !strings.Contains(string(text), `"ZGVmYXVsdA=="`) { // default
 				err = errors.New(string(text))
@@ -60,7 +60,7 @@ func TestUsers(t *testing.T) {
 	for _, n := range c.Nodes {
 		n.Start()
 		// The first one alone, too: by what it knew last, as there is no leader.
-		proc.Eventually(t, 20*time.Second, n.ID+" answers", func() error {
+		proc.Eventually(t, proc.Patience, n.ID+" answers", func() error {
 			stranger := redis.NewClient(&redis.Options{Addr: n.RESP, Protocol: 2, MaxRetries: -1, DisableIdentity: true})
 			defer stranger.Close()
 			err := stranger.Do(ctx, "CONFIG", "GET", "port").Err()
@@ -75,7 +75,7 @@ func TestUsers(t *testing.T) {
 	}
 	admin := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), Password: "sesame"})
 	defer admin.Close()
-	proc.Eventually(t, 30*time.Second, "the user is there again", func() error { return app.Get(ctx, "app:1").Err() })
+	proc.Eventually(t, proc.Patience, "the user is there again", func() error { return app.Get(ctx, "app:1").Err() })
 	leader = leaderBy(t, c, "sesame")
 	for _, tt := range []struct {
 		user, path string
@@ -111,7 +111,7 @@ func TestUsers(t *testing.T) {
 		t.Fatal(n, err)
 	}
 	for i, conn := range open {
-		proc.Eventually(t, 10*time.Second, c.Nodes[i].ID+" cuts the connection", func() error {
+		proc.Eventually(t, proc.Patience, c.Nodes[i].ID+" cuts the connection", func() error {
 			switch err := conn.Ping(ctx).Err(); {
 			case err == nil:
 				return errors.New("it answers")
@@ -129,7 +129,7 @@ func TestUsers(t *testing.T) {
 // leaderBy asks who leads, of nodes that want a password.
 func leaderBy(t *testing.T, c *proc.Cluster, password string) (leader *proc.Node) {
 	t.Helper()
-	proc.Eventually(t, 30*time.Second, "a leader", func() error {
+	proc.Eventually(t, proc.Patience, "a leader", func() error {
 		for _, n := range c.Nodes {
 			one := redis.NewClient(&redis.Options{Addr: n.RESP, Password: password})
 			role, err := one.Do(ctx, "ROLE").Slice()

@@ -47,8 +47,9 @@ func expectJSON(t *testing.T, method, url, body string, status int, field, want 
 // The first steps with curl, from starting two nodes to reading a key, which must always work
 // like this.
 func TestSeedsWalk(t *testing.T) {
-	n1 := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
-	n2 := proc.NewNode(t, "node2").Start().WaitReady(proc.Patience)
+	t.Parallel()
+	n1 := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Patience)
+	n2 := proc.NewNode(t, "node2", stable).Start().WaitReady(proc.Patience)
 	expectJSON(t, "POST", "http://"+n1.HTTP+"/join", `{"node_id": "node2", "raft_address": "`+n2.Raft+`"}`, 200, "", "")
 	expectJSON(t, "PUT", "http://"+n1.HTTP+"/key/mykey", `{"value": "myvalue"}`, 200, "", "")
 	expectJSON(t, "GET", "http://"+n1.HTTP+"/key/mykey", "", 200, "value", "myvalue")

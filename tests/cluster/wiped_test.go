@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -14,9 +16,10 @@ import (
 // second cluster, or answer from an empty keyspace. It must end with a line that says what to
 // do, and the others must go on.
 func TestFounderWithoutItsDisk(t *testing.T) {
-	first := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
+	t.Parallel()
+	first := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Patience)
 	first.MustDo("SET", "balance", "100")
-	others := []*proc.Node{proc.NewNode(t, "node2", "--join", first.Raft), proc.NewNode(t, "node3", "--join", first.Raft)}
+	others := []*proc.Node{proc.NewNode(t, "node2", stable, "--join", first.Raft), proc.NewNode(t, "node3", stable, "--join", first.Raft)}
 	for _, n := range others {
 		n.Start().WaitReady(proc.Patience)
 	}
@@ -42,10 +45,11 @@ func TestFounderWithoutItsDisk(t *testing.T) {
 // Nodes that all have the same --join, which names all of them, form one cluster. Each of them
 // can start again with that command line.
 func TestSameCommandLineForAll(t *testing.T) {
+	t.Parallel()
 	nodes := []*proc.Node{proc.NewNode(t, "kv-0"), proc.NewNode(t, "kv-1"), proc.NewNode(t, "kv-2")}
 	list := nodes[0].Raft + "," + nodes[1].Raft + "," + nodes[2].Raft
 	for _, n := range nodes {
-		n.Flags = []string{"--join", list}
+		n.Flags = []string{stable, "--join", list}
 		n.Start()
 	}
 	c := proc.ClusterOf(t, nodes...)

@@ -1,0 +1,189 @@
+//go:build integration
+
+package cluster
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/realredis"
+)
+
+func TestRestoreOfRedisFiles(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	file := filepath.Join(dir, "dump.rdb")
+	server := realredis.Followed.Run(t, "--dir", dir, "--databases", "32")
+	real := server.Client(t)
+	for _, line := range []string{"SET a 1", "RPUSH l x", "SELECT 20", "SET far v", "SAVE"} {
+		_, err := real.Do(bytes.Fields([]byte(line)))
+		proc.Must(t, err)
+	}
+	n := proc.NewNode(t, "n1")
+	into := []string{"--node-id", n.ID, "--data-dir", n.Dir}
+	cut := filepath.Join(dir, "cut.rdb")
+	whole := readFile(t, file)
+	proc.Must(t, os.WriteFile(cut, whole[:len(whole)-4], 0o600))
+	prints(t, 1, "cut off", append([]string{"restore", cut}, into...)...)
+	prints(t, 1, `"far"`, append([]string{"restore", file}, into...)...)
+	if left, _ := filepath.Glob(filepath.Join(n.Dir, "[^l]*")); left != nil {
+		t.Errorf("besides the lock there are %q", left)
+	}
+	prints(t, 0, "only node", append([]string{"restore", file, "--allow-loss"}, into...)...)
+	if got := n.Start().WaitReady(proc.Patience).MustDo("EXISTS", "a", "l"); got != int64(2) {
+		t.Errorf("%v of 2 keys", got)
+	}
+}
+
+// fillLarge stores values of a megabyte that cannot be compressed.
+func fillLarge(n *proc.Node, count int) {
+	value := make([]byte, 1<<20)
+	rand.NewChaCha8([32]byte{}).Read(value)
+	for i := range count {
+		n.MustDo("SET", fmt.Sprint("large", i), value)
+	}
+}
+
+// stalling leads one connection to a node, and holds the answer up after a megabyte.
+func stalling(t *testing.T, n *proc.Node) (addr string, stalled <-chan struct{}, goOn chan<- struct{}) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	proc.Must(t, err)
+	t.Cleanup(func() { ln.Close() })
+	reached, resume := make(chan struct{}), make(chan struct{})
+	go func() {
+		client, err := ln.Accept()
+		if err != nil {
+			return
+		}
+		defer client.Close()
+		node, err := net.Dial("tcp", n.RESP)
+		if err != nil {
+			return
+		}
+		defer node.Close()
+		go io.Copy(node, client)
+		io.CopyN(client, node, 1<<20)
+		close(reached)
+		select {
+		case <-resume:
+			io.Copy(client, node)
+		case <-t.Context().Done():
+		}
+	}()
+	return ln.Addr().String(), reached, resume
+}
+
+func TestBrokenBackupLeavesTheOldFile(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t, "n1").Start().WaitReady(proc.Patience)
+	small := proc.NewNode(t, "disk")
+	proc.SmallDisk(t, small, "size=8000000")
+	file := filepath.Join(small.Dir, "b.rdb")
+	prints(t, 0, "0 keys", "backup", file, "--node", n.RESP)
+	old := readFile(t, file)
+	unchanged := func(after string) {
+		t.Helper()
+		if files, _ := os.ReadDir(small.Dir); len(files) != 1 || !bytes.Equal(readFile(t, file), old) {
+			t.Errorf("after %s: the old file is gone, or not alone: %v", after, files)
+		}
+	}
+	link := filepath.Join(t.TempDir(), "link.rdb")
+	proc.Must(t, os.Symlink("unmounted/b.rdb", link))
+	prints(t, 1, "which is not there", "backup", link, "--node", n.RESP)
+	fillLarge(n, 48) // more than sockets hold
+	prints(t, 1, "no space left", "backup", file, "--node", n.RESP)
+	unchanged("a full disk")
+
+	begin := func(file string) (cmd *exec.Cmd, out *bytes.Buffer, goOn chan<- struct{}) {
+		addr, stalled, goOn := stalling(t, n)
+		cmd, out = subcommand(t, "backup", file, "--node", addr), new(bytes.Buffer)
+		cmd.Stderr = out
+		proc.Must(t, cmd.Start())
+		<-stalled
+		return cmd, out, goOn
+	}
+	cmd, out, goOn := begin(file)
+	proc.Must(t, cmd.Process.Signal(syscall.SIGINT))
+	if cmd.Wait() == nil || !strings.Contains(out.String(), "interrupted") {
+		t.Errorf("after Ctrl-C: %s", out)
+	}
+	unchanged("Ctrl-C")
+	close(goOn)
+
+	var res *http.Response
+	other := filepath.Join(t.TempDir(), "b.rdb")
+	proc.Eventually(t, proc.Patience, "the end of the other backups", func() error {
+		if log := n.LogTail(100); strings.Count(log, "not sent to its end") < 2 {
+			return errors.New(log)
+		}
+		res = getBackup(t, n, "")
+		return nil
+	})
+	cmd, out, goOn = begin(other)
+	prints(t, 1, "RDB files already", "backup", file, "--node", n.RESP)
+	n.Kill()
+	close(goOn)
+	if _, err := io.Copy(io.Discard, res.Body); err == nil || res.StatusCode != http.StatusOK {
+		t.Errorf("over HTTP the break went unnoticed: %s", res.Status)
+	}
+	if cmd.Wait() == nil || !strings.Contains(out.String(), "did not arrive whole") {
+		t.Errorf("after the node's death: %s", out)
+	}
+	if files, _ := filepath.Glob(other + "*"); files != nil {
+		t.Errorf("after the node's death there are %q", files)
+	}
+}
+
+func TestBackupOfAnOlderNode(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t, "n1")
+	n.Binary = proc.BuildReleased(t)
+	n.Start().WaitReady(proc.Patience)
+	prints(t, 1, "an older RaftKV", "backup", filepath.Join(t.TempDir(), "b.rdb"), "--node", n.RESP)
+}
+
+// Real servers load backups, which are consistent even if they are taken during writes.
+func TestBackupLoadsInRedis(t *testing.T) {
+	t.Parallel()
+	c, _ := startBackupSource(t)
+	file := filepath.Join(t.TempDir(), "b.rdb")
+	acknowledged, stop := keepCounting(t, c.Client())
+	for _, ref := range []*realredis.Reference{realredis.Former, realredis.Followed} {
+		before := acknowledged.Load()
+		prints(t, 0, "keys in", "backup", file, "--node", c.Follower().RESP)
+		got := startFrom(t, ref, file).MGet(ctx, "{n}a", "{n}b").Val()
+		if n, _ := strconv.ParseInt(fmt.Sprint(got[0]), 10, 64); n < before || got[0] != got[1] {
+			t.Errorf("%s: two keys that change together are %v; %d was acknowledged before", ref.Name, got, before)
+		}
+	}
+	stop()
+	if out, err := exec.Command(filepath.Join(filepath.Dir(redisCLI(t)), "redis-check-rdb"), file).CombinedOutput(); err != nil || !strings.Contains(string(out), "RDB looks OK") {
+		t.Errorf("redis-check-rdb: %v\n%s", err, out)
+	}
+	digest := c.Leader().MustDo("DEBUG", "DIGEST")
+	downloadBackup(t, c.Follower(), file)
+	if got := startFrom(t, realredis.Followed, file).Do(ctx, "DEBUG", "DIGEST").Val(); got != digest {
+		t.Errorf("over HTTP: the digest is %v, want %v", got, digest)
+	}
+}
+
+// A server without field expiry loads a backup from which the expiry was dropped.
+func TestBackupWithoutFieldExpiryLoadsInRedis(t *testing.T) {
+	t.Parallel()
+	if got := startFrom(t, realredis.Followed, testBackupWithTLSAndUsers(t)).HGet(ctx, "timed", "f").Val(); got != "v" {
+		t.Errorf("the field is %q, want v", got)
+	}
+}

@@ -1,0 +1,132 @@
+//go:build integration
+
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/rueidis"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// Clients that are set up for Sentinel follow the leader through a transfer and kill -9, with and
+// without further ports. Every node tells its subscribers.
+func TestSentinelClients(t *testing.T) {
+	t.Parallel()
+	for _, kinds := range [][]string{nil, {"forward", "sentinel"}} {
+		t.Run(fmt.Sprint(kinds), func(t *testing.T) {
+			t.Parallel()
+			f := startFaced(t, kinds...)
+			var sentinels []string
+			events := map[*proc.Node]*redis.PubSub{}
+			for _, n := range f.Nodes {
+				sentinels = append(sentinels, f.at("sentinel", n))
+				events[n] = plainAt(t, f.at("sentinel", n)).Subscribe(ctx, "+switch-master", "+sdown", "-sdown")
+				defer events[n].Close()
+				_, err := events[n].Receive(ctx)
+				proc.Must(t, err)
+			}
+			failover := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: sentinels, DB: 3})
+			defer failover.Close()
+			rue := openRueidis(t, rueidis.ClientOption{InitAddress: sentinels, Sentinel: rueidis.SentinelOption{MasterSet: "mymaster"}, SelectDB: 3})
+			told := func(channel, before string, about *proc.Node, listeners ...*proc.Node) {
+				t.Helper()
+				for _, n := range listeners {
+					awaitEvent(t, events[n], channel, before+" "+strings.Replace(f.at("forward", about), ":", " ", 1))
+				}
+			}
+			write := func(value string) {
+				t.Helper()
+				proc.Eventually(t, proc.Patience, "go-redis writes", func() error { return failover.Set(ctx, "k", value, 0).Err() })
+				proc.Eventually(t, proc.Patience, "rueidis writes", func() error {
+					old, err := rue.Do(ctx, rue.B().Getset().Key("k").Value(value).Build()).ToString()
+					if err == nil && old != value {
+						t.Errorf("rueidis reads %q, want %q", old, value)
+					}
+					return err
+				})
+			}
+			write("first")
+			next := f.Follower()
+			f.Leader().MustDo("RAFT.TRANSFER", next.ID)
+			told("+switch-master", "", next, f.Nodes...)
+			write("transferred")
+
+			dead := f.Leader()
+			dead.Kill()
+			write("killed")
+			told("+sdown", "", dead, f.Leader(), f.Follower())
+			if slots := f.Leader().MustDo("CLUSTER", "SLOTS"); has(slots, portOf(dead.RESP)) == nil {
+				t.Errorf("the dead node is in %v", slots)
+			}
+			living := []*proc.Node{f.Leader(), f.Follower()}
+			dead.Start()
+			told("-sdown", "", dead, living...)
+
+			before := f.Leader()
+			proc.Must(t, has(f.Follower().MustDo("SENTINEL", "FAILOVER", "mymaster"), "OK"))
+			if f.Leader() == before {
+				t.Error("SENTINEL FAILOVER has left the leader")
+			}
+			write("failed over")
+		})
+	}
+}
+
+// awaitEvent skips messages until one to a channel has a text.
+func awaitEvent(t *testing.T, events *redis.PubSub, channel, part string) {
+	t.Helper()
+	limited, cancel := context.WithTimeout(ctx, proc.Patience)
+	defer cancel()
+	for {
+		m, err := events.ReceiveMessage(limited)
+		if err != nil {
+			t.Fatalf("no %s with %q: %v", channel, part, err)
+		}
+		if m.Channel == channel && strings.Contains(m.Payload, part) {
+			return
+		}
+	}
+}
+
+// A client that asks one node for the replicas reads at another, which says that it is one.
+func TestSentinelClientsFindReplicas(t *testing.T) {
+	t.Parallel()
+	f := startFaced(t)
+	f.Leader().MustDo("SET", "k", "v")
+	replicas := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: []string{f.Leader().RESP}, ReplicaOnly: true})
+	defer replicas.Close()
+	rue := openRueidis(t, rueidis.ClientOption{InitAddress: f.Addrs(), Sentinel: rueidis.SentinelOption{MasterSet: "mymaster"}, ReplicaOnly: true})
+	got, err := rue.Do(ctx, rue.B().Get().Key("k").Build()).ToString()
+	if got != "v" || replicas.Get(ctx, "k").Val() != "v" {
+		t.Errorf("rueidis: %q, %v; go-redis: %v", got, err, replicas.Get(ctx, "k"))
+	}
+	proc.Must(t, has(replicas.Do(ctx, "ROLE").Val(), "slave"))
+	// Later, other clients of this machine are redirected as ever.
+	proc.Eventually(t, proc.Patience, "MOVED", func() error {
+		c := redis.NewClient(&redis.Options{Addr: f.Follower().RESP, MaxRetries: -1, ReadTimeout: time.Minute})
+		defer c.Close()
+		return has(c.Get(ctx, "k").Err(), "MOVED")
+	})
+}
+
+// A cluster client works whichever of the members leads, if only some of them forward.
+func TestMembersInDifferentModes(t *testing.T) {
+	t.Parallel()
+	single := proc.NewNode(t, "node2", stable, "--follower-mode", "forward")
+	c := proc.StartClusterOf(t, proc.NewNode(t, "node1", stable), single, proc.NewNode(t, "node3", stable))
+	client := c.Client()
+	for i, n := range []*proc.Node{single, c.Nodes[2], single, c.Nodes[0]} {
+		c.Leader().MustDo("RAFT.TRANSFER", n.ID)
+		if got, err := client.Incr(ctx, "n").Result(); got != int64(i+1) {
+			t.Fatalf("while %s leads: %d, %v", n.ID, got, err)
+		}
+	}
+	proc.Must(t, has(single.MustDo("GET", "n"), "4"))
+}

@@ -1,0 +1,88 @@
+//go:build integration
+
+package cluster
+
+import (
+	"errors"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// A node names a seed that it cannot reach, or that is not a Raft address, once, and keeps
+// asking until it is there.
+func TestJoinUnreachableSeed(t *testing.T) {
+	t.Parallel()
+	first := proc.NewNode(t, "node1")
+	stranger := proc.NewNode(t, "stranger").Start().WaitReady(proc.Patience)
+	n := proc.NewNode(t, "node2", "--join", first.Raft+","+stranger.RESP).Start()
+	warnings := func() (count int, line string) {
+		for l := range strings.Lines(n.LogTail(1000)) {
+			if strings.Contains(l, "keeps trying") {
+				count, line = count+1, l
+			}
+		}
+		return count, line
+	}
+	proc.Eventually(t, proc.Patience, "it warns", func() error {
+		if count, _ := warnings(); count == 0 {
+			return errors.New("no warning yet")
+		}
+		return nil
+	})
+	first.Start().WaitReady(proc.Patience)
+	proc.Eventually(t, proc.Patience, "it has joined", func() error { return n.Ready() })
+	count, line := warnings()
+	for _, part := range []string{"cannot reach " + first.Raft, stranger.RESP + " is not the Raft address"} {
+		if !strings.Contains(line, part) {
+			t.Errorf("it warned %q, want %q in it", line, part)
+		}
+	}
+	// The second seed's text may come a moment after the first's, not more.
+	if count > 2 {
+		t.Errorf("%d warnings of the same", count)
+	}
+}
+
+// A node that lost its disk can come back with its id, after it was removed. If the old data
+// directory is started again, it must find out that it does not belong to the cluster any
+// more, or the same voter would exist twice.
+func TestNodeReturnsWithoutItsDisk(t *testing.T) {
+	t.Parallel()
+	c := startStable(t, 3)
+	leader, old := c.Leader(), c.Follower()
+	leader.MustDo("SET", "k", "v")
+	old.Kill()
+	asking := proc.NewNode(t, old.ID, stable, "--join", leader.Raft).Start()
+	var status *exec.ExitError
+	if err := asking.Wait(proc.Patience); !errors.As(err, &status) {
+		t.Errorf("before it was removed it ended with %v, want a status other than 0", err)
+	}
+	if line := asking.LogTail(1); !strings.Contains(line, "RAFT.LEAVE "+old.ID) {
+		t.Errorf("its last line is %q", line)
+	}
+	leader.MustDo("RAFT.LEAVE", old.ID)
+	asking.Start().WaitReady(proc.Patience)
+	c.Nodes = append(without(c.Nodes, old), asking)
+	c.WaitVoters(3)
+
+	old.Start()
+	proc.Eventually(t, proc.Patience, "the old one knows that it was removed", func() error {
+		s, err := old.Status()
+		if err == nil && s.Role != "removed" {
+			err = errors.New(s.Role)
+		}
+		return err
+	})
+	if tail := old.LogTail(50); !strings.Contains(tail, "a fresh --data-dir to join again") {
+		t.Errorf("it says:\n%s", tail)
+	}
+	c.Leader().MustDo("SET", "k", "w")
+	c.WaitCaughtUp(asking)
+	if got, err := asking.ReadOnly().Get(ctx, "k").Result(); got != "w" {
+		t.Errorf("GET k = %q, %v", got, err)
+	}
+	c.WaitVoters(3)
+}

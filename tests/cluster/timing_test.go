@@ -1,0 +1,45 @@
+//go:build timing
+
+package cluster
+
+import (
+	"testing"
+)
+
+// These tests run the bodies of other tests with their limits on wall time enforced. They are not
+// parallel, because they need a quiet machine.
+
+// WAITAOF counts the surviving follower within its timeout of 100 ms.
+func TestWaitAOFInTime(t *testing.T) { testBlockedReaderAtFollower(t, strict) }
+
+// WAIT at a follower counts both replicas within its timeout of 50 ms.
+func TestWaitAtAFollowerInTime(t *testing.T) { testWaitAndHTTPAtAFollower(t, strict) }
+
+// No cached value is older than tracking.Oldest.
+func TestCachedValuesAgeLimit(t *testing.T) { testCachedValuesAreNotOld(t, strict) }
+
+// One of two processes with the same identity exits within 5 s.
+func TestClonedMemberExitsInTime(t *testing.T) { testClonedMember(t, strict) }
+
+// Leadership leaves a full disk, and writes are refused or resume, within seconds.
+func TestFullDiskInTime(t *testing.T) { testFullDisk(t, strict) }
+
+// Clients get an answer, and a new leader, within 5 s after a disk hangs.
+func TestHungDiskInTime(t *testing.T) { testHungDisk(t, strict) }
+
+// A follower whose disk hangs names the next leader within 10 s.
+func TestHungFollowerLearnsInTime(t *testing.T) { testHungFollowerLearnsOfTheNextLeader(t, strict) }
+
+// Writes pause for at most 500 ms while the leader looks for a successor.
+func TestTermBesideASilentFollowerInTime(t *testing.T) { testTermBesideASilentFollower(t, strict) }
+
+// Nodes that stall repeatedly elect a leader within 15 s.
+func TestLeaderHangsWhileOthersStutterInTime(t *testing.T) {
+	testLeaderHangsWhileOthersStutter(t, strict)
+}
+
+// Normal operations cause no warning at all, not even about a delay.
+func TestAHealthyDayHasNoDelays(t *testing.T) { testAHealthyDayIsQuiet(t, strict) }
+
+// A cluster that only serves logs nothing at all, not even about a delay.
+func TestServingHasNoDelays(t *testing.T) { testServingIsQuiet(t, strict) }
