@@ -82,11 +82,17 @@ func (c *claimant) watch() {
 		if wait < claimPause {
 			soon = time.After(wait)
 		}
+		call := c.call
+		if c.owes.Load() == math.MaxUint64 {
+			// A voter that refuses the claim first connects to this address to check for a rival.
+			// Claiming again on that connection would loop without pause.
+			call = nil
+		}
 		select {
 		case <-soon:
 			wait = min(2*wait, claimPause)
 		case <-c.Ticker.Next(claimPause):
-		case <-c.call:
+		case <-call:
 			c.granted = grant{}
 		case <-c.Ctx.Done():
 		}

@@ -33,7 +33,9 @@ type starts struct {
 
 	file *datadir.StartsFile
 
-	judging sync.Mutex         // held while a new start is judged; guards first
+	// judging is a semaphore, held while a new start is judged; it guards first. Its holder waits
+	// for peers, and a goroutine blocked on a mutex would stop the clock of testing/synctest.
+	judging chan struct{}
 	first   map[string]Process // by node id: the last process that claimed to be it and was not refused
 	meeting sync.WaitGroup     // newcomers that are being judged; close waits for them
 
@@ -45,7 +47,7 @@ type starts struct {
 }
 
 func newStarts(sh *shared) *starts {
-	s := &starts{shared: sh, first: map[string]Process{}}
+	s := &starts{shared: sh, judging: make(chan struct{}, 1), first: map[string]Process{}}
 	var err error
 	if s.file, s.kept, err = s.Dir.OpenStarts(); err != nil {
 		s.Log.Warn("cannot read or keep on disk which processes of the members count", "error", err)
@@ -93,8 +95,8 @@ func (s *starts) judge(ctx context.Context, id string, c claim) (v verdict) {
 		v.Kept = true
 		return v
 	}
-	s.judging.Lock()
-	defer s.judging.Unlock()
+	s.judging <- struct{}{}
+	defer func() { <-s.judging }()
 	if s.first[id].Word != c.Word {
 		if v.Other = s.rivalOf(id, c.Word); v.Other != nil {
 			return v
@@ -197,10 +199,12 @@ func (s *starts) newcomer(id, addr string, word uint64) {
 		return
 	}
 	s.meeting.Go(func() {
-		if !s.judging.TryLock() { // it comes again
+		select {
+		case s.judging <- struct{}{}:
+		default: // it comes again
 			return
 		}
-		defer s.judging.Unlock()
+		defer func() { <-s.judging }()
 		if s.rivalOf(id, word) == nil {
 			s.Book.Learn(id, addr)
 		}
