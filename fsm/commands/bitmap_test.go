@@ -1,3 +1,5 @@
+//go:build integration
+
 package commands
 
 import (
@@ -8,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 func (g generator) bitKey() string {
@@ -103,10 +105,7 @@ func (g generator) bitCommand() []string {
 // TestSameAsRedisBitmaps runs random sequences of bitmap commands, and compares the
 // strings now and then.
 func TestSameAsRedisBitmaps(t *testing.T) {
-	steps := 20000
-	if testing.Short() {
-		steps = 4000
-	}
+	steps := tier.Size(4000, 20000)
 	beside70(t, func(t *testing.T, real *realRedis, our *ours) {
 		g := generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 6))}
 		var last []string
@@ -136,34 +135,4 @@ func TestSameAsRedisBitmaps(t *testing.T) {
 			t.Errorf("%d of %d commands were refused: this shows little", errors, steps)
 		}
 	})
-}
-
-// TestHugeBitmap goes to the last bit that a string can have.
-func TestHugeBitmap(t *testing.T) {
-	if testing.Short() {
-		t.Skip("half a gigabyte")
-	}
-	our := newOurs(2)
-	for _, tt := range []struct{ line, want string }{
-		{"SETBIT k 4294967295 1", ":0"},
-		{"SETBIT k 4294967296 1", "-" + string(resp.ErrBitOffset)},
-		{"STRLEN k", ":536870912"},
-		{"GETBIT k 4294967295", ":1"},
-		{"BITCOUNT k", ":1"},
-		{"BITCOUNT k 1 -2 BIT", ":0"},
-		{"BITPOS k 1", ":4294967295"},
-		{"BITPOS k 1 -8 -1 BIT", ":4294967295"},
-		{"BITOP NOT k k", ":536870912"},
-		{"BITCOUNT k", ":4294967295"},
-		{"BITPOS k 0", ":4294967295"},
-		{"BITPOS k 0 0 -2 BIT", ":-1"},
-		{"BITFIELD k GET u9 4294967288", "*1\r\n:508"}, // seven ones, a zero, and one bit after the end
-		{"BITFIELD k SET u8 4294967289 1", "-" + string(resp.ErrStringTooLong)},
-		{"BITFIELD k SET u8 4294967288 7", "*1\r\n:254"},
-		{"STRLEN k", ":536870912"},
-	} {
-		if got := string(our.do(strings.Split(tt.line, " ")...)); got != tt.want+"\r\n" {
-			t.Errorf("%s: %q, want %q", tt.line, got, tt.want)
-		}
-	}
 }

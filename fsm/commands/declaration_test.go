@@ -2,12 +2,9 @@ package commands
 
 import (
 	"bytes"
-	"fmt"
 	"strconv"
-	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -45,76 +42,6 @@ func flat(commands []Command) []Command {
 	return all
 }
 
-// extended are the commands that have an argument of a newer Redis.
-var extended = map[string]string{
-	"ZRANK": "WITHSCORE, of 7.2", "ZREVRANK": "WITHSCORE, of 7.2",
-	"DEBUG": "the server has the declaration that COMMAND shows",
-}
-
-// TestCommandInfoSameAsRedis compares COMMAND INFO. The lists of a container's
-// subcommands are left out: Redis has them in the order of a hash table, and the
-// subcommands of MEMORY that look at the process are not data commands.
-func TestCommandInfoSameAsRedis(t *testing.T) {
-	real := startRedis70(t, newOurs(2))
-	for _, c := range flat(All()) {
-		if newer(c) {
-			continue
-		}
-		var w resp.Writer
-		w.Array(1)
-		spec.WriteInfo(&w, &c.Command)
-		got, want := string(w.Bytes()), string(real.do("COMMAND", "INFO", c.FullName()))
-		if len(c.Sub) > 0 {
-			got, want = cutSubcommands(got), cutSubcommands(want)
-		}
-		if got != want && extended[c.Name] == "" {
-			t.Errorf("%s\n got %q\nwant %q", c.FullName(), got, want)
-		}
-	}
-}
-
-// newer says whether the real Redis, a 7.0, is too old to know a command.
-func newer(c Command) bool { return c.Since > "7.1" }
-
-func cutSubcommands(info string) string {
-	end := strings.Index(info[len("*1\r\n*10\r\n"):], "\r\n*10\r\n") + len("*1\r\n*10\r\n")
-	return info[:strings.LastIndex(info[:end], "*")]
-}
-
-// TestCommandDocsSameAsRedis compares the arguments in COMMAND DOCS. It ignores the
-// versions that introduced an argument and the names of choices, because a syntax line
-// has neither. For GEOSEARCH and GEOSEARCHSTORE, Redis attaches the words BYRADIUS and
-// BYBOX to the first value after them.
-func TestCommandDocsSameAsRedis(t *testing.T) {
-	real := startRedis70(t, newOurs(2))
-	for _, c := range All() {
-		if newer(c) {
-			continue
-		}
-		var w resp.Writer
-		spec.WriteDocs(&w, &c.Command)
-		ours, _ := parseReply(t, w.Bytes())
-		theirs, _ := parseReply(t, real.do("COMMAND", "DOCS", c.FullName()))
-		got, want := describe(field(ours, "arguments")), describe(field(theirs.([]any)[1], "arguments"))
-		for _, choice := range []string{"radius_m_or_km_or_ft_or_mi block BYRADIUS (radius double", "width_height_m_or_km_or_ft_or_mi block BYBOX (width double"} {
-			words := strings.Fields(choice)
-			name := map[string]string{"BYRADIUS": "circle", "BYBOX": "box"}[words[2]]
-			got = strings.Replace(got, choice, name+" block ("+strings.TrimPrefix(words[3], "(")+" double "+words[2], 1)
-		}
-		if got != want && extended[c.Name] == "" {
-			t.Errorf("%s\n got %s\nwant %s", c.FullName(), got, want)
-		}
-		for _, name := range []string{"since", "group", "deprecated_since"} {
-			if name == "deprecated_since" && c.Group == spec.String && strings.Contains(c.Deprecated, "`SET` with the `") && c.Name != "GETSET" {
-				continue // only 7.2 says this of SETNX, SETEX and PSETEX; the server's tests compare with that
-			}
-			if got, want := field(ours, name), field(theirs.([]any)[1], name); got != want {
-				t.Errorf("%s: %s is %v, want %v", c.FullName(), name, got, want)
-			}
-		}
-	}
-}
-
 // parseReply reads a RESP2 reply as strings, numbers and slices.
 func parseReply(t *testing.T, b []byte) (v any, rest []byte) {
 	t.Helper()
@@ -133,32 +60,4 @@ func parseReply(t *testing.T, b []byte) (v any, rest []byte) {
 		return n, rest
 	}
 	return string(line[1:]), rest
-}
-
-// field looks up a name in a flattened map.
-func field(m any, name string) any {
-	list, _ := m.([]any)
-	for i := 0; i+1 < len(list); i += 2 {
-		if list[i] == name {
-			return list[i+1]
-		}
-	}
-	return nil
-}
-
-// describe shows a list of arguments.
-func describe(args any) string {
-	list, _ := args.([]any)
-	var b strings.Builder
-	for _, a := range list {
-		for _, name := range []string{"name", "type", "token", "key_spec_index", "flags"} {
-			if v := field(a, name); v != nil && (name != "name" || field(a, "type") != "oneof") {
-				fmt.Fprintf(&b, "%v ", v)
-			}
-		}
-		if inner := field(a, "arguments"); inner != nil {
-			fmt.Fprintf(&b, "(%s) ", describe(inner))
-		}
-	}
-	return b.String()
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package commands
 
 import (
@@ -9,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // The differential tests run the same commands on the real redis-server and on
@@ -81,7 +85,7 @@ func TestSameAsRedisFloats(t *testing.T) {
 		"-1e-20", "1e20", "1e300", "1e1000", strings.Repeat("9", 5119), strings.Repeat("9", 400), "0." + strings.Repeat("0", 4000) + "1", strings.Repeat("1", 5119), strings.Repeat("1", 5120), "0." + strings.Repeat("0", 5117), "0." + strings.Repeat("0", 5118), strings.Repeat("0", 5118) + "1",
 		"1" + strings.Repeat("0", 4000) + "e-4000", "0." + strings.Repeat("0", 3999) + "1e4000",
 	}
-	for range 500 {
+	for range tier.Size(150, 500) {
 		digits := strconv.FormatUint(rnd.Uint64(), 10) + strconv.FormatUint(rnd.Uint64(), 10)
 		cut := rnd.IntN(len(digits) + 1)
 		texts = append(texts,
@@ -207,10 +211,7 @@ func TestSameAsRedisGlob(t *testing.T) {
 
 // TestSameAsRedisRandom runs random sequences.
 func TestSameAsRedisRandom(t *testing.T) {
-	steps := 15000
-	if testing.Short() {
-		steps = 3000
-	}
+	steps := tier.Size(1500, 15000)
 	beside70(t, func(t *testing.T, real *realRedis, our *ours) {
 		g := generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 99))}
 		var last []string

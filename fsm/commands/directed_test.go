@@ -1,3 +1,5 @@
+//go:build integration
+
 package commands
 
 // directedScript is a session that visits special states and unlikely arguments,

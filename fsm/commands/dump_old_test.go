@@ -1,3 +1,5 @@
+//go:build integration
+
 package commands
 
 import (
@@ -14,6 +16,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // Forms of values in earlier versions of Redis, written from their descriptions at the
@@ -184,7 +187,7 @@ func inScoreOrder(scored []string) (sorted []string) {
 // TestRestoreOldForms: we read payloads in old forms as Redis does.
 func TestRestoreOldForms(t *testing.T) {
 	r := newDumpRig(t, 7)
-	for round := range 400 {
+	for round := range tier.Size(100, 400) {
 		if round%20 == 0 {
 			r.settings()
 		}
@@ -325,7 +328,7 @@ func TestRestoreDamaged(t *testing.T) {
 		}
 	}
 	start := uint64(time.Now().UnixMilli())
-	rounds := 300
+	rounds := tier.Size(90, 300)
 	taken, refused := 0, map[string]int{}
 	for range rounds {
 		var good string
@@ -376,7 +379,7 @@ func TestRestoreDamaged(t *testing.T) {
 		alone += n
 	}
 	t.Logf("%d were taken by both, %d by Redis alone: %v", taken, alone, refused)
-	if taken < 1000 || alone > taken {
+	if taken < rounds*10/3 || alone > taken {
 		t.Errorf("%d payloads were taken by both, %d by Redis alone", taken, alone)
 	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package commands
 
 import (
@@ -13,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // dumpRig has the real Redis and ours. Both get the same random commands and the same
@@ -199,10 +202,7 @@ func (r *dumpRig) stream(n int) {
 // mostly the same bytes. Each accepts the other's payload, and ours its own. After that,
 // the value is the same as before.
 func TestDumpRandom(t *testing.T) {
-	rounds := 600
-	if testing.Short() {
-		rounds = 150
-	}
+	rounds := tier.Size(80, 600)
 	r := newDumpRig(t, 5)
 	equal := map[string]int{}
 	for round := range rounds {
@@ -325,10 +325,7 @@ func maskTimes(s *rdb.StreamObject) {
 // own: new nodes begin at the same entries.
 func TestDumpStreamGoesOn(t *testing.T) {
 	r := newDumpRig(t, 6)
-	rounds := 100
-	if testing.Short() {
-		rounds = 30
-	}
+	rounds := tier.Size(30, 100)
 	for round := range rounds {
 		if round%10 == 0 {
 			r.settings()

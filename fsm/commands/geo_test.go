@@ -1,3 +1,5 @@
+//go:build integration
+
 package commands
 
 import (
@@ -8,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // geoGenerator makes geo commands. All positions differ, so that the order of the results
@@ -131,10 +135,7 @@ func roundedApart(got, want []byte) (n int) {
 
 // TestSameAsRedisGeo runs random sequences.
 func TestSameAsRedisGeo(t *testing.T) {
-	steps := 30000
-	if testing.Short() {
-		steps = 3000
-	}
+	steps := tier.Size(3000, 30000)
 	beside(t, func(t *testing.T, real *realRedis, our *ours) {
 		g := geoGenerator{zsetGenerator{generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 55))}}}
 		var last []string
@@ -179,7 +180,7 @@ func TestStoredDistances(t *testing.T) {
 	real, our := startRedis(t), newOurs(2)
 	g := geoGenerator{zsetGenerator{generator{rand.New(rand.NewPCG(1, 5))}}}
 	same, all := 0, 0
-	for range 300 {
+	for range tier.Size(60, 300) {
 		for _, key := range []string{"city", "world"} {
 			for range 20 {
 				args := append(append([]string{"GEOADD", key}, g.point(key)...), g.member())

@@ -1,3 +1,5 @@
+//go:build integration
+
 package commands
 
 import (
@@ -9,6 +11,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/compat/gen"
+	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // notCompared are commands whose notifications cannot be compared in random sequences.
@@ -23,10 +27,7 @@ var notCompared = map[string]string{
 // TestNotificationsRandom compares random commands with a real Redis: what they tell, and whose
 // WATCH they break.
 func TestNotificationsRandom(t *testing.T) {
-	sequences, steps := 5, 400
-	if testing.Short() {
-		sequences = 1
-	}
+	sequences, steps := tier.Size(1, 5), 400
 	var specs []spec.Command
 	for _, c := range All() {
 		if c.Since < "7.4" && c.Group != spec.Scripting { // the real one is older, and scripts need a Machine
@@ -67,4 +68,9 @@ func TestNotificationsRandom(t *testing.T) {
 			}
 		}
 	}
+}
+
+func observeRedis(t *testing.T, classes string, watched []place) *realObserved {
+	t.Helper()
+	return observeServer(t, realredis.Followed, classes, watched)
 }

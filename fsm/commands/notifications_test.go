@@ -146,11 +146,6 @@ type realObserved struct {
 	watchers []*realRedis
 }
 
-func observeRedis(t *testing.T, classes string, watched []place) *realObserved {
-	t.Helper()
-	return observeServer(t, realredis.Followed, classes, watched)
-}
-
 func observeServer(t *testing.T, ref *realredis.Reference, classes string, watched []place) *realObserved {
 	t.Helper()
 	server := ref.Run(t, "--notify-keyspace-events", "E"+classes)

@@ -3,9 +3,6 @@ package commands
 import (
 	"bytes"
 	"fmt"
-	"math"
-	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -97,46 +94,6 @@ func TestConsumerTimesStay(t *testing.T) {
 		want := "$9\r\nseen-time\r\n:" + strconv.FormatInt(seen, 10) + "\r\n$11\r\nactive-time\r\n:5000\r\n"
 		if got := our.do("XINFO", "STREAM", "s", "FULL"); !bytes.Contains(got, []byte(want)) {
 			t.Errorf("%s: got %q, want %q", command, got, want)
-		}
-	}
-}
-
-// Consumers in the replies of XINFO, with the field that 7.0 has not.
-var activeFields = []*regexp.Regexp{
-	regexp.MustCompile(`(?s)([*%])(10|5)\r\n(\$4\r\nname\r\n\$\d+\r\n.*?\r\n\$9\r\nseen-time\r\n:-?\d+\r\n)\$11\r\nactive-time\r\n:-?\d+\r\n`),
-	regexp.MustCompile(`(?s)([*%])(8|4)\r\n(\$4\r\nname\r\n\$\d+\r\n.*?\r\n\$7\r\npending\r\n:\d+\r\n\$4\r\nidle\r\n:\d+\r\n)\$8\r\ninactive\r\n:-?\d+\r\n`),
-}
-
-// as70 converts our reply to that of 7.0: without the fields of consumers that 7.2 added.
-func as70(reply []byte) []byte {
-	less := map[string]string{"10": "8", "5": "4", "8": "6", "4": "3"}
-	for _, re := range activeFields {
-		reply = re.ReplaceAllFunc(reply, func(b []byte) []byte {
-			m := re.FindSubmatch(b)
-			return slices.Concat(m[1], []byte(less[string(m[2])]+"\r\n"), m[3])
-		})
-	}
-	return reply
-}
-
-// makeConsumer creates a consumer on a real 7.0 if there was nothing to give to it. 7.2
-// creates it itself.
-func makeConsumer(real *realRedis, args []string, reply []byte) {
-	if reply[0] == '-' {
-		return
-	}
-	switch args[0] {
-	case "XCLAIM", "XAUTOCLAIM":
-		real.do("XGROUP", "CREATECONSUMER", args[1], args[2], args[3])
-	case "XREADGROUP":
-		argv := make(Args, len(args))
-		for i := range args {
-			argv[i] = []byte(args[i])
-		}
-		if o, err := parseReadOptions(argv, true, math.MaxInt64); err == nil {
-			for _, key := range o.keys {
-				real.do("XGROUP", "CREATECONSUMER", string(key), string(o.group), string(o.consumer))
-			}
 		}
 	}
 }

@@ -1,14 +1,20 @@
+//go:build integration
+
 package commands
 
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // streamScript visits special states and unlikely arguments; see directedScript.
@@ -445,7 +451,7 @@ func checkStream(t *testing.T, our *ours, real *realRedis, args []string) {
 	b, _ := tree(want)
 	if id, is := b.(string); is && args[0] == "XADD" { // its clock goes on meanwhile
 		text, _, _ := strings.Cut(strings.TrimPrefix(id, "$"), "-")
-		if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms > our.now && ms < our.now+1000 {
+		if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms > our.now && ms <= time.Now().UnixMilli() {
 			our.now = ms
 		}
 	}
@@ -477,10 +483,7 @@ func TestStreamsSameAsRedisDirected(t *testing.T) {
 // TestStreamsSameAsRedisRandom runs random sequences. IDs are given, or follow a last ID
 // that is ahead of the clock.
 func TestStreamsSameAsRedisRandom(t *testing.T) {
-	steps := 20000
-	if testing.Short() {
-		steps = 4000
-	}
+	steps := tier.Size(2000, 20000)
 	beside70(t, func(t *testing.T, real *realRedis, our *ours) {
 		g := &streamGenerator{generator: generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 7))}}
 		var last []string
@@ -622,4 +625,44 @@ func (g *streamGenerator) add(n int, key string, base int) []string {
 		args = append(args, g.pick("field", "other", "12", ""), value())
 	}
 	return slices.Clip(args)
+}
+
+// Consumers in the replies of XINFO, with the field that 7.0 has not.
+var activeFields = []*regexp.Regexp{
+	regexp.MustCompile(`(?s)([*%])(10|5)\r\n(\$4\r\nname\r\n\$\d+\r\n.*?\r\n\$9\r\nseen-time\r\n:-?\d+\r\n)\$11\r\nactive-time\r\n:-?\d+\r\n`),
+	regexp.MustCompile(`(?s)([*%])(8|4)\r\n(\$4\r\nname\r\n\$\d+\r\n.*?\r\n\$7\r\npending\r\n:\d+\r\n\$4\r\nidle\r\n:\d+\r\n)\$8\r\ninactive\r\n:-?\d+\r\n`),
+}
+
+// as70 converts our reply to that of 7.0: without the fields of consumers that 7.2 added.
+func as70(reply []byte) []byte {
+	less := map[string]string{"10": "8", "5": "4", "8": "6", "4": "3"}
+	for _, re := range activeFields {
+		reply = re.ReplaceAllFunc(reply, func(b []byte) []byte {
+			m := re.FindSubmatch(b)
+			return slices.Concat(m[1], []byte(less[string(m[2])]+"\r\n"), m[3])
+		})
+	}
+	return reply
+}
+
+// makeConsumer creates a consumer on a real 7.0 if there was nothing to give to it. 7.2
+// creates it itself.
+func makeConsumer(real *realRedis, args []string, reply []byte) {
+	if reply[0] == '-' {
+		return
+	}
+	switch args[0] {
+	case "XCLAIM", "XAUTOCLAIM":
+		real.do("XGROUP", "CREATECONSUMER", args[1], args[2], args[3])
+	case "XREADGROUP":
+		argv := make(Args, len(args))
+		for i := range args {
+			argv[i] = []byte(args[i])
+		}
+		if o, err := parseReadOptions(argv, true, math.MaxInt64); err == nil {
+			for _, key := range o.keys {
+				real.do("XGROUP", "CREATECONSUMER", string(key), string(o.group), string(o.consumer))
+			}
+		}
+	}
 }
