@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/fsm/lua/stdlib"
+	"github.com/raftkv/raftkv/tests/cputime"
 )
 
 // sandbox returns a State with the libraries that scripts meet in Redis.
@@ -72,10 +73,9 @@ func FuzzScript(f *testing.F) {
 		if err != nil {
 			return
 		}
-		begin := time.Now()
-		first := outcome(used, p)
-		if took := time.Since(begin); took > 5*time.Second {
-			t.Errorf("took %s", took)
+		var first string
+		if took := cputime.Of(func() { first = outcome(used, p) }); took > 5*time.Second {
+			t.Errorf("took %s of CPU time", took)
 		}
 		if used.Changed() {
 			used = sandbox(limits)

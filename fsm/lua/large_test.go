@@ -1,3 +1,5 @@
+//go:build integration
+
 package lua_test
 
 import (

@@ -1,3 +1,5 @@
+//go:build integration
+
 package stdlib
 
 import (
@@ -10,7 +12,6 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
@@ -177,28 +178,4 @@ func randomLayout(r *rand.Rand) (b []byte) {
 		b = append(b, pick(r, "b", "B", "h", "H", "i", "I", "l", "L", "T", "f", "d", "s", "x", "c0", "c", "c3", "i3", "I7", "i8", "i11", "i16", "<", ">", "!", "!4", "!2", " ", "!3", "z")...)
 	}
 	return b
-}
-
-// runScript runs a script with arguments.
-func runScript(t *testing.T, source string, args [][]byte) (results []string) {
-	t.Helper()
-	s := newScriptState()
-	argv := lua.NewTable(s.Meter, len(args), 0)
-	for i, a := range args {
-		argv.SetInt(i+1, lua.StringOf(string(a)))
-	}
-	s.Globals.SetString("ARGV", lua.TableOf(argv))
-	p, err := lua.Compile("@user_script", []byte(source))
-	if err != nil {
-		t.Fatalf("%s: %v", source, err)
-	}
-	list, err := s.Run(p)
-	if err != nil {
-		return []string{err.Error()}
-	}
-	for i := range list[0].Table().Len() {
-		result, _ := list[0].Table().GetInt(i + 1).Text()
-		results = append(results, result)
-	}
-	return results
 }

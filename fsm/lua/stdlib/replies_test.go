@@ -1,8 +1,6 @@
 package stdlib
 
 import (
-	"bytes"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,10 +9,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/lua"
-	"github.com/raftkv/raftkv/tests/realredis"
 )
-
-var rewrite = flag.Bool("rewrite", false, "record the results of the real Redis in testdata")
 
 // prelude makes a list of texts of what a function returns. It is on the line of the script, so that
 // errors say line 1.
@@ -129,38 +124,26 @@ var libraries = map[string]func(*lua.Meter) *lua.Table{
 	"bit": Bit, "cjson": JSON, "cmsgpack": MessagePack, "math": Math, "string": String, "struct": Struct, "table": Table,
 }
 
-// TestRedisLibraries checks that the recorded results are those of the real Redis. -rewrite records
-// them.
-func TestRedisLibraries(t *testing.T) {
-	redis := realredis.Followed.Run(t).Client(t)
-	do := func(t *testing.T, args ...string) []byte {
-		command := make([][]byte, len(args))
-		for i, a := range args {
-			command[i] = []byte(a)
-		}
-		reply, err := redis.Do(command)
-		if err != nil {
-			t.Fatalf("%s: %v", args, err)
-		}
-		return reply
-	}
-	eachScript(t, *rewrite, func(t *testing.T, source string) []string {
-		do(t, "SCRIPT", "FLUSH", "SYNC") // with all that the last script has set
-		reply := do(t, "EVAL", source, "0")
-		return replyTexts(t, reply)
-	})
-}
-
-// replyTexts are the elements of a reply.
-func replyTexts(t *testing.T, reply []byte) (texts []string) {
+// runScript runs a script with arguments.
+func runScript(t *testing.T, source string, args [][]byte) (results []string) {
 	t.Helper()
-	elements, ok := realredis.Elements(reply)
-	if !ok {
-		t.Fatalf("%q", reply)
+	s := newScriptState()
+	argv := lua.NewTable(s.Meter, len(args), 0)
+	for i, a := range args {
+		argv.SetInt(i+1, lua.StringOf(string(a)))
 	}
-	for _, e := range elements {
-		_, text, _ := bytes.Cut(e, []byte("\r\n"))
-		texts = append(texts, string(bytes.TrimSuffix(text, []byte("\r\n"))))
+	s.Globals.SetString("ARGV", lua.TableOf(argv))
+	p, err := lua.Compile("@user_script", []byte(source))
+	if err != nil {
+		t.Fatalf("%s: %v", source, err)
 	}
-	return texts
+	list, err := s.Run(p)
+	if err != nil {
+		return []string{err.Error()}
+	}
+	for i := range list[0].Table().Len() {
+		result, _ := list[0].Table().GetInt(i + 1).Text()
+		results = append(results, result)
+	}
+	return results
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/lua"
+	"github.com/raftkv/raftkv/tests/cputime"
 )
 
 func newMeter() *lua.Meter {
@@ -25,10 +26,13 @@ func FuzzPattern(f *testing.F) {
 		library := String(state.Meter)
 		for _, name := range []string{"find", "match", "gsub"} {
 			state.Reset()
-			begin := time.Now()
-			results, err := lua.Invoke(state.Meter, library.GetString(name).Function(), lua.StringOf(text), lua.StringOf(pattern), lua.StringOf(replacement))
-			if took := time.Since(begin); took > 2*time.Second {
-				t.Errorf("%s took %s", name, took)
+			var results []lua.Value
+			var err error
+			took := cputime.Of(func() {
+				results, err = lua.Invoke(state.Meter, library.GetString(name).Function(), lua.StringOf(text), lua.StringOf(pattern), lua.StringOf(replacement))
+			})
+			if took > 2*time.Second {
+				t.Errorf("%s took %s of CPU time", name, took)
 			}
 			if err == nil && len(results) == 0 {
 				t.Errorf("%s gave nothing", name)

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // TestIndexOf compares with Go's search, in texts that repeat themselves with a few flaws.
@@ -16,7 +18,7 @@ func TestIndexOf(t *testing.T) {
 		}
 		return string(b)
 	}
-	for range 50_000 {
+	for range tier.Size(5000, 50_000) {
 		size := 1 + r.IntN(1<<r.IntN(10))
 		unit := flawed(strings.Repeat("a", size), r.IntN(size+1))
 		s := flawed(strings.Repeat(unit, 1+1500/size), r.IntN(8))

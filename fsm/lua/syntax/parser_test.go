@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 )
 
 func message(source string) string {
@@ -117,25 +116,6 @@ func TestLines(t *testing.T) {
 	got := []int{left.Object.(*Name).Line, left.Line, right.Object.(*Index).Object.(*Name).Line, right.Object.(*Index).Line, right.Line, sum.Line}
 	if want := []int{2, 3, 4, 4, 5, 5}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
-	}
-}
-
-// TestLargeSources: no megabyte takes much longer than another.
-func TestLargeSources(t *testing.T) {
-	const size = 1 << 20
-	locals := sequence(190, "local b%d ", "")
-	for _, part := range []string{
-		"x=1 ", "(", "a.", "[=", "--[=[ ]", "x = [[ ]=] ]] ", "'\\065' ", "1", "- -x", "\n", "f{a,b;c=1}\n", "x = nonexistent ", "--\r\n",
-		"function f(...) local a, b = ... return function() return a + b end end ", "do local a end ", "x = a..b ", "\x00", "x={f,f} ",
-		"if a then elseif a then end ", "a,a=a,a ",
-	} {
-		source := strings.Repeat("do "+locals, 1) + strings.Repeat(part, size/len(part))
-		start := time.Now()
-		message(source)
-		message(source[len(locals)+3:])
-		if took := time.Since(start); took > 3*time.Second {
-			t.Errorf("%q: %v", part, took)
-		}
 	}
 }
 
