@@ -1,3 +1,5 @@
+//go:build integration
+
 package compat
 
 import (
@@ -48,7 +50,7 @@ func TestTable(t *testing.T) {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("%s has another table (go test ./tests/compat -run TestTable -rewrite):\n%s", file, table)
+		t.Errorf("%s has another table (go test -tags integration ./tests/compat -run TestTable -rewrite):\n%s", file, table)
 	}
 }
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 package compat
 
 import (
@@ -6,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // TestSameAsRedis is a short make compat, always of the same commands.
@@ -16,10 +19,7 @@ func TestSameAsRedis(t *testing.T) {
 }
 
 func sameAs(t *testing.T, ref *realredis.Reference) {
-	o := Options{Against: ref, Commands: 10_000, Seed: 1, Most: 3}
-	if testing.Short() {
-		o.Commands = 4000
-	}
+	o := Options{Against: ref, Commands: tier.Size(4000, 10_000), Seed: 1, Most: 3}
 	var out bytes.Buffer
 	o.Out = &out
 	result, err := Run(o)

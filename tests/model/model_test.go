@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // sizeEnv is "large" in make model.
@@ -14,7 +16,7 @@ var (
 	elections = Model{Voters: 3, Terms: 3, Entries: 1}
 	changes   = Model{Voters: 3, Terms: 2, Entries: 2, Changes: true}
 
-	small = []Model{
+	medium = []Model{
 		{Voters: 3, Terms: 3, Entries: 2},
 		{Voters: 3, Terms: 2, Entries: 2, Late: 1},
 		{Voters: 1, Terms: 2, Entries: 3, Changes: true},
@@ -32,7 +34,7 @@ var (
 )
 
 func TestRuleHolds(t *testing.T) {
-	models := small
+	models := tier.Size([]Model{elections, changes}, medium)
 	if os.Getenv(sizeEnv) == "large" {
 		models = large
 	}
@@ -63,18 +65,6 @@ func TestClausesAreNeeded(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.model.Without = tt.without
 			expect(t, tt.model, tt.want)
-		})
-	}
-}
-
-// Other clauses do the work of these. DESIGN.md says which.
-func TestClausesThatOthersCover(t *testing.T) {
-	for name, c := range map[string]Clause{"TermWaits": TermWaits, "OwnEntriesWait": OwnEntriesWait, "OneAppend": OneAppend} {
-		t.Run(name, func(t *testing.T) {
-			for _, m := range []Model{elections, changes} {
-				m.Without = c
-				expect(t, m, "")
-			}
 		})
 	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package live
 
 import (
@@ -10,9 +12,6 @@ import (
 
 // TestSameAsRedis is a short make compat, always of the same scripts.
 func TestSameAsRedis(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short")
-	}
 	n, err := StartNode()
 	if err != nil {
 		t.Fatal(err)

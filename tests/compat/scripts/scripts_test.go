@@ -1,3 +1,5 @@
+//go:build integration
+
 package scripts
 
 import (
@@ -7,15 +9,13 @@ import (
 
 	"github.com/raftkv/raftkv/tests/peer"
 	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // TestSameAsRedis is a short make compat, always of the same scripts.
 func TestSameAsRedis(t *testing.T) {
 	var out bytes.Buffer
-	o := Options{Redis: realredis.Followed.Run(t), Scripts: 2000, Seed: 1, Most: 3, Out: &out}
-	if testing.Short() {
-		o.Scripts = 500
-	}
+	o := Options{Redis: realredis.Followed.Run(t), Scripts: tier.Size(500, 2000), Seed: 1, Most: 3, Out: &out}
 	r, err := Run(o)
 	if err != nil {
 		t.Fatal(err)
