@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // prefixed puts prefixes before a command, or makes one again that had some, or one about sessions.
@@ -66,8 +67,8 @@ func TestKeptRepliesAreTheCommands(t *testing.T) {
 		r.m.Apply(Position{r.index, 1}, &entry.Batch{Version: entry.Version, ID: r.index, Now: r.now, Proposals: []entry.Proposal{p}}, []*resp.Writer{w})
 		return w.Bytes()
 	}
-	compared := 0
-	for seq := 1; seq <= 8000; seq++ {
+	rounds, compared := tier.Size(2000, 8000), 0
+	for seq := 1; seq <= rounds; seq++ {
 		args := g.command().Args
 		prefixed := append(words(fmt.Sprint("RAFT.ONCE ", session, " ", seq)), args...)
 		if _, err := kept.m.Lookup(prefixed); err != nil {
@@ -82,7 +83,7 @@ func TestKeptRepliesAreTheCommands(t *testing.T) {
 		plain2.index, plain3.index = kept.index, kept.index
 		compared++
 	}
-	if compared < 5000 {
+	if compared < rounds*5/8 {
 		t.Errorf("only %d commands were compared", compared)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // These tests apply a generated log, and give its effects to a copy for which nothing expires.
@@ -363,7 +364,7 @@ func (to *replica) apply(c *journal.Change, args [][]byte) error {
 
 func TestEffectsMakeACopyOnAMachine(t *testing.T) {
 	names := map[string]bool{}
-	for seed := range effectSeeds(14) {
+	for seed := range effectSeeds(tier.Size(2, 14)) {
 		r := newRig(t)
 		r.do("RAFT.IMPORT OPEN i me REPLICA")
 		newHistory(t, seed, true, names).run(&replica{stored: stored{r.m}, r: r}, detail{fieldTimes: true, deliveries: true})
@@ -373,44 +374,5 @@ func TestEffectsMakeACopyOnAMachine(t *testing.T) {
 		if !names[name] {
 			t.Errorf("the logs have no %s", name)
 		}
-	}
-}
-
-// realCopy is a real server.
-type realCopy struct {
-	t    *testing.T
-	conn *realredis.Conn
-	db   int
-}
-
-func (to *realCopy) ask(db int, args [][]byte) []byte {
-	if db != to.db {
-		to.db = db
-		to.ask(db, words("SELECT "+strconv.Itoa(db)))
-	}
-	reply, err := to.conn.Do(args)
-	if err != nil {
-		to.t.Fatalf("%.60q: %v", args, err)
-	}
-	return reply
-}
-
-func (to *realCopy) apply(c *journal.Change, args [][]byte) error {
-	if reply := to.ask(c.DB, args); reply[0] == '-' {
-		return fmt.Errorf("%s", reply)
-	}
-	return nil
-}
-
-func TestEffectsMakeACopyOnRedis(t *testing.T) {
-	for i, ref := range []*realredis.Reference{realredis.Former, realredis.Followed, realredis.Redis74} {
-		t.Run(ref.Name, func(t *testing.T) {
-			to, timed := &realCopy{t: t, conn: ref.Run(t).Client(t)}, ref == realredis.Redis74
-			for seed := range effectSeeds(5) {
-				to.ask(0, words("FLUSHALL"))
-				to.ask(0, words("FUNCTION FLUSH"))
-				newHistory(t, uint64(1000*(i+1))+seed, timed, map[string]bool{}).run(to, detail{fieldTimes: timed})
-			}
-		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // clockRig is a rig whose entries also have a wall clock.
@@ -136,8 +137,9 @@ func TestWallClockMovesNoKey(t *testing.T) {
 			r.do("DEL x")
 		})
 	}
-	if few, many := work(10), work(100_000); many > few+100 {
-		t.Errorf("%v allocations with 100,000 fields, %v with 10", many, few)
+	n := tier.Size(10_000, 100_000)
+	if few, many := work(10), work(n); many > few+100 {
+		t.Errorf("%v allocations with %d fields, %v with 10", many, n, few)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -32,20 +31,4 @@ func (r *rig) restoreBody(payload []byte) string {
 func TestRestoreRefusesTooLongAString(t *testing.T) {
 	r := newRig(t)
 	r.want("RESTORE", r.restoreBody(appendZeros([]byte{0}, keyspace.MaxString+1)), "-"+string(resp.ErrBadFormat))
-}
-
-// The fields have expired, so the test needs little memory.
-func TestAFoundMachineTakesMoreThanRoom(t *testing.T) {
-	const hashWithTimes, size = 24, 256 << 10
-	const fields = rdb.Room/size + 2
-	payload := binary.LittleEndian.AppendUint64([]byte{hashWithTimes}, 1)
-	payload = binary.BigEndian.AppendUint32(append(payload, 0x80), fields)
-	payload = append(payload, bytes.Repeat(appendZeros([]byte{1, 1, 'f'}, size), fields)...)
-	m, err := Found("test", system.Member{ID: "a"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := newRig(t)
-	r.m = m
-	r.want("RESTORE", r.restoreBody(payload), "+OK")
 }

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -97,34 +96,4 @@ func TestFunctionsNeedTheirVersion(t *testing.T) {
 	r.system(system.ClusterInit("old"), system.ClusterVersion(4))
 	r.want("FUNCTION", r.do("FUNCTION FLUSH", "FUNCTION LIST", "FUNCTION FLUSH NOW", "FUNCTION DUMP", "FCALL f 0"),
 		"+OK *0 -ERR FUNCTION FLUSH only supports SYNC|ASYNC option -ERR unknown subcommand 'DUMP'. Try FUNCTION HELP. -ERR unknown command 'FCALL', with args beginning with: 'f' '0' ")
-}
-
-// All libraries are loaded at once when a node starts, and by FUNCTION RESTORE. So there are limits
-// for them together. What is deleted makes room.
-func TestLibrariesTogether(t *testing.T) {
-	for _, tt := range []struct {
-		body string
-		fit  int
-		want string
-	}{
-		{"for i = 1, 1000 do redis.register_function('f%d_' .. i, function() end) end", 10, "more than 10,000 functions"},
-		{"for i = 1, 1.99e6 do end redis.register_function('f%d', function() end)", 100, "more than 200,000,000 steps"},
-	} {
-		r := newRig(t)
-		load := func(n int) string {
-			return r.run("FUNCTION", "LOAD", fmt.Sprintf("#!lua name=l%d\n"+tt.body, n, n))
-		}
-		for n := range tt.fit {
-			if got := load(n); got[0] == '-' {
-				t.Fatalf("library %d: %s", n, got)
-			}
-		}
-		if got := load(tt.fit); !strings.Contains(got, tt.want) {
-			t.Errorf("got %q, want %q", got, tt.want)
-		}
-		r.want("FUNCTION DELETE", r.do("FUNCTION DELETE l0"), "+OK")
-		if got := load(tt.fit); got[0] == '-' {
-			t.Errorf("after FUNCTION DELETE: %s", got)
-		}
-	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // TestGrowthIsABound runs generated writes one by one: none may add more to the keyspace
@@ -19,7 +20,7 @@ func TestGrowthIsABound(t *testing.T) {
 	g, m := newGenerator(9), New()
 	grown := map[string]bool{}
 	rare := writes("XADD rare 1-1 f v", "XGROUP CREATE rare g 0", "XREADGROUP GROUP g c STREAMS rare >") // chance may miss them
-	for i := range 100_000 {
+	for i := range tier.Size(40_000, 100_000) {
 		cmd := g.command()
 		if i < len(rare) {
 			cmd = rare[i]

@@ -1,3 +1,5 @@
+//go:build nightly
+
 package fsm
 
 import (
@@ -16,9 +18,6 @@ import (
 // it from a snapshot. None of the commands may copy all of it, even right after a
 // snapshot.
 func TestHugeString(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short")
-	}
 	const most = keyspace.MaxString
 	last := strconv.Itoa(most - 10)
 	r := newRig(t)
@@ -92,9 +91,6 @@ func allocated() uint64 {
 // TestHugeList changes a list of a million elements right after snapshots. One element
 // has half a gigabyte. None of the commands may copy the whole list or the long element.
 func TestHugeList(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short")
-	}
 	const long = 300_000_000
 	r := newRig(t)
 	hundred := strings.Repeat(" element", 100)

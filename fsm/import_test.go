@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/fsm/work"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // workOf makes the commands of a step, in database 0. A line that begins with ? keeps a key that exists.
@@ -165,7 +166,7 @@ func TestGrowthOfAStepIsThatOfItsCommands(t *testing.T) {
 
 // FuzzImportsAgree is FuzzReplicasAgree with steps of imports between the entries of clients.
 func FuzzImportsAgree(f *testing.F) {
-	for seed := range uint64(6) {
+	for seed := range tier.Size[uint64](2, 6) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, seed uint64) {

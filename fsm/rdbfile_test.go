@@ -2,22 +2,16 @@ package fsm
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
-	"runtime"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // fileRig makes a keyspace for an RDB file. Its log is far in the future, so a real server
@@ -106,21 +100,6 @@ func (r *fileRig) fill(db int) (reads []string) {
 	return reads
 }
 
-// expire leaves keys and fields in memory that have expired: more than one entry removes.
-func (r *fileRig) expire() {
-	for i := range 1000 {
-		r.write(2, "SET", fmt.Sprint("relative", i), "v", "PX", "10")
-		r.write(2, "SET", fmt.Sprint("absolute", i), "v", "PXAT", fmt.Sprint(r.now+day+10))
-		r.write(3, "HSET", fmt.Sprint("fields", i), "f", "v", fmt.Sprint("f", strings.Repeat("g", i%2)), "v")
-		r.write(3, "HPEXPIRE", fmt.Sprint("fields", i), "10", "FIELDS", "1", "f")
-	}
-	r.now += 10
-	r.write(0, "DEL", "nothing")
-	if due := r.m.Stats().Databases; due[2].Due == 0 || due[3].Due == 0 {
-		r.t.Fatalf("what has expired was removed: %v", due)
-	}
-}
-
 func (r *fileRig) file(content RDBContent) []byte {
 	r.t.Helper()
 	s := r.m.Snapshot()
@@ -141,61 +120,7 @@ func (r *fileRig) ask(db int, line string) string {
 	return string(w.Bytes())
 }
 
-// loadRDB has a real server load a file, and returns its answer to that and how to ask it.
-func loadRDB(t *testing.T, ref *realredis.Reference, file []byte) (loaded string, ask func(line string) string) {
-	dir := t.TempDir()
-	c := ref.Run(t, "--dir", dir, "--sanitize-dump-payload", "yes").Client(t)
-	ask = func(line string) string {
-		reply, err := c.Do(words(line))
-		realredis.Must(t, err)
-		return string(reply)
-	}
-	realredis.Must(t, os.WriteFile(filepath.Join(dir, "dump.rdb"), file, 0o600))
-	return ask("DEBUG RELOAD NOSAVE"), ask
-}
-
 const fileLibrary = "#!lua name=lib\nredis.register_function('answer', function() return 42 end)"
-
-// TestRDBLoads: both real servers load the file, and then have the same data.
-func TestRDBLoads(t *testing.T) {
-	r := newFileRig(t, 7)
-	reads := [...][]string{0: r.fill(0), 1: r.fill(1), 15: r.fill(15)}
-	r.write(0, "FUNCTION", "LOAD", fileLibrary)
-	r.expire()
-	file := r.file(RDBAll)
-	for _, ref := range []*realredis.Reference{realredis.Former, realredis.Followed} {
-		t.Run(ref.Name, func(t *testing.T) {
-			loaded, ask := loadRDB(t, ref, file)
-			if loaded != "+OK\r\n" || ask("FCALL answer 0") != ":42\r\n" {
-				t.Fatalf("loading: %q; the function: %q", loaded, ask("FCALL answer 0"))
-			}
-			for db, lines := range reads {
-				ask(fmt.Sprint("SELECT ", db))
-				if db == 0 {
-					lines = append(lines, "DEBUG DIGEST")
-				}
-				for _, line := range append(lines, "DBSIZE") {
-					got, want := ask(line), r.ask(db, line)
-					if _, after, is := strings.Cut(got, "last-generated-id"); is { // before it stands how the server stores it
-						got = after
-						_, want, _ = strings.Cut(want, "last-generated-id")
-					}
-					if got != want {
-						t.Errorf("database %d: %s: the real server has %.200q, we have %.200q", db, line, got, want)
-					}
-				}
-			}
-			ask("SELECT 0")
-			if want := fmt.Sprintf("ann\r\n:%d\r\n", r.now-10+day); !strings.Contains(ask("XINFO STREAM stream5x30 FULL"), want) {
-				t.Errorf("no entry was delivered at the wall clock's time %q", want)
-			}
-		})
-	}
-	r.m = r.copy()
-	if !bytes.Equal(r.file(RDBAll), file) {
-		t.Error("another replica writes other bytes")
-	}
-}
 
 func TestRDBContent(t *testing.T) {
 	r := newFileRig(t, 1)
@@ -214,82 +139,10 @@ func TestRDBContent(t *testing.T) {
 	}
 }
 
-// TestRDBTimedHash: the times of fields are never dropped. The file has the version and the
-// form that hold them, and a server that would lose them refuses it.
-func TestRDBTimedHash(t *testing.T) {
-	r := newFileRig(t, 1)
-	r.write(0, "HSET", "h", "f", "v", "g", "w")
-	r.write(0, "HPEXPIRE", "h", "5000", "FIELDS", "1", "f")
-	file := r.file(RDBAll)
-	dump, err := resp.Parse([]byte(r.ask(0, "DUMP h")))
-	realredis.Must(t, err)
-	payload := []byte(dump.Str)
-	if o, err := rdb.Decode(payload, 1<<20); err != nil || o.Expires[0] != r.now+day+5000 {
-		t.Fatal(o, err)
-	}
-	key := append([]byte{payload[0], 1, 'h'}, payload[1:len(payload)-10]...)
-	if !bytes.HasPrefix(file, []byte("REDIS0012")) || !bytes.Contains(file, key) {
-		t.Errorf("%q is not of version 12, or lacks %q", file, key)
-	}
-	for _, ref := range []*realredis.Reference{realredis.Former, realredis.Followed} {
-		if loaded, _ := loadRDB(t, ref, file); loaded[0] != '-' {
-			t.Errorf("%s: %q", ref.Name, loaded)
-		}
-	}
-	r.write(0, "HPERSIST", "h", "FIELDS", "1", "f")
-	if file := r.file(RDBAll); !bytes.HasPrefix(file, []byte("REDIS0010")) {
-		t.Errorf("without the time: %q", file)
-	}
-}
-
 // writerFunc makes an io.Writer of a function.
 type writerFunc func(b []byte) error
 
 func (f writerFunc) Write(b []byte) (int, error) { return len(b), f(b) }
-
-// TestRDBIsStreamed: large values are not copied, the Machine goes on meanwhile without
-// changing the file, and the first error ends it.
-func TestRDBIsStreamed(t *testing.T) {
-	const n = 30_000
-	r := newFileRig(t, 1)
-	member := func(i int) []string { return []string{fmt.Sprint(i, "-", r.Uint64(), r.Uint64(), r.Uint64())} }
-	pair := func(i int) []string { return append([]string{fmt.Sprint(i)}, member(i)...) }
-	r.write(0, items(n, member, "RPUSH", "list")...)
-	r.write(0, items(n, member, "SADD", "set")...)
-	r.write(0, items(n, pair, "HSET", "hash")...)
-	r.write(0, items(n, pair, "ZADD", "zset")...)
-	r.write(0, items(n, pair, "MSET")...)
-	r.write(0, "SETRANGE", "string", "8000000", "x")
-	r.write(0, "RPUSH", "one", strings.Repeat("x", 4<<20))
-	want := r.file(RDBAll)
-	s := r.m.Snapshot()
-	defer s.Release()
-
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	_, _ = plainRDB(s, RDBAll).WriteTo(io.Discard)
-	runtime.ReadMemStats(&after)
-	if took := after.TotalAlloc - before.TotalAlloc; took > 1<<20 {
-		t.Errorf("a file of %d bytes took %d of memory", len(want), took)
-	}
-
-	var got []byte
-	_, err := plainRDB(s, RDBAll).WriteTo(writerFunc(func(b []byte) error {
-		got = append(got, b...)
-		at := fmt.Sprint(r.IntN(n / 2))
-		r.do("LSET list "+at+" x", "SPOP set", "HDEL hash "+at, "ZPOPMIN zset", "DEL "+at, "SETRANGE string 7999999 "+at)
-		return nil
-	}))
-	if err != nil || !bytes.Equal(got, want) {
-		t.Errorf("writes have changed the file (%v)", err)
-	}
-
-	full, calls := errors.New("full"), 0
-	_, err = plainRDB(s, RDBAll).WriteTo(writerFunc(func([]byte) error { calls++; return full }))
-	if err != full || calls != 1 {
-		t.Errorf("%v after %d writes", err, calls)
-	}
-}
 
 // TestRDBStreamInPieces: a stream's entries and pending entries do not gather either.
 func TestRDBStreamInPieces(t *testing.T) {
@@ -311,7 +164,7 @@ func TestRDBStreamInPieces(t *testing.T) {
 // stays the same.
 func TestRDBBesideApply(t *testing.T) {
 	r, g := newRig(t), newGenerator(3)
-	for round := range 30 {
+	for round := range tier.Size(10, 30) {
 		s := r.m.Snapshot()
 		var want, got bytes.Buffer
 		_, _ = plainRDB(s, RDBAll).WriteTo(&want)

@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/fsm/script"
 )
@@ -39,31 +37,5 @@ func TestLimitAtEveryStep(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-// TestTablesThatHoldThemselves: a reply ends at a depth, and what is cut off there counts, too. A
-// follower writes no reply, but goes through it all the same.
-func TestTablesThatHoldThemselves(t *testing.T) {
-	r := newRig(t)
-	for _, text := range []string{
-		"local t = {} for i = 1, 1000 do t[i] = t end return t",
-		"local t = {} for i = 1, 4e6 do t[i] = t end return t",
-		"local t = {map = {}} for i = 1, 1e6 do t.map[i] = t end return t",
-	} {
-		r.index++
-		eval := entry.Command{Args: [][]byte{[]byte("EVAL"), []byte("redis.call('set', 'k', 1) " + text), []byte("0")}}
-		batch := &entry.Batch{Version: entry.Version, Now: r.now, Proposals: []entry.Proposal{{Commands: []entry.Command{eval}}}}
-		done := make(chan struct{})
-		go func() {
-			defer close(done)
-			r.m.Apply(Position{Index: r.index, Term: 1}, batch, nil)
-		}()
-		select {
-		case <-done:
-		case <-time.After(time.Minute):
-			t.Fatalf("%s: it does not end", text)
-		}
-		r.want(text, r.do("EXISTS k"), ":0")
 	}
 }

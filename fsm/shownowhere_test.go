@@ -14,13 +14,15 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/compat/gen"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // TestWhatIsDueShowsNowhere runs random commands of all kinds on two spaces. One never
 // removes expired keys and fields, the other removes all at once. Every reply must be the
 // same, and so must all keys at any time.
 func TestWhatIsDueShowsNowhere(t *testing.T) {
-	const commands, least = 150_000, 20
+	commands := tier.Size(15_000, 150_000)
+	least := tier.Size(1, 20) // how often the workload must reach each read command
 	p := &duePair{t: t, now: start, met: map[string]int{}, rnd: rand.New(rand.NewPCG(7, 7))}
 	p.clear()
 	g := gen.New(3, New().Specs(), func(command, _ string) bool { return command != "pfselftest" }) // slow

@@ -11,6 +11,7 @@ import (
 	"testing/iotest"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 func TestRestoreIsAllOrNothing(t *testing.T) {
@@ -103,7 +104,7 @@ func TestSnapshotBesideApply(t *testing.T) {
 	r := newRig(t)
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	for round := range 20 {
+	for round := range tier.Size(8, 20) {
 		for i := range 50 {
 			key := fmt.Sprint(round * i % 97)
 			r.do("SET s"+key+" "+key, "APPEND l"+key+" "+strings.Repeat(key, 3000), "SETRANGE l"+key+" 7 z", "PEXPIRE s"+key+" 40", "DEL s"+fmt.Sprint(i))

@@ -10,13 +10,14 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/tests/compat/gen"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // TestUndoLeavesNoTrace runs random commands on two spaces. One of them also runs commands
 // that it takes back, sometimes while a snapshot is read. Both must give the same replies
 // later, and write the same snapshots.
 func TestUndoLeavesNoTrace(t *testing.T) {
-	const rounds = 2000
+	rounds := tier.Size(60, 2000)
 	p := &undoPair{t: t, Rand: rand.New(rand.NewPCG(5, 5)), now: start}
 	p.gen = gen.New(4, New().Specs(), func(command, _ string) bool { return command != "pfselftest" }) // slow
 	p.gen.Near = true

@@ -53,9 +53,8 @@ func withNewCommands(t testing.TB) {
 	old.Container = "ALL"
 	all.Sub = []commands.Command{old}
 	before := table
-	table = func() *spec.Table[command] {
-		return newTable(append(commands.All(), mark, marked, which, marks, all))
-	}
+	extended := newTable(append(commands.All(), mark, marked, which, marks, all))
+	table = func() *spec.Table[command] { return extended }
 	t.Cleanup(func() { table = before })
 }
 

@@ -6,6 +6,8 @@ import (
 	"math/big"
 	"math/rand"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // spell writes the bits as text, bit 0 first.
@@ -76,7 +78,7 @@ func TestCombine(t *testing.T) {
 // A field is the number that its bits represent, and writing one changes no other bit.
 func TestGetAndPut(t *testing.T) {
 	r := rand.New(rand.NewSource(3))
-	for range 20000 {
+	for range tier.Size(2000, 20000) {
 		f := Field{Signed: r.Intn(2) == 0, Width: 1 + r.Intn(63)}
 		if f.Signed {
 			f.Width += r.Intn(2)

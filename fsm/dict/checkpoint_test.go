@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // churn changes a table and its model in all ways that there are.
@@ -96,7 +98,7 @@ func (h held) check(t *testing.T, drain bool, between func()) {
 // FuzzCheckpoints keeps several checkpoints open, and changes the table before they are read and
 // while they are. Some are never released.
 func FuzzCheckpoints(f *testing.F) {
-	for seed := range int64(2 * len(pickers)) {
+	for seed := range int64(tier.Size(1, 2) * len(pickers)) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, seed int64) {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // model is how a table must behave: a sorted slice that is copied for a snapshot.
@@ -201,9 +203,10 @@ func TestAgainstModel(t *testing.T) {
 				want model
 			}
 			var shots []shot
-			for i := range 16000 {
+			steps := tier.Size(1600, 16000)
+			for i := range steps {
 				pos, key := p.pick(r)
-				grow := i/4000%2 == 0
+				grow := i/(steps/4)%2 == 0
 				checkSeek(t, &c, &tab, want, pos, key)
 				if i, found := want.find(pos, key); found && r.Intn(3) == 0 {
 					e := want[i]
@@ -445,7 +448,7 @@ func TestOutdatedProbes(t *testing.T) {
 	var c Cursor[int]
 	var want model
 	pick := pickers[0].pick
-	for round := range 3000 {
+	for round := range tier.Size(600, 3000) {
 		var probes []Probe[int]
 		var keys []string
 		for range 16 {
@@ -498,7 +501,7 @@ func TestSeekEnd(t *testing.T) {
 	var c Cursor[int]
 	var want model
 	pos := uint64(0)
-	for i := range 30_000 {
+	for i := range tier.Size(3000, 30_000) {
 		if r.Intn(3) > 0 {
 			pos += uint64(r.Intn(1000))
 		}
@@ -537,7 +540,7 @@ func TestSeekEnd(t *testing.T) {
 
 // Pages stay well filled, whatever the order of inserts.
 func TestOccupancy(t *testing.T) {
-	const n = 100_000
+	n := tier.Size(20_000, 100_000)
 	cases := []struct {
 		name string
 		pos  func(i int) uint64

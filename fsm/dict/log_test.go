@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // What a log has noted of random changes, it takes back, while earlier snapshots stay as they
@@ -29,7 +31,7 @@ func TestLogTakesChangesBack(t *testing.T) {
 			c.Put(key, nil, make([]byte, 1+rnd.IntN(200)), &n)
 		}
 	}
-	for round := range 200 {
+	for round := range tier.Size(40, 200) {
 		for range rnd.IntN(300) {
 			change()
 		}

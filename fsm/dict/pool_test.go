@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // TestPoolSizes: whatever the pool has kept, a page from it is large enough, and no page
@@ -70,10 +72,11 @@ func TestPoolHasNothingInUse(t *testing.T) {
 		}
 	}
 	pooled := 0
-	for step := range 60_000 {
+	steps := tier.Size(12_000, 60_000)
+	for step := range steps {
 		key := fmt.Sprintf("key:%05d", r.Intn(4000))
 		c.Seek(table, NewHasher([16]byte{}).Hash([]byte(key)), []byte(key), nil)
-		if r.Intn(4) == 0 || step/15_000%2 == 1 && r.Intn(3) > 0 { // it grows and shrinks
+		if r.Intn(4) == 0 || step/(steps/4)%2 == 1 && r.Intn(3) > 0 { // it grows and shrinks
 			c.Delete()
 			delete(model, key)
 		} else {

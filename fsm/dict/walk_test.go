@@ -5,6 +5,8 @@ import (
 	"math/rand"
 	"slices"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // This forks tables, and forks of them, also two of the same table. All are written with
@@ -21,12 +23,13 @@ func TestForks(t *testing.T) {
 			live := []version{{New[int](), nil}}
 			var left []version
 			var c Cursor[int]
-			for i := range 12000 {
+			steps := tier.Size(3000, 12000)
+			for i := range steps {
 				at := r.Intn(len(live))
 				v := &live[at]
 				pos, key := p.pick(r)
 				c.Seek(v.tab, pos, []byte(key), nil)
-				if r.Intn(10) < 7 == (i/3000%2 == 0) {
+				if r.Intn(10) < 7 == (i/(steps/4)%2 == 0) {
 					e := entry{pos, key, randomData(r), nil}
 					c.Put([]byte(key), nil, []byte(e.data), nil)
 					v.want.put(e)

@@ -283,15 +283,16 @@ func TestDecodeAllocatesLittle(t *testing.T) {
 	head = head[:len(head)-1]
 	hostile := append(head, 0xff, 0xff, 0xff, 0x7f)
 	hostile = append(hostile, make([]byte, 64)...)
-	result := testing.Benchmark(func(b *testing.B) {
-		b.ReportAllocs()
-		for b.Loop() {
-			if _, err := Decode(hostile); err == nil {
-				b.Fatal("hostile batch was read")
-			}
+	const runs = 100
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range runs {
+		if _, err := Decode(hostile); err == nil {
+			t.Fatal("hostile batch was read")
 		}
-	})
-	if got := result.AllocedBytesPerOp(); got > 16<<10 {
+	}
+	runtime.ReadMemStats(&after)
+	if got := (after.TotalAlloc - before.TotalAlloc) / runs; got > 16<<10 {
 		t.Errorf("a hostile entry of %d bytes allocated %d", len(hostile), got)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"math/big"
 	"math/rand"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 func randomPoint(r *rand.Rand) Point {
@@ -102,7 +104,7 @@ func TestRanges(t *testing.T) {
 // Functions are right to the last digit: compared with series of 200 bits.
 func TestTrigonometry(t *testing.T) {
 	r := rand.New(rand.NewSource(3))
-	for i := range 3000 {
+	for i := range tier.Size(120, 3000) {
 		x := (r.Float64()*2 - 1) * math.Pi
 		switch i % 4 {
 		case 0:

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/raftkv/raftkv/tests/cputime"
 )
 
 func TestMatch(t *testing.T) {
@@ -64,12 +66,13 @@ func TestTooManyStars(t *testing.T) {
 }
 
 func TestNoExponentialPattern(t *testing.T) {
-	start := time.Now()
-	if Match(strings.Repeat("a*", 500)+"b", strings.Repeat("a", 20000)) {
-		t.Error("matched")
-	}
-	if d := time.Since(start); d > 10*time.Second {
-		t.Errorf("took %v", d)
+	used := cputime.Of(func() {
+		if Match(strings.Repeat("a*", 500)+"b", strings.Repeat("a", 20000)) {
+			t.Error("matched")
+		}
+	})
+	if used > 10*time.Second {
+		t.Errorf("used %v of CPU time", used)
 	}
 }
 

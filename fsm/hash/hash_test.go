@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/dict"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 type pair struct {
@@ -158,7 +159,7 @@ func TestAgainstModel(t *testing.T) {
 	kit := &dict.Kit{Hasher: dict.NewHasher([16]byte{1})}
 	other := &dict.Kit{Hasher: dict.NewHasher([16]byte{2})}
 	limits := &Limits{Entries: 20, Value: 30}
-	for round := range 120 {
+	for round := range tier.Size(30, 120) {
 		m, lazy := New(kit), New(kit) // lazy removes no expired fields
 		var want model
 		type shot struct {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math/rand"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 const sparseMax = 3000
@@ -80,7 +82,7 @@ func TestAgainstModel(t *testing.T) {
 func TestInto(t *testing.T) {
 	r := rand.New(rand.NewSource(2))
 	for _, among := range []int{1, 5, 100, 700, 1500, 5000} {
-		for range 20 {
+		for range tier.Size(5, 20) {
 			var u Union
 			b := New()
 			for range r.Intn(among) + 1 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/hash"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // hashes is a database in the model of TestHashesAgainstModel. A hash's own deadline is
@@ -89,10 +90,7 @@ func TestHashesAgainstModel(t *testing.T) {
 	}
 	rnd := rand.New(rand.NewPCG(1, 1))
 	now := int64(1000)
-	steps := 30000
-	if testing.Short() {
-		steps = 5000
-	}
+	steps := tier.Size(5000, 30000)
 	key := func() []byte { return fmt.Appendf(nil, "k%d", rnd.IntN(6)) }
 	for step := range steps {
 		now += int64(rnd.IntN(3))

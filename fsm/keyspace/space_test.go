@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/dict"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 func newSpace() *Space { return New([16]byte{7}) }
@@ -105,10 +106,7 @@ func TestAgainstModel(t *testing.T) {
 		}
 		return ByWall(at + s.ahead)
 	}
-	steps := 60000
-	if testing.Short() {
-		steps = 10000
-	}
+	steps := tier.Size(10000, 60000)
 	for step := range steps {
 		now += int64(rnd.IntN(2))
 		db, k, k2 := rnd.IntN(3), key(), key()

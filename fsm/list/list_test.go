@@ -6,6 +6,8 @@ import (
 	"math/rand"
 	"slices"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // model is what a list must be like.
@@ -206,10 +208,7 @@ func step(t *testing.T, r *rand.Rand, l *List, want *model, longest int) {
 // Random changes against a model, with clones that must stay as they were, and through
 // the snapshot form, whose pieces must not depend on the list's history.
 func TestAgainstModel(t *testing.T) {
-	rounds := 60
-	if testing.Short() {
-		rounds = 15
-	}
+	rounds := tier.Size(4, 60)
 	for round := range rounds {
 		r := rand.New(rand.NewSource(int64(round)))
 		longest := []int{4, 9, 11, 15}[round%4]
@@ -259,7 +258,7 @@ func TestAgainstModel(t *testing.T) {
 func TestLarge(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
 	l := &List{}
-	for i := range 400_000 {
+	for i := range tier.Size(100_000, 400_000) {
 		v := fmt.Appendf(nil, "%d:%0*d", i%7, 10+r.Intn(60), i)
 		if i%3 == 0 {
 			l.PushFront(v)

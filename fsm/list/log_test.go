@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/dict"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // What a log has noted of random changes, it takes back.
@@ -36,7 +37,7 @@ func TestLogTakesChangesBack(t *testing.T) {
 		})
 		return append(all, fmt.Sprint(l.Len(), l.Size()))
 	}
-	for round := range 200 {
+	for round := range tier.Size(40, 200) {
 		for range rnd.IntN(100) {
 			change()
 		}

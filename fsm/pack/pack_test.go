@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 func items(s Seq) (list [][]byte) {
@@ -25,7 +27,7 @@ func TestAgainstModel(t *testing.T) {
 	random := func() []byte {
 		return []byte(strings.Repeat(string(rune('a'+r.Intn(3))), []int{0, 1, 2, 3, 127, 128, 300, 20000}[r.Intn(8)]))
 	}
-	for range 200 {
+	for range tier.Size(30, 200) {
 		var s Seq
 		var want [][]byte
 		for range 50 {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // proposal returns a random proposal, and how it must look after Join.
@@ -40,7 +41,7 @@ func proposal(rnd *rand.Rand) (p, want *entry.Proposal) {
 // Cut and Join give the same proposal, whatever the lengths, even if one piece or all of
 // them are made again.
 func TestCutAndJoin(t *testing.T) {
-	for seed := range uint64(300) {
+	for seed := range tier.Size[uint64](10, 300) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		p, want := proposal(rnd)
 		c := Cut(p, seed, entry.Version)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 const now = int64(1_700_000_000_000)
@@ -199,6 +200,9 @@ func TestDamageIsFound(t *testing.T) {
 	for i := 0; i < len(data); i++ {
 		if i > 600 && i < small && i%997 != 0 {
 			continue // inside the long value, a sample is enough
+		}
+		if i%tier.Size(3, 1) != 0 {
+			continue
 		}
 		bad := bytes.Clone(data)
 		bad[i] ^= 1 << (i % 8)

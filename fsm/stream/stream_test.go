@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/dict"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // model is how a stream must behave: a slice of entries with the deleted ones, cut into
@@ -426,7 +427,7 @@ func (p *player) consumer(e Editor, g *modelGroup) {
 // replicas that go through the snapshot form.
 func TestAgainstModel(t *testing.T) {
 	kit, other := &dict.Kit{}, &dict.Kit{Hasher: dict.NewHasher([16]byte{2})}
-	for round := range 60 {
+	for round := range tier.Size(15, 60) {
 		p := &player{rand.New(rand.NewSource(int64(round))), New(kit), &model{groups: map[string]*modelGroup{}}, Limits{Entries: []int{1, 4, 30}[round%3]}}
 		type shot struct {
 			s *Stream

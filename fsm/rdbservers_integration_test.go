@@ -1,3 +1,5 @@
+//go:build integration
+
 package fsm
 
 import (
@@ -5,19 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/fsm/commands"
-	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/ports"
 	"github.com/raftkv/raftkv/tests/realredis"
 )
@@ -205,41 +201,6 @@ func TestRDBFieldExpiryForOlderTargets(t *testing.T) {
 	}
 }
 
-// TestNewerPayloadsWaitForTheVersion: members with the program before refuse them.
-func TestNewerPayloadsWaitForTheVersion(t *testing.T) {
-	r := oldRig(t)
-	r.system(system.ClusterVersion(commands.Moving - 1))
-	restore := func(body string, version uint16) [][]byte {
-		return append(words("RESTORE k 0"), rdb.Seal([]byte(body), version), []byte("REPLACE"))
-	}
-	cases := []struct {
-		args   [][]byte
-		before resp.Error
-	}{
-		{restore("\x00\x01v", 13), resp.ErrPayload},
-		{restore("\x00\x01v", 14), resp.ErrPayload},
-		{restore("\x16\x01\x01f\x01v\xff\xff\xff\xff\xff\xff\xff\xff", 80), resp.ErrPayload},
-		{restore("\x16\x01\x00\x01f\x01v", 12), resp.ErrBadFormat},
-		{restore("\x14\x80\x00\x00\x40\x08\x08\x40\x00\x00\x01\x00\xf0\xfa\x3f\x00\x00"+strings.Repeat("e", 16378)+"\x7f\xff\xff", 11), resp.ErrBadFormat},
-		{append(words("FUNCTION RESTORE"), rdb.Seal(nil, 80)), resp.ErrPayload},
-	}
-	send := func(args [][]byte) string {
-		cmds := writes("PING")
-		cmds[0].Args = args
-		return r.apply(entry.Proposal{Commands: cmds})[0]
-	}
-	for _, c := range cases {
-		r.want("before", send(c.args), "-"+string(c.before))
-	}
-	r.system(system.ClusterVersion(commands.Moving))
-	for _, c := range cases {
-		r.want("after", send(c.args), "+OK")
-	}
-	for _, version := range []uint16{15, 79, 81} {
-		r.want("unknown", send(restore("\x00\x01v", version)), "-"+string(resp.ErrPayload))
-	}
-}
-
 // TestRestoreInParts: values that are unpacked in several parts are whole, and a member that
 // comes again in a later part is noticed.
 func TestRestoreInParts(t *testing.T) {
@@ -264,29 +225,5 @@ func TestRestoreInParts(t *testing.T) {
 	})
 	if reply := to.try("RESTORE", "set", 0, twice, "REPLACE"); reply[0] != '-' || !maps.Equal(to.content(true), from.content(true)) {
 		t.Errorf("a member twice: %s", reply)
-	}
-}
-
-// TestRestoreManyElements: more than can be unpacked at once. RAFTKV_ELEMENTS sets how many.
-func TestRestoreManyElements(t *testing.T) {
-	n, err := strconv.Atoi(os.Getenv("RAFTKV_ELEMENTS"))
-	if err != nil {
-		n = 13_000_000
-	}
-	payload := rdb.AppendList(nil, -2, func(fn func([]byte) bool) {
-		var buf [8]byte
-		for i := range n {
-			fn(strconv.AppendInt(buf[:0], int64(100_000+i%900_000), 10))
-		}
-	})
-	ours := machineStore(t)
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	start := time.Now()
-	ours.do("RESTORE", "k", 0, payload)
-	runtime.ReadMemStats(&after)
-	t.Logf("a payload of %d MB: %v, %d MB more from the system", len(payload)>>20, time.Since(start), (after.Sys-before.Sys)>>20)
-	if got, want := ours.do("LINDEX", "k", n-1)[0], strconv.Itoa(100_000+(n-1)%900_000); got != want {
-		t.Errorf("the last element is %s, want %s", got, want)
 	}
 }

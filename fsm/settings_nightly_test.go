@@ -1,0 +1,59 @@
+//go:build nightly
+
+package fsm
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// TestSmallFormsAreBounded: whatever the settings are, small forms stay so short that a
+// change is fast. Without a limit, HSET of 40,000 fields would hold Apply for ten
+// seconds, and of 100,000 for a minute.
+func TestSmallFormsAreBounded(t *testing.T) {
+	tests := []struct {
+		name         string
+		args         func(i int) []string // of the i-th member
+		command      string
+		fits, beyond int
+		small, large string
+	}{
+		{"long hash", func(i int) []string { return []string{fmt.Sprintf("%0500d", i), fmt.Sprintf("%0500d", i)} }, "HSET", 1044, 1045, "$8 listpack", "$9 hashtable"},
+		{"long sorted set", func(i int) []string { return []string{"1", fmt.Sprintf("%0991d", i)} }, "ZADD", 1046, 1047, "$8 listpack", "$8 skiplist"},
+		{"hash", func(i int) []string { return []string{strconv.Itoa(i), "v"} }, "HSET", 1 << 13, 1<<13 + 1, "$8 listpack", "$9 hashtable"},
+		{"sorted set", func(i int) []string { return []string{"1", strconv.Itoa(i)} }, "ZADD", 1 << 13, 1<<13 + 1, "$8 listpack", "$8 skiplist"},
+		{"integers", func(i int) []string { return []string{strconv.Itoa(i)} }, "SADD", 1 << 16, 1<<16 + 1, "$6 intset", "$9 hashtable"},
+	}
+	most := newRig(t)
+	for _, s := range system.Settings() {
+		most.system(system.SettingsSet(system.Value{Name: s.Name, N: s.Most}))
+	}
+	for _, tt := range tests {
+		for n, want := range map[int]string{tt.fits: tt.small, tt.beyond: tt.large} {
+			line := []string{tt.command, "k"}
+			for i := range n {
+				line = append(line, tt.args(i)...)
+			}
+			most.do("DEL k", strings.Join(line, " "))
+			most.want(fmt.Sprint(tt.name, " of ", n), most.do("OBJECT ENCODING k"), want)
+			w := resp.NewWriter(2, nil)
+			if err := most.m.Read(&entry.Proposal{Commands: writes("DUMP k")}, most.now, w); err != nil {
+				t.Fatal(err)
+			}
+			_, payload, _ := strings.Cut(strings.TrimSuffix(string(w.Bytes()), "\r\n"), "\r\n")
+			restore := entry.Command{Args: [][]byte{[]byte("RESTORE"), []byte("copy"), []byte("0"), []byte(payload), []byte("REPLACE")}}
+			most.want("RESTORE", most.apply(entry.Proposal{Commands: []entry.Command{restore}})[0], "+OK")
+			most.want(fmt.Sprint(tt.name, " of ", n, " restored"), most.do("OBJECT ENCODING copy"), want)
+			most.do("ZUNIONSTORE copy 1 k", "SUNIONSTORE copy k")
+			if tt.command != "HSET" {
+				most.want(fmt.Sprint(tt.name, " of ", n, " combined"), most.do("OBJECT ENCODING copy"), want)
+			}
+		}
+	}
+}
