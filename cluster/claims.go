@@ -22,11 +22,23 @@ func (n *claimsNode) HadLog() bool                           { return n.core.app
 func (n *claimsNode) Servers() []raft.Server                 { return n.core.servers() }
 func (n *claimsNode) Member(id string) (system.Member, bool) { return n.leadership.member(id) }
 func (n *claimsNode) Committed(ctx context.Context) uint64   { return n.reader.committed(ctx) }
-func (n *claimsNode) LastEntry() (term, index uint64)        { return n.core.raft.Load().lastEntry() }
-func (n *claimsNode) CommitIndex() uint64                    { return n.core.raft.Load().CommitIndex() }
 func (n *claimsNode) Serves() bool {
 	_, ok := n.leadership.serving()
 	return ok
+}
+
+func (n *claimsNode) LastEntry() (term, index uint64) {
+	if r := n.core.raft.Load(); r != nil {
+		return r.lastEntry()
+	}
+	return 0, 0
+}
+
+func (n *claimsNode) CommitIndex() uint64 {
+	if r := n.core.raft.Load(); r != nil {
+		return r.CommitIndex()
+	}
+	return 0
 }
 
 func (n *claimsNode) Raft() *raft.Raft {

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logger"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -63,7 +65,8 @@ func (c *claimant) watch() {
 	wait := claimAgain
 	for c.Ctx.Err() == nil {
 		changed := c.Changed.C()
-		if c.Node.Raft() == nil || c.Node.Identity().State == datadir.Left { // it is not a member of a cluster
+		r := c.Node.Raft()                                       // loaded once: it becomes nil again if a pending join is abandoned
+		if r == nil || c.Node.Identity().State == datadir.Left { // it is not a member of a cluster
 			select {
 			case <-changed:
 			case <-c.Ctx.Done():
@@ -72,10 +75,10 @@ func (c *claimant) watch() {
 		}
 		c.starts.begin()
 		if !c.trans.Admitted() {
-			c.enter()
+			c.enter(r)
 		}
 		if c.trans.Admitted() {
-			c.tell()
+			c.tell(r)
 			wait = claimPause
 		}
 		var soon <-chan time.Time
@@ -119,20 +122,20 @@ func witnesses(voters int) int { return voters - voters/2 }
 // saved that. If not enough of them answer, but nobody objects, a majority together with
 // this node is enough: otherwise they could elect nobody. The leader's confirmation is
 // enough, too.
-func (c *claimant) enter() {
+func (c *claimant) enter(r *raft.Raft) {
 	voters := c.otherVoters()
 	if len(voters) == 0 && c.Node.HadLog() {
 		c.listen()
 	}
 	enough, least := min(witnesses(len(voters)+1), len(voters)), (len(voters)+1)/2
-	me := c.claim()
+	me := c.claim(r)
 	said := c.claimFrom(me, c.andCallers(voters), func(said map[string]verdict) bool {
 		if _, upTo := aLeader(said); c.owes.Load() > 0 {
 			return upTo > 0
 		}
 		return enough > 0 && len(agreeing(said, voters)) >= enough
 	})
-	if !c.heed(me.Process, said) {
+	if !c.heed(r, me.Process, said) {
 		return
 	}
 	c.inherit(said)
@@ -173,7 +176,7 @@ func (c *claimant) listen() {
 
 // tell tells the other members how much of the log this node has. Members that were away
 // when it was let in save its start.
-func (c *claimant) tell() {
+func (c *claimant) tell(r *raft.Raft) {
 	var members []string
 	for _, s := range c.Node.Servers() {
 		if string(s.ID) != c.NodeID {
@@ -181,7 +184,7 @@ func (c *claimant) tell() {
 		}
 	}
 	c.starts.keep()
-	me := c.claim()
+	me := c.claim(r)
 	me.Take = true
 	members = c.andCallers(members)
 	if c.known(me, members) {
@@ -192,7 +195,7 @@ func (c *claimant) tell() {
 	if !slices.ContainsFunc(members, func(id string) bool { return !said[id].Kept }) {
 		c.granted = grant{me, members, c.Ticker.Next(sameAgain)}
 	}
-	if c.heed(me.Process, said) {
+	if c.heed(r, me.Process, said) {
 		c.inherit(said)
 	}
 	if _, upTo := aLeader(said); upTo > 0 {
@@ -218,8 +221,7 @@ func (c *claimant) known(me claim, members []string) bool {
 }
 
 // claim returns this process's current claim.
-func (c *claimant) claim() claim {
-	r := c.Node.Raft()
+func (c *claimant) claim(r *raft.Raft) claim {
 	last := r.LastIndex()
 	me := claim{
 		Process: c.starts.self(), Term: r.CurrentTerm(), Last: last, Commit: min(c.Node.CommitIndex(), last),
@@ -322,9 +324,9 @@ func aLeader(said map[string]verdict) (id string, upTo uint64) {
 
 // heed acts on the answers to a claim, and reports whether this process is the only one
 // of its node.
-func (c *claimant) heed(me Process, said map[string]verdict) bool {
+func (c *claimant) heed(r *raft.Raft, me Process, said map[string]verdict) bool {
 	var other *Process
-	behind, alone, last := false, c.isOnlyVoter(), c.Node.Raft().LastIndex()
+	behind, alone, last := false, c.isOnlyVoter(), r.LastIndex()
 	for _, v := range said {
 		if v.Other != nil {
 			other = v.Other

@@ -143,7 +143,7 @@ func TestFounderThatJoinsAgainIsNoOldCopy(t *testing.T) {
 		c, _ := judgeOf(t, "n1", "n2", "n3")
 		var failed error
 		c.Node, c.Fail = joined{voters{"n1"}, hadLog}, func(err error) { failed = err }
-		goesOn := c.claimant.heed(Process{}, map[string]verdict{"n2": {Commit: 6000}})
+		goesOn := c.claimant.heed(c.Node.Raft(), Process{}, map[string]verdict{"n2": {Commit: 6000}})
 		if goesOn == hadLog || (failed != nil) != hadLog || goesOn && c.owes.Load() == 0 {
 			t.Errorf("with a log at its start: %v; it goes on: %v, owes %d, error %v", hadLog, goesOn, c.owes.Load(), failed)
 		}

@@ -73,8 +73,9 @@ func (c *claimant) inherit(said map[string]verdict) {
 				all[id] = v.Estate
 			}
 		}
-		all[c.NodeID] = c.estate()
-		heir = heirOf(all)
+		if all[c.NodeID] = c.estate(); all[c.NodeID] != nil {
+			heir = heirOf(all)
+		}
 	}
 	switch {
 	case heir == "":
