@@ -1,0 +1,167 @@
+package memnet
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// bufferSize is how many unread bytes a connection holds in each direction before Write blocks.
+const bufferSize = 256 << 10
+
+// conn implements net.Conn with one pipe for each direction.
+type conn struct {
+	in, out       *pipe
+	local, remote netip.AddrPort
+}
+
+func (c *conn) LocalAddr() net.Addr  { return net.TCPAddrFromAddrPort(c.local) }
+func (c *conn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) }
+
+// Read returns io.EOF once the peer has closed the connection and all its bytes were read.
+func (c *conn) Read(b []byte) (int, error) {
+	n, err := c.in.read(b)
+	if err != nil && err != io.EOF {
+		err = opError("read", c.remote, err)
+	}
+	return n, err
+}
+
+// Write fails with syscall.EPIPE once the peer has closed the connection.
+func (c *conn) Write(b []byte) (int, error) {
+	n, err := c.out.write(b)
+	if err != nil {
+		err = opError("write", c.remote, err)
+	}
+	return n, err
+}
+
+// Idle reports whether the connection is open at both ends and has nothing to read. It stands in
+// for peeking at a socket.
+func (c *conn) Idle() bool {
+	c.in.mu.Lock()
+	defer c.in.mu.Unlock()
+	return c.in.buf.Len() == 0 && !c.in.reader.closed && !c.in.writer.closed
+}
+
+func (c *conn) Close() error {
+	c.in.update(func() { c.in.reader.closed = true })
+	c.out.update(func() { c.out.writer.closed = true })
+	return nil
+}
+
+func (c *conn) SetDeadline(t time.Time) error {
+	c.SetReadDeadline(t)
+	return c.SetWriteDeadline(t)
+}
+
+func (c *conn) SetReadDeadline(t time.Time) error {
+	c.in.update(func() { c.in.reader.deadline = t })
+	return nil
+}
+
+func (c *conn) SetWriteDeadline(t time.Time) error {
+	c.out.update(func() { c.out.writer.deadline = t })
+	return nil
+}
+
+// pipe is one direction of a connection. mu guards all other fields.
+type pipe struct {
+	mu      sync.Mutex
+	changed sync.Cond
+
+	buf            bytes.Buffer
+	reader, writer endpoint
+	writing        bool // a write is blocked halfway, and other writes must not interleave with it
+}
+
+// endpoint is the state of one end of a pipe.
+type endpoint struct {
+	closed   bool
+	deadline time.Time // zero for none
+}
+
+// err returns why the endpoint cannot be used, or nil.
+func (e *endpoint) err() error {
+	switch {
+	case e.closed:
+		return net.ErrClosed
+	case !e.deadline.IsZero() && !time.Now().Before(e.deadline):
+		return os.ErrDeadlineExceeded
+	}
+	return nil
+}
+
+func newPipe() *pipe {
+	p := new(pipe)
+	p.changed.L = &p.mu
+	return p
+}
+
+func (p *pipe) read(b []byte) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for {
+		switch err := p.reader.err(); {
+		case err != nil:
+			return 0, err
+		case p.buf.Len() > 0 || len(b) == 0:
+			p.changed.Broadcast()
+			return p.buf.Read(b)
+		case p.writer.closed:
+			return 0, io.EOF
+		}
+		p.waitLocked(p.reader.deadline)
+	}
+}
+
+func (p *pipe) write(b []byte) (n int, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.writing { // the blocked write has the same deadline
+		p.changed.Wait()
+	}
+	p.writing = true
+	defer func() {
+		p.writing = false
+		p.changed.Broadcast()
+	}()
+	for {
+		if err := p.writer.err(); err != nil {
+			return n, err
+		}
+		if p.reader.closed {
+			return n, os.NewSyscallError("write", syscall.EPIPE)
+		}
+		fits := min(len(b)-n, bufferSize-p.buf.Len())
+		p.buf.Write(b[n : n+fits])
+		if n += fits; n == len(b) {
+			return n, nil
+		}
+		if fits > 0 {
+			p.changed.Broadcast()
+		}
+		p.waitLocked(p.writer.deadline)
+	}
+}
+
+// waitLocked waits until the pipe changes or the deadline passes.
+func (p *pipe) waitLocked(deadline time.Time) {
+	if !deadline.IsZero() {
+		defer time.AfterFunc(time.Until(deadline), func() { p.update(func() {}) }).Stop()
+	}
+	p.changed.Wait()
+}
+
+// update makes a change under the lock and wakes the blocked readers and writers.
+func (p *pipe) update(change func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	change()
+	p.changed.Broadcast()
+}
