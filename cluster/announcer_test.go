@@ -30,7 +30,8 @@ func (l *logText) count(what string) int {
 // If all nodes have moved, they cannot find each other. Until then, each tells clients
 // its own new address and logs once what to do. Starting one of them with --join brings
 // them together again.
-func TestAllMoved(t *testing.T) {
+func TestAllMoved(t *testing.T) { simulate(t, testAllMoved) }
+func testAllMoved(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
 	eventually(t, "all are voters everywhere", func() bool {
@@ -43,7 +44,7 @@ func TestAllMoved(t *testing.T) {
 	})
 	for _, tn := range nodes {
 		tn.stop(t)
-		tn.addr = freeAddr(t)
+		tn.addr = freeAddr()
 	}
 	var log logText
 	nodes[0].logs = &log
@@ -69,7 +70,8 @@ func TestAllMoved(t *testing.T) {
 }
 
 // A node that has pledged itself but has not heard from its cluster yet is a learner.
-func TestJustPledged(t *testing.T) {
+func TestJustPledged(t *testing.T) { simulate(t, testJustPledged) }
+func testJustPledged(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	if _, err := a.lifecycle.pledge(pledgeRequest{Cluster: "c", Inviter: "n0", ID: "n1"}); err != nil {

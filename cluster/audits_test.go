@@ -21,6 +21,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // spoil changes a node's state (its members, and one key) without changing its place in
@@ -125,6 +126,9 @@ func heal(t *testing.T, at *testNode, tn *testNode) {
 }
 
 func TestDivergedFollowerIsFoundAndRebuilt(t *testing.T) {
+	simulate(t, testDivergedFollowerIsFoundAndRebuilt)
+}
+func testDivergedFollowerIsFoundAndRebuilt(t *testing.T) {
 	nodes := trio(t)
 	n1, n2 := nodes[0], nodes[1]
 	n1.fill(t, 100, "v")
@@ -180,7 +184,8 @@ func TestDivergedFollowerIsFoundAndRebuilt(t *testing.T) {
 	}
 }
 
-func TestDivergedLeaderGoes(t *testing.T) {
+func TestDivergedLeaderGoes(t *testing.T) { simulate(t, testDivergedLeaderGoes) }
+func testDivergedLeaderGoes(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
 	settle(t, nodes...)
@@ -208,7 +213,8 @@ func TestDivergedLeaderGoes(t *testing.T) {
 
 // The library does not know that a node has diverged. So it may hand leadership to one,
 // which may be the only one left to take it.
-func TestDivergedNodeNeverServes(t *testing.T) {
+func TestDivergedNodeNeverServes(t *testing.T) { simulate(t, testDivergedNodeNeverServes) }
+func testDivergedNodeNeverServes(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
 	settle(t, nodes...)
@@ -247,7 +253,8 @@ func TestDivergedNodeNeverServes(t *testing.T) {
 }
 
 // The two reasons why a node does not ask for votes are independent.
-func TestAbstainingHasTwoReasons(t *testing.T) {
+func TestAbstainingHasTwoReasons(t *testing.T) { simulate(t, testAbstainingHasTwoReasons) }
+func testAbstainingHasTwoReasons(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	a.suffrage.abstain(hasDiverged, true)
@@ -258,7 +265,8 @@ func TestAbstainingHasTwoReasons(t *testing.T) {
 	}
 }
 
-func TestAuditUnderLoad(t *testing.T) {
+func TestAuditUnderLoad(t *testing.T) { simulate(t, testAuditUnderLoad) }
+func testAuditUnderLoad(t *testing.T) {
 	nodes := trio(t)
 	learner := newNode(t, "n4")
 	learner.run(t, "n4")
@@ -284,7 +292,7 @@ func TestAuditUnderLoad(t *testing.T) {
 	defer writers.Wait()
 	defer cancel()
 	all := append(nodes, learner)
-	for i := range 100 {
+	for i := range tier.Size(20, 100) {
 		report, err := all[i%4].Audit(background(t))
 		if err != nil || report.Verdict != api.AuditOK || len(report.Nodes) != 4 {
 			t.Fatalf("audit %d: %+v, %v", i, report, err)
@@ -292,7 +300,8 @@ func TestAuditUnderLoad(t *testing.T) {
 	}
 }
 
-func TestDivergedLearner(t *testing.T) {
+func TestDivergedLearner(t *testing.T) { simulate(t, testDivergedLearner) }
+func testDivergedLearner(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.run(t, "n1")
 	b.run(t, "n2")
@@ -319,7 +328,8 @@ func TestDivergedLearner(t *testing.T) {
 	}
 }
 
-func TestAuditsRunByThemselves(t *testing.T) {
+func TestAuditsRunByThemselves(t *testing.T) { simulate(t, testAuditsRunByThemselves) }
+func testAuditsRunByThemselves(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.auditEvery, b.auditEvery = 100*time.Millisecond, 100*time.Millisecond
 	a.run(t, "n1")
@@ -335,7 +345,8 @@ func TestAuditsRunByThemselves(t *testing.T) {
 	eventually(t, "the divergence is found", func() bool { return b.peers.role() == api.Diverged })
 }
 
-func TestRebuildRefusals(t *testing.T) {
+func TestRebuildRefusals(t *testing.T) { simulate(t, testRebuildRefusals) }
+func testRebuildRefusals(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
 	lone := newNode(t, "n9")
@@ -364,7 +375,8 @@ func TestRebuildRefusals(t *testing.T) {
 	nodes[0].audit(t, api.AuditOK)
 }
 
-func TestRebuildUnderLoad(t *testing.T) {
+func TestRebuildUnderLoad(t *testing.T) { simulate(t, testRebuildUnderLoad) }
+func testRebuildUnderLoad(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].fill(t, 2000, strings.Repeat("x", 100))
 	settle(t, nodes...)
@@ -399,6 +411,9 @@ func TestRebuildUnderLoad(t *testing.T) {
 }
 
 func TestRebuildSurvivesTheLeadersDeath(t *testing.T) {
+	simulate(t, testRebuildSurvivesTheLeadersDeath)
+}
+func testRebuildSurvivesTheLeadersDeath(t *testing.T) {
 	nodes := trio(t)
 	value := strings.Repeat("x", 10<<10)
 	nodes[0].fill(t, 400, value)
@@ -440,7 +455,8 @@ func TestRebuildSurvivesTheLeadersDeath(t *testing.T) {
 
 // A finding from before a rebuild no longer counts. A finding made before the rebuilt
 // state is on disk keeps the mark.
-func TestMarkAndRebuildMeet(t *testing.T) {
+func TestMarkAndRebuildMeet(t *testing.T) { simulate(t, testMarkAndRebuildMeet) }
+func testMarkAndRebuildMeet(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	d := a.diverged
@@ -470,7 +486,8 @@ func TestMarkAndRebuildMeet(t *testing.T) {
 }
 
 // A mark counts even if its file cannot be read.
-func TestDamagedMarkCounts(t *testing.T) {
+func TestDamagedMarkCounts(t *testing.T) { simulate(t, testDamagedMarkCounts) }
+func testDamagedMarkCounts(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	a.write(t, "SET k v")
@@ -490,7 +507,8 @@ func TestDamagedMarkCounts(t *testing.T) {
 }
 
 // A state that arrives damaged or incomplete changes nothing.
-func TestRebuildTakesOnlyTheWholeState(t *testing.T) {
+func TestRebuildTakesOnlyTheWholeState(t *testing.T) { simulate(t, testRebuildTakesOnlyTheWholeState) }
+func testRebuildTakesOnlyTheWholeState(t *testing.T) {
 	nodes := trio(t)
 	n1, n2 := nodes[0], nodes[1]
 	n1.fill(t, 500, strings.Repeat("x", 100))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -56,8 +57,9 @@ func inForce(t *testing.T, nodes []*testNode) {
 // Two processes with copies of one data directory would be one voter with two votes. So
 // only one of them takes part, and the other ends with a line that says why.
 func TestTwoProcessesOfOneNode(t *testing.T) {
+	t.Parallel()
 	for _, oneDown := range []bool{false, true} {
-		t.Run(fmt.Sprint("one more member down ", oneDown), func(t *testing.T) {
+		t.Run(fmt.Sprint("one more member down ", oneDown), simulated(func(t *testing.T) {
 			nodes := trio(t)
 			inForce(t, nodes)
 			nodes[2].stop(t)
@@ -91,7 +93,7 @@ func TestTwoProcessesOfOneNode(t *testing.T) {
 			if got := winner.read(t, "GET k"); got != "$1\r\nv\r\n" {
 				t.Errorf("GET k = %q", got)
 			}
-		})
+		}))
 	}
 }
 
@@ -99,7 +101,8 @@ func TestTwoProcessesOfOneNode(t *testing.T) {
 // acknowledged. The node has no vote until a leader, elected without it, has brought it
 // up to date. Here another member is down, so there is no leader until that one comes
 // back.
-func TestOlderCopyHasNoVote(t *testing.T) {
+func TestOlderCopyHasNoVote(t *testing.T) { simulate(t, testOlderCopyHasNoVote) }
+func testOlderCopyHasNoVote(t *testing.T) {
 	nodes := trio(t)
 	inForce(t, nodes)
 	nodes[2].stop(t)
@@ -137,9 +140,41 @@ func TestOlderCopyHasNoVote(t *testing.T) {
 	}
 }
 
+// A voter probes an older copy's address for a rival each time it refuses the copy's claim. The
+// probe must not trigger the next claim, or both nodes spin until there is a leader.
+func TestOlderCopyDoesNotSpin(t *testing.T) { simulate(t, testOlderCopyDoesNotSpin) }
+func testOlderCopyDoesNotSpin(t *testing.T) {
+	const window, maxDials = 2 * time.Second, 20
+	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
+	var dials atomic.Int64
+	nodes[0].onDial = func(addr string) {
+		if addr == nodes[2].addr {
+			dials.Add(1)
+			time.Sleep(time.Millisecond) // lets the clock advance even if they spin
+		}
+	}
+	startTrio(t, nodes)
+	inForce(t, nodes)
+	nodes[2].stop(t)
+	old := copyOf(t, nodes[2])
+	nodes[2].run(t, "n3")
+	knownTo(t, nodes[2], nodes)
+	nodes[1].stop(t)
+	nodes[2].stop(t)
+	putBack(t, nodes[2], old)
+	nodes[2].run(t, "n3")
+	eventually(t, "n3 knows that it has an older copy", nodes[2].isBehind)
+	before := dials.Load()
+	time.Sleep(window)
+	if got := dials.Load() - before; got > maxDials {
+		t.Errorf("n1 dialed n3 %d times in %s, want at most %d", got, window, maxDials)
+	}
+}
+
 // Once it is up to date, it is a member like any other. That also holds for a member that
 // was away meanwhile, and still knows a start that the older copy does not know.
-func TestOlderCopyLeadsOneThatWasAway(t *testing.T) {
+func TestOlderCopyLeadsOneThatWasAway(t *testing.T) { simulate(t, testOlderCopyLeadsOneThatWasAway) }
+func testOlderCopyLeadsOneThatWasAway(t *testing.T) {
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3"), newNode(t, "n4"), newNode(t, "n5")}
 	startTrio(t, nodes)
 	inForce(t, nodes)
@@ -165,7 +200,8 @@ func TestOlderCopyLeadsOneThatWasAway(t *testing.T) {
 
 // A node that was only down still has everything it ever acknowledged. It must vote at
 // once, or two healthy nodes of three could elect nobody.
-func TestOneThatWasDownVotes(t *testing.T) {
+func TestOneThatWasDownVotes(t *testing.T) { simulate(t, testOneThatWasDownVotes) }
+func testOneThatWasDownVotes(t *testing.T) {
 	nodes := trio(t)
 	inForce(t, nodes)
 	nodes[2].stop(t)
@@ -185,7 +221,8 @@ func TestOneThatWasDownVotes(t *testing.T) {
 
 // With two voters, nobody could elect a leader without the one that came back. That is
 // not necessary, because every majority has both.
-func TestOlderCopyOfTwo(t *testing.T) {
+func TestOlderCopyOfTwo(t *testing.T) { simulate(t, testOlderCopyOfTwo) }
+func testOlderCopyOfTwo(t *testing.T) {
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n3")}
 	nodes[0].run(t, "n1")
 	nodes[1].run(t, "n3")
@@ -208,7 +245,8 @@ func TestOlderCopyOfTwo(t *testing.T) {
 
 // Below the cluster version that brought claims, a node may go back to a program that
 // makes none. So nobody is refused for that.
-func TestStartsBelowTheirVersion(t *testing.T) {
+func TestStartsBelowTheirVersion(t *testing.T) { simulate(t, testStartsBelowTheirVersion) }
+func testStartsBelowTheirVersion(t *testing.T) {
 	a := newNode(t, "n1")
 	a.knows = claims.FromVersion - 1
 	a.run(t, "n1")
@@ -233,7 +271,8 @@ func TestStartsBelowTheirVersion(t *testing.T) {
 // A copy of the founder's directory from before the others joined does not know any other
 // voter. So it would lead a cluster of its own. But the members call it, so it ends
 // before it serves.
-func TestFounderFromBeforeOthersJoined(t *testing.T) {
+func TestFounderFromBeforeOthersJoined(t *testing.T) { simulate(t, testFounderFromBeforeOthersJoined) }
+func testFounderFromBeforeOthersJoined(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	a.write(t, "SET k old")
@@ -269,6 +308,9 @@ func TestFounderFromBeforeOthersJoined(t *testing.T) {
 // A node may have been away for so long that all the members it knows are gone. The
 // current members call it, and tell it who votes now.
 func TestAwayWhileTheOthersWereReplaced(t *testing.T) {
+	simulate(t, testAwayWhileTheOthersWereReplaced)
+}
+func testAwayWhileTheOthersWereReplaced(t *testing.T) {
 	nodes := trio(t)
 	inForce(t, nodes)
 	nodes[2].stop(t)

@@ -67,7 +67,8 @@ func (tn *testNode) checkTimes(t *testing.T) {
 }
 
 // The founder's clock is a day ahead, the next leader's is right.
-func TestLeaderADayAheadThenARightOne(t *testing.T) {
+func TestLeaderADayAheadThenARightOne(t *testing.T) { simulate(t, testLeaderADayAheadThenARightOne) }
+func testLeaderADayAheadThenARightOne(t *testing.T) {
 	var off offClock
 	off.set(24 * time.Hour)
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
@@ -81,7 +82,8 @@ func TestLeaderADayAheadThenARightOne(t *testing.T) {
 }
 
 // The clock is 30 days behind at the start, and then corrected.
-func TestClockCorrectedByAMonth(t *testing.T) {
+func TestClockCorrectedByAMonth(t *testing.T) { simulate(t, testClockCorrectedByAMonth) }
+func testClockCorrectedByAMonth(t *testing.T) {
 	var off offClock
 	off.set(-30 * 24 * time.Hour)
 	a := newNode(t, "n1")
@@ -103,7 +105,8 @@ func (tn *testNode) ttlOf(t *testing.T, at time.Time) int64 {
 
 // If a leader's clock is set to a wrong time, the leader continues with the right time
 // and logs that once. Soon another node leads.
-func TestWrongClockLetsOthersLead(t *testing.T) {
+func TestWrongClockLetsOthersLead(t *testing.T) { simulate(t, testWrongClockLetsOthersLead) }
+func testWrongClockLetsOthersLead(t *testing.T) {
 	var off offClock
 	var log logText
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}

@@ -86,8 +86,9 @@ type Config struct {
 	// elapsed is the monotonic clock behind the log's time; nil means clock.SinceBoot, which asks
 	// the kernel and so does not follow simulated time.
 	elapsed func() time.Duration
-	// segmentSize is the size of a log segment in bytes; 0 means the log's default.
-	segmentSize int64
+	// segmentSize and ballast are the sizes in bytes of a log segment and of the ballast file, both
+	// of which a new node writes in full; 0 means the default.
+	segmentSize, ballast int64
 }
 
 // Network names the timeouts that suit a kind of network. All members of a cluster should

@@ -8,7 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
@@ -29,10 +31,13 @@ func newest(t *testing.T, dir, pattern string) string {
 // If a node's directory disappears, or a part that it holds open, the node ends soon. It
 // does not touch what is in that place now.
 func TestLostDataDir(t *testing.T) {
+	t.Parallel()
 	other := newNode(t, "n2") // a node of another cluster, whose directory takes the place of the lost one
-	other.run(t, "n2")
-	other.write(t, "SET k other")
-	other.stop(t)
+	synctest.Test(t, func(t *testing.T) {
+		other.run(t, "n2")
+		other.write(t, "SET k other")
+		other.stop(t)
+	})
 	log, segment := "log", filepath.Join("log", "0000000000000001.seg")
 	if testKind() == logstore.Bolt { // one file
 		log, segment = "log.db", "log.db"
@@ -65,7 +70,7 @@ func TestLostDataDir(t *testing.T) {
 		{"without a segment", func(t *testing.T, dir string) { must(t, os.Remove(filepath.Join(dir, segment))) }, filepath.Base(segment) + ": was removed"},
 		{"without its snapshots", func(t *testing.T, dir string) { must(t, os.RemoveAll(filepath.Join(dir, datadir.SnapshotDir))) }, "snapshots: was removed"},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		t.Run(c.name, simulated(func(t *testing.T) {
 			n := newNode(t, "n1")
 			n.run(t, "n1")
 			n.write(t, "SET k v")
@@ -91,15 +96,16 @@ func TestLostDataDir(t *testing.T) {
 			if replaced && !slices.Equal(there, listing(t, place)) {
 				t.Error("it wrote into what is there now")
 			}
-		})
+		}))
 	}
 }
 
 // Files whose whole content is in memory are written again, so that the node can restart
 // with all its data.
-func TestRemovedFilesAreMadeAnew(t *testing.T) {
-	t.Setenv("RAFTKV_TEST_LOG_STORE", "") // one of the files is a segment
+func TestRemovedFilesAreMadeAnew(t *testing.T) { simulate(t, testRemovedFilesAreMadeAnew) }
+func testRemovedFilesAreMadeAnew(t *testing.T) {
 	n := newNode(t, "n1")
+	n.logStore = logstore.Segmented // one of the files is a segment
 	n.run(t, "n1")
 	n.write(t, "SET k v")
 	must(t, n.Snapshot(t.Context()))
@@ -135,13 +141,15 @@ func TestRemovedFilesAreMadeAnew(t *testing.T) {
 }
 
 // Segments and snapshots are created and removed all the time. The watch must not take
-// that for a loss.
+// that for a loss. This test runs in real time, because its checks never pause.
 func TestNoFalseAlarm(t *testing.T) {
+	t.Parallel()
 	n := newNode(t, "n1")
+	n.wait = time.Minute
 	n.run(t, "n1")
 	n.write(t, "SET k v")
 	stop, found := make(chan struct{}), make(chan error, 1)
-	looks := 0
+	var looks atomic.Int64
 	go func() {
 		w := n.dirWatch
 		for {
@@ -155,11 +163,11 @@ func TestNoFalseAlarm(t *testing.T) {
 				found <- f.err
 				return
 			}
-			looks++
+			looks.Add(1)
 		}
 	}()
-	value := strings.Repeat("x", 900<<10)
-	for i := range 60 { // three segments
+	value := strings.Repeat("x", int(testSegmentSize/18))
+	for i := 0; (i < 60 || looks.Load() < 100) && len(found) == 0; i++ { // at least three segments
 		n.write(t, fmt.Sprintf("SET k%d %s", i%3, value))
 		if i%4 == 0 {
 			must(t, n.Snapshot(t.Context()))
@@ -167,16 +175,14 @@ func TestNoFalseAlarm(t *testing.T) {
 	}
 	close(stop)
 	if err := <-found; err != nil {
-		t.Errorf("after %d looks: %v", looks, err)
-	}
-	if looks < 100 {
-		t.Errorf("only %d looks", looks)
+		t.Errorf("after %d looks: %v", looks.Load(), err)
 	}
 }
 
 // A check that never returns, because a file server is gone, blocks neither the node nor
 // its shutdown.
-func TestHangingLook(t *testing.T) {
+func TestHangingLook(t *testing.T) { simulate(t, testHangingLook) }
+func testHangingLook(t *testing.T) {
 	n := newNode(t, "n1")
 	n.run(t, "n1")
 	back, ended := make(chan struct{}), make(chan finding, 1)

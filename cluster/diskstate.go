@@ -37,7 +37,7 @@ type diskState struct {
 
 func newDiskState(c *core, p *pulse.Pulse) *diskState {
 	return &diskState{core: c, now: p.Awake, Disk: disk.New(disk.Config{
-		Dir: c.dir, Reserve: c.cfg.DiskReserve, Log: c.log, Now: p.Awake, Wrote: c.cfg.OnDiskWrite,
+		Dir: c.dir, Reserve: c.cfg.DiskReserve, Ballast: c.cfg.ballast, Log: c.log, Now: p.Awake, Wrote: c.cfg.OnDiskWrite,
 		Leads: func() bool {
 			r := c.raft.Load()
 			return r == nil || r.State() == raft.Leader

@@ -28,20 +28,22 @@ func (tn *testNode) fillDisk(t *testing.T) {
 
 // A leader whose disk is nearly full admits no member: the library would use a
 // configuration that it could not store.
-func TestNobodyJoinsAFullDisk(t *testing.T) {
+func TestNobodyJoinsAFullDisk(t *testing.T) { simulate(t, testNobodyJoinsAFullDisk) }
+func testNobodyJoinsAFullDisk(t *testing.T) {
 	n := newNode(t, "n1")
 	n.run(t, "n1")
 	n.write(t, "SET k v")
 	eventually(t, "a join is refused, unless the disk was measured just then", func() bool {
 		n.fillDisk(t)
-		err := n.Join(t.Context(), api.JoinRequest{ID: "n2", Raft: freeAddr(t)})
+		err := n.Join(t.Context(), api.JoinRequest{ID: "n2", Raft: freeAddr()})
 		return err != nil && strings.Contains(err.Error(), "nearly full")
 	})
 }
 
 // If a flight was put back, nobody answers it. A goroutine that wants to answer it must
 // not wait for that.
-func TestGivingUpWhatWasPutBack(t *testing.T) {
+func TestGivingUpWhatWasPutBack(t *testing.T) { simulate(t, testGivingUpWhatWasPutBack) }
+func testGivingUpWhatWasPutBack(t *testing.T) {
 	n := newNode(t, "n1")
 	n.run(t, "n1")
 	f := &flight{done: make(chan struct{})}

@@ -33,6 +33,9 @@ func (tn *testNode) marked() bool {
 // If two of three nodes differ, that does not prove which one is wrong. The third one
 // decides.
 func TestAuditWithoutAMajorityMarksNobody(t *testing.T) {
+	simulate(t, testAuditWithoutAMajorityMarksNobody)
+}
+func testAuditWithoutAMajorityMarksNobody(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
 	settle(t, nodes...)
@@ -57,7 +60,8 @@ func TestAuditWithoutAMajorityMarksNobody(t *testing.T) {
 
 // A node that was marked by mistake serves again once an audit finds its state on most
 // voters.
-func TestAuditAcquits(t *testing.T) {
+func TestAuditAcquits(t *testing.T) { simulate(t, testAuditAcquits) }
+func testAuditAcquits(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
 	settle(t, nodes...)
@@ -75,7 +79,8 @@ func TestAuditAcquits(t *testing.T) {
 }
 
 // What removes a mark, and what does not.
-func TestWhoIsAcquitted(t *testing.T) {
+func TestWhoIsAcquitted(t *testing.T) { simulate(t, testWhoIsAcquitted) }
+func testWhoIsAcquitted(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	byLeader := verdictOn("n1", api.AuditOK, 9)
@@ -94,24 +99,23 @@ func TestWhoIsAcquitted(t *testing.T) {
 		{"not on disk", verdictOn("n1", api.AuditOK, 6), true, true},
 	}
 	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
-			if err := a.diverged.set(datadir.Divergence{Index: 5}); err != nil {
-				t.Fatal(err)
-			}
-			a.diverged.replace = tt.taken
-			if err := a.audits.heed(tt.r); err != nil {
-				t.Fatal(err)
-			}
-			if a.diverged.on() != tt.on || a.marked() != tt.on {
-				t.Errorf("on %v, marked %v; want %v", a.diverged.on(), a.marked(), tt.on)
-			}
-		})
+		if err := a.diverged.set(datadir.Divergence{Index: 5}); err != nil {
+			t.Fatal(err)
+		}
+		a.diverged.replace = tt.taken
+		if err := a.audits.heed(tt.r); err != nil {
+			t.Fatal(err)
+		}
+		if a.diverged.on() != tt.on || a.marked() != tt.on {
+			t.Errorf("%s: on %v, marked %v; want %v", tt.name, a.diverged.on(), a.marked(), tt.on)
+		}
 	}
 }
 
 // A node that has restarted since it made its digest no longer has it. It is marked all
 // the same.
-func TestRulingNeedsNoDigest(t *testing.T) {
+func TestRulingNeedsNoDigest(t *testing.T) { simulate(t, testRulingNeedsNoDigest) }
+func testRulingNeedsNoDigest(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	if err := a.audits.heed(verdictOn("n1", api.AuditDiffers, 7)); err != nil || !a.marked() {
@@ -124,7 +128,8 @@ func TestRulingNeedsNoDigest(t *testing.T) {
 
 // A finding from before a leader's snapshot replaced the state no longer counts. But the
 // snapshot that a node reads from its own disk at its start has the same state as before.
-func TestRulingAfterASnapshot(t *testing.T) {
+func TestRulingAfterASnapshot(t *testing.T) { simulate(t, testRulingAfterASnapshot) }
+func testRulingAfterASnapshot(t *testing.T) {
 	nodes := trio(t)
 	n1, n3 := nodes[0], nodes[2]
 	n1.write(t, "SET k v")
@@ -154,7 +159,8 @@ func TestRulingAfterASnapshot(t *testing.T) {
 
 // If a node is marked just after it has sent an entry, the entry is not answered from the
 // wrong state.
-func TestNoReplyFromAStateKnownWrong(t *testing.T) {
+func TestNoReplyFromAStateKnownWrong(t *testing.T) { simulate(t, testNoReplyFromAStateKnownWrong) }
+func testNoReplyFromAStateKnownWrong(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	a.write(t, "SET k v")
@@ -201,6 +207,9 @@ func TestFittest(t *testing.T) {
 // A node whose disk is nearly full does not prefer a diverged node, or one whose disk is
 // also full.
 func TestMakeWayNeedsSpaceAndTheRightState(t *testing.T) {
+	simulate(t, testMakeWayNeedsSpaceAndTheRightState)
+}
+func testMakeWayNeedsSpaceAndTheRightState(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.run(t, "n1")
 	b.run(t, "n2", a.addr)

@@ -2,17 +2,28 @@ package cluster
 
 import (
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
 
 // writeHold keeps a node from learning that its writes have ended. The watch for a disk that hangs does
 // not count that time, so a test may take as long as it needs.
-type writeHold struct{ sync.RWMutex }
+type writeHold struct {
+	released atomic.Pointer[chan struct{}] // nil before the first call of start
+}
+
+// start holds all writes until release is called, which may be called more than once.
+func (h *writeHold) start() (release func()) {
+	released := make(chan struct{})
+	h.released.Store(&released)
+	return sync.OnceFunc(func() { close(released) })
+}
 
 func (h *writeHold) wait(time.Duration) {
-	h.RLock()
-	defer h.RUnlock()
+	if released := h.released.Load(); released != nil {
+		<-*released
+	}
 }
 
 // heldWrite is SET k new, in a cluster in which k was old. The library has committed it, but the
@@ -23,8 +34,8 @@ type heldWrite struct {
 	release  func()
 }
 
-// heldTrio returns a leader whose writes can be held, and its followers. With the long timeouts, a busy
-// machine causes no election.
+// heldTrio returns a leader whose writes can be held, and its followers. With the long timeouts, a held
+// write causes no election.
 func heldTrio(t *testing.T) []*testNode {
 	t.Helper()
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
@@ -41,8 +52,7 @@ func holdWrite(t *testing.T, leader *testNode) *heldWrite {
 	t.Helper()
 	leader.write(t, "SET k old")
 	library := leader.raft.Load().Raft
-	leader.hold.Lock()
-	w := &heldWrite{index: library.LastIndex() + 1, answered: make(chan error, 1), release: sync.OnceFunc(leader.hold.Unlock)}
+	w := &heldWrite{index: library.LastIndex() + 1, answered: make(chan error, 1), release: leader.hold.start()}
 	t.Cleanup(w.release)
 	go func() {
 		_, err := leader.do(0, words("SET k new"))
@@ -57,7 +67,8 @@ const (
 	newValue = "$3\r\nnew\r\n"
 )
 
-func TestHeldWriteIsStoredButNotSeen(t *testing.T) {
+func TestHeldWriteIsStoredButNotSeen(t *testing.T) { simulate(t, testHeldWriteIsStoredButNotSeen) }
+func testHeldWriteIsStoredButNotSeen(t *testing.T) {
 	nodes := heldTrio(t)
 	leader := nodes[0]
 	w := holdWrite(t, leader)
@@ -110,6 +121,7 @@ func TestHeldWriteIsStoredButNotSeen(t *testing.T) {
 // The leader loses an entry that only n2 has stored. Whichever node comes back with it, the two elect
 // a leader and keep what was acknowledged. The third node agrees with them.
 func TestHeldWriteIsLostInACrash(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name        string
 		first, last int
@@ -118,7 +130,7 @@ func TestHeldWriteIsLostInACrash(t *testing.T) {
 		{"with the follower that has it", 1, 2, newValue},
 		{"with the follower that lacks it", 2, 1, oldValue},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
+		t.Run(tt.name, simulated(func(t *testing.T) {
 			nodes := heldTrio(t)
 			leader := nodes[0]
 			nodes[2].stop(t)
@@ -146,6 +158,6 @@ func TestHeldWriteIsLostInACrash(t *testing.T) {
 					}
 				}
 			}
-		})
+		}))
 	}
 }

@@ -21,7 +21,8 @@ func (tn *testNode) evicting(limit int64) *settings.Settings {
 
 // TestEviction: writes go on at the limit, the entries that carry them make room, and all
 // nodes have the same keys. After a failover the new leader goes on.
-func TestEviction(t *testing.T) {
+func TestEviction(t *testing.T) { simulate(t, testEviction) }
+func testEviction(t *testing.T) {
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
 	const limit = 50_000
 	for _, tn := range nodes {
@@ -62,7 +63,8 @@ func TestEviction(t *testing.T) {
 }
 
 // TestEvictionGoesOnWithoutWrites: keys are evicted as soon as the limit is lowered.
-func TestEvictionGoesOnWithoutWrites(t *testing.T) {
+func TestEvictionGoesOnWithoutWrites(t *testing.T) { simulate(t, testEvictionGoesOnWithoutWrites) }
+func testEvictionGoesOnWithoutWrites(t *testing.T) {
 	tn := newNode(t, "n1")
 	s := tn.evicting(0)
 	tn.run(t, "n1")

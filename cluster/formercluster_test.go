@@ -20,7 +20,8 @@ func wantMoved(t *testing.T, what string, err error, to string) {
 // A removed node says that it was removed and does not answer from its Machine. It
 // redirects its clients to the cluster that it left, also after a change of leaders
 // there.
-func TestRemovedNodeSendsOn(t *testing.T) {
+func TestRemovedNodeSendsOn(t *testing.T) { simulate(t, testRemovedNodeSendsOn) }
+func testRemovedNodeSendsOn(t *testing.T) {
 	nodes := trio(t)
 	gone := nodes[2]
 	nodes[0].write(t, "SET k v")
@@ -64,7 +65,8 @@ func TestRemovedNodeSendsOn(t *testing.T) {
 }
 
 // A node that was removed while it was down finds out, and does not ask to join again.
-func TestRemovedWhileDown(t *testing.T) {
+func TestRemovedWhileDown(t *testing.T) { simulate(t, testRemovedWhileDown) }
+func testRemovedWhileDown(t *testing.T) {
 	nodes := trio(t)
 	nodes[2].stop(t)
 	if err := nodes[0].Leave(background(t), "n3"); err != nil {

@@ -10,7 +10,8 @@ import (
 
 // If the leader refused a command, it was not done, and the follower's client learns
 // that. The outcome is unknown only if nobody can know it.
-func TestForwardedRefusals(t *testing.T) {
+func TestForwardedRefusals(t *testing.T) { simulate(t, testForwardedRefusals) }
+func testForwardedRefusals(t *testing.T) {
 	nodes := trio(t)
 	leader, follower := nodes[0], nodes[1]
 	eventually(t, "n1 leads", func() bool { _, ok := leader.leadership.serving(); return ok })
@@ -36,6 +37,9 @@ func TestForwardedRefusals(t *testing.T) {
 
 // A leader that is stopping does nothing: the command waits for the next leader.
 func TestForwardOutlivesALeaderThatGoes(t *testing.T) {
+	simulate(t, testForwardOutlivesALeaderThatGoes)
+}
+func testForwardOutlivesALeaderThatGoes(t *testing.T) {
 	for _, refusal := range []error{api.ErrShutdown, api.ErrRemoved} {
 		nodes := trio(t)
 		leader, follower := nodes[0], nodes[1]

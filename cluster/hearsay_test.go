@@ -46,6 +46,9 @@ func (tn *testNode) scout(t *testing.T) {
 
 // Otherwise SENTINEL names a port that answers MOVED, and clients outside get no address.
 func TestLoadingNodeKnowsTheOthersPorts(t *testing.T) {
+	simulate(t, testLoadingNodeKnowsTheOthersPorts)
+}
+func testLoadingNodeKnowsTheOthersPorts(t *testing.T) {
 	_, leader, others := patientTrio(t)
 	want, id := api.Ports{Forward: "127.0.0.1:7", Outside: "db.example:9"}, others[1].cfg.NodeID
 	others[1].reopen(t, func(c *Config) { c.Ports = want })
@@ -59,7 +62,8 @@ func TestLoadingNodeKnowsTheOthersPorts(t *testing.T) {
 }
 
 // A password that was replaced must not count again while the others elect a leader.
-func TestWordOnUsersOutlastsTheLeader(t *testing.T) {
+func TestWordOnUsersOutlastsTheLeader(t *testing.T) { simulate(t, testWordOnUsersOutlastsTheLeader) }
+func testWordOnUsersOutlastsTheLeader(t *testing.T) {
 	_, leader, others := patientTrio(t)
 	tn := others[0]
 	tn.reopen(t, func(*Config) {})
@@ -82,7 +86,8 @@ func TestWordOnUsersOutlastsTheLeader(t *testing.T) {
 }
 
 // Such a node never catches up. If it went on asking, a change of users would lock out all its clients.
-func TestDivergedNodeStopsAsking(t *testing.T) {
+func TestDivergedNodeStopsAsking(t *testing.T) { simulate(t, testDivergedNodeStopsAsking) }
+func testDivergedNodeStopsAsking(t *testing.T) {
 	_, _, others := patientTrio(t)
 	others[0].diverged.mark.Store(&datadir.Divergence{})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
@@ -93,7 +98,8 @@ func TestDivergedNodeStopsAsking(t *testing.T) {
 }
 
 // A wrong password, for example, has the node catch up before it answers.
-func TestBarrierWhileLoadingEnds(t *testing.T) {
+func TestBarrierWhileLoadingEnds(t *testing.T) { simulate(t, testBarrierWhileLoadingEnds) }
+func testBarrierWhileLoadingEnds(t *testing.T) {
 	_, _, others := patientTrio(t)
 	others[0].reopen(t, func(c *Config) { c.LeaderWait = 10 * time.Millisecond })
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)

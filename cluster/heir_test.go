@@ -12,9 +12,9 @@ import (
 // later copies know newer starts of the other members, so those count as older copies and
 // have no vote. The rest are too few to elect a leader.
 func TestAllPutBackFromCopiesOfDifferentAge(t *testing.T) {
+	t.Parallel()
 	for _, size := range []int{3, 5} {
-		t.Run(fmt.Sprint(size, " voters"), func(t *testing.T) {
-			t.Parallel()
+		t.Run(fmt.Sprint(size, " voters"), simulated(func(t *testing.T) {
 			var nodes, old []*testNode
 			for i := range size {
 				nodes = append(nodes, newNode(t, fmt.Sprint("n", i+1)))
@@ -43,13 +43,13 @@ func TestAllPutBackFromCopiesOfDifferentAge(t *testing.T) {
 				}
 				eventually(t, "each votes again", tn.claims.Votes)
 			}
-		})
+		}))
 	}
 }
 
 // If two of three were restored, the third has everything that was acknowledged, and leads.
-func TestMostPutBackFromCopies(t *testing.T) {
-	t.Parallel()
+func TestMostPutBackFromCopies(t *testing.T) { simulate(t, testMostPutBackFromCopies) }
+func testMostPutBackFromCopies(t *testing.T) {
 	nodes := trio(t)
 	inForce(t, nodes)
 	var old []*testNode
@@ -77,8 +77,8 @@ func TestMostPutBackFromCopies(t *testing.T) {
 }
 
 // The power may fail while all wait for a leader. Then the heir has no vote either.
-func TestHeirThatOwes(t *testing.T) {
-	t.Parallel()
+func TestHeirThatOwes(t *testing.T) { simulate(t, testHeirThatOwes) }
+func testHeirThatOwes(t *testing.T) {
 	nodes := trio(t)
 	inForce(t, nodes)
 	leaderOf(t, nodes).write(t, "SET k v")

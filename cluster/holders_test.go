@@ -7,7 +7,8 @@ import (
 
 // TestHolders stops a node and starts it again: the leader knows without asking who has a
 // write on disk.
-func TestHolders(t *testing.T) {
+func TestHolders(t *testing.T) { simulate(t, testHolders) }
+func testHolders(t *testing.T) {
 	nodes := trio(t)
 	leader := nodes[0]
 	await := func(index uint64, want int) chan struct{} {

@@ -26,7 +26,7 @@ func (c counter) Write(b []byte) (int, error) {
 // countingProxy passes connections on to an address, and counts the messages in both directions.
 func countingProxy(t *testing.T, to string, messages *atomic.Int64) (addr string) {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := network.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	var all sync.WaitGroup
 	pass := func(dst, src net.Conn) {
@@ -36,7 +36,7 @@ func countingProxy(t *testing.T, to string, messages *atomic.Int64) (addr string
 	}
 	all.Go(func() {
 		for near, err := ln.Accept(); err == nil; near, err = ln.Accept() {
-			far, err := net.Dial("tcp", to)
+			far, err := network.Dial(t.Context(), "tcp", to)
 			if err != nil {
 				near.Close()
 				continue
@@ -51,7 +51,8 @@ func countingProxy(t *testing.T, to string, messages *atomic.Int64) (addr string
 
 // Three nodes at rest send about 55 messages a second, and 90 on a host that has stood still. With
 // the library's own pace it would be over 400. A write ends the rest.
-func TestFewMessagesAtRest(t *testing.T) {
+func TestFewMessagesAtRest(t *testing.T) { simulate(t, testFewMessagesAtRest) }
+func testFewMessagesAtRest(t *testing.T) {
 	const most, window = 120, 2 * time.Second
 	var messages atomic.Int64
 	var nodes []*testNode

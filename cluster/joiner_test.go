@@ -28,6 +28,9 @@ func wantFatal(t *testing.T, tn *testNode, part string) {
 
 // If asking again cannot help, a node that was told to join ends its process.
 func TestJoinEndsWhereItIsRefusedForGood(t *testing.T) {
+	simulate(t, testJoinEndsWhereItIsRefusedForGood)
+}
+func testJoinEndsWhereItIsRefusedForGood(t *testing.T) {
 	nodes := trio(t)
 	for _, id := range []string{"n1", "n2"} { // the seed's own, and another member's
 		twin := newNode(t, id)
@@ -55,7 +58,8 @@ func TestJoinEndsWhereItIsRefusedForGood(t *testing.T) {
 
 // If a seed is this node itself under another name, or is not there yet, the process does
 // not end.
-func TestJoinGoesOnAsking(t *testing.T) {
+func TestJoinGoesOnAsking(t *testing.T) { simulate(t, testJoinGoesOnAsking) }
+func testJoinGoesOnAsking(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	_, port, _ := strings.Cut(b.addr, ":")
 	b.run(t, "n2", "localhost:"+port, a.addr)
@@ -67,10 +71,11 @@ func TestJoinGoesOnAsking(t *testing.T) {
 	eventually(t, "it joins once the seed is there", func() bool { return len(a.otherVoters()) == 1 })
 }
 
-func TestBadNodeIDIsNotDialled(t *testing.T) {
+func TestBadNodeIDIsNotDialled(t *testing.T) { simulate(t, testBadNodeIDIsNotDialled) }
+func testBadNodeIDIsNotDialled(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
-	err := a.Join(background(t), api.JoinRequest{ID: "n@", Raft: freeAddr(t)})
+	err := a.Join(background(t), api.JoinRequest{ID: "n@", Raft: freeAddr()})
 	var refused *api.RefusedError
 	if !errors.As(err, &refused) || !strings.Contains(err.Error(), "letters, digits") {
 		t.Errorf("got %v, want the rule for ids", err)
@@ -117,7 +122,8 @@ func (tn *testNode) pledgeTo(t *testing.T, inviter *testNode) (cluster string) {
 
 // A lost answer does no harm as long as the inviter has not joined or founded another
 // cluster.
-func TestLostPledgeIsTakenUp(t *testing.T) {
+func TestLostPledgeIsTakenUp(t *testing.T) { simulate(t, testLostPledgeIsTakenUp) }
+func testLostPledgeIsTakenUp(t *testing.T) {
 	a, b, _ := lostPledge(t)
 	eventually(t, "n2 is a voter of n1's cluster", func() bool { return len(a.otherVoters()) == 1 })
 	a.write(t, "SET k v")
@@ -128,7 +134,8 @@ func TestLostPledgeIsTakenUp(t *testing.T) {
 
 // If the inviter has joined another cluster meanwhile, the pledge is void. Then the node
 // is fresh again and can be used, both in the running process and after a restart.
-func TestLostPledgeIsReleased(t *testing.T) {
+func TestLostPledgeIsReleased(t *testing.T) { simulate(t, testLostPledgeIsReleased) }
+func testLostPledgeIsReleased(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		a, b, c := newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")
 		a.run(t, "n1")
@@ -174,7 +181,8 @@ func TestLostPledgeIsReleased(t *testing.T) {
 
 // A node that has data of the cluster never withdraws its pledge, even if another node
 // says that the cluster does not exist.
-func TestPledgeWithStateStays(t *testing.T) {
+func TestPledgeWithStateStays(t *testing.T) { simulate(t, testPledgeWithStateStays) }
+func testPledgeWithStateStays(t *testing.T) {
 	_, b, cluster := lostPledge(t)
 	b.stop(t)
 	votes, err := logstore.OpenVote(b.dir+"/"+datadir.VoteFile, cluster)

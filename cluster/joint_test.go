@@ -5,6 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -16,7 +17,8 @@ func set(key, value string) entry.Proposal {
 // A former leader has written entries that nobody else has. Before it comes back, the
 // others have shortened their logs, up to an index in the middle of those entries. It
 // then takes their snapshot and follows.
-func TestLostTailUnderSnapshot(t *testing.T) {
+func TestLostTailUnderSnapshot(t *testing.T) { simulate(t, testLostTailUnderSnapshot) }
+func testLostTailUnderSnapshot(t *testing.T) {
 	for _, beyond := range []uint64{0, 20} { // how far its entries go beyond the snapshot
 		nodes := trio(t)
 		old := leaderOf(t, nodes)
@@ -42,7 +44,7 @@ func TestLostTailUnderSnapshot(t *testing.T) {
 		must(t, err)
 
 		// What it wrote when the others could no longer be reached.
-		logs, err := old.identity().LogKind().Open(old.Node.dir.Stores(), old.identity().Cluster)
+		logs, err := old.identity().LogKind().Open(old.Node.dir.Stores(), old.identity().Cluster, logstore.WithTicker(old.cfg.Ticker))
 		must(t, err)
 		at, err := logs.LastIndex()
 		must(t, err)

@@ -51,7 +51,8 @@ func (s *seen) want(t *testing.T, after time.Duration, words ...string) {
 }
 
 // One line when a member goes, one when it returns, and one a minute meanwhile.
-func TestJournalOfADeadMember(t *testing.T) {
+func TestJournalOfADeadMember(t *testing.T) { simulate(t, testJournalOfADeadMember) }
+func testJournalOfADeadMember(t *testing.T) {
 	nodes := trio(t)
 	leader := leaderOf(t, nodes)
 	there := func(id string, want bool) {

@@ -22,7 +22,8 @@ func (slowFSM) Restore(r io.ReadCloser) error       { return r.Close() }
 
 // Committed entries that still wait for the FSM when the node is stopped must be
 // answered. Otherwise their callers would wait for ever, and Stop would wait for them.
-func TestStopAnswersWhatIsCommitted(t *testing.T) {
+func TestStopAnswersWhatIsCommitted(t *testing.T) { simulate(t, testStopAnswersWhatIsCommitted) }
+func testStopAnswersWhatIsCommitted(t *testing.T) {
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = "n", hclog.NewNullLogger()
 	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = 50*time.Millisecond, 50*time.Millisecond, 50*time.Millisecond

@@ -7,7 +7,8 @@ import (
 
 // The only voter has nobody to wait for. So it serves before the timers could even begin
 // an election, both when it founds its cluster and at every later start.
-func TestOnlyVoterLeadsAtOnce(t *testing.T) {
+func TestOnlyVoterLeadsAtOnce(t *testing.T) { simulate(t, testOnlyVoterLeadsAtOnce) }
+func testOnlyVoterLeadsAtOnce(t *testing.T) {
 	a := newNode(t, "n1")
 	a.network = WAN
 	for _, start := range []string{"founding", "a restart", "another restart"} {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -36,6 +37,9 @@ func wantNoService(t *testing.T, tn *testNode) {
 // found a second cluster or serve clients, and ends with a line that says what to do. It
 // remembers that even when all the others are down.
 func TestMemberWithoutItsDiskFoundsNothing(t *testing.T) {
+	simulate(t, testMemberWithoutItsDiskFoundsNothing)
+}
+func testMemberWithoutItsDiskFoundsNothing(t *testing.T) {
 	nodes := trio(t)
 	a := nodes[0]
 	a.write(t, "SET balance 100")
@@ -58,13 +62,14 @@ func TestMemberWithoutItsDiskFoundsNothing(t *testing.T) {
 
 // Even if a member's call comes late, after a fresh node has served reads as a cluster of
 // one, it comes before the node founds its cluster.
-func TestFoundingHeedsALateCall(t *testing.T) {
+func TestFoundingHeedsALateCall(t *testing.T) { simulate(t, testFoundingHeedsALateCall) }
+func testFoundingHeedsALateCall(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	if _, err := a.ReadBarrier(background(t)); err != nil {
 		t.Fatal(err)
 	}
-	a.lifecycle.claimed(transport.Peer{ID: "n2", Cluster: "x", Addr: freeAddr(t)})
+	a.lifecycle.claimed(transport.Peer{ID: "n2", Cluster: "x", Addr: freeAddr()})
 	if err := a.lifecycle.foundCluster(); err == nil {
 		t.Error("it founded a cluster")
 	}
@@ -82,7 +87,8 @@ func TestFoundingHeedsALateCall(t *testing.T) {
 // A removed node whose process still runs asks the nodes it knew who leads. A fresh node
 // must not conclude from that call that it is a member, or it would wait in vain to be
 // admitted.
-func TestFoundingIgnoresARemovedCaller(t *testing.T) {
+func TestFoundingIgnoresARemovedCaller(t *testing.T) { simulate(t, testFoundingIgnoresARemovedCaller) }
+func testFoundingIgnoresARemovedCaller(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.run(t, "n1")
 	b.run(t, "n2")
@@ -104,7 +110,8 @@ func TestFoundingIgnoresARemovedCaller(t *testing.T) {
 }
 
 // A fresh node also invites nobody until it has listened for members that know it.
-func TestFreshNodeListensFirst(t *testing.T) {
+func TestFreshNodeListensFirst(t *testing.T) { simulate(t, testFreshNodeListensFirst) }
+func testFreshNodeListensFirst(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.known = true
 	began := time.Now()
@@ -126,7 +133,8 @@ func TestFreshNodeListensFirst(t *testing.T) {
 
 // If a node has founded a cluster under the name of another cluster's member, it logs
 // that once.
-func TestTwinIsTold(t *testing.T) {
+func TestTwinIsTold(t *testing.T) { simulate(t, testTwinIsTold) }
+func testTwinIsTold(t *testing.T) {
 	const told = "two clusters have a node of this name"
 	nodes := trio(t)
 	var log logText
@@ -147,7 +155,8 @@ func TestTwinIsTold(t *testing.T) {
 // A founder may crash inside the library's bootstrap, after the term was stored and
 // before the first entry was. It must still start as the cluster of one that it promised
 // to be.
-func TestBootstrapCutOff(t *testing.T) {
+func TestBootstrapCutOff(t *testing.T) { simulate(t, testBootstrapCutOff) }
+func testBootstrapCutOff(t *testing.T) {
 	a := newNode(t, "n1")
 	d, err := datadir.Open(a.dir, "n1")
 	if err != nil {
@@ -155,7 +164,7 @@ func TestBootstrapCutOff(t *testing.T) {
 	}
 	id := d.Identity()
 	id.State, id.Cluster, id.Stores, id.LogStore = datadir.Founded, id.UUID, true, testKind()
-	logs, err := id.LogKind().Create(d.Path(), id.Cluster)
+	logs, err := id.LogKind().Create(d.Path(), id.Cluster, logstore.WithTicker(beat.NewTicker()), logstore.WithSegmentSize(testSegmentSize))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -180,7 +189,8 @@ func TestBootstrapCutOff(t *testing.T) {
 
 // Nodes that all get the same --join list, with all their addresses, form one cluster,
 // whichever starts first. In a generated configuration all command lines are the same.
-func TestSameJoinListFormsOneCluster(t *testing.T) {
+func TestSameJoinListFormsOneCluster(t *testing.T) { simulate(t, testSameJoinListFormsOneCluster) }
+func testSameJoinListFormsOneCluster(t *testing.T) {
 	var nodes []*testNode
 	var list []string
 	for i := range 5 {

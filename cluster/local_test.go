@@ -8,7 +8,8 @@ import (
 
 // A node tells of its log, of its snapshots, and of how a follower began to follow: first with
 // a snapshot, and after its restart with the log alone.
-func TestLocal(t *testing.T) {
+func TestLocal(t *testing.T) { simulate(t, testLocal) }
+func testLocal(t *testing.T) {
 	leader, joins := newNode(t, "n1"), newNode(t, "n2")
 	leader.run(t, "n1")
 	if l := leader.Local(); l.FirstIndex != 0 || l.Snapshots != (api.Snapshots{Writing: -1, Last: -1}) || l.LeaderSilence >= 0 {

@@ -6,13 +6,15 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/uring"
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
 // benchNode is a cluster of one that has been written to.
 func benchNode(b *testing.B) *testNode {
 	b.Helper()
-	a := &testNode{dir: b.TempDir() + "/n1", addr: "127.0.0.1:0", wall: time.Now, wait: 5 * time.Second}
+	uring.Allow(true) // TestMain turns it off
+	a := &testNode{dir: b.TempDir() + "/n1", addr: "127.0.0.1:0", wall: time.Now, wait: 5 * time.Second, production: true}
 	a.run(b, "n1")
 	a.write(b, "SET k v")
 	return a

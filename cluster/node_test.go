@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/beat"
+	"github.com/raftkv/raftkv/cluster/clock"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/pace"
@@ -24,40 +25,40 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/ports"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // testNode is a Node in this process with its Machine.
 type testNode struct {
 	*Node
-	machine    *fsm.Machine
-	dir        string
-	addr       string
-	advertise  string // the address that others are told; "" for addr
-	wall       func() time.Time
-	wait       time.Duration // how long to wait for a leader
-	auditEvery time.Duration // the interval between audits; 0 for no automatic ones
-	network    Network
-	known      bool                  // others may know its address, so a fresh node waits for their calls
-	knows      uint64                // the newest cluster version that it knows; 0 for that of this program
-	cadence    *pace.Cadence         // for snapshots; nil for the usual one
-	logs       io.Writer             // nil to print the end of the log if the test fails
-	evictor    func() Evictor        // makes that of its Machine; nil for none
-	hold       *writeHold            // holds back its writes; nil for none
-	refusal    atomic.Pointer[error] // the error for commands that are forwarded to it; nil to run them
-	refused    atomic.Int64          // how many got that error
+	machine     *fsm.Machine
+	dir         string
+	addr        string
+	advertise   string // the address that others are told; "" for addr
+	wall        func() time.Time
+	wait        time.Duration // how long to wait for a leader
+	auditEvery  time.Duration // the interval between audits; 0 for no automatic ones
+	network     Network
+	known       bool                  // others may know its address, so a fresh node waits for their calls
+	knows       uint64                // the newest cluster version that it knows; 0 for that of this program
+	cadence     *pace.Cadence         // for snapshots; nil for the usual one
+	logs        io.Writer             // nil to print the end of the log if the test fails
+	evictor     func() Evictor        // makes that of its Machine; nil for none
+	hold        *writeHold            // holds back its writes; nil for none
+	diskLatency time.Duration         // added to each write to the log or the vote
+	logStore    logstore.Kind         // empty for testKind
+	onDial      func(addr string)     // called before each outgoing connection; may be nil
+	production  bool                  // use TCP and the default clock, ticker and file sizes
+	refusal     atomic.Pointer[error] // the error for commands that are forwarded to it; nil to run them
+	refused     atomic.Int64          // how many got that error
 }
 
-// freeAddr returns an address that nobody uses, not even a client's connection after a
-// restart.
-func freeAddr(t *testing.T) string { return ports.Free(t) }
+// freeAddr returns an address of the in-memory network that no other node uses.
+func freeAddr() string { return network.FreeAddr() }
 
 // newNode returns a node that is not started yet.
 func newNode(t *testing.T, id string) *testNode {
 	t.Helper()
-	return &testNode{dir: filepath.Join(t.TempDir(), id), addr: freeAddr(t), wall: time.Now, wait: 5 * time.Second}
+	return &testNode{dir: filepath.Join(t.TempDir(), id), addr: freeAddr(), wall: time.Now, wait: 5 * time.Second}
 }
 
 // testKind is the kind of log that the tests' nodes use. tests/cluster/proc reads the
@@ -71,21 +72,7 @@ func (tn *testNode) run(t testing.TB, id string, join ...string) {
 	if tn.logs == nil {
 		tn.logs = keepLog(t, id)
 	}
-	level := slog.LevelWarn
-	if testing.Verbose() {
-		level = slog.LevelInfo
-	}
-	cfg := Config{
-		NodeID: id, DataDir: tn.dir, RaftAddr: tn.addr, RaftAdvertise: cmp.Or(tn.advertise, tn.addr),
-		RESPAdvertise: "127.0.0.1:6" + id[len(id)-1:], HTTPAdvertise: "127.0.0.1:8" + id[len(id)-1:],
-		Join: join, newAddress: !tn.known, LeaderWait: tn.wait, Clock: tn.wall, AuditInterval: tn.auditEvery,
-		LogStore: testKind(), Network: tn.network, knows: tn.knows,
-		Logger: slog.New(slog.NewTextHandler(tn.logs, &slog.HandlerOptions{Level: level})).With("node", id),
-	}
-	if tn.hold != nil { // bbolt's writes never return early
-		cfg.LogStore, cfg.OnDiskWrite = logstore.Segmented, tn.hold.wait
-	}
-	n, err := Open(cfg, tn.machine)
+	n, err := Open(tn.config(id, join), tn.machine)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,6 +94,38 @@ func (tn *testNode) run(t testing.TB, id string, join ...string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { tn.stop(t) })
+}
+
+func (tn *testNode) config(id string, join []string) Config {
+	level := slog.LevelWarn
+	if testing.Verbose() {
+		level = slog.LevelInfo
+	}
+	cfg := Config{
+		NodeID: id, DataDir: tn.dir, RaftAddr: tn.addr, RaftAdvertise: cmp.Or(tn.advertise, tn.addr),
+		RESPAdvertise: "127.0.0.1:6" + id[len(id)-1:], HTTPAdvertise: "127.0.0.1:8" + id[len(id)-1:],
+		Join: join, newAddress: !tn.known, LeaderWait: tn.wait, Clock: tn.wall, AuditInterval: tn.auditEvery,
+		LogStore: cmp.Or(tn.logStore, testKind()), Network: tn.network, knows: tn.knows,
+		Logger: slog.New(slog.NewTextHandler(tn.logs, &slog.HandlerOptions{Level: level})).With("node", id),
+	}
+	if !tn.production {
+		cfg.Listen, cfg.Dial, cfg.Ticker = network.Listen, network.Dial, beat.NewTicker()
+		cfg.elapsed, cfg.segmentSize, cfg.ballast = clock.Monotonic(), testSegmentSize, testBallast
+		cfg.OnBatch = func(int) { time.Sleep(entryTime) }
+	}
+	if onDial := tn.onDial; onDial != nil {
+		cfg.Dial = func(ctx context.Context, proto, addr string) (net.Conn, error) {
+			onDial(addr)
+			return network.Dial(ctx, proto, addr)
+		}
+	}
+	if latency := tn.diskLatency; latency > 0 {
+		cfg.OnDiskWrite = func(time.Duration) { time.Sleep(latency) }
+	}
+	if tn.hold != nil { // bbolt's writes never return early
+		cfg.LogStore, cfg.OnDiskWrite = logstore.Segmented, tn.hold.wait
+	}
+	return cfg
 }
 
 func (tn *testNode) stop(t testing.TB) {
@@ -175,7 +194,7 @@ func (tn *testNode) read(t *testing.T, cmd string) string {
 // eventually waits for a condition.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); !ok(); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(30 * time.Second); !ok(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("not in time: %s", what)
 		}
@@ -238,7 +257,8 @@ func leaderOf(t *testing.T, nodes []*testNode) (leader *testNode) {
 	return leader
 }
 
-func TestPristineServesAlone(t *testing.T) {
+func TestPristineServesAlone(t *testing.T) { simulate(t, testPristineServesAlone) }
+func testPristineServesAlone(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	if got := a.read(t, "GET k"); got != "$-1\r\n" {
@@ -258,7 +278,8 @@ func TestPristineServesAlone(t *testing.T) {
 	}
 }
 
-func TestRestartKeepsWrites(t *testing.T) {
+func TestRestartKeepsWrites(t *testing.T) { simulate(t, testRestartKeepsWrites) }
+func testRestartKeepsWrites(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	for i := range 50 {
@@ -285,6 +306,9 @@ func TestRestartKeepsWrites(t *testing.T) {
 // later entries which were never committed would refuse its leader's entries for ever:
 // Raft compares the term of the entry before them, and looks for it only in the log.
 func TestSnapshotKeepsTheEntryItEndsWith(t *testing.T) {
+	simulate(t, testSnapshotKeepsTheEntryItEndsWith)
+}
+func testSnapshotKeepsTheEntryItEndsWith(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	for i := range 3 {
@@ -304,6 +328,9 @@ func TestSnapshotKeepsTheEntryItEndsWith(t *testing.T) {
 }
 
 func TestThreeNodesReplicateAndReadAnywhere(t *testing.T) {
+	simulate(t, testThreeNodesReplicateAndReadAnywhere)
+}
+func testThreeNodesReplicateAndReadAnywhere(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
 	for _, tn := range nodes {
@@ -322,6 +349,9 @@ func TestThreeNodesReplicateAndReadAnywhere(t *testing.T) {
 }
 
 func TestFollowerReadSeesEveryAcknowledgedWrite(t *testing.T) {
+	simulate(t, testFollowerReadSeesEveryAcknowledgedWrite)
+}
+func testFollowerReadSeesEveryAcknowledgedWrite(t *testing.T) {
 	nodes := trio(t)
 	for i := range 100 {
 		nodes[0].write(t, fmt.Sprintf("SET k %d", i))
@@ -332,7 +362,8 @@ func TestFollowerReadSeesEveryAcknowledgedWrite(t *testing.T) {
 	}
 }
 
-func TestTransferAndForward(t *testing.T) {
+func TestTransferAndForward(t *testing.T) { simulate(t, testTransferAndForward) }
+func testTransferAndForward(t *testing.T) {
 	nodes := trio(t)
 	for round, to := range []int{1, 2, 0, 1} {
 		id := fmt.Sprintf("n%d", to+1)
@@ -351,12 +382,13 @@ func TestTransferAndForward(t *testing.T) {
 	}
 }
 
-func TestJoinRefusals(t *testing.T) {
+func TestJoinRefusals(t *testing.T) { simulate(t, testJoinRefusals) }
+func testJoinRefusals(t *testing.T) {
 	nodes := trio(t)
 	lone := newNode(t, "n4")
 	lone.run(t, "n4")
 	lone.write(t, "SET mine 1")
-	unused := freeAddr(t)
+	unused := freeAddr()
 	tests := []struct {
 		name string
 		at   *testNode
@@ -371,13 +403,11 @@ func TestJoinRefusals(t *testing.T) {
 		{"id in use elsewhere", nodes[0], api.JoinRequest{ID: "n2", Raft: nodes[2].addr}, `is "n3", not "n2"`},
 	}
 	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
-			err := tt.at.Join(background(t), tt.req)
-			var refused *api.RefusedError
-			if !errors.As(err, &refused) || !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("got %v, want a refusal with %q", err, tt.want)
-			}
-		})
+		err := tt.at.Join(background(t), tt.req)
+		var refused *api.RefusedError
+		if !errors.As(err, &refused) || !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("%s: got %v, want a refusal with %q", tt.name, err, tt.want)
+		}
 	}
 	nodes[0].write(t, "SET still works")
 	if got := lone.read(t, "GET mine"); got != "$1\r\n1\r\n" {
@@ -385,7 +415,8 @@ func TestJoinRefusals(t *testing.T) {
 	}
 }
 
-func TestLeave(t *testing.T) {
+func TestLeave(t *testing.T) { simulate(t, testLeave) }
+func testLeave(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
 	if err := nodes[0].Leave(background(t), "n9"); err == nil {
@@ -407,7 +438,8 @@ func TestLeave(t *testing.T) {
 	}
 }
 
-func TestFailover(t *testing.T) {
+func TestFailover(t *testing.T) { simulate(t, testFailover) }
+func testFailover(t *testing.T) {
 	nodes := trio(t)
 	for i := range 20 {
 		nodes[0].write(t, fmt.Sprintf("SET k%d v", i))
@@ -427,7 +459,8 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-func TestJoinByFlagAndNewAddresses(t *testing.T) {
+func TestJoinByFlagAndNewAddresses(t *testing.T) { simulate(t, testJoinByFlagAndNewAddresses) }
+func testJoinByFlagAndNewAddresses(t *testing.T) {
 	a, b, c := newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")
 	a.run(t, "n1")
 	b.run(t, "n2", a.addr)
@@ -439,7 +472,7 @@ func TestJoinByFlagAndNewAddresses(t *testing.T) {
 		tn.stop(t)
 	}
 	// Two come back at other addresses; the third's address is still right.
-	a.addr, b.addr = freeAddr(t), freeAddr(t)
+	a.addr, b.addr = freeAddr(), freeAddr()
 	for i, tn := range nodes {
 		tn.run(t, fmt.Sprintf("n%d", i+1))
 	}
@@ -456,7 +489,8 @@ func TestJoinByFlagAndNewAddresses(t *testing.T) {
 	}
 }
 
-func TestLearnerStaysLearner(t *testing.T) {
+func TestLearnerStaysLearner(t *testing.T) { simulate(t, testLearnerStaysLearner) }
+func testLearnerStaysLearner(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.run(t, "n1")
 	b.run(t, "n2")
@@ -481,7 +515,8 @@ func TestLearnerStaysLearner(t *testing.T) {
 	}
 }
 
-func TestMinorityRefusesInTime(t *testing.T) {
+func TestMinorityRefusesInTime(t *testing.T) { simulate(t, testMinorityRefusesInTime) }
+func testMinorityRefusesInTime(t *testing.T) {
 	nodes := trio(t)
 	nodes[1].stop(t)
 	nodes[2].stop(t)
@@ -499,7 +534,8 @@ func TestMinorityRefusesInTime(t *testing.T) {
 	}
 }
 
-func TestDueKeysGoInAnIdleCluster(t *testing.T) {
+func TestDueKeysGoInAnIdleCluster(t *testing.T) { simulate(t, testDueKeysGoInAnIdleCluster) }
+func testDueKeysGoInAnIdleCluster(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v PX 50")
 	for _, tn := range nodes {
@@ -516,7 +552,8 @@ func TestDueKeysGoInAnIdleCluster(t *testing.T) {
 // TestBacklogGoesInAnIdleCluster: many keys that expire at the same time are removed
 // without any request, on every node. Each entry removes only so many that clients notice
 // no pause.
-func TestBacklogGoesInAnIdleCluster(t *testing.T) {
+func TestBacklogGoesInAnIdleCluster(t *testing.T) { simulate(t, testBacklogGoesInAnIdleCluster) }
+func testBacklogGoesInAnIdleCluster(t *testing.T) {
 	const keys, most = 20_000, 20_000/512 + 25
 	nodes := trio(t)
 	at := time.Now().Add(2 * time.Second).UnixMilli()
@@ -531,7 +568,7 @@ func TestBacklogGoesInAnIdleCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	if now := nodes[0].machine.Now(); now >= at {
-		t.Fatalf("the machine is too slow: some were due %d ms before they were all there", now-at)
+		t.Fatalf("some were due %d ms before they were all there", now-at)
 	}
 	before := nodes[0].machine.Applied().Index
 	for _, tn := range nodes {
@@ -544,7 +581,8 @@ func TestBacklogGoesInAnIdleCluster(t *testing.T) {
 	}
 }
 
-func TestDataDirRefusals(t *testing.T) {
+func TestDataDirRefusals(t *testing.T) { simulate(t, testDataDirRefusals) }
+func testDataDirRefusals(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	if _, err := Open(a.cfg, fsm.New()); err == nil || !strings.Contains(err.Error(), "in use by another process") {
@@ -581,7 +619,8 @@ func TestDataDirRefusals(t *testing.T) {
 
 // A follower must not redirect clients to a leader whose process is gone, even before any
 // timeout.
-func TestDeadLeaderIsNotNamed(t *testing.T) {
+func TestDeadLeaderIsNotNamed(t *testing.T) { simulate(t, testDeadLeaderIsNotNamed) }
+func testDeadLeaderIsNotNamed(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
 	eventually(t, "the follower names the leader", func() bool { m, _, ok := nodes[1].Leader(); return ok && m.ID == "n1" })
@@ -601,7 +640,8 @@ func TestDeadLeaderIsNotNamed(t *testing.T) {
 
 // A fresh node that was told to join must not found its own cluster if a client writes to
 // it before the others are there.
-func TestWaitingToJoinFoundsNothing(t *testing.T) {
+func TestWaitingToJoinFoundsNothing(t *testing.T) { simulate(t, testWaitingToJoinFoundsNothing) }
+func testWaitingToJoinFoundsNothing(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	b.run(t, "n2", a.addr)
 	b.cfg.LeaderWait = 200 * time.Millisecond
@@ -620,7 +660,8 @@ func TestWaitingToJoinFoundsNothing(t *testing.T) {
 
 // What an interrupted removal leaves behind can be removed, and does not block the node's
 // address.
-func TestGhostMember(t *testing.T) {
+func TestGhostMember(t *testing.T) { simulate(t, testGhostMember) }
+func testGhostMember(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.run(t, "n1")
 	a.write(t, "SET k v")

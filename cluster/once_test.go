@@ -44,7 +44,8 @@ func trioBelow(t *testing.T, version uint64) []*testNode {
 // the old data directory is then started again, there are two nodes that are the same
 // voter. Entries that the old one acknowledged with the leader would be lost when the new
 // one continues with the rest.
-func TestIDOfRemovedNodeIsSpent(t *testing.T) {
+func TestIDOfRemovedNodeIsSpent(t *testing.T) { simulate(t, testIDOfRemovedNodeIsSpent) }
+func testIDOfRemovedNodeIsSpent(t *testing.T) {
 	nodes := trioBelow(t, system.ReturnVersion)
 	nodes[2].stop(t)
 	if err := nodes[0].Leave(background(t), "n3"); err != nil {
@@ -82,7 +83,8 @@ func TestIDOfRemovedNodeIsSpent(t *testing.T) {
 // From system.ReturnVersion on, a node that has lost its disk can return under its id, as
 // a new incarnation. A member that was down meanwhile, and knows the old one, accepts the
 // new one. The old directory can never return.
-func TestNodeReturnsWithoutItsDisk(t *testing.T) {
+func TestNodeReturnsWithoutItsDisk(t *testing.T) { simulate(t, testNodeReturnsWithoutItsDisk) }
+func testNodeReturnsWithoutItsDisk(t *testing.T) {
 	nodes := trio(t)
 	n4 := newNode(t, "n4")
 	n4.run(t, "n4")
@@ -133,7 +135,8 @@ func TestNodeReturnsWithoutItsDisk(t *testing.T) {
 // An interrupted join can be repeated by the same data directory, but by no other. After
 // RAFT.LEAVE has cancelled it, no data directory can repeat it below
 // system.ReturnVersion.
-func TestJoinThatWasCutOff(t *testing.T) {
+func TestJoinThatWasCutOff(t *testing.T) { simulate(t, testJoinThatWasCutOff) }
+func testJoinThatWasCutOff(t *testing.T) {
 	a, b, c := newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")
 	a.knows, b.knows, c.knows = system.ReturnVersion-1, system.ReturnVersion-1, system.ReturnVersion-1
 	a.run(t, "n1")
@@ -180,7 +183,8 @@ func TestJoinThatWasCutOff(t *testing.T) {
 
 // Entries about a node that are logged after it has left do not bring it back: neither
 // its addresses, nor a join that was decided before.
-func TestNobodyComesBack(t *testing.T) {
+func TestNobodyComesBack(t *testing.T) { simulate(t, testNobodyComesBack) }
+func testNobodyComesBack(t *testing.T) {
 	nodes := trio(t)
 	m, _ := nodes[0].machine.Member("n3")
 	if err := nodes[0].Leave(background(t), "n3"); err != nil {
@@ -198,7 +202,8 @@ func TestNobodyComesBack(t *testing.T) {
 
 // If a removal was interrupted between the log and the configuration, the leader finishes
 // it, even if that is the removed node itself.
-func TestRemovalThatWasCutOff(t *testing.T) {
+func TestRemovalThatWasCutOff(t *testing.T) { simulate(t, testRemovalThatWasCutOff) }
+func testRemovalThatWasCutOff(t *testing.T) {
 	nodes := trio(t)
 	if err := nodes[0].proposer.logSystem(background(t), system.MemberLeft("n3")); err != nil {
 		t.Fatal(err)
@@ -215,7 +220,8 @@ func TestRemovalThatWasCutOff(t *testing.T) {
 // A data directory of the same cluster may have a member's id without being the member's.
 // It gets none of the member's Raft traffic, and the address book does not take its
 // address.
-func TestOtherDirectoryUnderAMembersID(t *testing.T) {
+func TestOtherDirectoryUnderAMembersID(t *testing.T) { simulate(t, testOtherDirectoryUnderAMembersID) }
+func testOtherDirectoryUnderAMembersID(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
 	nodes[2].stop(t)

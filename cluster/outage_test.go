@@ -12,6 +12,9 @@ import (
 // If a follower was away for longer than the library's short pauses, it still knows its
 // leader and has the leader's data as soon as it is back.
 func TestLeaderIsNamedSoonAfterAnOutage(t *testing.T) {
+	simulate(t, testLeaderIsNamedSoonAfterAnOutage)
+}
+func testLeaderIsNamedSoonAfterAnOutage(t *testing.T) {
 	// On an idle machine it takes half a second; without the mends, four.
 	const outage, soon = 6 * time.Second, 2500 * time.Millisecond
 	nodes := trio(t)
@@ -38,7 +41,8 @@ func TestLeaderIsNamedSoonAfterAnOutage(t *testing.T) {
 
 // A restarted node knows the others' addresses for clients before it hears from any of
 // them. Its notes are only a hint: it also starts without them.
-func TestMembersAreKnownBeforeTheLog(t *testing.T) {
+func TestMembersAreKnownBeforeTheLog(t *testing.T) { simulate(t, testMembersAreKnownBeforeTheLog) }
+func testMembersAreKnownBeforeTheLog(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
 	eventually(t, "n3 has applied it", func() bool { return nodes[2].applied.index.Load() >= nodes[0].applied.index.Load() })

@@ -74,7 +74,7 @@ func (n *Node) makeParts() error {
 	}
 	n.versions = &versions{core: c, leadership: n.leadership, peers: n.peers, proposer: n.proposer, oneChange: oneChange}
 
-	n.snapshotter = &snapshotter{core: c, diverged: n.diverged, peers: n.peers, recent: newest, cadence: pace.Usual}
+	n.snapshotter = &snapshotter{core: c, diverged: n.diverged, peers: n.peers, recent: newest, cadence: pace.Usual, cutting: newTurn()}
 	n.dirWatch = &dirWatch{
 		core: c, leadership: n.leadership, lifecycle: n.lifecycle, outbox: n.outbox,
 		snapshotter: n.snapshotter, transfers: n.transfers,

@@ -7,7 +7,8 @@ import (
 
 // Every part must have all the other parts that it uses. If one is missing, the process
 // would crash at its first use, which may be years later.
-func TestPartsAreWhole(t *testing.T) {
+func TestPartsAreWhole(t *testing.T) { simulate(t, testPartsAreWhole) }
+func testPartsAreWhole(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	here := reflect.TypeFor[Node]().PkgPath()

@@ -9,7 +9,8 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-func TestLiveness(t *testing.T) {
+func TestLiveness(t *testing.T) { simulate(t, testLiveness) }
+func testLiveness(t *testing.T) {
 	var l liveness
 	want := func(when string, want bool) {
 		t.Helper()
@@ -38,7 +39,8 @@ func TestLiveness(t *testing.T) {
 
 // Members that run with different timeouts log that once each. They still form a cluster:
 // that happens while all are restarted one by one with another --network.
-func TestOtherNetworkIsWarnedOf(t *testing.T) {
+func TestOtherNetworkIsWarnedOf(t *testing.T) { simulate(t, testOtherNetworkIsWarnedOf) }
+func testOtherNetworkIsWarnedOf(t *testing.T) {
 	const warning = "a member runs with another --network"
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	b.network = WAN

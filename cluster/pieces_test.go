@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/batch"
 	"github.com/raftkv/raftkv/cluster/pace"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // text returns n bytes that depend only on n and seed.
@@ -48,8 +49,9 @@ func sameState(t *testing.T, nodes []*testNode) {
 }
 
 // Values of all sizes around the limits are stored, and other clients are served meanwhile.
-func TestLargeCommands(t *testing.T) {
-	nodes := trio(t)
+func TestLargeCommands(t *testing.T) { simulate(t, testLargeCommands) }
+func testLargeCommands(t *testing.T) {
+	nodes := slowDiskTrio(t)
 	var small sync.WaitGroup
 	stop, wrote := make(chan struct{}), 0
 	small.Go(func() {
@@ -64,7 +66,8 @@ func TestLargeCommands(t *testing.T) {
 		}
 	})
 	var large sync.WaitGroup
-	for i, size := range []int{batch.Whole - 30, batch.Whole, batch.Whole + 1, batch.Whole + keyRoom, pieceSize * 5, MaxCommand - 1, MaxCommand, 2*MaxCommand + 7} {
+	sizes := []int{batch.Whole - 30, batch.Whole, batch.Whole + 1, batch.Whole + keyRoom, pieceSize * 5, MaxCommand}
+	for i, size := range append(sizes, tier.Size(nil, []int{MaxCommand - 1, 2*MaxCommand + 7})...) {
 		large.Go(func() {
 			key := fmt.Appendf(nil, "k%d", i)
 			want := text(uint64(i), size)
@@ -86,6 +89,9 @@ func TestLargeCommands(t *testing.T) {
 }
 
 func TestValueOfOneMebibyteTakesOneEntry(t *testing.T) {
+	simulate(t, testValueOfOneMebibyteTakesOneEntry)
+}
+func testValueOfOneMebibyteTakesOneEntry(t *testing.T) {
 	a := trio(t)[0]
 	for range 3 { // the cluster may log something of its own
 		before := a.machine.Applied().Index
@@ -101,7 +107,8 @@ func TestValueOfOneMebibyteTakesOneEntry(t *testing.T) {
 
 // A transaction takes effect when its last piece is applied: only then its reads run and
 // its watches are checked.
-func TestLargeTransaction(t *testing.T) {
+func TestLargeTransaction(t *testing.T) { simulate(t, testLargeTransaction) }
+func testLargeTransaction(t *testing.T) {
 	nodes := trio(t)
 	a := nodes[0]
 	a.write(t, "SET n 1")
@@ -132,9 +139,11 @@ func TestLargeTransaction(t *testing.T) {
 // Whatever happens to the leaders between two pieces, a value is stored completely or not
 // at all, and acknowledged values are stored. All replicas are the same, including those
 // that were restored from a snapshot between pieces.
-func TestPiecesAndFailovers(t *testing.T) {
-	const writers, rounds = 3, 6
-	nodes := trio(t)
+func TestPiecesAndFailovers(t *testing.T) { simulate(t, testPiecesAndFailovers) }
+func testPiecesAndFailovers(t *testing.T) {
+	const writers = 3
+	rounds := tier.Size(2, 6)
+	nodes := slowDiskTrio(t)
 	for _, tn := range nodes {
 		tn.cadence = &pace.Cadence{}
 	}
@@ -159,7 +168,7 @@ func TestPiecesAndFailovers(t *testing.T) {
 		work.Go(func() {
 			rnd := rand.New(rand.NewPCG(uint64(w), 7))
 			for seed := uint64(1); ; seed++ {
-				size := batch.Whole + rnd.IntN(8<<20)
+				size := batch.Whole + rnd.IntN(tier.Size(3<<20, 8<<20))
 				value := text(seed<<4+uint64(w), size)
 				for {
 					select {
@@ -198,7 +207,7 @@ func TestPiecesAndFailovers(t *testing.T) {
 			continue
 		}
 		leader.stop(t)
-		again := &testNode{dir: leader.dir, addr: leader.addr, wall: leader.wall, wait: leader.wait, cadence: leader.cadence}
+		again := &testNode{dir: leader.dir, addr: leader.addr, wall: leader.wall, wait: leader.wait, cadence: leader.cadence, diskLatency: leader.diskLatency}
 		again.run(t, id)
 		swap.Lock()
 		nodes[slices.Index(nodes, leader)] = again
@@ -224,7 +233,8 @@ func TestPiecesAndFailovers(t *testing.T) {
 }
 
 // Below the cluster version that brought pieces, the old limit holds.
-func TestLargeCommandsNeedTheVersion(t *testing.T) {
+func TestLargeCommandsNeedTheVersion(t *testing.T) { simulate(t, testLargeCommandsNeedTheVersion) }
+func testLargeCommandsNeedTheVersion(t *testing.T) {
 	a := newNode(t, "n1")
 	a.knows = piecesVersion - 1
 	a.run(t, "n1")

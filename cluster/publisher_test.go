@@ -10,7 +10,8 @@ import (
 // A new leader holds messages back for a member whose connection has only just broken, or that has
 // only just started again, or its subscribers would miss them. It does not wait for a
 // process that has ended.
-func TestWhoIsAwaitedForMessages(t *testing.T) {
+func TestWhoIsAwaitedForMessages(t *testing.T) { simulate(t, testWhoIsAwaitedForMessages) }
+func testWhoIsAwaitedForMessages(t *testing.T) {
 	nodes := trio(t)
 	leader := leaderOf(t, nodes)
 	member := nodes[slices.IndexFunc(nodes, func(tn *testNode) bool { return tn != leader })]

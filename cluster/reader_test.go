@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -26,6 +27,7 @@ func pollOf(t *testing.T, voters []pollVoter) (*poll, []string) {
 	start := func(id string, prepare func(*transport.Transport)) *transport.Transport {
 		trans, err := transport.New(transport.Config{
 			Addr: "127.0.0.1:0", Self: transport.Identity{ID: id, Cluster: "c"},
+			Listen: network.Listen, Dial: network.Dial, Ticker: beat.NewTicker(),
 			Resolve: func(id string) (addr string, ok bool) {
 				mu.Lock()
 				defer mu.Unlock()
@@ -68,6 +70,7 @@ func pollOf(t *testing.T, voters []pollVoter) (*poll, []string) {
 // The times are those of a network between regions: all answers come long after the rest
 // of the voters was asked, too.
 func TestPoll(t *testing.T) {
+	t.Parallel()
 	const far = 50 * time.Millisecond
 	for _, c := range []struct {
 		name   string
@@ -84,7 +87,7 @@ func TestPoll(t *testing.T) {
 		{"a minority", []pollVoter{{"a", far, 7}, {"b", 0, 6}, {"c", 0, 0}}, 2, false},
 		{"nobody answers in time", []pollVoter{{"a", 3 * roundWait, 7}, {"b", 3 * roundWait, 7}}, 1, false},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		t.Run(c.name, simulated(func(t *testing.T) {
 			p, ids := pollOf(t, c.voters)
 			begin := time.Now()
 			if got := p.run(ids, c.need); got != c.want {
@@ -93,6 +96,6 @@ func TestPoll(t *testing.T) {
 			if took := time.Since(begin); took > 2*roundWait {
 				t.Errorf("it took %v", took)
 			}
-		})
+		}))
 	}
 }

@@ -27,7 +27,8 @@ func (tn *testNode) atOnce(follower string, later int) (index uint64, answers bo
 	return binary.LittleEndian.Uint64(answer[8:]), true
 }
 
-func TestAnswerAtOnce(t *testing.T) {
+func TestAnswerAtOnce(t *testing.T) { simulate(t, testAnswerAtOnce) }
+func testAnswerAtOnce(t *testing.T) {
 	nodes := trio(t)
 	learner := newNode(t, "n4")
 	learner.run(t, "n4")
@@ -78,6 +79,9 @@ func TestAnswerAtOnce(t *testing.T) {
 // The last entry of an idle cluster may be a configuration. A node that starts from a snapshot does
 // not apply that again, so it must not be told to wait for it.
 func TestFollowerReadsAfterASnapshotOfAConfiguration(t *testing.T) {
+	simulate(t, testFollowerReadsAfterASnapshotOfAConfiguration)
+}
+func testFollowerReadsAfterASnapshotOfAConfiguration(t *testing.T) {
 	nodes := trio(t)
 	leader := leaderOf(t, nodes)
 	leader.write(t, "SET k v")
@@ -100,7 +104,8 @@ func TestFollowerReadsAfterASnapshotOfAConfiguration(t *testing.T) {
 }
 
 // A reader that waits for a key to expire gets through a change of leaders.
-func TestWantedTimeOutlastsARound(t *testing.T) {
+func TestWantedTimeOutlastsARound(t *testing.T) { simulate(t, testWantedTimeOutlastsARound) }
+func testWantedTimeOutlastsARound(t *testing.T) {
 	nodes := trio(t)
 	nodes[2].read(t, "GET k")
 	nodes[0].stop(t)

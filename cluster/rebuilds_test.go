@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -16,8 +17,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// gate holds back the parts of its state that a node sends, until open is closed. asked
-// signals the first request.
+// gate holds back the parts of its state that a node sends, until open is closed. After that each
+// part takes a millisecond. asked signals the first request.
 func (tn *testNode) gate() (asked <-chan struct{}, open chan<- struct{}) {
 	seen, way := make(chan struct{}, 1), make(chan struct{})
 	tn.trans.Handle(kindChunk, false, func(ctx context.Context, p transport.Peer, req []byte) ([]byte, error) {
@@ -27,6 +28,7 @@ func (tn *testNode) gate() (asked <-chan struct{}, open chan<- struct{}) {
 		}
 		select {
 		case <-way:
+			time.Sleep(time.Millisecond)
 			return tn.rebuilds.answerChunk(ctx, p, req)
 		case <-ctx.Done():
 			return nil, ctx.Err()
@@ -47,7 +49,8 @@ func (tn *testNode) layReady(t *testing.T) spool.Offer {
 
 // While a node waits for the leader's state, it stores, votes and applies as usual: the
 // majority may depend on it.
-func TestRebuildHoldsNothingUp(t *testing.T) {
+func TestRebuildHoldsNothingUp(t *testing.T) { simulate(t, testRebuildHoldsNothingUp) }
+func testRebuildHoldsNothingUp(t *testing.T) {
 	nodes := trio(t)
 	n1, n2, n3 := nodes[0], nodes[1], nodes[2]
 	n1.fill(t, 100, "v")
@@ -94,7 +97,8 @@ func TestRebuildHoldsNothingUp(t *testing.T) {
 }
 
 // If the log cannot bring a fresh state up to date, the state is not used.
-func TestReplay(t *testing.T) {
+func TestReplay(t *testing.T) { simulate(t, testReplay) }
+func testReplay(t *testing.T) {
 	nodes := trio(t)
 	n1, n2 := nodes[0], nodes[1]
 	n1.write(t, "SET k v")
@@ -147,7 +151,8 @@ func (shortLog) DeleteRange(uint64, uint64) error { return nil }
 
 // Entries may replace others that were removed from the end of the log since the start.
 // They are new, so their audits and rebuilds count.
-func TestCutTailIsNotOld(t *testing.T) {
+func TestCutTailIsNotOld(t *testing.T) { simulate(t, testCutTailIsNotOld) }
+func testCutTailIsNotOld(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	b := &entry.Batch{Proposals: []entry.Proposal{{System: true, Commands: []entry.Command{system.Audit("nonce", "")}}}}
@@ -176,7 +181,8 @@ func TestCutTailIsNotOld(t *testing.T) {
 
 // If a leader takes a new entry for an old one, it says so at once, so that nobody waits
 // for a copy that is never made.
-func TestRebuildDoesNotWaitForNothing(t *testing.T) {
+func TestRebuildDoesNotWaitForNothing(t *testing.T) { simulate(t, testRebuildDoesNotWaitForNothing) }
+func testRebuildDoesNotWaitForNothing(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
 	nodes[0].applied.boot.Store(1 << 40)
@@ -189,7 +195,8 @@ func TestRebuildDoesNotWaitForNothing(t *testing.T) {
 }
 
 // A leader whose disk is nearly full does not copy its state, and logs no entry for it.
-func TestNoSpoolOnAFullDisk(t *testing.T) {
+func TestNoSpoolOnAFullDisk(t *testing.T) { simulate(t, testNoSpoolOnAFullDisk) }
+func testNoSpoolOnAFullDisk(t *testing.T) {
 	nodes := trio(t)
 	n1 := nodes[0]
 	n1.write(t, "SET k v")

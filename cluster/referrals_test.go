@@ -26,7 +26,8 @@ func TestReferralsEndAndAreLimited(t *testing.T) {
 	}
 }
 
-func TestMissedAtTheFirstSilence(t *testing.T) {
+func TestMissedAtTheFirstSilence(t *testing.T) { simulate(t, testMissedAtTheFirstSilence) }
+func testMissedAtTheFirstSilence(t *testing.T) {
 	var l liveness
 	ports := api.Ports{Forward: "a:1"}
 	l.hear("n2", progress{Ports: &ports})

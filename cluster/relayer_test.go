@@ -54,7 +54,8 @@ func (b *brittle) Receive() (uint8, []byte, error) {
 	return b.Feed.Receive()
 }
 
-func TestFeedBreaksWithinATerm(t *testing.T) {
+func TestFeedBreaksWithinATerm(t *testing.T) { simulate(t, testFeedBreaksWithinATerm) }
+func testFeedBreaksWithinATerm(t *testing.T) {
 	nodes := trio(t)
 	var feeds atomic.Int64
 	for _, tn := range nodes {
@@ -93,7 +94,8 @@ func TestFeedBreaksWithinATerm(t *testing.T) {
 
 // The follower has taken a command for one that waits, and the leader does not. It is done, so it
 // must not be reported as taken back.
-func TestForwardedWaitThatNeverWaits(t *testing.T) {
+func TestForwardedWaitThatNeverWaits(t *testing.T) { simulate(t, testForwardedWaitThatNeverWaits) }
+func testForwardedWaitThatNeverWaits(t *testing.T) {
 	nodes := trio(t)
 	follower := othersOf(nodes, leaderOf(t, nodes))[0]
 	follower.read(t, "GET k")
@@ -109,7 +111,8 @@ func TestForwardedWaitThatNeverWaits(t *testing.T) {
 	}
 }
 
-func TestNoForwardingBelowItsVersion(t *testing.T) {
+func TestNoForwardingBelowItsVersion(t *testing.T) { simulate(t, testNoForwardingBelowItsVersion) }
+func testNoForwardingBelowItsVersion(t *testing.T) {
 	nodes := trioBelow(t, api.ForwardVersion)
 	follower := othersOf(nodes, leaderOf(t, nodes))[0]
 	follower.read(t, "GET k")

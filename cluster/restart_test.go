@@ -1,16 +1,18 @@
 package cluster
 
 import (
-	"net"
 	"testing"
 )
 
 // The followers never find the port of a leader closed that is started again at once.
 func TestLeaderThatIsBackAtOnceIsReplaced(t *testing.T) {
+	simulate(t, testLeaderThatIsBackAtOnceIsReplaced)
+}
+func testLeaderThatIsBackAtOnceIsReplaced(t *testing.T) {
 	_, leader, others := patientTrio(t)
 	leader.write(t, "SET k v")
 	id := leader.cfg.NodeID
-	open, err := net.Listen("tcp", "127.0.0.1:0")
+	open, err := network.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,6 +40,9 @@ func TestLeaderThatIsBackAtOnceIsReplaced(t *testing.T) {
 
 // A copy of a leader that lives says that it is new, too.
 func TestRestartOfALivingLeaderIsNoEvidence(t *testing.T) {
+	simulate(t, testRestartOfALivingLeaderIsNoEvidence)
+}
+func testRestartOfALivingLeaderIsNoEvidence(t *testing.T) {
 	_, leader, others := patientTrio(t)
 	before, _ := leader.reign()
 	leader.succession.tellRestart([]string{others[0].addr, others[1].addr})()
@@ -50,7 +55,8 @@ func TestRestartOfALivingLeaderIsNoEvidence(t *testing.T) {
 	}
 }
 
-func TestNoHandOverToANodeThatStops(t *testing.T) {
+func TestNoHandOverToANodeThatStops(t *testing.T) { simulate(t, testNoHandOverToANodeThatStops) }
+func testNoHandOverToANodeThatStops(t *testing.T) {
 	_, leader, others := patientTrio(t)
 	others[0].TakeLeave(background(t))
 	eventually(t, "the other one is chosen", func() bool { return leader.transfers.successor(background(t)) == others[1].cfg.NodeID })

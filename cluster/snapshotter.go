@@ -28,7 +28,7 @@ type snapshotter struct {
 	recent   *recent
 
 	cadence    pace.Cadence
-	cutting    sync.Mutex              // one snapshot at a time, with its own TrailingLogs
+	cutting    turn                    // one snapshot at a time, with its own TrailingLogs
 	rebuilding atomic.Pointer[rebuild] // the rebuild of this node's state; until it ends, only it may write snapshots
 	awaited    atomic.Int32            // how many clients wait for a snapshot
 }
@@ -117,8 +117,8 @@ func (s *snapshotter) write(ctx context.Context, trailing uint64) error {
 	}
 	done := make(chan error, 1)
 	s.wg.Go(func() {
-		s.cutting.Lock()
-		defer s.cutting.Unlock()
+		s.cutting <- struct{}{}
+		defer s.cutting.unlock()
 		conf := r.ReloadableConfig()
 		if conf.TrailingLogs = trailing; trailing == 0 {
 			conf.TrailingLogs = math.MaxUint64 // cut removes the entries below

@@ -16,7 +16,8 @@ import (
 
 // Under load, the members write their snapshots one after another, the leader last. After
 // that a start has less to apply.
-func TestSnapshotsTakeTurns(t *testing.T) {
+func TestSnapshotsTakeTurns(t *testing.T) { simulate(t, testSnapshotsTakeTurns) }
+func testSnapshotsTakeTurns(t *testing.T) {
 	nodes := trio(t)
 	leader := leaderOf(t, nodes)
 	order := leader.snapshotter.order()
@@ -48,7 +49,8 @@ func TestSnapshotsTakeTurns(t *testing.T) {
 
 // When a snapshot is due, it is written without a request, and older log entries are
 // removed.
-func TestSnapshotFallsDue(t *testing.T) {
+func TestSnapshotFallsDue(t *testing.T) { simulate(t, testSnapshotFallsDue) }
+func testSnapshotFallsDue(t *testing.T) {
 	tn := newNode(t, "n1")
 	tn.cadence = &pace.Cadence{Least: 1 << 20, Most: 1 << 20, Idle: 100 << 10, Ticks: 2, Tick: time.Millisecond}
 	tn.run(t, "n1")
@@ -67,9 +69,13 @@ func TestSnapshotFallsDue(t *testing.T) {
 	}
 }
 
-// A slow script takes few bytes of the log, but each start would run it again.
+// A slow script takes few bytes of the log, but each start would run it again. This test runs
+// in real time, because a script takes no simulated time.
 func TestSnapshotAfterSlowEntries(t *testing.T) {
+	t.Parallel()
 	tn := newNode(t, "n1")
+	tn.wait, tn.production = time.Minute, true
+	tn.addr = "127.0.0.1:0"
 	tn.cadence = &pace.Cadence{Least: 1 << 20, Most: 1 << 20, Idle: 1 << 20, Tick: time.Millisecond, PerSecond: 100 << 20}
 	tn.run(t, "n1")
 	if _, err := tn.do(0, [][]byte{[]byte("EVAL"), []byte("for i = 1, 5e7 do end"), []byte("0")}); err != nil {
@@ -81,7 +87,8 @@ func TestSnapshotAfterSlowEntries(t *testing.T) {
 
 // What a node knows about its newest snapshot is right, also after a leader has sent it
 // one and after a start. It decides when the next one is due.
-func TestSnapshotIsKnownHoweverItCame(t *testing.T) {
+func TestSnapshotIsKnownHoweverItCame(t *testing.T) { simulate(t, testSnapshotIsKnownHoweverItCame) }
+func testSnapshotIsKnownHoweverItCame(t *testing.T) {
 	leader, joins := newNode(t, "n1"), newNode(t, "n2")
 	leader.run(t, "n1")
 	for i := range 10 {
@@ -125,7 +132,8 @@ func TestSnapshotIsOvertaken(t *testing.T) {
 }
 
 // If a member's snapshot fails, the others need not wait until it tries again.
-func TestFailedSnapshotGivesTheTurnUp(t *testing.T) {
+func TestFailedSnapshotGivesTheTurnUp(t *testing.T) { simulate(t, testFailedSnapshotGivesTheTurnUp) }
+func testFailedSnapshotGivesTheTurnUp(t *testing.T) {
 	tn := newNode(t, "n1")
 	tn.cadence = &pace.Cadence{Least: 1 << 10, Most: 1 << 10, Idle: 1 << 10, Ticks: 2, Tick: time.Millisecond}
 	var log logText
@@ -145,7 +153,8 @@ func TestFailedSnapshotGivesTheTurnUp(t *testing.T) {
 
 // The library's snapshots are written slowly, but not while this node is being rebuilt:
 // the rebuild ends only when the new state is on disk.
-func TestSnapshotOfARebuildIsNotPaced(t *testing.T) {
+func TestSnapshotOfARebuildIsNotPaced(t *testing.T) { simulate(t, testSnapshotOfARebuildIsNotPaced) }
+func testSnapshotOfARebuildIsNotPaced(t *testing.T) {
 	tn := newNode(t, "n1")
 	tn.run(t, "n1")
 	tn.write(t, "SET k v")
@@ -161,7 +170,8 @@ func TestSnapshotOfARebuildIsNotPaced(t *testing.T) {
 }
 
 // A client that waits for a snapshot need not wait for rests that help nobody.
-func TestAwaitedSnapshotHurriesInALull(t *testing.T) {
+func TestAwaitedSnapshotHurriesInALull(t *testing.T) { simulate(t, testAwaitedSnapshotHurriesInALull) }
+func testAwaitedSnapshotHurriesInALull(t *testing.T) {
 	tn := newNode(t, "n1")
 	tn.run(t, "n1")
 	tn.write(t, "SET k v")

@@ -8,7 +8,8 @@ import (
 
 // A member that is down is not shown as a follower. But the status still says whether it
 // has a vote.
-func TestStatusOfDeadMembers(t *testing.T) {
+func TestStatusOfDeadMembers(t *testing.T) { simulate(t, testStatusOfDeadMembers) }
+func testStatusOfDeadMembers(t *testing.T) {
 	nodes := trio(t)
 	leader := leaderOf(t, nodes)
 	l := newNode(t, "learner")

@@ -48,6 +48,9 @@ func bePatient(t *testing.T, tn *testNode) {
 // If the leader's process ends, it is replaced before any timer fires, and no
 // acknowledged write is lost.
 func TestLeaderThatIsGoneIsReplacedAtOnce(t *testing.T) {
+	simulate(t, testLeaderThatIsGoneIsReplacedAtOnce)
+}
+func testLeaderThatIsGoneIsReplacedAtOnce(t *testing.T) {
 	_, leader, others := patientTrio(t)
 	leader.write(t, "SET k v")
 	leader.stop(t)
@@ -62,7 +65,8 @@ func TestLeaderThatIsGoneIsReplacedAtOnce(t *testing.T) {
 }
 
 // A node that must not lead leaves it to the other one, whose turn comes later.
-func TestAbstainerDoesNotStand(t *testing.T) {
+func TestAbstainerDoesNotStand(t *testing.T) { simulate(t, testAbstainerDoesNotStand) }
+func testAbstainerDoesNotStand(t *testing.T) {
 	_, leader, others := patientTrio(t)
 	leader.write(t, "SET k v")
 	eventually(t, "both have it", func() bool { return others[0].applied.index.Load() == others[1].applied.index.Load() })
@@ -79,7 +83,8 @@ func TestAbstainerDoesNotStand(t *testing.T) {
 
 // If only one of two followers thinks that the leader is gone, it does nothing. A leader
 // that both can hear stays.
-func TestLeaderThatIsHeardStays(t *testing.T) {
+func TestLeaderThatIsHeardStays(t *testing.T) { simulate(t, testLeaderThatIsHeardStays) }
+func testLeaderThatIsHeardStays(t *testing.T) {
 	nodes, leader, others := patientTrio(t)
 	now, _ := leader.reign()
 	// As if its address had once refused a connection because of the network.
@@ -123,6 +128,9 @@ func TestLeaderThatIsHeardStays(t *testing.T) {
 // A leader that hands over steps down as soon as its successor asks for votes. It must not
 // stand against it.
 func TestLeaderThatHandsOverDoesNotComeBack(t *testing.T) {
+	simulate(t, testLeaderThatHandsOverDoesNotComeBack)
+}
+func testLeaderThatHandsOverDoesNotComeBack(t *testing.T) {
 	_, leader, _ := patientTrio(t)
 	now, _ := leader.reign()
 	leader.transfers.offered.Store(now.Term)
@@ -157,7 +165,8 @@ func steeredPulse(t *testing.T) (p *pulse.Pulse, pass func(total, step time.Dura
 
 // A leader that stood still must not help a follower to its place. That holds if it has never followed
 // anybody, and if it has got over an earlier standstill in the same term.
-func TestLeaderThatStoodStillHoldsBack(t *testing.T) {
+func TestLeaderThatStoodStillHoldsBack(t *testing.T) { simulate(t, testLeaderThatStoodStillHoldsBack) }
+func testLeaderThatStoodStillHoldsBack(t *testing.T) {
 	_, leader, others := patientTrio(t)
 	now, _ := leader.reign()
 	p, pass := steeredPulse(t)
@@ -185,7 +194,8 @@ func TestLeaderThatStoodStillHoldsBack(t *testing.T) {
 }
 
 // Evidence is of one leadership: it says nothing of the same node's next one.
-func TestEvidenceIsOfOneTerm(t *testing.T) {
+func TestEvidenceIsOfOneTerm(t *testing.T) { simulate(t, testEvidenceIsOfOneTerm) }
+func testEvidenceIsOfOneTerm(t *testing.T) {
 	_, leader, others := patientTrio(t)
 	before, _ := leader.reign()
 	if err := leader.Transfer(background(t), others[0].cfg.NodeID); err != nil {
@@ -208,7 +218,8 @@ func TestEvidenceIsOfOneTerm(t *testing.T) {
 }
 
 // Who has no vote asks for none.
-func TestLearnerDoesNotStand(t *testing.T) {
+func TestLearnerDoesNotStand(t *testing.T) { simulate(t, testLearnerDoesNotStand) }
+func testLearnerDoesNotStand(t *testing.T) {
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2")}
 	for _, tn := range nodes {
 		tn.run(t, tn.dir[len(tn.dir)-2:])

@@ -11,7 +11,8 @@ import (
 
 // A key expires while there is no leader. The first reads on a follower after that must not find
 // it, although the log does not say yet how late it is.
-func TestExpiredWithoutALeader(t *testing.T) {
+func TestExpiredWithoutALeader(t *testing.T) { simulate(t, testExpiredWithoutALeader) }
+func testExpiredWithoutALeader(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v PX 500")
 	nodes[0].stop(t)

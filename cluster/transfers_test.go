@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"sync"
 	"testing"
 	"time"
 
@@ -10,15 +9,15 @@ import (
 
 // The library gives a handover up after an election timeout. If the successor only waits for its
 // disk, it takes over all the same, and the operator must not be told otherwise.
-func TestTransferToSlowDisk(t *testing.T) {
+func TestTransferToSlowDisk(t *testing.T) { simulate(t, testTransferToSlowDisk) }
+func testTransferToSlowDisk(t *testing.T) {
 	nodes := heldTrio(t)
 	slow, leader := nodes[0], nodes[1]
 	must(t, slow.Transfer(background(t), "n2"))
 	leader.write(t, "SET k v")
 	slow.read(t, "GET k")
 
-	slow.hold.Lock()
-	release := sync.OnceFunc(slow.hold.Unlock)
+	release := slow.hold.start()
 	defer release()
 	ended := make(chan error, 1)
 	go func() { ended <- leader.Transfer(background(t), "n1") }()

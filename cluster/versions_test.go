@@ -17,6 +17,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/offline"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/tests/ports"
 )
 
 // oldTrio is a cluster of three nodes whose programs know only the first version.
@@ -115,7 +116,8 @@ func raises(b *entry.Batch) (all []uint64) {
 
 // From its first entry on, a new cluster has the newest version that its founder knows,
 // and every entry says so.
-func TestNewClusterHasTheNewestVersion(t *testing.T) {
+func TestNewClusterHasTheNewestVersion(t *testing.T) { simulate(t, testNewClusterHasTheNewestVersion) }
+func testNewClusterHasTheNewestVersion(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	if s := a.Status(background(t)); s.ClusterVersion != system.NewestVersion || s.Nodes[0].Knows != system.NewestVersion {
@@ -137,7 +139,8 @@ func TestNewClusterHasTheNewestVersion(t *testing.T) {
 // A rolling upgrade: nothing new is logged as long as one node, running or not, knows
 // only the older version. Then the version rises, once. The replicas agree before and
 // after.
-func TestRollingUpgrade(t *testing.T) {
+func TestRollingUpgrade(t *testing.T) { simulate(t, testRollingUpgrade) }
+func testRollingUpgrade(t *testing.T) {
 	nodes := oldTrio(t)
 	nodes[0].fill(t, 100, "old")
 	bob := system.UsersSet(0, system.UserChange{Name: "bob", Rules: "on"})
@@ -225,13 +228,14 @@ func checkRaised(t *testing.T, all []*entry.Batch) {
 
 // Learners count for the version, because they also apply the log. So do nodes whose join
 // is not finished yet.
-func TestLearnerHoldsTheVersion(t *testing.T) {
+func TestLearnerHoldsTheVersion(t *testing.T) { simulate(t, testLearnerHoldsTheVersion) }
+func testLearnerHoldsTheVersion(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.knows, b.knows = system.FirstVersion, system.FirstVersion
 	a.run(t, "n1")
 	b.run(t, "n2")
 	must(t, a.Join(background(t), api.JoinRequest{ID: "n2", Raft: b.addr, Learner: true}))
-	must(t, a.proposer.logSystem(background(t), system.MemberSet(system.Member{ID: "n3", Raft: freeAddr(t)})))
+	must(t, a.proposer.logSystem(background(t), system.MemberSet(system.Member{ID: "n3", Raft: freeAddr()})))
 	a.upgrade(t)
 	pair := []*testNode{a, b}
 	holdsUp(t, pair, "n2 (knows 1), n3 (no answer)")
@@ -245,7 +249,8 @@ func TestLearnerHoldsTheVersion(t *testing.T) {
 
 // A node with a new program can ask to join an old cluster. It becomes a member with the
 // entries of the first version, and waits for the others to be upgraded.
-func TestNewProgramJoinsOldCluster(t *testing.T) {
+func TestNewProgramJoinsOldCluster(t *testing.T) { simulate(t, testNewProgramJoinsOldCluster) }
+func testNewProgramJoinsOldCluster(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.knows = system.FirstVersion
 	a.run(t, "n1")
@@ -263,7 +268,8 @@ func TestNewProgramJoinsOldCluster(t *testing.T) {
 }
 
 // A single node whose data has the first version raises the version by itself.
-func TestOldDataRise(t *testing.T) {
+func TestOldDataRise(t *testing.T) { simulate(t, testOldDataRise) }
+func testOldDataRise(t *testing.T) {
 	a := newNode(t, "n1")
 	a.knows = system.FirstVersion
 	a.run(t, "n1")
@@ -281,7 +287,31 @@ func TestOldDataRise(t *testing.T) {
 
 // raftkv recover keeps the cluster version. After that the node raises it by itself.
 func TestRecoveredNodeRises(t *testing.T) {
+	// Recovery probes the members over TCP and uses the process-wide ticker, so it runs outside the
+	// bubble. Simulated time stands still while the test waits on these channels.
+	dirs, errs := make(chan string), make(chan error)
+	defer close(dirs)
+	go func() {
+		for dir := range dirs {
+			r, err := offline.OpenRecovery(t.Context(), dir, offline.Around{})
+			if err == nil {
+				_, err = r.Apply()
+				r.Close()
+			}
+			errs <- err
+		}
+	}()
+	simulate(t, func(t *testing.T) {
+		testRecoveredNodeRises(t, func(dir string) error {
+			dirs <- dir
+			return <-errs
+		})
+	})
+}
+
+func testRecoveredNodeRises(t *testing.T, recoverDir func(string) error) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
+	a.addr, b.addr = ports.Free(t), ports.Free(t) // reserved, so the probes reach no other process
 	a.knows, b.knows = system.FirstVersion, system.FirstVersion
 	startTrio(t, []*testNode{a, b})
 	eventually(t, "n2 votes", func() bool { return len(a.otherVoters()) == 1 })
@@ -291,11 +321,7 @@ func TestRecoveredNodeRises(t *testing.T) {
 	}
 	a.stop(t)
 	b.stop(t)
-	r, err := offline.OpenRecovery(t.Context(), b.dir, offline.Around{})
-	must(t, err)
-	_, err = r.Apply()
-	r.Close()
-	must(t, err)
+	must(t, recoverDir(b.dir))
 	b.run(t, "n2") // which would end if the data were of a newer version
 	if got := b.read(t, "GET k"); got != "$1\r\nv\r\n" {
 		t.Errorf("GET after the recover = %q", got)
@@ -309,7 +335,8 @@ func TestRecoveredNodeRises(t *testing.T) {
 
 // If a node's program does not know the cluster's version, the node is not admitted. It
 // stays as it was; if it asked to join, it ends.
-func TestOldProgramCannotJoin(t *testing.T) {
+func TestOldProgramCannotJoin(t *testing.T) { simulate(t, testOldProgramCannotJoin) }
+func testOldProgramCannotJoin(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.run(t, "n1")
 	b.knows = system.FirstVersion
@@ -338,7 +365,8 @@ func TestOldProgramCannotJoin(t *testing.T) {
 // If this program finds an entry or a leader's snapshot that a newer program wrote, it
 // ends with a line that says what to do. Otherwise the leader would send the snapshot
 // again for ever.
-func TestNewerDataEndTheNode(t *testing.T) {
+func TestNewerDataEndTheNode(t *testing.T) { simulate(t, testNewerDataEndTheNode) }
+func testNewerDataEndTheNode(t *testing.T) {
 	const wayOut = "this program knows up to %d; start this node with the version of raftkv that wrote it, or a newer one"
 	for name, meet := range map[string]func(a *applier){
 		"entry": func(a *applier) {

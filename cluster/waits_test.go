@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // waitTest is a blocked client.
@@ -66,7 +67,8 @@ func (w *waitTest) wantNone() {
 	}
 }
 
-func TestWait(t *testing.T) {
+func TestWait(t *testing.T) { simulate(t, testWait) }
+func testWait(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	first, second := a.waiter(t, "BLPOP q 0"), a.waiter(t, "BRPOP other q 0")
@@ -91,7 +93,8 @@ func TestWait(t *testing.T) {
 	end.want("*2 $2 to $1 x")
 }
 
-func TestWaitForStreams(t *testing.T) {
+func TestWaitForStreams(t *testing.T) { simulate(t, testWaitForStreams) }
+func testWaitForStreams(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	a.write(t, "XADD s 1-0 f v")
@@ -117,7 +120,8 @@ func TestWaitForStreams(t *testing.T) {
 
 // TestWaitAtALeaderThatIsBehind: a follower may answer a write before the leader has applied it. A
 // command that comes after that answer must not wait for a key that has another type by now.
-func TestWaitAtALeaderThatIsBehind(t *testing.T) {
+func TestWaitAtALeaderThatIsBehind(t *testing.T) { simulate(t, testWaitAtALeaderThatIsBehind) }
+func testWaitAtALeaderThatIsBehind(t *testing.T) {
 	nodes := heldTrio(t)
 	leader, follower := nodes[0], nodes[1]
 	held, goOn := make(chan struct{}), make(chan struct{})
@@ -147,7 +151,8 @@ func TestWaitAtALeaderThatIsBehind(t *testing.T) {
 }
 
 // TestWaitingIsFree: while nothing comes, the log gets no entries.
-func TestWaitingIsFree(t *testing.T) {
+func TestWaitingIsFree(t *testing.T) { simulate(t, testWaitingIsFree) }
+func testWaitingIsFree(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	a.write(t, "XGROUP CREATE s g $ MKSTREAM")
@@ -172,7 +177,8 @@ func TestWaitingIsFree(t *testing.T) {
 	}
 }
 
-func TestTakenBackTakesNothing(t *testing.T) {
+func TestTakenBackTakesNothing(t *testing.T) { simulate(t, testTakenBackTakesNothing) }
+func testTakenBackTakesNothing(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	gone, there := a.waiter(t, "BLPOP q 0"), a.waiter(t, "BLPOP q 0")
@@ -183,7 +189,8 @@ func TestTakenBackTakesNothing(t *testing.T) {
 }
 
 // TestWaitEndsWithLeadership: those that wait are sent to the new leader, and took nothing.
-func TestWaitEndsWithLeadership(t *testing.T) {
+func TestWaitEndsWithLeadership(t *testing.T) { simulate(t, testWaitEndsWithLeadership) }
+func testWaitEndsWithLeadership(t *testing.T) {
 	nodes := trio(t)
 	list, stream := nodes[0].waiter(t, "BLPOP q 0"), nodes[0].waiter(t, "XREAD BLOCK 0 STREAMS s $")
 	nodes[1].waiter(t, "BLPOP q 0").want("not the leader; n1 is")
@@ -197,7 +204,8 @@ func TestWaitEndsWithLeadership(t *testing.T) {
 
 // TestWaitOutlivesALeaderlessMoment: a leader that steps down and is elected again has kept
 // those that wait.
-func TestWaitOutlivesALeaderlessMoment(t *testing.T) {
+func TestWaitOutlivesALeaderlessMoment(t *testing.T) { simulate(t, testWaitOutlivesALeaderlessMoment) }
+func testWaitOutlivesALeaderlessMoment(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	a.write(t, "SET k v")
@@ -218,7 +226,8 @@ func TestWaitOutlivesALeaderlessMoment(t *testing.T) {
 	}
 }
 
-func TestWaitWithoutLeader(t *testing.T) {
+func TestWaitWithoutLeader(t *testing.T) { simulate(t, testWaitWithoutLeader) }
+func testWaitWithoutLeader(t *testing.T) {
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2")}
 	for _, tn := range nodes {
 		tn.wait = time.Second
@@ -234,7 +243,8 @@ func TestWaitWithoutLeader(t *testing.T) {
 	w.want(api.ErrNoLeader.Error())
 }
 
-func TestWaitEndsWithTheNode(t *testing.T) {
+func TestWaitEndsWithTheNode(t *testing.T) { simulate(t, testWaitEndsWithTheNode) }
+func testWaitEndsWithTheNode(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	w := a.waiter(t, "BLPOP q 0")
@@ -245,14 +255,16 @@ func TestWaitEndsWithTheNode(t *testing.T) {
 
 // TestWaitBesidePieces: a client for whom something is there does not wait until all pieces of
 // another one's value are logged.
-func TestWaitBesidePieces(t *testing.T) {
+func TestWaitBesidePieces(t *testing.T) { simulate(t, testWaitBesidePieces) }
+func testWaitBesidePieces(t *testing.T) {
 	a := newNode(t, "n1")
+	a.diskLatency = 2 * time.Millisecond
 	a.run(t, "n1")
 	a.write(t, "RPUSH q a")
 	before := a.raft.Load().LastIndex()
 	stored := make(chan error, 1)
 	a.Submit([]api.Proposal{{
-		Proposal: entry.Proposal{Commands: []entry.Command{{Args: [][]byte{[]byte("SET"), []byte("large"), text(1, 64<<20)}}}},
+		Proposal: entry.Proposal{Commands: []entry.Command{{Args: [][]byte{[]byte("SET"), []byte("large"), text(1, tier.Size(16<<20, 64<<20))}}}},
 		Done:     func(_ []byte, err error) { stored <- err },
 	}})
 	eventually(t, "the first pieces are logged", func() bool { return a.raft.Load().LastIndex() > before+2 })
@@ -266,7 +278,8 @@ func TestWaitBesidePieces(t *testing.T) {
 }
 
 // TestTooLargeToWait: such a command could not share an entry with others.
-func TestTooLargeToWait(t *testing.T) {
+func TestTooLargeToWait(t *testing.T) { simulate(t, testTooLargeToWait) }
+func testTooLargeToWait(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	a.waiter(t, "BLPOP "+strings.Repeat("k", 2<<20)+" 0").want(api.ErrTooLarge.Error())
@@ -334,7 +347,8 @@ func (q *queue) pop(patience time.Duration) {
 
 // TestQueueWhileTheLeaderChanges: each element is delivered once or is still there, unless
 // the client that took it was told that the outcome is unknown.
-func TestQueueWhileTheLeaderChanges(t *testing.T) {
+func TestQueueWhileTheLeaderChanges(t *testing.T) { simulate(t, testQueueWhileTheLeaderChanges) }
+func testQueueWhileTheLeaderChanges(t *testing.T) {
 	nodes := trio(t)
 	q := &queue{t: t, nodes: slices.Clone(nodes), pushed: map[string]bool{}, popped: map[string]int{}}
 	var work sync.WaitGroup

@@ -34,6 +34,8 @@ type Config struct {
 	Leads func() bool
 	// Proposes is Leads, but false before the start.
 	Proposes func() bool
+	// Ballast is how many bytes are set aside for a full disk; 0 means 4 MiB.
+	Ballast int64
 	// Cut is called when the log's entries from an index on were removed.
 	Cut func(from uint64)
 	// Wrote, if set, is called with how long each write took, until it was on the disk.

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"errors"
 	"math/rand/v2"
 	"os"
@@ -186,10 +187,11 @@ func (d *Disk) occupy(name string, size int64) error {
 
 // takeBallast makes the file, unless it is there.
 func (d *Disk) takeBallast() error {
-	if info, err := d.cfg.Dir.Root().Stat(ballastFile); err == nil && info.Size() == ballast {
+	size := cmp.Or(d.cfg.Ballast, ballast)
+	if info, err := d.cfg.Dir.Root().Stat(ballastFile); err == nil && info.Size() == size {
 		return nil
 	}
-	return d.occupy(ballastFile, ballast)
+	return d.occupy(ballastFile, size)
 }
 
 // dropBallast frees its space. It returns false if there was none.

@@ -28,8 +28,9 @@ func setUserTimeout(c *net.TCPConn, d time.Duration) {
 // be true before a request is sent on it.
 func quiet(c net.Conn) bool {
 	sc, ok := socket(c).(syscall.Conn)
-	if !ok {
-		return true
+	if !ok { // a connection from Config.Dial may have its own way to check
+		idler, ok := socket(c).(interface{ Idle() bool })
+		return !ok || idler.Idle()
 	}
 	raw, err := sc.SyscallConn()
 	if err != nil {

@@ -1,0 +1,63 @@
+package cluster
+
+import (
+	"context"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"github.com/raftkv/raftkv/cluster/uring"
+	"github.com/raftkv/raftkv/tests/memnet"
+	"github.com/raftkv/raftkv/tests/tier"
+)
+
+func TestMain(m *testing.M) {
+	// The resolver creates package-level channels on first use. If that happened in a bubble, any
+	// use from another bubble would panic. The answer does not matter.
+	_, _ = net.DefaultResolver.LookupNetIP(context.Background(), "ip", "localhost")
+	// The kernel's io_uring workers can keep a closed file locked for a moment of real time, and a
+	// restarting node would wait for that lock in simulated time.
+	uring.Allow(false)
+	goleak.VerifyTestMain(m)
+}
+
+// network connects the nodes of all tests. No two nodes get the same address.
+var network memnet.Network
+
+// Every new node writes two log segments and a ballast file, so the quick tier keeps them small.
+var (
+	testSegmentSize = tier.Size[int64](256<<10, 16<<20)
+	testBallast     = tier.Size[int64](4<<10, 4<<20)
+)
+
+// entryTime is the simulated time that a leader spends on each entry. If entries took no time, a
+// client that writes without pause would keep the clock from ever advancing.
+const entryTime = time.Millisecond
+
+// simulate runs a test in simulated time, in parallel with other tests. The clock advances only
+// while every goroutine of the test is blocked, so computing, the disk and the network take no
+// time. DESIGN.md has the rules for such tests.
+func simulate(t *testing.T, test func(*testing.T)) {
+	t.Parallel()
+	synctest.Test(t, test)
+}
+
+// simulated wraps a subtest in simulate.
+func simulated(test func(*testing.T)) func(*testing.T) {
+	return func(t *testing.T) { simulate(t, test) }
+}
+
+// slowDiskTrio is like trio, but each disk write takes simulated time. That lets a test act between
+// the pieces of a large proposal, to which entryTime does not apply.
+func slowDiskTrio(t *testing.T) []*testNode {
+	t.Helper()
+	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
+	for _, tn := range nodes {
+		tn.diskLatency = tier.Size(10*time.Millisecond, 2*time.Millisecond)
+	}
+	startTrio(t, nodes)
+	return nodes
+}
