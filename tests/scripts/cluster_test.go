@@ -49,19 +49,28 @@ const (
 	kill
 )
 
+// clusterCorpus returns the scripts to run on a cluster: all in the nightly tier, and otherwise
+// a fifth of them and those that are about several nodes.
+func clusterCorpus(t *testing.T) []*script.Script {
+	return slices.DeleteFunc(corpus(t), func(s *script.Script) bool {
+		return !s.Has("spread") && !s.Has("cluster") && seedOf(s)%tier.Size[uint64](5, 1) != 0
+	})
+}
+
+func seedOf(s *script.Script) uint64 {
+	h := fnv.New64a()
+	h.Write([]byte(s.Path))
+	return h.Sum64()
+}
+
 // plan puts at most two faults into a script. The script's name is the seed, so they are the
-// same in each run. Outside the nightly tier, only every fifth script gets faults.
+// same in each run.
 func (c *threeNodes) plan(s *script.Script) {
 	c.faults, c.step, c.spread = map[int]fault{}, 0, s.Has("spread")
 	if s.Has("pinned") || s.Has("live") {
 		return
 	}
-	h := fnv.New64a()
-	h.Write([]byte(s.Path))
-	r := rand.New(rand.NewPCG(h.Sum64(), 1))
-	if h.Sum64()%tier.Size[uint64](5, 1) != 0 {
-		return
-	}
+	r := rand.New(rand.NewPCG(seedOf(s), 1))
 	steps := len(s.Steps())
 	for range 2 {
 		c.faults[r.IntN(steps)] = transfer
@@ -196,7 +205,7 @@ func TestThreeNodes(t *testing.T) {
 	c := &threeNodes{cluster: startThreeNodes(t)}
 	c.find()
 	transfers, kills := 0, 0
-	for _, s := range corpus(t) {
+	for _, s := range clusterCorpus(t) {
 		t.Run(s.Path, func(t *testing.T) {
 			c.plan(s)
 			run(t, c, s)

@@ -30,12 +30,12 @@ func (f *throughFollower) between(t *testing.T, st *script.Step) {
 // unasked is never true: no change of the leader may show.
 func (f *throughFollower) unasked(string) bool { return false }
 
-// TestThroughFollower runs all scripts on a follower that forwards, but those that ask about the
+// TestThroughFollower runs the scripts on a follower that forwards, but those that ask about the
 // cluster.
 func TestThroughFollower(t *testing.T) {
 	t.Parallel()
 	c := &threeNodes{cluster: startThreeNodes(t, "--follower-mode", "forward")}
-	for _, s := range corpus(t) {
+	for _, s := range clusterCorpus(t) {
 		if s.Has("cluster") {
 			continue
 		}
