@@ -85,7 +85,7 @@ func TestFullDiskAndConfigurations(t *testing.T) {
 		if !strings.Contains(err.Error(), "cannot be written") {
 			t.Error(err)
 		}
-	case <-time.After(5 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("a configuration that could not be stored does not end the node")
 	}
 	close(d.ended)

@@ -17,6 +17,7 @@ import (
 // appends take turns, with other writes between them. The file then holds what was
 // written, both through the system's cache and when it is opened again.
 func TestAppendsReadBack(t *testing.T) {
+	t.Parallel()
 	t.Run("as the kernel allows", func(t *testing.T) { appendsReadBack(t, true) })
 	t.Run("by ordinary calls", func(t *testing.T) { appendsReadBack(t, false) })
 }
@@ -144,6 +145,7 @@ func (f fillingFile) fill(size int64) error {
 
 // Large entries are written once, not over zeroes that were written before. Small ones get those again.
 func TestLargeAppendsNeedNoZeroes(t *testing.T) {
+	t.Parallel()
 	var filled atomic.Int32
 	o := smallSegments()
 	o.disk, o.size = filling{filled: &filled}, 4*largeAppend

@@ -56,6 +56,7 @@ func TestLockErrors(t *testing.T) {
 
 // The lock of a segment stands for a write that has outlived its process.
 func TestLogIsNotOpenedBeforeAnOldWriteEnds(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "log")
 	s, err := CreateSegments(path, "a-cluster")
 	if err == nil {

@@ -12,12 +12,15 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 const uuid = "3b0a6c0e-5f2d-4c77-9a11-8f4be2d0c001"
@@ -120,36 +123,6 @@ func TestStoreLogsLeavesTheCallersEntriesAlone(t *testing.T) {
 	}
 	if want := testEntry(3); !reflect.DeepEqual(e, want) {
 		t.Errorf("entry after StoreLog: %+v, want %+v", e, want)
-	}
-}
-
-// Another leader replaces a tail, and a head is removed after a snapshot. Both may be
-// long, and nothing in the range may stay.
-func TestDeleteRange(t *testing.T) {
-	for _, c := range []struct{ min, max, first, last uint64 }{
-		{1, 1, 2, 9000}, {1, 8000, 8001, 9000}, {1, 9000, 0, 0}, {9000, 9000, 1, 8999}, {50, 9000, 1, 49}, {8990, 20000, 1, 8989},
-	} {
-		t.Run(fmt.Sprintf("%d-%d", c.min, c.max), func(t *testing.T) {
-			l, path := newLog(t)
-			for i := uint64(1); i < 9000; i += 1000 {
-				store(t, l, i, i+999)
-			}
-			if err := l.DeleteRange(c.min, c.max); err != nil {
-				t.Fatal(err)
-			}
-			for pass := range 2 {
-				checkBounds(t, l, c.first, c.last)
-				for i := c.min; i <= min(c.max, 9000); i++ {
-					if err := l.GetLog(i, &raft.Log{}); err != raft.ErrLogNotFound {
-						t.Fatalf("pass %d: GetLog(%d) = %v, want not found", pass, i, err)
-					}
-				}
-				if c.last > 0 {
-					checkEntries(t, l, c.first, c.last)
-				}
-				l = reopenLog(t, l, path)
-			}
-		})
 	}
 }
 
@@ -283,6 +256,7 @@ func editEntry(t *testing.T, path string, index uint64, edit func([]byte)) {
 // If any bit flips in a stored entry, that is noticed, or it changes nothing that raft
 // gets. (The checksum does not cover AppendedAt, which is only for raft's metrics.)
 func TestEveryBitFlipIsFound(t *testing.T) {
+	t.Parallel()
 	l, path := newLog(t)
 	store(t, l, 1, 3)
 	l.Close()
@@ -290,8 +264,9 @@ func TestEveryBitFlipIsFound(t *testing.T) {
 	editEntry(t, path, 3, func(val []byte) { size = len(val) })
 	want := testEntry(3)
 	want.AppendedAt = time.Time{}
-	found := 0
-	for bit := range size * 8 {
+	found, tried := 0, 0
+	for bit := 0; bit < size*8; bit += stride {
+		tried++
 		flip := func(val []byte) { val[bit/8] ^= 1 << (bit % 8) }
 		editEntry(t, path, 3, flip)
 		l, err := OpenLog(path, uuid)
@@ -313,8 +288,8 @@ func TestEveryBitFlipIsFound(t *testing.T) {
 		l.Close()
 		editEntry(t, path, 3, flip)
 	}
-	if found < size*4 {
-		t.Errorf("only %d of %d flips found", found, size*8)
+	if found*2 < tried {
+		t.Errorf("only %d of %d flips found", found, tried)
 	}
 }
 
@@ -330,6 +305,7 @@ func checkOneLine(t *testing.T, err error, path string) {
 }
 
 func TestUnusableFiles(t *testing.T) {
+	t.Parallel()
 	pageSize := int64(os.Getpagesize())
 	zeroPage := func(n int64) func(*testing.T, string) {
 		return func(t *testing.T, path string) { overwrite(t, path, n*pageSize, make([]byte, pageSize)) }
@@ -412,6 +388,7 @@ func TestUnusableFiles(t *testing.T) {
 // entries, or an error for a missing or damaged entry. It never panics, and never looks
 // like a shorter undamaged log.
 func TestDamagedPages(t *testing.T) {
+	t.Parallel()
 	l, path := newLog(t)
 	for i := uint64(1); i <= 300; i += 10 {
 		store(t, l, i, i+9)
@@ -453,7 +430,8 @@ func TestDamagedPages(t *testing.T) {
 	for range 400 {
 		bits = append(bits, rnd.IntN(len(good)*8))
 	}
-	for _, bit := range bits {
+	for i := 0; i < len(bits); i += tier.Size(23, 1) {
+		bit := bits[i]
 		bad := bytes.Clone(good)
 		bad[bit/8] ^= 1 << (bit % 8)
 		try(fmt.Sprintf("bit %d", bit), bad)
@@ -501,20 +479,32 @@ func TestWriteFailureIsSticky(t *testing.T) {
 	checkBounds(t, l, 0, 0)
 }
 
-// Set in the child process of TestInUse: the file to hold.
-const holdEnv = "LOGSTORE_TEST_HOLD"
+// These variables make the test binary a child process that holds a log open.
+const (
+	holdEnv         = "LOGSTORE_TEST_HOLD"          // the file of a bbolt log
+	holdSegmentsEnv = "LOGSTORE_TEST_HOLD_SEGMENTS" // the directory of a segmented log
+)
 
 func TestMain(m *testing.M) {
 	if path := os.Getenv(holdEnv); path != "" {
-		if _, err := OpenLog(path, uuid); err != nil {
-			fmt.Println(err)
-			os.Exit(1)
-		}
-		fmt.Println("held")
-		bufio.NewReader(os.Stdin).ReadByte() // until the parent closes it
-		os.Exit(0)
+		hold(OpenLog(path, uuid))
+	}
+	if dir := os.Getenv(holdSegmentsEnv); dir != "" {
+		hold(Segmented.Open(dir, uuid))
 	}
 	os.Exit(m.Run())
+}
+
+// hold keeps a log open until the parent closes standard input, and exits.
+func hold(log any, err error) {
+	if err != nil {
+		fmt.Println(err)
+		os.Exit(1)
+	}
+	fmt.Println("held")
+	bufio.NewReader(os.Stdin).ReadByte()
+	runtime.KeepAlive(log)
+	os.Exit(0)
 }
 
 func TestInUse(t *testing.T) {

@@ -2,5 +2,7 @@
 
 package logstore
 
+import "github.com/raftkv/raftkv/tests/tier"
+
 // seeds is how many random runs the crash tests do.
-const seeds = 4
+var seeds = tier.Size(1, 4)

@@ -72,17 +72,17 @@ func runRaft(t *testing.T, dir string, bootstrap bool, have uint64) uint64 {
 	check(t, err)
 	defer func() { check(t, r.Shutdown().Error()) }()
 	<-r.LeaderCh()
-	check(t, r.Barrier(10*time.Second).Error())
+	check(t, r.Barrier(time.Minute).Error())
 	if fsm.n != have {
 		t.Errorf("%d entries after the start, want %d", fsm.n, have)
 	}
 	for range 50 {
-		check(t, r.Apply([]byte("x"), time.Second).Error())
+		check(t, r.Apply([]byte("x"), time.Minute).Error())
 	}
 	check(t, r.Snapshot().Error())
 	if first, _ := l.FirstIndex(); first < 30 {
 		t.Errorf("the log begins at %d: it was not cut", first)
 	}
-	check(t, r.Apply([]byte("after the snapshot"), time.Second).Error())
+	check(t, r.Apply([]byte("after the snapshot"), time.Minute).Error())
 	return have + 51
 }

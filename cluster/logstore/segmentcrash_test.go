@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 const memLog = "dir/log"
@@ -136,6 +138,10 @@ func (l *life) survives(t *testing.T, d *memDisk, what string) {
 	}
 }
 
+// stride is the distance between the steps or offsets at which a test injects its fault. Only the
+// nightly tier tries them all.
+var stride = tier.Size(7, 1)
+
 // Power fails, or the process dies, at every write, sync and change of a name. Each
 // unsynced sector survives or does not, in all combinations.
 func TestSegmentsCrashAtEveryStep(t *testing.T) {
@@ -145,7 +151,7 @@ func TestSegmentsCrashAtEveryStep(t *testing.T) {
 		d := born(t)
 		lived(t, d, seed, ops, 0)
 		steps := d.steps
-		for cut := 1; cut <= steps; cut++ {
+		for cut := 1; cut <= steps; cut += stride {
 			d := born(t)
 			l := lived(t, d, seed, ops, cut)
 			what := fmt.Sprintf("seed %d, step %d of %d", seed, cut, steps)
@@ -178,7 +184,7 @@ func TestSegmentsCrashInRecovery(t *testing.T) {
 		d := born(t)
 		lived(t, d, seed, ops, 0)
 		steps := d.steps
-		for cut := 5; cut <= steps; cut += 3 {
+		for cut := 5; cut <= steps; cut += 3 * stride {
 			d := born(t)
 			l := lived(t, d, seed, ops, cut)
 			rnd := rand.New(rand.NewPCG(seed, uint64(cut)))
@@ -254,7 +260,7 @@ func TestSegmentsFailAtEveryStep(t *testing.T) {
 		d := born(t)
 		lived(t, d, seed, ops, 0)
 		steps := d.steps
-		for cut := 8; cut <= steps; cut++ {
+		for cut := 8; cut <= steps; cut += stride {
 			d := born(t)
 			l := &life{rnd: rand.New(rand.NewPCG(seed, 1))}
 			var err error
@@ -295,7 +301,7 @@ func TestSegmentsFullAtEveryStep(t *testing.T) {
 	const ops = 40
 	refused := 0
 	for seed := range uint64(min(seeds, 3)) {
-		for cut := 1; cut < 150; cut++ {
+		for cut := 1; cut < 150; cut += stride {
 			d := born(t)
 			l := &life{rnd: rand.New(rand.NewPCG(seed, 1))}
 			var err error
@@ -338,7 +344,7 @@ func TestSegmentsFullAtEveryStep(t *testing.T) {
 
 // If several segments are removed at once, a power loss may leave any of them.
 func TestSegmentsCrashInRemoval(t *testing.T) {
-	for k := range uint64(60) {
+	for k := range tier.Size[uint64](15, 60) {
 		d := born(t)
 		s, err := openSegments(memLog, uuid, memSegments(d))
 		check(t, err)

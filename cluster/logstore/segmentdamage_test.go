@@ -180,7 +180,7 @@ func TestAnotherHistoryIsNoticed(t *testing.T) {
 func TestEveryBitFlipInSegmentsIsFound(t *testing.T) {
 	w := writeLog(t, true)
 	flips := func(name string, from, to int64) {
-		for at := from; at < to; at++ {
+		for at := from; at < to; at += int64(stride) {
 			for bit := range 8 {
 				if bit != int(at)%8 && at%13 != 0 { // one bit of each byte, and all bits of some
 					continue
@@ -199,7 +199,7 @@ func TestEveryBitFlipInSegmentsIsFound(t *testing.T) {
 	// The same in full segments.
 	d := w.d.killed()
 	first := d.inodes[memLog+"/"+segmentName(1)].content
-	for at := segmentStart; at < len(first)-4096; at += 97 {
+	for at := segmentStart; at < len(first)-4096; at += 97 * stride {
 		d := w.d.killed()
 		d.inodes[memLog+"/"+segmentName(1)].content[at] ^= 4
 		if !w.judge(t, d, fmt.Sprintf("the first segment, byte %d", at)) && first[at] != 0 {
@@ -224,7 +224,7 @@ func TestBitFlipsAfterPowerLoss(t *testing.T) {
 func (w *written) flipsAfterPowerLoss(t *testing.T) {
 	t.Helper()
 	cut := 0
-	for at := int64(segmentStart); at < w.ends[3]; at++ {
+	for at := int64(segmentStart); at < w.ends[3]; at += int64(stride) {
 		d := w.d.killed()
 		d.inodes[w.name].content[at] ^= 1 << (at % 8)
 		what := fmt.Sprintf("byte %d", at)
@@ -247,8 +247,8 @@ func (w *written) flipsAfterPowerLoss(t *testing.T) {
 // on, or up to there.
 func TestTruncationsAndTornWrites(t *testing.T) {
 	w := writeLog(t, true)
-	for at := int64(0); at < w.ends[3]; at++ {
-		if at == segmentInfo {
+	for at := int64(0); at < w.ends[3]; at += int64(stride) {
+		if at >= segmentInfo && at < segmentStart-3 {
 			at = segmentStart - 3
 		}
 		what := fmt.Sprintf("byte %d", at)
@@ -266,7 +266,7 @@ func TestTruncationsAndTornWrites(t *testing.T) {
 	}
 	// The last append was not finished: only this much of it was written.
 	w.stale(t, w.d)
-	for at := w.ends[2]; at <= w.ends[3]; at++ {
+	for at := w.ends[2]; at <= w.ends[3]; at += int64(stride) {
 		what := fmt.Sprintf("byte %d", at)
 		d := w.d.killed()
 		clear(d.inodes[w.name].content[at:])
@@ -281,7 +281,7 @@ func TestTruncationsAndTornWrites(t *testing.T) {
 	}
 	// Zeroes in place of an earlier append are damage, because the last one comes after
 	// them.
-	for from := int64(segmentStart); from < w.ends[2]; from += 8 {
+	for from := int64(segmentStart); from < w.ends[2]; from += 8 * int64(stride) {
 		d := w.d.killed()
 		clear(d.inodes[w.name].content[from : from+8])
 		changed := !bytes.Equal(d.inodes[w.name].content, w.d.inodes[w.name].content)

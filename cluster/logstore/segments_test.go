@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 func newSegments(t *testing.T, o segmentOptions) (*Segments, string) {
@@ -116,7 +118,8 @@ func randomLogs(rnd *rand.Rand, from uint64, n, size int) (logs []*raft.Log) {
 
 // Random operations compare a log with a slice. The log is closed and opened in between.
 func TestSegmentsAgreeWithModel(t *testing.T) {
-	for seed := range uint64(6) {
+	t.Parallel()
+	for seed := range tier.Size[uint64](1, 6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rnd := rand.New(rand.NewPCG(seed, 7))
 			o := smallSegments()

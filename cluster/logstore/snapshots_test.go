@@ -217,11 +217,12 @@ func TestDamagedNewestIsNoStepBack(t *testing.T) {
 
 // Whatever bit flips, no wrong byte is ever returned.
 func TestEveryFlipInASnapshotIsFound(t *testing.T) {
+	t.Parallel()
 	s := openSnapshots(t, t.TempDir(), 1)
 	want := noise(200)
 	id := writeSnapshot(t, s, 1, want)
 	good := content(s.path(id))
-	for bit := range len(good) * 8 {
+	for bit := 0; bit < len(good)*8; bit += stride {
 		bad := bytes.Clone(good)
 		bad[bit/8] ^= 1 << (bit % 8)
 		check(t, os.WriteFile(s.path(id), bad, 0o600))

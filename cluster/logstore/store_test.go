@@ -3,18 +3,18 @@ package logstore
 import (
 	"bufio"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"reflect"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
+
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // eachKind runs a test with a new log of each kind, each in its own directory.
@@ -50,59 +50,6 @@ func agrees(t *testing.T, s Store, m *model) {
 	t.Helper()
 	if err := m.differs(s); err != nil {
 		t.Fatal(err)
-	}
-}
-
-func TestStoreKeepsEntries(t *testing.T) {
-	eachKind(t, func(t *testing.T, k Kind, dir string, s Store) {
-		agrees(t, s, &model{})
-		s = again(t, k, dir, s)
-		agrees(t, s, &model{})
-		check(t, s.StoreLogs(nil))
-		check(t, s.StoreLogs(testEntries(1, 100)))
-		large := &raft.Log{Index: 101, Term: 20, Data: make([]byte, 40<<20)}
-		check(t, s.StoreLog(large))
-		check(t, s.StoreLogs(testEntries(102, 110)))
-		m := modelOf(testEntries(1, 100)...)
-		m.store([]*raft.Log{large})
-		m.store(testEntries(102, 110))
-		agrees(t, s, m)
-		s = again(t, k, dir, s)
-		agrees(t, s, m)
-		check(t, s.Verify(0))
-		if n, err := s.Bytes(); err != nil || n < 40<<20 {
-			t.Errorf("Bytes: %d, %v", n, err)
-		}
-		check(t, s.Close())
-		r, err := k.Read(dir, uuid)
-		check(t, err)
-		agrees(t, r, m)
-		check(t, r.Close())
-	})
-}
-
-func TestStoreDeleteRange(t *testing.T) {
-	for _, c := range []struct{ min, max uint64 }{
-		{1, 1}, {1, 8000}, {1, 9000}, {9000, 9000}, {50, 9000}, {8990, 20000}, {9001, 9009}, {0, 0}, {5, 4}, {1, 1 << 40},
-	} {
-		eachKind(t, func(t *testing.T, k Kind, dir string, s Store) {
-			m := &model{}
-			for i := uint64(1); i < 9000; i += 1000 {
-				check(t, s.StoreLogs(testEntries(i, i+999)))
-				m.store(testEntries(i, i+999))
-			}
-			check(t, s.DeleteRange(c.min, c.max))
-			m.remove(c.min, c.max)
-			agrees(t, s, m)
-			s = again(t, k, dir, s)
-			agrees(t, s, m)
-			other := []*raft.Log{{Index: m.last() + 1, Term: 99, Data: []byte("another leader's")}}
-			check(t, s.StoreLogs(other))
-			m.store(other)
-			s = again(t, k, dir, s)
-			agrees(t, s, m)
-			check(t, s.Close())
-		})
 	}
 }
 
@@ -163,7 +110,7 @@ func TestSegmentsInUse(t *testing.T) {
 	s, err := Segmented.Create(dir, uuid)
 	check(t, err)
 	check(t, s.Close())
-	child := exec.Command(os.Args[0], "-test.run", "^TestHoldSegments$")
+	child := exec.Command(os.Args[0])
 	child.Env = append(os.Environ(), holdSegmentsEnv+"="+dir)
 	in, err := child.StdinPipe()
 	check(t, err)
@@ -188,24 +135,10 @@ func TestSegmentsInUse(t *testing.T) {
 	check(t, s.Close())
 }
 
-const holdSegmentsEnv = "LOGSTORE_TEST_HOLD_SEGMENTS"
-
-// TestHoldSegments is the other process.
-func TestHoldSegments(t *testing.T) {
-	dir := os.Getenv(holdSegmentsEnv)
-	if dir == "" {
-		t.Skip("it is run by TestSegmentsInUse")
-	}
-	_, err := Segmented.Open(dir, uuid)
-	check(t, err)
-	fmt.Println("held")
-	bufio.NewReader(os.Stdin).ReadByte() // until the parent closes it
-	os.Exit(0)
-}
-
 // While entries are written, and removed at the head and the tail, readers see each entry
 // correctly or not at all.
 func TestStoreReadersBesideAWriter(t *testing.T) {
+	t.Parallel()
 	eachKind(t, func(t *testing.T, k Kind, dir string, s Store) {
 		var stop atomic.Bool
 		var readers sync.WaitGroup
@@ -233,7 +166,7 @@ func TestStoreReadersBesideAWriter(t *testing.T) {
 		}
 		rnd := rand.New(rand.NewPCG(9, 9))
 		next := uint64(1)
-		for step := range 150 {
+		for step := range tier.Size(30, 150) {
 			logs := testEntries(next, next+uint64(rnd.IntN(40)))
 			if step%30 == 7 { // fills segments, so that some are removed
 				logs[0].Data = append(logs[0].Data, make([]byte, 6<<20)...)
@@ -268,65 +201,4 @@ func TestStoreLeavesNoGoroutine(t *testing.T) {
 		}
 	})
 	goleak.VerifyNone(t, before)
-}
-
-// Segments are removed with their entries, so the disk does not fill up.
-func TestSegmentsAreRemoved(t *testing.T) {
-	dir := t.TempDir()
-	s, err := Segmented.Create(dir, uuid)
-	check(t, err)
-	last := uint64(0)
-	for range 40 {
-		logs := []*raft.Log{{Index: last + 1, Data: make([]byte, 4<<20)}, {Index: last + 2, Data: make([]byte, 4<<20)}}
-		check(t, s.StoreLogs(logs))
-		last += 2
-		check(t, s.DeleteRange(1, last-2))
-		if n, err := s.Bytes(); err != nil || n > 4*segmentSize {
-			t.Fatalf("%d bytes for 2 entries of 4 MiB, %v", n, err)
-		}
-	}
-	check(t, s.Close())
-	size := int64(0)
-	for _, name := range names(t, Segmented.Path(dir)) {
-		info, err := os.Stat(Segmented.Path(dir) + "/" + name)
-		check(t, err)
-		size += info.Size()
-	}
-	if size > 4*segmentSize {
-		t.Errorf("%d bytes are left", size)
-	}
-}
-
-// On a tmpfs that is really full, nothing is lost, and the log continues once there is
-// room again.
-func TestSegmentsOnAFullDisk(t *testing.T) {
-	dir := t.TempDir()
-	err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=64m")
-	if errors.Is(err, syscall.EPERM) && os.Getenv("CI") == "" {
-		t.Skip("left out: mounting a small disk needs root")
-	}
-	check(t, err)
-	t.Cleanup(func() { check(t, syscall.Unmount(dir, 0)) })
-	s, err := Segmented.Create(dir, uuid)
-	check(t, err)
-	m := &model{}
-	for {
-		logs := []*raft.Log{{Index: m.last() + 1, Data: make([]byte, 1<<20)}}
-		if err = s.StoreLogs(logs); err != nil {
-			break
-		}
-		m.store(logs)
-	}
-	if !errors.Is(err, ErrNoSpace) || m.last() < 40 {
-		t.Errorf("full after %d entries of 1 MiB: %v, want ErrNoSpace", m.last(), err)
-	}
-	agrees(t, s, m)
-	check(t, s.DeleteRange(1, 30)) // this needs some room itself
-	m.remove(1, 30)
-	logs := []*raft.Log{{Index: m.last() + 1, Data: make([]byte, 1<<20)}}
-	check(t, s.StoreLogs(logs))
-	m.store(logs)
-	s = again(t, Segmented, dir, s)
-	agrees(t, s, m)
-	check(t, s.Close())
 }

@@ -71,6 +71,7 @@ func TestTailIsNoted(t *testing.T) {
 
 // If a page's count is too small and hides elements, it does not match the rest of the page.
 func TestHiddenElementsAreFound(t *testing.T) {
+	t.Parallel()
 	l, path := newLog(t)
 	store(t, l, 1, 300)
 	check(t, l.Close())

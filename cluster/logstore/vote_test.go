@@ -167,6 +167,7 @@ func TestOtherKeysOfTheVote(t *testing.T) {
 // If a bit of the term or the vote flips, in the value or the key, the file cannot be
 // opened.
 func TestFlippedVoteIsFound(t *testing.T) {
+	t.Parallel()
 	v, path := newVote(t)
 	check(t, v.SetUint64(keyCurrentTerm, 5))
 	vote(t, v, 5, "node1")
@@ -174,7 +175,7 @@ func TestFlippedVoteIsFound(t *testing.T) {
 	for _, key := range [][]byte{sealedKey(keyCurrentTerm), sealedKey(keyVote)} {
 		var good []byte
 		editConf(t, path, func(b *bbolt.Bucket) { good = bytes.Clone(b.Get(key)) })
-		for bit := range 8 * len(good) {
+		for bit := 0; bit < 8*len(good); bit += stride {
 			bad := bytes.Clone(good)
 			bad[bit/8] ^= 1 << (bit % 8)
 			editConf(t, path, func(b *bbolt.Bucket) { check(t, b.Put(key, bad)) })
@@ -214,11 +215,12 @@ func TestCreateVoteAfterACrash(t *testing.T) {
 // No checksum covers a file's sentinel. If any bit of it flips, the file is refused with
 // one line that says what to do.
 func TestFlippedSentinel(t *testing.T) {
+	t.Parallel()
 	v, path := newVote(t)
 	var good []byte
 	check(t, v.Close())
 	editConf(t, path, func(b *bbolt.Bucket) { good = bytes.Clone(b.Get(sentinelKey)) })
-	for bit := range 8 * len(good) {
+	for bit := 0; bit < 8*len(good); bit += stride {
 		bad := bytes.Clone(good)
 		bad[bit/8] ^= 1 << (bit % 8)
 		editConf(t, path, func(b *bbolt.Bucket) { check(t, b.Put(sentinelKey, bad)) })

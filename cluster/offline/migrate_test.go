@@ -10,12 +10,14 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // The log is converted to the other kind and back without losing anything. Whichever step
 // a crash comes before, the directory is intact and can be migrated again.
 func TestMigrate(t *testing.T) {
-	for _, snapshot := range []bool{false, true} {
+	t.Parallel()
+	for _, snapshot := range tier.Size([]bool{true}, []bool{false, true}) {
 		for at := 0; ; at++ {
 			dir := survivor(t, snapshot)
 			before, err := Check(dir)

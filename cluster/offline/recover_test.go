@@ -24,6 +24,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 const oldCluster = "11111111-2222-3333-4444-555555555555"
@@ -131,7 +132,8 @@ func holds(t *testing.T, dir string) *Recovery {
 // one, complete and with all data. recover can be run again on both; on the new one, it
 // does the remaining steps.
 func TestRecoverCrashes(t *testing.T) {
-	for _, snapshot := range []bool{false, true} {
+	t.Parallel()
+	for _, snapshot := range tier.Size([]bool{true}, []bool{false, true}) {
 		steps, switched := []string{}, false
 		for at := 0; ; at++ {
 			dir := survivor(t, snapshot)

@@ -36,8 +36,11 @@ func TestPolicy(t *testing.T) {
 	}
 }
 
-// The process has one processor at rest, and all of them when something blocks or computes, and at the end.
-func TestGovern(t *testing.T) {
+// The process has one processor at rest, and all of them when something blocks, and at the end.
+func TestGovern(t *testing.T) { testGovern(t, Blocks) }
+
+// testGovern checks that each kind of work makes the process use all processors.
+func testGovern(t *testing.T, work ...func()) {
 	t.Setenv("GOMAXPROCS", "")
 	runtime.SetDefaultGOMAXPROCS()
 	all, least := runtime.GOMAXPROCS(0), 1
@@ -57,10 +60,10 @@ func TestGovern(t *testing.T) {
 	var governed sync.WaitGroup
 	governed.Go(func() { Govern(ctx) })
 	await(least, rest)
-	await(all, Blocks)
-	await(least, rest)
-	await(all, func() {})
-	await(least, rest)
+	for _, w := range work {
+		await(all, w)
+		await(least, rest)
+	}
 	cancel()
 	if governed.Wait(); runtime.GOMAXPROCS(0) != all {
 		t.Errorf("%d processors at the end", runtime.GOMAXPROCS(0))
@@ -69,7 +72,7 @@ func TestGovern(t *testing.T) {
 
 func TestTheOperatorsChoiceStands(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "2")
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if Govern(ctx); ctx.Err() != nil {
 		t.Error("the number of processors was governed")

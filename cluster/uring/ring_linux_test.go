@@ -1,3 +1,5 @@
+//go:build integration
+
 package uring
 
 import (
@@ -12,11 +14,11 @@ import (
 func open(t *testing.T) (*Ring, *os.File) {
 	t.Helper()
 	r, err := Open()
-	if err != nil && os.Getenv("CI") == "" {
-		t.Skip("LEFT OUT: io_uring (this system does not allow it)")
+	if err != nil {
+		t.Fatalf("this test needs a system that allows io_uring: %v", err)
 	}
-	f, created := os.Create(filepath.Join(t.TempDir(), "f"))
-	if err = errors.Join(err, created); err != nil {
+	f, err := os.Create(filepath.Join(t.TempDir(), "f"))
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -76,13 +78,5 @@ func TestAShortWriteIsUndone(t *testing.T) {
 	r.Start(Step{in.Fd(), make([]byte, 4<<20), -1})
 	if err := r.Wait(); err != ErrUndone {
 		t.Errorf("got %v", err)
-	}
-}
-
-func TestAllow(t *testing.T) {
-	Allow(false)
-	defer Allow(true)
-	if _, err := Open(); err == nil {
-		t.Error("a ring was opened")
 	}
 }

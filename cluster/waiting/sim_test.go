@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // sim is a leader without Raft: a Machine, a List, and entries whose outcome is up to
@@ -233,7 +234,7 @@ func (s *sim) calm() {
 // TestEachElementOnce: whatever becomes of the entries, each element is delivered once or
 // is still there, each client is answered once, and nobody is forgotten.
 func TestEachElementOnce(t *testing.T) {
-	for seed := range uint64(300) {
+	for seed := range tier.Size[uint64](40, 300) {
 		s := &sim{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, m: fsm.New(), l: New(1 << 20), done: map[*Waiter]int{}}
 		s.m.OnSignals(s.l)
 		for range 200 {
