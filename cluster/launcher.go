@@ -225,10 +225,9 @@ type raftNode struct {
 	votes *logstore.Vote
 	snaps *logstore.Snapshots
 
-	asked    sync.RWMutex // held for reading while a caller waits for the library's answer
-	ending   atomic.Bool
-	stopOnce sync.Once
-	stopped  chan struct{} // closed when the library's goroutines have ended
+	asked   sync.RWMutex // held for reading while a caller waits for the library's answer
+	ending  atomic.Bool
+	stopped chan struct{} // closed when the library's goroutines have ended
 }
 
 // CommitIndex returns how far the log is known to be committed. The library's own figure may count an
@@ -253,19 +252,19 @@ func (r *raftNode) ask(request func() raft.Future) error {
 const lastAnswers = 2 * time.Second
 
 // stop shuts the library's node down and waits for it. It may be called more than once.
-func (r *raftNode) stop() (err error) {
-	r.stopOnce.Do(func() {
-		r.ending.Store(true)
-		for limit := time.Now().Add(lastAnswers); time.Now().Before(limit); time.Sleep(time.Millisecond) {
-			if r.asked.TryLock() {
-				r.asked.Unlock()
-				break
-			}
+func (r *raftNode) stop() error {
+	if r.ending.Swap(true) {
+		<-r.stopped
+		return nil
+	}
+	defer close(r.stopped)
+	for limit := time.Now().Add(lastAnswers); time.Now().Before(limit); time.Sleep(time.Millisecond) {
+		if r.asked.TryLock() {
+			r.asked.Unlock()
+			break
 		}
-		err = r.Shutdown().Error()
-		close(r.stopped)
-	})
-	return err
+	}
+	return r.Shutdown().Error()
 }
 
 // close closes the stores. The node must have been stopped.
