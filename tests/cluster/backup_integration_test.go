@@ -32,7 +32,7 @@ func TestRestoreOfRedisFiles(t *testing.T) {
 		_, err := real.Do(bytes.Fields([]byte(line)))
 		proc.Must(t, err)
 	}
-	n := proc.NewNode(t, "n1")
+	n := proc.NewNode(t, "n1", longLeaderWait)
 	into := []string{"--node-id", n.ID, "--data-dir", n.Dir}
 	cut := filepath.Join(dir, "cut.rdb")
 	whole := readFile(t, file)
@@ -88,7 +88,7 @@ func stalling(t *testing.T, n *proc.Node) (addr string, stalled <-chan struct{},
 
 func TestBrokenBackupLeavesTheOldFile(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "n1").Start().WaitReady(proc.Patience)
+	n := proc.NewNode(t, "n1", longLeaderWait).Start().WaitReady(proc.Patience)
 	small := proc.NewNode(t, "disk")
 	proc.SmallDisk(t, small, "size=8000000")
 	file := filepath.Join(small.Dir, "b.rdb")
@@ -149,7 +149,7 @@ func TestBrokenBackupLeavesTheOldFile(t *testing.T) {
 
 func TestBackupOfAnOlderNode(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "n1")
+	n := proc.NewNode(t, "n1", longLeaderWait)
 	n.Binary = proc.BuildReleased(t)
 	n.Start().WaitReady(proc.Patience)
 	prints(t, 1, "an older RaftKV", "backup", filepath.Join(t.TempDir(), "b.rdb"), "--node", n.RESP)

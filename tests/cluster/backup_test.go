@@ -164,7 +164,7 @@ func testBackupWithTLSAndUsers(t *testing.T) string {
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
 	prints(t, 0, "", "certs", "--dir", dir, "--node-id", "n1")
-	n := proc.NewNode(t, "n1", "--tls-auth-clients", "no", "--tls-ca-cert-file", in("ca.crt"), "--tls-cert-file", in("n1.crt"), "--tls-key-file", in("n1.key"))
+	n := proc.NewNode(t, "n1", longLeaderWait, "--tls-auth-clients", "no", "--tls-ca-cert-file", in("ca.crt"), "--tls-cert-file", in("n1.crt"), "--tls-key-file", in("n1.key"))
 	n.TLS = &tls.Config{InsecureSkipVerify: true}
 	n.Start().WaitReady(proc.Patience)
 	for _, line := range []string{"HSET timed f v", "HEXPIRE timed 100000 FIELDS 1 f", "ACL SETUSER all on >pw +raft.backup +sync +acl|list",

@@ -79,7 +79,7 @@ func TestFounderADayAhead(t *testing.T) {
 // The only node's clock is 30 days slow when it founds the cluster, and is corrected afterwards.
 func TestClockPutRight(t *testing.T) {
 	t.Parallel()
-	n := misset(t, proc.NewNode(t, "single"), -30*day).Start().WaitReady(proc.Patience)
+	n := misset(t, proc.NewNode(t, "single", longLeaderWait), -30*day).Start().WaitReady(proc.Patience)
 	n.MustDo("SET", "relative", "v", "EX", "1000")
 	setClock(t, n, 0)
 	proc.Eventually(t, proc.Patience, "the right TTL of a key that expires in a minute", func() error {

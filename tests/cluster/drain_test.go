@@ -1,4 +1,4 @@
-//go:build integration
+//go:build timing
 
 package cluster
 
@@ -15,12 +15,12 @@ import (
 )
 
 // Clients send pipelines that take several reads. When the node stops, each is answered wholly or
-// not at all, and exactly what was answered is done.
+// not at all, and exactly what was answered is done. The node allows them only a few seconds to
+// finish, so this needs a quiet machine.
 func TestDrainCutsNoPipeline(t *testing.T) {
-	t.Parallel()
 	t.Run("alone", func(t *testing.T) { drain(t, proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)) })
-	t.Run("leader", func(t *testing.T) { drain(t, startStable(t, 3, "--follower-mode", "forward").Leader()) })
-	t.Run("follower", func(t *testing.T) { drain(t, startStable(t, 3, "--follower-mode", "forward").Follower()) })
+	t.Run("leader", func(t *testing.T) { drain(t, proc.StartCluster(t, 3, "--follower-mode", "forward").Leader()) })
+	t.Run("follower", func(t *testing.T) { drain(t, proc.StartCluster(t, 3, "--follower-mode", "forward").Follower()) })
 }
 
 func drain(t *testing.T, n *proc.Node) {

@@ -18,7 +18,7 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-var exporting = []string{"--enable-debug-command", "yes", "--follower-mode", "forward"}
+var exporting = []string{"--enable-debug-command", "yes", "--follower-mode", "forward", longLeaderWait}
 
 // foreign is a real server that follows a node.
 type foreign struct {

@@ -106,7 +106,7 @@ func TestFurtherPorts(t *testing.T) {
 func TestFurtherPortsShareTheLimits(t *testing.T) {
 	t.Parallel()
 	forward, sentinel, outside := ports.Free(t), ports.Free(t), ports.Free(t)
-	n := proc.NewNode(t, "node1", "--forward-addr", forward, "--sentinel-addr", sentinel, "--outside-addr", outside,
+	n := proc.NewNode(t, "node1", longLeaderWait, "--forward-addr", forward, "--sentinel-addr", sentinel, "--outside-addr", outside,
 		"--requirepass", "secret", "--sentinel-name", "shop")
 	n.Password = "secret"
 	n.Start().WaitReady(proc.Patience)

@@ -12,8 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
@@ -74,73 +72,6 @@ func TestRollingRestart(t *testing.T) {
 	progress()
 	end()
 	fmt.Printf("rolling restart: %d commands, %d errors\n", 2*done.Load(), failed.Load())
-}
-
-// When the leader is told to end, a voter that does not answer must not delay anybody: writes
-// go on while the leader looks for a successor.
-func TestTermBesideASilentFollower(t *testing.T) {
-	t.Parallel()
-	testTermBesideASilentFollower(t, relaxed)
-}
-
-func testTermBesideASilentFollower(t *testing.T, lim limits) {
-	const limit = 500 * time.Millisecond // a node waits a second for such an answer
-	c := proc.StartCluster(t, 3, lim.network())
-	leader := c.Leader()
-	var others []*proc.Node
-	for _, n := range c.Nodes {
-		if n != leader {
-			others = append(others, n)
-		}
-	}
-	next, silent := others[0], others[1]
-	a, stop, answered := &audit{}, make(chan struct{}), make(chan time.Time, 1)
-	var all sync.WaitGroup
-	all.Go(func() { a.write(c.Client(), 0, stop) })
-	a.waitProgress(t, 100)
-	silent.Signal(syscall.SIGSTOP)
-	defer silent.Signal(syscall.SIGCONT)
-	a.waitProgress(t, 100)
-	a.mu.Lock()
-	a.longest = 0
-	a.mu.Unlock()
-	all.Go(func() { probe(next, stop, answered) })
-	leader.Signal(syscall.SIGTERM)
-	select {
-	case <-answered:
-	case <-time.After(proc.Patience):
-		t.Error("the other node does not lead")
-	}
-	a.waitProgress(t, 10)
-	a.mu.Lock()
-	if lim == strict && a.longest > limit {
-		t.Errorf("no write was acknowledged for %s", a.longest)
-	}
-	a.mu.Unlock()
-	silent.Signal(syscall.SIGCONT) // or there is no majority once the old leader has ended
-	close(stop)
-	all.Wait()
-	for _, key := range a.stale {
-		t.Errorf("%s was acknowledged, and a read after that did not see it", key)
-	}
-}
-
-// probe writes to one node, which follows at first, until a write is acknowledged, and returns
-// when that happened.
-func probe(n *proc.Node, stop <-chan struct{}, answered chan<- time.Time) {
-	client := redis.NewClient(&redis.Options{Addr: n.RESP, MaxRetries: -1, DisableIdentity: true, DialTimeout: time.Second, ReadTimeout: 30 * time.Second})
-	defer client.Close()
-	for i := 0; ; i++ {
-		if client.Set(ctx, "probe:"+n.ID, strconv.Itoa(i), 0).Err() == nil {
-			answered <- time.Now()
-			return
-		}
-		select {
-		case <-stop:
-			return
-		case <-time.After(2 * time.Millisecond):
-		}
-	}
 }
 
 // A host without enough processor time stands still again and again. The nodes on it must

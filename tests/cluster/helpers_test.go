@@ -14,7 +14,8 @@ import (
 // for longer than the short timeout. It does not delay a failover after a leader exits.
 const stable = "--network=wan"
 
-// longLeaderWait lets requests outlast several elections, for tests that keep the short timeout.
+// longLeaderWait lets requests outlast several elections or a slow bootstrap, for nodes that keep
+// the short election timeout.
 const longLeaderWait = "--leader-wait=30s"
 
 // startStable starts a cluster with the long election timeout.

@@ -15,7 +15,7 @@ import (
 // asking until it is there.
 func TestJoinUnreachableSeed(t *testing.T) {
 	t.Parallel()
-	first := proc.NewNode(t, "node1")
+	first := proc.NewNode(t, "node1", longLeaderWait)
 	stranger := proc.NewNode(t, "stranger").Start().WaitReady(proc.Patience)
 	n := proc.NewNode(t, "node2", "--join", first.Raft+","+stranger.RESP).Start()
 	warnings := func() (count int, line string) {

@@ -154,7 +154,7 @@ func besides(c *proc.Cluster, than *proc.Node) (nodes []*proc.Node) {
 
 func TestLoadingNodeWithoutLeader(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "node1", "--requirepass", "secret")
+	n := proc.NewNode(t, "node1", longLeaderWait, "--requirepass", "secret")
 	n.Password = "secret"
 	n.Start().WaitReady(proc.Patience)
 	n.MustDo("SET", "k", "v")

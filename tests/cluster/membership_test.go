@@ -101,8 +101,8 @@ func TestJoinUnreachable(t *testing.T) {
 // Two nodes that both have data refuse each other, whichever is asked, and both go on as before.
 func TestTwoClustersRefuseEachOther(t *testing.T) {
 	t.Parallel()
-	a := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
-	b := proc.NewNode(t, "node2").Start().WaitReady(proc.Patience)
+	a := proc.NewNode(t, "node1", longLeaderWait).Start().WaitReady(proc.Patience)
+	b := proc.NewNode(t, "node2", longLeaderWait).Start().WaitReady(proc.Patience)
 	a.MustDo("SET", "k", "a")
 	b.MustDo("SET", "k", "b")
 	for _, c := range []struct{ asked, joining *proc.Node }{{a, b}, {b, a}} {

@@ -13,7 +13,7 @@ import (
 // A cluster of one is killed after each of its first steps, and must keep all acknowledged writes.
 func TestKillSingle(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "single").Start().WaitReady(proc.Patience)
+	n := proc.NewNode(t, "single", longLeaderWait).Start().WaitReady(proc.Patience)
 	n.Kill() // still pristine
 	n.Start().WaitReady(proc.Patience)
 	n.MustDo("SET", "a", "1")
@@ -60,7 +60,7 @@ func TestRestartElsewhere(t *testing.T) {
 // A node that cannot start must say why in one line, and end with an error.
 func TestRefusedStarts(t *testing.T) {
 	t.Parallel()
-	running := proc.NewNode(t, "running").Start().WaitReady(proc.Patience)
+	running := proc.NewNode(t, "running", longLeaderWait).Start().WaitReady(proc.Patience)
 	running.MustDo("SET", "k", "v")
 	for _, c := range []struct {
 		name  string

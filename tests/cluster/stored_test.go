@@ -108,7 +108,7 @@ func TestStoredData(t *testing.T) {
 			number, kind, _ := strings.Cut(name, "-")
 			version, err := strconv.Atoi(number)
 			proc.Must(t, err)
-			n := proc.NewNode(t, "node1", "--log-store", kind)
+			n := proc.NewNode(t, "node1", longLeaderWait, "--log-store", kind)
 			unpack(t, strings.TrimSuffix(file, ".txt")+".tar.gz", n.Dir)
 			want, err := os.ReadFile(file)
 			proc.Must(t, err)

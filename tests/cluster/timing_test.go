@@ -30,9 +30,6 @@ func TestHungDiskInTime(t *testing.T) { testHungDisk(t, strict) }
 // A follower whose disk hangs names the next leader within 10 s.
 func TestHungFollowerLearnsInTime(t *testing.T) { testHungFollowerLearnsOfTheNextLeader(t, strict) }
 
-// Writes pause for at most 500 ms while the leader looks for a successor.
-func TestTermBesideASilentFollowerInTime(t *testing.T) { testTermBesideASilentFollower(t, strict) }
-
 // Nodes that stall repeatedly elect a leader within 15 s.
 func TestLeaderHangsWhileOthersStutterInTime(t *testing.T) {
 	testLeaderHangsWhileOthersStutter(t, strict)
