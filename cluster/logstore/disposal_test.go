@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -166,7 +167,7 @@ func TestSegmentsWaitForTheRoomOfOldOnes(t *testing.T) {
 		check(t, add())
 	}
 	check(t, s.DeleteRange(1, last-1))
-	full.until = s.waste
+	full.until.Store(s.waste)
 	for range 8 {
 		check(t, add())
 	}
@@ -180,14 +181,14 @@ func TestSegmentsWaitForTheRoomOfOldOnes(t *testing.T) {
 // fullDisk is a disk that stays full while a disposal has something to remove.
 type fullDisk struct {
 	osFiles
-	until *disposal
+	until atomic.Pointer[disposal] // read by the goroutine that prepares segments
 }
 
 func (d *fullDisk) create(path string) (file, error) {
-	if d.until != nil {
-		d.until.mu.Lock()
-		defer d.until.mu.Unlock()
-		if d.until.now != nil {
+	if until := d.until.Load(); until != nil {
+		until.mu.Lock()
+		defer until.mu.Unlock()
+		if until.now != nil {
 			return nil, errFull
 		}
 	}
