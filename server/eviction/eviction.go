@@ -96,7 +96,7 @@ func (e *Evictor) Idle(db int, key []byte) (seconds int64, ok bool) {
 		return 0, false
 	}
 	_, _, m, _ := u.find(db, key)
-	return int64(time.Duration(u.ticks(e.now())-m.at()) * tick / time.Second), true
+	return int64(time.Duration(m.idle(u.ticks(e.now()))) * tick / time.Second), true
 }
 
 // Frequency returns Redis's counter of a key's uses; ok is false unless the policy is an LFU

@@ -38,6 +38,18 @@ func (m mark) tag() uint64                     { return uint64(m) >> 40 }
 func (m mark) at() uint32                      { return uint32(m >> 8) }
 func (m mark) count() uint32                   { return uint32(m & 255) }
 
+// maxAhead is how many ticks a mark may be ahead of a caller's reading of the clock.
+const maxAhead = uint32(time.Hour / tick)
+
+// idle returns the ticks from the last use until at. Callers read the clock before they read the
+// mark, so a concurrent use can be later than at; the key is then not idle at all.
+func (m mark) idle(at uint32) uint32 {
+	if m.at()-at <= maxAhead {
+		return 0
+	}
+	return at - m.at()
+}
+
 func newUses(keys int, now time.Time) *uses {
 	n := max(leastRows, 4*keys/len(row{}))
 	log := bits.Len(uint(n - 1))
@@ -119,7 +131,7 @@ func (f Frequency) now(m mark, at uint32) uint32 {
 	if f.Decay <= 0 {
 		return m.count()
 	}
-	minutes := int64(time.Duration(at-m.at()) * tick / time.Minute)
+	minutes := int64(time.Duration(m.idle(at)) * tick / time.Minute)
 	return uint32(max(0, int64(m.count())-minutes/f.Decay))
 }
 
@@ -133,7 +145,7 @@ func (f Frequency) more(n uint32) uint32 {
 
 // score returns how good it is to evict a key: the higher the better.
 func (f Frequency) score(m mark, at uint32) uint64 {
-	idle := uint64(at - m.at())
+	idle := uint64(m.idle(at))
 	if f.First {
 		idle |= uint64(255-f.now(m, at)) << 32
 	}

@@ -1,0 +1,27 @@
+package eviction
+
+import (
+	"math"
+	"testing"
+	"time"
+)
+
+// A client may use a key after the evictor has read the clock. That key is the most recently used
+// one, not the one that has been idle the longest.
+func TestUseAfterTheClockWasRead(t *testing.T) {
+	for _, now := range []uint32{1000, math.MaxUint32} { // the tick counter wraps around
+		for _, f := range []Frequency{{Decay: 1}, {Decay: 1, First: true}} {
+			hot, cold := markOf(1, now+1, 20), markOf(1, now-100, 20)
+			if h, c := f.score(hot, now), f.score(cold, now); h >= c {
+				t.Errorf("%+v at tick %d: the hot key scores %d, want less than the cold key's %d", f, now, h, c)
+			}
+			if got := f.now(hot, now); got != 20 {
+				t.Errorf("%+v at tick %d: the hot key's counter is %d, want 20", f, now, got)
+			}
+		}
+	}
+	const year = uint32(365 * 24 * time.Hour / tick)
+	if got := (Frequency{}).score(markOf(1, 0, 0), year); got != uint64(year) {
+		t.Errorf("a key that was idle for a year scores %d, want %d", got, year)
+	}
+}
