@@ -33,8 +33,8 @@ func StartNode() (*Node, error) {
 }
 
 func (n *Node) start() error {
-	binary := filepath.Join(n.dir, "raftkv")
-	if err := proc.BuildTo(binary); err != nil {
+	binary, err := proc.Binary("")
+	if err != nil {
 		return err
 	}
 	args := []string{"--node-id", n.Name, "--data-dir", filepath.Join(n.dir, "data"), "--enable-debug-command", "yes"}
