@@ -148,10 +148,11 @@ func testPiecesAndFailovers(t *testing.T) {
 		tn.cadence = &pace.Cadence{}
 	}
 	var (
-		work sync.WaitGroup
-		stop = make(chan struct{})
-		ends atomic.Int64 // the commands that have ended, with an outcome or with an unknown one
-		swap sync.RWMutex // held while a node of nodes is replaced by its next process
+		work  sync.WaitGroup
+		stop  = make(chan struct{})
+		ends  atomic.Int64 // the commands that have ended, with an outcome or with an unknown one
+		acked atomic.Int64 // bit w is set once writer w has had a value acknowledged
+		swap  sync.RWMutex // held while a node of nodes is replaced by its next process
 	)
 	at := func(i int) *testNode {
 		swap.RLock()
@@ -177,6 +178,9 @@ func testPiecesAndFailovers(t *testing.T) {
 					default:
 					}
 					_, err := at(rnd.IntN(3)).do(0, [][]byte{[]byte("SET"), fmt.Appendf(nil, "w%d", w), value})
+					if err == nil {
+						acked.Or(1 << w)
+					}
 					if errors.Is(err, api.ErrUnknownOutcome) || err == nil {
 						written[w] = append(written[w], outcome{seed<<4 + uint64(w), size, err == nil})
 						ends.Add(1)
@@ -213,6 +217,7 @@ func testPiecesAndFailovers(t *testing.T) {
 		nodes[slices.Index(nodes, leader)] = again
 		swap.Unlock()
 	}
+	eventually(t, "each writer has stored a value", func() bool { return acked.Load() == 1<<writers-1 })
 	close(stop)
 	work.Wait()
 	sameState(t, nodes)
