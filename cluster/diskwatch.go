@@ -33,8 +33,8 @@ func (w *diskWatch) watchHang() {
 		if hanging != w.disk.hanging.Load() {
 			w.setHanging(hanging)
 		}
-		if hanging && w.raft.Load() != nil {
-			w.findSuccessor()
+		if r := w.raft.Load(); hanging && r != nil {
+			w.findSuccessor(r.CurrentTerm())
 		}
 	}
 }
@@ -54,12 +54,11 @@ func (w *diskWatch) setHanging(hanging bool) {
 	}
 }
 
-// findSuccessor asks the other voters which of them leads now.
-func (w *diskWatch) findSuccessor() {
+// findSuccessor asks the other voters which of them leads now, in this term or a later one.
+func (w *diskWatch) findSuccessor(term uint64) {
 	ctx, cancel := context.WithTimeout(w.ctx, 4*hangPause)
 	defer cancel()
 	var next *system.Member
-	term := w.raft.Load().CurrentTerm()
 	for id, p := range w.peers.askVoters(ctx) {
 		if p.Role != api.Leader || p.Term < term {
 			continue
