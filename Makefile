@@ -72,7 +72,7 @@ scan: ## scan during writes, kill -9 and restores, and count missing keys; KEYS=
 limits: ## try to exceed every limit with very large requests
 	RAFTKV_LIMITS=full $(LONG_TEST) ./tests/limits
 security: ## try to get access without a password or with few permissions
-	$(LONG_TEST) ./tests/security
+	$(LONG_TEST) -tags integration,nightly,timing ./tests/security
 model: ## visit every state of a large model of the commit rule; takes 1 GB
 	RAFTKV_MODEL=large $(LONG_TEST) ./tests/model
 compat: ## compare random commands with a real Redis; COMMANDS=1000000 AGAINST=7.0 SEED=n ONLY=hash|clients|scripts

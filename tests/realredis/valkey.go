@@ -26,4 +26,3 @@ func findValkey() (string, error) {
 	}
 	return path, nil
 }
-
