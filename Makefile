@@ -10,7 +10,7 @@ HARNESS = $(GO) build -C tests/harness -o $(CURDIR)/.build/bin/$@ ./$(1) && .bui
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: $(MAKECMDGOALS) build release lint test race integration
+.PHONY: $(MAKECMDGOALS) build release
 
 help: ## print this list
 	@awk -F ':.*## ' '/^##@/ { print substr($$0, 5) } /^[a-z-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' Makefile
@@ -39,16 +39,16 @@ cover: ## statement coverage of the quick tier; writes cover.out
 lint: ## gofmt, go vet, staticcheck and go mod tidy
 	@sh tests/tools/lint.sh
 race: ## the quick tier of server, cluster and fsm under the race detector
-	@$(TEST) -race ./server/... ./cluster/... ./fsm/...
+	@GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race ./server/... ./cluster/... ./fsm/...
 vuln: ## check the dependencies against Go's vulnerability database; needs the network
 	$(GO) tool -modfile=tests/tools/go.mod govulncheck ./...
 deps: ## install what the targets below need, with apt-get, npm and micromamba; FOR=nightly, bench or release
 	@sh tests/tools/deps.sh $(or $(FOR),integration)
 integration: ## real Redis, frameworks, the manual's examples, upgrades, short chaos; needs root
-	@tests=$$($(TAGGED) integration) && $(TEST) -timeout 20m $$tests
-	@cd tests/harness && $(TEST) ./...
-verify: test lint race integration ## everything that CI runs after make deps
-	.build/actionlint/bin/actionlint
+	@tests=$$($(TAGGED) integration) && $(TEST) -vet=off -timeout 20m $$tests
+	@cd tests/harness && $(TEST) -vet=off ./...
+verify: ## make deps, test, lint, race and integration, as CI runs them
+	@bash .ci/run
 nightly: ## every test at full size, the cluster tests again on the bolt log, then make fuzz; needs root
 	@$(TEST) -tags integration,nightly -count=1 -timeout 1h ./...
 	@cd tests/harness && $(TEST) -tags integration,nightly -count=1 -timeout 1h ./...

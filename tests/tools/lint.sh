@@ -4,6 +4,7 @@
 set -eu
 cd "$(dirname "$0")/../.."
 go=${GO:-go}
+export GOGC=400 # the compiler and the linters spend much of their time collecting garbage
 
 echo gofmt
 unformatted=$(find cluster cmd fsm resp server tests -name '*.go' -exec "$("$go" env GOROOT)/bin/gofmt" -l {} +)
@@ -12,8 +13,7 @@ unformatted=$(find cluster cmd fsm resp server tests -name '*.go' -exec "$("$go"
 staticcheck=$("$go" tool -C tests/tools -n staticcheck)
 for module in . tests/harness cmd/packaging; do
 	echo "go vet and staticcheck in $module"
-	"$go" vet -C "$module" -tags integration,nightly ./...
-	"$go" vet -C "$module" -tags integration,timing ./...
+	"$go" vet -C "$module" -tags integration,nightly,timing ./...
 	(cd "$module" && "$staticcheck" -tags integration,nightly,timing ./...)
 done
 "$go" vet -tags faults,slowdisk,nextversion ./cluster/faults ./server/config ./fsm/entry
