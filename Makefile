@@ -2,11 +2,11 @@
 export GO ?= go
 COMMIT := $(shell git describe --always --dirty --abbrev=12 2>/dev/null || echo unknown)
 LDFLAGS := -X github.com/raftkv/raftkv/server/config.commit=$(COMMIT)
-TEST := $(GO) tool -modfile=$(CURDIR)/tests/tools/go.mod gotestsum --format-hide-empty-pkg --
+TEST := $(GO) tool -modfile="$(CURDIR)/tests/tools/go.mod" gotestsum --format-hide-empty-pkg --
 LONG_TEST := $(GO) test -tags integration,nightly -count=1 -timeout 2h -v
-TAGGED := sh $(CURDIR)/tests/tools/tagged.sh
+TAGGED := sh "$(CURDIR)/tests/tools/tagged.sh"
 # The programs of the harness module run in the repository's root, so that relative paths work.
-HARNESS = $(GO) build -C tests/harness -o $(CURDIR)/.build/bin/$@ ./$(1) && .build/bin/$@
+HARNESS = $(GO) build -C tests/harness -o ../../.build/bin/$@ ./$(1) && .build/bin/$@
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
