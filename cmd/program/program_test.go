@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -67,7 +68,9 @@ func startCommand(t *testing.T, dir string, cmd *exec.Cmd) *program {
 	t.Helper()
 	p := &program{t: t, cmd: cmd, ended: make(chan struct{}), more: make(chan struct{})}
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, p, p
-	cmd.Env = append(os.Environ(), asProgram+"=1")
+	// Variables such as RAFTKV_TEST_BINARY are for the tests, and a node rejects unknown settings.
+	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "RAFTKV_") })
+	cmd.Env = append(env, asProgram+"=1")
 	cmd.WaitDelay = patience
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

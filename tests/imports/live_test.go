@@ -96,7 +96,7 @@ func TestProlongedKeySurvivesALateImport(t *testing.T) {
 	proc.Eventually(t, patience, "the key has come", func() error { return ours.Get(ctx, "marker").Err() })
 	run.kill()
 	if do(t, old, "PERSIST session") != int64(1) {
-		t.Fatal("the machine has stood still for ten seconds")
+		t.Fatal("the machine has stalled for ten seconds")
 	}
 	proc.Eventually(t, patience, "the key expires here", func() error {
 		if do(t, ours, "EXISTS session") == int64(1) {

@@ -13,8 +13,8 @@ mkdir "$work/counters"
 "$go" build -coverpkg "$packages" -o "$work/instrumented" ./cmd/raftkv
 printf '#!/bin/sh\nGOCOVERDIR=%s/counters exec %s/instrumented "$@"\n' "$work" "$work" >"$work/raftkv"
 chmod +x "$work/raftkv"
-RAFTKV_TEST_BINARY=$work/raftkv "$go" test -count=1 -coverpkg "$packages" -coverprofile "$work/tests.out" ./... >"$work/log" ||
-	{ cat "$work/log" && exit 1; }
+RAFTKV_TEST_BINARY=$work/raftkv "$go" tool -modfile=tests/tools/go.mod gotestsum --format-hide-empty-pkg -- \
+	-count=1 -vet=off -coverpkg "$packages" -coverprofile "$work/tests.out" ./...
 "$go" tool covdata textfmt -i "$work/counters" -o "$work/processes.out"
 
 # A line of a profile is: block, number of statements, count.
