@@ -45,9 +45,23 @@ func TestImportFromANodeByScan(t *testing.T) {
 	old := client(t, source.Addr, 0)
 	fill(t, old, "a:")
 	do(t, client(t, source.Addr, 9), "SET b 1")
-	start(t, n, "--scan", "redis://"+source.Addr).says("Pass 1")
+	run := start(t, n, "--scan", "redis://"+source.Addr).says("Pass 1")
 	same(t, n, source.Addr)
 	do(t, old, "DEL a:list", "SET new 1")
 	do(t, client(t, source.Addr, 9), "FLUSHDB")
 	becomesSame(t, n, source.Addr)
+	proc.Must(t, run.cmd.Process.Signal(os.Interrupt))
+	run.ends(0, "--abort")
+}
+
+// --check reports on a source without changing it.
+func TestCheckOfANode(t *testing.T) {
+	t.Parallel()
+	source := nodeOrigin(t)
+	old := client(t, source.Addr, 0)
+	do(t, old, "SET a 1", "RPUSH l a", library)
+	start(t, nil, "--check", "redis://"+source.Addr).ends(0, "with 2 keys", "looked at: 2.", "Nothing that was seen blocks")
+	if got := do(t, old, "DBSIZE"); got != int64(2) {
+		t.Errorf("the source has %v keys after the check, want 2", got)
+	}
 }

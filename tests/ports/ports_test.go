@@ -74,7 +74,7 @@ func TestPortIsFreeWhileProcessesStart(t *testing.T) {
 					return
 				default:
 				}
-				if err := exec.Command("true").Run(); err != nil {
+				if err := exec.Command(os.Args[0], "-test.list=^$").Run(); err != nil {
 					t.Error(err)
 					return
 				}
