@@ -145,7 +145,8 @@ func testTrackingTableIsLimited(t *testing.T) {
 	a := s.tracker("")
 	a.roundTrip("CONFIG SET tracking-table-max-keys 2\r\n", "+OK\r\n")
 	a.send("MGET k k2 k3\r\n")
-	a.expect("*3\r\n_\r\n_\r\n_\r\n")
+	// The invalidation may also arrive before the reply. One must follow it in any case.
+	a.readUntil("*3\r\n_\r\n_\r\n_\r\n")
 	a.readUntil(">2\r\n" + bulk("invalidate") + "*1\r\n")
 	if got := s.shared.Tracking.Stats(); got != (tracking.Stats{Clients: 1, Keys: 2, Items: 2}) {
 		t.Errorf("got %+v", got)
