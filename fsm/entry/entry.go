@@ -16,6 +16,10 @@ const TicketVersion = 6
 // OnceVersion is the first version whose entries say which user has sent a command.
 const OnceVersion = 6
 
+// BudgetVersion is the first version in which an entry has a budget for work and for memory
+// growth, and in which the script limits are cluster settings.
+const BudgetVersion = 8
+
 // Batch is one log entry.
 type Batch struct {
 	// Version is the cluster version of the node that wrote the entry. A program that

@@ -4,4 +4,4 @@ package entry
 
 // Version makes this build a future program for tests of upgrades. It knows one more
 // cluster version, which changes nothing.
-const Version = 8
+const Version = 9
