@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"math"
-	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -88,6 +87,7 @@ func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer)
 	s.host.a = a
 	s.host.begin(cmd, db, t.Seed, t.Wall()*1000)
 	ctx := script.Context{Host: &s.host, Runner: &s.runner, Known: s.known, At: a.at, ReadOnly: cmd.Read, Full: isFull(cmd), ClusterVersion: t.ClusterVersion}
+	ctx.Limits = scriptLimits(a.system)
 	if !cmd.Read {
 		s.host.now = s.known.Moment(s.host.now)
 		a.m.keys.Begin()
@@ -191,8 +191,8 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 func (h *host) payWrites(m *lua.Meter) error {
 	before := h.written
 	h.written = h.a.m.keys.Written() + h.published
-	if most := h.a.m.scripts.runner.MostWritten(); h.written > most {
-		return lua.Limit("script writes more than " + strconv.Itoa(most>>20) + " MB")
+	if err := h.a.m.scripts.runner.CheckWritten(h.written); err != nil {
+		return err
 	}
 	return m.Step((h.written - before) / 16)
 }

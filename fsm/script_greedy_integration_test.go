@@ -60,5 +60,5 @@ func TestCommandsPay(t *testing.T) {
 			t.Fatalf("%s: the keys had %d bytes, and have %d now", call, before, now)
 		}
 	}
-	r.want("the limit of writes", r.eval("for i = 1, 20 do redis.call('setrange', i, 1e6, 'x') end"), "-ERR script writes more than 16 MB")
+	r.want("the limit of writes", r.eval("for i = 1, 20 do redis.call('setrange', i, 1e6, 'x') end"), "-ERR script writes more than 16 MB (see the setting script-max-written)")
 }

@@ -22,7 +22,7 @@ func (r *reader) script(c *command, cmd *entry.Command) error {
 	db := r.view.DB()
 	r.host.r = r
 	r.host.begin(cmd, db, r.m.drawChance(), r.view.Wall()*1000)
-	ctx := script.Context{Host: &r.host, Runner: r.runner, Known: r.m.scripts.known, ReadOnly: true}
+	ctx := script.Context{Host: &r.host, Runner: r.runner, Known: r.m.scripts.known, Limits: scriptLimits(r.m.shown.system), ReadOnly: true}
 	err := c.Script(&ctx, cmd.Args, r.w)
 	r.fuse.note(err)
 	r.host.r, r.host.cmd = nil, nil

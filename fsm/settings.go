@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/lua"
+	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -27,6 +29,19 @@ func limits(s *system.State) keyspace.Limits {
 	l.Stream.Entries = int(s.Setting("stream-node-max-entries"))
 	l.ZSet.Entries = int(s.Setting("zset-max-listpack-entries"))
 	l.ZSet.Value = int(s.Setting("zset-max-listpack-value"))
+	return l
+}
+
+// scriptLimits returns the limits of a script, from the cluster's settings. RAFT.ONCE stores error
+// texts, so they name the settings only in cluster versions that have them.
+func scriptLimits(s *system.State) script.Limits {
+	set := s.ScriptLimits()
+	l := script.Limits{Limits: lua.Limits{Steps: int(set.Steps), Memory: int(set.Memory)}, Written: int(set.Written), Reply: int(set.Reply)}
+	if s.Effective() >= system.ScriptLimitsVersion {
+		const see = " (see the setting "
+		l.StepsHint, l.MemoryHint = see+system.ScriptMaxSteps+")", see+system.ScriptMaxMemory+")"
+		l.WrittenHint, l.ReplyHint = see+system.ScriptMaxWritten+")", see+system.ScriptMaxReply+")"
+	}
 	return l
 }
 

@@ -26,6 +26,9 @@ func TestSettingsAreLimits(t *testing.T) {
 		if s.Name == system.ActiveExpire || s.Name == system.MaxMemoryPolicy || s.Name == system.NotifyKeyspaceEvents { // they are none
 			continue
 		}
+		if strings.HasPrefix(s.Name, "script-") { // see TestScriptLimitsAreSettings
+			continue
+		}
 		next, err := base.Apply(system.SettingsSet(system.Value{Name: s.Name, N: 77}).Args)
 		if err != nil {
 			t.Fatal(s.Name, err)

@@ -35,10 +35,13 @@ type Meter struct {
 // step is about 10 ns.
 func (m *Meter) Step(n int) error {
 	if m.steps -= int64(n); m.steps < 0 && m.over == nil {
-		m.over = Limit("script takes more than " + thousands(m.limits().Steps) + " steps")
+		m.over = Limit("script takes more than " + thousands(m.limits().Steps) + " steps" + m.limits().StepsHint)
 	}
 	return m.over
 }
+
+// StepsLeft returns how many more steps the script may take.
+func (m *Meter) StepsLeft() int { return int(m.steps) }
 
 // What takes longer than an instruction, in steps. The next Step notices if they were the last.
 const (
@@ -82,7 +85,7 @@ func (m *Meter) count(wanted int64) {
 	}
 	if alive > limit {
 		if m.over == nil {
-			m.over = Limit("script takes more than " + strconv.Itoa(m.limits().Memory>>20) + " MB of memory")
+			m.over = Limit("script takes more than " + strconv.Itoa(m.limits().Memory>>20) + " MB of memory" + m.limits().MemoryHint)
 		}
 		return
 	}

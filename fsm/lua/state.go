@@ -4,6 +4,8 @@ package lua
 type Limits struct {
 	Steps  int // instructions, each about 10 ns
 	Memory int // bytes alive at one time
+	// StepsHint and MemoryHint end the errors of those limits, to say how they can be raised.
+	StepsHint, MemoryHint string
 }
 
 // State runs scripts, one after the other. It keeps what was made before Keep, and its stack, so

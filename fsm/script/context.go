@@ -7,6 +7,7 @@ type Context struct {
 	Host   Host
 	Runner *Runner
 	Known  *Known
+	Limits Limits
 	// At is the index of the log entry.
 	At uint64
 	// ReadOnly says that the command runs as a read: nothing may change, not even Known.
@@ -59,6 +60,7 @@ func (c *Context) script(s *Script, call Call, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
+	c.Runner.useLimits(&c.Limits)
 	return c.Runner.run(c.Host, code, call, w)
 }
 

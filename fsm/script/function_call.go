@@ -18,6 +18,7 @@ func (c *Context) FCall(f *Function, call Call, w *resp.Writer) error {
 		return err
 	}
 	call.Name, call.Flags = f.Name, flags
+	c.Runner.useLimits(&c.Limits)
 	return c.Runner.function(c.Host, f, call, w)
 }
 

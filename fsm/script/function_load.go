@@ -78,7 +78,6 @@ func (r *Runner) load(lib *Library) (*loading, error) {
 	steps, allocated := s.Used()
 	l.done, l.steps, l.size = true, steps, stateSize+len(lib.Code)+allocated
 	s.Globals = inCalls
-	s.Limit(r.limits())
 	s.Keep()
 	return l, nil
 }

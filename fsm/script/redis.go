@@ -69,7 +69,7 @@ func (r *Runner) command(c *lua.Call, raise bool) error {
 		return refuse(c, r.plainError(err.Error()), raise)
 	}
 	r.reply.Truncate(0)
-	r.reply.Limit(r.limits().Memory / 2) // the script gets a copy
+	r.reply.Limit(r.limits.Memory / 2) // the script gets a copy
 	if err := r.host.Call(c.Meter, r.args, r.flags, &r.reply); err != nil {
 		if limit, is := err.(lua.Limit); is {
 			return limit
@@ -77,7 +77,7 @@ func (r *Runner) command(c *lua.Call, raise bool) error {
 		return refuse(c, r.failed(err.Error()), raise)
 	}
 	if r.reply.Over() {
-		return c.Allocate(2 * r.limits().Memory)
+		return c.Allocate(2 * r.limits.Memory)
 	}
 	reply := r.reply.Bytes()
 	if err := payBuffer(c, len(reply)); err != nil {
@@ -153,6 +153,9 @@ func (r *Runner) arguments(c *lua.Call) error {
 	}
 	if err := c.Step(callCost + argumentCost*c.Len()); err != nil {
 		return err
+	}
+	if size > resp.MaxBulk { // only a raised memory limit allows this, and no value may be longer
+		return resp.Error("ERR the arguments of a command are longer than 512 MB together")
 	}
 	args, text := r.args[:0], slices.Grow(r.text[:0], size)
 	for i := 1; i <= c.Len(); i++ {

@@ -12,13 +12,10 @@ import (
 const maxDepth = 7995
 
 const (
-	// maxReply is how long the reply to a script may be.
-	maxReply = 512 << 20
-	// elementSize is what an element of it counts besides its text.
+	// elementSize is what an element of a script's reply counts besides its text.
 	elementSize = 8
 
-	errLongReply lua.Limit  = "the script's reply would be longer than 512 MB"
-	errTooDeep   resp.Error = "ERR reached lua stack limit"
+	errTooDeep resp.Error = "ERR reached lua stack limit"
 )
 
 // oneLine replaces what would end a line.
@@ -55,8 +52,8 @@ func (o *result) pay(n int) error {
 
 // grow is pay without steps.
 func (o *result) grow(n int) error {
-	if o.size += n + elementSize; o.size > maxReply {
-		return errLongReply
+	if o.size += n + elementSize; o.size > o.r.limits.Reply {
+		return o.r.errLongReply()
 	}
 	return nil
 }
@@ -64,8 +61,8 @@ func (o *result) grow(n int) error {
 // promise notes the n elements of a table before any is written. A large table that holds itself
 // would be counted through thousands of times before it has paid for one of them.
 func (o *result) promise(n int) error {
-	if o.promised += n; o.promised > maxReply/elementSize {
-		return errLongReply
+	if o.promised += n; o.promised > o.r.limits.Reply/elementSize {
+		return o.r.errLongReply()
 	}
 	return nil
 }

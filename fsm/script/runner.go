@@ -11,10 +11,6 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// usual is what one script may use. Steps are about 10 ns each, so no script holds up a node for
-// more than some seconds.
-var usual = lua.Limits{Steps: 200_000_000, Memory: 256 << 20}
-
 // chunkName is what errors call a script.
 const chunkName = "@user_script"
 
@@ -36,14 +32,15 @@ type Host interface {
 // Runner runs scripts and functions, one after the other, each with a Host of its own. Only
 // one goroutine may use it at a time.
 type Runner struct {
-	// Limits, if not zero, are less than the usual ones, for tests.
+	// Limits, if not zero, replace those of the Context, for tests.
 	Limits lua.Limits
 	// Steps and Bytes are what the last run has taken: the same on all replicas.
 	Steps, Bytes int
 
-	state *lua.State
-	host  Host
-	flags Flags
+	state  *lua.State
+	host   Host
+	flags  Flags
+	limits Limits
 
 	// These are reused for each command that a script calls.
 	reply resp.Writer
@@ -119,7 +116,7 @@ func (r *Runner) begin(h Host, f Flags) {
 	if r.state == nil || r.state.Changed() {
 		r.state = r.newState()
 	}
-	r.state.Reset()
+	r.state.Limit(r.limits.Limits)
 	r.state.Meter.Random = h.Seed()
 	r.host, r.flags = h, f
 	r.reply.Reset(2)

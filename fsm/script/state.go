@@ -14,21 +14,9 @@ var libraries = []struct {
 	{"cmsgpack", stdlib.MessagePack}, {"bit", stdlib.Bit},
 }
 
-// limits are what one run may use.
-func (r *Runner) limits() lua.Limits {
-	if r.Limits.Steps > 0 {
-		return r.Limits
-	}
-	return usual
-}
-
-// MostWritten is how many bytes one run may write and publish. That is room for a string of the
-// greatest length.
-func (r *Runner) MostWritten() int { return 4 * r.limits().Memory }
-
 // newState returns an interpreter with all that scripts find in it. They can change none of it.
 func (r *Runner) newState() *lua.State {
-	s := lua.NewState(r.limits())
+	s := lua.NewState(whileLoading) // each run sets its own limits
 	r.state = s
 	for _, l := range libraries {
 		s.Globals.SetString(l.name, lua.TableOf(l.make(s.Meter)))

@@ -11,8 +11,8 @@ import (
 )
 
 // Setting is a number that the replicated state depends on, mostly for the form of stored
-// values. So it belongs to the cluster, not to a node. Names, limits and defaults are
-// Redis's.
+// values. So it belongs to the cluster, not to a node. Where Redis has the setting, its
+// name, range and default are Redis's.
 type Setting struct {
 	Name           string
 	Alias          string // the name that Redis had for it before 7.0, if any
@@ -55,6 +55,10 @@ var settings = [...]Setting{
 	{Name: "list-max-listpack-size", Alias: "list-max-ziplist-size", Default: -2, Least: math.MinInt32, Most: math.MaxInt32},
 	{Name: MaxMemoryPolicy, Default: 7, Most: 7, From: EvictVersion},
 	{Name: NotifyKeyspaceEvents, Most: 1<<15 - 1, From: NotifyVersion},
+	{Name: ScriptMaxMemory, Default: defaultScriptMemory, Least: 1 << 20, Most: 4 << 30, Bytes: true, From: ScriptLimitsVersion},
+	{Name: ScriptMaxReply, Default: defaultScriptReply, Least: 1 << 20, Most: 4 << 30, Bytes: true, From: ScriptLimitsVersion},
+	{Name: ScriptMaxSteps, Default: defaultScriptSteps, Least: 100_000, Most: 100_000_000_000, From: ScriptLimitsVersion},
+	{Name: ScriptMaxWritten, Default: defaultScriptWritten, Least: 1 << 20, Most: 64 << 30, Bytes: true, From: ScriptLimitsVersion},
 	{Name: "set-max-intset-entries", Default: 512, Most: math.MaxInt64},
 	{Name: "set-max-listpack-entries", Default: 128, Most: math.MaxInt64},           // 7.2
 	{Name: "set-max-listpack-value", Default: 64, Most: math.MaxInt64, Bytes: true}, // 7.2
