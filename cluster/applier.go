@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/clock"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/faults"
+	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -71,7 +72,7 @@ func (a *applier) Apply(l *raft.Log) any {
 	}
 	a.outbox.queue.Busy()
 	began := time.Now()
-	a.machine.Apply(at, b, writers)
+	a.watchdog.Run(poison.Entry(at), b, func() { a.machine.Apply(at, b, writers) })
 	ended := time.Now()
 	a.outbox.queue.Idle(ended.Add(a.cfg.LeaderWait))
 	for _, m := range marks {

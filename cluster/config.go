@@ -67,6 +67,14 @@ type Config struct {
 	// logstore.DefaultKind. An existing log keeps its kind, and Open fails if LogStore
 	// names another one.
 	LogStore logstore.Kind
+	// RetryEntry is the index of a poison entry that the node applies although it has crashed there
+	// repeatedly; 0 means none.
+	RetryEntry uint64
+	// OwnsProcess reports that this is the only node in the process, so that the runtime's crash
+	// reports belong in its data directory.
+	OwnsProcess bool
+	// DescribeClient, if set, names a client connection in the log line about a slow entry.
+	DescribeClient func(id int64) string
 	// TLS is used for all connections between nodes; nil means plaintext.
 	TLS *transport.TLS
 	// Clock is the wall clock; nil means the system's.

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -25,6 +26,8 @@ type core struct {
 	dir     *datadir.Dir             // its identity changes under lifecycle.mu
 	trans   *transport.Transport     // the way to the other nodes; Open sets it last
 	raft    atomic.Pointer[raftNode] // the library's node; nil while this one is fresh
+
+	watchdog *poison.Watchdog // observes the entry that is being applied
 
 	applied applied
 	changed signal // another leader, other members, or this node may serve or no longer may

@@ -68,6 +68,9 @@ func (l *launcher) start() error {
 		return closeStores(err)
 	}
 	last, err := joint.LastIndex()
+	if err == nil {
+		err = l.checkCrashes(joint, newestIndex(metas), last)
+	}
 	if err != nil {
 		return closeStores(err)
 	}

@@ -138,6 +138,7 @@ func (n *Node) Start() error {
 	} {
 		n.wg.Go(loop)
 	}
+	n.wg.Go(func() { n.watchdog.Watch(n.ctx) })
 	n.lifecycle.awaitSilence()
 	return nil
 }
@@ -170,6 +171,7 @@ func (n *Node) Stop(ctx context.Context) error {
 		if r := n.raft.Load(); r != nil {
 			err = errors.Join(err, r.close())
 		}
+		n.watchdog.Close()
 		n.claims.Close()
 		n.book.Close()
 		n.rebuilds.spools.Close()

@@ -6,6 +6,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logger"
 	"github.com/raftkv/raftkv/cluster/pace"
+	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/cluster/pulse"
 	"github.com/raftkv/raftkv/cluster/spool"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -18,6 +19,8 @@ func (n *Node) makeParts() error {
 	newest, oneChange := &recent{}, newTurn()
 	n.clock = clock.New(c.cfg.Clock, c.cfg.elapsed)
 	n.book = datadir.OpenBook(c.dir, c.log)
+	c.watchdog = poison.NewWatchdog(poison.Config{Log: c.log, Ticker: c.cfg.Ticker, Client: c.cfg.DescribeClient})
+	poison.Plant(c.machine)
 	n.outbox = newOutbox(c)
 	n.suffrage = &suffrage{core: c}
 	claimant := &claimsNode{core: c}

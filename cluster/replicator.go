@@ -161,6 +161,9 @@ func (n *Node) LastSnapshot() int64 { return n.snapshotter.recent.at.Load() }
 // Local returns what this node knows about itself without asking others.
 func (n *Node) Local() api.Local { return n.status.local() }
 
+// SlowEntry reports whether this node is stuck in a log entry. It never waits.
+func (n *Node) SlowEntry() api.SlowEntry { return n.watchdog.Slow() }
+
 // Audit compares the states of all members at the same place in the log.
 func (n *Node) Audit(ctx context.Context) (api.AuditReport, error) { return n.audits.run(ctx) }
 

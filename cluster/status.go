@@ -126,6 +126,7 @@ func (s *status) report(ctx context.Context) api.Status {
 		report.ClusterID, report.ClusterVersion = id.UUID, s.cfg.knows
 	}
 	report.Leader, _, _ = s.leadership.leader()
+	report.Slow = s.watchdog.Slow()
 	if r := s.raft.Load(); r != nil {
 		report.Term, report.CommitIndex, report.LastLogIndex = r.CurrentTerm(), r.CommitIndex(), r.LastIndex()
 		report.AppliedIndex = s.applied.index.Load()

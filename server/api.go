@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -79,6 +80,20 @@ func (s *Server) Permits(user string, words ...string) error {
 // accepted and refused since the start.
 func (s *Server) Connections() (open, accepted, rejected int64) {
 	return int64(s.shared.Clients.Len()), s.shared.Stats.Connections.Load(), s.shared.Stats.Rejected.Load()
+}
+
+// DescribeClient identifies a connection for the log: its id, and its address, name and user if it is
+// still open.
+func (s *Server) DescribeClient(id int64) string {
+	c, ok := s.shared.Clients.Get(id)
+	if !ok {
+		return fmt.Sprintf("id=%d (HTTP, or disconnected)", id)
+	}
+	user := ""
+	if account := c.Client.Account(); account != nil {
+		user = account.Name
+	}
+	return fmt.Sprintf("id=%d addr=%s name=%s user=%s", id, c.Addr(), c.Name(), user)
 }
 
 // Calls calls fn for each command that was ever run, with its lower-case name and

@@ -319,12 +319,13 @@ func TestRaftStatus(t *testing.T) {
 			"$4\r\nresp\r\n" + bulk(m.RESP) + "$4\r\nhttp\r\n" + bulk(m.HTTP) + rest
 	}
 	const ends = "$5\r\nvoter\r\n$2\r\nno\r\n$5\r\nalive\r\n$3\r\nyes\r\n"
-	c.roundTrip("RAFT.STATUS\r\n", "*28\r\n$7\r\nnode-id\r\n$5\r\nnode1\r\n$10\r\ncluster-id\r\n$4\r\nuuid\r\n$15\r\ncluster-version\r\n:2\r\n$4\r\nrole\r\n$6\r\nleader\r\n"+
+	c.roundTrip("RAFT.STATUS\r\n", "*32\r\n$7\r\nnode-id\r\n$5\r\nnode1\r\n$10\r\ncluster-id\r\n$4\r\nuuid\r\n$15\r\ncluster-version\r\n:2\r\n$4\r\nrole\r\n$6\r\nleader\r\n"+
 		"$4\r\nterm\r\n:1\r\n$9\r\nleader-id\r\n$5\r\nnode1\r\n$6\r\nleader\r\n"+bulk(node1.RESP)+
 		"$12\r\ncommit-index\r\n:0\r\n$13\r\napplied-index\r\n:0\r\n$14\r\nlast-log-index\r\n:0\r\n$14\r\nsnapshot-index\r\n:0\r\n$5\r\nnodes\r\n*2\r\n"+
 		node("node1", "leader", "$11\r\nmatch-index\r\n:0\r\n$3\r\nlag\r\n:0\r\n$15\r\nlast-contact-ms\r\n:0\r\n$13\r\nknown-version\r\n:3\r\n"+ends)+
 		node("node2", "follower", "$11\r\nmatch-index\r\n$-1\r\n$3\r\nlag\r\n$-1\r\n$15\r\nlast-contact-ms\r\n$-1\r\n$13\r\nknown-version\r\n$-1\r\n"+ends)+
-		bulk("last-read-level")+bulk("linearizable")+bulk("last-read-age-ms")+":0\r\n")
+		bulk("last-read-level")+bulk("linearizable")+bulk("last-read-age-ms")+":0\r\n"+
+		bulk("slow-entry-index")+":0\r\n"+bulk("slow-entry-ms")+":0\r\n")
 }
 
 func bulk(s string) string { return "$" + strconv.Itoa(len(s)) + "\r\n" + s + "\r\n" }

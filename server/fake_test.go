@@ -268,8 +268,9 @@ func (f *fake) Audit(context.Context) (api.AuditReport, error) {
 		Nodes: []api.NodeDigest{{ID: "node1", Digest: "d1", Verdict: api.AuditOK}, {ID: "node2", Verdict: api.AuditUnknown}},
 	}, f.ask("audit")
 }
-func (f *fake) LastSnapshot() int64 { return f.snapshotAt.Load() }
-func (f *fake) Local() api.Local    { return *f.local.Load() }
+func (f *fake) LastSnapshot() int64      { return f.snapshotAt.Load() }
+func (f *fake) SlowEntry() api.SlowEntry { return api.SlowEntry{} }
+func (f *fake) Local() api.Local         { return *f.local.Load() }
 func (f *fake) Holders(index uint64) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -76,6 +76,7 @@ type Status struct {
 	AppliedIndex   uint64
 	LastLogIndex   uint64
 	SnapshotIndex  uint64
+	Slow           SlowEntry
 	Nodes          []MemberStatus // ordered by id
 	Audit          AuditReport    // the last one that this node knows of; zero if there is none
 }

@@ -27,6 +27,7 @@ const (
 	BookFile     = "peers.json"
 	DivergedFile = "diverged.json"
 	StartsName   = "starts"
+	CrashFile    = "crashes"
 	VoteFile     = "vote.db"
 	SnapshotDir  = "snapshots"
 )

@@ -37,4 +37,6 @@ const (
 	IgnoreBound Switch = "ignore-bound"
 	// StaleBackup gives each backup the state at the time of that node's last one.
 	StaleBackup Switch = "stale-backup"
+	// Poison makes a write to certain keys crash or stall every process that applies it; see Detonate.
+	Poison Switch = "poison"
 )

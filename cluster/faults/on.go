@@ -32,7 +32,7 @@ var follow = sync.OnceFunc(func() {
 })
 
 func parse(list string) []Switch {
-	known := []Switch{VerifyLeader, AckEarly, ApplyEarly, LocalClock, DropTail, LoseElement, DoubleElement, NoFence, IgnoreBound, StaleBackup}
+	known := []Switch{VerifyLeader, AckEarly, ApplyEarly, LocalClock, DropTail, LoseElement, DoubleElement, NoFence, IgnoreBound, StaleBackup, Poison}
 	var on []Switch
 	for _, name := range strings.FieldsFunc(list, func(r rune) bool { return r == ',' }) {
 		if !slices.Contains(known, Switch(name)) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
@@ -28,11 +29,11 @@ func Check(dir string) (*Report, error) {
 		return nil, err
 	}
 	defer release()
-	return check(dir)
+	return check(dir, &Plan{})
 }
 
-func check(dir string) (*Report, error) {
-	r := &Report{DataDir: dir, Snapshots: []SnapshotReport{}, Addresses: map[string]string{}, Findings: []string{}}
+func check(dir string, plan *Plan) (*Report, error) {
+	r := &Report{DataDir: dir, Snapshots: []SnapshotReport{}, Addresses: map[string]string{}, Findings: []string{}, plan: plan}
 	id, err := datadir.ReadIdentity(filepath.Join(dir, datadir.IdentityFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s holds no %s: it is not a RaftKV data dir, or the file was removed; restore the file from a backup, or start this node anew under another --node-id and --data-dir", dir, datadir.IdentityFile)
@@ -43,6 +44,7 @@ func check(dir string) (*Report, error) {
 	}
 	r.id = id
 	r.NodeID, r.ClusterID, r.State = id.NodeID, id.Cluster, id.State
+	r.Crashes = poison.ReadHistory(dir, id.Cluster)
 	r.book(filepath.Join(dir, datadir.BookFile))
 	if _, err := os.Stat(filepath.Join(dir, datadir.DivergedFile)); err == nil {
 		r.find(fmt.Errorf("%s: this node's state was found to differ from the others'; start it and rebuild it with RAFT.REBUILD, or delete the file if no other copy is left", filepath.Join(dir, datadir.DivergedFile)))
@@ -166,7 +168,7 @@ func (r *Report) log(dir string, newest logstore.Place) {
 func (r *Report) entry(l *raft.Log) error {
 	switch l.Type {
 	case raft.LogCommand:
-		if _, err := entry.Decode(l.Data); err != nil {
+		if _, err := entry.Decode(l.Data); err != nil && r.plan.keeps(l.Index) {
 			return err
 		}
 	case raft.LogConfiguration:

@@ -36,7 +36,7 @@ func migrate(dir string, to logstore.Kind, crash func(step string) error) (*Migr
 		return nil, err
 	}
 	defer release()
-	r, err := check(dir)
+	r, err := check(dir, &Plan{})
 	switch {
 	case err != nil:
 		return nil, err

@@ -137,7 +137,7 @@ func TestRecoverCrashes(t *testing.T) {
 		steps, switched := []string{}, false
 		for at := 0; ; at++ {
 			dir := survivor(t, snapshot)
-			r, err := OpenRecovery(context.Background(), dir, Around{})
+			r, err := OpenRecovery(context.Background(), dir, Around{}, Plan{})
 			must(t, err)
 			crashed, n := errors.New("crash"), 0
 			r.crash = func(step string) error {
@@ -171,7 +171,7 @@ func TestRecoverCrashes(t *testing.T) {
 				checkFinishes(t, dir, got.Report.ClusterID)
 			}
 		}
-		if len(steps) != 15 || steps[0] != "clean" || steps[6] != "identity" || steps[14] != "done" {
+		if len(steps) != 16 || steps[0] != "clean" || steps[6] != "identity" || steps[15] != "done" {
 			t.Errorf("steps: %q", steps)
 		}
 	}
@@ -184,7 +184,7 @@ func checkFinishes(t *testing.T, dir, cluster string) {
 	t.Helper()
 	crashed := errors.New("crash")
 	for at := 0; ; at++ {
-		r, err := OpenRecovery(context.Background(), dir, Around{})
+		r, err := OpenRecovery(context.Background(), dir, Around{}, Plan{})
 		must(t, err)
 		if r.Unfinished != oldCluster {
 			t.Fatalf("%q is said to be unfinished, want %s", r.Unfinished, oldCluster)
@@ -232,7 +232,7 @@ func checkKept(t *testing.T, dir string) {
 	if want := []string{filepath.Base(before), datadir.IdentityFile}; !slices.Equal(left, want) {
 		t.Errorf("the data dir holds %q, want %q", left, want)
 	}
-	_, err = OpenRecovery(context.Background(), dir, Around{})
+	_, err = OpenRecovery(context.Background(), dir, Around{}, Plan{})
 	if err == nil || !strings.Contains(err.Error(), "nothing to recover") {
 		t.Errorf("recover of a recovered node: %v", err)
 	}
@@ -242,7 +242,7 @@ func checkKept(t *testing.T, dir string) {
 // recovery, which are not at the top of the data directory, are kept, too.
 func TestRecoverTwice(t *testing.T) {
 	dir := survivor(t, true)
-	r, err := OpenRecovery(context.Background(), dir, Around{})
+	r, err := OpenRecovery(context.Background(), dir, Around{}, Plan{})
 	must(t, err)
 	first, err := r.Apply()
 	r.Close()
@@ -259,7 +259,7 @@ func TestRecoverTwice(t *testing.T) {
 	if _, err := again.Apply(); err == nil {
 		t.Fatal("it was to crash")
 	}
-	r, err = OpenRecovery(context.Background(), dir, Around{})
+	r, err = OpenRecovery(context.Background(), dir, Around{}, Plan{})
 	must(t, err)
 	if r.Unfinished != first {
 		t.Errorf("unfinished %q, want %q", r.Unfinished, first)
@@ -280,7 +280,7 @@ func TestRecoverTwice(t *testing.T) {
 // checkAgain runs recover again after one that was interrupted.
 func checkAgain(t *testing.T, dir string) {
 	t.Helper()
-	r, err := OpenRecovery(context.Background(), dir, Around{})
+	r, err := OpenRecovery(context.Background(), dir, Around{}, Plan{})
 	must(t, err)
 	id, err := r.Apply()
 	r.Close()
@@ -357,7 +357,7 @@ func TestRecoverRefuses(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			dir := c.make(t)
 			before := listing(t, dir)
-			_, err := OpenRecovery(context.Background(), dir, Around{})
+			_, err := OpenRecovery(context.Background(), dir, Around{}, Plan{})
 			if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n") {
 				t.Errorf("error %v, want one line with %q", err, c.want)
 			}
@@ -397,7 +397,7 @@ func TestRecoverCountsWhoDoesNotSay(t *testing.T) {
 				}
 				dir := survivor(t, false)
 				writeBook(t, dir, at.book)
-				r, err := OpenRecovery(context.Background(), dir, at.know)
+				r, err := OpenRecovery(context.Background(), dir, at.know, Plan{})
 				if err == nil {
 					r.Close()
 				}
@@ -419,7 +419,7 @@ func TestRecoverCountsWhoHangs(t *testing.T) {
 	writeBook(t, dir, map[string]string{"n2": ln.Addr().String()})
 	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
 	defer cancel()
-	if _, err := OpenRecovery(ctx, dir, Around{}); err == nil || !strings.Contains(err.Error(), "a quorum may be reached") {
+	if _, err := OpenRecovery(ctx, dir, Around{}, Plan{}); err == nil || !strings.Contains(err.Error(), "a quorum may be reached") {
 		t.Errorf("error %v", err)
 	}
 }

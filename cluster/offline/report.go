@@ -3,6 +3,7 @@ package offline
 import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/poison"
 )
 
 // Report is what Check found in a data directory. Its JSON is what raftkv check prints.
@@ -18,10 +19,13 @@ type Report struct {
 	Configuration ConfigReport      `json:"configuration"`
 	Addresses     map[string]string `json:"addresses"` // the address book
 	FreeBytes     uint64            `json:"free_bytes"`
+	// Crashes names the entry that the node last died in, if it has not applied that entry since.
+	Crashes poison.History `json:"crashes"`
 	// Findings are one line for each damage: the file, what is wrong, and what to do.
 	Findings []string `json:"findings"`
 
-	id datadir.Identity
+	id   datadir.Identity
+	plan *Plan // entries that it leaves out need not be decodable
 }
 
 // VoteReport is the last vote. Term 0 means that there was none.

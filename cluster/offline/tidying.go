@@ -53,6 +53,7 @@ func (r *Recovery) resume() error {
 func (r *Recovery) tidying(storesIn string) []step {
 	return []step{
 		{"addresses", func() error { return ifThere(os.Remove(filepath.Join(r.dir, datadir.BookFile))) }},
+		{"crashes", func() error { return ifThere(os.Remove(filepath.Join(r.dir, datadir.CrashFile))) }},
 		{"directory", func() error { return os.MkdirAll(r.before(), 0o700) }},
 		{"keep vote", func() error { return r.keep(datadir.VoteFile) }},
 		{"keep log", func() error { return r.keep(r.old.LogKind().Name()) }},

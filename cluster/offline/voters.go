@@ -17,6 +17,8 @@ type Around struct {
 	// Foreign are addresses where something else answers by now. It counts as nobody,
 	// unless it speaks as nodes do: then it may be a member.
 	Foreign []string
+	// Compare are the data directories of other members. None may have a longer log.
+	Compare []string
 	// TLS is what this node spoke with the others; nil is plaintext.
 	TLS *transport.TLS
 }
@@ -105,6 +107,7 @@ func wayOut(found map[string]answer, nameless []string) string {
 // those that do not say who they are. It is empty if there are none.
 func (r *Recovery) judge(alive map[string]string, wayOut string) error {
 	voters, me := r.Report.Configuration.Voters, r.Report.NodeID
+	r.Alive = nil
 	for id, addr := range alive {
 		r.Alive = append(r.Alive, id+" at "+addr)
 	}
@@ -115,7 +118,12 @@ func (r *Recovery) judge(alive map[string]string, wayOut string) error {
 	}
 	quorum := len(voters)/2 + 1
 	switch {
-	case votes < quorum:
+	case r.plan.Edits() && len(alive) > 0: // a running node's log may still grow, and may be the longest
+		if wayOut != "" {
+			wayOut = "; " + wayOut
+		}
+		return fmt.Errorf("other voters still run (%s): stop all nodes first%s; nothing was changed", strings.Join(r.Alive, ", "), wayOut)
+	case r.plan.Edits(), votes < quorum:
 		return nil
 	case len(alive) == 0:
 		return fmt.Errorf("%s is the only voter of its cluster: there is nothing to recover from, start it; nothing was changed", me)

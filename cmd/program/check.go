@@ -56,6 +56,9 @@ func printReport(out io.Writer, r *offline.Report) error {
 		row("snapshot", "(term %d, index %d), %d bytes, %s", s.Term, s.Index, s.Bytes, state)
 	}
 	row("last", "(term %d, index %d)", r.Last().Term, r.Last().Index)
+	if s := r.Crashes.Suspect; s.Index > 0 {
+		row("died in", "(term %d, index %d), exits: %d, last cause: %s", s.Term, s.Index, s.Exits, s.Cause)
+	}
 	row("voters", "%s", orNone(strings.Join(r.Configuration.Voters, " ")))
 	row("learners", "%s", orNone(strings.Join(r.Configuration.Learners, " ")))
 	for _, id := range slices.Sorted(maps.Keys(r.Addresses)) {

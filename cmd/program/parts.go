@@ -20,6 +20,7 @@ import (
 	"github.com/raftkv/raftkv/server/metrics"
 	"github.com/raftkv/raftkv/server/settings"
 	"github.com/raftkv/raftkv/server/slowlog"
+	"github.com/raftkv/raftkv/server/stats"
 )
 
 // usersFile is where a node keeps the users that were last in force, in its data directory.
@@ -37,6 +38,7 @@ func (p *process) openNode() (err error) {
 		DiskReserve: int64(p.cfg.DiskReserve), AuditInterval: p.cfg.AuditInterval,
 		LogStore: logstore.Kind(p.cfg.LogStore), Network: cluster.Network(p.cfg.Network),
 		TLS: p.secrets.betweenNodes(), JoinToken: string(p.cfg.JoinToken),
+		RetryEntry: p.cfg.RetryEntry, OwnsProcess: true, DescribeClient: func(id int64) string { return p.server.DescribeClient(id) },
 	}, p.machine)
 	var onAddress *net.OpError
 	if errors.Is(err, syscall.EADDRINUSE) || errors.As(err, &onAddress) {
@@ -109,12 +111,13 @@ func (p *process) watch() {
 		Commands: p.server.Calls,
 		Databases: func() []metrics.Database {
 			var dbs []metrics.Database
-			for _, db := range p.machine.Stats().Databases {
+			keys, _ := stats.ReadUnlessStuck(func() bool { return p.node.SlowEntry().Index != 0 }, p.machine.Stats)
+			for _, db := range keys.Databases {
 				dbs = append(dbs, metrics.Database{Keys: db.Keys, Expires: db.Expires})
 			}
 			return dbs
 		},
-		Bytes:        func() int64 { return p.machine.Stats().Bytes },
+		Bytes:        p.machine.Bytes,
 		Status:       p.node.Status,
 		LastSnapshot: p.node.LastSnapshot,
 		Backups:      p.backups.figures(),

@@ -11,16 +11,18 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/cmd/remote"
 	"github.com/raftkv/raftkv/server/config"
 )
 
-// The exit codes. exitUsage is for mistakes on the command line or in a settings file, and
-// exitError for everything else.
+// The exit codes. exitUsage is for mistakes on the command line or in a settings file,
+// exitPoison for a log entry that would crash the process again, and exitError for everything else.
 const (
-	exitOK    = 0
-	exitError = 1
-	exitUsage = 2
+	exitOK     = 0
+	exitError  = 1
+	exitUsage  = 2
+	exitPoison = 3
 )
 
 // environment is what a subcommand gets besides its arguments.
@@ -44,6 +46,9 @@ func run(args []string, env environment) int {
 	if errors.Is(err, config.ErrUsage) {
 		return exitUsage
 	}
+	if _, ok := errors.AsType[*poison.Error](err); ok {
+		return exitPoison
+	}
 	return exitError
 }
 
@@ -60,6 +65,7 @@ func subcommands() []subcommand {
 		{"backup", runBackup},
 		{"restore", runRestore},
 		{"check", runCheck},
+		{"log", runLog},
 		{"recover", runRecover},
 		{"migrate", runMigrate},
 		{"certs", runCerts},

@@ -2,9 +2,11 @@ package program
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"strings"
 
@@ -18,11 +20,15 @@ func runRecover(args []string, env environment) error {
 	if err != nil || done {
 		return err
 	}
-	around := offline.Around{Ask: cfg.Ask, Foreign: cfg.Foreign}
+	plan, err := recoveryPlan(cfg, env)
+	if err != nil {
+		return err
+	}
+	around := offline.Around{Ask: cfg.Ask, Foreign: cfg.Foreign, Compare: cfg.Compare}
 	if around.TLS, err = spoken(cfg); err != nil {
 		return err
 	}
-	r, err := offline.OpenRecovery(context.Background(), cfg.DataDir, around)
+	r, err := offline.OpenRecovery(context.Background(), cfg.DataDir, around, plan)
 	if err != nil {
 		return err
 	}
@@ -30,10 +36,7 @@ func runRecover(args []string, env environment) error {
 	if r.Unfinished != "" {
 		return finish(env, r)
 	}
-	if err := compare(r.Report, cfg.Compare); err != nil {
-		return err
-	}
-	explainLoss(env, r)
+	explainLoss(env, r, plan.Until)
 	if !cfg.Yes {
 		fmt.Fprintf(env.stdout, "\nTo continue, type the old cluster's id (%s): ", r.Report.ClusterID)
 		line, err := bufio.NewReader(os.Stdin).ReadString('\n')
@@ -45,7 +48,7 @@ func runRecover(args []string, env environment) error {
 	if err != nil {
 		return fmt.Errorf("%w (run recover again)", err)
 	}
-	fmt.Fprintf(env.stdout, "\n%s is now the only voter of the new cluster %s. Start it, then join new nodes, each with a new --node-id and an empty --data-dir.\n"+
+	fmt.Fprintf(env.stdout, "\n%s is now the only voter of the new cluster %s. Start it, then join the other nodes, each with an empty --data-dir.\n"+
 		"The old files are kept in %s/before-recover-%s. Remove them once all is well.\n", r.Report.NodeID, id, cfg.DataDir, r.Report.ClusterID)
 	return nil
 }
@@ -70,33 +73,37 @@ func unlessEOF(err error) error {
 	return err
 }
 
-// compare returns an error if another survivor holds more.
-func compare(mine *offline.Report, dirs []string) error {
-	for _, dir := range dirs {
-		other, err := offline.Check(dir)
-		if err != nil {
-			return err
-		}
-		if other.ClusterID != mine.ClusterID {
-			return fmt.Errorf("%s belongs to cluster %s, not to %s", dir, other.ClusterID, mine.ClusterID)
-		}
-		a, b := other.Last(), mine.Last()
-		if len(other.Findings) == 0 && (a.Term > b.Term || a.Term == b.Term && a.Index > b.Index) {
-			return fmt.Errorf("%s holds more: its last entry is (term %d, index %d), and this one's is (term %d, index %d); recover that one instead, nothing was changed",
-				dir, a.Term, a.Index, b.Term, b.Index)
-		}
+// recoveryPlan returns what the flags say to keep.
+func recoveryPlan(cfg *config.Recover, env environment) (offline.Plan, error) {
+	plan := offline.Plan{
+		Retry: cfg.RetryEntry, RecordCrashes: true,
+		Progress: func(line string) { fmt.Fprintln(env.stdout, line) },
+		Log:      slog.New(slog.NewTextHandler(env.stderr, nil)),
 	}
-	return nil
+	if cfg.Until != nil {
+		plan.Until = *cfg.Until
+	}
+	for _, text := range cfg.Skip {
+		skip, err := offline.ParseSkip(text)
+		if err != nil {
+			return plan, config.Usagef("--skip: %v", err)
+		}
+		plan.Skip = append(plan.Skip, skip)
+	}
+	return plan, nil
 }
 
 // explainLoss says what may be missing afterwards.
-func explainLoss(env environment, r *offline.Recovery) {
+func explainLoss(env environment, r *offline.Recovery, until uint64) {
 	rep, last := r.Report, r.Report.Last()
 	fmt.Fprintf(env.stdout, "Cluster %s, voters %s. Answered: %s.\n", rep.ClusterID, strings.Join(rep.Configuration.Voters, " "), orNone(strings.Join(r.Alive, ", ")))
 	fmt.Fprintf(env.stdout, "%s holds everything up to (term %d, index %d).\n", rep.NodeID, last.Term, last.Index)
-	fmt.Fprintf(env.stdout, "- Later writes are lost, even if the lost nodes acknowledged them.\n")
-	if known := committed(rep); known < last.Index {
-		fmt.Fprintf(env.stdout, "- Entries %d to %d may contain writes that were never acknowledged. They will be kept.\n", known+1, last.Index)
+	for _, note := range r.Notes {
+		fmt.Fprintf(env.stdout, "- %s\n", note)
+	}
+	fmt.Fprintf(env.stdout, "- Writes after index %d are lost, even if other nodes acknowledged them.\n", last.Index)
+	if known, kept := committed(rep), cmp.Or(until, last.Index); known < kept {
+		fmt.Fprintf(env.stdout, "- Entries %d to %d may contain writes that were never acknowledged. They will be kept.\n", known+1, kept)
 	}
 	fmt.Fprintf(env.stdout, "- First run raftkv check on every surviving data directory, and recover the one whose last entry has the highest (term, index). Or name the others with --compare.\n")
 	fmt.Fprintf(env.stdout, "- The other members of the old cluster can never come back with their data.\n")

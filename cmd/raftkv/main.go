@@ -1,7 +1,7 @@
 // Command raftkv runs one node of a RaftKV cluster. Its subcommands do what belongs to
 // that: run-local runs three nodes on this machine, check looks at a stopped node's
-// data, recover goes on after a majority was lost for good, migrate converts a stopped
-// node's log to another kind, and certs makes certificates.
+// data, log lists its entries, recover continues after a lost majority or a poison entry,
+// migrate converts a stopped node's log to another kind, and certs makes certificates.
 package main
 
 import "github.com/raftkv/raftkv/cmd/program"

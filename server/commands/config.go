@@ -345,7 +345,7 @@ func (c *configChange) everywhere(s caller, args [][]byte) error {
 }
 
 func cmdConfigResetstat(s caller, _ [][]byte, w *resp.Writer) error {
-	s.Stats.Reset(s.keyspaceStats())
+	s.Stats.Reset(keyspaceCounts(s.Machine.Stats()))
 	w.OK()
 	return nil
 }

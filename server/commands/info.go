@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/acl"
@@ -86,6 +87,9 @@ func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
 		if !wanted && !asked[section.name] {
 			continue
 		}
+		if section.name == "keyspace" && !r.dataStats().ok { // an empty section would mean no keys
+			continue
+		}
 		if r.b.Len() > 0 {
 			r.b.WriteString("\r\n")
 		}
@@ -101,6 +105,14 @@ type report struct {
 	caller
 	b     strings.Builder
 	known *api.Status
+	data  *dataStats
+}
+
+// dataStats are the figures that need the Machine's lock.
+type dataStats struct {
+	fsm.Stats
+	scripts fsm.ScriptStats
+	ok      bool // false while a slow log entry holds the lock; INFO then omits these fields
 }
 
 func (r *report) field(name string, value any) { fmt.Fprintf(&r.b, "%s:%v\r\n", name, value) }
@@ -115,6 +127,25 @@ func (r *report) status() *api.Status {
 		r.known = &status
 	}
 	return r.known
+}
+
+// dataStats reads the Machine's figures, once.
+func (r *report) dataStats() *dataStats {
+	if r.data == nil {
+		m, cluster := r.Machine, r.srv.Cluster
+		data, _ := stats.ReadUnlessStuck(
+			func() bool { return cluster.SlowEntry().Index != 0 },
+			func() dataStats { return dataStats{m.Stats(), m.Scripts(), true} })
+		r.data = &data
+	}
+	return r.data
+}
+
+// dataField writes a field that comes from dataStats, unless those are unavailable.
+func (r *report) dataField(name string, value any) {
+	if r.dataStats().ok {
+		r.field(name, value)
+	}
 }
 
 func (r *report) server() {
@@ -211,11 +242,11 @@ func seconds(d time.Duration) int64 {
 }
 
 func (r *report) stats() {
-	machine, due := r.Machine.Stats(), 0
+	machine, due := r.dataStats(), 0
 	for i := range machine.Databases {
 		due += machine.Databases[i].Due
 	}
-	n := r.Stats.SinceReset(r.keyspaceStats())
+	n := r.Stats.SinceReset(keyspaceCounts(machine.Stats))
 	ops, in, out := r.Stats.Rates(r.Now())
 	r.field("total_connections_received", n.Connections)
 	r.field("total_commands_processed", n.Commands)
@@ -229,13 +260,13 @@ func (r *report) stats() {
 	r.field("sync_full", syncs.Full)
 	r.field("sync_partial_ok", syncs.Partial)
 	r.field("sync_partial_err", 0) // a follower asks for nothing that could be refused
-	r.field("expired_keys", n.Expired)
-	r.field("expired_keys_stored", due)
-	r.field("evicted_keys", n.Evicted)
+	r.dataField("expired_keys", n.Expired)
+	r.dataField("expired_keys_stored", due)
+	r.dataField("evicted_keys", n.Evicted)
 	r.field("evicted_clients", 0)
-	r.field("evicted_scripts", r.Machine.Scripts().Evicted)
-	r.field("keyspace_hits", n.Hits)
-	r.field("keyspace_misses", n.Misses)
+	r.dataField("evicted_scripts", machine.scripts.Evicted)
+	r.dataField("keyspace_hits", n.Hits)
+	r.dataField("keyspace_misses", n.Misses)
 	r.field("pubsub_channels", r.PubSub.Size(pubsub.Channel))
 	r.field("pubsub_patterns", r.PubSub.Size(pubsub.Pattern))
 	r.field("pubsubshard_channels", r.PubSub.Size(pubsub.Shard))
@@ -256,9 +287,8 @@ func (r *report) stats() {
 	r.field("acl_access_denied_channel", denied[acl.DeniedChannel])
 }
 
-// keyspaceStats is what the keyspace has counted.
-func (s caller) keyspaceStats() stats.Keyspace {
-	m := s.Machine.Stats()
+// keyspaceCounts returns the counters that CONFIG RESETSTAT resets.
+func keyspaceCounts(m fsm.Stats) stats.Keyspace {
 	return stats.Keyspace{Expired: m.Expired, Evicted: m.Evicted, Hits: m.Hits, Misses: m.Misses}
 }
 
@@ -377,7 +407,7 @@ func (r *report) errorstats() {
 func (r *report) cluster() { r.field("cluster_enabled", bit(r.Port().Face == session.Cluster)) }
 
 func (r *report) keyspace() {
-	for i, db := range r.Machine.Stats().Databases {
+	for i, db := range r.dataStats().Databases {
 		if db.Keys > 0 {
 			r.field(fmt.Sprintf("db%d", i), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", db.Keys, db.Expires, db.AvgTTL))
 		}
@@ -411,6 +441,9 @@ func (r *report) raft() {
 	r.field("raft_applied_index", status.AppliedIndex)
 	r.field("raft_last_log_index", status.LastLogIndex)
 	r.field("raft_snapshot_index", status.SnapshotIndex)
+	r.field("raft_slow_entry_index", status.Slow.Index)
+	r.field("raft_slow_entry_ms", status.Slow.Running.Milliseconds())
+	r.field("raft_slow_entries", status.Slow.Total)
 	r.field("raft_nodes", len(status.Nodes))
 	verdict := status.Audit.Verdict
 	if verdict == "" {

@@ -32,7 +32,7 @@ import (
 func (r *report) memory() {
 	m := measureMemory()
 	peak := r.srv.memory.remember(m.used)
-	data := uint64(max(r.Machine.Stats().Bytes, 0))
+	data := uint64(max(r.Machine.Bytes(), 0))
 	overhead, startup := m.used-min(data, m.used), min(r.srv.memory.startup, m.used)
 	r.size("used_memory", m.used)
 	r.size("used_memory_rss", m.rss)
@@ -68,7 +68,10 @@ func (r *report) memory() {
 // scripts tells about the known scripts and functions, which are the same on every node. Their
 // interpreter keeps nothing between two runs that is worth counting.
 func (r *report) scripts() {
-	n := r.Machine.Scripts()
+	if !r.dataStats().ok {
+		return
+	}
+	n := r.dataStats().scripts
 	r.size("used_memory_lua", uint64(n.Bytes+n.LibraryBytes))
 	r.field("used_memory_scripts_eval", n.Bytes)
 	r.field("number_of_cached_scripts", n.Known)

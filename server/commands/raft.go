@@ -146,7 +146,7 @@ func cmdRaftStatus(s caller, _ [][]byte, w *resp.Writer) error {
 		w.BulkString(name)
 		w.Int(int64(value))
 	}
-	w.Map(14)
+	w.Map(16)
 	text("node-id", status.NodeID)
 	text("cluster-id", status.ClusterID)
 	number("cluster-version", status.ClusterVersion)
@@ -166,6 +166,8 @@ func cmdRaftStatus(s caller, _ [][]byte, w *resp.Writer) error {
 	text("last-read-level", s.LastReading().Kind.String())
 	w.BulkString("last-read-age-ms")
 	w.Int(s.LastReading().Milliseconds())
+	number("slow-entry-index", status.Slow.Index)
+	number("slow-entry-ms", uint64(status.Slow.Running.Milliseconds()))
 	return nil
 }
 

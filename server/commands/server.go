@@ -122,6 +122,8 @@ type Cluster interface {
 	AskHolders(ctx context.Context, index uint64, want int) (int, error)
 	// Local is what this node knows about itself; it asks nobody.
 	Local() api.Local
+	// SlowEntry reports whether this node is stuck in a log entry. It never waits.
+	SlowEntry() api.SlowEntry
 	// Ports returns a member's further addresses for clients, as far as it has told them.
 	Ports(id string) api.Ports
 	// Changed returns a channel that is closed when the leader or the members may have

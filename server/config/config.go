@@ -26,6 +26,7 @@ type Config struct {
 	AuditInterval time.Duration `group:"node" default:"1h" help:"How often the leader compares the data of all nodes, give or take 10 %; 0 means never."`
 	IOUring       string        `group:"node" name:"io-uring" enum:"yes,no" default:"yes" help:"Whether the log is written through io_uring where Linux allows it, which takes less CPU time. With no, or where it is not allowed, ordinary system calls are used."`
 	LogStore      string        `group:"node" placeholder:"KIND" help:"Format of the log in a new data directory: segments (the default), which waits for the disk once per write, or bolt, a single bbolt file. An existing log keeps its format; raftkv migrate converts it."`
+	RetryEntry    uint64        `group:"node" placeholder:"INDEX" help:"Apply this log entry although it has crashed the node repeatedly, for example after adding memory. See raftkv help poison."`
 	Join          []string      `group:"node" placeholder:"ADDR" help:"Raft addresses of members of the cluster to join, or of all nodes of a new one: HOST:PORT, which stands for every address of the name, or srv=NAME. A new cluster that is found by a shared name or by SRV also needs expect=N, the number of its nodes. Give it at every start: a node that has lost its data then waits for the others instead of founding a cluster of its own."`
 	RaftAddr      string        `group:"addresses" default:"127.0.0.1:8000" help:"Address to listen on for the other nodes."`
 	RESPAddr      string        `group:"addresses" name:"resp-addr" default:"127.0.0.1:6379" help:"Address to listen on for Redis clients."`
@@ -98,7 +99,8 @@ const description = "A Redis-compatible server that keeps every acknowledged wri
 	"    raftkv backup      write all data of a running cluster to a file\n" +
 	"    raftkv restore     bring such a file back, into a new cluster or a running one\n" +
 	"    raftkv check       check the data of a stopped node\n" +
-	"    raftkv recover     continue after a majority of the nodes is lost for good\n" +
+	"    raftkv log         list the log entries of a stopped node\n" +
+	"    raftkv recover     continue after losing a majority, or without a bad log entry\n" +
 	"    raftkv migrate     convert the log of a stopped node\n" +
 	"    raftkv certs       make TLS certificates\n" +
 	"    raftkv health      ask a running node whether it is alive, or ready\n" +

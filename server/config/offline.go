@@ -17,14 +17,27 @@ type Check struct {
 
 // Recover is the configuration of raftkv recover.
 type Recover struct {
-	DataDir string   `group:"node" required:"" placeholder:"DIR" type:"plain" help:"Data directory of the stopped node that will continue alone."`
-	Ask     []string `group:"addresses" placeholder:"ADDR" help:"More Raft addresses where members may still be running, besides those in the data directory."`
-	Foreign []string `group:"addresses" placeholder:"ADDR" help:"Former Raft addresses of members that something else uses now. Whatever answers there is ignored, unless it is a node."`
-	Compare []string `group:"node" placeholder:"DIR" help:"Data directories of the other survivors. If one of them holds more, nothing is changed."`
+	DataDir    string   `group:"node" required:"" placeholder:"DIR" type:"plain" help:"Data directory of the stopped node that will continue alone."`
+	Ask        []string `group:"addresses" placeholder:"ADDR" help:"More Raft addresses where members may still be running, besides those in the data directory."`
+	Foreign    []string `group:"addresses" placeholder:"ADDR" help:"Former Raft addresses of members that something else uses now. Whatever answers there is ignored, unless it is a node."`
+	Compare    []string `group:"node" placeholder:"DIR" help:"Data directories of the other survivors. If one of them holds more, nothing is changed."`
+	Skip       []string `group:"node" placeholder:"INDEX" help:"Leave out this log entry and keep all others. 57.2 is only the second command of entry 57, and 57.2-9 a range of its commands."`
+	Until      *uint64  `group:"node" placeholder:"INDEX" help:"Keep the log up to and including this entry. All later writes are lost."`
+	RetryEntry uint64   `group:"node" placeholder:"INDEX" help:"Apply this log entry although it has crashed the node."`
 	TLSPaths
 	ConfigFile string `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"The node's settings file. The data directory and the certificates are read from it, or from the node's environment variables."`
 	Yes        bool   `group:"other" help:"Do not ask for confirmation."`
 	Help       bool   `group:"other" short:"h" help:"Print this help."`
+}
+
+// Log is the configuration of raftkv log.
+type Log struct {
+	DataDir string `group:"node" required:"" placeholder:"DIR" type:"plain" help:"Data directory of a stopped node."`
+	From    uint64 `group:"node" placeholder:"INDEX" help:"First entry to list."`
+	To      uint64 `group:"node" placeholder:"INDEX" help:"Last entry to list."`
+	Values  bool   `group:"other" help:"Print all arguments in full, including values and scripts, but no credentials of the cluster."`
+	Secrets bool   `group:"other" help:"Like --values, and also print users with their password hashes, and the hashes of join tokens."`
+	Help    bool   `group:"other" short:"h" help:"Print this help."`
 }
 
 // Migrate is the configuration of raftkv migrate.
@@ -40,8 +53,11 @@ const migrateDescription = "Converts the log of a stopped node to another format
 const checkDescription = "Checks the data directory of a stopped node and reports what it holds. It changes nothing. " +
 	"Exit status: 0 if all is well, 1 if something is damaged (one line for each fault), 2 if the command line is wrong."
 
+const logDescription = "Lists the log entries of a stopped node: index, term, time, database, command and keys, one command on each line. " +
+	"It applies nothing and changes nothing. See raftkv help poison."
+
 const recoverDescription = "Use this when a cluster has lost the majority of its nodes for good. It makes one survivor the only voter of a new cluster " +
-	"and keeps all data of that node.\n\n" +
+	"and keeps all data of that node. With --skip or --until it removes a log entry that crashes every node: see raftkv help poison.\n\n" +
 	"First run raftkv check on all surviving data directories, and choose the one whose last entry has the highest (term, index). " +
 	"This command asks the other members whether they are still running; if they use TLS, it needs this node's certificate. " +
 	"New nodes can join afterwards. Other nodes of the old cluster can never join with their old data."
@@ -51,6 +67,16 @@ func ParseCheck(args []string, out io.Writer) (c *Check, done bool, err error) {
 	c = &Check{}
 	done, err = parseOffline(c, offline{name: "raftkv check", description: checkDescription, out: out}, args)
 	return c, done, err
+}
+
+// ParseLog reads the arguments of raftkv log. It returns what ParseLocal does.
+func ParseLog(args []string, out io.Writer) (l *Log, done bool, err error) {
+	l = &Log{}
+	done, err = parseOffline(l, offline{name: "raftkv log", description: logDescription, out: out}, args)
+	if err == nil && l.To > 0 && l.From > l.To {
+		err = Usagef("--from %d is after --to %d", l.From, l.To)
+	}
+	return l, done, err
 }
 
 // ParseRecover reads the arguments of raftkv recover. It returns what ParseLocal does.
@@ -66,6 +92,9 @@ func ParseRecover(args, environ []string, out io.Writer) (r *Recover, done bool,
 	done, err = parseOffline(r, offline{"raftkv recover", recoverDescription, out, settings}, args)
 	if err == nil && !done {
 		err = settings.place(cmp.Or(r.checkPairs(), r.checkCA()))
+	}
+	if err == nil && r.Until != nil && *r.Until == 0 {
+		err = Usagef("--until: the first log index is 1")
 	}
 	return r, done, err
 }

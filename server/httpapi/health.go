@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 
@@ -26,6 +27,10 @@ func (s *Server) health(w http.ResponseWriter, _ *http.Request) {
 func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
 	defer cancel()
+	if reason := s.stuck(); reason != "" {
+		noLeader(w, "not ready: "+reason)
+		return
+	}
 	if _, err := s.Cluster.FollowerBarrier(ctx); err != nil {
 		noLeader(w, "not ready: "+s.missing(r.Context(), err))
 		return
@@ -46,12 +51,25 @@ func (s *Server) votes(ctx context.Context) bool {
 	return slices.ContainsFunc(status.Nodes, func(n api.MemberStatus) bool { return n.ID == status.NodeID && n.Voter })
 }
 
+// stuck describes the slow log entry that this node is applying, or returns "". It names no keys,
+// because /readyz needs no password.
+func (s *Server) stuck() string {
+	slow := s.Cluster.SlowEntry()
+	if slow.Index == 0 {
+		return ""
+	}
+	return fmt.Sprintf("log entry %d has been running for %.1f s; the node's log names its commands", slow.Index, slow.Running.Seconds())
+}
+
 const noLeaderKnown = "no leader is known: one is being elected, or a majority of the nodes cannot be reached"
 
 // missing says why a barrier failed.
 func (s *Server) missing(ctx context.Context, err error) string {
 	if errors.Is(err, api.ErrShutdown) {
 		return err.Error()
+	}
+	if reason := s.stuck(); reason != "" {
+		return reason
 	}
 	leader, self, known := s.Cluster.Leader()
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)

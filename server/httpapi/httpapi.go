@@ -34,6 +34,8 @@ type Cluster interface {
 	// FollowerBarrier returns without error once this node can answer a read.
 	FollowerBarrier(ctx context.Context) (now int64, err error)
 	Status(ctx context.Context) api.Status
+	// SlowEntry reports whether this node is stuck in a log entry. It never waits.
+	SlowEntry() api.SlowEntry
 	// Members returns all members; cheap and local.
 	Members() []api.MemberStatus
 	Join(ctx context.Context, r api.JoinRequest) error

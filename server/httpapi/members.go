@@ -179,8 +179,10 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 		LastLogIndex  uint64       `json:"last_log_index"`
 		SnapshotIndex uint64       `json:"snapshot_index"`
 		Nodes         []memberJSON `json:"nodes"`
+		SlowIndex     uint64       `json:"slow_entry_index"`
+		SlowMS        int64        `json:"slow_entry_ms"`
 	}{
 		st.NodeID, st.ClusterID, st.ClusterVersion, string(st.Role), st.Term, st.Leader.ID, st.Leader.RESP, st.Leader.HTTP,
-		st.CommitIndex, st.AppliedIndex, st.LastLogIndex, st.SnapshotIndex, nodes,
+		st.CommitIndex, st.AppliedIndex, st.LastLogIndex, st.SnapshotIndex, nodes, st.Slow.Index, st.Slow.Running.Milliseconds(),
 	})
 }

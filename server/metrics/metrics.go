@@ -32,7 +32,7 @@ type Source struct {
 	// Commands calls each for every command, with its name and how often it was run. The
 	// names come from declarations, never from clients, because each name is a new series.
 	Commands func(each func(name string, calls int64))
-	// Databases are indexed by number.
+	// Databases are indexed by number. There are none while a slow log entry locks the keyspace.
 	Databases func() []Database
 	// Bytes is the memory that keys and values take.
 	Bytes func() int64
@@ -122,6 +122,9 @@ var (
 	descDiverged  = desc("raft_diverged", "1 if an audit found that this node's state differs, until the node is rebuilt.")
 	descAuditTime = desc("raft_last_audit_timestamp_seconds", "When the last audit that this node knows of ended; 0 means never.")
 	descAuditBad  = desc("raft_audit_differing_nodes", "Nodes that differed in the last audit, or whose state it could not decide on.")
+	descSlowIndex = desc("raft_slow_entry_index", "Log index of the entry that has been running for more than a second; 0 if there is none.")
+	descSlowTime  = desc("raft_slow_entry_seconds", "How long that entry has been running; 0 if there is none.")
+	descSlowCount = desc("raft_slow_entries_total", "Log entries that ran for more than a second, since the start.")
 	descPeerUp    = desc("raft_node_reachable", "1 if a member answered this node just now.", "id")
 	descPeerLag   = desc("raft_node_lag", "Log entries that a member is behind; only for members that answer.", "id")
 )
@@ -154,10 +157,10 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		gauge(descBackup, float64(last))
 		counter(descBackupBad, failures)
 	}
-	c.collectRaft(gauge)
+	c.collectRaft(gauge, counter)
 }
 
-func (c *collector) collectRaft(gauge func(d *prometheus.Desc, v float64, labels ...string)) {
+func (c *collector) collectRaft(gauge func(*prometheus.Desc, float64, ...string), counter func(*prometheus.Desc, int64, ...string)) {
 	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 	defer cancel()
 	st := c.src.Status(ctx)
@@ -172,6 +175,9 @@ func (c *collector) collectRaft(gauge func(d *prometheus.Desc, v float64, labels
 	gauge(descApplied, float64(st.AppliedIndex))
 	gauge(descLast, float64(st.LastLogIndex))
 	gauge(descSnapIndex, float64(st.SnapshotIndex))
+	gauge(descSlowIndex, float64(st.Slow.Index))
+	gauge(descSlowTime, st.Slow.Running.Seconds())
+	counter(descSlowCount, st.Slow.Total)
 	gauge(descDiverged, oneIf(st.Role == api.Diverged))
 	gauge(descAuditTime, float64(st.Audit.Time))
 	gauge(descAuditBad, float64(differing(st.Audit)))

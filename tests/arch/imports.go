@@ -52,14 +52,16 @@ var rooms = []room{
 	{"cluster/claims", []string{"cluster/beat", "cluster/datadir", "cluster/logger", "cluster/transport", "fsm", "fsm/system"}},
 	{"cluster/clock", []string{"fsm", "fsm/entry"}}, // a Machine tells what was logged
 	{"cluster/datadir", []string{"cluster/logstore", "fsm/system"}},
+	{"cluster/describe", []string{"fsm", "fsm/entry", "fsm/pieces", "fsm/system", "resp/spec"}},
 	{"cluster/disk", []string{"cluster/datadir", "cluster/faults", "cluster/logstore"}},
 	{"cluster/faults", nil},
 	{"cluster/gather", nil},
 	{"cluster/logger", nil},
 	{"cluster/logstore", []string{"cluster/beat", "cluster/procs", "cluster/uring"}},
 	// What is done to a stopped node's directory. It asks other nodes who lives, and runs none.
-	{"cluster/offline", []string{"cluster/datadir", "cluster/logstore", "cluster/transport", "fsm", "fsm/entry", "fsm/system"}},
+	{"cluster/offline", []string{"cluster/datadir", "cluster/describe", "cluster/logstore", "cluster/poison", "cluster/transport", "fsm", "fsm/entry", "fsm/pieces", "fsm/system", "resp"}},
 	{"cluster/pace", nil},
+	{"cluster/poison", []string{"cluster/api", "cluster/beat", "cluster/datadir", "cluster/describe", "cluster/faults", "fsm", "fsm/entry"}},
 	{"cluster/procs", nil},
 	{"cluster/pulse", []string{"cluster/beat"}},
 	{"cluster/relay", []string{"cluster/api", "cluster/batch", "cluster/faults", "cluster/gather", "fsm/entry", "fsm/pieces", "resp"}},

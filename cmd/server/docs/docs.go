@@ -13,7 +13,7 @@ var files embed.FS
 
 // Topics are the names of the pages, in the order in which a new user needs them.
 var Topics = []string{
-	"install", "moving", "clients", "faces", "failover", "commands", "scripts", "reads", "retries", "configuration", "http", "operating", "backup", "changes", "guarantees", "performance", "contributing",
+	"install", "moving", "clients", "faces", "failover", "commands", "scripts", "reads", "retries", "configuration", "http", "operating", "poison", "backup", "changes", "guarantees", "performance", "contributing",
 }
 
 // Page returns a page as a terminal shows it: with its tables laid out, links as the command that

@@ -1,0 +1,191 @@
+package offline
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/describe"
+	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/pieces"
+)
+
+// ListOptions selects what List prints.
+type ListOptions struct {
+	From, To uint64 // inclusive; 0 means no bound
+	Detail   describe.Detail
+}
+
+// List prints the log of a stopped node, one command on each line. It applies nothing and changes
+// nothing.
+func List(out io.Writer, dir string, o ListOptions) error {
+	release, err := datadir.HoldToRead(dir)
+	if err != nil {
+		return err
+	}
+	defer release()
+	logs, newest, err := openLog(dir)
+	if err != nil {
+		return err
+	}
+	defer logs.Close()
+	p := &printer{out: bufio.NewWriter(out), ListOptions: o}
+	err = logstore.EachBeside(logs, newest, p.entry)
+	if errors.Is(err, errListed) {
+		err = nil
+	}
+	if err == nil && !p.printed && (o.From > 0 || o.To > 0) {
+		first, _ := logs.FirstIndex() // known since the log was opened
+		last, _ := logs.LastIndex()
+		err = fmt.Errorf("the log has no entry in that range: it holds the entries %d to %d", first, last)
+	}
+	return errors.Join(err, p.out.Flush())
+}
+
+// errListed ends the iteration after ListOptions.To.
+var errListed = errors.New("end of the range")
+
+// openLog opens a directory's log for reading, and returns the position of its newest snapshot.
+func openLog(dir string) (logs logstore.Store, newest logstore.Place, err error) {
+	id, err := datadir.ReadIdentity(filepath.Join(dir, datadir.IdentityFile))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, newest, fmt.Errorf("%s holds no %s: it is not a RaftKV data dir", dir, datadir.IdentityFile)
+	case err != nil:
+		return nil, newest, err
+	case !id.Stores:
+		return nil, newest, fmt.Errorf("%s has no log: its node never took part in a cluster", dir)
+	}
+	stores := filepath.Join(dir, id.StoresIn)
+	snaps, ids, err := logstore.ReadSnapshots(filepath.Join(stores, datadir.SnapshotDir))
+	if err != nil {
+		return nil, newest, err
+	}
+	if len(ids) > 0 {
+		meta, in, err := snaps.Open(ids[0])
+		if err != nil {
+			return nil, newest, err
+		}
+		in.Close()
+		newest = logstore.Place{Index: meta.Index, Term: meta.Term}
+	}
+	logs, err = id.LogKind().Read(stores, id.Cluster)
+	return logs, newest, err
+}
+
+// printer writes the lines of List. A line has a position, a term, a time, a scope and a text.
+type printer struct {
+	ListOptions
+	out     *bufio.Writer
+	decoder entry.Decoder
+	chunks  assembler
+	printed bool
+
+	// These describe the current entry.
+	log  *raft.Log
+	time string
+}
+
+func (p *printer) entry(l *raft.Log) error {
+	if p.To > 0 && l.Index > p.To {
+		return errListed
+	}
+	p.log, p.time = l, "-"
+	if l.Type != raft.LogCommand {
+		return p.line(0, "raft", raftEntry(l))
+	}
+	b, err := p.decoder.Decode(l.Data)
+	if err != nil {
+		return p.line(0, "-", fmt.Sprintf("(cannot be decoded: %v)", err))
+	}
+	if b.Now != 0 {
+		p.time = time.UnixMilli(b.Now + b.Ahead).UTC().Format("2006-01-02T15:04:05.000Z")
+	}
+	n := 0
+	for i := range b.Proposals {
+		proposal := &b.Proposals[i]
+		whole := p.chunks.add(l.Term, b.Now, proposal) // also before From, where a large proposal may begin
+		if l.Index >= p.From {
+			err = p.proposal(n+1, proposal, whole)
+		}
+		n += len(proposal.Commands)
+	}
+	if n == 0 {
+		return p.line(0, "cluster", "(no commands: advances the clock)")
+	}
+	return err // a bufio.Writer repeats its first error
+}
+
+// proposal prints the commands of a proposal, numbered from first. whole is the large proposal that it
+// completes, or nil; all commands of that one share the number of the chunk.
+func (p *printer) proposal(first int, proposal, whole *entry.Proposal) (err error) {
+	step := 1
+	if chunk, is := pieces.Of(proposal); is {
+		err = p.line(first, "chunk", fmt.Sprintf("(bytes %d to %d of %d, of large command %016x)", chunk.At, chunk.At+len(chunk.Data), chunk.Size, chunk.ID))
+		if whole == nil {
+			return err
+		}
+		proposal, step = whole, 0
+	}
+	scope := func(db int) string {
+		if proposal.System {
+			return "cluster"
+		}
+		return "db" + strconv.Itoa(db)
+	}
+	for _, w := range proposal.Watches {
+		err = p.line(0, scope(w.DB), "WATCH "+describe.Key(w.Key, p.Detail))
+	}
+	if proposal.Atomic {
+		err = p.line(0, scope(proposal.DB), "MULTI")
+	}
+	for j := range proposal.Commands {
+		err = p.line(first+j*step, scope(proposal.DBOf(j)), describe.Command(proposal, j, p.Detail))
+	}
+	if proposal.Atomic {
+		err = p.line(0, scope(proposal.DB), "EXEC")
+	}
+	return err
+}
+
+// line prints a line about command n of the current entry, or about the entry if n is 0.
+func (p *printer) line(n int, scope, text string) error {
+	if p.log.Index < p.From {
+		return nil
+	}
+	const format = "%-14s %-5v %-24s %-7s %s\n"
+	if !p.printed {
+		p.printed = true
+		fmt.Fprintf(p.out, format, "INDEX", "TERM", "TIME", "SCOPE", "COMMAND")
+	}
+	_, err := fmt.Fprintf(p.out, format, Skip{p.log.Index, n, n}, p.log.Term, p.time, scope, text)
+	return err
+}
+
+// raftEntry describes one of hashicorp/raft's own entries.
+func raftEntry(l *raft.Log) string {
+	if l.Type != raft.LogConfiguration {
+		return "(no commands: begins a term)"
+	}
+	c, err := decodeConfiguration(l.Data)
+	if err != nil {
+		return fmt.Sprintf("(membership that cannot be decoded: %v)", err)
+	}
+	members := make([]string, len(c.Servers))
+	for i, s := range c.Servers {
+		if members[i] = strconv.QuoteToASCII(string(s.ID)); s.Suffrage != raft.Voter {
+			members[i] += " as a learner"
+		}
+	}
+	return "(members: " + strings.Join(members, ", ") + ")"
+}

@@ -1,0 +1,103 @@
+package offline
+
+import (
+	"bufio"
+	"bytes"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/pieces"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// outcomes records which commands took effect in the original history. The log does not say: WATCH
+// and evictions compare key versions, which come from one counter, and a budget depends on the size of
+// the data. Skipping a command changes both for all later entries.
+type outcomes struct {
+	first   uint64             // the first entry that is recorded
+	entries map[uint64]outcome // by index; an entry with the zero outcome is absent
+}
+
+type outcome struct {
+	// notRun lists, in order, the commands that were aborted by WATCH, rejected for lack of memory, or
+	// deferred to a later entry.
+	notRun []commandPosition
+	// evicted lists the eviction candidates that were gone after the entry.
+	evicted []fsm.Victim
+	// failed counts the commands that ran and returned an error.
+	failed int
+}
+
+// commandPosition locates a command in a batch.
+type commandPosition struct{ proposal, command int }
+
+// apply applies an entry unchanged and records its outcome.
+func (o *outcomes) apply(m *fsm.Machine, at fsm.Position, b *entry.Batch) {
+	if at.Index < o.first {
+		m.Apply(at, b, nil)
+	} else if out := observe(m, at, b); len(out.notRun)+len(out.evicted)+out.failed > 0 {
+		o.entries[at.Index] = out
+	}
+}
+
+// observe applies an entry and derives its outcome from the replies.
+func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
+	writers := make([]*resp.Writer, len(b.Proposals))
+	for i := range writers {
+		writers[i] = resp.NewWriter(2, nil)
+	}
+	m.Apply(at, b, writers)
+	for i := range b.Proposals {
+		p := &b.Proposals[i]
+		if fsm.Evicts(p) {
+			out.evicted = append(out.evicted, absent(m, fsm.Victims(p))...)
+			continue
+		}
+		replies, ran := commandReplies(p, writers[i].Bytes())
+		for j := range p.Commands {
+			switch {
+			case !ran, j < len(replies) && isRejection(replies[j]):
+				out.notRun = append(out.notRun, commandPosition{i, j})
+			case j < len(replies) && replies[j].Kind == resp.KindError:
+				out.failed++
+			}
+		}
+	}
+	return out
+}
+
+// commandReplies splits the reply to a proposal into those of its commands. ran is false for an aborted
+// transaction. A last chunk counts as one command that stands for the whole large proposal.
+func commandReplies(p *entry.Proposal, reply []byte) (replies []resp.Value, ran bool) {
+	reader := resp.NewReader(bufio.NewReaderSize(bytes.NewReader(reply), min(len(reply), 4096)))
+	for value, err := reader.Read(); err == nil; value, err = reader.Read() {
+		replies = append(replies, value)
+	}
+	if _, chunk := pieces.Of(p); chunk { // one that was deferred has no reply
+		return replies, len(reply) > 0 && string(reply) != "*-1\r\n"
+	}
+	if p.Atomic && len(replies) == 1 {
+		return replies[0].Elems, replies[0].Kind == resp.KindArray
+	}
+	return replies, true
+}
+
+// isRejection reports whether a reply is an error by which the entry's budget keeps a command from
+// running. A script's errors have other texts, and may follow writes.
+func isRejection(reply resp.Value) bool {
+	text := resp.Error(reply.Str)
+	return reply.Kind == resp.KindError && (text == resp.ErrOOM ||
+		bytes.HasPrefix(reply.Str, []byte("EXECABORT ")))
+}
+
+// absent returns copies of the victims that m does not store.
+func absent(m *fsm.Machine, victims []fsm.Victim) (gone []fsm.Victim) {
+	m.Choose(func(keys *fsm.Choices) {
+		for _, v := range victims {
+			if _, stored := keys.Find(v.DB, v.Key); !stored {
+				gone = append(gone, fsm.Victim{DB: v.DB, Key: bytes.Clone(v.Key)})
+			}
+		}
+	})
+	return gone
+}

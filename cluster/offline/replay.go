@@ -1,0 +1,231 @@
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/poison"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+)
+
+// replay brings r.machine to the end of what the plan keeps: a snapshot, and the entries after it,
+// committed or not.
+func (r *Recovery) replay() error {
+	s, err := r.checkPlan()
+	if err != nil {
+		return err
+	}
+	var known *outcomes
+	first := r.plan.firstEdit(r.Report.Last().Index)
+	// Whatever follows a skipped command was acknowledged only if a node has applied that command.
+	dependent := s.lastKeptWrite >= first && r.wasApplied(s, first)
+	if dependent {
+		if known, err = r.learnOutcomes(first, s.lastKeptWrite); err != nil {
+			return err
+		}
+	}
+	end := r.Report.Last().Index
+	if r.plan.Until > 0 {
+		end = r.plan.Until
+	}
+	r.plan.progressf("Replaying the log from index %d to %d.", r.base.Index, end)
+	e := &editor{plan: &r.plan, first: first, dependent: dependent, known: known}
+	if dependent {
+		if err := r.eachEntry(func(l *raft.Log) error { return e.collectChunks(l, r.base.Index) }); err != nil {
+			return err
+		}
+	}
+	r.machine, err = r.replayWith(pass{selects: r.plan.keeps, edit: e.edit, apply: e.apply})
+	r.noteRisks(e)
+	return err
+}
+
+// learnOutcomes replays the log as it was, up to last, and returns what happened to the entries from
+// first on. It returns nil if this machine cannot apply a skipped entry.
+func (r *Recovery) learnOutcomes(first, last uint64) (*outcomes, error) {
+	if s := r.Report.Crashes.Suspect; r.plan.skipsIn(s.Index) && s.Index <= last && r.plan.Retry != s.Index {
+		return nil, nil
+	}
+	r.plan.progressf("A node has applied entry %d, so later commands may depend on it. Running it once in a scratch copy, to learn which of them took effect. "+
+		"If that does not finish, interrupt it and run recover again: the next run does without.", first)
+	known := &outcomes{first: first, entries: map[uint64]outcome{}}
+	_, err := r.replayWith(pass{selects: func(index uint64) bool { return index <= last }, apply: known.apply})
+	debug.FreeOSMemory() // the next replay must not need memory for two copies of the data
+	if failed, ok := errors.AsType[*applyError](err); ok && r.plan.skipsIn(failed.index) {
+		return nil, nil
+	}
+	return known, err
+}
+
+// noteRisks warns of later commands whose outcome may differ from what their clients were told.
+func (r *Recovery) noteRisks(e *editor) {
+	if e.dependent && e.known == nil {
+		r.notef("WARNING: another node has applied entry %[1]d, but this one cannot, so the outcome of later commands cannot be verified. "+
+			"Rejected or deferred commands may be applied, and evicted keys may return. For an exact result, recover that node, or use --retry-entry %[1]d with more memory.", e.first)
+	}
+	if len(e.unverified) > 0 {
+		r.notef("WARNING: transactions with WATCH are applied even if they were aborted originally, in the entries %s.", listIndexes(e.unverified))
+	}
+	if len(e.failing) > 0 {
+		r.notef("WARNING: commands that succeeded originally fail without the skipped ones, in the entries %s.", listIndexes(e.failing))
+	}
+}
+
+func listIndexes(indexes []uint64) string {
+	const maxListed = 20
+	indexes = slices.Compact(indexes)
+	if len(indexes) > maxListed {
+		return fmt.Sprintf("%v and %d more", indexes[:maxListed], len(indexes)-maxListed)
+	}
+	return fmt.Sprint(indexes)
+}
+
+// chooseBase selects the newest snapshot that precedes every edit and that the log continues.
+func (r *Recovery) chooseBase() error {
+	edit, logStart := r.plan.firstEdit(r.Report.Last().Index), r.Report.Log.First.Index
+	earliest := uint64(0)
+	for i, s := range append(slices.Clone(r.Report.Snapshots), SnapshotReport{}) { // the last is the empty state
+		if i > 0 && (logStart == 0 || logStart > s.Index+1) {
+			break
+		}
+		if earliest = s.Index; s.Index < edit {
+			r.base = s
+			return nil
+		}
+	}
+	return fmt.Errorf("entry %d is part of a snapshot, and %s can go back only to the state after entry %d; use another node's data directory, or restore a backup; nothing was changed",
+		edit, r.Report.NodeID, earliest)
+}
+
+// pass is one way of replaying the log.
+type pass struct {
+	selects func(index uint64) bool
+	// edit, if set, may change the batch. apply must not, because the watchdog reads it meanwhile.
+	edit, apply func(m *fsm.Machine, at fsm.Position, b *entry.Batch)
+}
+
+// replayWith returns a Machine that has loaded the base snapshot and applied the selected entries.
+func (r *Recovery) replayWith(how pass) (*fsm.Machine, error) {
+	m := fsm.New()
+	if err := r.loadBase(m); err != nil {
+		return nil, err
+	}
+	poison.Plant(m)
+	watchdog, stop := r.watch()
+	defer stop()
+	var decoder entry.Decoder
+	return m, r.eachEntry(func(l *raft.Log) (err error) {
+		if l.Index <= r.base.Index || l.Type != raft.LogCommand || !how.selects(l.Index) {
+			return nil
+		}
+		defer func() {
+			if p := recover(); p != nil {
+				err = &applyError{l.Index, p}
+			}
+		}()
+		b, err := decoder.Decode(l.Data)
+		if err != nil {
+			return &applyError{l.Index, err}
+		}
+		at := fsm.Position{Index: l.Index, Term: l.Term}
+		if how.edit != nil {
+			how.edit(m, at, b)
+		}
+		watchdog.Run(poison.Entry(at), b, func() { how.apply(m, at, b) })
+		return nil
+	})
+}
+
+// applyError reports an entry that cannot be decoded, or that panics.
+type applyError struct {
+	index uint64
+	cause any
+}
+
+func (e *applyError) Error() string {
+	return fmt.Sprintf("log entry %[1]d cannot be applied (%[2]v); to continue without it, run recover with --skip %[1]d; see raftkv help poison", e.index, e.cause)
+}
+
+// watch starts the watchdog of one replay.
+func (r *Recovery) watch() (w *poison.Watchdog, stop func()) {
+	log := r.plan.Log
+	if log == nil {
+		log = slog.New(slog.DiscardHandler)
+	}
+	w = poison.NewWatchdog(poison.Config{Log: log, Offline: true})
+	if r.plan.RecordCrashes {
+		r.recordCrashes(w)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		w.Watch(ctx)
+	}()
+	return w, func() {
+		cancel()
+		<-done
+		w.Close()
+	}
+}
+
+// recordCrashes gives w the crash file. The replay works without it, and Apply reports a directory that
+// cannot be written, so errors are ignored.
+func (r *Recovery) recordCrashes(w *poison.Watchdog) {
+	root, err := os.OpenRoot(r.dir)
+	if err != nil {
+		return
+	}
+	defer root.Close()
+	if file, err := poison.OpenCrashFile(root, r.Report.ClusterID); err == nil {
+		_ = file.CaptureRuntimeCrashes()
+		w.RecordTo(file, r.Report.Last().Index)
+	}
+}
+
+func (r *Recovery) loadBase(m *fsm.Machine) error {
+	if r.base.File == "" {
+		return nil
+	}
+	dir := r.stores(datadir.SnapshotDir)
+	snaps, _, err := logstore.ReadSnapshots(dir)
+	if err != nil {
+		return err
+	}
+	_, in, err := snaps.Open(filepath.Base(r.base.File))
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	if err := m.Restore(in); fsm.Newer(err) {
+		return fmt.Errorf("%s: %w; start this node with the version of raftkv that wrote it, or a newer one", dir, err)
+	} else if err != nil {
+		return fmt.Errorf("%s: %w", dir, err)
+	}
+	return nil
+}
+
+// eachEntry calls fn for the entries of the log, including those that a snapshot covers.
+func (r *Recovery) eachEntry(fn func(*raft.Log) error) error {
+	logs, err := r.Report.id.LogKind().Read(r.stores(""), r.Report.ClusterID)
+	if err != nil {
+		return err
+	}
+	defer logs.Close()
+	var newest logstore.Place
+	if len(r.Report.Snapshots) > 0 {
+		newest = logstore.Place{Index: r.Report.Snapshots[0].Index, Term: r.Report.Snapshots[0].Term}
+	}
+	return logstore.EachBeside(logs, newest, fn)
+}

@@ -1,0 +1,183 @@
+package poison
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"strconv"
+
+	"github.com/raftkv/raftkv/cluster/datadir"
+)
+
+const (
+	// maxCrashes is how often one entry may crash a node before the node refuses to start.
+	maxCrashes = 2
+	// maxExits is the same limit for exits of any cause. An unexplained SIGKILL is usually an
+	// operator's or a test's, but may come from an OOM killer outside the kernel.
+	maxExits = 5
+	// recordSize is the size of the padded JSON record at the start of the crash file. The Go runtime
+	// appends its crash report after it.
+	recordSize = 512
+)
+
+// Entry identifies a log entry.
+type Entry struct {
+	Index uint64 `json:"index"`
+	Term  uint64 `json:"term"`
+}
+
+// Suspect is the entry that a node's process last died in, and that the node has not applied since.
+// The zero value means none.
+type Suspect struct {
+	Entry
+	// Exits counts the processes that died in the entry. Crashes counts those among them that
+	// panicked, hit a fatal runtime error, or were killed by the kernel's OOM killer.
+	Exits   int `json:"exits"`
+	Crashes int `json:"crashes"`
+	// Cause describes the last exit.
+	Cause string `json:"cause"`
+}
+
+// Poisonous reports whether the entry has ended so many processes that a node must not try it again
+// on its own.
+func (s Suspect) Poisonous() bool { return s.Crashes >= maxCrashes || s.Exits >= maxExits }
+
+// History is what the crash file tells about earlier processes.
+type History struct {
+	Suspect Suspect `json:"suspect,omitzero"`
+	// Applied is the highest index that a process had applied when it shut down gracefully.
+	Applied uint64 `json:"applied"`
+}
+
+// record is the content of the crash file.
+type record struct {
+	Cluster string `json:"cluster"`
+	History
+	// Running is the entry in progress, if it is slow or traced.
+	Running  Entry `json:"running,omitzero"`
+	Panicked bool  `json:"panicked,omitempty"`
+	// OOMKills is the kernel's count of OOM kills when the process started, or when it last found a
+	// slow entry.
+	OOMKills uint64 `json:"oom_kills"`
+	Closed   bool   `json:"closed,omitempty"`
+}
+
+// CrashFile records in which entry a process dies. It is written in place and never synced: the page
+// cache outlives the process, and a power failure is no entry's fault. It is not safe for concurrent
+// use.
+type CrashFile struct {
+	f           *os.File
+	rec         record
+	crashed     bool // the previous process crashed, inside an entry or not
+	ownsRuntime bool
+}
+
+// OpenCrashFile opens or creates the crash file of a locked data directory, and accounts for the
+// exit of the previous process. A record of another cluster is discarded.
+func OpenCrashFile(dir *os.Root, cluster string) (*CrashFile, error) {
+	f, err := dir.OpenFile(datadir.CrashFile, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	c := &CrashFile{f: f, rec: record{Cluster: cluster, OOMKills: oomKills()}}
+	c.rec.History, c.crashed = readHistory(f, cluster)
+	if err = c.write(); err == nil {
+		err = f.Truncate(recordSize)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return c, nil
+}
+
+// ReadHistory returns what OpenCrashFile would find in the data directory of a stopped node, and
+// changes nothing. A missing or damaged file has no history.
+func ReadHistory(dir, cluster string) History {
+	f, err := os.Open(filepath.Join(dir, datadir.CrashFile))
+	if err != nil {
+		return History{}
+	}
+	defer f.Close()
+	h, _ := readHistory(f, cluster)
+	return h
+}
+
+// Suspect returns the entry in which earlier processes died.
+func (c *CrashFile) Suspect() Suspect { return c.rec.Suspect }
+
+// CaptureRuntimeCrashes makes the Go runtime append its report of a fatal error, such as a stack
+// overflow, to the file. Such errors run no deferred function. The setting is process-wide.
+func (c *CrashFile) CaptureRuntimeCrashes() error {
+	// All other writes are positioned, so the file offset belongs to the runtime.
+	if _, err := c.f.Seek(recordSize, io.SeekStart); err != nil {
+		return err
+	}
+	c.ownsRuntime = true
+	return debug.SetCrashOutput(c.f, debug.CrashOptions{})
+}
+
+// Close records a graceful exit and closes the file.
+func (c *CrashFile) Close() error {
+	var err error
+	if c.ownsRuntime {
+		err = debug.SetCrashOutput(nil, debug.CrashOptions{})
+	}
+	c.rec.Closed = true
+	return errors.Join(err, c.write(), c.f.Close())
+}
+
+func (c *CrashFile) write() error {
+	text, err := json.Marshal(&c.rec)
+	if err != nil {
+		return err
+	}
+	text = append(text, bytes.Repeat([]byte{' '}, max(0, recordSize-1-len(text)))...)
+	_, err = c.f.WriteAt(append(text, '\n'), 0)
+	return err
+}
+
+// readHistory reads the record and adds the exit of the process that wrote it. crashed reports
+// whether that exit was a crash.
+func readHistory(f *os.File, cluster string) (h History, crashed bool) {
+	buf := make([]byte, recordSize+1)
+	n, _ := f.ReadAt(buf, 0) // a short read gives invalid JSON
+	var last record
+	if json.Unmarshal(buf[:min(n, recordSize)], &last) != nil || last.Cluster != cluster {
+		return History{}, false
+	}
+	cause := "killed"
+	switch {
+	case last.Panicked:
+		cause, crashed = "panic", true
+	case n > recordSize:
+		cause, crashed = "fatal runtime error", true
+	case !last.Closed && oomKills() > last.OOMKills:
+		cause, crashed = "out of memory", true
+	}
+	if last.Running.Index == 0 {
+		return last.History, crashed
+	}
+	s := &last.Suspect
+	if s.Entry != last.Running {
+		*s = Suspect{Entry: last.Running}
+	}
+	s.Exits, s.Cause = s.Exits+1, cause
+	if crashed {
+		s.Crashes++
+	}
+	return last.History, crashed
+}
+
+// oomKills returns how many processes the kernel's OOM killer has killed since boot, in any cgroup;
+// 0 where the system does not tell. Tests replace it.
+var oomKills = func() uint64 {
+	text, _ := os.ReadFile("/proc/vmstat")
+	_, text, _ = bytes.Cut(text, []byte("\noom_kill "))
+	text, _, _ = bytes.Cut(text, []byte("\n"))
+	n, _ := strconv.ParseUint(string(text), 10, 64)
+	return n
+}
