@@ -293,7 +293,7 @@ func TestRecoveredNodeRises(t *testing.T) {
 	defer close(dirs)
 	go func() {
 		for dir := range dirs {
-			r, err := offline.OpenRecovery(t.Context(), dir, offline.Around{})
+			r, err := offline.OpenRecovery(t.Context(), dir, offline.Around{}, offline.Plan{})
 			if err == nil {
 				_, err = r.Apply()
 				r.Close()
