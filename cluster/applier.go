@@ -72,7 +72,8 @@ func (a *applier) Apply(l *raft.Log) any {
 	}
 	a.outbox.queue.Busy()
 	began := time.Now()
-	a.watchdog.Run(poison.Entry(at), b, func() { a.machine.Apply(at, b, writers) })
+	var cut entry.Cut
+	a.watchdog.Run(poison.Entry(at), b, func() { cut = a.machine.Apply(at, b, writers) })
 	ended := time.Now()
 	a.outbox.queue.Idle(ended.Add(a.cfg.LeaderWait))
 	for _, m := range marks {
@@ -82,9 +83,9 @@ func (a *applier) Apply(l *raft.Log) any {
 	a.learn(b, l.Index)
 	a.snapshotter.recent.applied.writes.Add(writesIn(b))
 	if f != nil {
-		a.reply(f)
+		a.reply(f, cut)
 	} else if writers != nil {
-		a.replyRelayed(b, writers)
+		a.replyRelayed(b, cut, writers)
 	}
 	a.snapshotter.recent.applied.bytes.Add(a.snapshotter.cadence.Weight(len(l.Data), ended.Sub(began)))
 	a.applied.index.Store(l.Index)
@@ -103,22 +104,22 @@ func (a *applier) Apply(l *raft.Log) any {
 // reply gives a flight's proposals their replies. If an audit found this node's state wrong
 // after the entry was sent, the replies are worth nothing. The outcome is unknown then,
 // because this node does not know what the others made of the entry.
-func (a *applier) reply(f *flight) {
+func (a *applier) reply(f *flight, cut entry.Cut) {
 	if a.diverged.on() {
 		a.outbox.abandon(f, api.ErrUnknownOutcome)
 	} else {
-		a.outbox.answer(f)
+		a.outbox.answer(f, cut)
 	}
 	close(f.done)
 }
 
 // replyRelayed does the same for the proposals that another node has logged for this one.
-func (a *applier) replyRelayed(b *entry.Batch, writers []*resp.Writer) {
+func (a *applier) replyRelayed(b *entry.Batch, cut entry.Cut, writers []*resp.Writer) {
 	var err error
 	if a.diverged.on() {
 		err = api.ErrUnknownOutcome
 	}
-	a.outbox.relayed.Answer(b, writers, err)
+	a.outbox.relayed.Answer(b, cut, writers, err)
 }
 
 func hasTicket(p entry.Proposal) bool { return p.Ticket.Term != 0 }

@@ -88,6 +88,8 @@ type Config struct {
 	// knows is the newest cluster version that the node claims to support, so that tests can
 	// simulate older programs. 0 means system.NewestVersion.
 	knows uint64
+	// entrySteps replaces the constant of that name in tests, unless it is 0.
+	entrySteps int64
 	// newAddress says that no other node can know RaftAddr yet. Then a new node in a test
 	// does not wait for calls from members of a cluster.
 	newAddress bool

@@ -47,6 +47,8 @@ type testNode struct {
 	diskLatency time.Duration         // added to each write to the log or the vote
 	logStore    logstore.Kind         // empty for testKind
 	onDial      func(addr string)     // called before each outgoing connection; may be nil
+	onBatch     func()                // called before each entry; may be nil
+	entrySteps  int64                 // the budget of an entry; 0 for the usual one
 	production  bool                  // use TCP and the default clock, ticker and file sizes
 	refusal     atomic.Pointer[error] // the error for commands that are forwarded to it; nil to run them
 	refused     atomic.Int64          // how many got that error
@@ -105,13 +107,18 @@ func (tn *testNode) config(id string, join []string) Config {
 		NodeID: id, DataDir: tn.dir, RaftAddr: tn.addr, RaftAdvertise: cmp.Or(tn.advertise, tn.addr),
 		RESPAdvertise: "127.0.0.1:6" + id[len(id)-1:], HTTPAdvertise: "127.0.0.1:8" + id[len(id)-1:],
 		Join: join, newAddress: !tn.known, LeaderWait: tn.wait, Clock: tn.wall, AuditInterval: tn.auditEvery,
-		LogStore: cmp.Or(tn.logStore, testKind()), Network: tn.network, knows: tn.knows,
+		LogStore: cmp.Or(tn.logStore, testKind()), Network: tn.network, knows: tn.knows, entrySteps: tn.entrySteps,
 		Logger: slog.New(slog.NewTextHandler(tn.logs, &slog.HandlerOptions{Level: level})).With("node", id),
 	}
 	if !tn.production {
 		cfg.Listen, cfg.Dial, cfg.Ticker = network.Listen, network.Dial, beat.NewTicker()
 		cfg.elapsed, cfg.segmentSize, cfg.ballast = clock.Monotonic(), testSegmentSize, testBallast
-		cfg.OnBatch = func(int) { time.Sleep(entryTime) }
+		cfg.OnBatch = func(int) {
+			if tn.onBatch != nil {
+				tn.onBatch()
+			}
+			time.Sleep(entryTime)
+		}
 	}
 	if onDial := tn.onDial; onDial != nil {
 		cfg.Dial = func(ctx context.Context, proto, addr string) (net.Conn, error) {

@@ -54,18 +54,44 @@ func (o *outbox) refuse(err error) {
 	o.waiters.Refuse(err, 0)
 }
 
-// answer gives a flight's proposals their replies. A blocking command without one waits on.
-func (o *outbox) answer(f *flight) {
+// answer gives a flight's proposals their replies. A blocking command without one waits on, and
+// the proposals from the cut on return to the queue.
+func (o *outbox) answer(f *flight, cut entry.Cut) {
 	served := 0
 	for _, w := range f.writers[:len(f.waiters)] {
 		served += min(w.Mark(), 1)
 	}
 	o.takers.Expect(served)
-	o.crowd.Expect(len(f.items))
+	answered := o.deferRest(f, cut)
+	o.crowd.Expect(answered)
 	o.waiters.Finish(f.waiters, func(i int) []byte { return f.writers[i].Bytes() })
 	for i, it := range f.items {
-		it.Done(f.writers[len(f.waiters)+i].Bytes(), nil)
+		if _, deferred := cut.Defers(&f.batch, len(f.waiters)+i); !deferred {
+			it.Done(f.writers[len(f.waiters)+i].Bytes(), nil)
+		}
 	}
+}
+
+// deferRest returns the proposals from the cut on to the queue, without the commands that were
+// applied. It returns the number of the other proposals.
+func (o *outbox) deferRest(f *flight, cut entry.Cut) (answered int) {
+	if !cut.Set {
+		return len(f.items)
+	}
+	var rest []*batch.Item
+	var last *batch.Item // the last client proposal of which something was applied
+	for i, it := range f.items {
+		applied, deferred := cut.Defers(&f.batch, len(f.waiters)+i)
+		if !it.System && (applied > 0 || !deferred) {
+			last = it
+		}
+		if deferred {
+			it.Advance(applied, f.writers[len(f.waiters)+i].Bytes())
+			rest = append(rest, it)
+		}
+	}
+	o.queue.Defer(rest, last)
+	return len(f.items) - len(rest)
 }
 
 // abandon refuses a flight's proposals with an error that says that their outcome is not

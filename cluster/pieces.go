@@ -74,8 +74,7 @@ func (p *proposer) proposePiece(it *batch.Item) {
 	if piece.Last() {
 		part.Whole, part.Ticket, f.items = &it.Proposal.Proposal, it.Ticket, []*batch.Item{it}
 	}
-	f.batch = p.newBatch([]entry.Proposal{part})
-	f.data = p.encode(&f.batch, entry.HeadSize+part.Size())
+	p.seal(f, []entry.Proposal{part})
 	p.send(f)
 	if piece.Last() {
 		return

@@ -199,7 +199,6 @@ func (p *proposer) newFlight(waiters []*waiting.Waiter, items []*batch.Item) *fl
 	n := len(waiters) + len(items)
 	ps := make([]entry.Proposal, 0, n)
 	f.writers = make([]*resp.Writer, 0, n)
-	size := entry.HeadSize
 	add := func(it *api.Proposal) {
 		ps = append(ps, it.Proposal)
 		if it.Ticket.Term != 0 && !it.Waits { // its follower makes the reply
@@ -207,7 +206,6 @@ func (p *proposer) newFlight(waiters []*waiting.Waiter, items []*batch.Item) *fl
 		} else {
 			f.writers = append(f.writers, p.writer(it.Proto))
 		}
-		size += it.Proposal.Size()
 	}
 	for _, w := range waiters {
 		add(&w.Proposal)
@@ -215,12 +213,19 @@ func (p *proposer) newFlight(waiters []*waiting.Waiter, items []*batch.Item) *fl
 	for _, it := range items {
 		add(&it.Proposal)
 	}
-	if ps = p.makeRoom(f, ps); len(ps) > n {
-		size += ps[n].Size()
-	}
-	f.batch = p.newBatch(ps)
-	f.data = p.encode(&f.batch, size)
+	p.seal(f, ps)
 	return f
+}
+
+// seal completes a flight with the entry for these proposals.
+func (p *proposer) seal(f *flight, ps []entry.Proposal) {
+	f.batch = p.newBatch(ps)
+	p.limit(f)
+	size := entry.HeadSize
+	for i := range f.batch.Proposals {
+		size += f.batch.Proposals[i].Size()
+	}
+	f.data = p.encode(&f.batch, size)
 }
 
 // newBatch makes an entry that tells the present time.

@@ -43,6 +43,7 @@ func FuzzReplicasAgree(f *testing.F) {
 			if i > 0 {
 				g.memory = whole.once
 				b = g.batch(whole)
+				g.limit(b, whole)
 			}
 			applyBoth(t, at, b, whole, &other)
 			if i == int(cut) {
@@ -93,13 +94,17 @@ func applyBoth(t *testing.T, at Position, b *entry.Batch, whole *Machine, other 
 	for i := range writers {
 		writers[i] = resp.NewWriter(2+i%2, nil)
 	}
-	whole.Apply(at, b, writers)
+	cut := whole.Apply(at, b, writers)
 	for i, w := range writers {
-		checkReplies(t, &b.Proposals[i], w.Bytes())
+		p := b.Proposals[i]
+		if applied, deferred := cut.Defers(b, i); deferred {
+			p.Commands, p.Atomic = p.Commands[:applied], false
+		}
+		checkReplies(t, &p, w.Bytes())
 	}
 	other.apply(t, at, data)
 	if whole.scripts.used != other.scripts.used {
-		t.Fatalf("scripts of one entry did not use the same: %.2000q", entry.Append(nil, b))
+		t.Fatalf("replicas did not spend the same on one entry: %.2000q", entry.Append(nil, b))
 	}
 	if whole.Now() != other.Now() {
 		t.Fatalf("clocks at %d and %d", whole.Now(), other.Now())
@@ -277,6 +282,27 @@ func (g *generator) batch(m *Machine) *entry.Batch {
 		b.Proposals = append(b.Proposals, p)
 	}
 	return b
+}
+
+// limit gives most entries a budget, often one that runs out, and some of them keys to evict.
+func (g *generator) limit(b *entry.Batch, m *Machine) {
+	if m.Version() < entry.BudgetVersion || g.IntN(4) == 0 {
+		return
+	}
+	b.Budget.Steps = 1 << g.IntN(30)
+	if g.IntN(4) > 0 {
+		return
+	}
+	b.Budget.MaxMemory, b.Budget.Evicts = max(1, m.Bytes()-2000+g.Int64N(4000)), g.IntN(2) == 0
+	b.Budget.Threshold = b.Budget.MaxMemory + g.Int64N(2)*1000
+	var victims []Victim
+	m.Choose(func(c *Choices) {
+		c.Draw = g.Uint64
+		c.Sample(0, g.IntN(4), false, func(one Choice) {
+			victims = append(victims, Victim{one.DB, bytes.Clone(one.Key), one.Version})
+		})
+	})
+	b.Proposals = append(b.Proposals, Evict(victims))
 }
 
 // waiting makes some blocking commands that wait, and mostly something for one of them.

@@ -3,6 +3,7 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -17,7 +18,10 @@ import (
 // the replies of its commands one after the other. A client's mistake gives an error
 // reply. A broken invariant panics and leaves the Machine locked: a node that is down is
 // better than one that goes on with a different state.
-func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) {
+//
+// Apply stops where the entry's budget runs out, and returns that position. The commands from
+// there on have no effect and no reply; the proposer logs them again.
+func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) entry.Cut {
 	if b.Version == 0 || b.Version > entry.Version {
 		panic(fmt.Sprintf("fsm: entry %d has version %d, this program applies up to %d", at.Index, b.Version, entry.Version))
 	}
@@ -33,6 +37,7 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) {
 	a.setWall(before.now)
 	m.keys.TellExpired(before.now, before.ahead, a.now)
 	a.removeDue(mostDue)
+	a.openBudget()
 	for i := range b.Proposals {
 		a.proposal(i)
 	}
@@ -41,8 +46,10 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) {
 	m.ahead.keys.ExpectMember(m.keys, -1) // later reads are not expected
 	a.removeMore()
 	m.tellSignals()
+	m.scripts.used = seed(m.scripts.used, uint64(a.budget.steps))
 	m.publish(at, a.now, a.system)
 	m.mu.Unlock()
+	return a.budget.cut
 }
 
 // mostBack is how many keys an entry may remove before the wall clock goes back: they
@@ -101,6 +108,7 @@ type applier struct {
 	system  *system.State
 	txn     *keyspace.Txn // of the last database used; nil before the first
 	finder  finder
+	budget  budget
 	// logged and local count the commands so far. The random numbers of a logged command
 	// must not depend on the local ones, because other nodes do not have them.
 	logged, local uint64
@@ -123,6 +131,7 @@ func (a *applier) proposal(i int) {
 	}
 	switch piece, is := pieces.Of(p); {
 	case p.Ticket.Term != 0 && p.Ticket.Term != a.term && a.batch.Version >= entry.TicketVersion: // its follower may have sent it again
+	case a.budget.cut.Set && (is || !p.System):
 	case is:
 		a.piece(i, piece, w)
 	case p.System:
@@ -130,52 +139,105 @@ func (a *applier) proposal(i int) {
 			a.systemCommand(p.Commands[j].Args, w)
 		}
 	default:
-		a.run(p, w, a.batch.Proposals[i+1:])
+		a.run(i, p, w)
 	}
 }
 
-// run runs a client's proposal. behind are the later ones in the entry.
-func (a *applier) run(p *entry.Proposal, w *resp.Writer, behind []entry.Proposal) {
+// run runs a client's proposal at position i of the entry.
+func (a *applier) run(i int, p *entry.Proposal, w *resp.Writer) {
+	a.atomic = p.Atomic
+	a.fuses.logged, a.fuses.local = fuse{armed: p.Atomic}, fuse{armed: p.Atomic}
 	switch {
 	case !isDB(p.DB):
 		w.Error(resp.ErrDBRange)
-	case p.Atomic && !a.m.unchanged(p.Watches, a.now):
-		w.NullArray()
-	case p.Atomic && !a.admitsAll(p, w):
-	default:
-		a.atomic = p.Atomic
-		a.fuses.logged, a.fuses.local = fuse{armed: p.Atomic}, fuse{armed: p.Atomic}
-		if p.Atomic {
-			w.Array(len(p.Commands))
-			a.m.changes.open()
-		}
-		for j := range p.Commands {
-			if p.Between != nil {
-				p.Between(j)
-			}
-			if cmd := &p.Commands[j]; w != nil || !cmd.Read { // a read is skipped if nobody waits for its reply
-				hint := a.m.ahead.hint(a.m.keys, p, j, behind)
-				if a.waits(p) {
-					a.await(p, w, hint)
-				} else {
-					a.command(p.DBOf(j), cmd, w, hint)
-				}
-				if !p.Atomic && len(a.waiting.lines) > 0 {
-					a.serve()
-				}
-			}
-		}
-		if p.Between != nil {
-			p.Between(len(p.Commands))
-		}
-		if p.Atomic {
-			a.m.changes.close()
-		}
-		a.trim()
-		if p.Atomic && len(a.waiting.lines) > 0 {
+	case p.Atomic:
+		a.transaction(i, p, w)
+	case a.waits(p):
+		if w != nil || !p.Commands[0].Read {
+			a.await(p, w, a.hint(i, p, 0))
 			a.serve()
 		}
+	default:
+		a.pipeline(i, p, w)
 	}
+}
+
+// pipeline runs the commands of a proposal one by one, until the entry's budget runs out.
+func (a *applier) pipeline(i int, p *entry.Proposal, w *resp.Writer) {
+	for j := range p.Commands {
+		if a.budget.enabled() && !p.Commands[j].Read {
+			fits, err := a.admit(p, j, j+1)
+			if !fits {
+				a.budget.cut = entry.Cut{Set: true, Proposal: i, Command: j}
+				return
+			}
+			if err != nil {
+				writeError(w, w.Mark(), err)
+				continue
+			}
+		}
+		a.admitted(i, p, j, w)
+		a.serve()
+	}
+}
+
+// transaction runs an EXEC.
+func (a *applier) transaction(i int, p *entry.Proposal, w *resp.Writer) {
+	if a.budget.enabled() && slices.ContainsFunc(p.Commands, isLogged) {
+		fits, err := a.admit(p, 0, len(p.Commands))
+		if !fits {
+			a.budget.cut = entry.Cut{Set: true, Proposal: i}
+			return
+		}
+		if err != nil {
+			w.Error(resp.ExecAbort(err))
+			return
+		}
+	}
+	if !a.m.unchanged(p.Watches, a.now) {
+		w.NullArray()
+		return
+	}
+	if !a.admitsAll(p, w) {
+		return
+	}
+	w.Array(len(p.Commands))
+	a.m.changes.open()
+	for j := range p.Commands {
+		if p.Between != nil {
+			p.Between(j)
+		}
+		a.admitted(i, p, j, w)
+	}
+	if p.Between != nil {
+		p.Between(len(p.Commands))
+	}
+	a.m.changes.close()
+	a.trim()
+	a.serve()
+}
+
+// admitted runs command j of the proposal at position i, unless it exceeds a limit.
+func (a *applier) admitted(i int, p *entry.Proposal, j int, w *resp.Writer) {
+	cmd, db := &p.Commands[j], p.DBOf(j)
+	if cmd.Read && w == nil { // no client waits for the reply
+		return
+	}
+	if cmd.Proto != 0 {
+		w.SetProto(int(cmd.Proto))
+	}
+	if a.budget.enabled() && !cmd.Read {
+		if err := a.checkLimits(db, cmd); err != nil {
+			writeError(w, w.Mark(), err)
+			return
+		}
+	}
+	a.command(db, cmd, w, a.hint(i, p, j))
+}
+
+// hint prefetches the key of command j of the proposal at position i; see ahead.
+func (a *applier) hint(i int, p *entry.Proposal, j int) int {
+	return a.m.ahead.hint(a.m.keys, p, j, a.batch.Proposals[i+1:])
 }
 
 // unchanged says whether every watched key still has its version. Callers hold mu.
@@ -196,9 +258,6 @@ func (a *applier) command(db int, cmd *entry.Command, w *resp.Writer, hint int) 
 		a.local++
 	} else {
 		a.logged++
-	}
-	if cmd.Proto != 0 {
-		w.SetProto(int(cmd.Proto))
 	}
 	if !isDB(db) {
 		w.Error(resp.ErrDBRange)
@@ -235,7 +294,7 @@ func (a *applier) command(db int, cmd *entry.Command, w *resp.Writer, hint int) 
 	case cmd.Read:
 		err = errNotARead // only this node runs it: it must not change anything
 	default:
-		err = c.write(t, cmd.Args, w)
+		err = a.chargedWrite(c, t, cmd.Args, w)
 	}
 	a.m.changes.close()
 	a.m.end(cmd, began)

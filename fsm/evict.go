@@ -36,15 +36,47 @@ func Evicts(p *entry.Proposal) bool {
 	return p.System && len(p.Commands) == 1 && len(p.Commands[0].Args) > 0 && string(p.Commands[0].Args[0]) == system.CmdEvict
 }
 
-// evict applies such a proposal.
+// evict applies such a proposal. In an entry with a memory budget, it evicts only as many of the
+// remaining candidates as maxmemory requires.
 func (a *applier) evict(args [][]byte, w *resp.Writer) {
-	for i := 1; i+1 < len(args); i += 2 {
-		stamp, _ := binary.Uvarint(args[i+1])
-		if a.in(int(stamp%keyspace.Databases)).Evict(args[i], stamp/keyspace.Databases) {
-			a.m.evicted++
+	if a.budget.MaxMemory > 0 {
+		a.measure()
+		a.evictTo(a.budget.MaxMemory)
+	} else {
+		for i := 1; i+1 < len(args); i += 2 {
+			a.evictKey(args[i], args[i+1])
 		}
 	}
 	w.OK()
+}
+
+// evictTo evicts the entry's candidates in order until the keyspace is no larger than size.
+func (a *applier) evictTo(size int64) {
+	b := &a.budget
+	client := a.m.events.Client
+	a.m.events.Client = 0 // a client with NOLOOP must be notified too
+	for b.bytes > size && len(b.candidates) > 1 {
+		a.evictKey(b.candidates[0], b.candidates[1])
+		b.candidates = b.candidates[2:]
+		before := b.bytes
+		b.bytes = a.m.keys.Bytes()
+		a.m.evictedBytes += before - b.bytes
+	}
+	a.m.events.Client = client
+}
+
+func (a *applier) evictKey(key, encodedStamp []byte) {
+	stamp, _ := binary.Uvarint(encodedStamp)
+	if a.in(int(stamp%keyspace.Databases)).Evict(key, stamp/keyspace.Databases) {
+		a.m.evicted++
+	}
+}
+
+// BytesBeforeEviction returns Bytes plus all that entries with a memory budget have evicted since
+// this process started. Its change over an entry is the growth that the commands caused.
+func (m *Machine) BytesBeforeEviction() int64 {
+	s := m.look()
+	return s.bytes + s.evictedBytes
 }
 
 // Choices are the keys that could be evicted.

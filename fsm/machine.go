@@ -39,6 +39,8 @@ type Machine struct {
 	evicted uint64        // guarded by mu
 	uses    keyspace.Uses // guarded by mu
 
+	evictedBytes int64 // guarded by mu; see BytesBeforeEviction
+
 	draw  func() uint64 // drawChance, made once
 	clock func() int64  // see Time; may be nil
 
@@ -70,6 +72,8 @@ type shown struct {
 	bytes   int64 // the keyspace's size, as it is counted
 	system  *system.State
 	scripts script.Catalog
+
+	evictedBytes int64
 }
 
 // Position is a place in the log.
@@ -117,6 +121,7 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 	}
 	m.tellEvents(at, state)
 	next := &shown{at: at, now: now, ahead: m.keys.Ahead(), due: due, hasDue: ok, bytes: m.keys.Bytes(), system: state, scripts: m.scripts.known.Catalog}
+	next.evictedBytes = m.evictedBytes
 	m.brief.Lock()
 	changed, set := state.Users() != m.shown.system.Users(), otherSettings(state, m.shown.system) || state.Version() != m.shown.system.Version()
 	m.shown = next

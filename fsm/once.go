@@ -247,15 +247,23 @@ func checksum(db int, args [][]byte) uint64 {
 // Repeats says whether a user's command has a prefix by which it was done already. Then it needs
 // no memory.
 func (m *Machine) Repeats(user string, db int, args [][]byte) bool {
-	keyed := len(args) > 2 && isCalled(args[0], resp.Idempotent)
-	if !keyed && !isOnce(args) {
+	if !deduplicated(args) {
 		return false
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	k := asker{m.once, ownerOf([]byte(user), m.shown.system), m.shown.now}
-	if keyed {
-		_, done := m.once.Request(once.NameOf(k.owner, args[1]), k.now)
+	return asker{m.once, ownerOf([]byte(user), m.shown.system), m.shown.now}.repeats(db, args)
+}
+
+// deduplicated reports whether a command has a prefix that keeps it from being applied twice.
+func deduplicated(args [][]byte) bool {
+	return isOnce(args) || len(args) > 2 && isCalled(args[0], resp.Idempotent)
+}
+
+// repeats reports whether a deduplicated command was applied before.
+func (k asker) repeats(db int, args [][]byte) bool {
+	if !isOnce(args) {
+		_, done := k.memory.Request(once.NameOf(k.owner, args[1]), k.now)
 		return done
 	}
 	t, _ := k.attempt(db, args)

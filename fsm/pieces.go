@@ -33,9 +33,13 @@ func (a *applier) piece(i int, p pieces.Piece, w *resp.Writer) {
 	if asked := a.batch.Proposals[i].Whole; asked != nil {
 		q = weave(asked, q)
 	}
+	mark := w.Mark()
 	a.given = len(whole)
-	a.run(q, w, a.batch.Proposals[i+1:])
+	a.run(i, q, w)
 	a.given = 0
+	if a.budget.cut.Set { // as if the piece was not taken
+		w.Truncate(mark)
+	}
 }
 
 // weave returns the proposal as this node's client sent it, with its reads. The logged

@@ -92,9 +92,10 @@ func (a *applier) inner(in call, w *resp.Writer) error {
 	case c.Script != nil:
 		return a.script(c, in.db, in.cmd, w)
 	case c.Write == nil:
+		a.chargeWalk(c, &t.View, in.cmd.Args)
 		return c.read(&t.View, in.cmd.Args, w)
 	}
-	return in.c.write(t, in.cmd.Args, w)
+	return a.chargedWrite(in.c, t, in.cmd.Args, w)
 }
 
 // fence is RAFT.FENCE. A command that fails uses up its number, too: whether one that only reads

@@ -19,7 +19,7 @@ type scripting struct {
 	known  *script.Known
 	runner script.Runner
 	host   host
-	// used is a hash of what the scripts of log entries have used. Tests compare it, because a
+	// used is a hash of what log entries and their scripts have used. Tests compare it, because a
 	// difference would show in the state only at a limit.
 	used uint64
 }
@@ -86,8 +86,8 @@ func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer)
 	s, t := &a.m.scripts, a.in(db)
 	s.host.a = a
 	s.host.begin(cmd, db, t.Seed, t.Wall()*1000)
-	ctx := script.Context{Host: &s.host, Runner: &s.runner, Known: s.known, At: a.at, ReadOnly: cmd.Read, Full: isFull(cmd), ClusterVersion: t.ClusterVersion}
-	ctx.Limits = scriptLimits(a.system)
+	ctx := script.Context{Host: &s.host, Runner: &s.runner, Known: s.known, At: a.at, ReadOnly: cmd.Read, Full: s.host.full(), ClusterVersion: t.ClusterVersion}
+	ctx.Limits = a.scriptLimits()
 	if !cmd.Read {
 		s.host.now = s.known.Moment(s.host.now)
 		a.m.keys.Begin()
@@ -102,6 +102,7 @@ func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer)
 	fuse.note(err)
 	if !cmd.Read {
 		a.settle(err)
+		a.budget.steps += int64(s.runner.Steps)
 		s.used = seed(s.used, uint64(s.runner.Steps)<<32^uint64(s.runner.Bytes))
 	}
 	s.host.a, s.host.cmd = nil, nil
@@ -142,7 +143,10 @@ func (f *fuse) stops(c *command) bool { return f.blown && c.HasKeys() } // only 
 
 func (f *fuse) note(err error) { f.blown = f.blown || f.armed && isLimit(err) }
 
-func isFull(cmd *entry.Command) bool { return cmd.Caller != nil && cmd.Caller.Full }
+// full reports whether the script began while the keyspace was full and nothing could be evicted.
+func (h *host) full() bool {
+	return h.cmd.Caller != nil && h.cmd.Caller.Full || h.a != nil && h.a.budget.full
+}
 
 // The errors for commands that a script cannot run. Source: redis/src/script.c (7.2).
 const (
@@ -164,6 +168,11 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 	v := h.view()
 	if c.walk != nil {
 		if err := m.Step(c.walk(v, args)); err != nil {
+			return err
+		}
+	}
+	if h.a != nil {
+		if err := h.a.checkScriptGrowth(c, h.db, args); err != nil {
 			return err
 		}
 	}
@@ -255,7 +264,7 @@ func (h *host) refuses(c *command, args [][]byte, f script.Flags) error {
 	if h.a != nil && h.a.shutOut(c) {
 		return resp.ErrImporting
 	}
-	if c.Flags&spec.DenyOOM != 0 && isFull(h.cmd) && !h.wrote && f&script.AllowOOM == 0 {
+	if c.Flags&spec.DenyOOM != 0 && h.full() && !h.wrote && f&script.AllowOOM == 0 {
 		return resp.ErrOOM
 	}
 	if c.Group == spec.Stream && c.Waits != nil {

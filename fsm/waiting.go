@@ -97,9 +97,6 @@ func (a *applier) waits(p *entry.Proposal) bool {
 // end its wait.
 func (a *applier) await(p *entry.Proposal, w *resp.Writer, hint int) {
 	cmd := &p.Commands[0]
-	if cmd.Read && w == nil {
-		return
-	}
 	mark := w.Mark()
 	if !p.Later && !a.command(p.DBOf(0), cmd, w, hint) {
 		return
@@ -126,6 +123,9 @@ func (a *applier) await(p *entry.Proposal, w *resp.Writer, hint int) {
 // last. Source: redis/src/blocked.c:handleClientsBlockedOnKeys (7.2).
 func (a *applier) serve() {
 	s := &a.waiting
+	if len(s.lines) == 0 {
+		return
+	}
 	client := a.m.events.Client
 	for s.hear(a.m.signals.List()); len(s.ready) > 0; s.hear(a.m.signals.List()) {
 		l := s.ready[0]

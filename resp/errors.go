@@ -39,6 +39,7 @@ const (
 	ErrExecAbort        Error = "EXECABORT Transaction discarded because of previous errors."
 	ErrNoMultiCommand   Error = "ERR Command not allowed inside a transaction"
 	ErrOOM              Error = "OOM command not allowed when used memory > 'maxmemory'."
+	ErrGrowth           Error = "OOM command not allowed when it would add more than 'maxmemory'."
 	ErrLoading          Error = "LOADING Redis is loading the dataset in memory"
 )
 
@@ -57,6 +58,11 @@ const (
 	// resends it by itself.
 	ErrUnknown Error = "UNKNOWN the outcome of this command is not known: it may or may not have been applied"
 )
+
+// ExecAbort is the reply to an EXEC that is rejected as a whole because of an error.
+func ExecAbort(err error) Error {
+	return Error("EXECABORT Transaction discarded because of: " + strings.TrimPrefix(err.Error(), "ERR "))
+}
 
 // WrongArity returns the error for a wrong number of arguments. name is the
 // command's name in any case, "container|sub" for a subcommand.

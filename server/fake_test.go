@@ -2,11 +2,13 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"log/slog"
 	"math"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -41,6 +43,7 @@ type fake struct {
 	leader     system.Member                           // guarded by mu; zero: none known
 	self       bool                                    // guarded by mu
 	refuse     func(i int, p *api.Proposal) error      // guarded by mu: refuses this one and all behind it
+	steps      int64                                   // guarded by mu: the budget of an entry; 0 for a large one
 	gate       chan struct{}                           // guarded by mu: where not nil, entries wait for it
 	sizes      [][]int                                 // guarded by mu: for each Submit, the number of commands of each proposal
 	barriers   int                                     // guarded by mu
@@ -93,14 +96,17 @@ func (f *fake) run() {
 			<-gate
 		}
 		if len(ps) > 0 {
-			f.entry(ps)
+			for ps = slices.Clone(ps); len(ps) > 0; {
+				ps = f.entry(ps)
+			}
 		}
 		f.serve()
 	}
 }
 
-// entry applies the proposals as one log entry, up to the first that is refused.
-func (f *fake) entry(ps []api.Proposal) {
+// entry applies the proposals as one log entry, up to the first that is refused. It returns those
+// that did not fit into the entry's budget.
+func (f *fake) entry(ps []api.Proposal) (deferred []api.Proposal) {
 	f.mu.Lock()
 	var refused error
 	var sizes []int
@@ -119,7 +125,7 @@ func (f *fake) entry(ps []api.Proposal) {
 	}
 	f.sizes = append(f.sizes, sizes)
 	f.index++
-	at := fsm.Position{Index: f.index, Term: 1}
+	at, steps := fsm.Position{Index: f.index, Term: 1}, cmp.Or(f.steps, 10_000_000)
 	f.mu.Unlock()
 	replies := make([]*resp.Writer, len(b.Proposals))
 	for i := range replies {
@@ -127,18 +133,25 @@ func (f *fake) entry(ps []api.Proposal) {
 	}
 	taken := len(replies)
 	if f.own != nil {
-		if evictions, ok := f.own.Evictor().Choose(taken); ok {
-			b.Proposals, replies = append(b.Proposals, evictions), append(replies, resp.NewWriter(2, nil))
+		var victims []fsm.Victim
+		if b.Budget, victims = f.own.Evictor().Plan(taken); len(victims) > 0 {
+			b.Proposals, replies = append(b.Proposals, fsm.Evict(victims)), append(replies, resp.NewWriter(2, nil))
 		}
 	}
-	f.machine.Apply(at, b, replies)
-	for i := range ps {
-		if i < taken {
-			ps[i].Done(replies[i].Bytes(), nil)
+	b.Budget.Steps = steps
+	cut := f.machine.Apply(at, b, replies)
+	for i := range taken {
+		if applied, later := cut.Defers(b, i); later {
+			ps[i].Advance(applied, replies[i].Bytes())
+			deferred = append(deferred, ps[i])
 		} else {
-			ps[i].Done(nil, refused)
+			ps[i].Done(replies[i].Bytes(), nil)
 		}
 	}
+	for _, p := range ps[taken:] {
+		p.Done(nil, refused)
+	}
+	return deferred
 }
 
 func (f *fake) notLeader() error {

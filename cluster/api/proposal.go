@@ -13,10 +13,15 @@ type (
 	Script = entry.Caller
 	// Content is the part of a proposal that goes into the log.
 	Content = entry.Proposal
+	// Budget limits the cost of an entry.
+	Budget = entry.Budget
 )
 
 // ForwardVersion is the cluster version from which on a proposal may have Forward.
 const ForwardVersion = entry.TicketVersion
+
+// BudgetVersion is the cluster version from which on entries have a Budget.
+const BudgetVersion = entry.BudgetVersion
 
 // Proposal is an entry.Proposal, with the protocol for its reply and a function that
 // receives the outcome.
@@ -33,8 +38,11 @@ type Proposal struct {
 	// Done is called exactly once, and must not block. It gets the replies of all
 	// commands, one after the other in RESP form and valid only during the call, or one
 	// of this package's errors. After ErrUnknownOutcome the proposal may take effect or
-	// not. After any other error it certainly does not.
+	// not. After a PartialError its first commands did. After any other error it
+	// certainly does not.
 	Done func(reply []byte, err error)
+
+	progress *progress // nil until Advance is called
 }
 
 // Cost returns how many microseconds its scripts are expected to take.

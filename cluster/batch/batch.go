@@ -71,6 +71,11 @@ type Queue struct {
 	busy   bool      // guarded by mu; an entry is being applied
 	led    time.Time // guarded by mu; nothing expires before this
 	closed error     // guarded by mu; why the queue is closed; nil while it is open
+
+	// scriptsLast is set when a script has used up the previous entry's budget. The next entry then
+	// has the proposals without scripts first, so that they do not wait for every slow script in the
+	// queue. It is guarded by mu.
+	scriptsLast bool
 }
 
 // Whole is the size of the largest proposal that is always logged in one piece.
@@ -251,8 +256,9 @@ func (q *Queue) pickSmall(p *picker, maxBytes int) {
 	if q.bytes > maxBytes {
 		p.share = maxBytes / 4
 	}
+	p.scriptsLast, q.scriptsLast = q.scriptsLast, false
 	p.pick(q.items)
-	if p.share < maxBytes {
+	if p.share < maxBytes || p.scriptsLast {
 		p.share, p.again = maxBytes, true
 		p.pick(q.items)
 	}
@@ -292,6 +298,7 @@ type picker struct {
 	left, commands, share int  // bytes and commands that still fit, and bytes that one group may have
 	cost                  int  // microseconds of scripts that still fit
 	again                 bool // the second pass
+	scriptsLast           bool // proposals with scripts wait for the second pass
 }
 
 // pick takes what fits, in order. If a group's next proposal does not fit, the group gets
@@ -313,6 +320,9 @@ func (p *picker) pick(items []*Item) {
 			continue
 		case it.large():
 			g.held = heldForGood
+			continue
+		case p.scriptsLast && !p.again && it.cost > 0:
+			g.held = heldBack
 			continue
 		case len(p.taken) == 0:
 		case it.Size > p.left || len(it.Commands) > p.commands || it.cost > max(p.cost, 0):
@@ -336,6 +346,10 @@ func (p *picker) pick(items []*Item) {
 func (q *Queue) PutBack(items []*Item) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.putBackLocked(items)
+}
+
+func (q *Queue) putBackLocked(items []*Item) {
 	q.items = append(append(make([]*Item, 0, len(items)+len(q.items)), items...), q.items...)
 	for _, it := range items {
 		q.tally(it, 1)

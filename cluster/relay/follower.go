@@ -3,6 +3,7 @@ package relay
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -94,7 +95,11 @@ func (f *Follower) Submit(ps []api.Proposal) {
 	if rest := ps[n:]; len(rest) > 0 { // others' groups go in between
 		done := ps[n-1].Done
 		g.ps[n-1].Done = func(reply []byte, err error) {
-			if done(reply, err); err == nil {
+			done(reply, err)
+			if partial, is := errors.AsType[*api.PartialError](err); is {
+				err = partial.Err
+			}
+			if err == nil {
 				f.Submit(rest)
 			} else {
 				outcomes{{rest, err}}.tell()
@@ -251,8 +256,9 @@ func (f *Follower) Claim(b *entry.Batch, term uint64) (writers []*resp.Writer) {
 }
 
 // Answer gives the claimed proposals their replies, once the entry is applied; or else the error,
-// if there is one. One without a reply has done nothing, and the leader still has it.
-func (f *Follower) Answer(b *entry.Batch, writers []*resp.Writer, err error) {
+// if there is one. The leader still has the commands from the cut on, and any proposal without a
+// reply.
+func (f *Follower) Answer(b *entry.Batch, cut entry.Cut, writers []*resp.Writer, err error) {
 	dones := make([]func([]byte, error), len(writers))
 	groups := 0
 	f.mu.Lock()
@@ -262,6 +268,10 @@ func (f *Follower) Answer(b *entry.Batch, writers []*resp.Writer, err error) {
 			continue
 		}
 		if g.applying = false; i > 0 || w.Mark() == 0 && err == nil {
+			continue
+		}
+		if applied, deferred := cut.Defers(b, k); deferred && err == nil {
+			g.ps[0].Advance(applied, w.Bytes())
 			continue
 		}
 		dones[k] = g.ps[0].Done

@@ -169,7 +169,7 @@ func TestNoOutcomeWhileApplied(t *testing.T) {
 		if f.Abandon(); len(outcome) > 0 {
 			t.Error("the client has its command back while it is applied")
 		}
-		f.Answer(b, writers, nil)
+		f.Answer(b, entry.Cut{}, writers, nil)
 		if synctest.Wait(); len(outcome) != 1 || <-outcome != nil {
 			t.Error("it was not taken back")
 		}

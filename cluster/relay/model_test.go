@@ -273,7 +273,7 @@ func (w *world) apply(e logged) {
 		writer.Raw([]byte(e.replies[k]))
 	}
 	if writers != nil {
-		w.follower.Answer(b, writers, nil)
+		w.follower.Answer(b, entry.Cut{}, writers, nil)
 	}
 }
 

@@ -147,14 +147,17 @@ var declSetBit = Command{
 		Since: "2.2.0", Cost: "O(1), and O(N) for the zeros that fill a gap before the offset",
 		Summary: "Sets or clears the bit at an offset in a string, and returns its old value.",
 	},
-	Write: cmdSetBit,
-	Grows: func(v *keyspace.View, args Args) int64 {
-		offset, err := parseBitOffset(args[2], 0)
-		if err != nil {
-			return 0 // it will fail
-		}
-		return growsTo(v, args[1], offset/8+1)
-	},
+	Write:   cmdSetBit,
+	Grows:   growsBySetBit,
+	Expands: growsBySetBit,
+}
+
+func growsBySetBit(v *keyspace.View, args Args) int64 {
+	offset, err := parseBitOffset(args[2], 0)
+	if err != nil {
+		return 0 // it will fail
+	}
+	return growsTo(v, args[1], offset/8+1)
 }
 
 func cmdSetBit(t *keyspace.Txn, args Args, w *resp.Writer) error {

@@ -31,13 +31,16 @@ var declBitField = Command{
 		}
 		return runFieldOps(t, args[1], ops, w)
 	},
-	Grows: func(v *keyspace.View, args Args) int64 {
-		ops, err := parseFieldOps(args[2:])
-		if err != nil {
-			return 0 // it will fail
-		}
-		return growsTo(v, args[1], highestWrite(ops))
-	},
+	Grows:   growsByBitField,
+	Expands: growsByBitField,
+}
+
+func growsByBitField(v *keyspace.View, args Args) int64 {
+	ops, err := parseFieldOps(args[2:])
+	if err != nil {
+		return 0 // it will fail
+	}
+	return growsTo(v, args[1], highestWrite(ops))
 }
 
 var declBitFieldRO = Command{

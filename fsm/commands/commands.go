@@ -41,6 +41,10 @@ type Command struct {
 	// besides its arguments: what it copies or fills with zeros. nil means none. Redis
 	// has nothing like it. The leader needs it to keep to maxmemory (see Machine.Growth).
 	Grows func(*keyspace.View, Args) int64
+	// Expands is set if the command's result can be far larger than both its arguments and the
+	// keyspace. It returns roughly how many bytes the call will add, without overestimating much,
+	// and the same on every replica: a call that exceeds fsm.MaxGrowth is rejected.
+	Expands func(*keyspace.View, Args) int64
 	// Waits says what a call of a blocking command waits for if it finds nothing. longest is
 	// the longest timeout. ok is false if this call would not wait, also because of wrong
 	// arguments. nil means that the command never waits.

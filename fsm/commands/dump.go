@@ -77,9 +77,10 @@ var declRestore = Command{
 		Since: "2.6.0", Cost: "O(N) with N the size of the value, O(N*log(N)) for sorted sets",
 		Summary: "Creates a key from the reply of a DUMP, also of Redis up to 8.8 and Valkey up to 9.1.",
 	},
-	From:  3,
-	Write: cmdRestore,
-	Grows: growsByRestore,
+	From:    3,
+	Write:   cmdRestore,
+	Grows:   growsByRestore,
+	Expands: expandsByRestore,
 }
 
 var declRestoreAsking = Command{
@@ -90,9 +91,10 @@ var declRestoreAsking = Command{
 		Since: "3.0.0", Cost: "O(N) with N the size of the value, O(N*log(N)) for sorted sets",
 		Summary: "Does the same as RESTORE. Redis's MIGRATE sends it.",
 	},
-	From:  3,
-	Write: cmdRestore,
-	Grows: growsByRestore,
+	From:    3,
+	Write:   cmdRestore,
+	Grows:   growsByRestore,
+	Expands: expandsByRestore,
 }
 
 // restoring are RESTORE's options.
@@ -148,6 +150,30 @@ func soundPayload(clusterVersion uint64, payload []byte) bool {
 		return rdb.Check74(payload) == nil
 	}
 	return rdb.Check(payload) == nil
+}
+
+// expandsByRestore returns the uncompressed size of a payload. A small payload is not decoded,
+// because LZF expands by a factor of 88 at most.
+func expandsByRestore(v *keyspace.View, args Args) (n int64) {
+	const small, minOverhead = 64 << 10, 2
+	if len(args[3]) <= small {
+		return 0
+	}
+	add := func(items [][]byte) {
+		for _, b := range items {
+			n += int64(len(b)) + minOverhead
+		}
+	}
+	valid := soundPayload(v.ClusterVersion, args[3]) && eachPart(v, args[3], func(o *rdb.Object) bool {
+		if add(o.Items); o.Kind == rdb.Stream {
+			n += streamGrowth(o.Stream) / 2
+		}
+		return true
+	})
+	if !valid {
+		return 0
+	}
+	return n
 }
 
 // eachPart calls fn with the parts of a payload's value, and says whether all was valid.

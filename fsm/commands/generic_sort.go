@@ -26,8 +26,9 @@ var declSort = Command{
 		Since: "1.0.0", Cost: sortCost,
 		Summary: "Sorts the members of a list, set or sorted set, by their own values or by values in other keys.",
 	},
-	Write: cmdSort,
-	Grows: growsBySort,
+	Write:   cmdSort,
+	Grows:   growsBySort,
+	Expands: expandsBySort,
 }
 
 const sortCategories = spec.CatSet | spec.CatSortedSet | spec.CatList | spec.CatDangerous
@@ -75,6 +76,14 @@ func cmdSort(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	store(t, event{keyspace.Lists, "sortstore", args[o.storeAt]}, l, w)
 	return nil
+}
+
+// expandsBySort counts only calls with GET, which may store one large value many times.
+func expandsBySort(v *keyspace.View, args Args) int64 {
+	if !slices.ContainsFunc(args[2:], func(arg []byte) bool { return is(arg, "GET") }) {
+		return 0
+	}
+	return growsBySort(v, args)
 }
 
 // growsBySort looks up what will be stored.

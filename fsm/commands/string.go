@@ -232,8 +232,9 @@ var declSetRange = Command{
 		Since: "2.2.0", Cost: "O(N) with N the length of the value, and of the zeros that fill a gap before it",
 		Summary: "Overwrites a part of a string, starting at an offset.",
 	},
-	Write: cmdSetRange,
-	Grows: growsByGap,
+	Write:   cmdSetRange,
+	Grows:   growsByGap,
+	Expands: growsByGap,
 }
 
 func growsByGap(v *keyspace.View, args Args) int64 {

@@ -11,10 +11,12 @@ import (
 // The form of a batch (numbers are varints unless a size is given):
 //
 //	version          the cluster version; all versions so far have this form
-//	flags            has ahead, from version 4 on
+//	flags            has ahead, from version 4 on; from version 8 on: has steps, has maxmemory, evicts
 //	id               8 bytes, little endian
 //	now              signed
 //	ahead            signed, if flagged; otherwise 0
+//	steps            signed, if flagged: the budget's
+//	maxmemory        signed, if flagged, followed by how far the threshold is above it
 //	count of proposals, then for each
 //	  flags          atomic, system, has database, has watches, several databases; from
 //	                 version 5 on: waits, waits later, has callers; from version 6 on: has a ticket
@@ -30,7 +32,13 @@ import (
 // stops with ErrVersion instead of misreading the rest. There is no checksum: the log
 // store has one for each entry.
 
-const flagAhead = 1 // of the batch
+// The flags of a batch.
+const (
+	flagAhead = 1 << iota
+	flagSteps
+	flagMaxMemory
+	flagEvicts
+)
 
 // The flags of a caller.
 const (
@@ -68,15 +76,19 @@ var (
 // that have no others and no ticket: they change nothing on any node.
 func Append(dst []byte, b *Batch) []byte {
 	dst = binary.AppendUvarint(dst, uint64(b.Version))
-	var flags uint64
-	if b.Ahead != 0 && b.Version >= WallVersion {
-		flags = flagAhead
-	}
+	flags := b.flags()
 	dst = binary.AppendUvarint(dst, flags)
 	dst = binary.LittleEndian.AppendUint64(dst, b.ID)
 	dst = binary.AppendVarint(dst, b.Now)
-	if flags != 0 {
+	if flags&flagAhead != 0 {
 		dst = binary.AppendVarint(dst, b.Ahead)
+	}
+	if flags&flagSteps != 0 {
+		dst = binary.AppendVarint(dst, b.Budget.Steps)
+	}
+	if flags&flagMaxMemory != 0 {
+		dst = binary.AppendVarint(dst, b.Budget.MaxMemory)
+		dst = binary.AppendVarint(dst, b.Budget.Threshold-b.Budget.MaxMemory)
 	}
 	count := 0
 	for i := range b.Proposals {
@@ -93,8 +105,27 @@ func Append(dst []byte, b *Batch) []byte {
 	return dst
 }
 
+func (b *Batch) flags() (flags uint64) {
+	if b.Ahead != 0 && b.Version >= WallVersion {
+		flags |= flagAhead
+	}
+	if b.Version < BudgetVersion {
+		return flags
+	}
+	if b.Budget.Steps != 0 {
+		flags |= flagSteps
+	}
+	if b.Budget.MaxMemory != 0 {
+		flags |= flagMaxMemory
+	}
+	if b.Budget.Evicts {
+		flags |= flagEvicts
+	}
+	return flags
+}
+
 // HeadSize is an upper bound for the size of a batch without its proposals.
-const HeadSize = 5*binary.MaxVarintLen64 + 8
+const HeadSize = 8*binary.MaxVarintLen64 + 8
 
 // Size is an upper bound for what the proposal adds to a batch's binary form.
 func (p *Proposal) Size() int {
@@ -320,6 +351,9 @@ func (d *decoder) batch(ps []Proposal) Batch {
 	if version >= WallVersion {
 		known = flagAhead
 	}
+	if version >= BudgetVersion {
+		known |= flagSteps | flagMaxMemory | flagEvicts
+	}
 	d.known = firstProposalFlags
 	if version >= WaitsVersion {
 		d.known |= flagWaits | flagLater | flagCallers
@@ -333,9 +367,10 @@ func (d *decoder) batch(ps []Proposal) Batch {
 	}
 	flags := d.flags(known)
 	b := Batch{Version: uint16(version), ID: d.fixed(), Now: d.signed(), Proposals: ps}
-	if flags != 0 {
+	if flags&flagAhead != 0 {
 		b.Ahead = d.signed()
 	}
+	b.Budget = d.budget(flags)
 	n := d.count()
 	if d.err != nil || n == 0 {
 		return b
@@ -349,6 +384,20 @@ func (d *decoder) batch(ps []Proposal) Batch {
 			return b
 		}
 		b.Proposals = append(b.Proposals, p)
+	}
+	return b
+}
+
+func (d *decoder) budget(flags uint64) Budget {
+	b := Budget{Evicts: flags&flagEvicts != 0}
+	if flags&flagSteps != 0 {
+		b.Steps = d.signed()
+	}
+	if flags&flagMaxMemory != 0 {
+		b.MaxMemory = d.signed()
+		if above := d.signed(); b.MaxMemory != 0 {
+			b.Threshold = b.MaxMemory + above
+		}
 	}
 	return b
 }

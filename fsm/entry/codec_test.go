@@ -254,7 +254,7 @@ func TestDecodeRefuses(t *testing.T) {
 		{"empty", nil, ErrCorrupt},
 		{"version 0", change(0, 0), ErrVersion},
 		{"a newer version", change(0, Version+1), ErrVersion},
-		{"unknown batch flag", change(1, 2), ErrVersion},
+		{"unknown batch flag", change(1, flagEvicts<<1), ErrVersion},
 		{"a batch flag that came later", append([]byte{WallVersion - 1}, change(1, flagAhead)[1:]...), ErrVersion},
 		{"unknown proposal flag", slices.Concat(good[:headLen+1], []byte{0x80, 0x04}, good[headLen+2:]), ErrVersion},
 		{"a proposal flag that came later", append([]byte{WaitsVersion - 1}, change(headLen+1, flagWaits)[1:]...), ErrVersion},
@@ -376,4 +376,18 @@ func TestDecoderLetsGo(t *testing.T) {
 		t.Error("the data of a batch before the last one are kept")
 	}
 	runtime.KeepAlive(&d)
+}
+
+func TestBudgetHasItsVersion(t *testing.T) {
+	budget := Budget{Steps: 300, MaxMemory: 64, Threshold: 65, Evicts: true}
+	for version, want := range map[uint16]Budget{BudgetVersion - 1: {}, BudgetVersion: budget} {
+		data := Append(nil, &Batch{Version: version, ID: 1, Now: 2, Budget: budget})
+		if got, err := Decode(data); err != nil || got.Budget != want {
+			t.Errorf("version %d: got %+v, %v; want %+v", version, got, err, want)
+		}
+		const form = "\x08\x0e\x01\x00\x00\x00\x00\x00\x00\x00\x04\xd8\x04\x80\x01\x02\x00"
+		if version == BudgetVersion && string(data) != form {
+			t.Errorf("got %q, want %q", data, form)
+		}
+	}
 }

@@ -33,7 +33,9 @@ type Batch struct {
 	Now int64
 	// Ahead is how far the leader's wall clock was ahead of Now, in milliseconds. Entries
 	// below WallVersion do not have it.
-	Ahead     int64
+	Ahead int64
+	// Budget limits the cost of applying the entry.
+	Budget    Budget
 	Proposals []Proposal
 }
 

@@ -5,7 +5,6 @@ package eviction
 
 import (
 	"cmp"
-	"math/rand/v2"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -16,7 +15,7 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// Evictor is one node's. Choose must be called by one goroutine at a time, the other methods
+// Evictor is one node's. Plan must be called by one goroutine at a time, the other methods
 // by any.
 type Evictor struct {
 	machine  *fsm.Machine
@@ -25,7 +24,9 @@ type Evictor struct {
 	policy   atomic.Pointer[policy]
 	uses     atomic.Pointer[uses] // nil where the policy does not need it
 
-	// Only Choose uses these:
+	// Only Plan uses these:
+	budget api.Budget // of the previous entry
+	growth forecast
 	pool   pool
 	chosen map[uint64]bool // the versions of the keys that are chosen already
 }
@@ -131,13 +132,6 @@ func (e *Evictor) MakesRoom() bool {
 	return found
 }
 
-// An entry evicts as many keys as it must, but no more than these: the commands behind it
-// wait until they are removed.
-const (
-	mostVictims       = 2048
-	victimsPerCommand = 2 // so that small keys make room for large ones
-)
-
 // excess is by how many bytes the keyspace is above maxmemory, if the policy allows to do
 // something about it.
 func (e *Evictor) excess() int64 {
@@ -150,33 +144,6 @@ func (e *Evictor) excess() int64 {
 
 // Overfull says whether there are keys to evict.
 func (e *Evictor) Overfull() bool { return e.excess() > 0 && e.MakesRoom() }
-
-// Choose returns the proposal that brings the keyspace below maxmemory, for an entry with
-// that many commands. ok is false if nothing is to be done. The leader calls it for each
-// entry, when it has applied the one before.
-func (e *Evictor) Choose(commands int) (p api.Content, ok bool) {
-	excess, policy := e.excess(), e.policy.Load()
-	u := e.uses.Load()
-	if excess <= 0 && u == nil {
-		return p, false
-	}
-	var victims []fsm.Victim
-	e.machine.Choose(func(c *fsm.Choices) {
-		if u != nil {
-			u = e.grow(u, c)
-		}
-		if excess > 0 {
-			c.Draw = rand.Uint64
-			s := selection{Evictor: e, keys: c, policy: policy, uses: u, now: e.now(), need: excess, most: mostVictims + victimsPerCommand*commands}
-			s.run()
-			victims = s.victims
-		}
-	})
-	if len(victims) == 0 {
-		return p, false
-	}
-	return fsm.Evict(victims), true
-}
 
 // grow keeps the table of uses large enough.
 func (e *Evictor) grow(u *uses, c *fsm.Choices) *uses {

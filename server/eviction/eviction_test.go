@@ -48,7 +48,7 @@ func (r *rig) policy(name string) {
 }
 
 func (r *rig) system(c entry.Command) {
-	r.apply(entry.Proposal{System: true, Commands: []entry.Command{c}})
+	r.apply(entry.Budget{}, entry.Proposal{System: true, Commands: []entry.Command{c}})
 }
 
 // do logs a command with what is to be evicted, and notes that the key was used.
@@ -61,26 +61,34 @@ func (r *rig) do(words ...string) {
 	r.log(api.Content{Commands: []api.Command{{Args: args}}})
 }
 
-func (r *rig) log(ps ...api.Content) {
-	if evictions, ok := r.e.Choose(len(ps)); ok {
-		ps = append(ps, evictions)
+// log applies one entry. It returns where its budget ran out.
+func (r *rig) log(ps ...api.Content) entry.Cut {
+	commands := 0
+	for i := range ps {
+		commands += len(ps[i].Commands)
 	}
-	r.apply(ps...)
+	budget, victims := r.e.Plan(commands)
+	if budget.Steps = 1 << 50; len(victims) > 0 {
+		ps = append(ps, fsm.Evict(victims))
+	}
+	return r.apply(budget, ps...)
 }
 
-func (r *rig) apply(ps ...entry.Proposal) {
+func (r *rig) apply(budget entry.Budget, ps ...entry.Proposal) entry.Cut {
 	r.t.Helper()
 	r.index++
 	replies := make([]*resp.Writer, len(ps))
 	for i := range ps {
 		replies[i] = resp.NewWriter(2, nil)
 	}
-	r.m.Apply(fsm.Position{Index: r.index, Term: 1}, &entry.Batch{Version: entry.Version, ID: r.index, Now: r.now.UnixMilli(), Proposals: ps}, replies)
+	b := &entry.Batch{Version: entry.Version, ID: r.index, Now: r.now.UnixMilli(), Budget: budget, Proposals: ps}
+	cut := r.m.Apply(fsm.Position{Index: r.index, Term: 1}, b, replies)
 	for i := range replies {
 		if b := replies[i].Bytes(); len(b) > 0 && b[0] == '-' {
 			r.t.Fatalf("%q: %s", ps[i].Commands[0].Args, b)
 		}
 	}
+	return cut
 }
 
 // has says whether a key exists.
@@ -183,7 +191,7 @@ func TestOwnPolicy(t *testing.T) {
 // A large value makes many small keys go, in as many entries as that takes.
 func TestRoomForLargeValue(t *testing.T) {
 	r := newRig(t, "allkeys-lru", 0)
-	const n = 3 * mostVictims
+	const n = 3 * maxVictims
 	for i := range n {
 		r.do("SET", fmt.Sprint("k", i), "v")
 	}
@@ -196,6 +204,53 @@ func TestRoomForLargeValue(t *testing.T) {
 	}
 	if !r.has("large") || entries < 2 || entries > 4 {
 		t.Errorf("after %d entries there is room; the large value is there: %v", entries, r.has("large"))
+	}
+}
+
+// newKeys returns a proposal that writes n keys, numbered from first.
+func newKeys(first, n int) (p api.Content) {
+	for i := range n {
+		p.Commands = append(p.Commands, api.Command{Args: [][]byte{[]byte("SET"), fmt.Appendf(nil, "key:%06d", first+i), []byte("value")}})
+	}
+	return p
+}
+
+// Under a steady load at the limit, entries bring enough candidates and defer nothing. Overwrites
+// evict nothing.
+func TestSteadyLoadIsNotDeferred(t *testing.T) {
+	r := newRig(t, "allkeys-lru", 100_000)
+	const batch, entries = 100, 50
+	for i := range entries {
+		if cut := r.log(newKeys(i*batch, batch)); cut.Set || r.m.Bytes() > 100_100 {
+			t.Fatalf("entry %d: cut %+v, %d bytes", i, cut, r.m.Bytes())
+		}
+	}
+	r.policy("allkeys-random")
+	r.log()
+	evicted := r.m.Stats().Evicted
+	r.s.MaxMemory.Store(r.m.Bytes() + 100*batch) // room for any of these keys that were evicted
+	for range 3 {
+		r.log(newKeys((entries-1)*batch, batch))
+	}
+	if got := r.m.Stats().Evicted; evicted == 0 || got != evicted {
+		t.Errorf("%d keys were evicted for new ones, and %d more for overwrites", evicted, got-evicted)
+	}
+}
+
+// While the keyspace shrinks to a much lower maxmemory, writes go on.
+func TestWritesContinueAfterMaxMemoryIsLowered(t *testing.T) {
+	r := newRig(t, "allkeys-random", 0)
+	const keys = 5 * maxVictims
+	r.log(newKeys(0, keys))
+	r.s.MaxMemory.Store(r.m.Bytes() / 10)
+	entries := 0
+	for ; r.e.Overfull() && entries < 20; entries++ {
+		if cut := r.log(newKeys(keys+10*entries, 10)); cut.Set && entries < 3 {
+			t.Fatalf("entry %d was cut at %+v", entries, cut)
+		}
+	}
+	if entries < 4 || r.e.Overfull() {
+		t.Errorf("after %d entries the keyspace has %d bytes", entries, r.m.Bytes())
 	}
 }
 

@@ -1,18 +1,17 @@
 package session
 
 import (
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// The node that proposes enforces maxmemory before the log. It refuses commands that may make the
-// keyspace larger (flagged DenyOOM) while the size of all keys and values, plus what
-// admitted writes may still add, is above the limit. So the keyspace exceeds maxmemory by
-// the growth of one command or one transaction at most: the last one admitted. A write of
-// unknown outcome that is applied later is not counted.
+// The node that proposes checks maxmemory before the log, so that a rejected write costs no disk
+// write. It rejects commands that may make the keyspace larger (flagged DenyOOM) while the size of
+// all keys and values, plus what admitted writes may still add, is above the limit. Where
+// maxmemory-policy allows evicting keys, and there are some, every write is admitted.
 //
-// Where maxmemory-policy allows to evict keys, and there are some, every write is admitted:
-// the entry that it comes in makes room (server/eviction).
+// The entry's budget enforces the leader's limit exactly when the write is applied (fsm/budget.go).
 
 // reservation is how many bytes the admitted writes of a segment may add to the keyspace.
 // The segment gives it back when it has their outcome.
@@ -39,14 +38,21 @@ func (sh *Shared) full() bool {
 	return limit != 0 && sh.Machine.Bytes() > limit
 }
 
-// limitsMemory says whether this node may have to refuse writes because of its maxmemory: if
-// the client is sent to another node, that one does.
+// limitsMemory reports whether this node may have to reject writes because the keyspace is full.
 func (s *Session) limitsMemory() bool {
-	if s.Settings.MaxMemory.Load() == 0 || s.Evictor.EvictsAny() {
-		return false
-	}
+	return s.Settings.MaxMemory.Load() != 0 && !s.Evictor.EvictsAny() && s.proposes()
+}
+
+// proposes reports whether this node proposes the client's writes, rather than redirecting them.
+func (s *Session) proposes() bool {
 	_, self, known := s.Replicator.Leader()
 	return self || !known || s.Relays()
+}
+
+// oversized reports whether a write's arguments alone exceed what it may add under maxmemory.
+// Such a write must not be logged, because every node would hold it in memory.
+func (s *Session) oversized(size int) bool {
+	return int64(size) > fsm.MaxGrowth(s.Settings.MaxMemory.Load()) && s.proposes()
 }
 
 // afford admits a data command, or refuses it with Redis's error if there is no memory.
@@ -54,7 +60,13 @@ func (g *segment) afford(args [][]byte, decl *spec.Command) (n reservation, err 
 	if runsScript(decl) && g.s.fullForScripts() {
 		g.flush() // the commands before it may free some
 	}
-	if decl.Flags&spec.DenyOOM == 0 || !g.s.limitsMemory() {
+	if decl.Flags&spec.DenyOOM == 0 || g.s.Settings.MaxMemory.Load() == 0 {
+		return 0, nil
+	}
+	if g.s.oversized(argBytes(args)) {
+		return 0, resp.ErrGrowth
+	}
+	if !g.s.limitsMemory() {
 		return 0, nil
 	}
 	if copies(decl) { // an earlier write of the pipeline may change what it copies
@@ -75,7 +87,17 @@ func copies(decl *spec.Command) bool {
 
 // affordTransaction does the same for an EXEC.
 func (g *segment) affordTransaction(t *transaction) (n reservation, err error) {
-	if !t.denyOOM || !g.s.limitsMemory() {
+	if !t.denyOOM || g.s.Settings.MaxMemory.Load() == 0 {
+		return 0, nil
+	}
+	size := 0
+	for i := range t.queue {
+		size += argBytes(t.queue[i].args)
+	}
+	if g.s.oversized(size) {
+		return 0, resp.ErrGrowth
+	}
+	if !g.s.limitsMemory() {
 		return 0, nil
 	}
 	for i := range t.queue {
@@ -128,7 +150,7 @@ func (s *Session) add(args [][]byte, decl *spec.Command) {
 func (s *Session) addTransaction(t *transaction) error {
 	n, err := s.segment.affordTransaction(t)
 	if err != nil && !s.repeatsAll(t) {
-		return execAbort(err)
+		return resp.ExecAbort(err)
 	}
 	if t.dirty {
 		return resp.ErrExecAbort

@@ -2,6 +2,7 @@ package session
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
@@ -86,6 +87,14 @@ func (g *segment) readTransaction(it *item, p *api.Content, now int64) {
 // readAt reads from the Machine at the time now, which a barrier gave. If a key has expired
 // by then and the log does not say so yet, it waits for a tick in the log first.
 func (s *Session) readAt(p *api.Content, now int64, w *resp.Writer) error {
+	if slices.ContainsFunc(p.Commands, func(c api.Command) bool { return c.Caller != nil }) {
+		select {
+		case s.scriptReads <- struct{}{}:
+			defer func() { <-s.scriptReads }()
+		case <-s.ctx.Done():
+			return s.ctx.Err()
+		}
+	}
 	for range 3 { // once is enough, unless a snapshot was installed in between
 		err := s.Machine.Read(p, now, w)
 		if !errors.Is(err, fsm.ErrTickNeeded) {

@@ -54,16 +54,12 @@ func (s *Session) reject(decl *spec.Command, err error) {
 		if s.txn != nil {
 			s.endTransaction()
 		}
-		err = execAbort(err)
+		err = resp.ExecAbort(err)
 	}
 	s.respond(func(*resp.Writer) error { return err })
 }
 
 // execAbort is the answer to an EXEC that may not run.
-func execAbort(err error) error {
-	return resp.Error("EXECABORT Transaction discarded because of: " + textOf(err))
-}
-
 // textOf is an error's text without its code word, as Redis quotes it.
 func textOf(err error) string {
 	text := err.Error()

@@ -68,8 +68,7 @@ func (g *segment) resubmit(ps []api.Proposal) {
 		}
 		g.relayed, g.revision = !leads, math.MaxUint64 // a later change of users came after the commands
 		g.recheck(from)
-		ps = g.propose(ps[:first], from)
-		g.await(ps, first)
+		ps = g.await(g.propose(ps[:first], from), first)
 	}
 }
 

@@ -21,6 +21,9 @@ import (
 // group.
 func runsScript(decl *spec.Command) bool { return decl.Group == spec.Scripting && decl.HasKeys() }
 
+// readScript reports whether a call runs a script without the log.
+func readScript(decl *spec.Command) bool { return decl.Kind != spec.Write && runsScript(decl) }
+
 // readsOnly says whether a command runs a script that must not write. If the cluster does not know
 // the script yet, the leader logs the command, so that all nodes learn it. A follower just reads.
 func readsOnly(decl *spec.Command) bool {

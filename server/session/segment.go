@@ -38,6 +38,8 @@ type segment struct {
 	mistyped bool           // one of its keys had another type before the wait
 	start    time.Time      // when the segment began to run
 
+	readScripts bool // a command runs a script that only reads
+
 	relayed  bool   // its proposals are for another node to log
 	revision uint64 // of the users that have permitted them
 	tries    int    // how often in a row the parked command was misdirected
@@ -83,9 +85,13 @@ func (g *segment) init(s *Session) {
 // add appends a data command.
 func (g *segment) add(args [][]byte, decl *spec.Command, silent bool) {
 	write := decl.Kind == spec.Write
-	if (write || g.writes) && g.reads >= ridingReads {
+	// A read in an entry runs on this node alone, so the entry's budget cannot limit it. Scripts
+	// that only read therefore stay out of the log.
+	script := readScript(decl)
+	if (write || g.writes) && (g.reads >= ridingReads || script || g.readScripts) {
 		g.flush()
 	}
+	g.readScripts = g.readScripts || script
 	if write {
 		g.writes = true
 	} else {
@@ -98,6 +104,11 @@ func (g *segment) add(args [][]byte, decl *spec.Command, silent bool) {
 
 // addExec appends a transaction.
 func (g *segment) addExec(t *transaction, silent bool) {
+	scripts := t.scripts && !t.writes // see add
+	if t.writes && g.readScripts || scripts && g.writes {
+		g.flush()
+	}
+	g.readScripts = g.readScripts || scripts
 	g.permittedBy()
 	g.writes = g.writes || t.writes
 	g.data += t.data
@@ -157,7 +168,7 @@ func (g *segment) clear() {
 	g.release()
 	clear(g.items)
 	g.lone = lone{}
-	g.items, g.data, g.reads, g.writes = g.items[:0], 0, 0, false
+	g.items, g.data, g.reads, g.writes, g.readScripts = g.items[:0], 0, 0, false, false
 	if cap(g.items) > pipelineKept {
 		g.items = nil
 	}

@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"log/slog"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -68,12 +69,18 @@ type Shared struct {
 	large    *guard.Room  // the memory for the large commands of all connections
 	underway atomic.Int64 // what admitted writes may add to the keyspace, see reserve
 	costs    scriptCosts
-	warned   atomic.Int64 // Unix nanoseconds of the last warning of cross-protocol scripting, 0: none yet
+	// scriptReads has an element for each read that is running a script.
+	scriptReads chan struct{}
+	warned      atomic.Int64 // Unix nanoseconds of the last warning of cross-protocol scripting, 0: none yet
 }
 
 // largeRoom is how much memory all large commands together may use, from their arrival
 // until they are answered.
 const largeRoom = 1 << 30
+
+// maxScriptReads limits the reads that run a script at the same time. The next entry waits for all
+// reads that have begun, and a script may take seconds, so no more begin than there are CPUs.
+var maxScriptReads = runtime.NumCPU()
 
 // Declare sets the session commands, which are available in addition to the Machine's
 // data commands. Call it before the first session.
@@ -82,6 +89,7 @@ func (sh *Shared) Declare(commands []Command) {
 	sh.commands = newTable(commands, data)
 	sh.arrivals.sh = sh
 	sh.Catalog = newCatalog(sh.commands.byName.All(), data)
+	sh.scriptReads = make(chan struct{}, maxScriptReads)
 	sh.large = guard.NewRoom(largeRoom, sh.Now)
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// proposalBytes is how much of a pipeline goes into one proposal. A proposal is never
-// split, and Raft sends whole entries: one that is too large would hold up the others.
+// proposalBytes is how much of a pipeline goes into one proposal. A proposal is logged as a
+// whole, and Raft sends whole entries: one that is too large would hold up the others.
 const proposalBytes = 256 * 1024
 
 // slowScript is how many microseconds the scripts of one proposal may take together.
@@ -48,6 +48,9 @@ func (g *segment) proposeInto(ps []api.Proposal, commands []api.Command, from in
 			n := argBytes(it.args)
 			if caller != nil { // slow ones do not share a proposal
 				n += int(caller.Cost) * proposalBytes / slowScript
+			}
+			if readScript(it.decl) { // it holds the read lock by itself; see Session.readAt
+				n = proposalBytes + 1
 			}
 			if open < 0 || size+n > proposalBytes || !g.writes && i-open >= readChunk || !g.items[open].joins(it) {
 				p := api.Proposal{Proto: it.proto}
@@ -97,16 +100,39 @@ func argBytes(args [][]byte) int {
 
 // submit sends the proposals to the log and waits for the outcome of each.
 func (g *segment) submit(ps []api.Proposal) {
-	g.await(ps, 0)
-	g.resubmit(ps)
+	g.resubmit(g.await(ps, 0))
 	g.outcome()
 }
 
-// await does that for the proposals from one on. Those before have their outcome.
-func (g *segment) await(ps []api.Proposal, from int) {
+// await does that for the proposals from one on. Those before have their outcome. It returns the
+// proposals as they correspond to the results.
+func (g *segment) await(ps []api.Proposal, from int) []api.Proposal {
 	if g.wait.begin(ps, from); from < len(ps) {
 		g.s.Replicator.Submit(ps[from:])
 		<-g.wait.ready
+	}
+	first, err := g.wait.failure()
+	if partial, is := errors.AsType[*api.PartialError](err); is {
+		g.split(first, partial)
+		ps = slices.Insert(ps, first+1, api.Proposal{}) // only its position matters
+	}
+	return ps
+}
+
+// split divides proposal n, of which only the first commands were applied, into two: one with
+// their replies, and one with the error.
+func (g *segment) split(n int, partial *api.PartialError) {
+	g.wait.results[n].err = nil
+	g.wait.results = slices.Insert(g.wait.results, n+1, result{err: partial.Err})
+	applied := 0
+	for i := range g.items {
+		switch it := &g.items[i]; {
+		case it.prop == n && applied < partial.Applied:
+			applied++
+			it.last = applied == partial.Applied
+		case it.prop >= n:
+			it.prop++
+		}
 	}
 }
 

@@ -44,7 +44,7 @@ var rooms = []room{
 	{"fsm/snapshot", with(structures, "fsm/keyspace", "fsm/once", "fsm/pieces", "fsm/system")},
 	{"fsm", []string{"fsm/*", "resp", "resp/spec"}},
 	{"cluster", []string{"fsm", "fsm/entry", "fsm/pieces", "fsm/system", "resp", "cluster/*"}},
-	{"cluster/api", []string{"fsm/entry", "fsm/system"}},
+	{"cluster/api", []string{"resp", "fsm/entry", "fsm/system"}},
 	{"cluster/audit", []string{"fsm", "cluster/api"}},
 	{"cluster/batch", []string{"fsm/entry", "fsm/pieces", "cluster/api"}},
 	{"cluster/beat", nil},

@@ -1,0 +1,48 @@
+package api
+
+import (
+	"fmt"
+
+	"github.com/raftkv/raftkv/resp"
+)
+
+// PartialError is the outcome of a proposal that was split across entries, if only its first
+// commands are known to be applied. Done receives their replies together with it.
+//
+// It deliberately does not unwrap to Err, because most errors mean that nothing was applied.
+type PartialError struct {
+	// Applied is the number of commands that were applied.
+	Applied int
+	// Err is the outcome of the remaining commands.
+	Err error
+}
+
+func (e *PartialError) Error() string { return fmt.Sprintf("after %d commands: %v", e.Applied, e.Err) }
+
+// progress is the part of a proposal that earlier entries have applied.
+type progress struct {
+	applied int
+	replies []byte
+}
+
+// Advance drops the first n commands, which an entry has applied before its budget ran out.
+// Done later receives their replies in front of the others.
+func (p *Proposal) Advance(n int, replies []byte) {
+	if n == 0 {
+		return
+	}
+	if p.progress == nil {
+		so, done := new(progress), p.Done
+		p.progress = so
+		p.Done = func(reply []byte, err error) {
+			if err != nil {
+				done(so.replies, &PartialError{Applied: so.applied, Err: err})
+				return
+			}
+			done(resp.AppendInSteps(so.replies, reply), nil)
+		}
+	}
+	p.Commands = p.Commands[n:]
+	p.progress.applied += n
+	p.progress.replies = resp.AppendInSteps(p.progress.replies, replies)
+}

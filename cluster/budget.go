@@ -1,0 +1,48 @@
+package cluster
+
+import (
+	"cmp"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+)
+
+// entrySteps is the work after which an entry starts no further command: about 100 ms. It is
+// logged with each entry, so changing it needs no new cluster version.
+const entrySteps = 10_000_000
+
+// Evictor enforces maxmemory on the leader.
+type Evictor interface {
+	// Used notes that a client of another node has used a key.
+	Used(db int, key []byte)
+	// Overfull reports whether there are keys to evict. It is cheap.
+	Overfull() bool
+	// Plan returns the memory budget and the keys to evict for an entry of that many commands.
+	// Only the leader calls it, after it has applied the previous entry.
+	Plan(commands int) (entry.Budget, []fsm.Victim)
+}
+
+// EvictBy sets the evictor. Call it before Start.
+func (n *Node) EvictBy(e Evictor) { n.proposer.evictor = e }
+
+// limit gives a flight's entry its budget, and appends the keys to evict as the last proposal.
+func (p *proposer) limit(f *flight) {
+	b := &f.batch
+	if p.evictor != nil {
+		commands := 0
+		for i := range b.Proposals {
+			commands += len(b.Proposals[i].Commands)
+		}
+		var victims []fsm.Victim
+		if b.Budget, victims = p.evictor.Plan(commands); len(victims) > 0 {
+			b.Proposals = append(b.Proposals, fsm.Evict(victims))
+			f.writers = append(f.writers, p.writer(2)) // its reply is discarded
+		}
+	}
+	if p.machine.Version() >= entry.BudgetVersion {
+		b.Budget.Steps = cmp.Or(p.cfg.entrySteps, entrySteps)
+	}
+}
+
+// overfull reports whether keys must be evicted although no client writes.
+func (p *proposer) overfull() bool { return p.evictor != nil && p.evictor.Overfull() }

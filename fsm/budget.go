@@ -1,0 +1,238 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/lua"
+	"github.com/raftkv/raftkv/fsm/script"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+const (
+	// bytesPerStep converts the growth of the keyspace into work.
+	bytesPerStep = 16
+	// minGrowthLimit keeps a small maxmemory from rejecting commands that any machine can afford.
+	minGrowthLimit = 64 << 20
+)
+
+// MaxGrowth returns how many bytes one command, script or transaction may add to the keyspace
+// under a maxmemory that is not 0.
+func MaxGrowth(maxMemory int64) int64 { return max(maxMemory, minGrowthLimit) }
+
+// budget tracks what an entry has spent of its entry.Budget. Only logged commands count, and
+// nothing may depend on whether this node writes replies: all replicas must stop at the same
+// command. The caller holds the Machine's lock.
+type budget struct {
+	entry.Budget
+	cut entry.Cut
+
+	steps      int64 // spent so far
+	startBytes int64 // the size of the keyspace before the first command
+	bytes      int64 // its size at the last measurement
+
+	candidates    [][]byte // the arguments of the entry's eviction that are not used yet
+	hadCandidates bool
+
+	// These describe the running command or transaction.
+	full    bool  // the keyspace exceeds maxmemory, and nothing can be evicted
+	ceiling int64 // the size to which it may grow the keyspace; 0 for any
+	spent   transactionSteps
+}
+
+// transactionSteps is the work of a transaction, which cannot be split across entries.
+type transactionSteps struct {
+	start    int64 // budget.steps when the transaction began
+	previous int64 // budget.steps when its previous command began
+	largest  int64 // the steps of its most expensive command
+}
+
+// openBudget starts the accounting of the entry.
+func (a *applier) openBudget() {
+	if a.batch.Version < entry.BudgetVersion || a.batch.Budget.Steps == 0 {
+		return
+	}
+	b := &a.budget
+	b.Budget = a.batch.Budget
+	b.startBytes = a.m.keys.Bytes()
+	b.bytes = b.startBytes
+	if ps := a.batch.Proposals; b.MaxMemory > 0 && len(ps) > 0 && Evicts(&ps[len(ps)-1]) {
+		b.candidates = ps[len(ps)-1].Commands[0].Args[1:]
+		b.hadCandidates = len(b.candidates) > 1
+	}
+}
+
+func (b *budget) enabled() bool { return b.Steps != 0 }
+
+// measure charges the growth of the keyspace since the last call.
+func (a *applier) measure() {
+	b, now := &a.budget, a.m.keys.Bytes()
+	b.steps += max(now-b.bytes, 0) / bytesPerStep
+	b.bytes = now
+}
+
+// chargedWrite runs a write command and charges its work.
+func (a *applier) chargedWrite(c *command, t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
+	a.chargeWalk(c, &t.View, args)
+	t.Searched = 0
+	err := c.write(t, args, w)
+	a.budget.steps += int64(t.Searched)
+	return err
+}
+
+// chargeWalk charges a logged command for the keys that it is about to traverse. An import pays
+// for its growth only, because pricing a RESTORE means decoding its payload.
+func (a *applier) chargeWalk(c *command, v *keyspace.View, args [][]byte) {
+	if c.walk != nil && a.budget.enabled() && a.imports == nil {
+		a.budget.steps += int64(c.walk(v, args))
+	}
+}
+
+// admit decides whether the entry has the budget for commands from to to of a proposal: one
+// command, or a whole transaction. It evicts keys for them, as Redis does before each command.
+// If it returns false, they are deferred to a later entry. With an error they are rejected.
+func (a *applier) admit(p *entry.Proposal, from, to int) (fits bool, err error) {
+	b := &a.budget
+	a.measure()
+	// A proposal that was logged in chunks is deferred as a whole or not at all.
+	deferrable := a.given == 0 || !slices.ContainsFunc(p.Commands[:from], isLogged)
+	if b.steps >= b.Steps && deferrable {
+		return false, nil
+	}
+	b.spent = transactionSteps{start: b.steps, previous: b.steps}
+	if b.MaxMemory == 0 {
+		return true, nil
+	}
+	var need memoryNeed
+	if b.bytes > b.Threshold {
+		need = a.memoryNeed(p, from, to)
+	}
+	if need != needsNothing {
+		grown := b.bytes > b.startBytes
+		a.evictTo(b.Threshold)
+		// The leader chose the candidates for the state before this entry. Only if it found none,
+		// and nothing has been added since, is it certain that no key can be evicted.
+		if b.bytes > b.Threshold && b.Evicts && (b.hadCandidates || grown) && deferrable {
+			return false, nil
+		}
+	}
+	b.full, b.ceiling = b.bytes > b.Threshold, b.bytes+MaxGrowth(b.MaxMemory)
+	if b.full && need == needsMemory {
+		return true, resp.ErrOOM
+	}
+	return true, nil
+}
+
+func isLogged(c entry.Command) bool { return !c.Read }
+
+// memoryNeed classifies commands by what happens to them when the keyspace is full.
+type memoryNeed uint8
+
+const (
+	needsNothing  memoryNeed = iota
+	mayNeedMemory            // a script: it runs, but its commands that need memory fail
+	needsMemory
+)
+
+// memoryNeed returns the greatest need of the logged commands from to to of a proposal.
+func (a *applier) memoryNeed(p *entry.Proposal, from, to int) (need memoryNeed) {
+	for j := from; j < to; j++ {
+		switch c, _ := a.resolve(&p.Commands[j]); {
+		case c == nil:
+		case c.Flags&spec.DenyOOM != 0:
+			if !a.repeats(p.DBOf(j), &p.Commands[j]) {
+				return needsMemory
+			}
+		case c.Script != nil && c.HasKeys():
+			need = mayNeedMemory
+		}
+	}
+	return need
+}
+
+// resolve returns a logged command without its prefixes, or nil if it is a read or invalid.
+func (a *applier) resolve(cmd *entry.Command) (*command, [][]byte) {
+	if cmd.Read {
+		return nil, nil
+	}
+	c, err := a.finder.find(cmd.Args, a.version())
+	args := cmd.Args
+	for err == nil && c.Words > 0 {
+		c, args, err = c.behind(args, a.version())
+	}
+	if err != nil {
+		return nil, nil
+	}
+	return c, args
+}
+
+// repeats reports whether a command's prefix shows that it was applied before. It then only
+// returns the stored reply, and rejecting it would tell the client that it was never applied.
+func (a *applier) repeats(db int, cmd *entry.Command) bool {
+	return deduplicated(cmd.Args) && a.asker(cmd).repeats(db, cmd.Args)
+}
+
+// checkLimits returns the error for a logged command that would exceed the limits of an admitted
+// command or transaction.
+func (a *applier) checkLimits(db int, cmd *entry.Command) (err error) {
+	b := &a.budget
+	if a.atomic {
+		a.measure()
+		// The most expensive command does not count, so that the commands after one long script or
+		// SUNIONSTORE still run.
+		b.spent.largest = max(b.spent.largest, b.steps-b.spent.previous)
+		b.spent.previous = b.steps
+		if b.steps-b.spent.start-b.spent.largest > a.system.ScriptSteps() {
+			err = errTransactionSteps
+		}
+	}
+	if err == nil && b.ceiling != 0 && isDB(db) {
+		if c, args := a.resolve(cmd); c != nil && a.outgrows(c, db, args, b.bytes) {
+			err = resp.ErrGrowth
+		}
+	}
+	if err != nil && a.repeats(db, cmd) {
+		return nil
+	}
+	return err
+}
+
+// checkScriptGrowth returns a lua.Limit if a script's command would exceed the ceiling.
+func (a *applier) checkScriptGrowth(c *command, db int, args [][]byte) error {
+	if a.budget.ceiling == 0 || a.imports != nil || !a.outgrows(c, db, args, a.m.keys.Bytes()) {
+		return nil
+	}
+	return lua.Limit(fmt.Sprintf("script adds more than %d MB (see the setting maxmemory)", MaxGrowth(a.budget.MaxMemory)>>20))
+}
+
+// scriptLimits returns the limits of a logged script. A small maxmemory lowers the defaults of those
+// that cost memory, because the nodes may not have that much to spare. All that a script writes
+// stays in memory until it ends, so that it can be undone.
+func (a *applier) scriptLimits() script.Limits {
+	l := scriptLimits(a.system)
+	if a.budget.MaxMemory == 0 {
+		return l
+	}
+	limit := int(MaxGrowth(a.budget.MaxMemory))
+	if _, set := a.system.Chosen(system.ScriptMaxMemory); !set {
+		l.Memory = min(l.Memory, limit)
+	}
+	if _, set := a.system.Chosen(system.ScriptMaxWritten); !set {
+		l.Written = min(l.Written, limit)
+	}
+	return l
+}
+
+const errTransactionSteps resp.Error = "ERR command was not run: the transaction has taken more steps than script-max-steps allows"
+
+// outgrows reports whether a command would take a keyspace of that size past the ceiling.
+func (a *applier) outgrows(c *command, db int, args [][]byte, size int64) bool {
+	if c.Expands != nil {
+		size += c.Expands(&a.in(db).View, args)
+	}
+	return c.Flags&spec.DenyOOM != 0 && size > a.budget.ceiling
+}

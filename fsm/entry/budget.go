@@ -1,0 +1,38 @@
+package entry
+
+// Budget limits what one entry may cost. The leader chooses it and logs it with the entry, so
+// every replica stops at the same command. The zero value limits nothing, and entries below
+// BudgetVersion have no other.
+type Budget struct {
+	// Steps is the work after which the entry starts no further command, in steps of about 10 ns.
+	Steps int64
+	// MaxMemory is the leader's maxmemory, or 0. If it is set, the entry's evictions are
+	// candidates: they are only evicted as far as the keyspace exceeds the limit.
+	MaxMemory int64
+	// Threshold is the size of the keyspace above which no command that needs memory starts. It
+	// equals MaxMemory, except while the keyspace shrinks to a limit that was lowered.
+	Threshold int64
+	// Evicts reports whether the eviction policy allows a later entry to free memory.
+	Evicts bool
+}
+
+// Cut is the position at which an entry's budget ran out. The zero value means that the whole
+// entry was applied. Positions refer to the batch that was passed to the Machine: they differ
+// between nodes, because only the proposer's batch includes reads.
+type Cut struct {
+	Set bool
+	// Proposal and Command locate the first command that was not applied.
+	Proposal, Command int
+}
+
+// Defers reports whether proposal i of b must be proposed again, and how many of its commands
+// were applied. System proposals are never deferred.
+func (c Cut) Defers(b *Batch, i int) (applied int, deferred bool) {
+	switch {
+	case !c.Set || i < c.Proposal || b.Proposals[i].System:
+		return 0, false
+	case i == c.Proposal:
+		return c.Command, true
+	}
+	return 0, true
+}
