@@ -54,6 +54,8 @@ type Options struct {
 	// Untimed accepts any recovery within settleTime instead of ServiceLimit, for a busy machine.
 	Untimed bool
 	Out     io.Writer
+
+	flags, env []string // added to those of the nodes
 }
 
 // Result is the result of a run.
@@ -112,11 +114,11 @@ func begin(opts Options) (r *run, err error) {
 	if r.net, err = network.New(opts.Nodes); err != nil {
 		return nil, err
 	}
-	var env []string
+	env := opts.env
 	if opts.Planted != "" {
 		env = append(env, "RAFTKV_FAULT="+opts.Planted)
 	}
-	if r.fleet, err = fleet.New(r.net, fleet.Options{Binary: opts.Binary, Dir: opts.Dir, Env: env}); err != nil {
+	if r.fleet, err = fleet.New(r.net, fleet.Options{Binary: opts.Binary, Dir: opts.Dir, Env: env, Flags: opts.flags}); err != nil {
 		r.close()
 		return nil, err
 	}

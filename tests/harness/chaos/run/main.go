@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -29,10 +30,15 @@ import (
 // dirEnv tells the isolated process where to write.
 const dirEnv = "RAFTKV_CHAOS_DIR"
 
+// pressure selects chaos.Pressure in the list of faults.
+const pressure = "pressure"
+
 // settings are the command line.
 type settings struct {
 	chaos.Options
 	keep bool
+	// Without -faults there are two runs: one with faults, then one with expensive commands.
+	withFaults, withPressure bool
 }
 
 func main() {
@@ -54,7 +60,7 @@ func parse() (*settings, error) {
 	flag.Uint64Var(&s.Seed, "seed", 0, "decides the schedule and what clients do; 0 draws one")
 	flag.DurationVar(&s.Duration, "duration", time.Minute, "how long faults are made")
 	flag.StringVar(&workloads, "workloads", "", fmt.Sprintf("comma-separated, some of %v; all if empty", workload.All))
-	flag.StringVar(&faults, "faults", "", "comma-separated, some of "+strings.Join(nemesis.Names(), ",")+"; all if empty")
+	flag.StringVar(&faults, "faults", "", "comma-separated, some of "+strings.Join(nemesis.Names(), ",")+","+pressure+"; all if empty")
 	flag.StringVar(&s.Dir, "dir", "", "new directory for data, logs and results; a temporary one if empty")
 	flag.StringVar(&s.Planted, "plant", "", "bugs to plant in the nodes: a value for RAFTKV_FAULT, see package cluster/faults")
 	flag.DurationVar(&s.Backups, "backups", 3*time.Second, "pause between two backups, each of which is restored and checked; 0 for none")
@@ -68,6 +74,9 @@ func parse() (*settings, error) {
 		return nil, fmt.Errorf("-nodes must be 3, 5, 7 or 9, not %d", s.Nodes)
 	}
 	s.Faults = list(faults)
+	s.withPressure = faults == "" || slices.Contains(s.Faults, pressure)
+	s.Faults = slices.DeleteFunc(s.Faults, func(name string) bool { return name == pressure })
+	s.withFaults = faults == "" || len(s.Faults) > 0
 	if _, err := nemesis.NewSchedule(0, s.Faults, false); err != nil {
 		return nil, fmt.Errorf("-faults: %w", err)
 	}
@@ -127,7 +136,25 @@ func (s *settings) inside() (code int, err error) {
 	fmt.Printf("chaos: %d nodes, seed %d, %s\n", s.Nodes, s.Seed, s.Duration)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	res, err := chaos.Run(ctx, s.Options)
+	if s.withFaults {
+		if code, err = s.report(chaos.Run(ctx, s.Options)); code != 0 || err != nil {
+			return code, err
+		}
+		s.Duration /= 4
+	}
+	if !s.withPressure || ctx.Err() != nil {
+		return 0, nil
+	}
+	s.Dir = filepath.Join(s.Dir, pressure)
+	if err := os.Mkdir(s.Dir, 0o700); err != nil {
+		return 0, err
+	}
+	fmt.Printf("\npressure: expensive commands for %s\n", s.Duration)
+	return s.report(chaos.Pressure(ctx, s.Options))
+}
+
+// report prints a run's result and returns the exit code.
+func (s *settings) report(res *chaos.Result, err error) (int, error) {
 	if err != nil {
 		return 0, err
 	}
