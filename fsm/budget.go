@@ -77,19 +77,18 @@ func (a *applier) measure() {
 
 // chargedWrite runs a write command and charges its work.
 func (a *applier) chargedWrite(c *command, t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
-	a.chargeWalk(c, &t.View, args)
 	t.Searched = 0
 	err := c.write(t, args, w)
 	a.budget.steps += int64(t.Searched)
 	return err
 }
 
-// chargeWalk charges a logged command for the keys that it is about to traverse. An import pays
-// for its growth only, because pricing a RESTORE means decoding its payload.
-func (a *applier) chargeWalk(c *command, v *keyspace.View, args [][]byte) {
-	if c.walk != nil && a.budget.enabled() && a.imports == nil {
-		a.budget.steps += int64(c.walk(v, args))
-	}
+// chargedRead does the same for a read that all replicas run, because it has a prefix.
+func (a *applier) chargedRead(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) error {
+	v.Searched = 0
+	err := c.read(v, args, w)
+	a.budget.steps += int64(v.Searched)
+	return err
 }
 
 // admit decides whether the entry has the budget for commands from to to of a proposal: one

@@ -150,7 +150,9 @@ func (c *command) write(t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
 	}
 	c.effect.Begin(t)
 	err := c.Write(t, args, w)
+	spent := t.Searched // not every replica records effects, so they are free
 	c.effect.End(t, args, err)
+	t.Searched = spent
 	return err
 }
 

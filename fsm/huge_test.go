@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -133,4 +134,19 @@ func TestHugeList(t *testing.T) {
 		}
 	}
 	checkSameAfterRestore(t, r.m)
+}
+
+// A list can name the same long string many times, and SORT would copy it each time.
+func TestSortLimitsItsWeights(t *testing.T) {
+	r := newRig(t)
+	r.do("SETRANGE w:a 10000000 x", "RPUSH l"+strings.Repeat(" a", 100_000))
+	r.want("SORT", r.do("SORT l BY w:* ALPHA LIMIT 0 1"), "-ERR the values to sort by are longer than 512 MB together")
+}
+
+// With a raised memory limit a script can make a string that is too long for any key.
+func TestScriptCannotStoreTooLongValue(t *testing.T) {
+	r := newRig(t)
+	r.set(system.ScriptMaxMemory, 2<<30)
+	got := r.eval("return redis.pcall('set', 'k', ('x'):rep(2^29 + 1))")
+	r.want("SET", got, "-ERR the arguments of a command are longer than 512 MB together")
 }

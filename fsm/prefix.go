@@ -92,8 +92,7 @@ func (a *applier) inner(in call, w *resp.Writer) error {
 	case c.Script != nil:
 		return a.script(c, in.db, in.cmd, w)
 	case c.Write == nil:
-		a.chargeWalk(c, &t.View, in.cmd.Args)
-		return c.read(&t.View, in.cmd.Args, w)
+		return a.chargedRead(c, &t.View, in.cmd.Args, w)
 	}
 	return a.chargedWrite(in.c, t, in.cmd.Args, w)
 }

@@ -171,8 +171,11 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 			return err
 		}
 	}
+	v.StepsLeft = m.StepsLeft()
 	if h.a != nil {
-		if err := h.a.checkScriptGrowth(c, h.db, args); err != nil {
+		v.Scripted, v.Searched = true, 0 // an estimate may repeat the command's work, so it has the same limit
+		err := h.a.checkScriptGrowth(c, h.db, args)
+		if v.Scripted = false; err != nil {
 			return err
 		}
 	}
@@ -183,8 +186,8 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 	if witness != nil {
 		began = h.machine().begin(c, &timed)
 	}
-	h.run(c, v, args, w)
-	if witness != nil && !w.Over() {
+	exhausted := h.run(c, v, args, w)
+	if witness != nil && !w.Over() && !exhausted {
 		h.machine().end(&timed, began)
 		h.tell(witness, args, w, timed.Took)
 	}
@@ -202,6 +205,9 @@ func (h *host) payWrites(m *lua.Meter) error {
 	h.written = h.a.m.keys.Written() + h.published
 	if err := h.a.m.scripts.runner.CheckWritten(h.written); err != nil {
 		return err
+	}
+	if h.version() >= keyspace.PricesVersion {
+		h.written -= h.a.m.keys.Shared()
 	}
 	return m.Step((h.written - before) / 16)
 }
@@ -275,8 +281,9 @@ func (h *host) refuses(c *command, args [][]byte, f script.Flags) error {
 	return nil
 }
 
-// run runs a command in the script's database, of which v is the view.
-func (h *host) run(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) {
+// run runs a command in the script's database, of which v is the view. It reports whether the
+// command has used up the script's steps.
+func (h *host) run(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) (exhausted bool) {
 	if h.a != nil {
 		v.Seed, v.Given, v.Uses = seed(h.seed, h.calls), 0, nil
 		v.Expect(nil, -1)
@@ -291,10 +298,12 @@ func (h *host) run(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) 
 	default:
 		err = c.write(h.a.txn, args, w)
 	}
+	exhausted = v.Exhausted()
 	v.Scripted = false // the next command of the entry has the same view
 	if err != nil {
 		writeError(w, 0, err)
 	}
+	return exhausted
 }
 
 // tell tells a witness of a command that has run.

@@ -26,7 +26,7 @@ func TestScriptsEnd(t *testing.T) {
 		{"large unions", "while true do redis.call('sunionstore', 'x', 'set', 'other') end", steps},
 		{"searches without a result", "redis.call('select', 1) redis.call('set', 'k', 'new') while true do redis.call('select', 0) redis.call('lpos', 'list', 'x') end", steps},
 		{"all keys", "while true do redis.call('keys', 'x') end", steps},
-		{"large members", "local s = ('x'):rep(1e6) redis.call('sadd', 'x', s, s .. 1) redis.call('sadd', 'n', 1, 2, 'a') for i = 1, 200 do redis.call('sintercard', 2, 'n', 'x') end", steps},
+		{"large members", "local s = ('x'):rep(1e6) redis.call('sadd', 'x', s, s .. 1) for i = 1, 200 do redis.call('sintercard', 2, 'set', 'x') end", steps},
 		{"a pattern that is tried at each byte", "redis.call('set', ('a'):rep(6000), 1) redis.call('keys', '*' .. ('a'):rep(3000) .. '?b') redis.call('keys', '*' .. ('a'):rep(3000) .. '?b')", steps},
 		{"a long class", "redis.call('sscan', 'set', 0, 'match', '[' .. ('a'):rep(1000) .. ']', 'count', 20000)", steps},
 		{"a chain of metatables", "local t = {} for i = 1, 98 do t = setmetatable({}, {__index = t}) end for i = 1, 1e5 do local x = t.x end", steps},

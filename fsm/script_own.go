@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -76,7 +77,7 @@ func publish(name, syntax string, shard bool) command {
 	c := own(name, syntax, func(h *host, args [][]byte, w *resp.Writer) error {
 		h.published += len(args[1]) + len(args[2]) + messageSize
 		if h.witness() != nil {
-			h.messages = append(h.messages, message{shard, bytes.Clone(args[1]), bytes.Clone(args[2])})
+			h.messages = append(h.messages, message{shard, bytes.Clone(args[1]), bigcopy.Append([]byte{}, args[2])})
 		}
 		w.Int(0)
 		return nil

@@ -6,6 +6,7 @@ package resp
 import (
 	"strconv"
 
+	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
@@ -114,21 +115,21 @@ func (w *Writer) Truncate(mark int) {
 // and again.
 func (w *Writer) Grow(n int) {
 	if w.takes(n) {
-		w.buf = growInSteps(w.buf, n)
+		w.buf = bigcopy.Grow(w.buf, n)
 	}
 }
 
 // Raw appends bytes that are already in RESP form.
 func (w *Writer) Raw(b []byte) {
 	if w.takes(len(b)) {
-		w.buf = AppendInSteps(w.buf, b)
+		w.buf = bigcopy.Append(w.buf, b)
 	}
 }
 
 // Simple writes a simple string; s holds no CR and no LF.
 func (w *Writer) Simple(s string) {
 	if !w.drops() {
-		w.buf = append(append(append(w.buf, '+'), s...), '\r', '\n')
+		w.buf = appendLine(append(w.buf, '+'), s)
 	}
 }
 
@@ -178,15 +179,32 @@ func (w *Writer) Bool(b bool) {
 func (w *Writer) Bulk(b []byte) {
 	if w.takes(len(b)) {
 		w.header('$', int64(len(b)))
-		w.buf = append(AppendInSteps(w.buf, b), '\r', '\n')
+		w.buf = appendLine(w.buf, b)
 	}
+}
+
+// BulkParts writes the concatenation of parts as a bulk string.
+func (w *Writer) BulkParts(parts [][]byte) {
+	n := 0
+	for _, part := range parts {
+		n += len(part)
+	}
+	if !w.takes(n) {
+		return
+	}
+	w.header('$', int64(n))
+	w.buf = bigcopy.Grow(w.buf, n+2)
+	for _, part := range parts {
+		w.buf = bigcopy.Append(w.buf, part)
+	}
+	w.buf = append(w.buf, '\r', '\n')
 }
 
 // BulkString writes a bulk string.
 func (w *Writer) BulkString(s string) {
 	if w.takes(len(s)) {
 		w.header('$', int64(len(s)))
-		w.buf = append(append(w.buf, s...), '\r', '\n')
+		w.buf = appendLine(w.buf, s)
 	}
 }
 
@@ -302,9 +320,20 @@ func (w *Writer) aggregate(kind byte, n, flat int) {
 	}
 }
 
+// appendLine appends text and a line end.
+func appendLine[T bigcopy.Text](buf []byte, text T) []byte {
+	if len(buf)+len(text) <= bigcopy.Chunk {
+		return append(append(buf, text...), '\r', '\n')
+	}
+	return append(bigcopy.Append(bigcopy.Grow(buf, len(text)+2), text), '\r', '\n')
+}
+
 func (w *Writer) header(kind byte, n int64) {
 	if !w.takes(0) {
 		return
+	}
+	if len(w.buf) > bigcopy.Chunk {
+		w.buf = bigcopy.Grow(w.buf, 32)
 	}
 	w.buf = append(w.buf, kind)
 	w.buf = strconv.AppendInt(w.buf, n, 10)

@@ -41,6 +41,9 @@ func cmdBitOp(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		}
 		longest = max(longest, texts[i].Len())
 	}
+	if err := prepay(&t.View, copySteps(longest)*len(texts)); err != nil {
+		return err
+	}
 	if longest == 0 {
 		remove(t, args[2])
 	} else {

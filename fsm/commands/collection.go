@@ -23,11 +23,11 @@ func length[V keyspace.Collection](v *keyspace.View, args Args, w *resp.Writer) 
 	return nil
 }
 
-// deleteMembers returns the handler of SREM or ZREM.
+// deleteMembers returns the handler of SREM or ZREM. The prices are per member.
 func deleteMembers[V interface {
 	keyspace.Collection
 	Delete(member []byte) bool
-}](did event) func(*keyspace.Txn, Args, *resp.Writer) error {
+}](did event, lookupPrice, changePrice func(V) int) func(*keyspace.Txn, Args, *resp.Writer) error {
 	return func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		c, ok, err := keyspace.Edit[V](t, args[1])
 		if err != nil {
@@ -35,7 +35,12 @@ func deleteMembers[V interface {
 		}
 		n := 0
 		for _, member := range args[2:] {
-			if ok && c.Delete(member) {
+			if !ok {
+				break
+			}
+			t.Spend(lookupPrice(c))
+			if c.Delete(member) {
+				t.Spend(changePrice(c) + hashSteps(member))
 				n++
 			}
 		}

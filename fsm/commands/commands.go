@@ -45,6 +45,8 @@ type Command struct {
 	// keyspace. It returns roughly how many bytes the call will add, without overestimating much,
 	// and the same on every replica: a call that exceeds fsm.MaxGrowth is rejected.
 	Expands func(*keyspace.View, Args) int64
+	// Steps is the price of a Plain command, whose handler has no View to report its work to.
+	Steps int
 	// Waits says what a call of a blocking command waits for if it finds nothing. longest is
 	// the longest timeout. ok is false if this call would not wait, also because of wrong
 	// arguments. nil means that the command never waits.
@@ -118,6 +120,7 @@ func (c *Command) complete() {
 	for i := range c.Sub {
 		if sub := &c.Sub[i]; sub.Name == "HELP" {
 			container := c.Command
+			sub.Steps = 100 * len(c.Sub)
 			sub.Plain = func(_ Args, w *resp.Writer) error {
 				spec.WriteHelp(w, &container)
 				return nil

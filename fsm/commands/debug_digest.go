@@ -4,12 +4,14 @@ import (
 	"crypto/sha1"
 	"encoding/binary"
 	"encoding/hex"
+	"slices"
 	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/hash"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/stream"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
@@ -18,7 +20,17 @@ import (
 // Source: redis/src/debug.c:computeDatasetDigest.
 type digest [sha1.Size]byte
 
-func (d *digest) xor(b []byte) { d.xorSum(sha1.Sum(b)) }
+func (d *digest) xor(b []byte) {
+	if len(b) <= bigcopy.Chunk {
+		d.xorSum(sha1.Sum(b))
+		return
+	}
+	h := sha1.New()
+	for chunk := range slices.Chunk(b, bigcopy.Chunk) { // the runtime cannot preempt the hash of one slice
+		h.Write(chunk)
+	}
+	d.xorSum([sha1.Size]byte(h.Sum(nil)))
+}
 
 func (d *digest) xorSum(sum [sha1.Size]byte) {
 	for i := range d {

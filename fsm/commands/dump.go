@@ -56,14 +56,45 @@ func cmdDump(v *keyspace.View, args Args, w *resp.Writer) error {
 		w.Null()
 		return nil
 	}
-	w.Bulk(dumped(v, args[1], e))
+	if text, _ := e.Text(); text.Len() > longDump && v.ClusterVersion >= longDumpVersion {
+		dumpLongString(v, text, w)
+		return nil
+	}
+	payload := dumped(v, args[1], e)
+	v.Spend(dumpSteps(e, payload))
+	w.Bulk(payload)
 	return nil
+}
+
+const (
+	// longDump is the length above which DUMP of a string favours speed over Redis's exact payload.
+	// Writes wait while a read runs, and LZF takes up to a second for 100 MB.
+	longDump = 4 << 20
+	// longDumpVersion is the cluster version from which it does so. A script can store a payload.
+	longDumpVersion = 8
+)
+
+// dumpLongString writes the reply of DUMP straight from the chunks of a string.
+func dumpLongString(v *keyspace.View, text keyspace.Text, w *resp.Writer) {
+	var chunks [][]byte
+	text.Each(func(chunk []byte) { chunks = append(chunks, chunk) })
+	v.Spend(text.Len() / 16)
+	w.BulkParts(rdb.LongStringPayload(chunks))
+}
+
+// dumpSteps is the price of a payload. Compression is slowest where it saves least.
+func dumpSteps(e keyspace.Entry, payload []byte) int {
+	steps := e.Size()/16 + len(payload)/4
+	if c, is := e.Value().(keyspace.Collection); is {
+		steps += c.Len() * lookupSteps
+	}
+	return steps
 }
 
 // dumped returns the reply of DUMP for an entry.
 func dumped(v *keyspace.View, key []byte, e keyspace.Entry) []byte {
 	if text, isText := e.Text(); isText {
-		return rdb.AppendString(nil, text.AppendTo(make([]byte, 0, text.Len()), 0, text.Len()))
+		return rdb.AppendString(nil, whole(text))
 	}
 	return dumps[e.Type()].append(v, key, nil)
 }
@@ -123,6 +154,7 @@ func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	text, value, ok := restored(t, args[3])
 	if !ok {
+		t.Spend(copySteps(rdb.MaxUnpacked(args[3]))) // the last part may have been unpacked in vain
 		return resp.ErrBadFormat
 	}
 	if gone || value != nil && value.Len() == 0 && value.Type() != keyspace.Stream {
@@ -158,6 +190,9 @@ func expandsByRestore(v *keyspace.View, args Args) (n int64) {
 	const small, minOverhead = 64 << 10, 2
 	if len(args[3]) <= small {
 		return 0
+	}
+	if n, ok := rdb.StringLen(args[3]); ok {
+		return int64(n)
 	}
 	add := func(items [][]byte) {
 		for _, b := range items {
@@ -208,6 +243,9 @@ func restoredEnd(t *keyspace.Txn, ms int64, absolute bool) (d keyspace.Deadline,
 func restored(t *keyspace.Txn, payload []byte) (text []byte, value keyspace.Collection, ok bool) {
 	var m maker
 	ok = eachPart(&t.View, payload, func(o *rdb.Object) bool {
+		if prepay(&t.View, restoreSteps(o)) != nil {
+			return false
+		}
 		if o.Kind == rdb.String {
 			text = o.Items[0]
 			return true
@@ -224,6 +262,23 @@ func restored(t *keyspace.Txn, payload []byte) (text []byte, value keyspace.Coll
 	}
 	value = m.done()
 	return nil, value, value != nil
+}
+
+// restoreSteps is the price of unpacking a part of a value and adding it.
+func restoreSteps(o *rdb.Object) (steps int) {
+	each := changeSteps
+	switch o.Kind {
+	case rdb.List:
+		each = lookupSteps
+	case rdb.ZSet:
+		each = scoreSteps
+	case rdb.Stream:
+		steps = int(streamGrowth(o.Stream)) / 8
+	}
+	for _, item := range o.Items {
+		steps += each + len(item)/16
+	}
+	return steps
 }
 
 func restoreOptions(args Args) (how restoring, err error) {
@@ -260,12 +315,22 @@ func bounded(arg []byte, most int64, outside resp.Error) error {
 	return err
 }
 
-// growsByRestore unpacks the payload, because nothing else shows how large the value
-// gets. For each member it adds the largest overhead of any table.
+// growsByRestore takes the length of a string from the payload's first bytes.
 func growsByRestore(v *keyspace.View, args Args) int64 {
-	const key = 256
-	n := int64(key)
-	valid := soundPayload(v.ClusterVersion, args[3]) && eachPart(v, args[3], func(o *rdb.Object) bool {
+	if n, ok := rdb.StringLen(args[3]); ok {
+		return restoredKey + stringCost(int64(n))
+	}
+	return restoredSize(v, args[3])
+}
+
+// restoredKey is more than a key takes besides its name and its members.
+const restoredKey = 256
+
+// restoredSize unpacks a payload, because nothing else shows how large a collection gets. For each
+// member it adds the largest overhead of any table.
+func restoredSize(v *keyspace.View, payload []byte) int64 {
+	n := int64(restoredKey)
+	valid := soundPayload(v.ClusterVersion, payload) && eachPart(v, payload, func(o *rdb.Object) bool {
 		overhead := int64(recordMost)
 		if o.Kind == rdb.List {
 			overhead = elementMost

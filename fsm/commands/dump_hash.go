@@ -49,6 +49,9 @@ func makeHash(t *keyspace.Txn, o *rdb.Object) maker {
 			if f.Expires != 0 && f.Expires <= t.Logged() {
 				continue
 			}
+			if h.Small() { // it is searched for each field
+				t.Spend(h.Len() / 3)
+			}
 			if !h.Set(f, t.Logged(), &limits) {
 				return false
 			}

@@ -21,6 +21,9 @@ func makeSet(t *keyspace.Txn, o *rdb.Object) maker {
 	}
 	add := func() bool {
 		for _, member := range o.Items {
+			if s.Small() {
+				t.Spend(setChangeSteps(s))
+			}
 			if !s.Add(member, limits) {
 				return false
 			}

@@ -252,7 +252,7 @@ var declFunctionLoad = Command{
 			}
 			replace = true
 		}
-		l, err := c.Known.Libraries.Load(args[len(args)-1], replace)
+		l, err := c.LoadLibrary(&c.Known.Libraries, args[len(args)-1], replace)
 		if err != nil {
 			return err
 		}
@@ -297,7 +297,7 @@ var declFunctionRestore = Command{
 		}
 		var restored script.Libraries
 		for _, code := range codes {
-			if _, err := restored.Load(code, false); err != nil {
+			if _, err := c.LoadLibrary(&restored, code, false); err != nil {
 				return err
 			}
 		}

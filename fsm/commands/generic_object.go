@@ -42,7 +42,9 @@ func encoding(v *keyspace.View, e keyspace.Entry) string {
 	name := e.Encoding()
 	switch value := e.Value().(type) {
 	case keyspace.ListValue:
-		each := func(fn func(element []byte) bool) { value.Ascend(0, fn) }
+		each := func(fn func(element []byte) bool) {
+			value.Ascend(0, func(element []byte) bool { return visit(v) && fn(element) })
+		}
 		if v.ClusterVersion >= Redis72 && rdb.OneNode(v.Limits().ListNode, each) {
 			return small
 		}

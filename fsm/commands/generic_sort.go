@@ -3,11 +3,13 @@ package commands
 import (
 	"bytes"
 	"math"
+	"math/bits"
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/list"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -59,7 +61,7 @@ func cmdSort(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	if o.storeAt == 0 && w == nil { // it would change nothing
+	if o.storeAt == 0 && w == nil && t.ClusterVersion < keyspace.PricesVersion { // it would change nothing, not even the entry's budget
 		return nil
 	}
 	s, err := o.sort(&t.View, args[1])
@@ -196,6 +198,14 @@ type sortSource struct {
 	each func(skip int, desc bool, fn func(member []byte) bool)
 }
 
+// copySteps is the price of the copy that each makes of a set's member.
+func (s sortSource) copySteps(member []byte) int {
+	if s.ordered {
+		return 0
+	}
+	return visitSteps + copySteps(len(member))
+}
+
 // sortable returns a value as SORT sees it. ok is false for a type that SORT refuses.
 func sortable(value keyspace.Value) (s sortSource, ok bool) {
 	switch c := value.(type) {
@@ -218,7 +228,7 @@ func sortable(value keyspace.Value) (s sortSource, ok bool) {
 		}}, true
 	case keyspace.SetValue:
 		return sortSource{c.Len(), false, func(_ int, _ bool, fn func([]byte) bool) {
-			c.Each(func(member []byte) bool { return fn(bytes.Clone(member)) }) // an intset reuses one buffer
+			c.Each(func(member []byte) bool { return fn(bigcopy.Clone(member)) }) // an intset reuses one buffer
 		}}, true
 	}
 	return sortSource{}, false
@@ -264,6 +274,7 @@ func (o *sortOptions) sort(v *keyspace.View, key []byte) (*sorted, error) {
 			return nil, err
 		}
 		o.order(s.items)
+		v.Spend(o.orderSteps(s.items))
 	}
 	s.items = s.items[from:to]
 	return s, nil
@@ -287,25 +298,37 @@ func (s *sorted) load(src sortSource, skip, n int, desc bool) {
 	}
 	s.items = make([]sortItem, 0, n)
 	src.each(skip, desc, func(member []byte) bool {
+		s.view.Spend(visitSteps + src.copySteps(member))
 		s.items = append(s.items, sortItem{member: member})
 		return len(s.items) < n
 	})
 }
 
+const errLongWeights resp.Error = "ERR the values to sort by are longer than 512 MB together"
+
 // weigh finds the text or score by which each member is sorted. If there is none, the
 // score is 0.
 func (o *sortOptions) weigh(s *sorted) error {
 	var fault error
+	total := 0
 	for i := range s.items {
 		it := &s.items[i]
 		value, ok := it.member, true
 		if o.by != nil {
 			value, ok = lookUpPattern(s.view, o.by, it.member)
+			total += len(value)
+		}
+		if total > keyspace.MaxString && s.view.ClusterVersion >= keyspace.PricesVersion { // a list can name one long string again and again
+			return errLongWeights
+		}
+		if s.view.Exhausted() {
+			return errOutOfSteps
 		}
 		switch {
 		case o.alpha:
 			it.text, it.absent = value, !ok
 		case ok:
+			s.view.Spend(lookupSteps + parseDoubleSteps(value))
 			if it.score, ok = sortScore(value); !ok {
 				fault = resp.ErrSortScores // only now: Redis, too, looks up all of them first
 			}
@@ -351,6 +374,19 @@ func (o *sortOptions) order(items []sortItem) {
 	})
 }
 
+// orderSteps is the price of order, given its result. Long strings cost more if they begin alike.
+func (o *sortOptions) orderSteps(items []sortItem) int {
+	prefixes := 0
+	for i := 1; i < len(items); i++ {
+		if a, b := &items[i-1], &items[i]; o.alpha {
+			prefixes += compareSteps(a.text, b.text)
+		} else if a.score == b.score {
+			prefixes += compareSteps(a.member, b.member)
+		}
+	}
+	return sortSteps(len(items)) + prefixes*bits.Len(uint(len(items)))
+}
+
 func boolInt(b bool) int {
 	if b {
 		return 1
@@ -365,12 +401,16 @@ func (s *sorted) each(fn func(value []byte, there bool)) error {
 	total := 0
 	for i := range s.items {
 		if len(s.get) == 0 {
+			s.view.Spend(visitSteps + copySteps(len(s.items[i].member)))
 			fn(s.items[i].member, true)
 		}
 		for _, pattern := range s.get {
 			value, ok := lookUpPattern(s.view, pattern, s.items[i].member)
 			if total += len(value); total > keyspace.MaxString {
 				return resp.ErrReplyTooLong
+			}
+			if err := prepay(s.view, visitSteps+copySteps(len(value))); err != nil {
+				return err
 			}
 			fn(value, ok)
 		}
@@ -397,6 +437,7 @@ func lookUpPattern(v *keyspace.View, pattern, member []byte) (value []byte, ok b
 	if len(pattern) > 0 && pattern[0] == '#' && (len(pattern) == 1 || pattern[1] == 0) {
 		return member, true
 	}
+	v.Spend(len(pattern) / 8)
 	star := starOf(pattern)
 	if star < 0 {
 		return nil, false
@@ -406,7 +447,9 @@ func lookUpPattern(v *keyspace.View, pattern, member []byte) (value []byte, ok b
 	if arrow := bytes.Index(text, []byte("->")); arrow >= 0 && arrow+2 < len(text) {
 		tail, field = tail[:arrow], tail[arrow+2:]
 	}
-	key := slices.Concat(pattern[:star], member, tail)
+	key := make([]byte, 0, star+len(member)+len(tail))
+	key = bigcopy.Append(bigcopy.Append(bigcopy.Append(key, pattern[:star]), member), tail)
+	v.Spend(changeSteps + 3*hashSteps(key))
 	if field != nil {
 		h, err := keyspace.FindHash(v, key)
 		if err != nil {
@@ -419,15 +462,6 @@ func lookUpPattern(v *keyspace.View, pattern, member []byte) (value []byte, ok b
 	if !ok || err != nil {
 		return nil, false
 	}
-	return textBytes(t), true
-}
-
-// textBytes returns the bytes of a text. They are valid until the key's next change. Only
-// a long text is copied.
-func textBytes(t keyspace.Text) (b []byte) {
-	if t.Len() > keyspace.InlineMax {
-		return t.AppendTo(make([]byte, 0, t.Len()), 0, t.Len())
-	}
-	t.Each(func(piece []byte) { b = piece })
-	return b
+	v.Spend(copySteps(t.Len()))
+	return whole(t), true
 }

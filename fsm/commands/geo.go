@@ -20,6 +20,13 @@ func geoCommands() []Command {
 	}
 }
 
+// Prices in steps, per member.
+const (
+	decodeSteps      = 10
+	distanceSteps    = 15
+	formatPointSteps = 40
+)
+
 var declGeoAdd = Command{
 	Command: spec.Command{
 		Name: "GEOADD", Syntax: "key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]",
@@ -45,6 +52,7 @@ func cmdGeoAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	o.words, o.each = rest, 3
 	scores := make([]float64, 0, fewMembers)
 	for ; len(rest) > 0; rest = rest[3:] {
+		spendOnNumbers(&t.View, rest[0], rest[1])
 		p, err := parsePoint(rest)
 		if err != nil {
 			return err
@@ -136,6 +144,7 @@ var declGeoHash = Command{
 func cmdGeoHash(v *keyspace.View, args Args, w *resp.Writer) error {
 	return eachScore(v, args, w, func(score float64, ok bool) {
 		if ok {
+			v.Spend(decodeSteps)
 			w.BulkString(geo.Hash(score))
 		} else {
 			w.Null()
@@ -156,6 +165,7 @@ var declGeoPos = Command{
 func cmdGeoPos(v *keyspace.View, args Args, w *resp.Writer) error {
 	return eachScore(v, args, w, func(score float64, ok bool) {
 		if ok {
+			v.Spend(formatPointSteps)
 			writePoint(w, geo.FromScore(score))
 		} else {
 			w.NullArray()

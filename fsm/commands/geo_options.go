@@ -48,6 +48,7 @@ func (s *geoSearch) parse(v *keyspace.View, args Args) error {
 		s.z = z.Set
 	}
 	options := args[2:]
+	spendOnNumbers(v, options...)
 	switch s.form {
 	case aroundPoint:
 		if s.area.Center, err = parsePoint(args[2:]); err == nil {

@@ -144,7 +144,7 @@ func writeSearch(t *keyspace.Txn, args Args, w *resp.Writer, s geoSearch) error 
 		return err
 	}
 	if s.storeKey == nil {
-		if w != nil { // followers need not search
+		if w != nil || t.ClusterVersion >= keyspace.PricesVersion { // all replicas need the search's price for the entry's budget
 			s.write(w, s.run(&t.View))
 		}
 		return nil
@@ -156,13 +156,13 @@ func writeSearch(t *keyspace.Txn, args Args, w *resp.Writer, s geoSearch) error 
 		if s.storeDist {
 			score = f.meters / s.area.Unit
 		}
-		b.Set(f.member, score)
+		collectScore(&t.View, b, f.member, score)
 	}
 	did := event{keyspace.ZSets, "georadiusstore", s.storeKey}
 	if s.form == byOptions {
 		did.name = "geosearchstore"
 	}
-	store(t, did, keyspace.ZSetValue{Set: b.Done(t.Limits().ZSet)}, w)
+	store(t, did, keyspace.ZSetValue{Set: finishZSet(&t.View, b, t.Limits().ZSet)}, w)
 	return nil
 }
 
@@ -184,8 +184,16 @@ func (s *geoSearch) run(v *keyspace.View) (found []geoFound) {
 			break
 		}
 		from, to := s.z.Between(zset.Bound{Score: r.Min}, zset.Bound{Score: r.Max, Open: true})
+		if s.z.Small() { // it is searched from its start
+			v.Spend(decodeSteps + (from+to)/2)
+		} else {
+			v.Spend(decodeSteps + 2*rankSteps)
+		}
 		s.z.Ascend(from, to, func(member []byte, score float64) bool {
 			v.Searched += 2 * memberSteps
+			if s.area.Box { // a box takes up to three distances
+				v.Spend(2 * distanceSteps)
+			}
 			at := geo.FromScore(score)
 			if meters, inside := s.area.Distance(at); inside {
 				found = append(found, geoFound{member, score, at, meters})
@@ -198,10 +206,14 @@ func (s *geoSearch) run(v *keyspace.View) (found []geoFound) {
 		sort = 1
 	}
 	if sort != 0 {
+		v.Spend(2 * sortSteps(len(found)))
 		slices.SortStableFunc(found, func(a, b geoFound) int { return sort * cmp.Compare(a.meters, b.meters) })
 	}
 	if s.count > 0 && s.count < int64(len(found)) {
 		found = found[:s.count]
+	}
+	for i := range found {
+		v.Spend(copySteps(len(found[i].member)) + boolInt(s.withDist)*distanceSteps + boolInt(s.withCoord)*formatPointSteps)
 	}
 	return found
 }

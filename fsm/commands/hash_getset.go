@@ -40,6 +40,7 @@ func cmdHGetDel(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			w.Null()
 			continue
 		}
+		t.Spend(copySteps(len(f.Value)))
 		w.Bulk(f.Value)
 		removed = h.Delete(name)
 	}
@@ -83,6 +84,7 @@ func cmdHGetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			w.Null()
 			continue
 		}
+		t.Spend(copySteps(len(f.Value)))
 		w.Bulk(f.Value)
 		switch {
 		case o.persist && f.Expires != 0:

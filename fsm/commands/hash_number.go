@@ -64,7 +64,7 @@ var declHIncrByFloat = Command{
 }
 
 func cmdHIncrByFloat(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	by, err := parseLongDouble(string(args[3]))
+	by, err := longDoubleArg(&t.View, args[3])
 	switch {
 	case err != nil:
 		return err
@@ -78,7 +78,7 @@ func cmdHIncrByFloat(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	old := longDouble{}
 	f, found := h.Get(args[2])
 	if found {
-		if old, err = parseLongDouble(string(f.Value[:min(len(f.Value), maxLongDouble+1)])); err != nil {
+		if old, err = longDoubleArg(&t.View, f.Value); err != nil {
 			return resp.ErrHashNotFloat
 		}
 	}
@@ -86,6 +86,7 @@ func cmdHIncrByFloat(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
+	t.Spend(sum.formatSteps())
 	value := sum.append(nil)
 	h.Set(hash.Field{Name: args[2], Value: value, Expires: f.Expires})
 	h.Done()

@@ -66,6 +66,7 @@ func randomFields(v *keyspace.View, h keyspace.HashView, count int64, w fieldWri
 		w.begin(int64(h.Len()))
 		h.Each(w.write)
 	case count > 0:
+		v.Spend(int(count) * 2 * rankSteps)
 		w.begin(count)
 		fields := h.Pick()
 		for _, i := range v.Chance().Distinct(int(count), fields.Len()) {
@@ -73,8 +74,11 @@ func randomFields(v *keyspace.View, h keyspace.HashView, count int64, w fieldWri
 		}
 	case -count > int64(w.most/shortestReply):
 		return resp.ErrReplyTooLong
-	case w.Writer != nil: // without a reader it would only take time
+	default:
 		fields, chance := h.Pick(), v.Chance()
+		if err := prepay(v, int(-count)*rankSteps); err != nil || w.Writer == nil { // without a reader it would only take time
+			return err
+		}
 		mark := w.Mark()
 		w.begin(-count)
 		for range -count {
@@ -148,6 +152,7 @@ func cmdHScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	}
 	var found []hash.Field
 	next := h.Scan(cursor, int(o.count), func(f hash.Field) {
+		v.Spend(scanSteps)
 		if !o.hasPattern || matches(v, o.pattern, f.Name) {
 			found = append(found, f)
 		}

@@ -59,12 +59,16 @@ func cmdPFAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		case hll.Dense(text.Piece(0)):
 			return addToDense(t, args, w)
 		}
+		t.Spend(copySteps(text.Len()))
 		b = t.Hold(text)
 	}
 	changed := !ok
 	for _, element := range args[2:] {
 		var raised bool
 		var err error
+		if err = prepay(&t.View, sparseAddSteps(b)); err != nil {
+			return err
+		}
 		if b, raised, err = hll.Add(b, element, t.Limits().SparseHLL); err != nil {
 			return resp.ErrCorruptHLL
 		}
@@ -92,6 +96,7 @@ func addToDense(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			continue
 		}
 		changed = true
+		t.Spend(changeSteps)
 		if err := write(p); err != nil {
 			return err
 		}
@@ -137,14 +142,16 @@ func cmdPFCount(v *keyspace.View, args Args, w *resp.Writer) error {
 	}
 	var union hll.Union
 	for _, key := range args[1:] {
-		b, err := lookUpHLL(v.String(key))
+		b, err := findHLL(v, key)
 		switch {
 		case err != nil:
 			return err
 		case b != nil && union.Merge(b) != nil:
 			return resp.ErrCorruptHLL
 		}
+		v.Spend(registersSteps(b))
 	}
+	v.Spend(denseSteps)
 	w.Int(int64(union.Count()))
 	return nil
 }
@@ -166,10 +173,11 @@ func countOne(v *keyspace.View, key []byte) (n uint64, err error) {
 	if !ok {
 		return 0, resp.ErrWrongType
 	}
-	b, err := lookUpHLL(text, true, nil)
+	b, err := hllBytes(v, text)
 	if err != nil {
 		return 0, err
 	}
+	v.Spend(registersSteps(b))
 	if n, err = hll.Count(b); err != nil {
 		return 0, resp.ErrCorruptHLL
 	}
@@ -192,16 +200,20 @@ var declPFDebug = Command{
 
 func cmdPFDebug(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	text, ok, err := t.String(args[2])
-	if err == nil && !ok {
+	if err != nil {
+		return err
+	}
+	if !ok {
 		return resp.ErrNoSuchHLL
 	}
-	b, err := lookUpHLL(text, ok, err)
+	b, err := hllBytes(&t.View, text)
 	if err != nil {
 		return err
 	}
 	dense := hll.Dense(b)
 	switch {
 	case is(args[1], "GETREG"):
+		t.Spend(10 * denseSteps)
 		if b, err = makeDense(t, args[2], b); err != nil {
 			return err
 		}
@@ -210,6 +222,7 @@ func cmdPFDebug(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		if dense {
 			return resp.ErrHLLNotSparse
 		}
+		t.Spend(2 * len(b))
 		runs, err := hll.Decode(b)
 		if err != nil {
 			return resp.ErrCorruptHLL
@@ -235,6 +248,7 @@ func makeDense(t *keyspace.Txn, key, b []byte) ([]byte, error) {
 	if hll.Dense(b) {
 		return b, nil
 	}
+	t.Spend(registersSteps(b))
 	b, err := hll.ToDense(b)
 	if err != nil {
 		return nil, resp.ErrCorruptHLL
@@ -269,9 +283,9 @@ var declPFMerge = Command{
 
 func cmdPFMerge(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	var union hll.Union
-	result := hll.New()
+	result, longest := hll.New(), 0
 	for i, key := range args[1:] {
-		b, err := lookUpHLL(t.View.String(key))
+		b, err := findHLL(&t.View, key)
 		switch {
 		case err != nil:
 			return err
@@ -282,7 +296,10 @@ func cmdPFMerge(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		case i == 0:
 			result = append([]byte(nil), b...)
 		}
+		t.Spend(registersSteps(b))
+		longest = max(longest, len(b))
 	}
+	t.Spend(denseSteps + min(2*longest, 5*denseSteps))
 	result, err := union.Into(result, t.Limits().SparseHLL)
 	if err != nil {
 		return resp.ErrCorruptHLL
@@ -299,6 +316,7 @@ var declPFSelfTest = Command{
 		Since: "2.8.9", Cost: "Some milliseconds.",
 		Summary: "Tests the registers and the estimates of HyperLogLogs.",
 	},
+	Steps: 150_000,
 	Plain: func(_ Args, w *resp.Writer) error {
 		if err := hll.SelfTest(); err != nil {
 			return resp.Errorf("TESTFAILED %v", err)
@@ -308,22 +326,41 @@ var declPFSelfTest = Command{
 	},
 }
 
+// denseSteps is the price of a pass over all registers.
+const denseSteps = 1000
+
+// registersSteps is the price of reading the registers of a HyperLogLog, which may be nil.
+func registersSteps(b []byte) int { return min(len(b)/3, denseSteps) }
+
+// sparseAddSteps is the price of adding an element: a sparse HyperLogLog is searched from its start.
+func sparseAddSteps(b []byte) int {
+	if hll.Dense(b) {
+		return 0
+	}
+	return len(b) / 16
+}
+
 // isHLL says whether a string is a HyperLogLog.
 func isHLL(text keyspace.Text) bool { return hll.Valid(text.Piece(0), text.Len()) }
 
-// lookUpHLL takes the results of String, and returns the HyperLogLog in one piece, or nil
-// if there is none. It is valid until the key's next change.
-func lookUpHLL(text keyspace.Text, ok bool, err error) ([]byte, error) {
-	switch {
-	case err != nil || !ok:
+// findHLL is hllBytes for the string under a key. It returns nil if there is no such key.
+func findHLL(v *keyspace.View, key []byte) ([]byte, error) {
+	text, ok, err := v.String(key)
+	if err != nil || !ok {
 		return nil, err
-	case !isHLL(text):
+	}
+	return hllBytes(v, text)
+}
+
+// hllBytes returns a HyperLogLog in one piece. It is valid until the key's next change.
+func hllBytes(v *keyspace.View, text keyspace.Text) ([]byte, error) {
+	if !isHLL(text) {
 		return nil, resp.ErrNotHLL
 	}
-	if b := text.Piece(0); len(b) == text.Len() {
-		return b, nil
+	if text.Len() > hll.DenseSize { // probably a damaged one, which has to be copied
+		v.Spend(copySteps(text.Len()))
 	}
-	return text.AppendTo(nil, 0, text.Len()), nil
+	return whole(text), nil
 }
 
 // storeHLL replaces the value of a key by a HyperLogLog. The expiry time stays.

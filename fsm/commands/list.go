@@ -79,7 +79,7 @@ func cmdLInsert(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	i, found := 0, false
 	l.Ascend(0, func(element []byte) bool {
-		if found = bytes.Equal(element, args[3]); !found {
+		if found = sameElement(&t.View, element, args[3]); !found {
 			i++
 		}
 		return !found
@@ -96,6 +96,17 @@ func cmdLInsert(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	changed(t, event{keyspace.Lists, "linsert", args[1]})
 	w.Int(int64(l.Len()))
 	return nil
+}
+
+// longElement is the length from which comparing two elements can cost more than a step.
+const longElement = 512
+
+// sameElement compares two elements, and pays if that takes long.
+func sameElement(v *keyspace.View, a, b []byte) bool {
+	if len(a) >= longElement && len(a) == len(b) {
+		v.Spend(2 * compareSteps(a, b))
+	}
+	return bytes.Equal(a, b)
 }
 
 var declLLen = Command{
@@ -196,7 +207,7 @@ func (o *lposOptions) find(v *keyspace.View, l keyspace.ListValue, element []byt
 	}
 	looked := int64(0)
 	visit := func(have []byte) bool {
-		if bytes.Equal(have, element) {
+		if sameElement(v, have, element) {
 			if skip--; skip < 0 {
 				matches = append(matches, i)
 			}
@@ -282,9 +293,10 @@ func cmdLRem(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		} else if count < 0 {
 			most, rank = int(min(uint64(-count), uint64(most))), -1
 		}
-		if most == l.Len() {
+		measured := t.ClusterVersion >= keyspace.PricesVersion
+		if most == l.Len() && (len(args[3]) < longElement || !measured) {
 			t.Searched += most
-		} else if t.Scripted { // Remove goes page by page, and the pages of replicas differ
+		} else if t.Scripted || measured { // Remove goes page by page, and the pages of replicas differ
 			(&lposOptions{rank: rank, count: int64(most)}).find(&t.View, l, args[3])
 		}
 		n = l.Remove(args[3], most, count < 0)
@@ -321,6 +333,7 @@ func cmdLSet(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if i < 0 || i >= int64(l.Len()) {
 		return resp.ErrOutOfRange
 	}
+	t.Spend(min(int(i), l.Len()-int(i), 500) / 4) // a page is searched from its nearer end
 	l.Set(int(i), args[3])
 	changed(t, event{keyspace.Lists, "lset", args[1]})
 	w.OK()
@@ -348,6 +361,7 @@ func cmdLTrim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	if ok {
 		from, to := r.within(l.Len())
+		t.Spend((l.Len() - (to - from)) / 100)
 		l.Delete(to, l.Len())
 		l.Delete(0, from)
 		changed(t, event{keyspace.Lists, "ltrim", args[1]})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -179,9 +180,10 @@ func (m move) run(t *keyspace.Txn, w *resp.Writer) error {
 		i = src.Len() - 1
 	}
 	element, gone := src.At(i), false
+	t.Spend(3 * copySteps(len(element)))
 	w.Bulk(element)
 	if bytes.Equal(m.from, m.to) {
-		element = bytes.Clone(element) // a copy, because changing the list would move it
+		element = bigcopy.Clone(element) // a copy, because changing the list would move it
 		src.Delete(i, i+1)
 		m.push(dst, element)
 	} else {

@@ -74,7 +74,9 @@ func (p popping) run(t *keyspace.Txn, w *resp.Writer) {
 			p.list.Ascend(0, write)
 		}
 	}
+	size := p.list.Size()
 	p.list.Delete(from, from+p.n)
+	t.Spend(p.n*visitSteps + copySteps(size-p.list.Size()))
 	changed(t, popped(p.key, p.last))
 }
 

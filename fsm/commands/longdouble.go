@@ -1,9 +1,11 @@
 package commands
 
 import (
+	"bytes"
 	"math/big"
 	"strings"
 
+	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -26,6 +28,42 @@ const (
 	// maxLongDouble is the length of the longest text that Redis reads as such a number.
 	maxLongDouble = 5*1024 - 1
 )
+
+// longDoubleArg is parseLongDouble, and pays for it.
+func longDoubleArg(v *keyspace.View, text []byte) (longDouble, error) {
+	if len(text) > maxLongDouble {
+		return longDouble{}, resp.ErrNotFloat
+	}
+	v.Spend(parseLongDoubleSteps(text))
+	return parseLongDouble(string(text))
+}
+
+// parseLongDoubleSteps is the price of parseLongDouble, which computes with all digits of the
+// number, including those that its exponent stands for.
+func parseLongDoubleSteps(text []byte) int {
+	digits := min(len(text), maxLongDouble)
+	text = text[:digits]
+	mark, perDigit := "eE", 2
+	if bytes.ContainsAny(text, "xX") {
+		mark, perDigit = "pP", 15
+	}
+	if i := bytes.LastIndexAny(text, mark); i >= 0 {
+		const maxComputed = 60_000 // greater exponents are rejected at once
+		if exp, _ := scanExponent(string(text[i+1:])); max(exp, -exp) <= maxComputed {
+			digits += max(exp, -exp) / perDigit
+		}
+	}
+	return 40 + len(text) + digits/2 + digits*digits/20_000
+}
+
+// formatSteps is the price of append.
+func (a longDouble) formatSteps() int {
+	if a.f == nil {
+		return 0
+	}
+	bits := max(a.f.MantExp(nil), 0)
+	return 60 + bits/2
+}
 
 // parseLongDouble reads a number as C's strtold does, but without spaces around it. It
 // may be decimal or hexadecimal, inf or infinity. The result is the nearest number; if
@@ -177,7 +215,7 @@ func (a longDouble) plus(b longDouble) (longDouble, error) {
 // end, without an exponent, and never "-0". Source: redis/src/util.c:ld2string,
 // LD_STR_HUMAN.
 func (a longDouble) append(dst []byte) []byte {
-	if a.f == nil {
+	if a.f == nil || a.f.MantExp(nil) < -64 { // Text would compute thousands of decimals to find 17 zeros
 		return append(dst, '0')
 	}
 	text := strings.TrimRight(a.f.Text('f', 17), "0")

@@ -38,12 +38,31 @@ func cmdSAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	n := 0
 	for _, member := range args[2:] {
-		if s.Add(member, t.Limits().Set) {
+		if addMember(&t.View, s, member) {
 			n++
 		}
 	}
 	answerChanges(t, event{keyspace.Sets, "sadd", args[1]}, n, w)
 	return nil
+}
+
+// addMember adds a member to a set, pays for it, and reports whether it is new.
+func addMember(v *keyspace.View, s keyspace.SetValue, member []byte) bool {
+	small, ints := s.Small(), s.Ints()
+	v.Spend(setChangeSteps(s))
+	added := s.Add(member, v.Limits().Set)
+	if small != s.Small() || ints != s.Ints() { // all members have moved to another form
+		v.Spend(s.Len() * setChangeSteps(s) / 2)
+	}
+	return added
+}
+
+// hasMember pays for a lookup, and reports whether a set has a member.
+func hasMember(v *keyspace.View, s keyspace.SetValue, member []byte) bool {
+	if v.Spend(setLookupSteps(s)); !s.Small() {
+		v.Spend(hashSteps(member))
+	}
+	return s.Has(member)
 }
 
 // setToAdd returns the set under a key for adding a member. If there is none, it creates
@@ -93,7 +112,7 @@ func cmdSIsMember(v *keyspace.View, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	one(w, ok && s.Has(args[2]))
+	one(w, ok && hasMember(v, s, args[2]))
 	return nil
 }
 
@@ -138,7 +157,7 @@ func cmdSMIsMember(v *keyspace.View, args Args, w *resp.Writer) error {
 	}
 	w.Array(len(args) - 2)
 	for _, member := range args[2:] {
-		one(w, ok && s.Has(member))
+		one(w, ok && hasMember(v, s, member))
 	}
 	return nil
 }
@@ -164,18 +183,19 @@ func cmdSMove(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return nil
 	case err != nil:
 		return err
-	case !sets[0].Has(member):
+	case !hasMember(&t.View, sets[0], member):
 		w.Int(0)
 		return nil
 	case !bytes.Equal(from, to):
 		source, _, _ := keyspace.Edit[keyspace.SetValue](t, from)
+		t.Spend(setChangeSteps(source))
 		source.Delete(member)
 		changed(t, event{keyspace.Sets, "srem", from})
 		target, err := setToAdd(t, to)
 		if err != nil {
 			return err
 		}
-		if target.Add(member, t.Limits().Set) {
+		if addMember(&t.View, target, member) {
 			changed(t, event{keyspace.Sets, "sadd", to})
 		} else if t.ClusterVersion < Waiting {
 			t.Changed(to)
@@ -192,7 +212,7 @@ var declSRem = Command{
 		Since: "1.0.0", Cost: "O(N) with N the number of members to remove",
 		Summary: "Removes members of a set. The set goes with its last member.",
 	},
-	Write: deleteMembers[keyspace.SetValue](event{class: keyspace.Sets, name: "srem"}),
+	Write: deleteMembers(event{class: keyspace.Sets, name: "srem"}, setLookupSteps, setChangeSteps),
 }
 
 var declSScan = Command{
@@ -213,6 +233,7 @@ func cmdSScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	}
 	var found memberList
 	next := s.Scan(o.cursor, int(o.count), func(member []byte) {
+		v.Spend(scanSteps)
 		if !o.hasPattern || matches(v, o.pattern, member) {
 			found.add(member)
 		}

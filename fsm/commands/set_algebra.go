@@ -33,7 +33,7 @@ func cmdSInter(v *keyspace.View, args Args, w *resp.Writer) error {
 		return err
 	}
 	var found memberList
-	intersect(sets, found.add)
+	intersect(v, sets, found.add)
 	w.Set(found.n)
 	found.write(w)
 	return nil
@@ -71,7 +71,7 @@ func cmdSInterCard(v *keyspace.View, args Args, w *resp.Writer) error {
 		return err
 	}
 	n := int64(0)
-	intersect(sets, func([]byte) bool {
+	intersect(v, sets, func([]byte) bool {
 		n++
 		return n != limit
 	})
@@ -201,26 +201,34 @@ func size(s keyspace.SetValue) int {
 
 // intersect calls fn with the members that all sets have, until fn returns false. It
 // changes the order of sets.
-func intersect(sets []keyspace.SetValue, fn func(member []byte) bool) {
+func intersect(v *keyspace.View, sets []keyspace.SetValue, fn func(member []byte) bool) {
 	slices.SortStableFunc(sets, func(a, b keyspace.SetValue) int { return size(a) - size(b) })
 	if size(sets[0]) == 0 {
 		return
 	}
 	sets[0].Each(func(member []byte) bool {
+		if !visit(v) {
+			return false
+		}
 		for _, s := range sets[1:] {
-			if s.Set != sets[0].Set && !s.Has(member) {
+			if s.Set != sets[0].Set && !hasMember(v, s, member) {
 				return true
 			}
 		}
+		v.Spend(len(sets) / 8)
 		return fn(member)
 	})
 }
 
 func interSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.View) {
-	intersect(sets, func(member []byte) bool {
-		result.Add(member, v.Limits().Set)
-		return true
-	})
+	intersect(v, sets, func(member []byte) bool { return collect(v, result, member) })
+}
+
+// collect adds a member of another set to a result, and reports whether the command may go on.
+func collect(v *keyspace.View, result keyspace.SetValue, member []byte) bool {
+	v.Spend(hashSteps(member))
+	addMember(v, result, member)
+	return visit(v)
 }
 
 func uniteSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.View) {
@@ -232,10 +240,7 @@ func uniteSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.V
 // addAll adds all members of a set, which may be the zero SetValue.
 func addAll(to, from keyspace.SetValue, v *keyspace.View) {
 	if size(from) > 0 {
-		from.Each(func(member []byte) bool {
-			to.Add(member, v.Limits().Set)
-			return true
-		})
+		from.Each(func(member []byte) bool { return collect(v, to, member) })
 	}
 }
 
@@ -264,12 +269,11 @@ func diffSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.Vi
 			if s.Set == first.Set {
 				return false
 			}
-			if s.Has(member) {
-				return true
+			if hasMember(v, s, member) {
+				return visit(v)
 			}
 		}
-		result.Add(member, v.Limits().Set)
-		return true
+		return collect(v, result, member)
 	})
 }
 
@@ -280,8 +284,9 @@ func removeMembers(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspa
 			continue
 		}
 		s.Each(func(member []byte) bool {
+			v.Spend(setLookupSteps(result) + hashSteps(member))
 			result.Delete(member)
-			return result.Len() > 0
+			return result.Len() > 0 && visit(v)
 		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -65,6 +66,7 @@ type spopped struct {
 }
 
 func (p *spopped) take(member []byte) {
+	p.effect.t.Spend(copySteps(len(member)) + hashSteps(member))
 	p.w.Bulk(member)
 	p.effect.add(member)
 }
@@ -72,6 +74,7 @@ func (p *spopped) take(member []byte) {
 // popEach picks and removes n members one by one.
 func popEach(t *keyspace.Txn, s keyspace.SetValue, n int, out *spopped) {
 	if n == s.Len() { // all are popped, in the order of SMEMBERS
+		t.Spend(n * visitSteps)
 		s.Each(func(member []byte) bool {
 			out.take(member)
 			return true
@@ -79,10 +82,11 @@ func popEach(t *keyspace.Txn, s keyspace.SetValue, n int, out *spopped) {
 		s.Clear()
 		return
 	}
+	t.Spend(n * (setRankSteps(s) + setChangeSteps(s)))
 	rnd := t.Chance()
 	var held []byte
 	for range n {
-		held = append(held[:0], s.At(int(rnd.Below(uint64(s.Len()))))...)
+		held = bigcopy.Append(held[:0], s.At(int(rnd.Below(uint64(s.Len())))))
 		out.take(held)
 		s.Delete(held)
 	}
@@ -99,9 +103,9 @@ func popMost(t *keyspace.Txn, s keyspace.SetValue, left int, out *spopped) (rest
 	if !s.Ints() && t.ClusterVersion >= Redis72 {
 		rest.Mix(t.Limits().Set)
 	}
-	s.Sample(left, t.Chance().Below, func(member []byte) { rest.Add(member, t.Limits().Set) })
+	s.Sample(left, t.Chance().Below, func(member []byte) { addMember(&t.View, rest, member) })
 	s.Each(func(member []byte) bool {
-		if !rest.Has(member) {
+		if !hasMember(&t.View, rest, member) {
 			out.take(member)
 		}
 		return true
@@ -139,6 +143,7 @@ func cmdSRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 	case err != nil:
 		return err
 	case len(args) == 2 && ok:
+		v.Spend(setRankSteps(s))
 		w.Bulk(s.At(int(v.Chance().Below(uint64(s.Len())))))
 	case len(args) == 2:
 		w.Null()
@@ -148,6 +153,7 @@ func cmdSRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 		return randomMembers(v, s, -count, w)
 	default:
 		n := int(min(count, int64(s.Len())))
+		v.Spend(min(n*(setRankSteps(s)+changeSteps), s.Len()*changeSteps))
 		w.Array(n)
 		s.Sample(n, v.Chance().Below, w.Bulk)
 	}
@@ -163,6 +169,9 @@ func randomMembers(v *keyspace.View, s keyspace.SetValue, count int64, w *resp.W
 	const least = 24 // bytes that each pick counts for at least
 	if mean := s.Size() / s.Len(); count > longestPicks/int64(max(mean, least)) {
 		return resp.ErrReplyTooLong
+	}
+	if err := prepay(v, int(count)*setRankSteps(s)); err != nil {
+		return err
 	}
 	w.Array(int(count))
 	rnd := v.Chance()

@@ -69,7 +69,7 @@ func cmdXAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		t.Set(args[1], s, 0)
 	}
 	s.Append(id, fields, t.Limits().Stream)
-	trimmed := o.trims && s.Trim(o.trim) > 0
+	trimmed := o.trims && trim(t, s, o.trim) > 0
 	changed(t, event{keyspace.Streams, "xadd", args[1]})
 	if trimmed {
 		t.Notify(keyspace.Streams, "xtrim", args[1])
@@ -78,6 +78,17 @@ func cmdXAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	writeID(w, id)
 	return nil
 }
+
+// trim trims a stream, pays for it, and returns how many entries it has removed.
+func trim(t *keyspace.Txn, s keyspace.StreamValue, how stream.Trim) int {
+	nodes := s.Nodes()
+	removed := s.Trim(how)
+	t.Spend((nodes-s.Nodes())*lookupSteps + min(removed, 100))
+	return removed
+}
+
+// entrySteps is the price of putting an entry into the reply of a write.
+func entrySteps(e stream.Entry) int { return rankSteps + visitSteps*e.Len() + copySteps(e.Size()) }
 
 // newID returns the ID of a new entry after the last one. Source:
 // redis/src/t_stream.c:xaddCommand, streamAppendItem (7.0).
@@ -156,7 +167,8 @@ func cmdXDel(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	n := 0
 	for _, id := range ids {
-		if s.Delete(id) {
+		if size := s.Size(); s.Delete(id) {
+			t.Spend(3*changeSteps + copySteps(size-s.Size()))
 			n++
 		}
 	}
@@ -360,7 +372,7 @@ func cmdXTrim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	n := 0
 	if ok {
 		nodes := s.Nodes()
-		n = s.Trim(o.trim)
+		n = trim(t, s, o.trim)
 		switch {
 		case n > 0:
 			changed(t, event{keyspace.Streams, "xtrim", args[1]})

@@ -34,6 +34,7 @@ func cmdXAck(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	n := 0
 	for _, id := range ids {
 		if g.Ack(id) {
+			t.Spend(2 * changeSteps)
 			n++
 		}
 	}
@@ -172,9 +173,11 @@ func (c *claimer) walk(o autoClaim) (next stream.ID) {
 // claim gives the consumer one entry if it may have it.
 // Source: redis/src/t_stream.c:xclaimCommand (7.0).
 func (c *claimer) claim(id stream.ID) {
+	c.t.Spend(2 * lookupSteps)
 	p, there := c.g.Find(id)
 	if !c.s.Has(id) {
 		if there {
+			c.t.Spend(2 * changeSteps)
 			c.g.Ack(id)
 			c.dropped(id)
 			c.deleted = append(c.deleted, id)
@@ -195,6 +198,7 @@ func (c *claimer) claim(id stream.ID) {
 	} else if !c.justID {
 		p.Count++
 	}
+	c.t.Spend(c.deliverySteps())
 	c.g.Assign(p, c.to)
 	c.got(p)
 	c.to.Active = c.t.Now()
@@ -208,9 +212,15 @@ func (c *claimer) write(w *resp.Writer) {
 		if c.justID {
 			writeID(w, id)
 		} else if e, ok := c.s.Get(id); ok {
+			c.t.Spend(rankSteps + entrySteps(e))
 			writeEntry(w, e)
 		}
 	}
+}
+
+// deliverySteps is the price of making an entry pending. Its effect in the journal repeats the names.
+func (c consuming) deliverySteps() int {
+	return 3*changeSteps + copySteps(len(c.key)+len(c.group)+len(c.consumer))
 }
 
 // use returns the consumer for changing it, and notes that it was seen. If there is none, it

@@ -149,6 +149,9 @@ func cmdXGroupDelConsumer(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	pending := 0
 	if c, ok := g.Consumer(args[4]); ok {
 		pending = c.Pending()
+		if pending < g.Pending() { // otherwise the whole table is dropped
+			t.Spend(min(pending*changeSteps, g.Pending()*visitSteps+(g.Pending()-pending)*lookupSteps))
+		}
 		g.Remove(c)
 		used(t, args[2], "xgroup-delconsumer")
 	}

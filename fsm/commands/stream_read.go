@@ -219,7 +219,7 @@ func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	served := 0
 	body := w.Part() // the number of streams with entries is only known at the end
 	for i, key := range o.keys {
-		if body.Over() {
+		if body.Over() || t.Exhausted() {
 			break // the script is undone
 		}
 		if o.read(t, key, after[i], body) {
@@ -265,10 +265,12 @@ func (o *readOptions) read(t *keyspace.Txn, key []byte, after stream.ID, w *resp
 		g.Deliver(e.ID)
 		if !o.noAck {
 			p := stream.Pending{ID: e.ID, Time: t.Now(), Count: 1}
+			t.Spend(who.deliverySteps())
 			g.Assign(p, c)
 			who.got(p)
 			c.Active = t.Now()
 		}
+		t.Spend(entrySteps(e))
 		writeEntry(w, e)
 		n--
 		return n > 0
@@ -299,6 +301,7 @@ func (o *readOptions) history(who consuming, s keyspace.StreamValue, a again, w 
 		}
 		n--
 		e, ok := s.Get(p.ID)
+		who.t.Spend(who.deliverySteps() + entrySteps(e))
 		if !ok {
 			w.Array(2)
 			writeID(w, p.ID)

@@ -66,7 +66,7 @@ var declGetDel = Command{
 }
 
 func cmdGetDel(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	found, err := get(&t.View, args[1], w)
+	found, err := getInWrite(t, args[1], w)
 	if found {
 		remove(t, args[1])
 	}
@@ -129,7 +129,7 @@ var declGetSet = Command{
 }
 
 func cmdGetSet(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	if _, err := get(&t.View, args[1], w); err != nil {
+	if _, err := getInWrite(t, args[1], w); err != nil {
 		return err
 	}
 	setString(t, args[1], args[2])
@@ -334,6 +334,15 @@ func get(v *keyspace.View, key []byte, w *resp.Writer) (found bool, err error) {
 		w.Null()
 	}
 	return found, err
+}
+
+// getInWrite is get for a write, whose price includes its reply.
+func getInWrite(t *keyspace.Txn, key []byte, w *resp.Writer) (found bool, err error) {
+	if e, ok := t.Peek(key); ok {
+		text, _ := e.Text()
+		t.Spend(copySteps(text.Len()))
+	}
+	return get(&t.View, key, w)
 }
 
 func setPairs(t *keyspace.Txn, pairs Args) {

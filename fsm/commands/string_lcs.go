@@ -32,6 +32,7 @@ func cmdLCS(v *keyspace.View, args Args, w *resp.Writer) error {
 		return resp.ErrLCSMemory
 	}
 	v.Searched += a.Len() * b.Len() / 10
+	v.Spend((a.Len() + b.Len()) / 16)
 	l := newLCS(a.String(), b.String(), !o.length || o.idx)
 	switch {
 	case o.idx:

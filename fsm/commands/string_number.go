@@ -89,11 +89,11 @@ func cmdIncrByFloat(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		if text.Len() > maxLongDouble {
 			return resp.ErrNotFloat
 		}
-		if old, err = parseLongDouble(text.String()); err != nil {
+		if old, err = longDoubleArg(&t.View, whole(text)); err != nil {
 			return err
 		}
 	}
-	by, err := parseLongDouble(string(args[2]))
+	by, err := longDoubleArg(&t.View, args[2])
 	if err != nil {
 		return err
 	}
@@ -101,6 +101,7 @@ func cmdIncrByFloat(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
+	t.Spend(sum.formatSteps())
 	value := sum.append(nil)
 	t.SetString(args[1], value, expiryOf(t, args[1]))
 	t.Notify(keyspace.Strings, "incrbyfloat", args[1])

@@ -24,7 +24,7 @@ func cmdGetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	found, err := get(&t.View, args[1], w)
+	found, err := getInWrite(t, args[1], w)
 	if !found || err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func cmdSet(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		}
 	}
 	if o.get {
-		if _, err := get(&t.View, args[1], w); err != nil {
+		if _, err := getInWrite(t, args[1], w); err != nil {
 			return err
 		}
 	}

@@ -22,6 +22,9 @@ func longestTimeout(v *keyspace.View) int64 { return LongestTimeout(v.ClusterVer
 
 // checkTimeout checks the timeout of a blocking command.
 func checkTimeout(v *keyspace.View, arg []byte) error {
+	if _, whole := decimal.ParseInt(arg); !whole {
+		v.Spend(parseLongDoubleSteps(arg))
+	}
 	_, err := parseTimeout(arg, longestTimeout(v))
 	if err == resp.ErrTimeoutRange && v.ClusterVersion < Redis72 {
 		return resp.ErrTimeoutBelow0

@@ -9,10 +9,9 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// A script pays for its commands, so that it cannot take much longer than its limit says. Their
-// arguments, replies and writes tell most of that. This file has the commands that go through more.
-// Those that may end early count for themselves (keyspace.View.Searched). What removes members is
-// free: somebody has paid to add them.
+// This file has the prices of the cluster versions before keyspace.PricesVersion, which must not
+// change. They are estimated from the sizes of the keys before a command runs. Some handlers add to
+// keyspace.View.Searched directly; those prices hold in all versions.
 
 const (
 	// memberSteps is what it takes to go through a member of a collection, in steps of 10 ns.
@@ -21,17 +20,31 @@ const (
 	pieceOfString = 100
 	// largeMember is the size above which a member counts as several.
 	largeMember = 400
-	// globBytes is at how many bytes of a pattern a match looks in a step.
-	globBytes = 3
 	// mostSearched is more steps than any script has.
 	mostSearched = 1 << 28
 )
 
-// Walk returns how many steps a call takes to go through its keys, before it runs.
+// Walk returns the steps that a script pays before a call runs.
 type Walk func(*keyspace.View, Args) int
 
 // Walk returns the command's Walk, or nil if it needs none.
 func (c *Command) Walk() Walk {
+	estimate, fixed := c.walkBefore8(), c.Steps
+	if estimate == nil && fixed == 0 {
+		return nil
+	}
+	return func(v *keyspace.View, args Args) int {
+		switch {
+		case v.ClusterVersion >= keyspace.PricesVersion:
+			return fixed
+		case estimate != nil:
+			return estimate(v, args)
+		}
+		return 0
+	}
+}
+
+func (c *Command) walkBefore8() Walk {
 	switch c.Name {
 	case "KEYS":
 		return func(v *keyspace.View, _ Args) int { return memberSteps * v.Len() }
@@ -42,7 +55,7 @@ func (c *Command) Walk() Walk {
 			return memberSteps * min(scanCount(args[3:]), weight(v, args[1]))
 		}
 	case "RESTORE", "RESTORE-ASKING": // it may unpack much, and then fail
-		return func(v *keyspace.View, args Args) int { return int(growsByRestore(v, args)) / 16 }
+		return func(v *keyspace.View, args Args) int { return int(restoredSize(v, args[3])) / 16 }
 	case "SINTER", "SINTERCARD", "SINTERSTORE", "ZINTER", "ZINTERCARD", "ZINTERSTORE":
 		return c.bySources(func(s sizes) int { return s.least * s.keys })
 	case "SDIFF", "SDIFFSTORE", "ZDIFF", "ZDIFFSTORE":
@@ -55,15 +68,9 @@ func (c *Command) Walk() Walk {
 	return nil
 }
 
-// matches is for the commands that take a pattern, and "*" for everything. A script pays where that
-// takes longer than to go through a member. Once it cannot pay, nothing matches: it is ended anyway.
-func matches[T ~string | ~[]byte](v *keyspace.View, pattern string, name T) bool {
-	switch {
-	case pattern == "*":
-		return true
-	case !v.Scripted:
-		return glob.Match(pattern, name)
-	case v.Searched > mostSearched:
+// matchesBefore8 is matches for a script, which pays where a match takes longer than passing a member.
+func matchesBefore8[T ~string | ~[]byte](v *keyspace.View, pattern string, name T) bool {
+	if v.Searched > mostSearched {
 		return false
 	}
 	ok, looked := glob.MatchWithin(pattern, name, globBytes*mostSearched+pieceOfString+globBytes)

@@ -61,6 +61,7 @@ func eachScore(v *keyspace.View, args Args, w *resp.Writer, show func(score floa
 	if err != nil {
 		return err
 	}
+	v.Spend((len(args) - 2) * zsetLookupSteps(z))
 	w.Array(len(args) - 2)
 	for _, member := range args[2:] {
 		show(z.Score(member))
@@ -117,7 +118,9 @@ var declZRem = Command{
 		Since: "1.2.0", Cost: "O(M log N) with N the size of the sorted set and M the number of members to remove",
 		Summary: "Removes members of a sorted set. The set goes with its last member.",
 	},
-	Write: deleteMembers[keyspace.ZSetValue](event{class: keyspace.ZSets, name: "zrem"}),
+	Write: deleteMembers(event{class: keyspace.ZSets, name: "zrem"},
+		func(z keyspace.ZSetValue) int { return zsetLookupSteps(z.Set) },
+		func(z keyspace.ZSetValue) int { return zsetChangeSteps(z.Set) }),
 }
 
 var declZRevRank = Command{
@@ -160,12 +163,13 @@ func writeScore(w *resp.Writer, score float64, ok bool) {
 }
 
 // zsetOrEmpty returns the sorted set under a key, or an empty one if there is no such
-// key.
+// key. It pays for one lookup in it.
 func zsetOrEmpty(v *keyspace.View, key []byte) (*zset.Set, error) {
 	z, ok, err := keyspace.Find[keyspace.ZSetValue](v, key)
 	if !ok {
 		return &noMembers, err
 	}
+	v.Spend(zsetLookupSteps(z.Set))
 	return z.Set, nil
 }
 

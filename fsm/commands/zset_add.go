@@ -84,6 +84,7 @@ const fewMembers = 8
 func (o *zadd) parseAndRun(t *keyspace.Txn, key []byte, w *resp.Writer) error {
 	scores := make([]float64, 0, fewMembers)
 	for i := 0; i < len(o.words); i += o.each {
+		spendOnNumbers(&t.View, o.words[i])
 		f, err := double(o.words[i])
 		if err != nil {
 			return err
@@ -104,16 +105,24 @@ func (o *zadd) run(t *keyspace.Txn, key []byte, scores []float64, w *resp.Writer
 	}
 	added, updated := 0, 0
 	var last zaddResult
+	small := z.Small()
 	for i, score := range scores {
-		if last, err = o.apply(z.Set, o.words[(i+1)*o.each-1], score, t.Limits().ZSet); err != nil {
+		member := o.words[(i+1)*o.each-1]
+		t.Spend(zsetLookupSteps(z.Set))
+		if last, err = o.apply(z.Set, member, score, t.Limits().ZSet); err != nil {
 			return err
 		}
 		if last.added {
+			t.Spend(zsetChangeSteps(z.Set))
 			added++
 		}
 		if last.updated {
+			t.Spend(zsetChangeSteps(z.Set) + 4*hashSteps(member)) // it moves within its table
 			updated++
 		}
+	}
+	if small && !z.Small() { // all members have moved to tables
+		t.Spend(z.Len() * changeSteps)
 	}
 	switch {
 	case added+updated == 0:

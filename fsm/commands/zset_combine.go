@@ -148,9 +148,10 @@ const (
 // combination is a difference, intersection or union of sorted sets.
 type combination struct {
 	kind        combinationKind
-	name        []byte // the command's name
-	store       bool   // the result is stored, so there is no WITHSCORES
-	cardinality bool   // only the size is returned, so LIMIT is the only option
+	name        []byte         // the command's name
+	store       bool           // the result is stored, so there is no WITHSCORES
+	cardinality bool           // only the size is returned, so LIMIT is the only option
+	view        *keyspace.View // pays for the work
 
 	inputs     []weighted
 	aggregate  func(a, b float64) float64
@@ -161,13 +162,15 @@ type combination struct {
 // weighted is a source with its weight.
 type weighted struct {
 	source
-	weight float64
+	weight      float64
+	lookupSteps int
 }
 
 // source is an input of a combination: a sorted set, or a set, whose members have the
 // score 1. Sources of the same key are equal.
 type source interface {
 	Len() int
+	Small() bool
 	// Each calls fn for every member, in the order of the source, until fn returns false.
 	Each(fn func(member []byte, score float64) bool)
 	Score(member []byte) (score float64, ok bool)
@@ -184,6 +187,13 @@ func sourceOf(value keyspace.Value) (source, bool) {
 		return setSource{c}, true
 	}
 	return nil, false
+}
+
+func sourceLookupSteps(value keyspace.Value) int {
+	if z, is := value.(keyspace.ZSetValue); is {
+		return zsetLookupSteps(z.Set)
+	}
+	return setLookupSteps(value.(keyspace.SetValue))
 }
 
 // setSource is a set, whose members all have the score 1.
@@ -213,15 +223,16 @@ func (c *combination) parse(v *keyspace.View, args Args) error {
 		return resp.ErrSyntax
 	}
 	for _, key := range args[1 : 1+n] {
-		in := weighted{&noMembers, 1}
+		in := weighted{source: &noMembers, weight: 1}
 		if e, ok := v.Get(key); ok {
 			if in.source, ok = sourceOf(e.Value()); !ok {
 				return resp.ErrWrongType
 			}
+			in.lookupSteps = sourceLookupSteps(e.Value())
 		}
 		c.inputs = append(c.inputs, in)
 	}
-	c.aggregate = sum
+	c.view, c.aggregate = v, sum
 	for args = args[1+n:]; len(args) > 0; {
 		took, err := c.option(args)
 		if err != nil {
@@ -240,6 +251,7 @@ func (c *combination) option(args Args) (took int, err error) {
 	scored := c.kind != zdiff && !c.cardinality
 	switch {
 	case scored && len(args) > len(c.inputs) && is(args[0], "WEIGHTS"):
+		spendOnNumbers(c.view, args[1:1+len(c.inputs)]...)
 		for i := range c.inputs {
 			if c.inputs[i].weight, err = doubleOr(args[1+i], resp.ErrWeight); err != nil {
 				return 0, err
@@ -300,14 +312,32 @@ func (c *combination) build(b *zset.Builder, limits zset.Limits) *zset.Set {
 	case zdiff:
 		c.diff(b)
 	case zinter:
-		c.inter(func(member []byte, score float64) bool {
-			b.Set(member, score)
-			return true
-		})
+		c.inter(func(member []byte, score float64) bool { return collectScore(c.view, b, member, score) })
 	default:
 		c.union(b)
 	}
+	return finishZSet(c.view, b, limits)
+}
+
+// collectScore gives a member of a result its score, and reports whether the command may go on.
+func collectScore(v *keyspace.View, b *zset.Builder, member []byte, score float64) bool {
+	v.Spend(changeSteps + hashSteps(member))
+	b.Set(member, score)
+	return !v.Exhausted()
+}
+
+// finishZSet orders the members of a result by score.
+func finishZSet(v *keyspace.View, b *zset.Builder, limits zset.Limits) *zset.Set {
+	v.Spend(b.Len() * changeSteps)
 	return b.Done(limits)
+}
+
+// score looks up a member of another input.
+func (c *combination) score(in *weighted, member []byte) (score float64, ok bool) {
+	if c.view.Spend(in.lookupSteps); !in.Small() {
+		c.view.Spend(hashSteps(member))
+	}
+	return in.Score(member)
 }
 
 // union adds up the scores of all members. A product that is not a number counts as 0.
@@ -321,8 +351,7 @@ func (c *combination) union(b *zset.Builder) {
 			if old, ok := b.Score(member); ok {
 				score = c.aggregate(old, score)
 			}
-			b.Set(member, score)
-			return true
+			return collectScore(c.view, b, member, score)
 		})
 	}
 }
@@ -336,13 +365,13 @@ func (c *combination) inter(fn func(member []byte, score float64) bool) {
 			result = 0
 		}
 		for _, in := range rest {
-			other, ok := in.Score(member)
+			other, ok := c.score(&in, member)
 			if !ok {
-				return true
+				return visit(c.view)
 			}
 			result = c.aggregate(result, times(other, in.weight))
 		}
-		return fn(member, result)
+		return visit(c.view) && fn(member, result)
 	})
 }
 
@@ -358,23 +387,20 @@ func (c *combination) diff(b *zset.Builder) {
 	if first.Len()*len(c.inputs)/2 <= total {
 		first.Each(func(member []byte, score float64) bool {
 			for _, in := range rest {
-				if _, ok := in.Score(member); ok {
-					return true
+				if _, ok := c.score(&in, member); ok {
+					return visit(c.view)
 				}
 			}
-			b.Set(member, score)
-			return true
+			return collectScore(c.view, b, member, score)
 		})
 		return
 	}
-	first.Each(func(member []byte, score float64) bool {
-		b.Set(member, score)
-		return true
-	})
+	first.Each(func(member []byte, score float64) bool { return collectScore(c.view, b, member, score) })
 	for _, in := range rest {
 		in.Each(func(member []byte, _ float64) bool {
+			c.view.Spend(lookupSteps + hashSteps(member))
 			b.Delete(member)
-			return b.Len() > 0
+			return b.Len() > 0 && visit(c.view)
 		})
 	}
 }

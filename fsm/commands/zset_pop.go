@@ -64,7 +64,7 @@ func bzpop(t *keyspace.Txn, args Args, w *resp.Writer, highest bool) error {
 	}
 	w.Array(3)
 	w.Bulk(key)
-	pop(z, 1, highest, func(member []byte, score float64) {
+	zpopping{z, 1, highest}.run(t, func(member []byte, score float64) {
 		w.Bulk(member)
 		w.Double(score)
 	})
@@ -108,7 +108,7 @@ func zmpop(t *keyspace.Txn, o popOptions, w *resp.Writer) error {
 	w.Array(2)
 	w.Bulk(key)
 	w.Array(n)
-	pop(z, n, o.last, func(member []byte, score float64) {
+	zpopping{z, n, o.last}.run(t, func(member []byte, score float64) {
 		w.Array(2)
 		w.Bulk(member)
 		w.Double(score)
@@ -163,7 +163,7 @@ func zpop(t *keyspace.Txn, args Args, w *resp.Writer, highest bool) error {
 	} else {
 		w.Array(2)
 	}
-	pop(z, n, highest, func(member []byte, score float64) {
+	zpopping{z, n, highest}.run(t, func(member []byte, score float64) {
 		if counted {
 			writePair(w, member, score)
 			return
@@ -175,17 +175,26 @@ func zpop(t *keyspace.Txn, args Args, w *resp.Writer, highest bool) error {
 	return nil
 }
 
-// pop calls fn for n members and then removes them. There must be as many.
-func pop(z keyspace.ZSetValue, n int, highest bool, fn func(member []byte, score float64)) {
+// zpopping says to pop n members from one end of a sorted set, which must have as many.
+type zpopping struct {
+	set     keyspace.ZSetValue
+	n       int
+	highest bool
+}
+
+// run calls fn for the members and then removes them.
+func (p zpopping) run(t *keyspace.Txn, fn func(member []byte, score float64)) {
+	z, n := p.set, p.n
 	each := func(member []byte, score float64) bool {
+		t.Spend(rankSteps + copySteps(len(member)))
 		fn(member, score)
 		return true
 	}
-	if highest {
+	if p.highest {
 		z.Descend(z.Len()-n, z.Len(), each)
-		z.DeleteRange(z.Len()-n, z.Len())
+		deleteRanks(t, z.Set, z.Len()-n, z.Len())
 		return
 	}
 	z.Ascend(0, n, each)
-	z.DeleteRange(0, n)
+	deleteRanks(t, z.Set, 0, n)
 }

@@ -61,11 +61,15 @@ func cmdZRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 		writeMember(w, member, score, withScores)
 	}
 	if count < 0 {
+		if err := prepay(v, int(-count)*zsetLookupSteps(z)); err != nil {
+			return err
+		}
 		writeRandom(w, int(-count), withScores)
 		rnd := v.Chance()
 		return zpicks(w, -count, func() { write(int(rnd.Below(uint64(z.Len())))) })
 	}
 	picks := v.Chance().Distinct(int(min(count, int64(z.Len()))), z.Len())
+	v.Spend(len(picks) * (zsetLookupSteps(z) + rankSteps))
 	writeRandom(w, len(picks), withScores)
 	for _, rank := range picks {
 		write(rank)

@@ -29,6 +29,7 @@ func zcount(v *keyspace.View, args Args, w *resp.Writer, by rangeKind) error {
 	if err != nil {
 		return err
 	}
+	v.Spend(r.searchSteps(z, 0))
 	if by == byLex && v.ClusterVersion >= Redis72 {
 		w.Int(int64(z.CountLex(&r.lexLow, &r.lexHigh)))
 		return nil
@@ -111,11 +112,9 @@ func cmdZRangeStore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	from, to := r.limited(z)
 	b := t.BuildZSet()
-	z.Ascend(from, to, func(member []byte, score float64) bool {
-		b.Set(member, score)
-		return true
-	})
-	store(t, event{keyspace.ZSets, "zrangestore", args[1]}, keyspace.ZSetValue{Set: b.Done(t.Limits().ZSet)}, w)
+	t.Spend(r.searchSteps(z, to-from))
+	z.Ascend(from, to, func(member []byte, score float64) bool { return collectScore(&t.View, b, member, score) })
+	store(t, event{keyspace.ZSets, "zrangestore", args[1]}, keyspace.ZSetValue{Set: finishZSet(&t.View, b, t.Limits().ZSet)}, w)
 	return nil
 }
 
@@ -169,6 +168,7 @@ func readRange(v *keyspace.View, args Args, w *resp.Writer, r zrange) error {
 		return err
 	}
 	from, to := r.limited(z)
+	v.Spend(r.searchSteps(z, to-from))
 	writeRandom(w, to-from, r.withScores)
 	walk := z.Ascend
 	if r.reverse {
@@ -206,6 +206,7 @@ type zrange struct {
 	lexLow        zset.LexBound
 	lexHigh       zset.LexBound
 	offset, count int64 // LIMIT; a negative count means no limit
+	parseSteps    int   // the price of parsing low and high
 }
 
 // parse reads the ends and the options after them. Source:
@@ -254,6 +255,7 @@ func (r *zrange) parseEnds(low, high []byte) (err error) {
 			r.stop, err = integer(high)
 		}
 	case byScore:
+		r.parseSteps = parseDoubleSteps(low) + parseDoubleSteps(high)
 		if r.low, err = parseBound(low); err == nil {
 			r.high, err = parseBound(high)
 		}
@@ -296,6 +298,17 @@ func parseLexBound(arg []byte) (b zset.LexBound, err error) {
 		return zset.LexBound{Member: arg[1:], Open: arg[0] == '('}, nil
 	}
 	return b, resp.ErrLexRange
+}
+
+// searchSteps is the price of finding a range of n members, besides one lookup.
+func (r *zrange) searchSteps(z *zset.Set, n int) int {
+	switch r.by {
+	case byScore:
+		return r.parseSteps + 2*zsetLookupSteps(z)
+	case byLex:
+		return 5*zsetLookupSteps(z) + n
+	}
+	return 0
 }
 
 // within returns the ranks of the members in the range: from up to but not including to.

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/zset"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -38,6 +39,18 @@ var declZRemRangeByScore = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return zremRange(t, args, w, byScore) },
 }
 
+// deleteRanks removes the members from rank from up to but not including rank to, and pays for it.
+func deleteRanks(t *keyspace.Txn, z *zset.Set, from, to int) {
+	size := z.Size()
+	z.DeleteRange(from, to)
+	switch {
+	case z.Small():
+		t.Spend(to/2 + size/1024)
+	case z.Len() > 0: // removing all takes constant time
+		t.Spend((to-from)*scoreSteps + (size-z.Size())/32)
+	}
+}
+
 // zremRange is ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX.
 func zremRange(t *keyspace.Txn, args Args, w *resp.Writer, by rangeKind) error {
 	r := zrange{by: by}
@@ -55,8 +68,11 @@ func zremRange(t *keyspace.Txn, args Args, w *resp.Writer, by rangeKind) error {
 	case ok:
 		from, to = r.within(z.Set)
 	}
+	if ok {
+		t.Spend(zsetLookupSteps(z.Set) + r.searchSteps(z.Set, to-from))
+	}
 	if from < to {
-		z.DeleteRange(from, to)
+		deleteRanks(t, z.Set, from, to)
 		if by == byLex { // where scores differ, the range depends on the version and the encoding
 			t.Effect("ZREMRANGEBYRANK", args[1], keyspace.ZSet).Int(int64(from)).Int(int64(to - 1))
 		}

@@ -29,6 +29,7 @@ func cmdZScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	var members [][]byte
 	var scores []float64
 	next := z.Scan(o.cursor, int(o.count), func(member []byte, score float64) {
+		v.Spend(scanSteps)
 		if !o.hasPattern || matches(v, o.pattern, member) {
 			members, scores = append(members, member), append(scores, score)
 		}

@@ -1,5 +1,9 @@
 package dict
 
+import (
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
+
 // Log remembers how to take changes back, while it is on. Tables and other values note what
 // they lose. The zero value is off and ready for use.
 type Log struct {
@@ -67,7 +71,7 @@ func (l *Log) copy(a, b []byte) []byte {
 	}
 	l.size += len(a) + len(b)
 	start := len(l.room)
-	l.room = append(append(l.room, a...), b...) // if it moves, earlier copies keep the old memory
+	l.room = bigcopy.Append(bigcopy.Append(l.room, a), b) // if it moves, earlier copies keep the old memory
 	return l.room[start:len(l.room):len(l.room)]
 }
 

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"math/bits"
 	"slices"
+
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 const (
@@ -57,7 +59,7 @@ func (n *node[P]) own(epochs *Epochs) {
 		}
 		return
 	}
-	n.page = append([]byte(nil), n.page...)
+	n.page = bigcopy.Clone(n.page)
 	if n.refs != nil {
 		n.refs = &refs[P]{of: slices.Clone(n.refs.of)}
 	}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
+
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // A leaf is one page of bytes. So a million records are only about ten thousand
@@ -140,7 +142,7 @@ func (n *node[P]) makeRoom(need, spare int, pages *pool) {
 		return
 	}
 	if total := n.used() + need; total <= len(n.page)-len(n.page)/16 {
-		pages.scratch = append(pages.scratch[:0], n.page...)
+		pages.scratch = bigcopy.Append(pages.scratch[:0], n.page)
 		old := *n
 		old.page = pages.scratch
 		n.pack(n.page, &old, 0, int(n.n))
@@ -160,7 +162,7 @@ func (n *node[P]) makeRoom(need, spare int, pages *pool) {
 func (n *node[P]) move(page []byte) {
 	longer := len(page) - len(n.page)
 	slots := page[:copy(page, n.page[:int(n.n)*slotSize])]
-	copy(page[int(n.low)+longer:], n.page[n.low:])
+	bigcopy.Copy(page[int(n.low)+longer:], n.page[n.low:])
 	for ; len(slots) >= slotSize; slots = slots[slotSize:] {
 		at := slots[8:slotSize]
 		binary.LittleEndian.PutUint32(at, binary.LittleEndian.Uint32(at)+uint32(longer))
@@ -177,7 +179,7 @@ func (n *node[P]) pack(page []byte, src *node[P], from, to int) {
 		head, k, d := lengths(b)
 		size := head + k + d
 		low -= size
-		copy(page[low:], b[:size])
+		bigcopy.Copy(page[low:], b[:size])
 		slot := page[(i-from)*slotSize : (i-from+1)*slotSize]
 		binary.LittleEndian.PutUint64(slot, src.pos(i))
 		binary.LittleEndian.PutUint32(slot[8:], uint32(low))
@@ -198,9 +200,9 @@ func (n *node[P]) writeAt(at int, key, head, data []byte) {
 	b := n.page[at:]
 	i := binary.PutUvarint(b, uint64(len(key)))
 	i += binary.PutUvarint(b[i:], uint64(len(head)+len(data)))
-	i += copy(b[i:], key)
+	i += bigcopy.Copy(b[i:], key)
 	i += copy(b[i:], head)
-	copy(b[i:], data)
+	bigcopy.Copy(b[i:], data)
 }
 
 // shift makes record i longer at its front: it moves the start of the record, and the
@@ -256,7 +258,7 @@ func (n *node[P]) overwrite(i int, head, data []byte) bool {
 		return false
 	}
 	b = b[h+k:]
-	copy(b[copy(b, head):], data)
+	bigcopy.Copy(b[copy(b, head):], data)
 	return true
 }
 

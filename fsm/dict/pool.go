@@ -1,5 +1,9 @@
 package dict
 
+import (
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
+
 // pool keeps pages that became too small for their leaf, for the next leaf that needs
 // this size. A page grows about five times between two splits. Without the pool, each new
 // record would cost the garbage collector seven times its size.
@@ -56,6 +60,9 @@ func (p *pool) keep(b []byte) {
 // newPage allocates a page of at least size bytes. It uses the whole size class of the
 // allocator.
 func newPage(size int) []byte {
+	if size > bigcopy.Chunk {
+		return make([]byte, size) // unlike append, make can be preempted
+	}
 	b := append([]byte(nil), make([]byte, size)...)
 	return b[:cap(b)]
 }

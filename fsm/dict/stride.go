@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // A Checkpoint is read in strides. With the lock, the next pages of the table and of the old
@@ -142,7 +144,7 @@ func (e *excerpt[P]) add(n *node[P]) {
 	if leaf.page == nil {
 		leaf.page = make([]byte, 0, maxPage)
 	}
-	leaf.page, leaf.n = append(leaf.page[:0], n.page...), n.n
+	leaf.page, leaf.n = bigcopy.Append(leaf.page[:0], n.page), n.n
 	switch {
 	case n.refs == nil:
 		leaf.refs = nil

@@ -1,10 +1,10 @@
 package hash
 
 import (
-	"bytes"
 	"encoding/binary"
 
 	"github.com/raftkv/raftkv/fsm/dict"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // fadingField returns the field in a record of fading.
@@ -56,7 +56,7 @@ func (m *Map) SetExpiry(name []byte, expires, now int64) {
 	if !ok || f.Expires == expires {
 		return
 	}
-	f = Field{Name: name, Value: bytes.Clone(f.Value), Expires: expires}
+	f = Field{Name: name, Value: bigcopy.Clone(f.Value), Expires: expires}
 	if m.large != nil {
 		m.put(f, now)
 	} else {
@@ -161,7 +161,7 @@ func (m *Map) RemoveDue(now int64, most int, gone func(name []byte)) (removed in
 		if gone != nil {
 			gone(r.Key)
 		}
-		m.takeFading(bytes.Clone(r.Key))
+		m.takeFading(bigcopy.Clone(r.Key))
 		m.expired = max(m.expired, int64(at))
 	}
 	return removed

@@ -1,6 +1,9 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/fsm/dict"
+import (
+	"github.com/raftkv/raftkv/fsm/dict"
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
 
 // Event is what has happened to a key, or to many. Events are this node's own knowledge:
 // they are no part of the state.
@@ -70,7 +73,7 @@ func (e *Events) notify(class Class, event string, db int, key []byte) {
 // keep copies a key. Where the memory moves, earlier keys stay in the old one.
 func (e *Events) keep(key []byte) []byte {
 	start := len(e.keys)
-	e.keys = append(e.keys, key...)
+	e.keys = bigcopy.Append(e.keys, key)
 	return e.keys[start:len(e.keys):len(e.keys)]
 }
 

@@ -66,6 +66,7 @@ func (h HashView) Len() int {
 		return 0
 	}
 	h.lookAtAll()
+	h.v.Spend(timesSteps(h.m))
 	return h.m.Count(h.v.at.Logged)
 }
 
@@ -81,6 +82,7 @@ func (h HashView) Get(name []byte) (f hash.Field, ok bool) {
 	if h.m == nil {
 		return f, false
 	}
+	h.spendOnLookup()
 	f, ok = h.m.Get(name, h.v.at.Logged)
 	if f.Expires != 0 && f.Expires <= h.v.at.Now {
 		h.v.tick = true
@@ -94,6 +96,7 @@ func (h HashView) Each(fn func(hash.Field)) {
 		return
 	}
 	h.lookAtAll()
+	h.v.Spend(h.m.Len())
 	h.m.Each(h.v.at.Logged, func(f hash.Field) bool {
 		fn(f)
 		return true
@@ -106,12 +109,18 @@ func (h HashView) Scan(cursor uint64, count int, fn func(hash.Field)) (next uint
 		return 0
 	}
 	h.lookAtAll()
+	if h.m.Fading() > 0 { // fn is not called for the expired fields
+		h.v.Spend(min(count, h.m.Len()-h.m.Count(h.v.at.Logged)))
+	}
 	return h.m.Scan(cursor, count, h.v.at.Logged, fn)
 }
 
 // Pick numbers the fields. The hash must exist.
 func (h HashView) Pick() hash.Picker {
 	h.lookAtAll()
+	if h.m.Small() {
+		h.v.Spend(h.m.Len() / 2)
+	}
 	return h.m.Pick(h.v.at.Logged)
 }
 
@@ -157,12 +166,18 @@ func (h *HashEdit) own() {
 // If it has an expiry time, that must be in the future.
 func (h *HashEdit) Set(f hash.Field) (created bool) {
 	h.own()
+	h.spendOnChange(f.Name)
 	h.replacesField(f.Name)
 	h.t.effects.wroteField(f.Name, true)
 	if f.Expires != 0 {
 		h.t.space.given++
 	}
-	return h.m.Set(f, h.t.at.Logged, &h.t.space.limits.Hash)
+	small := h.m.Small()
+	created = h.m.Set(f, h.t.at.Logged, &h.t.space.limits.Hash)
+	if small && !h.m.Small() { // all fields have moved to a table
+		h.t.Spend(h.m.Len() * fieldChangeSteps)
+	}
+	return created
 }
 
 // Delete removes a field and says whether it existed.
@@ -171,6 +186,7 @@ func (h *HashEdit) Delete(name []byte) bool {
 		return false
 	}
 	h.own()
+	h.spendOnChange(name)
 	h.t.effects.wroteField(name, false)
 	return h.m.Delete(name, h.t.at.Logged)
 }
@@ -187,6 +203,10 @@ func (h *HashEdit) SetExpiry(name []byte, expires int64) {
 		h.t.space.given++
 	}
 	h.t.effects.wroteField(name, false)
+	h.spendOnChange(name)
+	if f, ok := h.Get(name); ok && f.Expires != expires { // the value moves to another record
+		h.t.Spend(fieldChangeSteps + (len(name)+len(f.Value))/8)
+	}
 	h.m.SetExpiry(name, expires, h.t.at.Logged)
 }
 
@@ -196,6 +216,7 @@ func (h *HashEdit) Done() (gone bool) {
 	if !h.changed {
 		return false
 	}
+	h.t.Spend(2 * timesSteps(h.m))
 	there, before := h.m.Count(h.t.at.Logged) > 0, h.entry.obj != nil
 	switch {
 	case there && before:

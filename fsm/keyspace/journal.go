@@ -18,7 +18,7 @@ type before struct {
 func (s *Space) Begin() {
 	s.log.Begin()
 	s.epochs.Next()
-	s.written = 0
+	s.written, s.shared = 0, 0
 	b := &s.before
 	b.given, b.counter = s.given, s.counter
 	for i, d := range s.dbs {
@@ -36,6 +36,9 @@ func (s *Space) Begin() {
 // noted of whole databases. What they free does not count, because Undo may need it. It is
 // the same on all replicas.
 func (s *Space) Written() int { return s.written }
+
+// Shared is the part of Written that took no time to write, because copies share it with their sources.
+func (s *Space) Shared() int { return s.shared }
 
 // What a flush or a swap counts for, and the creation of a key, in bytes.
 const (

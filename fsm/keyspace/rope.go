@@ -1,6 +1,9 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/fsm/dict"
+import (
+	"github.com/raftkv/raftkv/fsm/dict"
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
 
 // chunkSize is the length of every chunk of a rope except the last. It limits what a
 // change copies: one chunk and the list of chunks.
@@ -59,7 +62,10 @@ func (r *rope) Clone() Value {
 }
 
 func (r *rope) appendTo(dst []byte, from, to int) []byte {
-	r.each(from, to, func(part []byte) { dst = append(dst, part...) })
+	if to-from > bigcopy.Chunk {
+		dst = bigcopy.Grow(dst, to-from)
+	}
+	r.each(from, to, func(part []byte) { dst = bigcopy.Append(dst, part) })
 	return dst
 }
 
@@ -121,7 +127,7 @@ func (r *rope) cut(size int) {
 }
 
 // writable returns the bytes of chunk i for writing. After that the rope owns them. It is
-// never inlined, so that the runtime can interrupt write: see resp.AppendInSteps.
+// never inlined, so that the runtime can interrupt write: see package bigcopy.
 //
 //go:noinline
 func (r *rope) writable(i int) []byte {

@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/dict"
 	"github.com/raftkv/raftkv/fsm/journal"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // Databases is the number of databases. Clients call them 0 to 15.
@@ -51,6 +52,8 @@ type Space struct {
 	before before
 	// written counts the bytes that writes have taken since Begin (see Written).
 	written int
+	// shared is the part of written that copies share with their sources (see Shared).
+	shared int
 	// events, where somebody listens, gathers what happens to keys (event.go).
 	events *Events
 	// signals, where somebody waits, gathers the keys that may have something for them.
@@ -384,7 +387,7 @@ func slotStart(slot int) uint64 { return uint64(slot) << hashBits }
 // hold copies bytes of a table that is about to change. The copy is valid until the next
 // call.
 func (s *Space) hold(b []byte) []byte {
-	s.scratch = append(s.scratch[:0], b...)
+	s.scratch = bigcopy.Append(s.scratch[:0], b)
 	held := s.scratch
 	if cap(s.scratch) > 2*InlineMax {
 		s.scratch = nil

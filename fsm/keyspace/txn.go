@@ -291,6 +291,7 @@ func (t *Txn) SetExpiry(key []byte, expireAt Deadline) bool {
 	default:
 		t.tell(Changed, key)
 		t.wrote(key, e.Type())
+		t.spendOnIndex(e.obj)
 		m := meta{version: t.space.nextVersion(), expireAt: expireAt}
 		t.data().put(t.place(key), key, content{m, t.space.lift(e), e.obj})
 	}
@@ -317,6 +318,7 @@ func (t *Txn) MoveTo(db int, from, to []byte) bool {
 		return false
 	}
 	inline, obj, expireAt := t.space.lift(e), e.obj, e.ExpireAt()
+	t.spendOnIndex(obj)
 	t.drop(from)
 	t.in(db).storeAnew(to, inline, obj, expireAt)
 	return true
@@ -335,6 +337,9 @@ func (t *Txn) CopyTo(db int, from, to []byte) bool {
 		t.data().put(t.place(from), from, content{m, nil, t.newObject(obj.value.Clone())})
 		obj = t.newObject(obj.value.Clone())
 		t.space.written -= obj.size // only one of them is new data
+		t.space.shared += obj.size
+		t.Spend(2 * cloneSteps(obj.value))
+		t.spendOnIndex(obj)
 	}
 	t.in(db).storeAnew(to, inline, obj, m.expireAt)
 	return true
@@ -369,12 +374,14 @@ func (t *Txn) In(db int) *View { return &t.in(db).View }
 
 // FlushDB removes all keys of this database, in constant time.
 func (t *Txn) FlushDB() {
+	t.Spend(flushSteps)
 	t.space.flush(t.index)
 }
 
 // FlushAll removes all keys of all databases, in constant time.
 func (t *Txn) FlushAll() {
 	for i := range t.space.dbs {
+		t.Spend(flushSteps)
 		t.space.flush(i)
 	}
 }

@@ -2,9 +2,11 @@ package keyspace
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/raftkv/raftkv/fsm/dict"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
@@ -95,7 +97,10 @@ func (t Text) Piece(at int) []byte {
 // String returns a copy of the whole text.
 func (t Text) String() string {
 	if t.long != nil {
-		return string(t.long.appendTo(make([]byte, 0, t.long.size), 0, t.long.size))
+		var s strings.Builder
+		s.Grow(t.long.size)
+		t.Each(func(piece []byte) { bigcopy.Write(&s, piece) })
+		return s.String()
 	}
 	return string(t.short)
 }

@@ -29,9 +29,11 @@ type View struct {
 	Given int
 	// Scripted says that a script runs the command. SORT gives it sets in a defined order.
 	Scripted bool
-	// Searched is what commands have spent on searches that may end early, in steps of 10 ns. A
-	// script pays for it, so it must not depend on how values lie in memory.
+	// Searched is the work that commands have reported, in steps of 10 ns (see Spend). A script or
+	// an entry pays for it, so it must not depend on how values lie in memory.
 	Searched int
+	// StepsLeft is what the script had left when it called the command, if Scripted is set.
+	StepsLeft int
 	// Empty is set by a command that can wait, if it found nothing. Its reply is a null then.
 	Empty bool
 	// Cache, if set, has what earlier reads computed from values.
@@ -214,6 +216,7 @@ func (v *View) checkAll() {
 // fn returns false.
 func (v *View) Each(fn func(Entry) bool) {
 	v.checkAll()
+	v.Spend(keySteps * v.data().keys.Len())
 	v.data().keys.Ascend(0, func(_ uint64, r dict.Record[object]) bool {
 		e := entryOf(r)
 		return !v.exists(e) || fn(e)
@@ -238,6 +241,7 @@ func (v *View) Scan(cursor uint64, count int, fn func(Entry)) (next uint64) {
 		}
 		return true
 	})
+	v.Spend(keySteps * seen)
 	return next
 }
 

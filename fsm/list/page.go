@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
+
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 const (
@@ -32,7 +34,7 @@ type page struct {
 
 // largePage returns the page of one long element.
 func largePage(v []byte) page {
-	return page{buf: bytes.Clone(v), hi: int32(len(v)), n: 1, large: true}
+	return page{buf: bigcopy.Clone(v), hi: int32(len(v)), n: 1, large: true}
 }
 
 // used is how many bytes the elements take.

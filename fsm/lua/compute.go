@@ -3,6 +3,8 @@ package lua
 import (
 	"math"
 	"strings"
+
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // compute executes an operator.
@@ -158,13 +160,13 @@ func (t *coroutine) join(values []Value) (Value, error) {
 	if err := t.state.Meter.Text(total); err != nil {
 		return Value{}, err
 	}
-	if len(values) == 2 {
+	if len(values) == 2 && total <= bigcopy.Chunk {
 		return t.state.Meter.text(values[0].ref.text + values[1].ref.text), nil
 	}
 	var joined strings.Builder
 	joined.Grow(total)
 	for _, v := range values {
-		joined.WriteString(v.ref.text)
+		bigcopy.Write(&joined, v.ref.text)
 	}
 	return t.state.Meter.text(joined.String()), nil
 }

@@ -1,5 +1,9 @@
 package lua
 
+import (
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
+
 // A State uses some memory again in each run, so that a small script leaves next to nothing to the
 // garbage collector. Nobody may keep a Value of a run that is over.
 
@@ -53,9 +57,9 @@ func (m *Meter) List(items [][]byte) (Value, error) {
 		joined = make([]byte, 0, size)
 	}
 	for _, item := range items {
-		joined = append(joined, item...)
+		joined = bigcopy.Append(joined, item)
 	}
-	all := string(joined) // one allocation for all
+	all := bigcopy.String(joined) // one allocation for all
 	t := m.list(len(items))
 	for i := range t.array {
 		t.array[i] = m.text(all[:len(items[i])])

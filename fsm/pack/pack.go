@@ -6,6 +6,8 @@ package pack
 import (
 	"bytes"
 	"encoding/binary"
+
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // Seq is such a sequence. nil is an empty one. The slices that its methods return point
@@ -42,7 +44,7 @@ func (s Seq) long(at int) (item []byte, next int) {
 // Append adds items to the end.
 func (s Seq) Append(items ...[]byte) Seq {
 	for _, item := range items {
-		s = append(binary.AppendUvarint(s, uint64(len(item))), item...)
+		s = bigcopy.Append(binary.AppendUvarint(s, uint64(len(item))), item)
 	}
 	return s
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
@@ -53,7 +54,19 @@ func newWriter(dst []byte, form byte) *writer {
 
 // end closes the payload.
 func (w *writer) end(version uint16) []byte {
-	return append(w.b[:w.start], Seal(w.b[w.start:], version)...)
+	w.b = binary.LittleEndian.AppendUint16(reserve(w.b, footer), version)
+	return binary.LittleEndian.AppendUint64(w.b, checksum(w.b[w.start:]))
+}
+
+// maxHead is more bytes than come between two strings: a code, lengths, and a score or a time.
+const maxHead = 64
+
+// reserve makes room for n bytes in a long buffer, which append would copy without preemption.
+func reserve(b []byte, n int) []byte {
+	if len(b) <= bigcopy.Chunk {
+		return b
+	}
+	return bigcopy.Grow(b, n)
 }
 
 // more is called between the items of a value, so that a file's need not fit in memory. It
@@ -70,6 +83,7 @@ func (w *writer) string(s []byte) {
 		w.file.raw(s)
 		return
 	}
+	w.b = reserve(w.b, maxHead)
 	if len(s) <= 11 {
 		if n, ok := decimal.ParseInt(s); ok && n == int64(int32(n)) {
 			w.b = appendInteger(w.b, n)
@@ -81,12 +95,12 @@ func (w *writer) string(s []byte) {
 			w.b = append(w.b, number<<6|codeLZF)
 			w.length(uint64(len(packed)))
 			w.length(uint64(len(s)))
-			w.b = append(w.b, packed...)
+			w.b = bigcopy.Append(w.b, packed)
 			return
 		}
 	}
 	w.length(uint64(len(s)))
-	w.b = append(w.b, s...)
+	w.b = bigcopy.Append(w.b, s)
 }
 
 // strings writes a count and that many strings.

@@ -1,5 +1,9 @@
 package rdb
 
+import (
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
+
 // The two kinds of nodes of a list.
 const (
 	nodePlain  = 1 // a node that is a single element
@@ -25,7 +29,7 @@ func AppendList(dst []byte, node int, each func(fn func(element []byte) bool)) [
 	})
 	w := newWriter(dst, formQuicklist2)
 	w.length(uint64(nodes))
-	w.b = append(w.b, body.b...)
+	w.b = bigcopy.Append(w.b, body.b)
 	return w.end(Version)
 }
 

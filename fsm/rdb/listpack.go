@@ -6,6 +6,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
@@ -42,7 +43,7 @@ func (l *listpack) add(item []byte) {
 	default:
 		l.buf = binary.LittleEndian.AppendUint32(append(l.buf, 0xf0), uint32(n))
 	}
-	l.buf = append(l.buf, item...)
+	l.buf = bigcopy.Append(l.buf, item)
 	l.close(start)
 }
 

@@ -1,6 +1,11 @@
 package rdb
 
-import "math/bits"
+import (
+	"encoding/binary"
+	"math/bits"
+
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
 
 // LZF is a sequence of literal runs and references. A run is a byte below 32, the length
 // minus one, and then the bytes. A reference has the length minus two in three bits (7
@@ -97,6 +102,9 @@ func (c *compressor) compress(in []byte) []byte {
 	}
 	c.begin(len(in))
 	defer func() { c.base += uint32(len(in)) }()
+	if len(in) > bigcopy.Chunk { // append would copy the output without preemption
+		c.out = bigcopy.Grow(c.out[:0], len(in))
+	}
 	p := packing{in: in, out: append(c.out[:0], 0)}
 	defer func() { c.out = p.out }()
 	for p.at < len(in)-2 {
@@ -174,7 +182,11 @@ func (p *packing) reference(from, room int) bool {
 	}
 	p.endRun()
 	n := 3
-	for most := min(len(p.in)-p.at-2, lzfLength); n < most && p.in[from+n] == p.in[p.at+n]; {
+	most := min(len(p.in)-p.at-2, lzfLength)
+	for n+8 <= most && binary.LittleEndian.Uint64(p.in[from+n:]) == binary.LittleEndian.Uint64(p.in[p.at+n:]) {
+		n += 8
+	}
+	for n < most && p.in[from+n] == p.in[p.at+n] {
 		n++
 	}
 	p.out = append(appendReference(p.out, n, p.at-from-1), 0)

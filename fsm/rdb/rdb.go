@@ -206,6 +206,26 @@ func (r *reader) object(form byte, o *Object) {
 	}
 }
 
+// MaxUnpacked is how many bytes one string in a payload can unpack to.
+func MaxUnpacked(payload []byte) int { return min(len(payload)*lzfMost, MaxValue) }
+
+// StringLen returns the length that the payload of a string declares, without checking the rest. ok
+// is false for other payloads, for numbers, and for an impossible length.
+func StringLen(payload []byte) (n int, ok bool) {
+	r := reader{rest: payload}
+	if r.byte() != formString {
+		return 0, false
+	}
+	size, code := r.lengthOr()
+	limit := min(len(payload), MaxValue)
+	if code {
+		r.refuse(size != codeLZF)
+		r.length()
+		size, limit = r.length(), MaxUnpacked(payload)
+	}
+	return int(size), !r.bad && size <= uint64(limit)
+}
+
 // AppendString appends the payload of a string.
 func AppendString(dst, s []byte) []byte {
 	w := newWriter(dst, formString)

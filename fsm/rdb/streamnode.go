@@ -3,6 +3,7 @@ package rdb
 import (
 	"bytes"
 
+	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
@@ -45,7 +46,7 @@ func (s *StreamWriter) Node(n *StreamNode) {
 	for f.left > 1 || f.left == 1 && !atEnd {
 		f.append(l, n.First)
 	}
-	l.buf = append(l.buf, body.buf[packHead:]...)
+	l.buf = bigcopy.Append(l.buf, body.buf[packHead:])
 	l.n += body.n
 	if atEnd {
 		f.append(l, n.Last)

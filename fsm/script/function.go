@@ -113,6 +113,23 @@ func (l Libraries) Without(name string) (rest Libraries, ok bool) {
 	return rest, true
 }
 
+// LoadLibrary is l.Load, and adds its work to the Steps of the Runner.
+func (c *Context) LoadLibrary(l *Libraries, code []byte, replace bool) (*Library, error) {
+	lib, err := l.Load(code, replace)
+	if lib != nil {
+		c.Runner.Steps += lib.loadSteps() + l.Count()
+	} else {
+		c.Runner.Steps += whileLoading.Steps // it may have reached this limit
+	}
+	return lib, err
+}
+
+// loadSteps is the price of compiling and running the library's code in a new interpreter.
+func (lib *Library) loadSteps() int {
+	const newState, perByte = 5000, 4
+	return newState + perByte*len(lib.Code) + lib.steps
+}
+
 // Load adds a library, given its code. It may only replace one of the same name if replace is
 // set.
 func (l *Libraries) Load(code []byte, replace bool) (*Library, error) {

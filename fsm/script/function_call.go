@@ -47,6 +47,7 @@ func (r *Runner) function(h Host, f *Function, c Call, w *resp.Writer) error {
 	err = r.end(c, results, err, w)
 	r.state = scripts
 	if l.state.Changed() { // the next call must find the library as it was
+		r.Steps += f.library.loadSteps()
 		r.loaded = slices.DeleteFunc(r.loaded, func(other *loading) bool { return other == l })
 	}
 	return err

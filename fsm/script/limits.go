@@ -11,6 +11,9 @@ type Limits struct {
 	lua.Limits
 	// Written is how many bytes the script may write and publish, and Reply how many it may return.
 	Written, Reply int
+	// CheapArguments lowers the price of arguments that fit the Runner's buffer. Older cluster
+	// versions lack it.
+	CheapArguments bool
 	// WrittenHint and ReplyHint end the errors of those limits.
 	WrittenHint, ReplyHint string
 }

@@ -3,11 +3,11 @@ package script
 import (
 	"crypto/sha1"
 	"encoding/hex"
-	"slices"
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // The version of Redis that scripts see.
@@ -148,7 +148,11 @@ func (r *Runner) arguments(c *lua.Call) error {
 			return resp.Error("ERR Lua redis lib command arguments must be strings or integers")
 		}
 	}
-	if err := payBuffer(c, size); err != nil {
+	priced := size
+	if size <= keptBytes && r.limits.CheapArguments {
+		priced /= 3
+	}
+	if err := payBuffer(c, priced); err != nil {
 		return err
 	}
 	if err := c.Step(callCost + argumentCost*c.Len()); err != nil {
@@ -157,11 +161,14 @@ func (r *Runner) arguments(c *lua.Call) error {
 	if size > resp.MaxBulk { // only a raised memory limit allows this, and no value may be longer
 		return resp.Error("ERR the arguments of a command are longer than 512 MB together")
 	}
-	args, text := r.args[:0], slices.Grow(r.text[:0], size)
+	args, text := r.args[:0], r.text[:0]
+	if size > cap(text) {
+		text = make([]byte, 0, size)
+	}
 	for i := 1; i <= c.Len(); i++ {
 		start := len(text)
 		if s, ok := c.Arg(i).Text(); ok {
-			text = append(text, s...)
+			text = bigcopy.Append(text, s)
 		} else {
 			n, _ := c.Arg(i).Number()
 			text = appendNumber(text, n)
@@ -215,8 +222,13 @@ func (r *Runner) sha1hex(c *lua.Call) error {
 	if err := c.Step(len(s) / 8); err != nil {
 		return err
 	}
-	sum := sha1.Sum([]byte(s))
-	c.Push(r.string(hex.AppendEncode(nil, sum[:])))
+	h := sha1.New()
+	for len(s) > 0 { // the runtime cannot preempt the hash of one slice
+		n := min(len(s), bigcopy.Chunk)
+		h.Write([]byte(s[:n]))
+		s = s[n:]
+	}
+	c.Push(r.string(hex.AppendEncode(nil, h.Sum(nil))))
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/lua"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
@@ -15,7 +16,7 @@ const elementCost = 5
 // string returns bytes as a string of the script. Past its limit it is nil; the interpreter ends
 // the script then.
 func (r *Runner) string(b []byte) lua.Value {
-	v, _ := r.state.Meter.String(string(b))
+	v, _ := r.state.Meter.String(bigcopy.String(b))
 	return v
 }
 

@@ -62,6 +62,9 @@ func (s *Set) Len() int {
 // Ints says whether the set is a sorted row of integers.
 func (s *Set) Ints() bool { return s.form == formInts }
 
+// Small reports whether the set is in one piece of memory.
+func (s *Set) Small() bool { return s.form != formLarge }
+
 // Size estimates the set's memory in bytes. It is the same on every replica.
 func (s *Set) Size() int {
 	const self = 64

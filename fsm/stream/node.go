@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/dict"
 	"github.com/raftkv/raftkv/fsm/pack"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
@@ -79,7 +80,7 @@ func (s *Stream) storeNode(n node) {
 	b = binary.LittleEndian.AppendUint64(b, uint64(n.size))
 	b = binary.LittleEndian.AppendUint64(b, uint64(n.cost))
 	b = binary.LittleEndian.AppendUint32(b, uint32(n.n))
-	c.Put(key, b, append(pack.Seq(nil), n.names...), nil) // names may point into the table
+	c.Put(key, b, bigcopy.Clone(n.names), nil) // names may point into the table
 }
 
 // readNode returns the node in a record.
@@ -131,7 +132,7 @@ func (s *Stream) dropTail() {
 	s.tail = node{}
 	if pos, r, ok := s.nodes.At(s.nodes.Len() - 1); ok {
 		n := readNode(pos, r)
-		n.names = append(pack.Seq(nil), n.names...)
+		n.names = bigcopy.Clone(n.names)
 		s.tail = n
 		s.forget(n)
 	}

@@ -2,7 +2,7 @@ package stream
 
 import (
 	"github.com/raftkv/raftkv/fsm/dict"
-	"github.com/raftkv/raftkv/fsm/pack"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // Trim says what Stream.Trim removes: the first entries until MaxLen are left, or the
@@ -58,7 +58,7 @@ func (c *cut) take(n node) bool {
 		!c.ByID && c.left-uint64(n.live) < c.MaxLen,
 		c.ByID && !n.last.Less(c.MinID):
 		c.stopped, c.first = true, n
-		c.first.names = append(pack.Seq(nil), n.names...) // a copy: the table is about to change
+		c.first.names = bigcopy.Clone(n.names) // a copy: the table is about to change
 		return false
 	}
 	c.nodes++

@@ -18,6 +18,9 @@ type Entry struct {
 // Len is the number of fields.
 func (e *Entry) Len() int { return e.pairs }
 
+// Size is about how many bytes the fields and values take.
+func (e *Entry) Size() int { return len(e.names) + len(e.items) }
+
 // Same says whether the entry has the same fields as the first entry of its node.
 func (e *Entry) Same() bool { return e.names != nil }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/dict"
 	"github.com/raftkv/raftkv/fsm/pack"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // Limits say up to what size a sorted set is small: zset-max-listpack-entries, and
@@ -248,7 +249,7 @@ func (s *Set) DeleteRange(from, to int) {
 	var member []byte // a copy: deleting moves the table's memory
 	for range to - from {
 		_, r, _ := s.byScore.At(from)
-		member = append(member[:0], r.Key...)
+		member = bigcopy.Append(member[:0], r.Key)
 		s.Delete(member)
 	}
 }

@@ -17,12 +17,13 @@ type room struct {
 }
 
 // anyRoom may be imported by every room.
-var anyRoom = []string{"resp/decimal"} // numbers as Redis writes them
+var anyRoom = []string{"resp/decimal", "resp/bigcopy"} // numbers as Redis writes them; preemptible copies
 
 // rooms is the table of the architecture; the first pattern that matches counts. The
 // structures, which may import the dict and packed sequences, are not repeated here.
 var rooms = []room{
 	{"resp", nil},
+	{"resp/bigcopy", nil},
 	{"resp/decimal", nil},
 	{"resp/spec", nil},
 	{"fsm/dict", nil},

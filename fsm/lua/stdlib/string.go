@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/lua"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // String returns the library string.
@@ -56,7 +57,7 @@ func part(m *lua.Meter, s string, from, to int) (lua.Value, error) {
 			return lua.Value{}, err
 		}
 	}
-	return m.String(strings.Clone(s[from:to])) // or it would hold on to all of s, which nobody counts
+	return m.String(bigcopy.CloneString(s[from:to])) // or it would hold on to all of s, which nobody counts
 }
 
 // whole returns an argument as it came if it is a string.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/lua"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // Table returns the library table.
@@ -98,7 +99,7 @@ func tableConcat(c *lua.Call) error {
 	b.Grow(size)
 	for i := first; i <= last; i++ {
 		s, _ := t.GetInt(i).ToString()
-		b.WriteString(s)
+		bigcopy.Write(&b, s)
 		if i < last {
 			b.WriteString(separator)
 		}

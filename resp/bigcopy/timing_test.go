@@ -1,6 +1,6 @@
 //go:build timing
 
-package resp
+package bigcopy
 
 import (
 	"runtime"
@@ -15,7 +15,7 @@ func TestLargeCopyIsInterrupted(t *testing.T) {
 	src := make([]byte, 256<<20)
 	for range 20 { // the machine may have had no time for it
 		dst := make([]byte, 0, len(src))
-		if collections(func() { AppendInSteps(dst, src) }) > 4 {
+		if collections(func() { Append(dst, src) }) > 4 {
 			return
 		}
 	}

@@ -1,0 +1,94 @@
+package keyspace
+
+import (
+	"github.com/raftkv/raftkv/fsm/hash"
+)
+
+// PricesVersion is the cluster version from which commands report all their work with Spend.
+const PricesVersion = 8
+
+// Spend adds work to Searched, in steps of 10 ns. The amount must follow from replicated state and
+// the arguments alone. Before PricesVersion, Spend does nothing.
+func (v *View) Spend(steps int) {
+	if v.ClusterVersion >= PricesVersion {
+		v.Searched += steps
+	}
+}
+
+// Exhausted reports whether the running command has spent more steps than its script has left. The
+// script will be undone, so the command may stop with any result.
+func (v *View) Exhausted() bool {
+	return v.Scripted && v.Searched > v.StepsLeft && v.ClusterVersion >= PricesVersion
+}
+
+const (
+	keySteps   = 4   // to pass a key in an iteration
+	flushSteps = 100 // to replace a database
+)
+
+// cloneSteps is the price of Clone, and of the pages that the first change after it copies.
+func cloneSteps(value Value) int {
+	const tree = 150
+	switch c := value.(type) {
+	case *rope:
+		return 20 + len(c.chunks)
+	case HashValue:
+		if c.Small() {
+			return c.Size() / 64
+		}
+	case SetValue:
+		if c.Small() {
+			return c.Size() / 64
+		}
+	case ZSetValue:
+		if c.Small() {
+			return c.Size() / 64
+		}
+	}
+	return tree
+}
+
+// The prices of a field in a large hash.
+const (
+	fieldLookupSteps = 5
+	fieldChangeSteps = 20
+)
+
+// spendOnLookup pays for finding a field. A small hash is searched from its start.
+func (h HashView) spendOnLookup() {
+	if h.m.Small() {
+		h.v.Spend(h.m.Len() / 3)
+	} else {
+		h.v.Spend(fieldLookupSteps)
+	}
+}
+
+// spendOnChange pays for finding a field and changing it.
+func (h HashView) spendOnChange(name []byte) {
+	switch {
+	case h.m.Small():
+		h.v.Spend(h.m.Len()/3 + h.m.Size()/1024 + timesSteps(h.m))
+	case h.m.Fading() > 0: // such fields are in two more tables
+		h.v.Spend(3 * (fieldChangeSteps + len(name)/16))
+	default:
+		h.v.Spend(fieldChangeSteps + len(name)/16)
+	}
+}
+
+// timesSteps is the price of a pass over the expiry times of a small hash, which has no index of them.
+func timesSteps(m *hash.Map) int {
+	if m.Small() && m.Timed() {
+		return m.Len()
+	}
+	return 0
+}
+
+// spendOnIndex pays for updating the index of expiry times when an object is stored. o may be nil.
+func (v *View) spendOnIndex(o *object) {
+	if o == nil {
+		return
+	}
+	if h, is := o.value.(HashValue); is {
+		v.Spend(timesSteps(h.Map))
+	}
+}

@@ -1,0 +1,146 @@
+package fsm
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/tests/tier"
+)
+
+// TestEveryCommandHasPriceCase makes sure that TestPricesMatchCosts, in the timing tier, measures
+// each command that a script can call.
+func TestEveryCommandHasPriceCase(t *testing.T) {
+	measured := map[*command]bool{}
+	p := newPriceRig(t, priceData{members: 3}, entry.Version)
+	for _, line := range priceCases(t) {
+		cmds := commandsOf(p.parse(line).calls)
+		args := cmds[len(cmds)-1].Args
+		c, err := find(args, entry.Version)
+		if c == nil {
+			c, err = findOwn(args)
+		}
+		if err != nil {
+			t.Fatalf("%s: %v", line, err)
+		}
+		measured[c] = true
+	}
+	var check func(*spec.Table[command])
+	check = func(table *spec.Table[command]) {
+		all := table.All()
+		for i := range all {
+			switch c := &all[i]; {
+			case c.Group == spec.Scripting, c.Own: // these pay for the commands that they run
+			case c.Flags&spec.NoScript != 0 && c.Write == nil:
+			case c.sub != nil:
+				check(c.sub)
+			case !measured[c]:
+				t.Errorf("%s has no line in testdata/prices.txt", c.FullName())
+			}
+		}
+	}
+	check(table())
+	check(ownTable())
+}
+
+var recordPrices = flag.Bool("record-prices", false, "write the prices of the newest cluster version to testdata")
+
+// TestPricesAreFrozen compares prices with recorded ones. A price decides where a script or an entry
+// ends, so it must not change within a released cluster version. Those of version 7 were recorded
+// with the release that has this version.
+func TestPricesAreFrozen(t *testing.T) {
+	for _, version := range []uint64{7, 8} {
+		small := newPriceRig(t, priceData{name: "small", members: 20}, version)
+		wide := newPriceRig(t, priceData{name: "wide", members: 6, width: 500}, version)
+		prices := func(line string) string {
+			small.reset()
+			wide.reset()
+			return fmt.Sprintf("%d %d\t%s\n", small.scriptSteps(line, small.parse(line).eval(1)), wide.scriptSteps(line, wide.parse(line).eval(1)), line)
+		}
+		file := fmt.Sprintf("testdata/prices-v%d.txt", version)
+		if *recordPrices && version == entry.Version {
+			text := ""
+			for _, line := range priceCases(t) {
+				text += prices(line)
+			}
+			if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+				t.Fatal(err)
+			}
+			continue
+		}
+		recorded, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for want := range strings.Lines(string(recorded)) {
+			_, line, _ := strings.Cut(strings.TrimSpace(want), "\t")
+			if got := prices(line); got != want {
+				t.Errorf("version %d: got %q, want %q", version, got, want)
+			}
+		}
+	}
+}
+
+// TestPricesAreTheSameOnAllReplicas compares a node that answers clients and keeps a journal with one
+// that does neither and was restored from a snapshot.
+func TestPricesAreTheSameOnAllReplicas(t *testing.T) {
+	leader := newPriceRig(t, priceData{members: 130, width: 70}, entry.Version)
+	follower := *leader
+	follower.rig = &rig{t: t, m: leader.copy(), index: leader.index, now: leader.now}
+	for _, line := range priceCases(t) {
+		cmds := commandsOf(leader.parse(line).calls)
+		if !allOf(cmds, spec.Read, spec.Write) || line == "FLUSHALL" {
+			continue
+		}
+		leader.reset()
+		follower.reset()
+		want, _ := leader.entrySteps(cmds, resp.NewWriter(2, nil))
+		if got, _ := follower.entrySteps(cmds, nil); got != want {
+			t.Errorf("%s: %d steps on the follower, %d on the leader", line, got, want)
+		}
+	}
+}
+
+// A page of a sorted set costs what the page costs, whatever the size of the set.
+func TestSortPaysOnlyForItsPage(t *testing.T) {
+	members := tier.Size(3_000, 300_000)
+	r := newRig(t)
+	r.eval(fmt.Sprintf("for i = 1, %d do redis.call('zadd', 'z', i, i) end", members))
+	r.set(system.ScriptMaxSteps, 100_000)
+	r.want("50 pages", r.eval("for i = 1, 50 do redis.call('sort', 'z', 'by', 'nosort', 'limit', 50 * i, 10) end"), "$-1")
+}
+
+// A command whose arguments multiply its work stops when the script's steps are used up, not at its end.
+func TestCommandStopsAtTheStepLimit(t *testing.T) {
+	const limit = 100_000
+	p := newPriceRig(t, priceData{members: 1000}, entry.Version)
+	p.reset()
+	p.set(system.ScriptMaxSteps, limit)
+	for _, line := range []string{
+		"SUNIONSTORE k 500*set", "SINTERCARD 501 one 500*set ; SDIFF set 500*one", "ZUNION 500 500*zset", "ZINTERCARD 500 500*zset",
+		"SORT list BY nosort" + strings.Repeat(" GET w:*", 500), "XREADGROUP GROUP g c STREAMS 500*stream 500*0",
+	} {
+		reply := p.apply(p.parse(line).eval(100))[0]
+		if steps := p.m.scripts.runner.Steps; !strings.Contains(reply, system.ScriptMaxSteps) || steps > 3*limit {
+			t.Errorf("%.50s: got %.100q after %d steps, want the limit after about %d", line, reply, steps, limit)
+		}
+	}
+	p.want("what they wrote", p.do("EXISTS k"), ":0")
+}
+
+// Loading a library runs its code, so the budget of an entry has to see those steps.
+func TestLoadingLibraryCountsSteps(t *testing.T) {
+	r := newRig(t)
+	const library = "#!lua name=l\nlocal n = 0 for i = 1, 1e5 do end redis.register_function('f', function() n = n + 1 end)"
+	for _, args := range [][]string{{"FUNCTION", "LOAD", library}, {"FCALL", "f", "0"}} {
+		if reply := r.run(args...); r.m.scripts.runner.Steps < 1e5 {
+			t.Errorf("%s answered %q after %d steps, want at least 100,000", args[0], reply, r.m.scripts.runner.Steps)
+		}
+	}
+}

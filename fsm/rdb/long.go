@@ -1,0 +1,64 @@
+package rdb
+
+import (
+	"encoding/binary"
+	"slices"
+)
+
+// LongStringPayload returns the payload of a string that is given in chunks, as parts to be
+// concatenated. The parts may be the chunks themselves.
+//
+// It is far quicker than AppendString, but may return another payload than Redis does: it compresses
+// each chunk on its own, and only if samples shrink to a quarter. LZF is slow on data that shrinks less.
+func LongStringPayload(chunks [][]byte) (parts [][]byte) {
+	size := totalLen(chunks)
+	head, body := appendLength([]byte{formString}, uint64(size)), chunks
+	const maxOverhead = 1 + 9 + footer
+	if size+maxOverhead > MaxValue || shrinksWell(chunks) { // RESTORE would not accept a longer payload
+		if packed := compressChunks(chunks); totalLen(packed) < size {
+			head = appendLength([]byte{formString, number<<6 | codeLZF}, uint64(totalLen(packed)))
+			head, body = appendLength(head, uint64(size)), packed
+		}
+	}
+	version := binary.LittleEndian.AppendUint16(nil, Version)
+	parts = slices.Concat([][]byte{head}, body, [][]byte{version})
+	sum := uint64(0)
+	for _, part := range parts {
+		sum = checksumOn(sum, part)
+	}
+	return append(parts, binary.LittleEndian.AppendUint64(nil, sum))
+}
+
+func totalLen(parts [][]byte) (n int) {
+	for _, part := range parts {
+		n += len(part)
+	}
+	return n
+}
+
+// shrinksWell reports whether evenly spaced samples compress to a quarter.
+func shrinksWell(chunks [][]byte) bool {
+	const samples, sampleSize = 16, 16 << 10
+	var picked [][]byte
+	for i := range samples {
+		chunk := chunks[i*len(chunks)/samples]
+		picked = append(picked, chunk[:min(len(chunk), sampleSize)])
+	}
+	return totalLen(compressChunks(picked)) <= totalLen(picked)/4
+}
+
+// compressChunks returns LZF for each chunk. No reference leaves its chunk, so the results together
+// are LZF for the whole.
+func compressChunks(chunks [][]byte) (packed [][]byte) {
+	var c compressor
+	for _, chunk := range chunks {
+		out := slices.Clone(c.compress(chunk))
+		if out == nil {
+			for run := range slices.Chunk(chunk, lzfLiteral) {
+				out = append(append(out, byte(len(run)-1)), run...)
+			}
+		}
+		packed = append(packed, out)
+	}
+	return packed
+}

@@ -1,0 +1,28 @@
+package bigcopy
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"testing"
+)
+
+func TestResultsAreThoseOfTheBuiltins(t *testing.T) {
+	data := make([]byte, 8*Chunk)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
+	sizes := []int{0, 1, Chunk - 1, Chunk, Chunk + 1, 3*Chunk + 5}
+	for _, have := range sizes {
+		for _, more := range sizes {
+			head, tail, want := data[:have:have], data[have:have+more], data[:have+more]
+			if !bytes.Equal(Append(head, tail), want) || !bytes.Equal(Append(head, string(tail)), want) {
+				t.Errorf("Append of %d bytes to %d", more, have)
+			}
+			if !bytes.Equal(Clone(want), want) || String(want) != string(want) {
+				t.Errorf("Clone or String of %d bytes", len(want))
+			}
+			dst := make([]byte, have, have+1)
+			if n := Copy(dst, tail); n != min(have, more) || !bytes.Equal(dst[:n], tail[:n]) || dst[:have+1][have] != 0 {
+				t.Errorf("Copy of %d bytes into %d returned %d, or copied other bytes", more, have, n)
+			}
+		}
+	}
+}
