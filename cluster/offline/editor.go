@@ -99,7 +99,16 @@ func (e *editor) ignoreWatches(index uint64, b *entry.Batch) {
 func (e *editor) forceOutcome(m *fsm.Machine, index uint64, b *entry.Batch) {
 	var out outcome
 	if e.known != nil {
-		out = e.known.entries[index]
+		out, b.Budget = e.known.entries[index], entry.Budget{}
+	} else {
+		b.Budget = entry.Budget{Steps: b.Budget.Steps} // most likely runs out where it did originally
+	}
+	for _, c := range out.starved {
+		cmd := &b.Proposals[c.proposal].Commands[c.command]
+		if cmd.Caller == nil {
+			cmd.Caller = &entry.Caller{}
+		}
+		cmd.Caller.Full = true // the decoder gives each command its own Caller
 	}
 	for _, c := range slices.Backward(out.notRun) {
 		p := &b.Proposals[c.proposal]

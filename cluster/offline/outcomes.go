@@ -22,6 +22,9 @@ type outcome struct {
 	// notRun lists, in order, the commands that were aborted by WATCH, rejected for lack of memory, or
 	// deferred to a later entry.
 	notRun []commandPosition
+	// starved lists the scripts that failed because the keyspace was full. They must run again, because
+	// a later EVALSHA may need them in the script cache.
+	starved []commandPosition
 	// evicted lists the eviction candidates that were gone after the entry.
 	evicted []fsm.Victim
 	// failed counts the commands that ran and returned an error.
@@ -46,7 +49,7 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 	for i := range writers {
 		writers[i] = resp.NewWriter(2, nil)
 	}
-	m.Apply(at, b, writers)
+	cut := m.Apply(at, b, writers)
 	for i := range b.Proposals {
 		p := &b.Proposals[i]
 		if fsm.Evicts(p) {
@@ -54,12 +57,16 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 			continue
 		}
 		replies, ran := commandReplies(p, writers[i].Bytes())
+		applied, deferred := cut.Defers(b, i)
 		for j := range p.Commands {
 			switch {
-			case !ran, j < len(replies) && isRejection(replies[j]):
+			case !ran, deferred && j >= applied, j < len(replies) && isRejection(replies[j]):
 				out.notRun = append(out.notRun, commandPosition{i, j})
 			case j < len(replies) && replies[j].Kind == resp.KindError:
 				out.failed++
+				if bytes.HasPrefix(replies[j].Str, []byte(resp.ErrOOM)) {
+					out.starved = append(out.starved, commandPosition{i, j})
+				}
 			}
 		}
 	}
@@ -87,6 +94,7 @@ func commandReplies(p *entry.Proposal, reply []byte) (replies []resp.Value, ran 
 func isRejection(reply resp.Value) bool {
 	text := resp.Error(reply.Str)
 	return reply.Kind == resp.KindError && (text == resp.ErrOOM ||
+		text == resp.ErrGrowth || bytes.HasPrefix(reply.Str, []byte("ERR command was not run:")) ||
 		bytes.HasPrefix(reply.Str, []byte("EXECABORT ")))
 }
 

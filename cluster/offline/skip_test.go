@@ -190,6 +190,21 @@ func TestSkipInSharedEntry(t *testing.T) {
 	}
 }
 
+// The budget of an entry runs out elsewhere, or not at all, once a command is skipped.
+func TestSkipKeepsBudgetOutcomes(t *testing.T) {
+	t.Parallel()
+	h := newHistory(t, true)
+	bad := h.logBatch(entry.Batch{Budget: entry.Budget{Steps: 1000}, Proposals: []entry.Proposal{commands("SETRANGE bad 1000000 x", "INCR n")}})
+	h.log(commands("INCR n")) // the deferred command
+	full := entry.Budget{Steps: 1 << 20, MaxMemory: 500_000, Threshold: 500_000}
+	h.logBatch(entry.Batch{Budget: full, Proposals: []entry.Proposal{commands("SET rejected 1", "DEL k1", "EVAL redis.call('SET',KEYS[1],1) 1 script")}})
+	h.recovers(Plan{Skip: []Skip{{bad, 1, 1}}}, "bad= n=1 rejected= k1= script=")
+
+	freed := h.log(commands("DEL bad"))
+	h.logBatch(entry.Batch{Budget: full, Proposals: []entry.Proposal{commands("SET accepted 1")}})
+	h.recovers(skip(freed), "n=1 accepted=1")
+}
+
 func TestUntil(t *testing.T) {
 	t.Parallel()
 	h := newHistory(t, true)

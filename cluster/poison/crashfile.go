@@ -176,7 +176,11 @@ func readHistory(f *os.File, cluster string) (h History, crashed bool) {
 // 0 where the system does not tell. Tests replace it.
 var oomKills = func() uint64 {
 	text, _ := os.ReadFile("/proc/vmstat")
-	_, text, _ = bytes.Cut(text, []byte("\noom_kill "))
+	return parseOOMKills(text)
+}
+
+func parseOOMKills(vmstat []byte) uint64 {
+	_, text, _ := bytes.Cut(vmstat, []byte("\noom_kill "))
 	text, _, _ = bytes.Cut(text, []byte("\n"))
 	n, _ := strconv.ParseUint(string(text), 10, 64)
 	return n

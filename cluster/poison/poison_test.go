@@ -128,6 +128,14 @@ func TestCrashCounting(t *testing.T) {
 	}
 }
 
+func TestParseOOMKills(t *testing.T) {
+	for vmstat, want := range map[string]uint64{"drop_slab 3\noom_kill 12\nnuma_pte_updates 4\n": 12, "drop_slab 3\n": 0, "": 0} {
+		if got := parseOOMKills([]byte(vmstat)); got != want {
+			t.Errorf("%q: got %d, want %d", vmstat, got, want)
+		}
+	}
+}
+
 func TestSlowEntry(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
