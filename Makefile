@@ -38,8 +38,9 @@ cover: ## statement coverage of the quick tier; writes cover.out
 	@sh tests/tools/cover.sh
 lint: ## gofmt, go vet, staticcheck and go mod tidy
 	@sh tests/tools/lint.sh
-race: ## the quick tier of server, cluster and fsm under the race detector
-	@GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race ./server/... ./cluster/... ./fsm/...
+race: ## the quick tier of server and cluster, and the concurrent tests of fsm, under the race detector
+	@GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race ./server/... ./cluster/...
+	@tests=$$(sh tests/tools/concurrent.sh) && $(TEST) -vet=off -race $$tests
 vuln: ## check the dependencies against Go's vulnerability database; needs the network
 	$(GO) tool -modfile=tests/tools/go.mod govulncheck ./...
 deps: ## install what the targets below need, with apt-get, npm and micromamba; FOR=nightly, bench or release
