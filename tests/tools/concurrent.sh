@@ -1,7 +1,7 @@
 #!/bin/sh
 # Prints the arguments of go test that select the tests of fsm in which the race detector can find
 # something: those in files that start goroutines. The packages themselves start none, which
-# tests/arch enforces, and their other tests take twenty times as long under the detector.
+# tests/arch enforces, and their other tests take ten times as long under the detector.
 #
 # usage: concurrent.sh, in the repository's root
 set -eu
