@@ -52,6 +52,10 @@ func (n *Node) makeParts() error {
 	})
 	n.waits = &waits{core: c, clock: n.clock, leadership: n.leadership, outbox: n.outbox, proposer: n.proposer, reader: n.reader}
 	n.relayer = newRelayer(&relayer{core: c, leadership: n.leadership, outbox: n.outbox, proposer: n.proposer, waits: n.waits})
+	n.peers.dropFeeds = func(gone func(id string) bool) {
+		n.relayer.leader.Drop(gone)
+		n.publisher.hub.Drop(gone)
+	}
 	claimant.leadership, claimant.reader = n.leadership, n.reader
 
 	n.succession = newSuccession(&succession{core: c, disk: n.disk, pulse: pulse, suffrage: n.suffrage, transfers: n.transfers})

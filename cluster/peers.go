@@ -24,6 +24,8 @@ type peers struct {
 	lifecycle *lifecycle
 	recent    *recent
 	claims    *claims.Claims
+	// dropFeeds ends what this node holds, as the leader, for the nodes for which gone returns true.
+	dropFeeds func(gone func(id string) bool)
 
 	liveness  liveness
 	referrals referrals
@@ -180,6 +182,7 @@ func (p *peers) round() {
 		}
 	}
 	wg.Wait()
+	p.dropFeeds(func(id string) bool { return p.liveness.hangs(id) || !p.configured(id) })
 }
 
 // allThere reports whether every other member answered the last question, and nothing says that
@@ -252,6 +255,7 @@ type liveness struct {
 	odd      map[string]Network // guarded by mu; the networks of members that run with other timeouts
 	parted   map[string]bool    // guarded by mu; members that announced that they stop
 	why      map[string]error   // guarded by mu; the error that came instead of a member's last answer
+	timeouts map[string]int     // guarded by mu; how many questions in a row a member has left unanswered
 	told     map[string]told    // guarded by mu; from each member's last answer, also if it is gone
 }
 
@@ -285,6 +289,7 @@ func (l *liveness) hear(id string, p progress) {
 		l.answered, l.parted = make(map[string]sign), make(map[string]bool)
 	}
 	delete(l.why, id)
+	delete(l.timeouts, id)
 	l.answered[id] = sign{time.Now(), !p.Diverged}
 	l.parted[id] = p.Ending
 	t := told{at: time.Now(), last: p.Last, older: p.Ports == nil}
@@ -331,7 +336,7 @@ func (l *liveness) miss(id string, why error, gone bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.why == nil {
-		l.why = make(map[string]error)
+		l.why, l.timeouts = make(map[string]error), make(map[string]int)
 	}
 	l.why[id] = why
 	if _, ok := l.told[id]; !ok {
@@ -339,7 +344,19 @@ func (l *liveness) miss(id string, why error, gone bool) {
 	}
 	if gone {
 		delete(l.answered, id)
+		delete(l.timeouts, id)
+	} else {
+		l.timeouts[id]++
 	}
+}
+
+// hangs reports whether a member has been silent for livenessLasts. One timeout is not enough,
+// because this node may have been paused itself. A member answers while it applies a slow entry.
+func (l *liveness) hangs(id string) bool {
+	_, recent := l.last(id)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !recent && l.timeouts[id] >= 2
 }
 
 // reason says why a member does not answer.

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -133,6 +134,11 @@ func (r *relayer) Submit(groups [][]api.Proposal) {
 }
 
 func (r *relayer) Wait(p api.Proposal) (takeBack func()) { return r.waits.begin(p) }
+
+func (r *relayer) Timeout(args [][]byte) time.Duration {
+	ms, _ := r.machine.Patience(args)
+	return time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+}
 
 func (r *relayer) Lead(ctx context.Context, term uint64) (context.Context, context.CancelFunc) {
 	own := reign{r.cfg.NodeID, term}

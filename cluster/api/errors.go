@@ -20,7 +20,8 @@ var (
 	// ErrDiskFull: no voter has the disk space to log more. Nothing was done.
 	ErrDiskFull = errors.New("no space left on disk")
 	// ErrOutdated: a proposal was not forwarded, because this node leads by now, or has not applied
-	// a change of users. Nothing was done. It may be proposed again after a read barrier.
+	// a change of users, or the leader has ended its wait. Nothing was done. It may be proposed
+	// again after a read barrier.
 	ErrOutdated = errors.New("this node is behind")
 	// ErrShutdown: the node is going down. Nothing was done.
 	ErrShutdown = errors.New("node is shutting down")

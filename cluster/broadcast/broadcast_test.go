@@ -418,3 +418,42 @@ func TestOnlyListenersGetMessages(t *testing.T) {
 		}
 	})
 }
+
+// A follower that was dropped gets no more messages. What it publishes before it knows that is
+// delivered once, after it has joined again.
+func TestDrop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := newNode(t, "a"), newNode(t, "b")
+		a.Lead(1, always, []string{"b"})
+		ours, theirs := feed("b", "a")
+		go a.Accept(theirs)
+		resume := make(chan struct{})
+		ended := make(chan error, 1)
+		go func() { ended <- b.Follow(&pausedEnd{ours, resume}, 1) }()
+		synctest.Wait()
+		a.Drop(func(id string) bool { return id == "b" })
+		_, _ = a.publish("missed")
+		go b.publish("late")
+		synctest.Wait()
+		a.want(t, "c=missed/7")
+		close(resume)
+		<-ended
+		b.follow(a, 1)
+		a.want(t, "c=missed/7", "c=late/0")
+		b.want(t, "c=late/7")
+	})
+}
+
+// pausedEnd holds back everything after the leader's welcome until resume is closed.
+type pausedEnd struct {
+	*end
+	resume chan struct{}
+}
+
+func (p *pausedEnd) Receive() (uint8, []byte, error) {
+	code, body, err := p.end.Receive()
+	if code != codeWelcome {
+		<-p.resume
+	}
+	return code, body, err
+}

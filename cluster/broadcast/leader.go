@@ -77,13 +77,40 @@ func (h *Hub) restLocked() {
 		_ = f.Send(codeEnd, nil)
 	}
 	h.lead = nil
-	h.held = slices.DeleteFunc(h.held, func(p *posting) bool { // its follower sends it to the next leader
-		if p.from != nil {
-			h.size -= p.size
-		}
-		return p.from != nil
-	})
+	h.discardLocked(func(from Feed) bool { return from != nil })
 	h.tellLocked()
+}
+
+// Drop ends the subscriptions of the followers for which gone returns true. They get codeEnd, as if
+// this node no longer led. So a follower that resumes joins again, and sends again what its clients
+// have published since. gone must not call the Hub.
+func (h *Hub) Drop(gone func(id string) bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.lead == nil {
+		return
+	}
+	for f := range h.lead.feeds {
+		if !gone(f.ID()) {
+			continue
+		}
+		delete(h.lead.feeds, f)
+		h.discardLocked(func(from Feed) bool { return from == f })
+		if f.Send(codeEnd, nil) != nil {
+			f.Close()
+		}
+	}
+}
+
+// discardLocked removes the held messages of followers that got codeEnd and will send them again.
+func (h *Hub) discardLocked(ended func(from Feed) bool) {
+	h.held = slices.DeleteFunc(h.held, func(p *posting) bool {
+		if !ended(p.from) {
+			return false
+		}
+		h.size -= p.size
+		return true
+	})
 }
 
 // leadsLocked says whether this node decides the order now.
@@ -211,10 +238,10 @@ func (h *Hub) heed(l *lead, f Feed, code uint8, body []byte) error {
 	case codeListen, codeDeaf:
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		if _, joined := l.feeds[f]; joined {
-			l.feeds[f] = code == codeListen
+		if _, joined := l.feeds[f]; !joined {
+			return nil
 		}
-		if code == codeListen {
+		if l.feeds[f] = code == codeListen; code == codeListen {
 			return f.Send(codeHeard, nil)
 		}
 		return nil
@@ -222,14 +249,14 @@ func (h *Hub) heed(l *lead, f Feed, code uint8, body []byte) error {
 	return errMalformed
 }
 
-// take puts a follower's message into the order. If this node no longer leads, codeEnd has the
-// follower send it to the next leader. An error ends the feed: a follower that goes on waiting for
-// this message would take its next one for it.
+// take puts a follower's message into the order. If this node no longer leads or has dropped the
+// follower, codeEnd has the follower send it again. An error ends the feed: a follower that goes on
+// waiting for this message would take its next one for it.
 func (h *Hub) take(l *lead, from Feed, m api.Message) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	switch {
-	case h.lead != l:
+	switch _, joined := l.feeds[from]; {
+	case h.lead != l, !joined:
 	case h.leadsLocked():
 		h.orderLocked([]api.Message{m}, from)
 	default:

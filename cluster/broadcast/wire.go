@@ -17,7 +17,7 @@ const (
 	codePublish                  // from a follower: to be put into the order
 	codeMessage                  // from the leader: the next message
 	codeYours                    // the same, and it is the first of the follower's own that had not come back
-	codeEnd                      // from a leader that no longer leads: nothing comes after it
+	codeEnd                      // from a leader that no longer leads, or drops the follower: nothing comes after it
 )
 
 // flagShard marks a message to a shard channel.

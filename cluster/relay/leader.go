@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 )
@@ -17,6 +19,8 @@ type Log interface {
 	Submit(groups [][]api.Proposal)
 	// Wait is cluster.Node.Wait.
 	Wait(p api.Proposal) (takeBack func())
+	// Timeout returns how long a blocking command may wait; 0 means forever.
+	Timeout(args [][]byte) time.Duration
 	// Lead waits while this node gets ready to lead a term. The context ends when it does not, or
 	// no longer does.
 	Lead(ctx context.Context, term uint64) (context.Context, context.CancelFunc)
@@ -50,8 +54,11 @@ type intake struct {
 
 // waiter is a follower's blocking command.
 type waiter struct {
-	takeBack func() // guarded by intake.waiting; nil until the Log has the command
-	outdated bool   // guarded by intake.waiting; it is taken back because the users have changed
+	// intake.waiting guards all fields.
+
+	takeBack func()      // nil until the Log has the command
+	timer    *time.Timer // nil if the command has no timeout
+	outdated bool        // the leader took it back, because it timed out or the users have changed
 }
 
 // NewLeader returns a Leader without followers.
@@ -128,6 +135,20 @@ func (l *Leader) Users(revision uint64) {
 	l.users.Store(revision)
 	for _, in := range l.busy() {
 		in.recallAll(true)
+	}
+}
+
+// Drop closes the feeds of the followers for which gone returns true. Their blocking commands take
+// nothing from then on, and their partial proposals are freed. A follower that resumes opens a new
+// feed, and learns from the fence what to send again.
+func (l *Leader) Drop(gone func(id string) bool) {
+	l.mu.Lock()
+	feeds := maps.Clone(l.feeds)
+	l.mu.Unlock()
+	for id, in := range feeds {
+		if gone(id) {
+			in.feed.Close()
+		}
 	}
 }
 
@@ -233,6 +254,9 @@ func (in *intake) wait(p api.Proposal) error {
 		in.waiting.Lock()
 		delete(in.waiters, number)
 		outdated := w.outdated
+		if w.timer != nil {
+			w.timer.Stop()
+		}
 		in.waiting.Unlock()
 		switch {
 		case err != nil || len(reply) > 0:
@@ -251,15 +275,30 @@ func (in *intake) wait(p api.Proposal) error {
 		p.Done(nil, api.ErrOutdated)
 		return nil
 	}
+	timeout := in.log.Timeout(p.Commands[0].Args)
 	takeBack := in.log.Wait(p)
 	in.waiting.Lock()
 	w.takeBack = takeBack
+	if timeout > 0 && in.waiters[number] == w {
+		w.timer = time.AfterFunc(timeout, func() { in.expire(w) })
+	}
 	outdated := w.outdated
 	in.waiting.Unlock()
 	if outdated {
 		takeBack()
 	}
 	return nil
+}
+
+// expire takes a blocking command back at its timeout, in case its follower hangs and cannot. The
+// follower gets ErrOutdated rather than codeRecalled, which it expects only after its own recall.
+// Its session then answers the client, or waits again if its own clock leaves time.
+func (in *intake) expire(w *waiter) {
+	in.waiting.Lock()
+	w.outdated = true
+	takeBack := w.takeBack
+	in.waiting.Unlock()
+	takeBack()
 }
 
 func (in *intake) find(number uint64) *waiter {

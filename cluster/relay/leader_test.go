@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -15,7 +16,10 @@ import (
 )
 
 // desk is a Log that leads in every term, and keeps what it gets.
-type desk struct{ got chan api.Proposal }
+type desk struct {
+	got     chan api.Proposal
+	timeout time.Duration // of all blocking commands
+}
 
 func (d desk) Submit(groups [][]api.Proposal) {
 	for _, p := range slices.Concat(groups...) {
@@ -36,8 +40,10 @@ func (desk) Fence(context.Context, uint64) (uint64, error) { return 1, nil }
 
 func (desk) Used(int, []byte) {}
 
+func (d desk) Timeout([][]byte) time.Duration { return d.timeout }
+
 func newDesk() (*Leader, desk) {
-	d := desk{make(chan api.Proposal, 16)}
+	d := desk{got: make(chan api.Proposal, 16)}
 	return NewLeader(d), d
 }
 
@@ -115,6 +121,20 @@ func TestUsersChange(t *testing.T) {
 	if p := await(t, "a proposal", d.got); p.Ticket.Number != 4 {
 		t.Errorf("%d has got into the log", p.Ticket.Number)
 	}
+}
+
+func TestWaiterEndsAtItsTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := desk{got: make(chan api.Proposal, 1), timeout: 2 * time.Second}
+		follower, _ := greet(t, NewLeader(d))
+		follower.expect(t, codeFence)
+		began := time.Now()
+		_ = follower.Send(codeWait, ticketed(7, 0))
+		want := numbers(7, uint64(slices.Index(refusals, api.ErrOutdated)))
+		if got := follower.expect(t, codeRefused); !bytes.Equal(got, want) || time.Since(began) != d.timeout {
+			t.Errorf("refusal %v after %s, want %v after %s", got, time.Since(began), want, d.timeout)
+		}
+	})
 }
 
 // A follower takes an index for one of the term of its feed. Entries that it has from that term may

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/batch"
@@ -132,6 +133,8 @@ func (n *node) Fence(ctx context.Context, term uint64) (uint64, error) {
 }
 
 func (n *node) Used(int, []byte) {}
+
+func (n *node) Timeout([][]byte) time.Duration { return 0 }
 
 // electLocked begins a term, with an entry.
 func (w *world) electLocked(leader *node) {

@@ -84,6 +84,9 @@ func (s *Session) awaitParked() {
 		b := s.wait.Load()
 		why = b.await()
 		<-g.wait.ready // comes soon: the command was served or taken back
+		if why == Served && misdirected(g.wait.results[0].err) && s.in.left() {
+			why = Gone // it must not wait again
+		}
 		waits = g.rewait(b, &why)
 	}
 	s.busy = s.waited < shortWait
@@ -121,9 +124,13 @@ func (g *segment) unpark(why Ending) {
 			if _, err := s.barrier(s.Relays()); err != nil {
 				why = Gone
 			} else if p := &ps[0].Proposal; s.found(p) || g.mistyped && s.Machine.Mistyped(p) {
-				// The log was slower than the timeout, which only counts for who finds nothing.
-				g.submit(ps)
-				return
+				// The log was slower than the timeout, which only counts for who finds nothing. But if
+				// this node was paused, the client may have given up long ago, unnoticed.
+				if !s.in.left() {
+					g.submit(ps)
+					return
+				}
+				why = Gone
 			}
 		}
 		g.replies(func(it *item) { g.unserved(it, why) })

@@ -242,6 +242,19 @@ func (in *input) rest() error {
 	return err
 }
 
+// left reports whether the client has closed its connection. It neither reads nor waits.
+func (in *input) left() (left bool) {
+	tcp, ok := TCP(in.conn)
+	if !ok {
+		return false
+	}
+	raw, err := tcp.SyscallConn()
+	if err == nil {
+		err = raw.Control(func(fd uintptr) { left = hungUp(int(fd)) })
+	}
+	return left || err != nil
+}
+
 // linger gives the client time to read the last replies. If a socket with unread input is
 // closed, the kernel throws away what was just written. Then the client does not learn
 // the outcome of its write, and sends it again.

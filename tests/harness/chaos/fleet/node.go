@@ -243,9 +243,15 @@ func (n *Node) SetClock(offset time.Duration) error {
 }
 
 // control returns a client on the node's own host.
-func (n *Node) control() *redis.Client {
+func (n *Node) control() *redis.Client { return n.client(n.RESPAddr(), "") }
+
+// Forwarding returns a client of the port that forwards, on the node's own host. Its connections
+// have that name. The caller closes it.
+func (n *Node) Forwarding(name string) *redis.Client { return n.client(n.ForwardAddr(), name) }
+
+func (n *Node) client(addr, name string) *redis.Client {
 	return redis.NewClient(&redis.Options{
-		Addr: n.RESPAddr(), MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true, ContextTimeoutEnabled: true,
+		Addr: addr, ClientName: name, MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true, ContextTimeoutEnabled: true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 		Dialer:                   func(ctx context.Context, _, addr string) (net.Conn, error) { return n.Side.DialLocal(ctx, addr) },
 		ReadTimeout:              -1, // the context limits it

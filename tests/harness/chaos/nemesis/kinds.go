@@ -43,6 +43,7 @@ var kinds = []*kind{
 	{"pause-leader", pauses, pauseLeader},
 	{"pause-followers", pauses, pauseFollowers},
 	{"pause-stale", alone, pauseStale},
+	{"hang-follower", alone, hangFollower},
 	{"kill-leader", restarts, killLeader},
 	{"kill-follower", restarts, killFollower},
 	{"kill-majority", restarts, killMajority},
