@@ -5,6 +5,7 @@
 package certs
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -48,11 +49,14 @@ type Store struct {
 	now   func() time.Time
 
 	current atomic.Pointer[loaded]
-	looked  atomic.Int64 // when the files were last checked, in Unix nanoseconds
+	pending atomic.Pointer[loaded] // changed files that the peers have not accepted yet; written under mu
+	changed chan struct{}          // wakes Watch when there are pending files
+	looked  atomic.Int64           // when the files were last checked, in Unix nanoseconds
 
-	mu   sync.Mutex // held while the files are checked
-	seen stamps     // guarded by mu; of the files that were read last, even if they could not be used
-	node string     // guarded by mu; the node that the files must be valid for, or "" (see CheckNode)
+	mu    sync.Mutex // held while the files are checked
+	seen  stamps     // guarded by mu; of the files that were read last, even if they could not be used
+	node  string     // guarded by mu; the node that the files must be valid for, or "" (see CheckNode)
+	peers *Peers     // guarded by mu; nil if changed files are used at once (see VerifyWith)
 }
 
 // loaded is the content of the files at one time.
@@ -85,7 +89,7 @@ func (s stamps) same(o stamps) bool {
 // Open loads the files. An error is one line that names the file and says what is wrong
 // with it.
 func Open(files Files, auth Auth, log *slog.Logger) (*Store, error) {
-	s := &Store{files: files, auth: auth, log: log, now: time.Now}
+	s := &Store{files: files, auth: auth, log: log, now: time.Now, changed: make(chan struct{}, 1)}
 	s.seen = files.stat()
 	l, err := s.load()
 	if err != nil {
@@ -101,13 +105,25 @@ func Open(files Files, auth Auth, log *slog.Logger) (*Store, error) {
 func (s *Store) Leaf() *x509.Certificate { return s.get().cert.Leaf }
 
 // Reload reads the files again, changed or not. After an error, the certificates loaded
-// before stay in use.
+// before stay in use. If the peers were the reason, Watch keeps trying.
 func (s *Store) Reload() error {
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.looked.Store(s.now().UnixNano())
 	s.seen = s.files.stat()
-	return s.replaceLocked()
+	err := s.replaceLocked()
+	s.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	defer s.wakeWatch()
+	return s.verifyPending(context.Background())
+}
+
+func (s *Store) wakeWatch() {
+	select {
+	case s.changed <- struct{}{}:
+	default:
+	}
 }
 
 // get returns the certificates in use. If the files were not checked for a while, it
@@ -134,20 +150,31 @@ func (s *Store) look() {
 	if err := s.replaceLocked(); err != nil {
 		s.log.Warn("the changed certificate files cannot be used; the old certificates stay in use", "error", err)
 	}
+	s.wakeWatch()
 }
 
+// replaceLocked loads the files. They become pending if the peers must accept them first.
 func (s *Store) replaceLocked() error {
 	l, err := s.load()
 	if err == nil && s.node != "" {
 		err = s.checkNode(l, s.node)
 	}
-	if err != nil {
-		return err
+	switch {
+	case err != nil:
+		s.pending.Store(nil)
+	case s.peers != nil:
+		s.pending.Store(l)
+	default:
+		s.useLocked(l)
 	}
+	return err
+}
+
+func (s *Store) useLocked(l *loaded) {
 	s.current.Store(l)
+	s.pending.Store(nil)
 	s.log.Info("certificates loaded", "file", s.files.Cert, "serial", l.cert.Leaf.SerialNumber.Text(16), "expires", l.cert.Leaf.NotAfter.UTC().Format(time.RFC3339))
 	s.warnOfEnd(l)
-	return nil
 }
 
 func (s *Store) warnOfEnd(l *loaded) {

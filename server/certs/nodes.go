@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 )
 
@@ -42,31 +43,44 @@ func (s *Store) checkNode(l *loaded, id string) error {
 	if named := NodeOf(l.cert.Leaf); named != "" && named != id {
 		return fmt.Errorf("%s is the certificate of node %q, but this node is %q", s.files.Cert, named, id)
 	}
-	var chain []*x509.Certificate
-	for _, der := range l.cert.Certificate {
-		c, err := x509.ParseCertificate(der)
-		if err != nil {
-			return fmt.Errorf("%s: %w", s.files.Cert, err)
-		}
-		chain = append(chain, c)
-	}
-	if err := l.verifyNode(chain, ""); err != nil {
+	if err := l.verifyOwn(l); err != nil {
 		return fmt.Errorf("%s is not a certificate that other nodes accept: %w", s.files.Cert, err)
 	}
 	return nil
 }
 
+// verifyOwn checks the certificate of own against the CAs of l.
+func (l *loaded) verifyOwn(own *loaded) error {
+	chain, err := x509.ParseCertificates(slices.Concat(own.cert.Certificate...))
+	if err != nil {
+		return err
+	}
+	return l.verifyNode(chain, "")
+}
+
 // AcceptNode is the TLS configuration for connections from other nodes.
 func (s *Store) AcceptNode() *tls.Config {
-	l := s.get()
+	c := s.get().acceptConfig()
+	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		if l := s.pending.Load(); l != nil && slices.Contains(hello.SupportedProtos, pendingProto) {
+			return l.acceptConfig(), nil
+		}
+		return nil, nil // keeps c
+	}
+	return c
+}
+
+func (l *loaded) acceptConfig() *tls.Config {
 	c := l.nodeConfig("")
 	c.ClientAuth = tls.RequireAnyClientCert // verifyNode checks it
 	return c
 }
 
 // DialNode is the TLS configuration for a connection to the node at that host.
-func (s *Store) DialNode(host string) *tls.Config {
-	c := s.get().nodeConfig(host)
+func (s *Store) DialNode(host string) *tls.Config { return s.get().dialConfig(host) }
+
+func (l *loaded) dialConfig(host string) *tls.Config {
+	c := l.nodeConfig(host)
 	c.ServerName = host
 	c.InsecureSkipVerify = true // verifyNode checks the certificate instead
 	return c
