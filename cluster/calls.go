@@ -30,18 +30,19 @@ const (
 	kindMembers
 	kindVoid // open to strangers: a pledged node asks whether its cluster can never exist
 	kindAudit
-	kindDigest     // asks for the digest of the state at a place in the log
-	kindRuling     // the result of an audit
-	kindRebuild    // rebuilds the node that is asked
-	kindSpool      // asks the leader to prepare its state
-	kindChunk      // asks for a part of that state
-	kindSuccession // asks a voter what it knows about a leader that may have ended
-	kindInvite     // a member forwards an operator's request to add a node
-	kindToken      // join tokens
-	kindOwnTerm    // kindReadIndex from a voter that tells its term
-	kindHolders    // asks how many members have the log up to an index
-	kindBulletin   // asks a member whether it leads; only the leader answers
-	kindRestart    // open to strangers, so that its connection is not taken for one of the leader's
+	kindDigest         // asks for the digest of the state at a place in the log
+	kindRuling         // the result of an audit
+	kindRebuild        // rebuilds the node that is asked
+	kindSpool          // asks the leader to prepare its state
+	kindChunk          // asks for a part of that state
+	kindSuccession     // asks a voter what it knows about a leader that may have ended
+	kindInvite         // a member forwards an operator's request to add a node
+	kindToken          // join tokens
+	kindOwnTerm        // kindReadIndex from a voter that tells its term
+	kindHolders        // asks how many members have the log up to an index
+	kindBulletin       // asks a member whether it leads; only the leader answers
+	kindRestart        // open to strangers, so that its connection is not taken for one of the leader's
+	kindPrepareVersion // the leader is about to raise the cluster version
 )
 
 // handleCalls sets the handlers of all kinds.
@@ -74,8 +75,11 @@ func (n *Node) handleCalls() {
 		return struct{}{}, n.tokens.here(ctx, *r)
 	})
 	handle(n.trans, kindPledge, true, func(_ context.Context, r *pledgeRequest) (any, error) { return n.lifecycle.pledge(*r) })
-	handle(n.trans, kindLeave, false, func(ctx context.Context, r *target) (any, error) {
-		return struct{}{}, n.members.leaveHere(ctx, r.ID)
+	handle(n.trans, kindLeave, false, func(ctx context.Context, r *leaveRequest) (any, error) {
+		return struct{}{}, n.members.leaveHere(ctx, *r)
+	})
+	handle(n.trans, kindPrepareVersion, false, func(_ context.Context, version *uint64) (any, error) {
+		return struct{}{}, n.lifecycle.requireVersion(*version)
 	})
 	handle(n.trans, kindTransfer, false, func(ctx context.Context, r *target) (any, error) {
 		return struct{}{}, n.transfers.here(ctx, r.ID)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"reflect"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -197,7 +198,7 @@ func TestFittest(t *testing.T) {
 	}
 	for _, tt := range tests {
 		for range 20 { // the order of a map is random
-			if got, p := fittestOf(tt.voters); got != tt.want || p != tt.voters[tt.want] {
+			if got, p := fittestOf(tt.voters); got != tt.want || !reflect.DeepEqual(p, tt.voters[tt.want]) {
 				t.Fatalf("%s: %q, %+v; want %q", tt.name, got, p, tt.want)
 			}
 		}

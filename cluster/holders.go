@@ -23,11 +23,11 @@ type holders struct {
 	mu      sync.Mutex
 	term    uint64            // guarded by mu; the term of the answers
 	last    map[string]uint64 // guarded by mu; the last index that each member has
-	waiting []*quorum         // guarded by mu; ordered by index
+	waiting []*holderWait     // guarded by mu; ordered by index
 }
 
-// quorum is a number of members that somebody wants to have an index.
-type quorum struct {
+// holderWait is a number of members that a caller wants to have an index.
+type holderWait struct {
 	index uint64
 	want  int
 	tell  func()
@@ -58,7 +58,7 @@ func (h *holders) stored(id string, term, index uint64) {
 
 // reachedLocked removes and returns what was waited for, now that a member has got from one
 // index to another. Only those in between can have changed.
-func (h *holders) reachedLocked(from, to uint64) (reached []*quorum) {
+func (h *holders) reachedLocked(from, to uint64) (reached []*holderWait) {
 	if len(h.waiting) == 0 {
 		return nil
 	}
@@ -82,7 +82,7 @@ func (h *holders) reachedLocked(from, to uint64) (reached []*quorum) {
 	return reached
 }
 
-func byIndex(q *quorum, index uint64) int { return cmp.Compare(q.index, index) }
+func byIndex(q *holderWait, index uint64) int { return cmp.Compare(q.index, index) }
 
 // countLocked counts the other members that have an index.
 func (h *holders) countLocked(index uint64) (n int) {
@@ -117,7 +117,7 @@ func (h *holders) count(index uint64) (int, error) {
 // await calls tell when that many other members have an index, or when this node no longer
 // leads.
 func (h *holders) await(index uint64, want int, tell func()) (stop func()) {
-	q := &quorum{index, want, tell}
+	q := &holderWait{index, want, tell}
 	h.mu.Lock()
 	enough := h.countLocked(index) >= want
 	if !enough {

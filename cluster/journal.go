@@ -27,8 +27,9 @@ type journal struct {
 
 // absence is how long a member has not answered, and whether the log says so.
 type absence struct {
-	since time.Time
-	told  bool
+	since     time.Time
+	told      bool
+	oldBinary bool // the log says that it runs a binary that is too old
 }
 
 const (
@@ -115,6 +116,9 @@ func (j *journal) miss(now time.Time) {
 	for id, a := range j.absent {
 		gone := now.Sub(a.since)
 		switch parted := j.peers.liveness.hasParted(id); {
+		case !a.oldBinary && j.peers.liveness.runsOldBinary(id):
+			a.told, a.oldBinary, j.said = true, true, now
+			j.log.Warn("a member runs a binary that is too old and counts as down; start it with the binary that the others run", "member", id, "error", j.peers.liveness.reason(id))
 		case a.told && gone >= remindEvery:
 			stay = append(stay, id)
 		case a.told || !parted && gone < absentFor:

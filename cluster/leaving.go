@@ -11,20 +11,43 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
+// guardVersion is the cluster version from which on every leader checks the quorum before a removal.
+const guardVersion = 8
+
+// leaveRequest asks the leader to remove a node.
+type leaveRequest struct {
+	ID    string
+	Force bool `json:",omitempty"` // even if no quorum remains
+}
+
 // leave removes a node; see server.Replicator.
-func (m *members) leave(ctx context.Context, id string) error {
-	if id == "" {
-		id = m.cfg.NodeID
+func (m *members) leave(ctx context.Context, r leaveRequest) error {
+	if r.ID == "" {
+		r.ID = m.cfg.NodeID
 	}
 	if m.identity().State == datadir.Pristine {
 		return refusedf("%s is alone; there is no cluster to leave", m.cfg.NodeID)
 	}
-	return m.leadership.atLeader(ctx, kindLeave, target{id}, func(ctx context.Context) error { return m.leaveHere(ctx, id) })
+	if _, self, ok := m.leadership.leader(); ok && !self && m.machine.Version() < guardVersion {
+		if err := m.mayRemove(ctx, r); err != nil {
+			return err
+		}
+	}
+	return m.leadership.atLeader(ctx, kindLeave, r, func(ctx context.Context) error { return m.leaveHere(ctx, r) })
+}
+
+// mayRemove refuses a removal that leaves no quorum, unless it is forced.
+func (m *members) mayRemove(ctx context.Context, r leaveRequest) error {
+	if r.Force {
+		return nil
+	}
+	return m.guard.allowRemoval(ctx, r.ID)
 }
 
 // leaveHere removes a node, on the leader. If the leader itself is to leave, it hands over first,
 // and its successor removes it.
-func (m *members) leaveHere(ctx context.Context, id string) error {
+func (m *members) leaveHere(ctx context.Context, r leaveRequest) error {
+	id := r.ID
 	if _, ok := m.leadership.serving(); !ok {
 		return api.ErrNoLeader
 	}
@@ -32,10 +55,13 @@ func (m *members) leaveHere(ctx context.Context, id string) error {
 		if len(m.otherVoters()) == 0 {
 			return refusedf("%s is the last voter; a cluster cannot be left without one", id)
 		}
+		if err := m.mayRemove(ctx, r); err != nil {
+			return err
+		}
 		if err := m.transfers.to(ctx, ""); err != nil {
 			return err
 		}
-		return m.leadership.atLeader(ctx, kindLeave, target{id}, func(context.Context) error {
+		return m.leadership.atLeader(ctx, kindLeave, r, func(context.Context) error {
 			return refusedf("leadership came back to %s; try again", id)
 		})
 	}
@@ -50,6 +76,9 @@ func (m *members) leaveHere(ctx context.Context, id string) error {
 	}
 	if configured {
 		if err := m.mayChange(); err != nil {
+			return err
+		}
+		if err := m.mayRemove(ctx, r); err != nil {
 			return err
 		}
 	}
@@ -87,8 +116,9 @@ func (m *members) takeOut(ctx context.Context, id string) error {
 	return nil
 }
 
-// finishLeaving removes a node that has left from the configuration.
-func (m *members) finishLeaving(id string) {
+// finishLeaving removes a node that has left from the configuration. Voters may have failed since
+// the leave began, so it asks the guard again, and returns its refusal.
+func (m *members) finishLeaving(id string) error {
 	ctx, cancel := context.WithTimeout(m.ctx, adminWait)
 	defer cancel()
 	if id == m.cfg.NodeID { // its successor does it
@@ -98,17 +128,21 @@ func (m *members) finishLeaving(id string) {
 			}
 			pause(m.ctx, time.Second)
 		}
-		return
+		return nil
 	}
 	if m.oneChange.lock(ctx) != nil {
-		return
+		return nil
 	}
 	defer m.oneChange.unlock()
 	if !m.configured(id) {
-		return
+		return nil
+	}
+	if err := m.guard.allowRemoval(ctx, id); err != nil {
+		return err
 	}
 	if err := m.takeOut(ctx, id); err != nil {
 		m.log.Info("the removed node is still in the configuration; trying again", "node", id, "error", err)
 		pause(m.ctx, time.Second)
 	}
+	return nil
 }

@@ -42,6 +42,19 @@ func (l *lifecycle) step(id datadir.Identity) error {
 	return nil
 }
 
+// requireVersion makes the data directory refuse binaries that do not know a cluster version.
+func (l *lifecycle) requireVersion(version uint64) error {
+	if id := l.identity(); id.WithVersion(version).ClusterVersion == id.ClusterVersion {
+		return nil
+	}
+	if err := l.tooOld(version); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.dir.Save(l.dir.Identity().WithVersion(version))
+}
+
 // alone reports whether this is a fresh node that serves as a cluster of one.
 func (l *lifecycle) alone() bool {
 	id := l.identity()
@@ -92,7 +105,7 @@ func (l *lifecycle) foundCluster() error {
 	}
 	id := l.dir.Identity()
 	id.State, id.Cluster = datadir.Founded, id.UUID
-	if err := l.step(id); err != nil {
+	if err := l.step(id.WithVersion(l.cfg.knows)); err != nil {
 		return err
 	}
 	l.log.Info("founding a cluster of one", "cluster", id.Cluster)
@@ -157,7 +170,7 @@ func (l *lifecycle) pledge(r pledgeRequest) (system.Member, error) {
 	}
 	id.State, id.Cluster, id.Seeds, id.Learner, id.Inviter = datadir.Pledged, r.Cluster, r.Seeds, r.Learner, r.Inviter
 	id.Incarnation = r.Incarnation
-	if err := l.step(id); err != nil {
+	if err := l.step(id.WithVersion(r.Version)); err != nil {
 		return system.Member{}, err
 	}
 	l.pledges.Add(1)

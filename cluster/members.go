@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -21,6 +22,7 @@ type members struct {
 	*core
 	book       *datadir.Book
 	disk       *diskState
+	guard      *quorumGuard
 	leadership *leadership
 	lifecycle  *lifecycle
 	peers      *peers
@@ -29,7 +31,8 @@ type members struct {
 	transfers  *transfers
 	oneChange  turn
 
-	stays logger.OnceAMinute // limits the warning that this node was removed but still leads
+	stays     logger.OnceAMinute // limits the warning that this node was removed but still leads
+	postponed logger.OnceAMinute // limits the warning that a change waits for a quorum
 }
 
 // join adds a node for an operator; see server.Replicator.
@@ -72,7 +75,7 @@ func (m *members) joinHere(ctx context.Context, r admission) error {
 	if err := m.addLearner(ctx, r); err != nil || r.Learner {
 		return err
 	}
-	return m.awaitVoter(ctx, r.ID)
+	return m.awaitVoter(ctx, r.ID, r.Force && !r.asked)
 }
 
 // mayChange refuses a change of membership if the disk has no room for it. The library would
@@ -106,6 +109,9 @@ func (m *members) addLearner(ctx context.Context, r admission) error {
 		return refusedForGood("%s", system.IDIsSpent(r.ID, version))
 	}
 	if returns && at >= 0 { // its removal was interrupted
+		if err := m.guard.allowRemoval(ctx, r.ID); err != nil {
+			return err
+		}
 		if err := m.takeOut(ctx, r.ID); err != nil {
 			return err
 		}
@@ -205,9 +211,10 @@ func (m *members) nextIncarnation(id string) uint64 {
 	return m.raft.Load().LastIndex() + 1
 }
 
-// awaitVoter waits until a node is a voter.
-func (m *members) awaitVoter(ctx context.Context, id string) error {
-	ctx, cancel := context.WithTimeout(ctx, 3*adminWait)
+// awaitVoter waits until a node is a voter. With force it promotes the node itself, because reconcile
+// would wait for a quorum.
+func (m *members) awaitVoter(ctx context.Context, id string, force bool) error {
+	wait, cancel := context.WithTimeout(ctx, 3*adminWait)
 	defer cancel()
 	for {
 		servers := m.servers()
@@ -216,14 +223,35 @@ func (m *members) awaitVoter(ctx context.Context, id string) error {
 				return nil
 			}
 		}
-		if _, ok := m.leadership.serving(); !ok {
+		term, ok := m.leadership.serving()
+		switch {
+		case !ok:
 			return api.ErrNoLeader
+		case wait.Err() != nil:
+			return m.whyLearner(ctx, id, term)
+		case force && m.caughtUp(id, term):
+			_ = m.promote(raft.ServerID(id), true) // only the guard returns errors
 		}
-		if ctx.Err() != nil {
-			return refusedf("%s is a learner now, and becomes a voter once it has caught up", id)
-		}
-		pause(ctx, retryPause)
+		pause(wait, retryPause)
 	}
+}
+
+// whyLearner returns the refusal for a node that has not got its vote in time.
+func (m *members) whyLearner(ctx context.Context, id string, term uint64) error {
+	if ctx.Err() == nil && m.caughtUp(id, term) {
+		if err := m.guard.allowPromotion(ctx, id); err != nil {
+			return err
+		}
+	}
+	return refusedf("%s is a learner now, and becomes a voter once it has caught up", id)
+}
+
+// postpone logs that reconcile leaves a change for later, and pauses so that others get oneChange.
+func (m *members) postpone(why error) {
+	if m.postponed.Due() && m.ctx.Err() == nil {
+		m.log.Warn("a membership change is postponed", "error", why)
+	}
+	pause(m.ctx, time.Second)
 }
 
 // reconcile finishes, on the leader, what an earlier leader may have begun. It gives members
@@ -236,10 +264,14 @@ func (m *members) reconcile() {
 			continue
 		}
 		for _, s := range m.servers() {
+			var err error
 			if _, gone := m.machine.Departure(string(s.ID)); gone {
-				m.finishLeaving(string(s.ID))
+				err = m.finishLeaving(string(s.ID))
 			} else if m.promotable(s) && m.caughtUp(string(s.ID), term) {
-				m.promote(s.ID)
+				err = m.promote(s.ID, false)
+			}
+			if err != nil {
+				m.postpone(err)
 			}
 		}
 	}
@@ -251,27 +283,29 @@ func (m *members) promotable(s raft.Server) bool {
 	return s.Suffrage != raft.Voter && known && !logged.Learner
 }
 
-// promote makes a learner a voter, unless it was removed meanwhile.
-func (m *members) promote(id raft.ServerID) {
+// promote makes a learner a voter, unless it was removed meanwhile. It returns the guard's refusal,
+// if any. After other failures the caller tries again.
+func (m *members) promote(id raft.ServerID, force bool) error {
 	if m.oneChange.lock(m.ctx) != nil {
-		return
+		return nil
 	}
 	defer m.oneChange.unlock()
-	if m.mayChange() != nil {
-		return // reconcile tries again
+	if m.mayChange() != nil || !slices.ContainsFunc(m.servers(), func(s raft.Server) bool { return s.ID == id && m.promotable(s) }) {
+		return nil
 	}
-	for _, s := range m.servers() {
-		if s.ID != id || !m.promotable(s) {
-			continue
+	if !force {
+		if err := m.guard.allowPromotion(m.ctx, string(id)); err != nil {
+			return err
 		}
-		r := m.raft.Load()
-		if err := r.ask(func() raft.Future { return r.AddVoter(s.ID, s.Address, 0, adminWait) }); err != nil {
-			m.log.Info("learner not made a voter yet; trying on", "node", id, "error", err)
-			return
-		}
-		m.log.Info("learner made a voter", "node", id)
-		m.changed.Broadcast()
 	}
+	r := m.raft.Load()
+	if err := r.ask(func() raft.Future { return r.AddVoter(id, raft.ServerAddress(id), 0, adminWait) }); err != nil {
+		m.log.Info("learner not made a voter yet; trying on", "node", id, "error", err)
+		return nil
+	}
+	m.log.Info("learner made a voter", "node", id)
+	m.changed.Broadcast()
+	return nil
 }
 
 // caughtUp asks a learner whether it has applied all but the last few entries.

@@ -5,6 +5,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -55,6 +56,8 @@ type Node struct {
 	holders   *holders   // how much of the log the others have on their disks
 	status    *status    // what RAFT.STATUS and the like report
 
+	reconnectWatch *reconnectWatch // checks that the others accept new connections
+
 	// The state and the disk.
 	book          *datadir.Book  // the other members' addresses
 	snapshotter   *snapshotter   // writes snapshots when they are due
@@ -93,7 +96,7 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := dir.KeepsLog(cfg.LogStore); err != nil {
+	if err := cmp.Or(dir.Identity().CheckVersion(dir.Path(), cfg.knows), dir.KeepsLog(cfg.LogStore)); err != nil {
 		dir.Close()
 		return nil, err
 	}
@@ -131,7 +134,7 @@ func (n *Node) Start() error {
 	for _, loop := range []func(){
 		n.proposer.propose, n.proposer.sweep, n.proposer.expire,
 		n.reader.serveLeading, n.reader.serveFollowing, n.publisher.watch, n.relayer.watch,
-		n.succession.watch, n.claims.Watch,
+		n.succession.watch, n.claims.Watch, n.reconnectWatch.watch,
 		n.lifecycle.listen, n.joiner.watch, n.members.reconcile, n.announcer.watch, n.versions.watch, n.journal.watch,
 		n.snapshotter.watch, n.audits.watch, n.divergedWatch.watch, n.clockWatch.watch,
 		n.holders.watch, n.diskWatch.watchHang, n.diskWatch.watchSpace, n.dirWatch.watch,

@@ -34,7 +34,7 @@ func (n *Node) makeParts() error {
 	}
 	n.peers = &peers{
 		core: c, disk: n.disk, diverged: n.diverged, lifecycle: n.lifecycle, recent: newest,
-		claims: n.claims,
+		claims: n.claims, dropFeeds: n.dropFeeds,
 	}
 	n.holders = &holders{core: c, leadership: n.leadership}
 	n.journal = newJournal(c, n.leadership, n.peers)
@@ -52,10 +52,6 @@ func (n *Node) makeParts() error {
 	})
 	n.waits = &waits{core: c, clock: n.clock, leadership: n.leadership, outbox: n.outbox, proposer: n.proposer, reader: n.reader}
 	n.relayer = newRelayer(&relayer{core: c, leadership: n.leadership, outbox: n.outbox, proposer: n.proposer, waits: n.waits})
-	n.peers.dropFeeds = func(gone func(id string) bool) {
-		n.relayer.leader.Drop(gone)
-		n.publisher.hub.Drop(gone)
-	}
 	claimant.leadership, claimant.reader = n.leadership, n.reader
 
 	n.succession = newSuccession(&succession{core: c, disk: n.disk, pulse: pulse, suffrage: n.suffrage, transfers: n.transfers})
@@ -73,13 +69,15 @@ func (n *Node) makeParts() error {
 	n.members = &members{
 		core: c, book: n.book, disk: n.disk, leadership: n.leadership, lifecycle: n.lifecycle, peers: n.peers,
 		proposer: n.proposer, tokens: n.tokens, transfers: n.transfers, oneChange: oneChange,
+		guard: &quorumGuard{core: c, leadership: n.leadership, peers: n.peers},
 	}
+	n.reconnectWatch = &reconnectWatch{core: c, peers: n.peers}
 	n.joiner = &joiner{core: c, lifecycle: n.lifecycle}
 	n.announcer = &announcer{
 		core: c, clock: n.clock, former: former, leadership: n.leadership, lifecycle: n.lifecycle,
 		proposer: n.proposer, reader: n.reader,
 	}
-	n.versions = &versions{core: c, leadership: n.leadership, peers: n.peers, proposer: n.proposer, oneChange: oneChange}
+	n.versions = &versions{core: c, leadership: n.leadership, lifecycle: n.lifecycle, peers: n.peers, proposer: n.proposer, oneChange: oneChange}
 
 	n.snapshotter = &snapshotter{core: c, diverged: n.diverged, peers: n.peers, recent: newest, cadence: pace.Usual, cutting: newTurn()}
 	n.dirWatch = &dirWatch{
@@ -113,6 +111,12 @@ func (n *Node) makeParts() error {
 	}}
 	n.lifecycle.startRaft = n.launcher.start
 	return nil
+}
+
+// dropFeeds ends the waiters and subscriptions that this node holds for nodes that are gone.
+func (n *Node) dropFeeds(gone func(id string) bool) {
+	n.relayer.leader.Drop(gone)
+	n.publisher.hub.Drop(gone)
 }
 
 // bind binds the port. The transport asks the parts what it needs to know.

@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/claims"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // peers asks the other nodes for their progress, and tells them this node's.
@@ -46,6 +47,10 @@ type progress struct {
 	Snapshot    snapshotState
 	Waits       bool       `json:",omitempty"` // it has no vote yet (claimant)
 	Ports       *api.Ports `json:",omitempty"` // nil from an older version
+	// Busy reports that it is applying a slow entry, or is replaying its log after a start.
+	Busy bool `json:",omitempty"`
+	// Unreachable has the members that it cannot connect to, with the errors.
+	Unreachable map[string]string `json:",omitempty"`
 }
 
 // question is what a node may say when it asks for another's progress. An older program's question
@@ -62,6 +67,8 @@ func (p *peers) progress() progress {
 		return progress{Role: p.role(), Network: p.cfg.Network, Knows: p.cfg.knows, Ports: &p.cfg.Ports}
 	}
 	own := progress{Ports: &p.cfg.Ports, Ending: p.liveness.ending.Load(), Role: p.role(), Network: p.cfg.Network, Knows: p.cfg.knows, Waits: !p.claims.Votes(), Snapshot: p.recent.state(), Short: p.disk.Short() || p.disk.hangs(), Diverged: p.diverged.on(), Term: r.CurrentTerm(), Last: r.LastIndex(), Commit: min(r.CommitIndex(), r.LastIndex())}
+	own.Busy = p.watchdog.Slow().Index != 0 || p.applied.index.Load() < p.applied.boot.Load()
+	own.Unreachable = p.liveness.unreachable(p.servers())
 	if own.Role != api.Leader {
 		if at := r.LastContact(); !at.IsZero() {
 			own.LastContact = time.Since(at).Milliseconds()
@@ -102,7 +109,8 @@ func (p *peers) role() api.Role {
 	return api.Follower
 }
 
-// askProgress asks a node for its progress.
+// askProgress asks a node for its progress. A node whose binary is too old for the cluster can apply
+// nothing, so its answer comes with an *oldBinaryError.
 func (p *peers) askProgress(ctx context.Context, id string) (its progress, err error) {
 	if id == p.cfg.NodeID {
 		return p.progress(), nil
@@ -110,6 +118,9 @@ func (p *peers) askProgress(ctx context.Context, id string) (its progress, err e
 	text, err := p.trans.Call(ctx, id, kindProgress, nil)
 	if err == nil {
 		err = json.Unmarshal(text, &its)
+	}
+	if knows, cluster := max(its.Knows, system.FirstVersion), p.machine.Version(); err == nil && knows < cluster {
+		err = &oldBinaryError{knows, cluster}
 	}
 	return its, err
 }
@@ -256,6 +267,7 @@ type liveness struct {
 	parted   map[string]bool    // guarded by mu; members that announced that they stop
 	why      map[string]error   // guarded by mu; the error that came instead of a member's last answer
 	timeouts map[string]int     // guarded by mu; how many questions in a row a member has left unanswered
+	redial   map[string]error   // guarded by mu; members that answer, but to which a new connection fails
 	told     map[string]told    // guarded by mu; from each member's last answer, also if it is gone
 }
 
@@ -357,6 +369,42 @@ func (l *liveness) hangs(id string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return !recent && l.timeouts[id] >= 2
+}
+
+// setReconnectErrors replaces the list of members to which a new connection fails.
+func (l *liveness) setReconnectErrors(errs map[string]error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.redial = errs
+}
+
+// unreachable returns the errors of those members that are down or accept no new connection.
+func (l *liveness) unreachable(members []raft.Server) (errs map[string]string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range members {
+		id := string(s.ID)
+		err := l.redial[id]
+		if l.why[id] != nil && time.Since(l.answered[id].at) >= livenessLasts {
+			err = l.why[id]
+		}
+		if err == nil {
+			continue
+		}
+		if errs == nil {
+			errs = make(map[string]string)
+		}
+		errs[id] = err.Error()
+	}
+	return errs
+}
+
+// runsOldBinary reports whether a member's last answer came from a binary that is too old.
+func (l *liveness) runsOldBinary(id string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var old *oldBinaryError
+	return errors.As(l.why[id], &old)
 }
 
 // reason says why a member does not answer.

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/tls"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -120,8 +121,32 @@ func (n *Node) AskHolders(ctx context.Context, index uint64, want int) (int, err
 // Join adds a node for an operator.
 func (n *Node) Join(ctx context.Context, r api.JoinRequest) error { return n.members.join(ctx, r) }
 
-// Leave removes a node; "" means this one.
-func (n *Node) Leave(ctx context.Context, id string) error { return n.members.leave(ctx, id) }
+// Leave removes a node; "" means this one. It refuses if the remaining voters have no quorum.
+func (n *Node) Leave(ctx context.Context, id string) error {
+	return n.members.leave(ctx, leaveRequest{ID: id})
+}
+
+// ForceLeave is Leave without the quorum check.
+func (n *Node) ForceLeave(ctx context.Context, id string) error {
+	return n.members.leave(ctx, leaveRequest{ID: id, Force: true})
+}
+
+// SafeToStop returns nil if the cluster keeps its quorum when this node stops now. Otherwise it
+// returns an *api.RefusedError. That is Final if there is no point in waiting: the cluster has too few
+// voters to tolerate any stop, or has no quorum even with this node.
+func (n *Node) SafeToStop(ctx context.Context) error { return n.members.guard.safeToStop(ctx) }
+
+// ProbeMembers opens a new connection to each other member with the given TLS configuration, and
+// returns the results by node id.
+func (n *Node) ProbeMembers(ctx context.Context, secure func(host string) *tls.Config) map[string]error {
+	var ids []string
+	for _, m := range n.status.members() {
+		if m.ID != n.cfg.NodeID {
+			ids = append(ids, m.ID)
+		}
+	}
+	return n.probe(ctx, ids, secure)
+}
 
 // Transfer hands leadership to another voter; "" means the fittest.
 func (n *Node) Transfer(ctx context.Context, id string) error { return n.transfers.transfer(ctx, id) }

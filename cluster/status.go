@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -141,6 +142,9 @@ func (s *status) report(ctx context.Context) api.Status {
 			p, err := s.peers.askProgress(ctx, report.Nodes[i].ID)
 			m := &report.Nodes[i]
 			answers[i], m.Reachable = p, err == nil
+			if old := (*oldBinaryError)(nil); errors.As(err, &old) {
+				m.Problem = old.Error()
+			}
 			// A silent node may still answer later; a refused connection means that it is
 			// gone.
 			m.Alive = m.Reachable && !p.Diverged || m.Alive && err != nil && ctx.Err() != nil
@@ -158,6 +162,9 @@ func (s *status) report(ctx context.Context) api.Status {
 		m.MatchIndex, m.LastContactMS, m.Knows = p.Last, p.LastContact, p.Knows
 		m.Lag = last - min(last, p.Last)
 		m.Voter = m.Voter && !p.Waits
+		if m.Reachable {
+			m.Problem = connectProblem(m.ID, report.Nodes, answers)
+		}
 		if m.Reachable && m.Role == api.Follower && p.Role == api.Candidate || p.Role == api.Diverged {
 			m.Role = p.Role
 		}
@@ -166,6 +173,17 @@ func (s *status) report(ctx context.Context) api.Status {
 		}
 	}
 	return report
+}
+
+// connectProblem names the members that cannot connect to a member, or returns "".
+func connectProblem(id string, members []api.MemberStatus, answers []progress) string {
+	var problems []string
+	for i, p := range answers {
+		if err, ok := p.Unreachable[id]; ok {
+			problems = append(problems, members[i].ID+" cannot connect to it: "+err)
+		}
+	}
+	return strings.Join(problems, "; ")
 }
 
 // local returns what this node knows about itself without asking others.

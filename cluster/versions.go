@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logger"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -21,17 +22,22 @@ const versionPause = 250 * time.Millisecond
 type versions struct {
 	*core
 	leadership *leadership
+	lifecycle  *lifecycle
 	peers      *peers
 	proposer   *proposer
 	oneChange  turn
 }
 
 // watch raises the cluster's version, on the leader, when the programs of all members know a
-// newer one.
+// newer one. On every node it keeps the version in the data directory up to date.
 func (v *versions) watch() {
 	var c logger.Complaint
+	var unsaved logger.OnceAMinute
 	for v.ctx.Err() == nil {
 		v.cfg.Ticker.Await(v.ctx, versionPause)
+		if err := v.lifecycle.requireVersion(v.machine.Version()); err != nil && unsaved.Due() {
+			v.log.Warn("the cluster version cannot be saved in the data directory", "error", err)
+		}
 		if _, ok := v.leadership.serving(); !ok || v.machine.Version() >= v.cfg.knows {
 			c = logger.Complaint{}
 			continue
@@ -70,6 +76,9 @@ func (v *versions) raiseOnce(ctx context.Context) (to uint64, behind string, err
 	if _, ok := v.leadership.serving(); !ok {
 		return 0, "", nil
 	}
+	if behind = v.prepare(ctx, to); behind != "" {
+		return 0, behind, nil
+	}
 	err = v.proposer.logSystem(ctx, system.ClusterVersion(to))
 	var moved *api.NotLeaderError
 	if errors.As(err, &moved) || errors.Is(err, api.ErrNoLeader) {
@@ -79,6 +88,27 @@ func (v *versions) raiseOnce(ctx context.Context) (to uint64, behind string, err
 		return 0, "", err
 	}
 	return to, "", nil
+}
+
+// prepare has all members record a version in their data directories before it is logged. So no
+// member can be restarted with an older binary without noticing, even if it never applies the entry.
+// prepare returns the first member that failed, or "".
+func (v *versions) prepare(ctx context.Context, to uint64) (failed string) {
+	if to < datadir.RecordedVersion {
+		return ""
+	}
+	for _, id := range v.everybody() {
+		var err error
+		if id == v.cfg.NodeID {
+			err = v.lifecycle.requireVersion(to)
+		} else {
+			err = v.ask(ctx, id, request{kind: kindPrepareVersion, body: to})
+		}
+		if err != nil {
+			return fmt.Sprintf("%s (%v)", id, err)
+		}
+	}
+	return ""
 }
 
 // commonVersion asks all members which versions they know. Learners count, and so do nodes whose
@@ -148,6 +178,13 @@ func (c *core) tooOld(cluster uint64) error {
 		return nil
 	}
 	return refusedForGood("%s runs a version of raftkv that knows cluster versions up to %d, and the cluster is at %d: start it with the version that the members run", c.cfg.NodeID, c.cfg.knows, cluster)
+}
+
+// oldBinaryError describes a member that was started with a binary older than the cluster version.
+type oldBinaryError struct{ knows, cluster uint64 }
+
+func (e *oldBinaryError) Error() string {
+	return fmt.Sprintf("its binary knows cluster versions up to %d, and the cluster is at %d", e.knows, e.cluster)
 }
 
 // withWayOut adds what to do to an error, if a newer program wrote what this one cannot read.

@@ -72,6 +72,9 @@ func TestSessionCommands(t *testing.T) {
 		{"RAFT.JOIN n nowhere", "-ERR 'nowhere' is not a Raft address; use host:port\r\n"},
 		{"RAFT.JOIN n h:1 VOTER", "-ERR syntax error\r\n"},
 		{"RAFT.JOIN n h:1 learner", "+OK\r\n"},
+		{"RAFT.JOIN n h:1 force", "+OK\r\n"},
+		{"RAFT.JOIN n h:1 LEARNER FORCE", "-ERR syntax error\r\n"},
+		{"RAFT.LEAVE a force", "+OK\r\n"},
 		{"RAFT.LEAVE a b", wrong("raft.leave")},
 		{"RAFT.TRANSFER", "+OK\r\n"},
 		{"RAFT.SNAPSHOT", "+OK\r\n"},
@@ -315,10 +318,10 @@ func TestRaftStatus(t *testing.T) {
 		if id == "node2" {
 			m = node2
 		}
-		return "*22\r\n$2\r\nid\r\n" + bulk(id) + "$4\r\nrole\r\n" + bulk(role) + "$4\r\nraft\r\n" + bulk(m.Raft) +
+		return "*24\r\n$2\r\nid\r\n" + bulk(id) + "$4\r\nrole\r\n" + bulk(role) + "$4\r\nraft\r\n" + bulk(m.Raft) +
 			"$4\r\nresp\r\n" + bulk(m.RESP) + "$4\r\nhttp\r\n" + bulk(m.HTTP) + rest
 	}
-	const ends = "$5\r\nvoter\r\n$2\r\nno\r\n$5\r\nalive\r\n$3\r\nyes\r\n"
+	const ends = "$5\r\nvoter\r\n$2\r\nno\r\n$5\r\nalive\r\n$3\r\nyes\r\n$7\r\nproblem\r\n$-1\r\n"
 	c.roundTrip("RAFT.STATUS\r\n", "*32\r\n$7\r\nnode-id\r\n$5\r\nnode1\r\n$10\r\ncluster-id\r\n$4\r\nuuid\r\n$15\r\ncluster-version\r\n:2\r\n$4\r\nrole\r\n$6\r\nleader\r\n"+
 		"$4\r\nterm\r\n:1\r\n$9\r\nleader-id\r\n$5\r\nnode1\r\n$6\r\nleader\r\n"+bulk(node1.RESP)+
 		"$12\r\ncommit-index\r\n:0\r\n$13\r\napplied-index\r\n:0\r\n$14\r\nlast-log-index\r\n:0\r\n$14\r\nsnapshot-index\r\n:0\r\n$5\r\nnodes\r\n*2\r\n"+

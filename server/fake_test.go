@@ -257,10 +257,14 @@ func (f *fake) Join(_ context.Context, r api.JoinRequest) error {
 	if r.Learner {
 		return f.ask("join", r.ID, r.Raft, "learner")
 	}
+	if r.Force {
+		return f.ask("join", r.ID, r.Raft, "force")
+	}
 	return f.ask("join", r.ID, r.Raft)
 }
-func (f *fake) Leave(_ context.Context, id string) error    { return f.ask("leave", id) }
-func (f *fake) Transfer(_ context.Context, id string) error { return f.ask("transfer", id) }
+func (f *fake) Leave(_ context.Context, id string) error      { return f.ask("leave", id) }
+func (f *fake) ForceLeave(_ context.Context, id string) error { return f.ask("leave", id, "force") }
+func (f *fake) Transfer(_ context.Context, id string) error   { return f.ask("transfer", id) }
 func (f *fake) Snapshot(ctx context.Context) error {
 	_, limited := ctx.Deadline()
 	f.snapshotLimited.Store(limited)

@@ -60,6 +60,9 @@ type JoinRequest struct {
 	ID      string
 	Raft    string
 	Learner bool
+	// Force gives the node its vote even if the new configuration has no reachable quorum. It is
+	// ignored if the node asks to be added itself.
+	Force bool `json:",omitempty"`
 	// Token is the join token of a node that asks to be added itself.
 	Token string `json:",omitempty"`
 }

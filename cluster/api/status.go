@@ -51,6 +51,9 @@ type MemberStatus struct {
 	Lag           uint64 // how many entries it is behind the last index that the reporting node knows
 	LastContactMS int64
 	Knows         uint64 // the newest cluster version that its program knows; 0 if unknown
+	// Problem says why the cluster cannot rely on a node although its process answers: other members
+	// cannot connect to it, or its binary is too old. It is empty otherwise.
+	Problem string
 }
 
 // Heard is a member's last answer.

@@ -98,7 +98,7 @@ func (d *Dir) load(nodeID string) error {
 	if err != nil || !fresh {
 		return err
 	}
-	return d.Save(Identity{Format: 1, NodeID: nodeID, UUID: uuid.NewString(), State: Pristine})
+	return d.Save(Identity{Format: plainFormat, NodeID: nodeID, UUID: uuid.NewString(), State: Pristine})
 }
 
 // look reads identity.json, and says whether the directory is empty instead. It changes

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/google/uuid"
@@ -26,6 +27,16 @@ const (
 	Pledged = "pledged"
 	// Left is a node that was removed from its cluster.
 	Left = "left"
+)
+
+// RecordedVersion is the first cluster version that identity.json records. A file that records one
+// has versionedFormat, which all earlier releases refuse before they open a port.
+const RecordedVersion = 8
+
+// The formats of identity.json.
+const (
+	plainFormat     = 1
+	versionedFormat = 2
 )
 
 // Identity is who the node is. It is kept in identity.json.
@@ -56,6 +67,9 @@ type Identity struct {
 	// LogStore is the kind of the log, from the moment when the log is created. Empty is
 	// bbolt, which was once the only kind.
 	LogStore logstore.Kind `json:"log_store,omitempty"`
+	// ClusterVersion is the version that a binary must know to use this directory. It is 0 below
+	// RecordedVersion.
+	ClusterVersion uint64 `json:"cluster_version,omitempty"`
 	// Sum is a checksum of all other fields.
 	Sum string `json:"sum,omitempty"`
 }
@@ -70,14 +84,31 @@ func ReadIdentity(path string) (id Identity, err error) {
 	if err != nil {
 		return id, fmt.Errorf("data dir: %w", err)
 	}
-	if err := json.Unmarshal(text, &id); err == nil && id.Format != 1 {
+	if err := json.Unmarshal(text, &id); err == nil && id.Format != plainFormat && id.Format != versionedFormat {
 		return id, fmt.Errorf("%s has format %d, which this version does not know; use the version that wrote it, or a newer one", path, id.Format)
 	}
 	sum, err := jsonSum(text)
 	if err != nil || id.UUID == "" || id.State == "" || id.Sum != "" && id.Sum != sum || logstore.CheckKind(id.LogKind()) != nil {
 		return id, fmt.Errorf("%s is damaged; restore it from a backup, or start this node anew under another --node-id and --data-dir", path)
 	}
-	return id, nil
+	return id, id.CheckVersion(filepath.Dir(path), system.NewestVersion)
+}
+
+// WithVersion returns the identity of a directory that needs at least that cluster version.
+func (id Identity) WithVersion(version uint64) Identity {
+	if version >= RecordedVersion && version > id.ClusterVersion {
+		id.Format, id.ClusterVersion = versionedFormat, version
+	}
+	return id
+}
+
+// CheckVersion returns an error if a binary that knows cluster versions up to knows must not use the
+// data directory at path.
+func (id Identity) CheckVersion(path string, knows uint64) error {
+	if id.ClusterVersion > knows {
+		return fmt.Errorf("data dir %s belongs to a cluster at version %d, this program knows up to %d; start this node with the version of raftkv that wrote it, or a newer one", path, id.ClusterVersion, knows)
+	}
+	return nil
 }
 
 // WriteIdentity replaces an identity.json, durably, while no node has its directory open.
@@ -113,7 +144,7 @@ func (id Identity) Voids(cluster string) bool {
 // void. It has a new UUID, so that what the old one proves stays true.
 func (id Identity) Renewed() Identity {
 	return Identity{
-		Format: id.Format, NodeID: id.NodeID, UUID: uuid.NewString(), State: Pristine,
+		Format: plainFormat, NodeID: id.NodeID, UUID: uuid.NewString(), State: Pristine,
 		Former: append(slices.Clone(id.Former), id.UUID), LogStore: id.LogStore,
 	}
 }

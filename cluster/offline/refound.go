@@ -47,7 +47,7 @@ func (r *Recovery) founder() datadir.Identity {
 	old := r.Report.id
 	id := datadir.Identity{
 		Format: old.Format, NodeID: old.NodeID, UUID: uuid.NewString(), State: datadir.Founded,
-		Stores: true, Bootstrapped: true, LogStore: old.LogStore, Former: old.Former,
+		Stores: true, Bootstrapped: true, LogStore: old.LogStore, Former: old.Former, ClusterVersion: old.ClusterVersion,
 	}
 	// Like every founder's directory, this one has its cluster's UUID. With its old UUID it
 	// would prove that the old cluster was never founded (Identity.Voids).

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -29,6 +30,32 @@ func unpin(addr string) (name, target string) {
 // dial connects to addr and does the dialling side's handshake. receiver is the id of the
 // node that must answer, or "" for any. All its errors match ErrNotSent.
 func (t *Transport) dial(ctx context.Context, addr string, s stream, receiver string) (*link, error) {
+	return t.dialWith(ctx, dialRequest{addr: addr, stream: s, receiver: receiver})
+}
+
+// Probe opens a new connection to a member, does the handshake, and closes it. Unless secure is
+// nil, it replaces TLS.Dial for this connection.
+func (t *Transport) Probe(ctx context.Context, id string, secure func(host string) *tls.Config) error {
+	addr, ok := t.cfg.Resolve(id)
+	if !ok {
+		return notSent{fmt.Errorf("node %s: %w", id, ErrUnknownPeer)}
+	}
+	l, err := t.dialWith(ctx, dialRequest{addr: addr, stream: streamCall, receiver: id, secure: secure})
+	if err == nil {
+		l.Close()
+	}
+	return err
+}
+
+// dialRequest has the arguments of dial, and a replacement for TLS.Dial that may be nil.
+type dialRequest struct {
+	addr, receiver string
+	stream         stream
+	secure         func(host string) *tls.Config
+}
+
+func (t *Transport) dialWith(ctx context.Context, r dialRequest) (*link, error) {
+	addr, s, receiver := r.addr, r.stream, r.receiver
 	if s == streamRaft && !t.pass(ctx, nil) {
 		return nil, errNotAdmitted
 	}
@@ -42,7 +69,7 @@ func (t *Transport) dial(ctx context.Context, addr string, s stream, receiver st
 	c.SetDeadline(time.Now().Add(t.limits.handshake))
 	stop := context.AfterFunc(ctx, func() { c.SetDeadline(time.Unix(1, 0)) })
 	var l *link
-	secured, err := t.secureDialled(c, name, receiver)
+	secured, err := t.secureDialled(c, name, receiver, r.secure)
 	if err == nil {
 		l, err = t.introduce(secured, addr, s, receiver)
 	}

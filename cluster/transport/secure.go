@@ -59,8 +59,8 @@ type tlsError struct{ error }
 
 func (e tlsError) Unwrap() error { return e.error }
 
-// secureDialled does the dialling side's TLS handshake; receiver is as in dial.
-func (t *Transport) secureDialled(c net.Conn, addr, receiver string) (net.Conn, error) {
+// secureDialled does the dialling side's TLS handshake; receiver and secure are as in dialRequest.
+func (t *Transport) secureDialled(c net.Conn, addr, receiver string, secure func(host string) *tls.Config) (net.Conn, error) {
 	if t.cfg.TLS == nil {
 		return c, nil
 	}
@@ -68,7 +68,10 @@ func (t *Transport) secureDialled(c net.Conn, addr, receiver string) (net.Conn, 
 	if err != nil {
 		return nil, err
 	}
-	s := tls.Client(c, t.cfg.TLS.Dial(host))
+	if secure == nil {
+		secure = t.cfg.TLS.Dial
+	}
+	s := tls.Client(c, secure(host))
 	err = s.HandshakeContext(t.ctx)
 	if err == nil {
 		return secureConn{s}, nil

@@ -1,6 +1,7 @@
 package program
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/raftkv/raftkv/cluster"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/server/certs"
 	"github.com/raftkv/raftkv/server/commands"
@@ -66,6 +68,17 @@ func (s *secrets) betweenNodes() *transport.TLS {
 		return nil
 	}
 	return &transport.TLS{Accept: s.nodes.AcceptNode, Dial: s.nodes.DialNode, NodeOf: certs.NodeOf}
+}
+
+// verifyWithPeers checks changed certificates against the other members before they are used, until
+// ctx ends.
+func (s *secrets) verifyWithPeers(ctx context.Context, node *cluster.Node, advertised string) {
+	if s.nodes == nil {
+		return
+	}
+	host, _, _ := net.SplitHostPort(advertised) // the configuration has checked its form
+	s.nodes.VerifyWith(certs.Peers{Host: host, Probe: node.ProbeMembers})
+	go s.nodes.Watch(ctx)
 }
 
 // spoken is the TLS configuration that a stopped node used with the other nodes,

@@ -23,6 +23,10 @@ const (
 	healthBytes   = 4 << 10 // of an answer
 )
 
+// finalError is a "no" to --safe-to-stop that waiting will not change. The package and the chart go
+// ahead after it, because they could otherwise never restart such a node.
+type finalError struct{ error }
+
 // runHealth asks a node how it is, for machines that have no curl.
 func runHealth(args []string, env environment) error {
 	cfg, done, err := config.ParseHealth(args, env.variables, env.stdout)
@@ -35,7 +39,7 @@ func runHealth(args []string, env environment) error {
 			_, err = fmt.Fprintln(env.stdout, status)
 			return err
 		}
-		if !time.Now().Before(end) {
+		if !time.Now().Before(end) || errors.As(err, new(finalError)) {
 			return fmt.Errorf("%s: %w", cfg.HTTPAddr, err)
 		}
 	}
@@ -49,6 +53,9 @@ func askHealth(cfg *config.Health) (string, error) {
 	}
 	if cfg.Voter {
 		to.RawQuery = "voter"
+	}
+	if cfg.SafeToStop {
+		to.Path, want = "/safe-to-stop", "safe"
 	}
 	transport := &http.Transport{DisableKeepAlives: true} // and no proxy
 	var greeted atomic.Bool
@@ -65,6 +72,9 @@ func askHealth(cfg *config.Health) (string, error) {
 	switch {
 	case err == nil:
 		defer res.Body.Close()
+		if cfg.SafeToStop {
+			return want, readSafeToStop(res, want)
+		}
 		return want, readHealth(res, want)
 	case ctx.Err() != nil:
 		return "", fmt.Errorf("no answer within %s", healthTimeout)
@@ -90,6 +100,18 @@ func healthTLS(cfg *config.Health, greeted *atomic.Bool) *tls.Config {
 			return &cert, err
 		},
 	}
+}
+
+// readSafeToStop is readHealth for /safe-to-stop.
+func readSafeToStop(res *http.Response, want string) error {
+	err := readHealth(res, want)
+	switch res.StatusCode {
+	case http.StatusConflict:
+		return finalError{err}
+	case http.StatusNotFound, http.StatusUnauthorized, http.StatusForbidden: // the answers to an unknown path
+		return finalError{errors.New("the node runs a release without this check: make sure that RAFT.STATUS shows all other voters alive")}
+	}
+	return err
 }
 
 // readHealth returns nil if the answer is a node's yes.

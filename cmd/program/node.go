@@ -91,11 +91,11 @@ func runNode(args []string, env environment) error {
 	}
 	p.ver, p.build = config.Release()
 	uring.Allow(cfg.IOUring != "no")
-	if err := p.start(); err != nil {
-		return err
-	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+	if err := p.start(ctx); err != nil {
+		return err
+	}
 	go procs.Govern(ctx)
 	if !tunedOutside(env.variables) {
 		go reclaim(ctx, p.machine.Bytes)
@@ -107,8 +107,8 @@ func runNode(args []string, env environment) error {
 }
 
 // start opens everything, the sockets first. So if a port is in use, nothing on disk was
-// changed yet.
-func (p *process) start() (err error) {
+// changed yet. ctx ends with the process.
+func (p *process) start(ctx context.Context) (err error) {
 	if err := p.secrets.open(p.cfg, p.log); err != nil {
 		return err
 	}
@@ -126,6 +126,7 @@ func (p *process) start() (err error) {
 	if err := p.openNode(); err != nil {
 		return err
 	}
+	p.secrets.verifyWithPeers(ctx, p.node, p.cfg.RaftAdvertise)
 	// Warnings come only now, so that a failed start prints a single line.
 	if p.cfg.RaftIsOpen() {
 		p.log.Warn("the Raft port can be reached from other machines without TLS: anyone who can reach it can join, and read and change everything (--insecure-raft yes)", "raft", p.cfg.RaftAddr)

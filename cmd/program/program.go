@@ -17,12 +17,14 @@ import (
 )
 
 // The exit codes. exitUsage is for mistakes on the command line or in a settings file,
-// exitPoison for a log entry that would crash the process again, and exitError for everything else.
+// exitPoison for a log entry that would crash the process again, exitFinal for a finalError, and
+// exitError for everything else.
 const (
 	exitOK     = 0
 	exitError  = 1
 	exitUsage  = 2
 	exitPoison = 3
+	exitFinal  = 4
 )
 
 // environment is what a subcommand gets besides its arguments.
@@ -48,6 +50,9 @@ func run(args []string, env environment) int {
 	}
 	if _, ok := errors.AsType[*poison.Error](err); ok {
 		return exitPoison
+	}
+	if errors.As(err, new(finalError)) {
+		return exitFinal
 	}
 	return exitError
 }

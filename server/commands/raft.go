@@ -45,17 +45,20 @@ func cmdRaftHelp(s caller, _ [][]byte, w *resp.Writer) error {
 
 var declRaftJoin = command{
 	Command: spec.Command{
-		Name: "RAFT.JOIN", Syntax: "node-id raft-address [LEARNER]", Group: spec.RaftGroup, Flags: raftFlags,
+		Name: "RAFT.JOIN", Syntax: "node-id raft-address [LEARNER | FORCE]", Group: spec.RaftGroup, Flags: raftFlags,
 		Since: "7.2.0", Cost: "O(N), where N is the size of the data",
-		Summary: "Adds a node: first as a learner, and as a voter once it has caught up. With LEARNER it stays a learner.",
+		Summary: "Adds a node: first as a learner, and as a voter once it has caught up. With LEARNER it stays a learner. With FORCE it gets its vote even if that leaves no reachable quorum.",
 	},
 	run: forAll(cmdRaftJoin),
 }
 
 func cmdRaftJoin(s caller, args [][]byte, w *resp.Writer) error {
 	r := api.JoinRequest{ID: string(args[1]), Raft: string(args[2])}
+	if len(args) == 4 {
+		r.Learner, r.Force = strings.EqualFold(string(args[3]), "LEARNER"), strings.EqualFold(string(args[3]), "FORCE")
+	}
 	switch {
-	case len(args) > 4, len(args) == 4 && !strings.EqualFold(string(args[3]), "LEARNER"):
+	case len(args) > 3 && !r.Learner && !r.Force:
 		return resp.ErrSyntax
 	case r.ID == "":
 		return resp.Error("ERR the node id must not be empty")
@@ -63,24 +66,27 @@ func cmdRaftJoin(s caller, args [][]byte, w *resp.Writer) error {
 	if _, port := session.HostPort(r.Raft); port <= 0 || port > 65535 {
 		return resp.Error("ERR '" + r.Raft + "' is not a Raft address; use host:port")
 	}
-	r.Learner = len(args) == 4
 	return s.change(w, func(ctx context.Context) error { return s.srv.Cluster.Join(ctx, r) })
 }
 
 var declRaftLeave = command{
 	Command: spec.Command{
-		Name: "RAFT.LEAVE", Syntax: "[node-id]", Group: spec.RaftGroup, Flags: raftFlags, Since: "7.2.0", Cost: "O(1)",
-		Summary: "Removes a node from the cluster; without an id, this one.",
+		Name: "RAFT.LEAVE", Syntax: "[node-id [FORCE]]", Group: spec.RaftGroup, Flags: raftFlags, Since: "7.2.0", Cost: "O(1)",
+		Summary: "Removes a node from the cluster; without an id, this one. It is refused if no reachable quorum would remain, unless FORCE is given.",
 	},
 	run: forAll(cmdRaftLeave),
 }
 
 func cmdRaftLeave(s caller, args [][]byte, w *resp.Writer) error {
+	leave := s.srv.Cluster.Leave
+	if len(args) == 3 && strings.EqualFold(string(args[2]), "FORCE") {
+		leave, args = s.srv.Cluster.ForceLeave, args[:2]
+	}
 	id, err := optionalID(args)
 	if err != nil {
 		return err
 	}
-	return s.change(w, func(ctx context.Context) error { return s.srv.Cluster.Leave(ctx, id) })
+	return s.change(w, func(ctx context.Context) error { return leave(ctx, id) })
 }
 
 // optionalID is the node that a command names, "" for none.
@@ -173,7 +179,7 @@ func cmdRaftStatus(s caller, _ [][]byte, w *resp.Writer) error {
 
 // writeNodeStatus writes one node's map; what an unreachable one could not tell is null.
 func writeNodeStatus(w *resp.Writer, n *api.MemberStatus) {
-	w.Map(11)
+	w.Map(12)
 	for _, pair := range [][2]string{
 		{"id", n.ID}, {"role", string(n.Role)}, {"raft", n.Raft}, {"resp", n.RESP}, {"http", n.HTTP},
 	} {
@@ -196,4 +202,10 @@ func writeNodeStatus(w *resp.Writer, n *api.MemberStatus) {
 	w.BulkString(yesNo(n.Voter))
 	w.BulkString("alive")
 	w.BulkString(yesNo(n.Alive))
+	w.BulkString("problem")
+	if n.Problem == "" {
+		w.Null()
+	} else {
+		w.BulkString(n.Problem)
+	}
 }

@@ -92,9 +92,10 @@ type Cluster interface {
 	// Join, Leave and Transfer change the membership or the leader; on any node.
 	// They return *api.RefusedError with the reason if the request cannot be
 	// granted. Leave with id "" removes this node, Transfer with id "" picks the
-	// most up-to-date voter.
+	// most up-to-date voter. ForceLeave is Leave even if no quorum remains.
 	Join(ctx context.Context, r api.JoinRequest) error
 	Leave(ctx context.Context, id string) error
+	ForceLeave(ctx context.Context, id string) error
 	Transfer(ctx context.Context, id string) error
 	// CreateToken makes a join token that lets one node in, within ttl; from then on a
 	// node that asks by itself needs one. Tokens tells which wait to be used, and whether

@@ -11,7 +11,8 @@ import (
 // Health is the configuration of raftkv health.
 type Health struct {
 	Ready          bool          `group:"node" help:"Ask whether the node can answer reads now, like /readyz."`
-	Voter          bool          `group:"node" help:"Ask whether it can, and has a vote too, like /readyz?voter. Then the next node may be restarted."`
+	Voter          bool          `group:"node" help:"Ask whether it can, and has a vote too, like /readyz?voter."`
+	SafeToStop     bool          `group:"node" help:"Ask whether the cluster keeps its quorum if this node stops now, like /safe-to-stop. Exit status 4 means no, and waiting will not help: the cluster has fewer than three voters or no quorum, or the node runs a release without this check."`
 	Wait           time.Duration `group:"node" placeholder:"DURATION" help:"Keep asking for up to this long, until the answer is yes."`
 	HTTPAddr       string        `group:"addresses" name:"http-addr" default:"127.0.0.1:8080" help:"Address on which the node listens for HTTP."`
 	TLSCertFile    string        `group:"tls" name:"tls-cert-file" placeholder:"FILE" type:"plain" help:"The node's certificate, or a client's. With it, the node is asked over TLS."`
@@ -48,6 +49,8 @@ func (h *Health) check() error {
 		return Usagef("--http-addr: %v", err)
 	case port == 0:
 		return Usagef("--http-addr: port 0 lets the system choose: name the port that the node has logged")
+	case h.SafeToStop && (h.Ready || h.Voter):
+		return Usagef("--safe-to-stop is a question of its own: leave out --ready and --voter")
 	case h.Wait < 0:
 		return Usagef("--wait must not be negative, not %s", h.Wait)
 	}

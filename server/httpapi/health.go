@@ -23,7 +23,7 @@ func (s *Server) health(w http.ResponseWriter, _ *http.Request) {
 // ready says whether this node can answer a linearizable read now. For that it must reach
 // the leader, the leader must reach a majority, and this node must have applied all
 // earlier writes. With ?voter it must have a vote, too: a learner can answer reads, but does not
-// count for the majority when the next node is restarted.
+// count towards a quorum.
 func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
 	defer cancel()
@@ -40,6 +40,20 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	writeJSON(w, http.StatusOK, healthJSON{"ready"})
+}
+
+// safeToStop answers whether the cluster keeps its quorum if this node stops now. It has its own path
+// because older releases would ignore a parameter of /readyz and answer 200.
+func (s *Server) safeToStop(w http.ResponseWriter, r *http.Request) {
+	var refused *api.RefusedError
+	switch err := s.Cluster.SafeToStop(r.Context()); {
+	case err == nil:
+		writeJSON(w, http.StatusOK, healthJSON{"safe"})
+	case errors.As(err, &refused) && refused.Final:
+		writeError(w, http.StatusConflict, "not safe to stop: "+err.Error())
+	default:
+		noLeader(w, "not safe to stop: "+err.Error())
+	}
 }
 
 // votes reports whether this node has a vote. Members would not do: it takes a node for a voter

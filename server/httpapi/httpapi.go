@@ -40,6 +40,11 @@ type Cluster interface {
 	Members() []api.MemberStatus
 	Join(ctx context.Context, r api.JoinRequest) error
 	Leave(ctx context.Context, id string) error
+	// ForceLeave is Leave even if no quorum remains.
+	ForceLeave(ctx context.Context, id string) error
+	// SafeToStop returns nil if the cluster keeps its quorum without this node. Otherwise it returns
+	// an *api.RefusedError, which is Final if there is no point in waiting.
+	SafeToStop(ctx context.Context) error
 }
 
 // Options are what a Server needs. Every field except Secure is required.

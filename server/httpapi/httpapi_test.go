@@ -130,6 +130,8 @@ func (n *node) Leave(_ context.Context, id string) error {
 	n.left = append(n.left, id)
 	return n.member
 }
+func (n *node) ForceLeave(ctx context.Context, id string) error { return n.Leave(ctx, id+" by force") }
+func (n *node) SafeToStop(context.Context) error                { return n.member }
 func (n *node) Status(context.Context) api.Status {
 	m := func(id string) system.Member {
 		return system.Member{ID: id, Raft: id + ":8000", RESP: id + ":6379", HTTP: id + ":8080"}
@@ -362,7 +364,7 @@ func TestBadRequests(t *testing.T) {
 		{"GET", "/key/k?", "", "", 400, `{"error":"query parameters are not allowed…`},
 		{"POST", "/leave?node_id=n2", "", "", 400, `{"error":"query parameters are not allowed…`},
 		{"POST", "/join?node_id=n2", "{}", "", 400, `{"error":"query parameters are not allowed…`},
-		{"GET", "/", "", "", 404, `{"error":"no such path: the paths are /key/{key}, /join, /leave, /status, /backup, /changes, /healthz, /readyz and /metrics"}`},
+		{"GET", "/", "", "", 404, `{"error":"no such path: the paths are /key/{key}, /join, /leave, /status, /backup, /changes, /healthz, /readyz, /safe-to-stop and /metrics"}`},
 		{"GET", "/key", "", "", 404, `{"error":"no such path…`},
 		{"POST", "/join", "x", "", 400, `{"error":"the body is not valid JSON…`},
 		{"POST", "/join", `{"node_id":"n2"}`, "", 400, `{"error":"\"node_id\" and…`},
@@ -548,6 +550,34 @@ func TestMembers(t *testing.T) {
 	expect(t, "POST", url+"/leave", "", 409, `{"error":"no"}`)
 	n.member = &api.NotLeaderError{}
 	expect(t, "POST", url+"/leave", "", 503, `…`)
+}
+
+func TestForcedAndEmptyChanges(t *testing.T) {
+	n := &node{}
+	url := start(t, n)
+	expect(t, "POST", url+"/join", `{"node_id": "n3", "raft_address": "h:1", "force": true}`, 200, `{"node_id":"n3","role":"voter"}`)
+	expect(t, "POST", url+"/join", `{"node_id": "n4", "raft_address": "h:1", "force": true, "learner": true}`, 400, `…`)
+	if want := (api.JoinRequest{ID: "n3", Raft: "h:1", Force: true}); n.joined != want {
+		t.Errorf("joined %+v, want %+v", n.joined, want)
+	}
+	expect(t, "POST", url+"/leave", `{"node_id": "n2", "force": true}`, 200, `{"left":true}`)
+	for _, body := range []string{`{"node_id": ""}`, `{"node_id": null}`, `{"force": true}`, `{"node_id": "n2", "force": "yes"}`} {
+		expect(t, "POST", url+"/leave", body, 400, `…`)
+	}
+	expect(t, "POST", url+"/leave", "", 400, `{"error":"the body is empty…`, "Content-Type: application/x-www-form-urlencoded")
+	if got := fmt.Sprintf("%q", n.left); got != `["n2 by force"]` {
+		t.Errorf("left %s", got)
+	}
+}
+
+func TestSafeToStop(t *testing.T) {
+	n := &node{password: "secret"}
+	url := start(t, n) + "/safe-to-stop"
+	expect(t, "GET", url, "", 200, `{"status":"safe"}`)
+	n.member = &api.RefusedError{Reason: "n2 does not answer"}
+	expect(t, "GET", url, "", 503, `{"error":"not safe to stop: n2 does not answer"}`)
+	n.member = &api.RefusedError{Reason: "one voter", Final: true}
+	expect(t, "GET", url, "", 409, `{"error":"not safe to stop: one voter"}`)
 }
 
 func TestStatus(t *testing.T) {

@@ -1,11 +1,13 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
 )
@@ -14,10 +16,11 @@ import (
 const maxRequest = 64 << 10
 
 // join adds a node: {"node_id": "node2", "raft_address": "host:port"}. With "learner":
-// true it becomes a member without a vote.
+// true it becomes a member without a vote. With "force": true it gets its vote even if that leaves
+// no quorum.
 func (s *Server) join(w http.ResponseWriter, r *http.Request) {
 	const form = `{"node_id": …, "raft_address": …}`
-	fields, ok := readFields(w, r, form, "node_id", "raft_address", "learner")
+	fields, ok := readFields(w, r, form, "node_id", "raft_address", "learner", "force")
 	if !ok {
 		return
 	}
@@ -59,7 +62,12 @@ func (s *Server) joinRequest(fields object) (in api.JoinRequest, err error) {
 			return in, fmt.Errorf("%q: %w", f.name, err)
 		}
 	}
-	in.Learner, err = fields.truth("learner")
+	if in.Learner, err = fields.truth("learner"); err != nil {
+		return in, err
+	}
+	if in.Force, err = fields.truth("force"); err == nil && in.Force && in.Learner {
+		err = errors.New(`"force" is for voters and cannot be combined with "learner"`)
+	}
 	return in, err
 }
 
@@ -74,7 +82,9 @@ func readFields(w http.ResponseWriter, r *http.Request, form string, known ...st
 		refuseBody(w, err)
 		return nil, false
 	}
-	if len(body) == 0 && r.URL.Path == "/leave" {
+	// curl -d "$UNSET" sends an empty form, which must not remove the node that was asked.
+	isForm := strings.HasPrefix(r.Header.Get("Content-Type"), "application/x-www-form-urlencoded")
+	if len(body) == 0 && r.URL.Path == "/leave" && !isForm {
 		return nil, true
 	}
 	fields, err := parseObject(body, known...)
@@ -85,9 +95,10 @@ func readFields(w http.ResponseWriter, r *http.Request, form string, known ...st
 	return fields, true
 }
 
-// leave removes a node: {"node_id": "node2"}. Without a body it removes this one.
+// leave removes a node: {"node_id": "node2"}. Without a body it removes this one. With
+// "force": true it does so even if no quorum remains.
 func (s *Server) leave(w http.ResponseWriter, r *http.Request) {
-	fields, ok := readFields(w, r, `{"node_id": …}`, "node_id")
+	fields, ok := readFields(w, r, `{"node_id": …}`, "node_id", "force")
 	if !ok {
 		return
 	}
@@ -95,13 +106,19 @@ func (s *Server) leave(w http.ResponseWriter, r *http.Request) {
 	if err == nil && fields != nil && id == "" {
 		err = errors.New(`"node_id" is missing; to remove this node, send no body`)
 	}
+	force, forceErr := fields.truth("force")
+	err = cmp.Or(err, forceErr)
 	if err != nil {
 		writeError(w, http.StatusBadRequest, err.Error())
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), memberTimeout)
 	defer cancel()
-	if err := s.Cluster.Leave(ctx, id); err != nil {
+	leave := s.Cluster.Leave
+	if force {
+		leave = s.Cluster.ForceLeave
+	}
+	if err := leave(ctx, id); err != nil {
 		var refused *api.RefusedError
 		if errors.As(err, &refused) && id != "" && !s.knows(id) {
 			writeError(w, http.StatusNotFound, refused.Reason)
@@ -147,6 +164,7 @@ type memberJSON struct {
 	Knows       *uint64 `json:"known_version"`
 	Voter       bool    `json:"voter"`
 	Alive       bool    `json:"alive"`
+	Problem     *string `json:"problem"`
 }
 
 // status returns what this node knows, even if it cannot reach a majority.
@@ -162,6 +180,9 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 		}
 		if n.Reachable && n.Knows > 0 {
 			m.Knows = &n.Knows
+		}
+		if n.Problem != "" {
+			m.Problem = &n.Problem
 		}
 		nodes = append(nodes, m)
 	}

@@ -27,6 +27,7 @@ func (s *Server) makeRoutes() []route {
 		{path: "/changes", methods: []string{http.MethodGet}, handle: s.changes},
 		{path: "/healthz", methods: read, handle: s.health, open: true},
 		{path: "/readyz", methods: read, handle: s.ready, open: true},
+		{path: "/safe-to-stop", methods: read, handle: s.safeToStop, open: true},
 		{path: "/metrics", methods: read, handle: s.as(s.metrics, "INFO")},
 	}
 }

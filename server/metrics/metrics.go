@@ -126,6 +126,7 @@ var (
 	descSlowTime  = desc("raft_slow_entry_seconds", "How long that entry has been running; 0 if there is none.")
 	descSlowCount = desc("raft_slow_entries_total", "Log entries that ran for more than a second, since the start.")
 	descPeerUp    = desc("raft_node_reachable", "1 if a member answered this node just now.", "id")
+	descPeerFault = desc("raft_node_problem", "1 if a member runs, but others cannot connect to it or its binary is too old.", "id")
 	descPeerLag   = desc("raft_node_lag", "Log entries that a member is behind; only for members that answer.", "id")
 )
 
@@ -183,6 +184,7 @@ func (c *collector) collectRaft(gauge func(*prometheus.Desc, float64, ...string)
 	gauge(descAuditBad, float64(differing(st.Audit)))
 	for _, n := range st.Nodes {
 		gauge(descPeerUp, oneIf(n.Reachable), n.ID)
+		gauge(descPeerFault, oneIf(n.Problem != ""), n.ID)
 		if n.Reachable {
 			gauge(descPeerLag, float64(n.Lag), n.ID)
 		}

@@ -65,6 +65,7 @@ var rooms = []room{
 	{"cluster/poison", []string{"cluster/api", "cluster/beat", "cluster/datadir", "cluster/describe", "cluster/faults", "fsm", "fsm/entry"}},
 	{"cluster/procs", nil},
 	{"cluster/pulse", []string{"cluster/beat"}},
+	{"cluster/quorum", nil},
 	{"cluster/relay", []string{"cluster/api", "cluster/batch", "cluster/faults", "cluster/gather", "fsm/entry", "fsm/pieces", "resp"}},
 	{"cluster/spool", []string{"cluster/datadir", "fsm"}},
 	{"cluster/sock", nil},

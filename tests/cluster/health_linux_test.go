@@ -37,6 +37,8 @@ func TestHealthReadsTheSettings(t *testing.T) {
 	n := proc.NewNode(t, "node1", longLeaderWait, "--config", file).Start()
 	_, port, _ := net.SplitHostPort(n.HTTP)
 	wantHealth(t, "0.0.0.0:"+port, "--voter --wait 1m --config "+file, 0, "ready")
+	wantHealth(t, n.HTTP, "--safe-to-stop --wait 1h --config "+file, 4, "needs 1 of 1 voters")
+	wantHealth(t, n.HTTP, "--safe-to-stop --voter", 2, "leave out")
 	wantHealth(t, n.HTTP, "", 1, "TLS")
 	// A certificate that the node refuses is no reason to restart it.
 	refused := " --tls-cert-file " + dir + "/theirs/node1.crt --tls-key-file " + dir + "/theirs/node1.key"
@@ -46,6 +48,9 @@ func TestHealthReadsTheSettings(t *testing.T) {
 	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer other.Close()
 	wantHealth(t, other.Listener.Addr().String(), "", 1, "not that of a node")
+	released := httptest.NewServer(http.NotFoundHandler())
+	defer released.Close()
+	wantHealth(t, released.Listener.Addr().String(), "--safe-to-stop", 4, "a release without this check")
 	wantHealth(t, "127.0.0.1:0", "", 2, "port 0")
 	wantHealth(t, n.HTTP, "--wait=-1s", 2, "negative")
 }

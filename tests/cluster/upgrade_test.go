@@ -143,7 +143,7 @@ func TestRollingUpgrade(t *testing.T) {
 }
 
 // checkOldProgram checks that the old program cannot join a cluster with a newer version, and
-// refuses a data directory with a newer version in its log or its snapshot.
+// refuses the data directory of a member.
 func checkOldProgram(t *testing.T, c *proc.Cluster, old int64) {
 	t.Helper()
 	ends := func(n *proc.Node, parts ...string) {
@@ -165,14 +165,13 @@ func checkOldProgram(t *testing.T, c *proc.Cluster, old int64) {
 	next := n.Binary
 	n.Term()
 	n.Binary = ""
-	ends(n.Start(), "log entry", knows)
+	ends(n.Start(), "data dir", knows)
+	n.Binary = proc.BuildReleased(t)
+	ends(n.Start(), "identity.json has format 2", "use the version that wrote it")
 	n.Binary = next
 	n.Start().WaitReady(proc.Patience)
 	n.MustDo("RAFT.SNAPSHOT")
 	n.Term()
-	n.Binary = ""
-	ends(n.Start(), "snapshot of a newer version", knows)
-	n.Binary = next
 	n.Start().WaitReady(proc.Patience)
 	c.WaitVoters(3)
 }

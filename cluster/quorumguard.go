@@ -1,0 +1,138 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/quorum"
+)
+
+// quorumGuard checks that a quorum remains before a voter is added, removed or stopped. It asks the
+// voters themselves, so it works on any member.
+type quorumGuard struct {
+	*core
+	leadership *leadership
+	peers      *peers
+}
+
+const (
+	// surveyTime is how long voters get to catch up, or to notice that a member is back.
+	surveyTime  = time.Second
+	surveyPause = 50 * time.Millisecond
+)
+
+// allowRemoval returns a refusal if the voters other than id have no quorum.
+func (g *quorumGuard) allowRemoval(ctx context.Context, id string) error {
+	voters := g.voters()
+	at := slices.Index(voters, id)
+	if at < 0 || len(voters) == 1 { // the last voter is refused even with FORCE
+		return nil
+	}
+	if err := g.check(ctx, slices.Delete(voters, at, at+1), ""); err != nil {
+		return refusedf("removing %s would leave no quorum: %v; check the id, or use FORCE to remove it anyway", id, err)
+	}
+	return nil
+}
+
+// allowPromotion returns a refusal if the voters and the learner id together have no quorum.
+func (g *quorumGuard) allowPromotion(ctx context.Context, id string) error {
+	if err := g.check(ctx, append(g.voters(), id), ""); err != nil {
+		return refusedf("making %s a voter would leave no quorum: %v; it stays a learner until that changes, unless you use FORCE", id, err)
+	}
+	return nil
+}
+
+// safeToStop returns nil if the cluster keeps its quorum without this node; see Node.SafeToStop.
+func (g *quorumGuard) safeToStop(ctx context.Context) error {
+	self, voters, lifecycle := g.cfg.NodeID, g.voters(), g.leadership.lifecycle
+	switch {
+	case lifecycle.hearsay.loading.Load():
+		return refusedf("%s is still loading its data", self)
+	case lifecycle.alone():
+		voters = []string{self}
+	case g.identity().State == datadir.Left, !slices.Contains(voters, self):
+		return nil
+	}
+	if need := quorum.Size(len(voters)); need == len(voters) {
+		return refusedForGood("a quorum needs %d of %d voters; only three or more voters tolerate a stop", need, len(voters))
+	}
+	err := g.check(ctx, voters, self)
+	if err == nil {
+		return nil
+	}
+	if _, _, led := g.leadership.leader(); !led {
+		if down := quorum.Check(g.survey(ctx, voters, "", new(uint64))); down != nil {
+			return refusedForGood("the cluster has no quorum even with this node: %v", down)
+		}
+	}
+	return &api.RefusedError{Reason: err.Error()}
+}
+
+// check returns nil if these voters have a quorum while one of them is stopped ("" for none).
+func (g *quorumGuard) check(ctx context.Context, voters []string, stopped string) error {
+	var commit uint64
+	err := quorum.Check(g.survey(ctx, voters, stopped, &commit))
+	for end := time.Now().Add(surveyTime); err != nil && ctx.Err() == nil && time.Now().Before(end); {
+		pause(ctx, surveyPause)
+		err = quorum.Check(g.survey(ctx, voters, stopped, &commit))
+	}
+	return err
+}
+
+// survey asks the voters for their progress. A voter counts once it has reached *commit. If that is
+// 0, survey sets it to the highest commit index known; a moving target could not be reached under load.
+func (g *quorumGuard) survey(ctx context.Context, ids []string, stopped string, commit *uint64) []quorum.Voter {
+	ctx, cancel := context.WithTimeout(ctx, livenessAsk)
+	defer cancel()
+	answers, errs := make([]progress, len(ids)), make([]error, len(ids))
+	var wg sync.WaitGroup
+	for i, id := range ids {
+		wg.Go(func() { answers[i], errs[i] = g.peers.askProgress(ctx, id) })
+	}
+	wg.Wait()
+	if *commit == 0 {
+		for _, p := range append(answers, g.peers.progress()) {
+			*commit = max(*commit, p.Commit)
+		}
+	}
+	voters := make([]quorum.Voter, len(ids))
+	for i, id := range ids {
+		voters[i] = describeVoter(id, answers[i], errs[i], *commit)
+		if id == stopped {
+			voters[i].Unavailable = "would be stopped"
+		}
+	}
+	return voters
+}
+
+// describeVoter interprets a voter's answer. The reasons name no addresses, because
+// unauthenticated clients see them.
+func describeVoter(id string, p progress, err error, commit uint64) quorum.Voter {
+	v := quorum.Voter{ID: id, Unreachable: slices.Collect(maps.Keys(p.Unreachable))}
+	var old *oldBinaryError
+	switch {
+	case errors.As(err, &old):
+		v.Unavailable = "runs a binary that is too old"
+	case err != nil:
+		v.Unavailable = "does not answer"
+	case p.Ending:
+		v.Unavailable = "is shutting down"
+	case p.Waits, p.Role == api.Removed:
+		v.Unavailable = "cannot vote"
+	case p.Commit < commit:
+		v.Unavailable = "has not caught up"
+	case p.Diverged:
+		v.CannotLead = "has diverged"
+	case p.Busy:
+		v.CannotLead = "is busy applying the log"
+	case p.Short:
+		v.CannotLead = "has a full or stalled disk"
+	}
+	return v
+}

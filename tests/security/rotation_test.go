@@ -1,0 +1,49 @@
+//go:build integration
+
+package security
+
+import (
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// A new CA on one node must not cost the next failover. Once all nodes have it, they use it.
+func TestNewCAWaitsForThePeers(t *testing.T) {
+	t.Parallel()
+	old, fresh := certs(t), certs(t)
+	dirs := map[*proc.Node]string{}
+	install := func(n *proc.Node, from authority) {
+		for source, name := range map[string]string{n.ID + ".crt": "crt", n.ID + ".key": "key", "ca.crt": "ca"} {
+			replace(t, from.file(source), filepath.Join(dirs[n], name))
+		}
+	}
+	var nodes []*proc.Node
+	for _, id := range []string{"node1", "node2", "node3"} {
+		dir := t.TempDir()
+		n := proc.NewNode(t, id, "--tls-raft-cert-file", dir+"/crt", "--tls-raft-key-file", dir+"/key", "--tls-raft-ca-cert-file", dir+"/ca")
+		nodes, dirs[n] = append(nodes, n), dir
+		install(n, old)
+	}
+	c := proc.StartClusterOf(t, nodes...)
+	leader, first := c.Leader(), c.Follower()
+	install(first, fresh)
+	first.Signal(syscall.SIGHUP)
+	logged(t, first, "the old ones stay in use", "cannot be reached with them")
+	leader.Kill()
+	c.Leader()
+	leader.Start()
+	c.WaitVoters(3)
+
+	for _, n := range nodes {
+		install(n, fresh)
+		n.Signal(syscall.SIGHUP)
+	}
+	for _, n := range nodes {
+		logged(t, n, "certificates loaded")
+	}
+	c.Leader().Kill()
+	c.Leader()
+}
