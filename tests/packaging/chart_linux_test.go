@@ -34,9 +34,12 @@ type object struct {
 						Name, Value string
 						From        map[string]any `yaml:"valueFrom"`
 					}
-					Startup probe `yaml:"startupProbe"`
-					Live    probe `yaml:"livenessProbe"`
-					Ready   probe `yaml:"readinessProbe"`
+					Startup   probe `yaml:"startupProbe"`
+					Live      probe `yaml:"livenessProbe"`
+					Ready     probe `yaml:"readinessProbe"`
+					Lifecycle struct {
+						PreStop probe `yaml:"preStop"`
+					}
 				}
 			}
 		}
@@ -89,7 +92,7 @@ func TestChart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			e, set := newEngine(t), render(t, values)
+			e, set := newEngine(t), render(t, values+",safeToStopWaitSeconds=1")
 			login := []string{"-a", "secret"}
 			if name == "TLS" {
 				dir := filepath.Join(e.root, "tls")
@@ -118,7 +121,12 @@ func TestChart(t *testing.T) {
 			}
 			startAll()
 			for i, pod := range pods { // a rolling restart
+				preStop := spec.Lifecycle.PreStop.Exec.Command
+				e.awaitProbe(preStop, pod)
 				proc.Must(t, pod.end(syscall.SIGTERM))
+				if e.probe(pods[(i+1)%3], preStop) == nil {
+					t.Error("a second pod may stop")
+				}
 				ask(pods[(i+1)%3], "OK", "SET", fmt.Sprint("k", i), "v")
 				e.run(pod)
 				e.awaitProbe(ready, pod)

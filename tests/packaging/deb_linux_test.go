@@ -106,6 +106,17 @@ func addMachines(t *testing.T, value string) {
 	all[0].run("systemctl stop raftkv")
 	n.wantReply(value, "-c", "-h", all[2].ip, "-a", "secret", "GET", "k")
 	n.wantReply("OK", "-c", "-h", all[1].ip, "-a", "secret", "SET", "k", "w")
+	if value == "" {
+		return
+	}
+	// With one node down, neither an upgrade nor a removal stops a second one.
+	pid := all[1].run(mainPID)
+	wantIn(t, all[1].run("dpkg -i /tmp/*.deb 2>&1"), "kv1 does not answer", "was not restarted")
+	wantIn(t, all[1].run("! dpkg -r raftkv 2>&1"), "was not removed")
+	all[1].want(mainPID, pid)
+	all[0].run("systemctl start raftkv")
+	all[0].awaitVoter()
+	all[1].run("dpkg -i /tmp/*.deb; [ $(" + mainPID + ") != " + pid + " ]")
 }
 
 // The manual's steps for certificates work under the unit's restrictions.

@@ -25,7 +25,8 @@ spec:
       automountServiceAccountToken: false
       # A service named raftkv would set variables that look like settings.
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 30
+      # The wait in preStop counts towards this.
+      terminationGracePeriodSeconds: {{ add (int .Values.safeToStopWaitSeconds) 30 }}
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -95,6 +96,11 @@ spec:
             - {name: redis, containerPort: 6379}
             - {name: http, containerPort: 8080}
             - {name: raft, containerPort: 8000}
+          # A pod keeps running while the cluster needs it for its quorum. Kubernetes cannot be told no,
+          # so after the wait it stops anyway.
+          lifecycle:
+            preStop:
+              exec: {command: [/usr/bin/raftkv, health, --safe-to-stop, --wait, "{{ int .Values.safeToStopWaitSeconds }}s"]}
           # A node is alive while it loads its data, and without a majority.
           startupProbe:
             exec: {command: [/usr/bin/raftkv, health]}
@@ -106,6 +112,8 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            # A node that hangs cannot answer preStop either.
+            terminationGracePeriodSeconds: 30
           # It is ready once it has caught up and has a vote. An election is over before three fail.
           readinessProbe:
             exec: {command: [/usr/bin/raftkv, health, --voter]}
