@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/raftkv/raftkv/cluster/statfs"
 )
 
 const (
@@ -80,7 +82,7 @@ func (d *Disk) Measure() {
 	if was {
 		limit, inodes = limit+limit/4, inodes+inodes/4
 	}
-	free := freeBytes(&s)
+	free := statfs.Available(&s)
 	short := free < limit || d.lacksInodes(&s, inodes) || d.stillDenied()
 	if short == was {
 		return
@@ -100,11 +102,8 @@ func (d *Disk) Measure() {
 func (d *Disk) Free() (int64, error) {
 	var s unix.Statfs_t
 	err := d.statfs(d.cfg.Dir.Path(), &s)
-	return freeBytes(&s), err
+	return statfs.Available(&s), err
 }
-
-// freeBytes is how many bytes a file system has left for this user.
-func freeBytes(s *unix.Statfs_t) int64 { return int64(s.Bavail) * int64(s.Bsize) }
 
 // hasRoom reports whether entries of that many bytes can be written into space that was
 // set aside. If that is not certain, it is asked before each write: so a write is refused

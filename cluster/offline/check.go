@@ -11,13 +11,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/poison"
+	"github.com/raftkv/raftkv/cluster/statfs"
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
@@ -49,9 +49,8 @@ func check(dir string, plan *Plan) (*Report, error) {
 	if _, err := os.Stat(filepath.Join(dir, datadir.DivergedFile)); err == nil {
 		r.find(fmt.Errorf("%s: this node's state was found to differ from the others'; start it and rebuild it with RAFT.REBUILD, or delete the file if no other copy is left", filepath.Join(dir, datadir.DivergedFile)))
 	}
-	var fs syscall.Statfs_t
-	if err := syscall.Statfs(dir, &fs); err == nil {
-		r.FreeBytes = uint64(fs.Bavail) * uint64(fs.Bsize)
+	if free, err := statfs.Free(dir); err == nil {
+		r.FreeBytes = uint64(free)
 	}
 	if id.Stores {
 		r.stores(filepath.Join(dir, id.StoresIn))
