@@ -3,8 +3,9 @@
 #
 #     docker build -t raftkv .build/release/image
 FROM scratch
-ARG TARGETARCH=amd64
-ADD rootfs-${TARGETARCH}.tar /
+# A default here would hide the value that BuildKit sets. Docker's legacy builder sets none.
+ARG TARGETARCH
+ADD rootfs-${TARGETARCH:-amd64}.tar /
 ENV PATH=/usr/bin RAFTKV_CONFIG=/etc/raftkv/raftkv.yaml
 USER 65532:65532
 WORKDIR /var/lib/raftkv
