@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"os"
 	"strings"
@@ -45,6 +46,14 @@ type S3 struct {
 // Without an endpoint it takes that of AWS's environment variables. Region and keys come from those
 // too, or the keys from AWS's credentials file. No service for a machine's metadata is asked.
 func NewS3(place, endpoint string) (*S3, error) {
+	transport, err := minio.DefaultTransport(true) // it serves http:// as well
+	if err != nil {
+		return nil, fmt.Errorf("the transport for S3: %w", err)
+	}
+	return newS3(place, endpoint, transport)
+}
+
+func newS3(place, endpoint string, transport http.RoundTripper) (*S3, error) {
 	bucket, path, _ := strings.Cut(strings.TrimPrefix(place, s3Scheme), "/")
 	if strings.ContainsAny(bucket, ":@") && strings.Contains(place, "@") { // a secret key may have slashes
 		return nil, errors.New("keys do not belong into an s3:// URL: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
@@ -59,16 +68,18 @@ func NewS3(place, endpoint string) (*S3, error) {
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" {
 		return nil, errors.New("s3:// needs its server as https://HOST[:PORT] or http://HOST[:PORT], in --s3-endpoint or AWS_ENDPOINT_URL")
 	}
-	keys := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}})
+	keys := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, fileKeys{}})
 	if found, err := keys.GetWithContext(nil); err != nil || found.AccessKeyID == "" || found.SecretAccessKey == "" {
 		return nil, errors.New("s3:// needs keys: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a credentials file in AWS_SHARED_CREDENTIALS_FILE")
 	}
 	client, err := minio.New(u.Host, &minio.Options{
 		Creds: keys, Secure: u.Scheme == "https", MaxRetries: tries, Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+		Transport: pinnedTransport{next: transport, endpoint: u.Hostname(), bucket: bucket},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the endpoint of S3: %w", err)
 	}
+	client.SetS3EnableDualstack(strings.Contains(u.Hostname(), ".dualstack."))
 	return &S3{minio.Core{Client: client}, bucket, path}, nil
 }
 
