@@ -56,9 +56,11 @@ type Ring struct {
 	fd           uintptr
 	rings, slots []byte // shared with the kernel
 
-	sqTail, cqHead, cqTail *uint32
-	sqes                   []sqe
-	cqes                   []cqe
+	sqHead, sqTail, cqHead, cqTail *uint32
+	sqes                           []sqe
+	cqes                           []cqe
+
+	submitter atomic.Int64 // the thread that called Start last; see Isolate
 
 	try    func(uintptr) bool // is reap; a new one for each call would cost memory
 	pins   runtime.Pinner     // of the memory that the kernel reads
@@ -85,6 +87,7 @@ func Open() (*Ring, error) {
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
+	register(r)
 	return r, nil
 }
 
@@ -102,7 +105,7 @@ func (r *Ring) share(fd int, p *params) (err error) {
 		return os.NewSyscallError("mmap", err)
 	}
 	word := func(at uint32) *uint32 { return (*uint32)(unsafe.Pointer(&r.rings[at])) }
-	r.sqTail, r.cqHead, r.cqTail = word(p.sq.tail), word(p.cq.head), word(p.cq.tail)
+	r.sqHead, r.sqTail, r.cqHead, r.cqTail = word(p.sq.head), word(p.sq.tail), word(p.cq.head), word(p.cq.tail)
 	for i := range p.sqEntries {
 		*word(p.sq.array + 4*i) = i
 	}
@@ -115,6 +118,7 @@ func (r *Ring) share(fd int, p *params) (err error) {
 
 // Close ends the ring. Call Wait before, if steps were started.
 func (r *Ring) Close() (err error) {
+	unregister(r)
 	for _, shared := range [][]byte{r.rings, r.slots} {
 		if shared != nil {
 			err = errors.Join(err, unix.Munmap(shared))
@@ -147,9 +151,12 @@ func (r *Ring) Start(steps ...Step) {
 		r.sqes[(tail+uint32(i))%uint32(len(r.sqes))] = e
 	}
 	atomic.StoreUint32(r.sqTail, tail+uint32(len(steps)))
+	runtime.LockOSThread()
+	r.submitter.Store(int64(unix.Gettid()))
 	if taken, _, errno := unix.RawSyscall6(unix.SYS_IO_URING_ENTER, r.fd, uintptr(len(steps)), 0, 0, 0, 0); errno == 0 {
 		r.open = int(taken)
 	}
+	runtime.UnlockOSThread()
 	if r.broken = r.open < len(steps); r.broken {
 		r.err = ErrUndone
 	}

@@ -18,3 +18,6 @@ func (*Ring) Wait() error { return ErrUndone }
 
 // Close does nothing.
 func (*Ring) Close() error { return nil }
+
+// Isolate runs fn.
+func Isolate(fn func()) { fn() }

@@ -76,7 +76,7 @@ func runNode(args []string, env environment) error {
 	if cfg.ExportTarget, err = export.CheckTarget(cfg.ExportTarget); err != nil {
 		return config.Usagef("--export-target: %v", err)
 	}
-	log, level := newLogger(cfg, env.stderr)
+	log, level := newLogger(cfg, uring.IsolatedWriter{Writer: env.stderr})
 	defer tuneCollector(env.variables, log)()
 	// From here on, a signal ends the node in order, even if it comes very early.
 	signals := make(chan os.Signal, 2)

@@ -15,6 +15,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/uring"
 )
 
 // Files are the paths of PEM files: a certificate (with its chain, if it has one),
@@ -190,7 +192,8 @@ func (s *Store) warnOfEnd(l *loaded) {
 // stat returns the state of the files, nil for one that it cannot read.
 func (f Files) stat() (all stamps) {
 	for i, path := range []string{f.Cert, f.Key, f.CA} {
-		if info, err := os.Stat(path); path != "" && err == nil {
+		info, err := uring.Isolated(func() (os.FileInfo, error) { return os.Stat(path) })
+		if path != "" && err == nil {
 			all[i] = info
 		}
 	}

@@ -12,12 +12,14 @@ import (
 	"os"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/raftkv/raftkv/cluster/uring"
 )
 
 // Read reads a file and decodes it with Decode. Its errors are the system's, without the
 // path: the caller adds that.
 func Read(path string) ([]byte, error) {
-	data, err := os.ReadFile(path)
+	data, err := uring.Isolated(func() ([]byte, error) { return os.ReadFile(path) })
 	var onPath *fs.PathError
 	if errors.As(err, &onPath) {
 		return nil, onPath.Err

@@ -54,13 +54,13 @@ var rooms = []room{
 	{"cluster/clock", []string{"fsm", "fsm/entry"}}, // a Machine tells what was logged
 	{"cluster/datadir", []string{"cluster/logstore", "fsm/system"}},
 	{"cluster/describe", []string{"fsm", "fsm/entry", "fsm/pieces", "fsm/system", "resp/spec"}},
-	{"cluster/disk", []string{"cluster/datadir", "cluster/faults", "cluster/logstore"}},
+	{"cluster/disk", []string{"cluster/datadir", "cluster/faults", "cluster/logstore", "cluster/statfs"}},
 	{"cluster/faults", nil},
 	{"cluster/gather", nil},
 	{"cluster/logger", nil},
 	{"cluster/logstore", []string{"cluster/beat", "cluster/procs", "cluster/uring"}},
 	// What is done to a stopped node's directory. It asks other nodes who lives, and runs none.
-	{"cluster/offline", []string{"cluster/datadir", "cluster/describe", "cluster/logstore", "cluster/poison", "cluster/transport", "fsm", "fsm/entry", "fsm/pieces", "fsm/system", "resp"}},
+	{"cluster/offline", []string{"cluster/datadir", "cluster/describe", "cluster/logstore", "cluster/statfs", "cluster/poison", "cluster/transport", "fsm", "fsm/entry", "fsm/pieces", "fsm/system", "resp"}},
 	{"cluster/pace", nil},
 	{"cluster/poison", []string{"cluster/api", "cluster/beat", "cluster/datadir", "cluster/describe", "cluster/faults", "fsm", "fsm/entry"}},
 	{"cluster/procs", nil},
@@ -69,12 +69,13 @@ var rooms = []room{
 	{"cluster/relay", []string{"cluster/api", "cluster/batch", "cluster/faults", "cluster/gather", "fsm/entry", "fsm/pieces", "resp"}},
 	{"cluster/spool", []string{"cluster/datadir", "fsm"}},
 	{"cluster/sock", nil},
+	{"cluster/statfs", nil},
 	{"cluster/transport", []string{"cluster/beat", "cluster/sock"}},
 	{"cluster/uring", nil},
 	{"cluster/waiting", []string{"cluster/api", "fsm"}},
 	{"server", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/*"}},
 	{"server/commands", []string{"cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/acl", "server/backup", "server/pubsub", "server/latency", "server/session", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users", "server/export"}}, // glob: patterns of CONFIG GET and COMMAND LIST
-	{"server/certs", []string{"cluster/sock", "server/textfile"}},
+	{"server/certs", []string{"cluster/sock", "cluster/uring", "server/textfile"}},
 	{"server/session", []string{"cluster/api", "cluster/sock", "fsm", "fsm/system", "resp", "resp/spec", "server/acl", "server/eviction", "server/guard", "server/latency", "server/notify", "server/pubsub", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users"}},
 	{"server/eviction", []string{"cluster/api", "fsm", "fsm/system", "server/settings"}}, // the Machine shows the keys
 	{"server/export", []string{"cluster/api", "fsm", "fsm/journal", "resp", "resp/spec", "server/settings"}},
@@ -83,14 +84,14 @@ var rooms = []room{
 	{"server/notify", []string{"fsm"}},           // and what was done to which key
 	{"server/users", []string{"fsm/system", "resp/spec", "server/acl"}},
 	{"server/acl", []string{"resp/spec", "fsm/rights"}},
-	{"server/textfile", nil},
+	{"server/textfile", []string{"cluster/uring"}},
 	{"server/backup", []string{"cluster/api", "fsm", "resp", "server/backup/store"}},
-	{"server/backup/store", nil},
+	{"server/backup/store", []string{"cluster/statfs", "cluster/uring", "server/textfile"}},
 	{"server/httpapi", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/backup", "server/textfile", "server/export"}},
 	{"server/config", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/settings", "server/textfile"}},
 	{"server/*", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/textfile"}}, // files of users are read in one way
 	{"cmd/program", []string{"server/**", "cluster/**", "fsm", "fsm/system", "cmd/**"}},
-	{"cmd/importer/survey", []string{"cmd/remote", "cmd/progress", "cmd/server/docs", "fsm", "fsm/system", "resp", "server", "server/config", "server/settings"}},
+	{"cmd/importer/survey", []string{"cmd/importer", "cmd/remote", "cmd/progress", "cmd/server/docs", "fsm", "fsm/rdb", "fsm/system", "resp", "server", "server/config", "server/settings"}},
 	{"cmd/importer/translate", []string{"fsm", "resp/spec"}},
 	{"cmd/importer", []string{"cmd/aof", "cmd/importer/translate", "cmd/progress", "cmd/remote", "fsm", "fsm/commands", "fsm/entry", "fsm/rdb", "fsm/system", "fsm/work", "resp"}},
 	{"cmd/progress", nil},
@@ -129,6 +130,7 @@ var owners = []struct {
 	{"github.com/goccy/go-yaml", []string{"server/config", "tests/packaging"}},
 	{"github.com/KimMachineGun/automemlimit", []string{"cmd/program"}},
 	{"github.com/minio/minio-go", []string{"server/backup/store"}},
+	{"gopkg.in/ini.v1", []string{"server/backup/store"}},
 	{"github.com/johannesboyne/gofakes3", []string{"tests/harness/s3"}},
 	{"github.com/coreos/go-systemd", []string{"cmd/program"}},
 	// A module of its own makes the release.

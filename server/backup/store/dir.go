@@ -9,14 +9,17 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
+
+	"github.com/raftkv/raftkv/cluster/statfs"
+	"github.com/raftkv/raftkv/cluster/uring"
 )
 
 // syncEvery is how many bytes are written between two syncs. A single one at the end would hold up
 // the log's syncs on the same disk for long.
 const syncEvery = 4 << 20
 
-// Dir is a directory. Only their owner can read its files.
+// Dir is a directory. Only their owner can read its files. Its file system may stall, so every call
+// to it goes through uring.Isolate.
 type Dir struct {
 	Path string
 	// Make says that Create makes the directory if it is missing.
@@ -30,6 +33,10 @@ func (d Dir) Where(name string) string { return filepath.Join(d.Path, name) }
 
 // Create implements Store. It replaces an unfinished file of the same name, whose Commit then fails.
 func (d Dir) Create(_ context.Context, name string, _ int64) (File, error) {
+	return uring.Isolated(func() (File, error) { return d.create(name) })
+}
+
+func (d Dir) create(name string) (File, error) {
 	if d.Make {
 		if err := os.MkdirAll(d.Path, 0o700); err != nil {
 			return nil, err
@@ -46,7 +53,7 @@ func (d Dir) Create(_ context.Context, name string, _ int64) (File, error) {
 	return &dirFile{dir: d, file: f, path: path}, nil
 }
 
-// Open implements Store.
+// Open implements Store. Only raftkv restore reads backups, and it has no log to protect.
 func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, int64, error) {
 	f, err := os.Open(d.Where(name))
 	if err != nil {
@@ -65,7 +72,7 @@ func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, int64, error) 
 
 // List implements Store. It shows only plain files.
 func (d Dir) List(_ context.Context, prefix string) (names []string, err error) {
-	files, err := os.ReadDir(d.Path)
+	files, err := uring.Isolated(func() ([]fs.DirEntry, error) { return os.ReadDir(d.Path) })
 	if d.Make && errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -78,7 +85,10 @@ func (d Dir) List(_ context.Context, prefix string) (names []string, err error) 
 }
 
 // Remove implements Store.
-func (d Dir) Remove(_ context.Context, name string) error { return remove(d.Where(name)) }
+func (d Dir) Remove(_ context.Context, name string) (err error) {
+	uring.Isolate(func() { err = remove(d.Where(name)) })
+	return err
+}
 
 func remove(path string) error {
 	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
@@ -95,6 +105,10 @@ type dirFile struct {
 }
 
 func (f *dirFile) Write(b []byte) (int, error) {
+	return uring.Isolated(func() (int, error) { return f.write(b) })
+}
+
+func (f *dirFile) write(b []byte) (int, error) {
 	if len(b) > f.left {
 		if err := f.file.Sync(); err != nil {
 			return 0, err
@@ -110,11 +124,10 @@ func (f *dirFile) Write(b []byte) (int, error) {
 
 // room returns an error if that many bytes would take of the Spare.
 func (d Dir) room(bytes int64) error {
-	var s syscall.Statfs_t
-	if d.Spare == 0 || syscall.Statfs(d.Path, &s) != nil {
-		return nil // the write tells
+	if d.Spare == 0 {
+		return nil
 	}
-	if free := int64(s.Bavail) * int64(s.Bsize); free-bytes < d.Spare {
+	if free, err := statfs.Free(d.Path); err == nil && free-bytes < d.Spare { // otherwise the write reports the error
 		return fmt.Errorf("%s has only %d bytes free, and %d must stay free for the log (--disk-reserve)", d.Path, free, d.Spare)
 	}
 	return nil
@@ -127,7 +140,12 @@ func (f *dirFile) ours() bool {
 	return err == nil && named != nil && os.SameFile(open, named)
 }
 
-func (f *dirFile) Commit() error {
+func (f *dirFile) Commit() (err error) {
+	uring.Isolate(func() { err = f.commit() })
+	return err
+}
+
+func (f *dirFile) commit() error {
 	if err := f.file.Sync(); err != nil {
 		return err
 	}
@@ -144,7 +162,9 @@ func (f *dirFile) Commit() error {
 	return errors.Join(dir.Sync(), dir.Close(), f.file.Close())
 }
 
-func (f *dirFile) Abort() {
+func (f *dirFile) Abort() { uring.Isolate(f.abort) }
+
+func (f *dirFile) abort() {
 	if f.ours() {
 		_ = os.Remove(f.file.Name()) // the next Create tries again
 	}
