@@ -124,6 +124,7 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 	next.evictedBytes = m.evictedBytes
 	m.brief.Lock()
 	changed, set := state.Users() != m.shown.system.Users(), otherSettings(state, m.shown.system) || state.Version() != m.shown.system.Version()
+	set = set || state.Importing() != m.shown.system.Importing()
 	m.shown = next
 	m.brief.Unlock()
 	if changed {
@@ -148,8 +149,8 @@ func (m *Machine) OnUsers(tell func(*system.Users)) {
 	tell(m.look().system.Users())
 }
 
-// OnSettings does the same with the cluster's settings and its version: tell may ask the state
-// for them.
+// OnSettings does the same with the cluster's settings, its version and its import mode: tell may
+// ask the state for them.
 func (m *Machine) OnSettings(tell func(*system.State)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -63,6 +63,8 @@ func (e *Evictor) learn(state *system.State) {
 		name = system.NoEviction
 	}
 	p := parsePolicy(name)
+	// An import that owns all keys would go on to change an evicted key, and so recreate a part of it.
+	p.evicts = p.evicts && state.Importing() == system.SharedImport
 	if old := e.policy.Swap(p); old != nil && *old == *p {
 		return
 	}
@@ -120,7 +122,7 @@ func (e *Evictor) EvictsAny() bool {
 // MakesRoom says whether a write may go through although maxmemory is reached: there are keys
 // that may be evicted.
 func (e *Evictor) MakesRoom() bool {
-	if p := e.policy.Load(); !p.volatile {
+	if p := e.policy.Load(); !p.volatile || !p.evicts {
 		return p.evicts
 	}
 	found := false
