@@ -28,6 +28,9 @@ type RDBOptions struct {
 	// DropFieldExpiry allows a file for a target that cannot hold the expiry times of fields.
 	// Those fields then stay for ever.
 	DropFieldExpiry bool
+	// Replica says that commands follow the file. Streams that only some servers could read in it
+	// (EdgeStreams) are then omitted, and the caller must send what Replay emits.
+	Replica bool
 	// Aux are written behind the file's own auxiliary fields.
 	Aux []AuxField
 }
@@ -87,6 +90,9 @@ func (s *Snapshot) RDB(o RDBOptions) (*RDB, error) {
 		r.libraries = s.state.Libraries
 	}
 	r.keys.DropFieldExpiry = !o.For.HoldsFieldExpiry()
+	if r.EdgeStreams() > 0 {
+		r.keys.OmitEdgeStreams, r.keys.Guard = o.Replica, !o.Replica && o.For.HasOldListpacks()
+	}
 	if lost := r.Dropped(); lost != nil && !o.DropFieldExpiry {
 		return nil, lost
 	}
@@ -108,6 +114,19 @@ func (r *RDB) Keys() int { return r.keys.Len() }
 // TimedHashes is how many of its hashes have fields that expire. If no target was chosen, a
 // file with some needs Redis 7.4, and older servers refuse all of it.
 func (r *RDB) TimedHashes() int { return r.keys.TimedHashes }
+
+// EdgeStreams is how many streams have a field or value that Redis before 8.8 and later versions
+// encode in incompatible ways. A file with such streams suits only the target's side of that change.
+func (r *RDB) EdgeStreams() int { return r.keys.EdgeStreams }
+
+// Omitted reports whether the file lacks streams, which Replay must bring.
+func (r *RDB) Omitted() bool { return r.keys.OmitEdgeStreams }
+
+// Replay emits the commands that create the omitted streams. emit must not keep its arguments. Do
+// not call Once on such a file.
+func (r *RDB) Replay(emit func(db int, args [][]byte) error) error {
+	return r.keys.Replay(r.options.For, emit)
+}
 
 // Once says that the file will be written only once more: see Snapshot.Once.
 func (r *RDB) Once() { r.s.Once() }

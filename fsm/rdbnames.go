@@ -43,3 +43,9 @@ func NewRDBReader(r io.Reader) (*RDBReader, error) { return rdb.NewReader(r) }
 func ConvertPayload(payload []byte, t RDBTarget, drop bool) ([]byte, error) {
 	return rdb.Convert(payload, t, drop)
 }
+
+// ReplayRestore emits other commands for a RESTORE whose payload would crash some servers, and
+// reports whether it did.
+func ReplayRestore(args [][]byte, t RDBTarget, emit func(args [][]byte)) (bool, error) {
+	return rdb.Replay(args, t, emit)
+}

@@ -227,6 +227,10 @@ func tellOfBackup(env environment, cfg *config.Backup, sum backup.Summary, size 
 	if sum.Dropped != "" {
 		fmt.Fprintf(env.stderr, "Warning: %s. In the file these fields stay for ever.\n", sum.Dropped)
 	}
+	if sum.EdgeStreams > 0 {
+		fmt.Fprintf(env.stderr, "Redis 8.8 and Valkey 9.1 changed the encoding of a value in %s of its streams, so they need a backup with --for redis-8 or --for valkey-9.\n",
+			progress.Count(sum.EdgeStreams))
+	}
 	if sum.TimedHashes > 0 && cfg.For == "" {
 		fmt.Fprintf(env.stderr, "Fields expire in %s of its hashes, so besides RaftKV only Redis 7.4 and later load it; see --for.\n", progress.Count(sum.TimedHashes))
 	}

@@ -16,6 +16,11 @@ type FileKeys struct {
 	FirstTimed []FileKey
 	// DropFieldExpiry makes Write leave out the times of their fields.
 	DropFieldExpiry bool
+	// EdgeStreams is how many of them are streams with an item that only some servers can read in a
+	// file: see rdb.IsEdgeItem.
+	EdgeStreams int
+	// OmitEdgeStreams makes Write leave those to Replay, and Guard makes it write rdb's guard key.
+	OmitEdgeStreams, Guard bool
 
 	keys *keyspace.Snapshot
 	now  int64 // by the log's clock
@@ -44,6 +49,9 @@ func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
 			if it.ExpireAt != 0 {
 				k.dbs[db].expiring++
 			}
+			if isEdgeStream(it) {
+				k.EdgeStreams++
+			}
 			if h, is := it.Members.(keyspace.HashValue); is && k.timed(h) {
 				if k.TimedHashes++; k.TimedHashes <= firstTimed {
 					k.FirstTimed = append(k.FirstTimed, FileKey{db, string(it.Key)})
@@ -65,13 +73,18 @@ func (k *FileKeys) Len() (n int) {
 
 // Write writes all databases that have keys. It stops at the file's first error.
 func (k *FileKeys) Write(f *rdb.File) {
+	guard := k.Guard
 	for db, count := range k.dbs {
 		if count.keys == 0 {
 			continue
 		}
 		f.Database(db, count.keys, count.expiring)
+		if guard {
+			f.Guard()
+			guard = false
+		}
 		_ = k.keys.Each(db, func(it keyspace.Item) error { // the file keeps the error
-			if k.keys.Exists(it, k.now) {
+			if k.keys.Exists(it, k.now) && !(k.OmitEdgeStreams && isEdgeStream(it)) {
 				k.item(f, it)
 			}
 			return f.Err()
@@ -97,15 +110,18 @@ func (k *FileKeys) item(f *rdb.File, it keyspace.Item) {
 	case keyspace.ZSetValue:
 		f.ZSet(key, v.Len(), func(fn func(member []byte, score float64) bool) { v.Descend(0, v.Len(), fn) })
 	case keyspace.StreamValue:
-		writeStream(f.Stream(key, v.FilledNodes()), v, func(ms int64) int64 {
-			if ms == stream.Never {
-				return ms
-			}
-			return ms + k.keys.Ahead()
-		})
+		writeStream(f.Stream(key, v.FilledNodes()), v, k.streamTime)
 	default:
 		panic("commands: an RDB file has no form for a " + v.Type().String())
 	}
+}
+
+// streamTime converts a time in a stream from the log's clock to the wall clock.
+func (k *FileKeys) streamTime(ms int64) int64 {
+	if ms == stream.Never {
+		return ms
+	}
+	return ms + k.keys.Ahead()
 }
 
 func (k *FileKeys) hash(f *rdb.File, key rdb.Key, h keyspace.HashValue) {

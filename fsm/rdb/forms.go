@@ -5,14 +5,20 @@ const (
 	// Version is the version that we write unless a Target says otherwise: Redis 7.0's.
 	Version = 10
 
-	versionSummed  = 5 // the first whose files have a checksum
-	versionRedis72 = 11
-	versionRedis74 = 12
-	versionRedis86 = 13
-	versionRedis88 = 14
-	versionValkey9 = 80
+	versionSummed   = 5 // the first whose files have a checksum
+	versionRedis72  = 11
+	versionRedis74  = 12
+	versionRedis86  = 13
+	versionRedis88  = 14
+	versionRedis810 = 15
+	versionRedis812 = 17
+	versionValkey9  = 80
+	versionValkey92 = 81
 )
 
+func isValkey(version int) bool { return version >= versionValkey9 }
+
+// isKnown reports whether RESTORE takes a version.
 func isKnown(version int) bool { return version <= versionRedis88 || version == versionValkey9 }
 
 // The numbers of the forms of values. Source: redis/src/rdb.h.
@@ -46,18 +52,32 @@ const (
 	formStream5          = 27
 	formArray            = 28
 
+	// RESTORE takes none of these: see newer.go.
+	formTemplateListpack    = 29
+	formTemplateListpackRef = 30 // only in files
+	formTemplateArray       = 31
+	formTemplateArrayRef    = 32 // only in files
+	formBitmap              = 33
+	formSetListpackX        = 34
+	formSetMetadata         = 35
+	formRateLimiter         = 36
+
 	// formHashValkey is written as 22, which means something else in Redis. Here it has a
 	// number that neither uses. Source: valkey/src/rdb.h.
 	formHashValkey = 128 + 22
+	formPathHash   = 128 + 23 // of Valkey 9.2
 	formUnknown    = 128
 )
 
 // formIn returns the form that a byte stands for in a version.
 func formIn(b byte, version int) byte {
 	switch {
-	case version == versionValkey9 && b == formHashValkey-formUnknown:
+	case isValkey(version) && b == formHashValkey-formUnknown:
 		return formHashValkey
-	case version == versionValkey9 && b > formStream3, b > formArray:
+	case version >= versionValkey92 && b == formPathHash-formUnknown:
+		return formPathHash
+	case isValkey(version) && b > formStream3, b > formRateLimiter,
+		version < versionRedis810 && b > formArray, version < versionRedis812 && b > formTemplateArrayRef:
 		return formUnknown
 	}
 	return b
@@ -82,6 +102,15 @@ func kindOf(form byte) (k Kind, ours bool) {
 	return Hash, isTimed(form)
 }
 
+// isForeign reports whether a form is of a type that we do not have, but can step over.
+func isForeign(form byte) bool {
+	switch form {
+	case formModule, formArray, formBitmap, formRateLimiter, formPathHash:
+		return true
+	}
+	return false
+}
+
 // isTimed says whether a form is one of a hash with fields that expire.
 func isTimed(form byte) bool {
 	return formHashMetadataOld <= form && form <= formHashListpackX || form == formHashValkey
@@ -99,6 +128,8 @@ func isPacked(form byte) bool {
 
 // What may stand in a file in place of a value's form.
 const (
+	codeNoEvict     = 241 // in Redis, also in a payload
+	codeTemplate    = 242 // in Redis
 	codeKeyMeta     = 243 // in Redis, also in a payload
 	codeSlotImport  = 243 // in Valkey
 	codeSlotInfo    = 244
@@ -116,4 +147,7 @@ const (
 )
 
 // hasKeyMeta says whether modules can attach data to keys in a version.
-func hasKeyMeta(version int) bool { return version >= versionRedis86 && version != versionValkey9 }
+func hasKeyMeta(version int) bool { return version >= versionRedis86 && !isValkey(version) }
+
+// isAfter88 reports whether a version is that of a Redis after 8.8.
+func isAfter88(version int) bool { return version > versionRedis88 && !isValkey(version) }

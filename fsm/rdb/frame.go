@@ -126,6 +126,16 @@ func (s *source) foreign(form byte) string {
 	case formArray:
 		s.skipArray()
 		return "an array of Redis 8.8"
+	case formBitmap:
+		s.length()
+		s.skipString()
+		return "a compressed bitmap of Redis 8.12"
+	case formRateLimiter:
+		s.length()
+		return "a GCRA rate limiter of Redis 8.12"
+	case formPathHash:
+		s.repeat(func() { s.skipString(); s.repeat(s.skipPair) })
+		return "a path hash of Valkey 9.2"
 	}
 	s.fail(fmt.Errorf("only its module can find the end of a value of the type %s from before Redis 4.0", moduleName(s.length())))
 	return ""

@@ -49,8 +49,6 @@ func (r *Reader) header() error {
 	case !ok:
 		b, _ = r.s.in.Peek(r.s.in.Buffered())
 		return fmt.Errorf("%w: %s", ErrNotRDB, whatElse(b))
-	case !isKnown(version):
-		return fmt.Errorf("%w: it has version %d; we read 1 to %d (Redis 8.8) and %d (Valkey 9.1)", ErrNewer, version, versionRedis88, versionValkey9)
 	}
 	r.version = version
 	r.s.skip(headerSize)

@@ -8,9 +8,10 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 )
 
-// Reader reads an RDB file of Redis up to 8.8 or Valkey up to 9.1, record by record. It holds
+// Reader reads an RDB file of Redis up to 8.12 or Valkey up to 9.2, record by record. It holds
 // one value at a time, and does not look inside collections: RESTORE checks those. Source:
 // redis/src/rdb.c:rdbLoadRioWithLoadingCtx.
 type Reader struct {
@@ -26,7 +27,8 @@ type Reader struct {
 	db         int
 	record     Record
 	key, value []byte
-	err        error // what Next returns from now on
+	templates  []template // ordered by ID
+	err        error      // what Next returns from now on
 }
 
 // MaxValue is the longest string, and the longest payload, that a command can carry.
@@ -73,9 +75,11 @@ type Loss string
 
 // What can be lost of a value.
 const (
-	LostKeyMeta   Loss = "data that a module has attached to the key"
-	LostProducers Loss = "the IDs by which XADD IDMP knows an entry that is sent twice"
-	LostRelease   Loss = `the mark of entries that XNACK has released: they are pending for the consumer ""`
+	LostKeyMeta      Loss = "data that a module has attached to the key"
+	LostProducers    Loss = "the IDs by which XADD IDMP knows an entry that is sent twice"
+	LostRelease      Loss = `the mark of entries that XNACK has released: they are pending for the consumer ""`
+	LostMemberExpiry Loss = "the expiry times of the set's members: they stay until they are removed"
+	LostNoEvict      Loss = "the protection from eviction that BLESS has given the key"
 )
 
 // What is wrong with a file. The errors of a Reader wrap one of these, or that of its input.
@@ -119,6 +123,8 @@ func (r *Reader) Next() (*Record, error) {
 		r.step(r.s.byte())
 		if r.s.err != nil {
 			r.err = r.located(r.s.err)
+		} else if r.record.isGuard() {
+			r.reset()
 		} else if r.record.What != 0 {
 			r.record.DB = r.db
 			return &r.record, nil
@@ -187,21 +193,41 @@ func (r *Reader) other(code byte) {
 	form := formIn(code, r.version)
 	_, ours := kindOf(form)
 	switch {
-	case ours || form == formModule || form == formModuleOld || form == formArray:
+	case ours || isConverted(form) || isForeign(form) || form == formModuleOld:
 		if r.key = r.text(r.key); s.err == nil {
 			rec.Key = r.key
 			r.content(code)
 		}
-	case code == codeKeyMeta && hasKeyMeta(r.version):
-		s.skipKeyMeta()
-		rec.Lost = append(rec.Lost[:0], LostKeyMeta)
-	case code == codeSlotImport && r.version == versionValkey9:
+	case r.keyAttribute(code):
+	case code == codeTemplate && isAfter88(r.version):
+		r.readTemplate()
+	case code == codeSlotImport && isValkey(r.version):
 		s.skipString()
 		s.repeat(func() { s.skipLengths(2) })
 		rec.What, rec.Why = Foreign, "an unfinished move of slots to this server, whose keys another server has too"
+	case !IsTested(r.version):
+		s.fail(fmt.Errorf("%w: it has version %d, and the unknown type %d", ErrNewer, r.version, code))
 	default:
 		s.damaged("no value has the type %d in version %d", code, r.version)
 	}
+}
+
+// keyAttribute reports whether a code begins an attribute of the next key, and if so reads it.
+func (r *Reader) keyAttribute(code byte) bool {
+	var lost Loss
+	switch {
+	case code == codeKeyMeta && hasKeyMeta(r.version):
+		r.s.skipKeyMeta()
+		lost = LostKeyMeta
+	case code == codeNoEvict && isAfter88(r.version):
+		lost = LostNoEvict
+	default:
+		return false
+	}
+	if !slices.Contains(r.record.Lost, lost) {
+		r.record.Lost = append(r.record.Lost, lost)
+	}
+	return true
 }
 
 // text reads a string that is needed even with SkipValues.
@@ -222,6 +248,9 @@ func (r *Reader) content(code byte) {
 	}
 	kind, ours := kindOf(form)
 	switch {
+	case isConverted(form):
+		r.convert(form)
+		kind = rec.Kind
 	case !ours:
 		rec.What, rec.Why = Foreign, s.foreign(form)
 		return
@@ -244,10 +273,10 @@ func (r *Reader) content(code byte) {
 	case rec.Size > int64(r.MaxValue):
 		rec.What, rec.Why = Foreign, fmt.Sprintf("a value of more than %d bytes", r.MaxValue)
 	case r.SkipValues:
-	case kind == String:
+	case kind == String || isConverted(form):
 		rec.Value = r.value
 	default:
-		r.value = Seal(r.value, uint16(r.version))
+		r.value = Seal(r.value, restorableVersion(r.version))
 		rec.Value = r.value
 	}
 }
@@ -265,27 +294,36 @@ func (r *Reader) end() {
 	r.err = io.EOF
 }
 
-// Inspect says of a payload what a Reader says of a key: What, Kind, Size, Why and Lost. The
-// error is ErrPayload or ErrFormat.
+// Inspect says of a payload from any server what a Reader says of a key: What, Kind, Size, Why and
+// Lost. The Value is a payload that RESTORE takes, also of a String; it is the argument if that will
+// do. The error is ErrPayload or ErrFormat.
 func Inspect(payload []byte) (*Record, error) {
-	if err := Check(payload); err != nil {
+	version, err := PayloadVersion(payload)
+	if err != nil {
 		return nil, err
 	}
 	const window = 512
 	body := payload[:len(payload)-footer]
-	r := &Reader{SkipValues: true, MaxValue: MaxValue, version: versionOf(payload)}
+	r := &Reader{MaxValue: MaxValue, version: version}
 	r.s.in = bufio.NewReaderSize(bytes.NewReader(body), window)
 	code := r.s.byte()
-	if code == codeKeyMeta && hasKeyMeta(r.version) {
-		r.other(code)
+	for r.keyAttribute(code) {
 		code = r.s.byte()
 	}
-	form := formIn(code, r.version)
-	if _, ours := kindOf(form); !ours && form != formModule && form != formArray {
+	start, form := r.Offset()-1, formIn(code, version)
+	if _, ours := kindOf(form); !ours && !isConverted(form) && !isForeign(form) {
 		return nil, ErrFormat
 	}
+	r.SkipValues = !isConverted(form)
 	if r.content(code); r.s.err != nil || r.record.What == 0 || r.Offset() != int64(len(body)) {
 		return nil, ErrFormat
+	}
+	switch {
+	case r.record.What != Value || isConverted(form):
+	case start > 0:
+		r.record.Value = Seal(bytes.Clone(body[start:]), restorableVersion(version))
+	default:
+		r.record.Value = Reseal(payload)
 	}
 	return &r.record, nil
 }

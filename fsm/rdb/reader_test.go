@@ -113,6 +113,15 @@ var history = []struct {
 	{12, "\xf4\x01\x02\x03" + keyed("e", samples()["early timed hash"]), `100 "e" hash @0 [a b c d] [] [0 1700000000000]`},
 	{13, "\xf3\x01meta\x02\x05\x00\x00\x01m\x01v", `100 "m" string @0 v [` + string(LostKeyMeta) + "]"},
 	{14, "\x00\x01n\x01v", `100 "n" string @0 v`},
+	{15, "\xf2\x05\x02\x01a\x01b\xf2\x00\x01\x01c", ""},
+	{15, "\x1e\x02t1" + packedString("5", "1", "x"), `100 "t1" hash @0 [a 1 b x] [] []`},
+	{15, "\x20\x02t2\x00\xc0\x07", `100 "t2" hash @0 [c 7] [] []`},
+	{16, "\xf1\x00\x01b\x01v", `100 "b" string @0 v [` + string(LostNoEvict) + "]"},
+	{17, "\x21\x02bm\x08\x03abc", `foreign "bm" (true): a compressed bitmap of Redis 8.12`},
+	{17, "\x22\x02s1earliest" + packedString("a", "1700000000000", "b", "0"), `100 "s1" set @0 [a b] [] [] [` + string(LostMemberExpiry) + "]"},
+	{17, "\x22\x02s2earliest" + packedString("a", "0"), `100 "s2" set @0 [a] [] []`},
+	{17, "\x23\x02s3earliest\x02\x00\x01a\x01\x01b", `100 "s3" set @0 [a b] [] [] [` + string(LostMemberExpiry) + "]"},
+	{17, "\x24\x01g\x05", `foreign "g" (true): a GCRA rate limiter of Redis 8.12`},
 }
 
 func fileUpTo(version int) (file []byte, want []string) {
@@ -130,7 +139,7 @@ func fileUpTo(version int) (file []byte, want []string) {
 
 // TestEveryVersion reads each file in several ways, and never a byte behind it.
 func TestEveryVersion(t *testing.T) {
-	for version := 1; version <= versionRedis88; version++ {
+	for version := 1; version <= versionRedis812+1; version++ {
 		file, want := fileUpTo(version)
 		for _, slow := range []func(io.Reader) io.Reader{iotest.OneByteReader, iotest.DataErrReader} {
 			for _, size := range []int{16, 4096} {
@@ -196,8 +205,12 @@ func TestReaderErrors(t *testing.T) {
 		"*2\r\n$6\r\nSELECT\r\n":             "as an append-only file does",
 		"requirepass secret\n":               "not an RDB file: it is text",
 		"\x00\x01\x02\x03\x04\x05\x06\a\bx":  `it begins with "\x00\x01`,
-		"REDIS0015":                          "of a newer server: it has version 15",
-		"VALKEY081":                          "of a newer server: it has version 81",
+		"REDIS0018\x25":                      "of a newer server: it has version 18, and the unknown type 37",
+		"VALKEY082\x18":                      "of a newer server: it has version 82, and the unknown type 24",
+		"REDIS0014\x1d":                      "no value has the type 29 in version 14",
+		"REDIS0015\x20\x01k\x05":             "there is no hash template 5",
+		"REDIS0015\xf2\x00\x00\xf2\x00\x00":  "the hash template 0 is there twice",
+		"REDIS0015\x1f\x01k\x01\x00":         "do not match its template",
 		string(flipped):                      "at byte 23: the checksum of the RDB file is wrong",
 		"REDIS0009\xfe\x03\x00\x02k\n\x05v":  `at byte 17, in the key "k\n" of database 3: the RDB file is cut off`,
 		"REDIS0009\x63":                      "at byte 10: the RDB file is damaged: no value has the type 99 in version 9",

@@ -40,7 +40,7 @@ func (s *StreamWriter) Node(n *StreamNode) {
 		last = n.Entries[i].ID
 		n.appendEntry(body, &n.Entries[i])
 	}
-	f := filler{node: n, left: n.Total - live}
+	f := filler{node: n, left: n.Total - live, portable: s.onlyFilled}
 	f.size = n.Size - (l.size() - counts) - (len(body.buf) - packHead)
 	atEnd := f.left > 0 && last.less(n.Last)
 	for f.left > 1 || f.left == 1 && !atEnd {
@@ -81,6 +81,8 @@ type filler struct {
 	node *StreamNode
 	left int // how many entries to write
 	size int // how many bytes they must have altogether
+	// portable makes an edge item one byte shorter, so that every server can read it.
+	portable bool
 }
 
 // The shortest entry has the node's fields if these are few, and otherwise one field of
@@ -107,12 +109,12 @@ func (f *filler) append(l *listpack, id ID) {
 	if own {
 		n.appendHead(l, entryDeleted, id)
 		l.integer(1)
-		appendPadding(l, rest)
+		f.appendPadding(l, rest)
 		l.integer(2 + entryExtra + 1)
 	} else {
 		n.appendHead(l, entryDeleted|entrySame, id)
 		for i := range fields {
-			l.add(blank(max(0, rest-2*fields) * (1 - min(i, 1))))
+			l.add(f.blank(max(0, rest-2*fields) * (1 - min(i, 1))))
 		}
 		l.integer(int64(fields + entryExtra))
 	}
@@ -121,18 +123,23 @@ func (f *filler) append(l *listpack, id ID) {
 }
 
 // blank returns a text of n bytes that is not a number.
-func blank(n int) []byte { return bytes.Repeat([]byte{'-'}, n) }
+func (f *filler) blank(n int) []byte {
+	if f.portable && IsEdgeItem(n) {
+		n--
+	}
+	return bytes.Repeat([]byte{'-'}, n)
+}
 
 // appendPadding adds two texts that together take size bytes, or as few as possible if
 // size is too small. It takes two because a single text cannot have every length.
-func appendPadding(l *listpack, size int) {
+func (f *filler) appendPadding(l *listpack, size int) {
 	const longestGap, mostHead = 3, 10
 	for first := range longestGap + 2 {
 		rest := size - textSize(first)
 		for n := max(0, rest-mostHead); n <= rest; n++ {
 			if textSize(n) == rest {
-				l.add(blank(first))
-				l.add(blank(n))
+				l.add(f.blank(first))
+				l.add(f.blank(n))
 				return
 			}
 		}

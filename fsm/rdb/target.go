@@ -85,7 +85,7 @@ func (t Target) streamForm() byte {
 // streamWriter returns what writes the inside of a stream in streamForm.
 func (t Target) streamWriter(w *writer) *StreamWriter {
 	s := &StreamWriter{w: w, active: t.streamForm() == formStream3, onlyFilled: true}
-	s.pack.short = t == Redis8 || t == Valkey9
+	s.pack.short = !t.HasOldListpacks()
 	s.body.short = s.pack.short
 	return s
 }

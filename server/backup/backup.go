@@ -77,6 +77,8 @@ type Summary struct {
 	UsersWithheld bool `json:"users_withheld,omitempty"`
 	// TimedHashes is how many hashes in the file have fields that expire.
 	TimedHashes int `json:"hashes_with_field_expiry,omitempty"`
+	// EdgeStreams is how many streams keep Redis 8.8 and Valkey 9.1 from loading the file.
+	EdgeStreams int `json:"streams_not_for_redis_8_8,omitempty"`
 	// Dropped counts and names the hashes whose fields have lost their expiry times.
 	Dropped string `json:"dropped,omitempty"`
 }
@@ -146,6 +148,9 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 	}
 	b.file.Once()
 	b.Keys, b.UsersWithheld = b.file.Keys(), extras.UsersWithheld
+	if o.For.HasOldListpacks() {
+		b.EdgeStreams = b.file.EdgeStreams()
+	}
 	if lost := b.file.Dropped(); lost != nil {
 		b.Dropped = lost.Error()
 	} else {

@@ -27,7 +27,11 @@ const waysOut = "name a later server with export-target, or allow the loss with 
 
 // dialectOf goes by what a client has told, then by export-target, then by otherwise.
 func (x *Exports) dialectOf(told fsm.RDBTarget, otherwise string) dialect {
-	d := dialect{target: cmp.Or(told, named(*x.settings.ExportTarget.Load()), named(otherwise))}
+	chosen := named(*x.settings.ExportTarget.Load())
+	if told == named("redis-8.0") && chosen == named("redis-8") { // every Redis 8 identifies itself in the same way
+		told = chosen
+	}
+	d := dialect{target: cmp.Or(told, chosen, named(otherwise))}
 	d.drops = !d.target.HoldsFieldExpiry() && x.settings.DropFieldExpiry.Load()
 	return d
 }
@@ -107,6 +111,10 @@ func nameOf(command []byte) []byte {
 
 // restore converts the payload of RESTORE key ttl payload.
 func (d dialect) restore(c *journal.Change, args [][]byte) (command []byte, lost bool, err error) {
+	w := resp.NewWriter(2, nil)
+	if replayed, err := fsm.ReplayRestore(args, d.target, func(args [][]byte) { writeCommand(w, args) }); replayed || err != nil {
+		return w.Bytes(), false, err
+	}
 	payload, err := fsm.ConvertPayload(args[3], d.target, false)
 	if lost = err == fsm.ErrFieldExpiry; lost {
 		if err = d.loses(c); err == nil {
@@ -120,12 +128,16 @@ func (d dialect) restore(c *journal.Change, args [][]byte) (command []byte, lost
 		return c.RESP, false, nil
 	}
 	args[3] = payload
-	w := resp.NewWriter(2, make([]byte, 0, len(payload)+len(args[1])+128))
+	w = resp.NewWriter(2, make([]byte, 0, len(payload)+len(args[1])+128))
+	writeCommand(w, args)
+	return w.Bytes(), lost, nil
+}
+
+func writeCommand(w *resp.Writer, args [][]byte) {
 	w.Array(len(args))
 	for _, arg := range args {
 		w.Bulk(arg)
 	}
-	return w.Bytes(), lost, nil
 }
 
 // loses returns an error unless a change's fields may lose their expiry.

@@ -55,12 +55,15 @@ func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func
 	snap := x.machine.Snapshot()
 	defer snap.Release()
 	d := x.dialectOf(c.Told, "")
-	file, err := c.file(snap, d, aux(snap))
+	file, err := c.file(snap, d, fsm.RDBOptions{Aux: aux(snap)})
 	if err != nil {
 		return err
 	}
 	if n := file.TimedHashes(); n > 0 && d.target == 0 {
 		c.Log.Warn("only Redis 7.4 and later can load this RDB file, because hashes have fields that expire", "hashes", n)
+	}
+	if n := file.EdgeStreams(); n > 0 && d.target.HasOldListpacks() {
+		c.Log.Warn("Redis 8.8 and Valkey 9.1 cannot load this RDB file, because of the length of a value in a stream; see export-target", "streams", n)
 	}
 	return c.send(ctx, w, file, snap.Position().Index)
 }
@@ -78,9 +81,10 @@ func (x *Exports) takeFile() (release func(), err error) {
 	}
 }
 
-// file makes the RDB file of a snapshot, and logs what is lost in it.
-func (c *Client) file(snap *fsm.Snapshot, d dialect, aux []fsm.AuxField) (*fsm.RDB, error) {
-	file, err := snap.RDB(fsm.RDBOptions{Content: c.Content, For: d.target, DropFieldExpiry: d.drops, Aux: aux})
+// file makes the RDB file of a snapshot, and logs what is lost in it. It completes the options.
+func (c *Client) file(snap *fsm.Snapshot, d dialect, o fsm.RDBOptions) (*fsm.RDB, error) {
+	o.Content, o.For, o.DropFieldExpiry = c.Content, d.target, d.drops
+	file, err := snap.RDB(o)
 	if errors.Is(err, fsm.ErrFieldExpiry) {
 		err = fmt.Errorf("%w; %s", err, waysOut)
 		c.Log.Warn("an export is refused", "error", err)
@@ -97,7 +101,9 @@ func (c *Client) file(snap *fsm.Snapshot, d dialect, aux []fsm.AuxField) (*fsm.R
 // send sends a file in the way that the client knows.
 func (c *Client) send(ctx context.Context, w io.Writer, file *fsm.RDB, index uint64) (err error) {
 	if c.EOF {
-		file.Once()
+		if !file.Omitted() {
+			file.Once()
+		}
 		err = sendMarked(w, file)
 	} else {
 		err = sendSized(&keepAlive{ctx: ctx, w: w, now: time.Now, last: time.Now()}, file)

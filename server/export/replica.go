@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -181,7 +182,7 @@ func (r *Replica) start(d dialect) (opening, error) {
 		free()
 		return nil, err
 	}
-	file, err := r.file(snap, d, nil)
+	file, err := r.file(snap, d, fsm.RDBOptions{Replica: !r.RDBOnly})
 	r.x.noteRefusal(d, err)
 	if err != nil {
 		snap.Release()
@@ -190,6 +191,9 @@ func (r *Replica) start(d dialect) (opening, error) {
 		return nil, err
 	}
 	s := newStream(d, snap.Position().Index)
+	if s.torn = file.Omitted(); !s.torn { // otherwise the copy is complete only after the replay
+		s.tail.reach(firstOffset, snap.Position().Index)
+	}
 	if lost := file.Dropped(); lost != nil {
 		s.dropped = int64(lost.Hashes)
 	}
@@ -198,13 +202,19 @@ func (r *Replica) start(d dialect) (opening, error) {
 	r.x.counts.Full++
 	r.x.mu.Unlock()
 	return func(ctx context.Context, w io.Writer) error {
-		err := r.sendFile(ctx, w, file)
-		snap.Release()
-		free()
-		if err != nil || r.RDBOnly {
+		release := sync.OnceFunc(func() { snap.Release(); free() })
+		defer release()
+		if err := r.sendFile(ctx, w, file); err != nil || r.RDBOnly {
 			return cmp.Or(err, context.Canceled)
 		}
-		return r.goOnline(ctx)
+		if !file.Omitted() {
+			release()
+			return r.goOnline(ctx)
+		}
+		if err := r.goOnline(ctx); err != nil {
+			return err
+		}
+		return r.newSender(w).replay(file)
 	}, nil
 }
 

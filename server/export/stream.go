@@ -7,6 +7,7 @@ import (
 	"io"
 	"strconv"
 
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/journal"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -26,19 +27,17 @@ type stream struct {
 	next    journal.Cursor // of the first change that is not in the tail
 	db      int            // that the replica has selected; -1 at first
 	changed int64          // the offset at which the last change ends; PINGs may follow
-	torn    bool           // changes were given up, so it cannot be continued
+	torn    bool           // it lacks changes, so it cannot be continued
 }
 
 // firstOffset is not 0, because RedisShake acknowledges no offset of 0, and would wait for ever.
 const firstOffset = 1
 
 func newStream(d dialect, index uint64) *stream {
-	s := &stream{
+	return &stream{
 		id: randomID(), dialect: d, tail: tail{start: firstOffset, end: firstOffset},
 		next: journal.After(index), db: -1, changed: firstOffset,
 	}
-	s.tail.reach(firstOffset, index)
-	return s
 }
 
 const (
@@ -126,10 +125,7 @@ func (s *sender) add(c *journal.Change, words [][]byte) error {
 			s.Log.Warn("fields lose their expiry in an export; INFO replication counts further ones", "which", subjectOf(c))
 		}
 	}
-	if c.DB != s.stream.db {
-		db := strconv.Itoa(c.DB)
-		s.say(fmt.Sprintf("*2\r\n$6\r\nSELECT\r\n$%d\r\n%s\r\n", len(db), db))
-	}
+	s.selectDB(c.DB)
 	if c.Begins {
 		s.say(sayMulti)
 	}
@@ -146,8 +142,36 @@ func (s *sender) add(c *journal.Change, words [][]byte) error {
 	if c.Ends {
 		s.say(sayExec)
 	}
-	s.stream.db, s.stream.next, s.stream.changed = c.DB, c.Cursor.Next(), s.end
+	s.stream.next, s.stream.changed = c.Cursor.Next(), s.end
 	return nil
+}
+
+func (s *sender) selectDB(db int) {
+	if db != s.stream.db {
+		text := strconv.Itoa(db)
+		s.say(fmt.Sprintf("*2\r\n$6\r\nSELECT\r\n$%d\r\n%s\r\n", len(text), text))
+		s.stream.db = db
+	}
+}
+
+// replay sends the streams that a file has omitted. Until it has succeeded, the stream is torn.
+func (s *sender) replay(file *fsm.RDB) error {
+	w := resp.NewWriter(2, nil)
+	err := file.Replay(func(db int, args [][]byte) error {
+		s.selectDB(db)
+		w.Reset(2)
+		writeCommand(w, args)
+		s.buf, s.end = append(s.buf, w.Bytes()...), s.end+int64(len(w.Bytes()))
+		if len(s.buf) < gathered {
+			return nil
+		}
+		return s.flush()
+	})
+	if err != nil {
+		return err
+	}
+	s.stream.torn, s.stream.changed = false, s.end
+	return s.flush()
 }
 
 // cut makes a piece of buf.
@@ -168,7 +192,9 @@ func (s *sender) flush() error {
 	}
 	t.shorten(s.keep)
 	before := t.confirmed
-	t.reach(s.stream.changed, s.from.Seen())
+	if !s.stream.torn {
+		t.reach(s.stream.changed, s.from.Seen())
+	}
 	if t.confirmed != before {
 		s.x.tellLocked()
 	}

@@ -1,0 +1,103 @@
+package rdb
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+)
+
+// A listpack with an item of one of three sizes has two encodings (see appendBack). A server crashes
+// when it reads the one that it does not write, and no encoding suits both. Streams are the only type
+// that cannot do without listpacks, so this file has the two ways around that.
+
+// IsEdgeItem reports whether a field or value of this length has two encodings.
+func IsEdgeItem(length int) bool { return isEdge(length + 5) }
+
+// HasEdgeItem reports whether a node has a field or value with two encodings.
+func (n *StreamNode) HasEdgeItem() bool {
+	isEdgeItem := func(item []byte) bool { return IsEdgeItem(len(item)) }
+	return slices.ContainsFunc(n.Fields, isEdgeItem) ||
+		slices.ContainsFunc(n.Entries, func(e StreamEntry) bool { return slices.ContainsFunc(e.Items, isEdgeItem) })
+}
+
+// HasOldListpacks reports whether the target gets the listpacks of Redis before 8.8.
+func (t Target) HasOldListpacks() bool { return t != Redis8 && t != Valkey9 }
+
+// guardKey is the name of the key that Guard writes. Redis shows it when it rejects the file.
+const guardKey = "raftkv: this file would crash Redis 8.8 and later; write one with raftkv backup --for redis-8"
+
+// Guard writes a key that makes Redis 8.8 reject the file at once, rather than crash when a client
+// reads an edge item. It is a stream with a node of deleted entries only. Earlier servers accept
+// that, and drop the key because it has expired. Reader omits it.
+func (f *File) Guard() {
+	s := f.Stream(Key{Name: []byte(guardKey), Expires: 1}, 1)
+	s.onlyFilled = false
+	id := ID{Seq: 1}
+	s.Node(&StreamNode{First: id, Last: id, Total: 1, Fields: [][]byte{nil}})
+	s.Head(&StreamHead{Last: id, MaxDeleted: id, EntriesEver: 1}, 0)
+}
+
+func (r *Record) isGuard() bool {
+	return r.Expires == 1 && r.Kind == Stream && string(r.Key) == guardKey
+}
+
+// StreamPayload returns the payload for t of a stream with this many nodes that have entries.
+func (t Target) StreamPayload(nodes int, write func(*StreamWriter)) []byte {
+	w := newWriter(nil, t.streamForm())
+	w.length(uint64(nodes))
+	write(t.streamWriter(w))
+	return w.end(uint16(t.version(false)))
+}
+
+// Replay turns a RESTORE of a stream with edge items into commands that every server since Redis 7.0
+// can run: a RESTORE of the stream's groups, an XADD for each entry, and XSETID. emit must not keep
+// its arguments. For any other value, Replay emits nothing and returns false. The errors are those of
+// Inspect.
+func Replay(restore [][]byte, t Target, emit func(args [][]byte)) (replayed bool, err error) {
+	key, payload := restore[1], restore[3]
+	if record, err := Inspect(payload); err != nil || record.Kind != Stream {
+		return false, err
+	}
+	var stream *StreamObject
+	err = DecodeUnlimited(payload, func(part *Object) bool {
+		stream = part.Stream // the last part has the head and the groups
+		replayed = replayed || slices.ContainsFunc(stream.Nodes, func(n StreamNode) bool { return n.HasEdgeItem() })
+		return true
+	})
+	if err != nil || !replayed {
+		return false, err
+	}
+	// Redis checks that no group has read more entries than were ever added.
+	empty := &StreamObject{StreamHead: StreamHead{EntriesEver: stream.EntriesEver}, Groups: stream.Groups}
+	w := &writer{}
+	w.object(&Object{Kind: Stream, Stream: empty}, t, false)
+	emit(slices.Concat(restore[:3], [][]byte{w.end(uint16(t.version(false)))}, restore[4:]))
+	err = DecodeUnlimited(payload, func(part *Object) bool {
+		for i := range part.Stream.Nodes {
+			part.Stream.Nodes[i].replay(key, emit)
+		}
+		return true
+	})
+	words := "XSETID key " + stream.Last.text() + " ENTRIESADDED " + strconv.FormatUint(stream.EntriesEver, 10) + " MAXDELETEDID " + stream.MaxDeleted.text()
+	setID := bytes.Fields([]byte(words))
+	setID[1] = key
+	emit(setID)
+	return true, err
+}
+
+// replay emits an XADD for each entry.
+func (n *StreamNode) replay(key []byte, emit func(args [][]byte)) {
+	var args [][]byte
+	for _, e := range n.Entries {
+		args = append(args[:0], []byte("XADD"), key, []byte(e.ID.text()))
+		for i, item := range e.Items {
+			if e.Same {
+				args = append(args, n.Fields[i])
+			}
+			args = append(args, item)
+		}
+		emit(args)
+	}
+}
+
+func (a ID) text() string { return strconv.FormatUint(a.MS, 10) + "-" + strconv.FormatUint(a.Seq, 10) }
