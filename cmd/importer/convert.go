@@ -3,6 +3,7 @@ package importer
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -131,14 +132,45 @@ func (c *converter) command(args [][]byte) ([][][]byte, error) {
 func (c *converter) translate(args [][]byte) [][][]byte {
 	var err error
 	if c.commands, err = translate.Append(c.commands[:0], args, time.Now().UnixMilli()); err != nil {
-		c.leaveOut(c.db, err.Error())
-		return nil
+		c.leaveOut(c.db, err.Error()) // the commands may still do a part
 	}
 	if c.db >= fsm.Databases && len(c.commands) > 0 && !everywhere(args) {
 		c.leaveOut(c.db, fmt.Sprintf("%.40q: %s", args[:min(2, len(args))], noSuchDatabase))
 		return nil
 	}
+	if len(c.commands) == 1 {
+		if c.commands[0] = c.withRestorablePayload(c.commands[0]); c.commands[0] == nil {
+			return nil
+		}
+	}
 	return c.commands
+}
+
+// withRestorablePayload converts the payload of a RESTORE or FUNCTION RESTORE from a later server. It
+// returns nil if the value is left out, and any other command unchanged.
+func (c *converter) withRestorablePayload(args [][]byte) [][]byte {
+	switch {
+	case is(args[0], "FUNCTION") && is(args[1], "RESTORE"):
+		return slices.Concat(args[:2], [][]byte{functionsPayload(args[2])}, args[3:])
+	case !is(args[0], "RESTORE") && !is(args[0], "RESTORE-ASKING"):
+		return args
+	}
+	r, err := rdb.Inspect(args[3])
+	if err != nil {
+		return args // the cluster rejects it, and counts that
+	}
+	if r.DB, r.Key = c.db, args[1]; !c.takes(r) {
+		return nil
+	}
+	return slices.Concat(args[:3], [][]byte{r.Value}, args[4:])
+}
+
+// functionsPayload returns a reply of FUNCTION DUMP as FUNCTION RESTORE takes it, unless it is damaged.
+func functionsPayload(dump []byte) []byte {
+	if _, err := rdb.PayloadVersion(dump); err != nil {
+		return dump
+	}
+	return rdb.Reseal(dump)
 }
 
 // in returns a command of the selected database.

@@ -43,6 +43,7 @@ func (g *group) cutOver(ctx context.Context) error {
 		s.closing.Store(true)
 		writers = append(writers, s.w)
 	}
+	g.lost = losses(g.losses())
 	return g.finish(closer, writers, fences, began)
 }
 
@@ -145,7 +146,11 @@ func (l *Live) finish(closer *writer, writers []*writer, fences []*fence, began 
 	}
 	if err == nil {
 		l.opened = false
-		l.tell.say("Cut over: the cluster has all data and takes writes. Neither side took any for %s. Point your programs at the cluster now.", took)
+		state := "has all data and takes writes"
+		if l.lost != "" {
+			state = "takes writes, but may lack data (" + l.lost + ")"
+		}
+		l.tell.say("Cut over: the cluster %s. Neither side took any for %s. Point your programs at the cluster now.", state, took)
 	}
 	for _, f := range fences {
 		f.keep(l.tell)

@@ -169,10 +169,12 @@ func (s *shard) ask(ctx context.Context) (err error) {
 	if err := s.source.stillHas(s.control, m); err != nil {
 		return err
 	}
-	info, err := s.control.Info("replication")
+	info, err := s.control.Info("default")
 	if err != nil {
 		return err
 	}
+	// SHUTDOWN pauses writes until every replica has acknowledged the whole stream.
+	s.acks.exact.Store(info["shutdown_in_milliseconds"] != "")
 	s.target.id = info["master_replid"]
 	s.target.offset, err = strconv.ParseInt(info["master_repl_offset"], 10, 64)
 	return err

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,7 +29,10 @@ type Live struct {
 	CutOver, AllowLoss bool
 
 	tell   *teller
-	opened bool // the cluster takes no writes because of this import
+	opened bool   // the cluster takes no writes because of this import
+	lost   string // what the cut-over has accepted because of AllowLoss
+	// unused are the writers of an import that this process began, while none has sent a step.
+	unused []*writer
 }
 
 // reshardPause is how often a source whose slots move is asked whether that has ended.
@@ -52,7 +56,10 @@ func (l *Live) Run(ctx context.Context) error {
 			s, err = now, l.copy(ctx, now)
 		}
 	}
+	released := l.opened && !overtaken(err) && l.releaseUnused(ctx)
 	switch {
+	case released:
+		l.tell.say("Nothing was imported. The cluster is unchanged, and takes writes.")
 	case overtaken(err) && l.CutOver:
 		return errors.New("another process has taken the import over, or ended it, so this one has not cut over")
 	case errors.Is(err, resp.ErrImportTaken):
@@ -71,6 +78,26 @@ func (l *Live) Run(ctx context.Context) error {
 		return errors.New("stopped before the cut-over")
 	}
 	return err
+}
+
+// releaseTimeout is how long releaseUnused waits for the cluster.
+const releaseTimeout = 10 * time.Second
+
+// releaseUnused ends an import that has not changed the cluster, and reports whether it did.
+func (l *Live) releaseUnused(ctx context.Context) bool {
+	if len(l.unused) == 0 || slices.ContainsFunc(l.unused, (*writer).hasSentStep) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+	defer cancel()
+	closer, err := connect(ctx, l.To, l.tell, "")
+	defer closer.hangUp()
+	for _, w := range slices.Backward(l.unused) { // a later writer may have taken over from an earlier one
+		if err == nil {
+			err = closer.endOf(w)
+		}
+	}
+	return err == nil
 }
 
 // overtaken says whether an error means that the import is no longer this process's.
@@ -109,6 +136,11 @@ func (l *Live) open(ctx context.Context, s *source, mode system.ImportMode, name
 	if err == nil {
 		err = l.mayBegin(ctx, s, earlier)
 	}
+	if slices.ContainsFunc(l.unused, (*writer).hasSentStep) {
+		l.unused = nil
+	} else if err == nil && (len(earlier) == 0 || len(l.unused) > 0) {
+		l.unused = append(l.unused, writers...)
+	}
 	for _, w := range writers {
 		if err == nil {
 			err = w.open(mode, l.Flush)
@@ -132,8 +164,8 @@ func (l *Live) mayBegin(ctx context.Context, s *source, earlier []string) error 
 	if s.raftID != "" && s.raftID == l.To.ID() {
 		return fmt.Errorf("%s is a node of the cluster that the data would go to", s.given)
 	}
-	if s.raftID != "" && l.CutOver {
-		return fmt.Errorf("%s is a RaftKV, which cannot be cut over: raftkv help changes has the steps", s.given)
+	if err := s.checkCutOver(); err != nil && l.CutOver {
+		return err
 	}
 	if l.opened && !slices.ContainsFunc(earlier, s.owns) { // since then the cluster may have taken writes
 		return resp.ErrNoImport
@@ -141,10 +173,10 @@ func (l *Live) mayBegin(ctx context.Context, s *source, earlier []string) error 
 	if i := slices.IndexFunc(earlier, func(name string) bool { return !s.owns(name) }); i >= 0 && !l.Flush {
 		return unfinished(earlier[i])
 	}
-	if !slices.ContainsFunc(earlier, s.owns) && wasCutOver(ctx, s.masters[0]) {
-		return fmt.Errorf("%s was cut over already, so its data is old; to import it all the same, first run there: CONFIG SET %s 0", s.given, minReplicas)
+	if slices.ContainsFunc(earlier, s.owns) { // an import that resumes waits for a master that is down
+		return nil
 	}
-	return nil
+	return cmp.Or(s.checkReachable(ctx), s.checkCurrent(ctx))
 }
 
 func unfinished(name string) error {

@@ -24,6 +24,7 @@ type pass struct {
 	conns   []*remote.Conn // one for each
 
 	copied, removed, bytes, failed int64
+	version                        int // of the source's payloads; 0 before the first
 }
 
 const (
@@ -36,9 +37,12 @@ const (
 func (p *pass) run(ctx context.Context) error {
 	failedBefore := number(p.w.reply, "failed")
 	for i, c := range p.conns {
-		databases, err := databasesOf(c)
+		databases, err := p.databases(c)
 		if err == nil && p.masters[i].first() {
-			err = p.copyFunctions(c)
+			if err = p.copyFunctions(c); remote.Code(err) == "NOPERM" {
+				p.conv.leaveOut(0, "the functions, because this user may not run FUNCTION DUMP")
+				err = nil
+			}
 		}
 		for _, db := range databases {
 			if err == nil {
@@ -52,6 +56,11 @@ func (p *pass) run(ctx context.Context) error {
 	if err := p.sweep(ctx); err != nil {
 		return err
 	}
+	return p.flush(failedBefore)
+}
+
+// flush waits until all commands are applied, and counts those that have failed since failedBefore.
+func (p *pass) flush(failedBefore int64) error {
 	if err := p.w.commit(""); err != nil {
 		return err
 	}
@@ -73,24 +82,38 @@ func ofSource(c *remote.Conn, err error) error {
 	return err
 }
 
-// databasesOf returns the databases that have keys, or all if the server does not tell.
-func databasesOf(c *remote.Conn) (databases []int, err error) {
+// maxDatabases bounds the search for databases where INFO does not list them.
+const maxDatabases = 1024
+
+// databases returns the databases that may have keys. An INFO that lists none proves nothing,
+// because managed services and proxies omit sections.
+func (p *pass) databases(c *remote.Conn) (databases []int, err error) {
 	info, err := c.Info("keyspace")
-	if remote.Code(err) != "" {
-		for db := range fsm.Databases {
-			if _, err := c.Do("SELECT", strconv.Itoa(db)); err == nil || db == 0 {
-				databases = append(databases, db)
-			}
-		}
-		return databases, nil
+	if err != nil && remote.Code(err) == "" {
+		return nil, ofSource(c, err)
 	}
 	for name := range info {
 		if db, err := strconv.Atoi(strings.TrimPrefix(name, "db")); err == nil {
 			databases = append(databases, db)
 		}
 	}
-	slices.Sort(databases)
-	return databases, ofSource(c, err)
+	if len(databases) > 0 {
+		slices.Sort(databases)
+		return databases, nil
+	}
+	for db := 1; db < maxDatabases; db++ {
+		databases = append(databases, db-1)
+		switch _, err := c.Do("SELECT", strconv.Itoa(db)); {
+		case remote.Code(err) == "NOPERM":
+			p.conv.leaveOut(db, "any keys in this and higher databases, because INFO lists none and this user may not run SELECT")
+			return databases, nil
+		case remote.Code(err) == "ERR": // there are no more
+			return databases, nil
+		case err != nil:
+			return nil, ofSource(c, err)
+		}
+	}
+	return append(databases, maxDatabases-1), nil
 }
 
 // use selects a database. A server that has only one may refuse SELECT.
@@ -105,9 +128,8 @@ func (p *pass) copyFunctions(c *remote.Conn) error {
 	dump, err := c.Do("FUNCTION", "DUMP")
 	switch {
 	case err == nil:
-		return p.w.put(work.Command{Args: [][]byte{[]byte("FUNCTION"), wordRestore, dump.Str, []byte("FLUSH")}})
-	case remote.Code(err) == "NOPERM":
-		p.conv.leaveOut(0, "the functions, because this user may not run FUNCTION DUMP")
+		p.version, _ = rdb.PayloadVersion(dump.Str)
+		return p.w.put(work.Command{Args: [][]byte{[]byte("FUNCTION"), wordRestore, functionsPayload(dump.Str), []byte("FLUSH")}})
 	case remote.Code(err) != "ERR": // before Redis 7 there are none
 		return ofSource(c, err)
 	}
@@ -175,15 +197,18 @@ func (p *pass) copyKeys(c *remote.Conn, db int, keys []resp.Value) (first error)
 
 // copyKey takes a time to live, so that the source's clock does not matter.
 func (p *pass) copyKey(db int, key, payload []byte, life int64) error {
+	if p.version == 0 {
+		p.version, _ = rdb.PayloadVersion(payload)
+	}
 	r, err := rdb.Inspect(payload)
 	if err != nil {
 		r = &rdb.Record{What: rdb.Foreign, Why: "its DUMP cannot be read: " + err.Error()}
 	}
-	if r.DB, r.Key, r.Value = db, key, payload; !p.conv.takes(r) {
+	if r.DB, r.Key = db, key; !p.conv.takes(r) {
 		return nil
 	}
 	p.copied, p.bytes = p.copied+1, p.bytes+int64(len(key)+len(payload))
-	return p.w.put(work.Command{DB: db, Args: [][]byte{wordRestore, key, strconv.AppendInt(nil, life, 10), payload, wordReplace}})
+	return p.w.put(work.Command{DB: db, Args: [][]byte{wordRestore, key, strconv.AppendInt(nil, life, 10), r.Value, wordReplace}})
 }
 
 // sweep asks the source for each key of the cluster, and removes those that are gone there.

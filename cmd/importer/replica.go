@@ -50,6 +50,7 @@ type replica struct {
 	source *source
 	w      *writer
 	tell   *teller
+	acks   *acker
 
 	// Other goroutines read these.
 	master      atomic.Pointer[master]
@@ -64,10 +65,12 @@ type replica struct {
 }
 
 func newReplica(s *source, m master, w *writer) *replica {
-	r := &replica{source: s, w: w, tell: w.tell}
+	r := &replica{source: s, w: w, tell: w.tell, acks: newAcker()}
+	r.acks.exact.Store(s.raftID != "")
 	r.master.Store(&m)
 	w.onStep = func() {
 		r.standing.Store(&standing{parsePosition(w.position()), number(w.reply, "failed"), text(w.reply, "failure")})
+		r.acks.stepStored()
 	}
 	w.onStep()
 	return r
@@ -90,7 +93,7 @@ func (r *replica) run(ctx context.Context) error {
 			told = ""
 		}
 		r.keys.Store(0)
-		r.w.work = nil // commands behind the last step come again
+		r.w.work, r.w.clearFirst = nil, nil // commands behind the last step come again
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -133,7 +136,9 @@ func (r *replica) follow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	acks.Go(func() { r.acknowledge(ctx, c, at.id) })
+	r.acks.received.Store(at.offset)
+	r.acks.requested.Store(0)
+	acks.Go(func() { r.acks.run(ctx, c, func() int64 { return r.stored(at.id) }) })
 	conv := &converter{tell: r.tell, db: at.db, left: at.left}
 	if full {
 		err = r.load(c, m, conv)
@@ -180,20 +185,12 @@ func (r *replica) handshake(c *remote.Conn, at position) (_ position, full bool,
 	return at, false, fmt.Errorf("%s answers PSYNC with %.80q", c.Address, line)
 }
 
-// ackPause is the time between two acknowledgements. A master that has sent its file without a disk
-// waits for one, and so does WAIT.
-const ackPause = 100 * time.Millisecond
-
-// acknowledge tells the master what the cluster has stored, and that this replica lives.
-func (r *replica) acknowledge(ctx context.Context, c *remote.Conn, id string) {
-	for err := error(nil); err == nil && ctx.Err() == nil; pause(ctx, ackPause) {
-		offset := int64(0)
-		if s := r.standing.Load(); s.id == id && r.streaming.Load() {
-			offset = s.offset
-		}
-		c.Send(remote.Args("REPLCONF", "ACK", strconv.FormatInt(offset, 10))...)
-		err = c.Flush()
+// stored returns the offset up to which the cluster has stored a stream, or 0.
+func (r *replica) stored(id string) int64 {
+	if s := r.standing.Load(); s.id == id && r.streaming.Load() {
+		return s.offset
 	}
+	return 0
 }
 
 // load replaces the master's keys by those of its file. Until the last one is there, the import has no
@@ -209,7 +206,7 @@ func (r *replica) load(c *remote.Conn, m master, conv *converter) error {
 	records, err := rdb.NewReader(in)
 	if err == nil {
 		r.size.Store(size)
-		err = r.w.clear(scope{databases: allDatabases, slots: m.slots})
+		r.w.clearFirst = &scope{databases: allDatabases, slots: m.slots}
 	}
 	if err == nil && m.first() {
 		r.w.add(flushFunctions)
@@ -277,6 +274,9 @@ func (r *replica) stream(c *remote.Conn, m master, conv *converter, at position)
 			return broken{err}
 		}
 		at.offset += int64(n)
+		if r.acks.received.Store(at.offset); isGetAck(args) {
+			r.acks.request(at.offset - int64(n))
+		}
 		if !m.whole() && !is(args[0], "SELECT") && !changesNothing(args) {
 			keys = translate.Keys(keys[:0], args)
 			switch {

@@ -84,11 +84,14 @@ func (p *pass) cutOver(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	p.lost = p.losses()
 	switch after, _ := p.changes(); {
-	case unfenced == nil || p.AllowLoss:
+	case unfenced == nil || unknown == nil && before == after:
+	case p.AllowLoss:
+		p.lost = strings.TrimPrefix(p.lost+"; writes to the source during the pass", "; ")
 	case unknown != nil:
 		return fmt.Errorf("the source does not tell whether it was written meanwhile (%w): --allow-loss cuts over all the same", unknown)
-	case before != after:
+	default:
 		return errors.New("the source was written during the pass: stop all its writers, and run this command again")
 	}
 	if err := p.allows(p.conv.left, p.failed, text(p.w.reply, "failure")); err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,9 +43,9 @@ func (m master) has(key []byte) bool {
 type source struct {
 	given   remote.Address
 	cluster bool
-	raftID  string   // if it is a RaftKV
-	masters []master // ordered by their first slots
-	nodes   []string // the addresses of all nodes of a cluster
+	raftID  string           // if it is a RaftKV
+	masters []master         // ordered by their first slots
+	nodes   []remote.Address // all nodes of a cluster
 }
 
 // name is what the import from a master is called. It stays when another node takes its slots over.
@@ -64,7 +65,8 @@ func (s *source) owns(name string) bool {
 // restored in another, and the two have no order.
 var errResharding = errors.New("slots of the source move between its masters")
 
-// discover finds out what a server is. A user that may not ask INFO has a single one.
+// discover finds out what a server is. Where INFO does not show it, a server that answers CLUSTER
+// NODES is a cluster.
 func discover(ctx context.Context, a remote.Address) (*source, error) {
 	c, err := remote.Dial(ctx, a)
 	if err != nil {
@@ -78,11 +80,11 @@ func discover(ctx context.Context, a remote.Address) (*source, error) {
 	s := &source{given: a, masters: []master{{a, allSlots}}}
 	switch {
 	case info["redis_mode"] == "sentinel" || info["server_mode"] == "sentinel":
-		return nil, fmt.Errorf("%s is a Sentinel: name the master itself", a)
+		return nil, fmt.Errorf("%s is %w", a, ErrSentinel)
 	case info["raftkv_version"] != "":
 		info, _ = c.Info("raft")
 		s.raftID = info["raft_cluster_id"]
-	case info["cluster_enabled"] == "1":
+	case info["cluster_enabled"] == "1", info["cluster_enabled"] == "" && answers(c, "CLUSTER", "NODES"):
 		s.cluster = true
 		if err := s.readNodes(c); err != nil {
 			return nil, err
@@ -91,14 +93,47 @@ func discover(ctx context.Context, a remote.Address) (*source, error) {
 	return s, nil
 }
 
+func answers(c *remote.Conn, command ...string) bool {
+	_, err := c.Do(command...)
+	return err == nil
+}
+
+// checkReachable returns an error unless every master accepts a connection and the login.
+func (s *source) checkReachable(ctx context.Context) error {
+	for _, m := range s.masters {
+		c, err := remote.Dial(ctx, m.address)
+		if err != nil {
+			return err
+		}
+		c.Close()
+	}
+	return nil
+}
+
+// checkCurrent returns an error if the source has the fence of an earlier cut-over.
+func (s *source) checkCurrent(ctx context.Context) error {
+	if wasCutOver(ctx, s.masters[0]) {
+		return fmt.Errorf("%s was cut over already, so its data is old; to import it all the same, first run there: CONFIG SET %s 0", s.given, minReplicas)
+	}
+	return nil
+}
+
+// checkCutOver returns an error for a kind of source that cannot be fenced.
+func (s *source) checkCutOver() error {
+	if s.raftID != "" {
+		return fmt.Errorf("%s is a RaftKV, which cannot be cut over: raftkv help changes has the steps", s.given)
+	}
+	return nil
+}
+
 // refresh returns a cluster as it is now, as the first node tells that answers.
 func (s *source) refresh(ctx context.Context) (now *source, err error) {
 	if !s.cluster {
 		return s, nil
 	}
-	for _, node := range append([]string{s.given.Host}, s.nodes...) {
+	for _, node := range append([]remote.Address{s.given}, s.nodes...) {
 		var c *remote.Conn
-		if c, err = remote.Dial(ctx, s.given.At(node)); err != nil {
+		if c, err = remote.Dial(ctx, node); err != nil {
 			continue
 		}
 		now = &source{given: s.given, cluster: true}
@@ -154,9 +189,8 @@ func (s *source) readNodes(c *remote.Conn) error {
 		if len(fields) < 8 || strings.Contains(fields[2], "noaddr") {
 			continue
 		}
-		hostPort, _, _ := strings.Cut(fields[1], "@")
-		m := master{address: c.Address.At(hostPort)}
-		s.nodes = append(s.nodes, m.address.Host)
+		m := master{address: s.nodeAddress(c.Address, fields[1])}
+		s.nodes = append(s.nodes, m.address)
 		for _, field := range fields[8:] {
 			r, err := parseSlots(field)
 			if err != nil {
@@ -174,6 +208,16 @@ func (s *source) readNodes(c *remote.Conn) error {
 	}
 	slices.SortFunc(s.masters, func(a, b master) int { return a.slots[0].first - b.slots[0].first })
 	return nil
+}
+
+// nodeAddress parses "ip:port@bus[,hostname[,...]]", as the node at from has reported it.
+func (s *source) nodeAddress(from remote.Address, field string) remote.Address {
+	hostPort, rest, _ := strings.Cut(field, "@")
+	_, rest, _ = strings.Cut(rest, ",")
+	a := from.At(hostPort)
+	a.Aliases.Announced, _, _ = strings.Cut(rest, ",")
+	a.Aliases.Seed, _, _ = net.SplitHostPort(s.given.Host)
+	return a
 }
 
 func parseSlots(field string) (r slotRange, err error) {

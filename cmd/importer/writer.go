@@ -49,6 +49,9 @@ type writer struct {
 	size   int        // of these
 	reply  resp.Value // the last one
 	onStep func()     // is called after a reply, if set
+
+	// clearFirst, if set, is cleared before the next step. So a source that fails early changes nothing.
+	clearFirst *scope
 }
 
 // connect makes a writer. It fails at once if the destination cannot be reached.
@@ -100,6 +103,8 @@ func (w *writer) endAll(names []string) error {
 	return nil
 }
 
+func (w *writer) hasSentStep() bool { return w.step > 0 }
+
 // position is that of the last step that has its reply.
 func (w *writer) position() string { return text(w.reply, "position") }
 
@@ -129,6 +134,12 @@ func (w *writer) put(c work.Command) error {
 
 // commit sends the next step, with the position behind its commands.
 func (w *writer) commit(position string) error {
+	if s := w.clearFirst; s != nil {
+		w.clearFirst = nil
+		if err := w.clear(*s); err != nil {
+			return err
+		}
+	}
 	b := w.work
 	if w.work = nil; len(b) >= stepSize { // more are likely to come
 		w.work = make([]byte, 0, stepSize+stepSize/8)
@@ -212,7 +223,7 @@ func (w *writer) await(most int) error {
 			return context.Cause(w.ctx)
 		case !passes(err) || waited > giveUp:
 			w.calls, w.size = nil, 0
-			return fmt.Errorf("the cluster: %w", err)
+			return clusterError(err)
 		case waited > time.Second && !told:
 			told = true
 			w.tell.say("Waiting for the cluster: %v", err)
@@ -240,6 +251,14 @@ func (w *writer) receive() (err error) {
 		w.onStep()
 	}
 	return nil
+}
+
+// clusterError adds to an error of the cluster what the operator can do about it.
+func clusterError(err error) error {
+	if remote.Code(err) == "OOM" {
+		return fmt.Errorf("the cluster: %w Raise maxmemory on every node. No policy evicts keys until the import of a server or an AOF has ended", err)
+	}
+	return fmt.Errorf("the cluster: %w", err)
 }
 
 // passes says whether an error may be gone at the next try.

@@ -19,6 +19,14 @@ type Address struct {
 	User, Password string
 	// DB is the database that the URL names, or AllDatabases. A connection does not select it.
 	DB int
+	// Aliases are further names for which the server's certificate may be valid.
+	Aliases Aliases
+}
+
+// Aliases are names of a node that its cluster lists by IP address. Either may be empty.
+type Aliases struct {
+	Announced string // the hostname in CLUSTER NODES
+	Seed      string // the host through which the cluster was found: managed services have one certificate for all nodes
 }
 
 // AllDatabases is the DB of a URL that names none.
@@ -71,7 +79,7 @@ func (a Address) At(hostPort string) Address {
 	if host == "" && a.Network == "tcp" {
 		host, _, _ = net.SplitHostPort(a.Host)
 	}
-	a.Network, a.Host = "tcp", net.JoinHostPort(host, port)
+	a.Network, a.Host, a.Aliases = "tcp", net.JoinHostPort(host, port), Aliases{}
 	return a
 }
 

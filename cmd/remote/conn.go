@@ -59,7 +59,7 @@ func Dial(ctx context.Context, a Address) (*Conn, error) {
 func connect(ctx context.Context, a Address) (net.Conn, error) {
 	plain := &net.Dialer{Timeout: dialTime}
 	if a.TLS != nil {
-		return (&tls.Dialer{NetDialer: plain, Config: a.TLS}).DialContext(ctx, a.Network, a.Host)
+		return (&tls.Dialer{NetDialer: plain, Config: a.tlsConfig()}).DialContext(ctx, a.Network, a.Host)
 	}
 	return plain.DialContext(ctx, a.Network, a.Host)
 }

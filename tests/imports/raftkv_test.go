@@ -60,7 +60,7 @@ func TestCheckOfANode(t *testing.T) {
 	source := nodeOrigin(t)
 	old := client(t, source.Addr, 0)
 	do(t, old, "SET a 1", "RPUSH l a", library)
-	start(t, nil, "--check", "redis://"+source.Addr).ends(0, "with 2 keys", "looked at: 2.", "Nothing that was seen blocks")
+	start(t, nil, "--check", "redis://"+source.Addr).ends(1, "with 2 keys", "looked at: 2.", "cannot be cut over", "block the move: 1")
 	if got := do(t, old, "DBSIZE"); got != int64(2) {
 		t.Errorf("the source has %v keys after the check, want 2", got)
 	}

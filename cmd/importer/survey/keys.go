@@ -10,12 +10,15 @@ import (
 	"github.com/raftkv/raftkv/cmd/progress"
 	"github.com/raftkv/raftkv/cmd/remote"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/resp"
 )
 
 const (
 	pages    = 20 // of SCAN, in each database
 	pageSize = 100
+	// maxCopied is the size of the largest value that is copied for a trial. DUMP blocks the server.
+	maxCopied = 1 << 20
 )
 
 // nearLimit is the memory of a value from which it is named. Tests lower it.
@@ -25,7 +28,7 @@ var ourTypes = []string{"none", "string", "list", "set", "zset", "hash", "stream
 
 func (s *survey) lookAtKeys(n *node) {
 	var above []string
-	filled := map[int]bool{0: true}
+	filled := map[int]bool{}
 	for name, line := range n.info {
 		db, err := strconv.Atoi(strings.TrimPrefix(name, "db"))
 		if err != nil {
@@ -43,10 +46,16 @@ func (s *survey) lookAtKeys(n *node) {
 	if len(above) > 0 {
 		s.add(blocks, "RaftKV has the databases 0 to %d, but there are keys in %s. Use SWAPDB or MOVE first.", fsm.Databases-1, list(above))
 	}
-	for _, db := range slices.Sorted(maps.Keys(filled)) {
+	listed := len(filled) > 0 // otherwise INFO may lack the section
+	for db := range fsm.Databases {
+		if listed && !filled[db] {
+			continue
+		}
 		if db > 0 {
 			if _, ok := n.ask("SELECT", strconv.Itoa(db)); !ok {
-				s.add(unseen, "The keys of other databases than 0: SELECT is refused.")
+				if listed {
+					s.add(unseen, "The keys of other databases than 0: SELECT is refused.")
+				}
 				return
 			}
 		}
@@ -89,17 +98,49 @@ func (s *survey) measure(n *node, db int, keys []resp.Value) {
 		}
 		return v, err == nil
 	}
+	var small []resp.Value
 	for _, key := range keys {
 		name := fmt.Sprintf("%.80q in database %d", key.Str, db)
-		if kind, ok := receive("The types of some keys: TYPE is refused."); ok {
-			if s.sampled++; !slices.Contains(ourTypes, kind.Text()) {
-				s.foreign[plain(kind.Text())] = name
-			}
+		kind, typed := receive("The types of some keys: TYPE is refused.")
+		size, _ := receive("The sizes of some keys: MEMORY USAGE is refused.")
+		if typed {
+			s.sampled++
 		}
-		if size, _ := receive("The sizes of some keys: MEMORY USAGE is refused."); size.Int >= nearLimit {
+		if typed && !slices.Contains(ourTypes, kind.Text()) {
+			s.foreign[plain(kind.Text())] = name
+		} else if size.Int <= maxCopied {
+			small = append(small, key)
+		}
+		if size.Int >= nearLimit {
 			s.large = append(s.large, name+" ("+progress.Size(size.Int)+")")
 		}
 	}
+	s.tryCopy(n, "DUMP or PTTL", func() error { return s.probe.CopyKeys(n.Conn, db, small) })
+}
+
+// tryCopy runs one of the probe's copies, which sends the named commands.
+func (s *survey) tryCopy(n *node, commands string, run func() error) {
+	if s.probe == nil || n.broken != nil {
+		return
+	}
+	if err := run(); remote.Code(err) != "" {
+		s.add(unseen, "Whether the server's data can be loaded here: %s is refused.", commands)
+	} else {
+		n.broken = err
+	}
+}
+
+// judgeCopies reports what became of the probe's copies.
+func (s *survey) judgeCopies() error {
+	lost, err := s.probe.Losses()
+	if lost != "" {
+		s.add(blocks, "A trial copy of the sample is incomplete, so a cut-over would need --allow-loss: %s", remote.Printable(lost))
+	}
+	if version := s.probe.RDBVersion(); !rdb.IsTested(version) {
+		s.add(toDo, "The server writes RDB version %d, which is newer than this release. A value of an unknown type would stop "+
+			"the import: run raftkv import --dry-run on an RDB file first.", version)
+	}
+	return err
 }
 
 func (s *survey) judgeSample() {

@@ -5,11 +5,13 @@ package survey
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
 	"strings"
 
+	"github.com/raftkv/raftkv/cmd/importer"
 	"github.com/raftkv/raftkv/cmd/progress"
 	"github.com/raftkv/raftkv/cmd/remote"
 	"github.com/raftkv/raftkv/resp"
@@ -23,24 +25,18 @@ func Run(ctx context.Context, source remote.Address, out io.Writer) (blocking in
 		return 0, err
 	}
 	defer first.Close()
-	if first.info["redis_mode"] == "sentinel" || first.info["server_mode"] == "sentinel" {
-		return 0, fmt.Errorf("%s is a Sentinel: name its master, which SENTINEL MASTERS shows", source)
+	switch s.probe, err = importer.NewProbe(ctx, source); {
+	case errors.Is(err, importer.ErrSentinel):
+		return 0, err
+	case err != nil:
+		s.add(blocks, "An import cannot begin: %s.", remote.Printable(err.Error()))
+		err = s.look(first)
+	default:
+		defer s.probe.Close()
+		err = s.lookAtMasters(ctx, first)
 	}
-	others, self := s.masters(first)
-	if self {
-		if err := s.look(first); err != nil {
-			return 0, err
-		}
-	}
-	for _, address := range others {
-		n, err := s.open(ctx, address)
-		if err == nil {
-			err = s.look(n)
-			n.Close()
-		}
-		if err != nil {
-			s.add(blocks, "A master cannot be asked: %s. An import needs all of them.", plain(err.Error()))
-		}
+	if err != nil {
+		return 0, err
 	}
 	if err := ctx.Err(); err != nil {
 		return 0, err
@@ -53,7 +49,8 @@ func Run(ctx context.Context, source remote.Address, out io.Writer) (blocking in
 // survey is what is known so far, of all masters together.
 type survey struct {
 	report
-	looked       int // masters
+	probe        *importer.Probe // nil if an import cannot begin
+	looked       int             // masters
 	keys, memory int64
 	sampled      int
 	used         map[string]int64  // calls by command
@@ -96,33 +93,28 @@ func (s *survey) open(ctx context.Context, address remote.Address) (*node, error
 	return n, nil
 }
 
-// masters returns the masters of a Redis Cluster other than n, and whether n itself is to be looked at.
-func (s *survey) masters(n *node) (others []remote.Address, self bool) {
-	if n.info["cluster_enabled"] == "0" {
-		return nil, true
+// lookAtMasters looks at the servers that an import would connect to.
+func (s *survey) lookAtMasters(ctx context.Context, first *node) error {
+	for _, reason := range s.probe.Refusals(ctx) {
+		s.add(blocks, "%s.", remote.Printable(reason.Error()))
 	}
-	nodes, ok := n.ask("CLUSTER", "NODES")
-	if !ok {
-		if n.info["cluster_enabled"] == "1" {
-			s.add(blocks, "CLUSTER NODES is refused, so the other masters cannot be found. Allow it to this user.")
-		}
-		return nil, true
-	}
-	for line := range strings.Lines(nodes.Text()) {
-		fields := strings.Fields(line)
-		if len(fields) <= 8 { // it has no slots
+	for _, address := range s.probe.Masters() {
+		if address == first.Address {
+			if err := s.look(first); err != nil {
+				return err
+			}
 			continue
 		}
-		if strings.Contains(line, "->-") || strings.Contains(line, "-<-") {
-			s.add(blocks, "Slots are moving between masters. Finish that first: redis-cli --cluster fix.")
+		n, err := s.open(ctx, address)
+		if err == nil {
+			err = s.look(n)
+			n.Close()
 		}
-		if hostPort, _, _ := strings.Cut(fields[1], "@"); strings.Contains(fields[2], "myself") {
-			self = true
-		} else {
-			others = append(others, n.Address.At(hostPort))
+		if err != nil {
+			s.add(blocks, "A master cannot be asked: %s. An import needs all of them.", remote.Printable(err.Error()))
 		}
 	}
-	return others, self || len(others) == 0
+	return s.judgeCopies()
 }
 
 func (s *survey) look(n *node) error {
@@ -132,6 +124,7 @@ func (s *survey) look(n *node) error {
 	s.lookAtSettings(n)
 	s.lookAtUsers(n)
 	s.lookAtCode(n)
+	s.tryCopy(n, "FUNCTION DUMP", func() error { return s.probe.CopyFunctions(n.Conn) })
 	s.lookAtRights(n)
 	s.lookAtBuffers(n)
 	s.lookAtPeers(n)

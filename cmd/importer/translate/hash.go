@@ -4,7 +4,7 @@ import "slices"
 
 // hsetex takes both dialects: Valkey also has NX and XX, and Redis has options after the fields.
 func hsetex(dst []command, args command, now int64) ([]command, string) {
-	before, fields, behind := cutFields(args[2:], 2)
+	before, fields, behind := cutList(args[2:], "FIELDS", 2)
 	if fields == nil {
 		return nil, malformed
 	}
@@ -20,7 +20,7 @@ func hsetex(dst []command, args command, now int64) ([]command, string) {
 
 // hpexpireat moves the condition before the fields. It must stay: it may have held for some only.
 func hpexpireat(dst []command, args command, _ int64) ([]command, string) {
-	before, fields, behind := cutFields(args[3:], 1)
+	before, fields, behind := cutList(args[3:], "FIELDS", 1)
 	switch {
 	case fields == nil || len(before)+len(behind) > 1:
 		return nil, malformed
@@ -30,10 +30,10 @@ func hpexpireat(dst []command, args command, _ int64) ([]command, string) {
 	return append(dst, slices.Concat(args[:3], behind, fields)), ""
 }
 
-// cutFields finds FIELDS with its number and width words for each field. fields is nil if they are
-// not there.
-func cutFields(args [][]byte, width int) (before, fields, behind [][]byte) {
-	at := slices.IndexFunc(args, func(word []byte) bool { return is(word, "FIELDS") })
+// cutList finds a keyword such as FIELDS, its count, and width words for each item. list has all of
+// them, and is nil if they are not there.
+func cutList(args [][]byte, keyword string, width int) (before, list, behind [][]byte) {
+	at := slices.IndexFunc(args, func(word []byte) bool { return is(word, keyword) })
 	words, ok := counted(args, at+1, width)
 	if at < 0 || !ok {
 		return nil, nil, nil

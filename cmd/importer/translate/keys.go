@@ -39,6 +39,18 @@ func del(dst []command, args command, _ int64) ([]command, string) {
 	return append(dst, call("DEL", args[1])), ""
 }
 
+// bless is for BLESS <SET | CLEAR> key NO-EVICT of Redis 8.12.
+func bless(dst []command, args command, _ int64) ([]command, string) {
+	if is(args[1], "CLEAR") {
+		return dst, ""
+	}
+	return nil, "no key is protected from eviction here"
+}
+
+func blessKeys(dst [][]byte, args command) [][]byte {
+	return append(dst, args[min(2, len(args)):min(3, len(args))]...)
+}
+
 func set(dst []command, args command, now int64) ([]command, string) {
 	options := args[3:]
 	if len(options) == 0 || len(options) == 1 && is(options[0], "NX", "XX", "KEEPTTL") || len(options) == 2 && is(options[0], "PXAT") {

@@ -34,21 +34,24 @@ func (e *Error) Error() string {
 
 // Append appends the commands that do what args did: none, one or several, which must run together.
 // They share memory with args, which is not changed. now is the source's time in Unix
-// milliseconds. The error is an *Error. SELECT, MULTI, EXEC, PING, REPLCONF and messages are
-// left to the caller.
+// milliseconds. The error is an *Error; commands that come with it do the part that is possible.
+// SELECT, MULTI, EXEC, PING, REPLCONF and messages are left to the caller.
 func Append(dst [][][]byte, args [][]byte, now int64) ([][][]byte, error) {
 	r, special := ruleFor(args)
 	if !special || len(args) < r.least {
 		return appendDeclared(dst, args)
 	}
 	more, reason := r.apply(dst, args, now)
-	if reason != "" {
+	if reason != "" && more == nil {
 		return dst, refuse(args, reason)
 	}
 	for _, c := range more[len(dst):] {
 		if _, err := declared.Lookup(c); err != nil {
 			return dst, refuse(args, malformed)
 		}
+	}
+	if reason != "" {
+		return more, refuse(args, reason)
 	}
 	return more, nil
 }
@@ -103,7 +106,7 @@ type command = [][]byte
 // rule translates the commands of one name.
 type rule struct {
 	least int // words that apply can rely on
-	// apply appends the translation, or gives the reason why there is none.
+	// apply appends the translation, or gives the reason why there is none, or only a partial one.
 	apply func(dst []command, args command, now int64) (more []command, reason string)
 	keys  func(dst [][]byte, args command) [][]byte // nil: the declaration tells, or it is the first argument
 }
@@ -127,7 +130,11 @@ var rules = map[string]rule{
 	"ZUNIONSTORE": {least: 4, apply: zstore}, "ZINTERSTORE": {least: 4, apply: zstore},
 	"GEOSEARCHSTORE": {least: 4, apply: geoSearchStore},
 	"EVAL":           {least: 3, apply: eval},
-	"SFLUSH":         ofSlots, "TRIMSLOTS": ofSlots, "CLUSTER": ofSlots,
+	"LMOVEM":         {least: 5, apply: lmovem, keys: moveKeys},
+	"ZMOVE":          {least: 4, apply: zmove, keys: moveKeys}, "ZMOVEMEMBER": {least: 6, apply: zmovemember, keys: moveKeys},
+	"SADDEX": {least: 5, apply: saddex}, "SPEXPIREAT": {apply: never(noMemberExpiry)}, "SPERSIST": {apply: nothing},
+	"BLESS":  {least: 3, apply: bless, keys: blessKeys},
+	"SFLUSH": ofSlots, "TRIMSLOTS": ofSlots, "CLUSTER": ofSlots,
 }
 
 // ofSlots is for what a Redis Cluster sends when it moves or empties whole slots.

@@ -32,6 +32,10 @@ var translated = [][2]string{
 	{"RESTORE-ASKING k 0 p", "RESTORE-ASKING k 0 p"},
 	{"HSETEX h XX FXX EX 5 FIELDS 1 f v", "HSETEX h PXAT 6000 FIELDS 1 f v"},
 	{"DELIFEQ k v", "DEL k"},
+	{"LMOVEM a b LEFT RIGHT", "LMOVE a b LEFT RIGHT"},
+	{"SADDEX s MNX KEEPTTL MEMBERS 2 MEMBERS b", "SADD s MEMBERS b"},
+	{"SPERSIST s MEMBERS 1 a", ""},
+	{"BLESS CLEAR k NO-EVICT", ""},
 	{"XIDMPRECORD x p i 1-1", ""},
 	{"PFCOUNT k", ""},
 	{"EVAL return 0", "EVAL return 0"},
@@ -54,6 +58,8 @@ var refused = [][2]string{
 	{"ZINTERSTORE k 1 a AGGREGATE COUNT", "k"}, {"GEOSEARCHSTORE k s BYPOLYGON 3 0 0 0 5 5 0", "k"}, {"EVAL math.random() 1 k", "k"},
 	{"TRIMSLOTS RANGES 1 0 5", ""}, {"SFLUSH 0 5", ""}, {"CLUSTER FLUSHSLOT 5", ""}, {"RAFT.FENCE SET k v", "k"},
 	{"SET k v NEWER", "k"}, {"SET k", "k"}, {"EXPIRE k 9223372036854775807", "k"}, {"MSETEX 2 a b", ""}, {"MSETEX 1 k v EX", "k"},
+	{"LMOVEM k d LEFT LEFT COUNT 0 OBO", "k"}, {"ZMOVE k d MIDDLE", "k"}, {"ZMOVEMEMBER k d MEMBERS 2 a", "k"}, {"SADDEX k MEMBERS 2 a", "k"},
+	{"SPEXPIREAT k 5 MEMBERS 1 a", "k"}, {"BLESS SET k NO-EVICT", "k"},
 	{"HSETEX k FIELDS 2 f v", "k"}, {"XDELEX k IDS 2 1-1", "k"}, {"GEOSEARCHSTORE k s x", "k"},
 }
 
@@ -73,6 +79,7 @@ func TestRefusalsNameCommandAndKey(t *testing.T) {
 func TestKeys(t *testing.T) {
 	for line, want := range map[string]string{
 		"MSET a 1 b 2": "a b", "MSETEX 2 a 1 b 2 NX": "a b", "BITOP DIFF d a b": "d a b", "XGROUP CREATE x g 0": "x",
+		"LMOVEM a b LEFT LEFT": "a b", "ZMOVE a b MIN": "a b", "ZMOVEMEMBER a b MEMBERS 1 m": "a b",
 		"JSON.SET k $ 1": "k", "FLUSHALL ASYNC": "", "TRIMSLOTS RANGES 1 0 5": "", "": "",
 	} {
 		if got := text([]command{Keys(nil, words(line))}); got != want {

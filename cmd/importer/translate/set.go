@@ -1,0 +1,19 @@
+package translate
+
+import "slices"
+
+const noMemberExpiry = "members of sets do not expire here"
+
+// saddex adds the members, and reports the loss of their expiry time if the command sets one.
+func saddex(dst []command, args command, now int64) ([]command, string) {
+	before, members, behind := cutList(args[2:], "MEMBERS", 1)
+	options := slices.DeleteFunc(slices.Concat(before, behind), func(word []byte) bool { return is(word, "MNX", "MXX", "KEEPTTL") })
+	expiry, ok := expiryOf(options, now)
+	if members == nil || !ok {
+		return nil, malformed
+	}
+	if dst = append(dst, append(call("SADD", args[1]), members[2:]...)); expiry != nil {
+		return dst, noMemberExpiry
+	}
+	return dst, ""
+}

@@ -1,0 +1,106 @@
+package imports
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+func TestScanFindsDatabasesThatInfoOmits(t *testing.T) {
+	t.Parallel()
+	source, n := nodeOrigin(t), node(t)
+	do(t, client(t, source.Addr, 0), "SET a 1")
+	do(t, client(t, source.Addr, 15), "SET b 2")
+	url := newProxy(t, source.Addr, withoutInfo)
+	start(t, nil, "--check", url).says("looked at: 2.")
+	start(t, n, "--cut-over", "--allow-loss", url).ends(0, "may lack data (writes to the source during the pass)")
+	same(t, n, source.Addr)
+}
+
+// The cluster keeps its keys, and takes writes.
+func TestEarlyFailureLeavesTheClusterAlone(t *testing.T) {
+	t.Parallel()
+	source, n := nodeOrigin(t), node(t)
+	do(t, client(t, source.Addr, 0), "SET theirs 1")
+	ours := client(t, n.RESP, 0)
+	file := "REDIS0018\x00\x01k\x01v\x63"
+	for i, c := range []struct{ command, reply, says string }{
+		{"PSYNC", fmt.Sprintf("+FULLRESYNC id 0\r\n$%d\r\n%s", len(file), file), "unknown type 99"},
+		{"PSYNC", "+NONSENSE\r\n", "answers PSYNC with"},
+		{"DUMP", "-NOPERM no DUMP\r\n", "no DUMP"},
+	} {
+		url := newProxy(t, source.Addr, func(line string) string {
+			if strings.HasPrefix(line, c.command) {
+				return c.reply
+			}
+			return withoutInfo(line)
+		})
+		start(t, n, "--flush", url).ends(1, c.says, "The cluster is unchanged")
+		if got := do(t, ours, "INCR ours"); got != int64(i+1) {
+			t.Errorf("%s: INCR returns %v, want %d", c.says, got, i+1)
+		}
+	}
+}
+
+// --check and the import agree on the payloads of a later server.
+func TestPayloadsOfALaterServer(t *testing.T) {
+	t.Parallel()
+	source, n := nodeOrigin(t), node(t)
+	old := client(t, source.Addr, 0)
+	do(t, old, "HSET template f v", library)
+	functions := do(t, old, "FUNCTION DUMP").(string)
+	replies := map[string]string{
+		"DUMP template": bulk(string(rdb.Seal([]byte("\x1f\x01\x01\x01f\x01v"), 15))),
+		"DUMP unknown":  bulk(string(rdb.Seal([]byte("\x63"), 15))),
+		"FUNCTION DUMP": bulk(string(rdb.Seal([]byte(functions[:len(functions)-10]), 15))),
+	}
+	url := newProxy(t, source.Addr, func(line string) string { return cmp.Or(replies[line], withoutInfo(line)) })
+	start(t, nil, "--check", url).ends(0)
+	run := start(t, n, url).says("Pass 1 has copied 1 key")
+	same(t, n, source.Addr)
+	do(t, old, "SET unknown 1")
+	start(t, nil, "--check", url).ends(1, `"unknown"`)
+	run.says(`"unknown"`).kill()
+	start(t, n, "--abort").ends(0)
+	do(t, client(t, n.RESP, 0), "FCALL seven 0")
+}
+
+// If the cluster evicted a hash, the source's next HSET would recreate a part of it.
+func TestLiveImportEvictsNothing(t *testing.T) {
+	t.Parallel()
+	source, n := nodeOrigin(t), node(t, "--maxmemory", "1mb", "--maxmemory-policy", "allkeys-lru")
+	old, ours, url := client(t, source.Addr, 0), client(t, n.RESP, 0), "redis://"+source.Addr
+	const hashes = 200
+	write := func(field, value string) {
+		_, err := old.Pipelined(ctx, func(p redis.Pipeliner) error {
+			for i := range hashes {
+				p.HSet(ctx, fmt.Sprint("h", i), field, value)
+			}
+			return nil
+		})
+		proc.Must(t, err)
+	}
+	run := start(t, n, url).says("Following")
+	write("first", strings.Repeat("x", 10_000))
+	write("second", "v")
+	run.ends(1, "OOM", "Raise maxmemory")
+
+	do(t, ours, "CONFIG SET maxmemory 0")
+	run = start(t, n, url).says("Going on")
+	becomesSame(t, n, source.Addr)
+	run.kill()
+	do(t, ours, "CONFIG SET maxmemory 1mb")
+	start(t, n, "--abort").ends(0)
+	proc.Eventually(t, patience, "the policy applies again", func() error {
+		if do(t, ours, "SET late 1", "DBSIZE").(int64) >= hashes {
+			return redis.Nil
+		}
+		return nil
+	})
+}
