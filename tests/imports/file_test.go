@@ -84,7 +84,7 @@ func testDamagedFileChangesNothing(t *testing.T, source origin) {
 		"it is empty":       nil,
 		"so it is an AOF":   append(bytes.Clone(whole), "*1\r\n$4\r\nPING\r\n"...),
 		"not a command":     []byte("*1\r\n$4\r\nPING\r\nnonsense\r\n*1\r\n$4\r\nPING\r\n"),
-		"of a newer server": append([]byte("REDIS0030"), whole[9:]...),
+		"of a newer server": append([]byte("REDIS0030\x63"), whole[9:]...),
 	} {
 		path := filepath.Join(t.TempDir(), "file")
 		proc.Must(t, os.WriteFile(path, data, 0o600))
