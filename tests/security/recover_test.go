@@ -45,6 +45,7 @@ func TestRecoverBesideALivingCluster(t *testing.T) {
 	} {
 		for _, also := range [][]string{nil, {"--foreign", lives.Raft}} {
 			out, err := recover(try.env, append(slices.Clone(try.flags), also...)...)
+			_, out, _ = strings.Cut(out, "raftkv: ") // progress lines come first
 			if err == nil || !strings.Contains(out, try.want) || strings.Count(out, "\n") != 1 || strings.Contains(out, "--foreign") {
 				t.Errorf("%s %q: %v, %s", try.name, also, err, out)
 			}
