@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"encoding/binary"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -117,6 +118,11 @@ func cutOff(t *testing.T, whole, follower *Machine) *Machine {
 	data := stream(t, follower)
 	if own := stream(t, whole); !bytes.Equal(own, data) {
 		t.Fatalf("snapshots differ at byte %d", difference(own, data))
+	}
+	validated := follower.Snapshot()
+	defer validated.Release()
+	if _, err := validated.WriteValidated(io.Discard); err != nil {
+		t.Fatal(err)
 	}
 	fresh := New()
 	if err := fresh.Restore(bytes.NewReader(data)); err != nil {

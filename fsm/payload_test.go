@@ -206,3 +206,30 @@ func (r *rig) read0(words ...string) []byte {
 	_, text, _ := bytes.Cut(w.Bytes(), []byte("\r\n"))
 	return bytes.TrimSuffix(text, []byte("\r\n"))
 }
+
+// Redis loads a stream whose stored length is wrong. Older members reject it, so the repair is gated.
+func TestRestoreRepairsStreamLength(t *testing.T) {
+	payload := func(nodes, length int) []byte {
+		w, id, text := rdb.NewStreamWriter(nil, nodes), rdb.ID{MS: 1}, [][]byte{[]byte("x")}
+		for range nodes {
+			w.Node(&rdb.StreamNode{First: id, Last: id, Total: 1, Fields: text, Entries: []rdb.StreamEntry{{ID: id, Same: true, Items: text}}})
+		}
+		w.Head(&rdb.StreamHead{Length: length, Last: id, First: id, EntriesEver: 1}, 0)
+		return w.End()
+	}
+	rejected := "-" + string(resp.ErrBadFormat) + " :0"
+	for _, tt := range []struct {
+		version       uint64
+		nodes, length int
+		want          string
+	}{
+		{8, 1, 2, "+OK :1"}, {8, 1, -1, "+OK :1"}, {8, 1, 0, "+OK :1"}, {8, 0, 1, rejected},
+		{7, 1, 1, "+OK :1"}, {7, 1, 2, rejected}, {6, 1, 2, rejected},
+	} {
+		p := newReloadPair(t, tt.version)
+		got := p.run([]byte("RESTORE"), []byte("k"), []byte("0"), payload(tt.nodes, tt.length)) + " " + p.run(words("XLEN k")...)
+		if got != tt.want {
+			t.Errorf("%+v: got %q", tt, got)
+		}
+	}
+}

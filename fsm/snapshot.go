@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/once"
 	"github.com/raftkv/raftkv/fsm/pieces"
+	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/snapshot"
 )
 
@@ -96,10 +97,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	known, err := thaw(loaded.Scripts)
-	if err == nil {
-		known.Libraries, err = thawLibraries(loaded.Libraries)
-	}
+	known, err := thawCode(loaded)
 	if err != nil {
 		return err
 	}
@@ -111,6 +109,15 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.changes.gap(loaded.Index)
 	m.publish(Position{Index: loaded.Index, Term: loaded.Term}, loaded.Now, loaded.System)
 	return nil
+}
+
+// thawCode returns the scripts and the libraries of a snapshot.
+func thawCode(loaded *snapshot.Loaded) (*script.Known, error) {
+	known, err := thaw(loaded.Scripts)
+	if err == nil {
+		known.Libraries, err = thawLibraries(loaded.Libraries)
+	}
+	return known, err
 }
 
 // Newer says whether an error, from Restore or from decoding an entry, means that a newer

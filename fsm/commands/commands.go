@@ -21,6 +21,10 @@ const Waiting = 5
 // Moving is the cluster version from which the data of Redis 8 and Valkey 9 can move in.
 const Moving = 7
 
+// repairVersion is the cluster version from which XADD replaces an empty node with the same first
+// ID, a geo search stores no NaN, and RESTORE corrects the stored length of a stream.
+const repairVersion = 8
+
 // Args are a command's arguments. Args[0] is its name; for a subcommand, so is Args[1].
 // Their number has been checked.
 type Args [][]byte

@@ -217,6 +217,9 @@ func eachPart(v *keyspace.View, payload []byte, fn func(*rdb.Object) bool) bool 
 		o, err := rdb.Decode74(payload, keyspace.MaxString)
 		return err == nil && fn(o)
 	}
+	if v.ClusterVersion < repairVersion {
+		return rdb.DecodeParts(payload, func(o *rdb.Object) bool { return (o.Stream == nil || !o.Stream.WrongLength()) && fn(o) }) == nil
+	}
 	if v.Offline() {
 		return rdb.DecodeUnlimited(payload, fn) == nil
 	}

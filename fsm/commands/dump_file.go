@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"math"
+
 	"github.com/raftkv/raftkv/fsm/hash"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
@@ -108,7 +110,14 @@ func (k *FileKeys) item(f *rdb.File, it keyspace.Item) {
 	case keyspace.SetValue:
 		f.Set(key, v.Len(), v.Each)
 	case keyspace.ZSetValue:
-		f.ZSet(key, v.Len(), func(fn func(member []byte, score float64) bool) { v.Descend(0, v.Len(), fn) })
+		f.ZSet(key, v.Len(), func(fn func(member []byte, score float64) bool) {
+			v.Descend(0, v.Len(), func(member []byte, score float64) bool {
+				if math.IsNaN(score) { // stored below repairVersion; no server loads it
+					score = math.Inf(1)
+				}
+				return fn(member, score)
+			})
+		})
 	case keyspace.StreamValue:
 		writeStream(f.Stream(key, v.FilledNodes()), v, k.streamTime)
 	default:

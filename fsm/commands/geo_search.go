@@ -2,6 +2,7 @@ package commands
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/geo"
@@ -154,6 +155,9 @@ func writeSearch(t *keyspace.Txn, args Args, w *resp.Writer, s geoSearch) error 
 	for _, f := range found {
 		score := f.score
 		if s.storeDist {
+			if math.IsNaN(f.meters) && t.ClusterVersion >= repairVersion {
+				f.meters = geo.MaxDistance
+			}
 			score = f.meters / s.area.Unit
 		}
 		collectScore(&t.View, b, f.member, score)

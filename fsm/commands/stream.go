@@ -69,6 +69,9 @@ func cmdXAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		t.Set(args[1], s, 0)
 	}
 	s.Append(id, fields, t.Limits().Stream)
+	if t.ClusterVersion >= repairVersion {
+		s.DropSuperseded()
+	}
 	trimmed := o.trims && trim(t, s, o.trim) > 0
 	changed(t, event{keyspace.Streams, "xadd", args[1]})
 	if trimmed {

@@ -134,6 +134,10 @@ func gather(x uint64) uint32 {
 // earthRadius is the quadratic mean radius of WGS-84, in meters.
 const earthRadius = 6372797.560856
 
+// MaxDistance is the distance between opposite points, in meters. For some of those, rounding makes
+// Distance return NaN, as in Redis.
+const MaxDistance = earthRadius * math.Pi
+
 const degree = math.Pi / 180
 
 // radians turns degrees into radians.

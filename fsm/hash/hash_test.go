@@ -1,6 +1,7 @@
 package hash
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand"
 	"slices"
@@ -320,13 +321,20 @@ func FuzzLoader(f *testing.F) {
 	f.Add([]byte{3}, []byte{1, 'a', 1, 'b', 8, 1, 2, 3, 0, 0, 0, 0, 0, 1, 'c', 0, 0}, []byte{})
 	f.Fuzz(func(t *testing.T, a, b, c []byte) {
 		kit := &dict.Kit{}
-		l := NewLoader(kit)
+		l, v := NewLoader(kit), NewValidator(kit.Hasher)
+		var rejected, invalid error
 		for _, part := range [][]byte{a, b, c} {
-			if len(part) > 0 && l.Add(part) != nil {
-				return
+			if len(part) > 0 {
+				rejected, invalid = cmp.Or(rejected, l.Add(part)), cmp.Or(invalid, v.Add(part))
+			}
+			if invalid != nil {
+				break
 			}
 		}
 		m, err := l.Done()
+		if err, invalid = cmp.Or(rejected, err), cmp.Or(invalid, v.Done()); (err == nil) != (invalid == nil) {
+			t.Fatalf("the Loader returns %v, the Validator %v", err, invalid)
+		}
 		if err != nil {
 			return
 		}

@@ -3,6 +3,7 @@ package hash
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"github.com/raftkv/raftkv/fsm/dict"
@@ -57,91 +58,54 @@ func (m *Map) Parts(fn func(part []byte) error) error {
 
 // Loader makes a hash from the pieces of Parts. They may come from anywhere.
 type Loader struct {
-	m    *Map
-	kind byte
-	done bool // the fields of a small hash have come
+	parser
+	m *Map
 }
 
 // NewLoader returns a Loader.
-func NewLoader(kit *dict.Kit) *Loader { return &Loader{m: New(kit)} }
+func NewLoader(kit *dict.Kit) *Loader { return &Loader{parser{hasher: kit.Hasher}, New(kit)} }
 
 // Add takes the next piece. It does not keep it.
 func (l *Loader) Add(part []byte) error {
-	switch l.kind {
-	case 0:
-		return l.head(part)
-	case kindLarge:
-		return l.m.load(part)
-	}
-	if l.done {
-		return fmt.Errorf("small hash in two pieces")
-	}
-	l.done = true
-	return l.m.loadSmall(part)
-}
-
-// head takes the first piece.
-func (l *Loader) head(part []byte) error {
-	if n := len(part); n != 1 && n != 1+timeSize || part[0] < kindSmall || part[0] > kindTimed || part[0] == kindSmall && n != 1 {
-		return fmt.Errorf("hash of kind %x", part)
-	}
-	l.kind = part[0]
-	l.m.timed = l.kind == kindTimed
-	if l.kind == kindLarge {
-		l.m.large = dict.New[dict.None]()
-	}
-	if len(part) == 1 {
-		return nil
-	}
-	var ok bool
-	l.m.expired, ok = readTime(part[1:])
-	return mustBe(ok, "hash of which a field expired at no time")
-}
-
-func mustBe(ok bool, what string) error {
-	if ok {
-		return nil
-	}
-	return fmt.Errorf("%s", what)
-}
-
-// readTime reads an expiry time. ok is false if b is not one.
-func readTime(b []byte) (ms int64, ok bool) {
-	if len(b) != timeSize {
-		return 0, false
-	}
-	ms = int64(binary.LittleEndian.Uint64(b))
-	return ms, ms > 0
-}
-
-// load adds a field to a large hash, from a piece. Fields usually come in the table's own
-// order. They do not if the cluster has a new hash.
-func (m *Map) load(part pack.Seq) error {
-	n, ok := part.Count()
-	if !ok || n != 2 && n != 3 {
-		return fmt.Errorf("invalid field of a hash")
-	}
-	var f Field
-	at := 0
-	f.Name, at = part.Next(at)
-	f.Value, at = part.Next(at)
-	c, pos := &m.kit.Cursor, m.kit.Position(f.Name)
-	if n == 3 {
-		t, _ := part.Next(at)
-		if f.Expires, ok = readTime(t); !ok {
-			return fmt.Errorf("field of a hash that expires at no time")
+	first := l.kind == 0
+	f, err := l.parse(part)
+	switch {
+	case err != nil:
+		return err
+	case first:
+		l.m.timed, l.m.expired = l.kind == kindTimed, l.expired
+		if l.kind == kindLarge {
+			l.m.large = dict.New[dict.None]()
 		}
+	case l.kind == kindLarge:
+		return l.m.load(f)
+	default:
+		l.m.small, l.m.n = bytes.Clone(part), l.fields
+	}
+	return nil
+}
+
+// Done returns the hash.
+func (l *Loader) Done() (*Map, error) {
+	if err := l.finish(); err != nil {
+		return nil, err
+	}
+	return l.m, nil
+}
+
+// load adds a field to a large hash. Fields usually come in the table's own order. They do not if
+// the cluster has a new hash.
+func (m *Map) load(f Field) error {
+	if f.Expires != 0 || m.fading != nil {
 		if _, there := m.fetch(f.Name); there {
 			return errTwice
 		}
+	}
+	if f.Expires != 0 {
 		m.putFading(f)
 		return nil
 	}
-	if m.fading != nil {
-		if _, there := m.fetch(f.Name); there {
-			return errTwice
-		}
-	}
+	c, pos := &m.kit.Cursor, m.kit.Position(f.Name)
 	if !c.SeekEnd(m.large, pos, f.Name) && c.Seek(m.large, pos, f.Name, nil) {
 		return errTwice
 	}
@@ -150,41 +114,128 @@ func (m *Map) load(part pack.Seq) error {
 	return nil
 }
 
-var errTwice = fmt.Errorf("hash with the same field twice")
+// Validator runs a Loader's checks on one hash after another, without building them.
+type Validator struct {
+	parser
+	names dict.Duplicates
+}
 
-// loadSmall reads the fields of a small hash from its piece.
-func (m *Map) loadSmall(part pack.Seq) error {
-	n, ok := part.Count()
-	if !ok || n%m.stride() != 0 {
-		return fmt.Errorf("invalid small hash")
+// NewValidator returns a Validator.
+func NewValidator(hasher dict.Hasher) *Validator { return &Validator{parser: parser{hasher: hasher}} }
+
+// Add checks the next piece.
+func (v *Validator) Add(part []byte) error {
+	isField := v.kind == kindLarge
+	f, err := v.parse(part)
+	if err == nil && isField {
+		v.names.Add(v.hasher.Hash(f.Name))
 	}
-	m.small, m.n = bytes.Clone(part), n/m.stride()
-	seen := dict.New[dict.None]() // the built-in map is not for the state machine
-	var c dict.Cursor[dict.None]
-	for at := 0; at < len(part); {
-		name, end := part.Next(at)
-		_, end = part.Next(end)
-		if m.timed {
-			var t []byte
-			if t, end = part.Next(end); len(t) > 0 {
-				if _, ok := readTime(t); !ok {
-					return fmt.Errorf("field of a hash that expires at no time")
-				}
-			}
-		}
-		if c.Seek(seen, 0, name, nil) {
-			return errTwice
-		}
-		c.Put(name, nil, nil, nil)
-		at = end
+	return err
+}
+
+// Done ends a hash.
+func (v *Validator) Done() error {
+	err := v.finish()
+	v.parser = parser{hasher: v.hasher}
+	if v.names.Done() {
+		return errTwice
+	}
+	return err
+}
+
+var (
+	errTwice  = errors.New("hash with the same field twice")
+	errExpiry = errors.New("hash with an invalid expiry time")
+)
+
+// parser decodes and checks the pieces of one hash.
+type parser struct {
+	hasher  dict.Hasher
+	kind    byte // 0 before the first piece
+	expired int64
+	fields  int
+}
+
+// parse checks the next piece. If that is a field of a large hash, it returns the field.
+func (p *parser) parse(part []byte) (Field, error) {
+	switch p.kind {
+	case 0:
+		return Field{}, p.head(part)
+	case kindLarge:
+		return p.field(part)
+	}
+	return Field{}, p.small(part)
+}
+
+func (p *parser) finish() error {
+	if p.fields == 0 {
+		return errors.New("hash without fields")
 	}
 	return nil
 }
 
-// Done returns the hash.
-func (l *Loader) Done() (*Map, error) {
-	if l.kind == 0 || l.kind != kindLarge && !l.done || l.m.Len() == 0 {
-		return nil, fmt.Errorf("hash without fields")
+func (p *parser) head(part []byte) (err error) {
+	if n := len(part); n != 1 && n != 1+timeSize || part[0] < kindSmall || part[0] > kindTimed || part[0] == kindSmall && n != 1 {
+		return fmt.Errorf("hash of kind %.16x", part)
 	}
-	return l.m, nil
+	p.kind = part[0]
+	if len(part) > 1 {
+		p.expired, err = readTime(part[1:])
+	}
+	return err
+}
+
+func (p *parser) field(part pack.Seq) (f Field, err error) {
+	n, ok := part.Count()
+	if !ok || n != 2 && n != 3 {
+		return f, errors.New("invalid field of a hash")
+	}
+	at := 0
+	f.Name, at = part.Next(at)
+	f.Value, at = part.Next(at)
+	if n == 3 {
+		t, _ := part.Next(at)
+		f.Expires, err = readTime(t)
+	}
+	p.fields++
+	return f, err
+}
+
+// small checks the piece that holds all fields of a small hash.
+func (p *parser) small(part pack.Seq) error {
+	if p.fields > 0 {
+		return errors.New("small hash in two pieces")
+	}
+	timed, stride := p.kind == kindTimed, 2
+	if timed {
+		stride = 3
+	}
+	n, ok := part.Count()
+	if !ok || n == 0 || n%stride != 0 {
+		return errors.New("invalid small hash")
+	}
+	p.fields = n / stride
+	for at := 0; timed && at < len(part); {
+		var t []byte
+		for range stride {
+			t, at = part.Next(at)
+		}
+		if _, err := readTime(t); len(t) > 0 && err != nil {
+			return err
+		}
+	}
+	if !part.Distinct(p.fields, stride, p.hasher.Hash) {
+		return errTwice
+	}
+	return nil
+}
+
+// readTime reads an expiry time.
+func readTime(b []byte) (int64, error) {
+	if len(b) == timeSize {
+		if ms := int64(binary.LittleEndian.Uint64(b)); ms > 0 {
+			return ms, nil
+		}
+	}
+	return 0, errExpiry
 }

@@ -194,14 +194,8 @@ func (s *Space) LoadCreation(db, bucket int, version uint64) error {
 // string shares its bytes until they are changed. So the item may come from a Snapshot of
 // another Space. But a collection must belong to this Space and come from its Loader.
 func (s *Space) LoadItem(db int, it Item) error {
-	if db < 0 || db >= Databases {
-		return fmt.Errorf("key of database %d", db)
-	}
-	if it.ExpireAt == math.MinInt64 {
-		return fmt.Errorf("expiry time %d", it.ExpireAt)
-	}
-	if it.Version > maxVersion {
-		return fmt.Errorf("version %d", it.Version)
+	if err := it.check(db); err != nil {
+		return err
 	}
 	var obj *object
 	inline := it.Value
@@ -213,15 +207,27 @@ func (s *Space) LoadItem(db int, it Item) error {
 		obj, inline = &object{value: it.Members, epoch: s.epochs.Now(), size: it.Members.Size()}, nil
 	case it.Long.long != nil:
 		r := it.Long.long
-		if r.size <= InlineMax || r.size > MaxString {
-			return fmt.Errorf("string of %d bytes", r.size)
-		}
 		obj, inline = &object{value: r.Clone(), epoch: s.epochs.Now(), size: r.Size()}, nil
-	case len(it.Value) > InlineMax:
-		return fmt.Errorf("string of %d bytes in one piece", len(it.Value))
 	}
 	m := meta{version: it.Version, expireAt: it.ExpireAt}
 	s.dbs[db].load(s.position(it.Key), it.Key, content{m, inline, obj})
+	return nil
+}
+
+// check returns an error if an item cannot be stored in a database. It does not look at Members.
+func (it *Item) check(db int) error {
+	switch {
+	case db < 0 || db >= Databases:
+		return fmt.Errorf("key of database %d", db)
+	case it.ExpireAt == math.MinInt64:
+		return fmt.Errorf("expiry time %d", it.ExpireAt)
+	case it.Version > maxVersion:
+		return fmt.Errorf("version %d", it.Version)
+	case it.Long.long != nil && it.Long.Len() <= InlineMax:
+		return fmt.Errorf("long string of %d bytes", it.Long.Len())
+	case len(it.Value) > InlineMax:
+		return fmt.Errorf("string of %d bytes in one piece", len(it.Value))
+	}
 	return nil
 }
 

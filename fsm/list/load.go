@@ -2,7 +2,9 @@ package list
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"math"
 
 	"github.com/raftkv/raftkv/fsm/pack"
 )
@@ -17,9 +19,8 @@ const (
 const (
 	// maxPiece is how many bytes of elements a piece may have.
 	maxPiece = 8 << 10
-	// maxElement is the length of the longest possible element, Redis's
-	// proto-max-bulk-len.
-	maxElement = 512 << 20
+	// maxElement is the length of the longest element that a page can hold.
+	maxElement = math.MaxInt32
 )
 
 // Parts calls fn with the pieces of the snapshot form, until fn returns an error, which
@@ -66,9 +67,9 @@ func largeParts(v []byte, fn func(part []byte) error) error {
 
 // Loader makes a list from the pieces of Parts. They may come from anywhere.
 type Loader struct {
+	parser
 	l    List
 	long []byte // the part of a long element that has come
-	left int    // how many bytes of it are still to come
 }
 
 // NewLoader returns a Loader.
@@ -76,58 +77,44 @@ func NewLoader() *Loader { return &Loader{} }
 
 // Add takes the next piece. It does not keep it.
 func (l *Loader) Add(part []byte) error {
-	if len(part) == 0 || l.left > 0 != (part[0] == kindMore) {
-		return fmt.Errorf("piece of a list in the wrong place")
+	packed, long, err := l.parse(part)
+	if err != nil {
+		return err
 	}
-	kind, rest := part[0], part[1:]
-	switch kind {
-	case kindPacked:
-		return l.packed(rest)
-	case kindLarge:
-		size, n := binary.Uvarint(rest)
-		if n <= 0 || size <= maxPacked || size > maxElement {
-			return fmt.Errorf("invalid long element of a list")
-		}
-		l.long, l.left = nil, int(size)
-		return l.more(rest[n:])
-	case kindMore:
-		return l.more(rest)
-	}
-	return fmt.Errorf("piece of a list of kind %d", kind)
-}
-
-func (l *Loader) packed(rest pack.Seq) error {
-	if n, ok := rest.Count(); !ok || n == 0 {
-		return fmt.Errorf("elements of a list that are none")
-	}
-	for at := 0; at < len(rest); {
+	for at := 0; at < len(packed); {
 		var v []byte
-		v, at = rest.Next(at)
+		v, at = packed.Next(at)
 		l.l.PushBack(v)
 	}
+	if long != nil {
+		l.more(long)
+	}
 	return nil
 }
 
-// more takes the next bytes of a long element.
-func (l *Loader) more(b []byte) error {
-	if len(b) == 0 || len(b) > l.left {
-		return fmt.Errorf("invalid long element of a list")
+// Done returns the list.
+func (l *Loader) Done() (*List, error) {
+	if err := l.finish(); err != nil {
+		return nil, err
 	}
-	if have := len(l.long); have+len(b) > cap(l.long) {
-		// Make room for more than has come, but not for all that was announced.
-		room := min(have+l.left, max(firstRoom, 8*have))
-		l.long = append(make([]byte, 0, room), l.long...)
-	}
-	l.long = append(l.long, b...)
-	if l.left -= len(b); l.left == 0 {
-		l.l.adoptLong(l.long)
-		l.long = nil
-	}
-	return nil
+	return &l.l, nil
 }
 
 // firstRoom is how much is first allocated for a long element.
 const firstRoom = 1 << 20
+
+// more takes the next bytes of a long element.
+func (l *Loader) more(b []byte) {
+	if have := len(l.long); have+len(b) > cap(l.long) {
+		// Make room for more than has come, but not for all that was announced.
+		room := min(have+len(b)+l.left, max(firstRoom, 8*have))
+		l.long = append(make([]byte, 0, room), l.long...)
+	}
+	if l.long = append(l.long, b...); l.left == 0 {
+		l.l.adoptLong(l.long)
+		l.long = nil
+	}
+}
 
 // adoptLong adds a long element at the end, without copying it.
 func (l *List) adoptLong(v []byte) {
@@ -137,10 +124,64 @@ func (l *List) adoptLong(v []byte) {
 	l.bytes += len(v) - (maxPacked + 1)
 }
 
-// Done returns the list.
-func (l *Loader) Done() (*List, error) {
-	if l.left > 0 || l.l.Len() == 0 {
-		return nil, fmt.Errorf("list without an end, or without elements")
+// Validator runs a Loader's checks on one list after another, without building them. The zero value
+// is ready for use.
+type Validator struct{ parser }
+
+// Add checks the next piece.
+func (v *Validator) Add(part []byte) error {
+	_, _, err := v.parse(part)
+	return err
+}
+
+// Done ends a list.
+func (v *Validator) Done() error {
+	err := v.finish()
+	v.parser = parser{}
+	return err
+}
+
+var errLong = errors.New("invalid long element of a list")
+
+// parser decodes and checks the pieces of one list.
+type parser struct {
+	started bool
+	left    int // how many bytes of a long element are still to come
+}
+
+// parse checks the next piece. It returns either whole elements or the next bytes of a long one.
+func (p *parser) parse(part []byte) (packed pack.Seq, long []byte, err error) {
+	if len(part) == 0 || p.left > 0 != (part[0] == kindMore) {
+		return nil, nil, errors.New("piece of a list in the wrong place")
 	}
-	return &l.l, nil
+	p.started = true
+	kind, rest := part[0], part[1:]
+	switch kind {
+	case kindPacked:
+		if n, ok := pack.Seq(rest).Count(); !ok || n == 0 {
+			return nil, nil, errors.New("invalid elements of a list")
+		}
+		return rest, nil, nil
+	case kindLarge:
+		size, n := binary.Uvarint(rest)
+		if n <= 0 || size <= maxPacked || size > maxElement {
+			return nil, nil, errLong
+		}
+		p.left, rest = int(size), rest[n:]
+	case kindMore:
+	default:
+		return nil, nil, fmt.Errorf("piece of a list of kind %d", kind)
+	}
+	if len(rest) == 0 || len(rest) > p.left {
+		return nil, nil, errLong
+	}
+	p.left -= len(rest)
+	return nil, rest, nil
+}
+
+func (p *parser) finish() error {
+	if p.left > 0 || !p.started {
+		return errors.New("list without an end, or without elements")
+	}
+	return nil
 }

@@ -1,6 +1,7 @@
 package once
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 
@@ -65,31 +66,78 @@ var ErrPart = errors.New("a session, reply or idempotency key cannot be")
 
 // Load adds the next part of a stored form.
 func (m *Memory) Load(part []byte) error {
+	if err := m.check(part); err != nil {
+		return err
+	}
+	switch part[0] {
+	case partFence:
+		m.fence = numberAt(part, 0)
+	case partSession:
+		m.add(sessionIn(part))
+	case partReply:
+		m.Keep(numberAt(part, 0), numberAt(part, 1), replyOf(part[1+8*2:]))
+	case partRequest:
+		m.putRequest(Name(part[1:]), replyOf(part[1+8*3:]), int64(numberAt(part, 2)))
+	}
+	return nil
+}
+
+// check returns ErrPart unless a part may be added to m.
+func (m *Memory) check(part []byte) error {
 	has := func(kind byte, numbers int) bool { return len(part) > 8*numbers && part[0] == kind }
-	n := func(i int) uint64 { return binary.BigEndian.Uint64(part[1+8*i:]) }
+	valid := false
 	switch {
-	case has(partFence, 1) && len(part) == 1+8 && m.fence == 0:
-		m.fence = n(0)
+	case has(partFence, 1):
+		valid = len(part) == 1+8 && m.fence == 0
 	case has(partSession, 4):
-		s := Session{ID: n(0), lifetime: int64(n(1)), end: int64(n(2)), floor: n(3), owner: part[1+8*4:]}
-		if _, twice := m.session(s.ID); twice || s.lifetime <= 0 || s.end < 0 || m.sessions.Len() == MostSessions {
-			return ErrPart
-		}
-		m.add(s)
+		s := sessionIn(part)
+		_, twice := m.session(s.ID)
+		valid = !twice && s.lifetime > 0 && s.end >= 0 && m.sessions.Len() < MostSessions
 	case has(partReply, 3):
-		s, ok := m.session(n(0))
-		if _, twice := m.Reply(n(0), n(1)); twice || !ok || s.Forgot(n(1)) {
-			return ErrPart
-		}
-		m.Keep(n(0), n(1), replyOf(part[1+8*2:]))
+		id, seq := numberAt(part, 0), numberAt(part, 1)
+		s, ok := m.session(id)
+		_, twice := m.Reply(id, seq)
+		valid = ok && !twice && !s.Forgot(seq)
 	case has(partRequest, 4):
-		name, end := Name(part[1:]), int64(n(2))
-		if _, twice := m.requests.Get(name.place()); twice || end < 0 {
-			return ErrPart
-		}
-		m.putRequest(name, replyOf(part[1+8*3:]), end)
-	default:
+		name := Name(part[1:])
+		_, twice := m.requests.Get(name.place())
+		valid = !twice && int64(numberAt(part, 2)) >= 0
+	}
+	if !valid {
 		return ErrPart
 	}
+	return nil
+}
+
+func numberAt(part []byte, i int) uint64 { return binary.BigEndian.Uint64(part[1+8*i:]) }
+
+func sessionIn(part []byte) Session {
+	return Session{
+		ID: numberAt(part, 0), lifetime: int64(numberAt(part, 1)), end: int64(numberAt(part, 2)), floor: numberAt(part, 3),
+		owner: part[1+8*4:],
+	}
+}
+
+// Validator runs the checks of Memory.Load on what Frozen.Parts writes. It keeps the sessions, but no
+// replies. The zero value is ready for use.
+type Validator struct {
+	sessions Memory
+	previous [1 + 8*2]byte // the kind and the key of the previous reply or request
+}
+
+// Load checks the next part.
+func (v *Validator) Load(part []byte) error {
+	if len(part) == 0 || part[0] != partReply && part[0] != partRequest {
+		return v.sessions.Load(part)
+	}
+	if err := v.sessions.check(part); err != nil {
+		return err
+	}
+	// Parts writes these in ascending order, which rules out duplicates.
+	key := part[:len(v.previous)]
+	if bytes.Compare(key, v.previous[:]) <= 0 {
+		return ErrPart
+	}
+	copy(v.previous[:], key)
 	return nil
 }

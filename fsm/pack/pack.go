@@ -6,6 +6,7 @@ package pack
 import (
 	"bytes"
 	"encoding/binary"
+	"math/bits"
 
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
@@ -125,4 +126,50 @@ func (s Seq) Count() (items int, ok bool) {
 		at += n + int(size)
 	}
 	return items, true
+}
+
+// Distinct reports whether every stride-th item differs from the others. The sequence must be valid,
+// and have n such items.
+func (s Seq) Distinct(n, stride int, hash func([]byte) uint64) bool {
+	const few = 8 // up to here, comparing all pairs is faster than hashing
+	if n <= few {
+		return s.distinctPairs(stride)
+	}
+	// An open-addressing table of offsets plus one, at most half full.
+	var small [512]int
+	size := 1 << bits.Len(uint(2*n-1))
+	slots := small[:min(size, len(small))]
+	if size > len(small) {
+		slots = make([]int, size)
+	}
+	for at := 0; at < len(s); at = s.skip(at, stride) {
+		item, _ := s.Next(at)
+		i := int(hash(item) & uint64(size-1))
+		for ; slots[i] != 0; i = (i + 1) & (size - 1) {
+			if other, _ := s.Next(slots[i] - 1); bytes.Equal(item, other) {
+				return false
+			}
+		}
+		slots[i] = at + 1
+	}
+	return true
+}
+
+func (s Seq) distinctPairs(stride int) bool {
+	for at := 0; at < len(s); {
+		item, _ := s.Next(at)
+		at = s.skip(at, stride)
+		if _, _, again := s[at:].Find(item, stride); again {
+			return false
+		}
+	}
+	return true
+}
+
+// skip returns the offset that is n items after an offset.
+func (s Seq) skip(at, n int) int {
+	for range n {
+		_, at = s.Next(at)
+	}
+	return at
 }

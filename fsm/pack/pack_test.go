@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/rand"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -87,4 +88,20 @@ func FuzzCount(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestDistinct(t *testing.T) {
+	hash := func(b []byte) uint64 { return uint64(b[len(b)-1]) * 127 } // collides often
+	for _, n := range []int{1, 7, 8, 9, 256, 257} {
+		var s Seq
+		for i := range n {
+			s = s.Append([]byte(strconv.Itoa(i)), []byte("0"))
+		}
+		if !s.Distinct(n, 2, hash) {
+			t.Errorf("%d different names count as repeated", n)
+		}
+		if s = s.Append([]byte(strconv.Itoa(n/2)), nil); s.Distinct(n+1, 2, hash) {
+			t.Errorf("a repeated name among %d is missed", n)
+		}
+	}
 }

@@ -302,7 +302,6 @@ func TestStreamForms(t *testing.T) {
 // invalid.
 func TestStreamRefuses(t *testing.T) {
 	for name, change := range map[string]func(*streamPieces){
-		"a length too many":     func(p *streamPieces) { p.length = 2 },
 		"last below an entry":   func(p *streamPieces) { p.last = ID{1, 0} },
 		"nobody's":              func(p *streamPieces) { p.owned[1] = nil },
 		"of two":                func(p *streamPieces) { p.owned[1] = []ID{{1, 1}, {2, 0}} },

@@ -18,6 +18,9 @@ type StreamObject struct {
 	// Uncounted says that the stream comes from a Redis before 7.0. Those knew neither
 	// MaxDeleted nor how many entries a group has read.
 	Uncounted bool
+	// StoredLength is the length that the payload states. Redis loads a stream without comparing it
+	// with the entries, so it may be wrong. Length is always their true number.
+	StoredLength uint64
 }
 
 // StreamHead is the data of the stream as a whole.
@@ -179,21 +182,28 @@ func (s *StreamWriter) object(o *StreamObject) {
 	}
 }
 
-// stream reads a stream. It checks what Redis takes for granted: the length is the number of
-// entries, and no entry is above the last ID.
+// WrongLength reports whether the payload states another length than the number of entries.
+func (o *StreamObject) WrongLength() bool { return o.StoredLength != uint64(o.Length) }
+
+// stream reads a stream. It counts the entries itself, and checks what Redis takes for granted: no
+// entry is above the last ID.
 func (r *reader) stream(form byte, value *Object) {
 	const groupSize = 300
 	o := &StreamObject{Uncounted: form == formStream}
 	value.Stream = o
-	entries, last := r.streamNodes(value)
-	o.Length = int(r.length())
+	nodes, entries, last := r.streamNodes(value)
+	o.Length, o.StoredLength = entries, r.length()
 	o.Last = r.id()
 	if o.Uncounted {
 		o.EntriesEver = uint64(o.Length)
 	} else {
 		o.First, o.MaxDeleted, o.EntriesEver = r.id(), r.id(), r.length()
 	}
-	r.refuse(o.Length != entries || o.Last.less(last))
+	if o.WrongLength() {
+		r.refuse(r.only74 || nodes == 0) // without nodes, Redis refuses it too
+		o.EntriesEver = max(o.EntriesEver, uint64(entries))
+	}
+	r.refuse(o.Last.less(last))
 	for range r.count(5) {
 		if !r.allocate(groupSize) {
 			return
@@ -230,12 +240,13 @@ func (r *reader) rawID() (id ID) {
 	return id
 }
 
-// streamNodes reads the nodes, which must be in order. It returns how many entries they have,
-// and the last one's ID.
-func (r *reader) streamNodes(o *Object) (entries int, last ID) {
+// streamNodes reads the nodes, which must be in order. It returns their number, how many entries
+// they have, and the last one's ID.
+func (r *reader) streamNodes(o *Object) (nodes, entries int, last ID) {
 	const nodeSize = 200
 	var first ID // of the node before
-	for i := range r.count(packHead + 4) {
+	nodes = r.count(packHead + 4)
+	for i := range nodes {
 		if !r.more(o, nodeSize) {
 			break
 		}
@@ -247,7 +258,7 @@ func (r *reader) streamNodes(o *Object) (entries int, last ID) {
 		r.odd = r.odd || len(node.Entries) == 0
 		first, o.Stream.Nodes = node.First, append(o.Stream.Nodes, node)
 	}
-	return entries, last
+	return nodes, entries, last
 }
 
 // group reads a group. Every pending entry must belong to exactly one consumer.

@@ -2,6 +2,7 @@ package set
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 
 	"github.com/raftkv/raftkv/fsm/dict"
@@ -37,52 +38,40 @@ func (s *Set) Parts(fn func(part []byte) error) error {
 
 // Loader makes a set from the pieces of Parts. They may come from anywhere.
 type Loader struct {
-	s     *Set
-	ready bool // the form is known
+	parser
+	s *Set
 }
 
 // NewLoader returns a Loader.
-func NewLoader(kit *dict.Kit) *Loader { return &Loader{s: New(kit)} }
+func NewLoader(kit *dict.Kit) *Loader { return &Loader{parser{hasher: kit.Hasher}, New(kit)} }
 
 // Add takes the next piece. It does not keep it.
 func (l *Loader) Add(part []byte) error {
-	s := l.s
+	s, first := l.s, l.form == 0
+	member, err := l.parse(part)
 	switch {
-	case !l.ready:
-		return l.head(part)
-	case s.form != formLarge && s.memory != nil:
-		return fmt.Errorf("small set in two pieces")
-	case s.form == formInts:
-		s.memory = bytes.Clone(part)
-		if !s.ints().sound() {
-			return fmt.Errorf("invalid row of integers")
+	case err != nil:
+		return err
+	case first:
+		if s.form, s.width = l.form, l.width; s.form == formLarge {
+			s.large = dict.New[dict.None]()
 		}
-		return nil
+	case s.form == formLarge:
+		return s.load(member)
 	case s.form == formPacked:
-		return s.loadPacked(part)
+		s.memory, s.n = bytes.Clone(part), l.members
+	default:
+		s.memory = bytes.Clone(part)
 	}
-	if n, ok := pack.Seq(part).Count(); !ok || n != 1 {
-		return fmt.Errorf("invalid member of a set")
-	}
-	member, _ := pack.Seq(part).Next(0)
-	return s.load(member)
+	return nil
 }
 
-// head takes the first piece.
-func (l *Loader) head(part []byte) error {
-	s := l.s
-	switch {
-	case len(part) == 2 && part[0] == formInts:
-		s.width = part[1]
-	case len(part) == 1 && part[0] == formPacked:
-		s.form, s.width = formPacked, 0
-	case len(part) == 1 && part[0] == formLarge:
-		s.form, s.width, s.large = formLarge, 0, dict.New[dict.None]()
-	default:
-		return fmt.Errorf("set of the form %x", part)
+// Done returns the set.
+func (l *Loader) Done() (*Set, error) {
+	if err := l.finish(); err != nil {
+		return nil, err
 	}
-	l.ready = true
-	return nil
+	return l.s, nil
 }
 
 // load is put for new members that usually come in the table's own order. They do not if
@@ -90,38 +79,105 @@ func (l *Loader) head(part []byte) error {
 func (s *Set) load(member []byte) error {
 	c, pos := &s.kit.Cursor, s.kit.Position(member)
 	if !c.SeekEnd(s.large, pos, member) && c.Seek(s.large, pos, member, nil) {
-		return fmt.Errorf("set with the same member twice")
+		return errTwice
 	}
 	c.Put(member, nil, nil, nil)
 	s.bytes += cost(len(member))
 	return nil
 }
 
-func (s *Set) loadPacked(part []byte) error {
-	n, ok := pack.Seq(part).Count()
-	if !ok {
-		return fmt.Errorf("invalid small set")
+// Validator runs a Loader's checks on one set after another, without building them.
+type Validator struct {
+	parser
+	seen dict.Duplicates
+}
+
+// NewValidator returns a Validator.
+func NewValidator(hasher dict.Hasher) *Validator { return &Validator{parser: parser{hasher: hasher}} }
+
+// Add checks the next piece.
+func (v *Validator) Add(part []byte) error {
+	isMember := v.form == formLarge
+	member, err := v.parse(part)
+	if err == nil && isMember {
+		v.seen.Add(v.hasher.Hash(member))
 	}
-	s.memory, s.n = bytes.Clone(part), n
-	seen := dict.New[dict.None]() // the built-in map is not for the state machine
-	var c dict.Cursor[dict.None]
-	again := false
-	s.Each(func(member []byte) bool {
-		if again = c.Seek(seen, 0, member, nil); !again {
-			c.Put(member, nil, nil, nil)
+	return err
+}
+
+// Done ends a set.
+func (v *Validator) Done() error {
+	err := v.finish()
+	v.parser = parser{hasher: v.hasher}
+	if v.seen.Done() {
+		return errTwice
+	}
+	return err
+}
+
+var errTwice = errors.New("set with the same member twice")
+
+// parser decodes and checks the pieces of one set.
+type parser struct {
+	hasher      dict.Hasher
+	form, width uint8 // 0 before the first piece
+	members     int
+}
+
+// parse checks the next piece. If that is a member of a large set, it returns the member.
+func (p *parser) parse(part pack.Seq) (member []byte, err error) {
+	switch {
+	case p.form == 0:
+		return nil, p.head(part)
+	case p.form == formLarge:
+		if n, ok := part.Count(); !ok || n != 1 {
+			return nil, errors.New("invalid member of a set")
 		}
-		return !again
-	})
-	if again {
-		return fmt.Errorf("set with the same member twice")
+		p.members++
+		member, _ = part.Next(0)
+		return member, nil
+	case p.members > 0:
+		return nil, errors.New("small set in two pieces")
+	case p.form == formInts:
+		return nil, p.ints(ints{part, p.width})
+	}
+	return nil, p.packed(part)
+}
+
+func (p *parser) finish() error {
+	if p.members == 0 {
+		return errors.New("set without members")
 	}
 	return nil
 }
 
-// Done returns the set.
-func (l *Loader) Done() (*Set, error) {
-	if !l.ready || l.s.form == formInts && !l.s.ints().sound() || l.s.Len() == 0 {
-		return nil, fmt.Errorf("set without members")
+func (p *parser) head(part []byte) error {
+	switch {
+	case len(part) == 2 && part[0] == formInts:
+		p.width = part[1]
+	case len(part) == 1 && (part[0] == formPacked || part[0] == formLarge):
+	default:
+		return fmt.Errorf("set of the form %.16x", part)
 	}
-	return l.s, nil
+	p.form = part[0]
+	return nil
+}
+
+func (p *parser) ints(row ints) error {
+	if !row.sound() {
+		return errors.New("invalid row of integers")
+	}
+	p.members = row.len()
+	return nil
+}
+
+func (p *parser) packed(part pack.Seq) error {
+	var ok bool
+	if p.members, ok = part.Count(); !ok {
+		return errors.New("invalid small set")
+	}
+	if !part.Distinct(p.members, 1, p.hasher.Hash) {
+		return errTwice
+	}
+	return nil
 }

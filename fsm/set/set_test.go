@@ -1,6 +1,7 @@
 package set
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand"
@@ -236,13 +237,20 @@ func FuzzLoader(f *testing.F) {
 	f.Add([]byte{3}, []byte{1, 'a'}, []byte{1, 'a'})
 	f.Fuzz(func(t *testing.T, a, b, c []byte) {
 		kit := &dict.Kit{}
-		l := NewLoader(kit)
+		l, v := NewLoader(kit), NewValidator(kit.Hasher)
+		var rejected, invalid error
 		for _, part := range [][]byte{a, b, c} {
-			if len(part) > 0 && l.Add(part) != nil {
-				return
+			if len(part) > 0 {
+				rejected, invalid = cmp.Or(rejected, l.Add(part)), cmp.Or(invalid, v.Add(part))
+			}
+			if invalid != nil {
+				break
 			}
 		}
 		s, err := l.Done()
+		if err, invalid = cmp.Or(rejected, err), cmp.Or(invalid, v.Done()); (err == nil) != (invalid == nil) {
+			t.Fatalf("the Loader returns %v, the Validator %v", err, invalid)
+		}
 		if err != nil {
 			return
 		}

@@ -183,12 +183,29 @@ func (c *chunkReader) sized(n uint64, buf *[]byte) []byte {
 		return b
 	}
 	*buf = (*buf)[:0]
-	c.pieces(n, func(piece []byte) { *buf = append(*buf, piece...) })
+	c.pieces(n, func(piece []byte) { *buf = append(grow(*buf, len(piece), n), piece...) })
 	if c.err != nil {
 		return nil
 	}
 	return *buf
 }
+
+// grow returns b with capacity for more bytes, on the way to a length of total. A false total
+// allocates at most eight times what has come. A true one allocates 8/7 of total altogether.
+func grow(b []byte, more int, total uint64) []byte {
+	need := len(b) + more
+	if need <= cap(b) {
+		return b
+	}
+	size := total
+	for size/8 >= uint64(need) {
+		size /= 8
+	}
+	return append(make([]byte, 0, size), b...)
+}
+
+// skip reads n bytes and discards them.
+func (c *chunkReader) skip(n uint64) { c.pieces(n, func([]byte) {}) }
 
 // pieces reads n bytes and calls fn with those of each chunk.
 func (c *chunkReader) pieces(n uint64, fn func([]byte)) {

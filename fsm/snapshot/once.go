@@ -18,17 +18,22 @@ func (c *chunkWriter) once(s *Frozen) {
 }
 
 func (l *loader) readOnce() {
-	if l.Once != nil {
+	if l.hasOnce {
 		l.corrupt("it has its sessions twice")
 		return
 	}
-	l.Once = new(once.Memory)
+	l.hasOnce = true
+	load := new(once.Validator).Load
+	if !l.discard {
+		l.Once = new(once.Memory)
+		load = l.Once.Load
+	}
 	for l.err == nil && l.more() {
 		part := l.bytes(&l.text)
 		if l.err != nil {
 			return
 		}
-		if err := l.Once.Load(part); err != nil {
+		if err := load(part); err != nil {
 			l.corrupt(err.Error())
 		}
 	}

@@ -26,6 +26,7 @@ func (l *loader) readPieces() {
 		l.corrupt("it has its unfinished proposals twice")
 		return
 	}
+	l.Pieces = []pieces.Part{}
 	for n := l.number(); n > 0 && l.err == nil; n-- {
 		p := pieces.Part{ID: l.number()}
 		size := l.number()
@@ -36,7 +37,11 @@ func (l *loader) readPieces() {
 			return
 		}
 		p.Size = int(size)
-		l.pieces(have, func(b []byte) { p.Data = append(p.Data, b...) })
+		if l.discard {
+			l.skip(have)
+			continue
+		}
+		l.pieces(have, func(b []byte) { p.Data = append(grow(p.Data, len(b), have), b...) })
 		l.Pieces = append(l.Pieces, p)
 	}
 }

@@ -12,8 +12,15 @@ import (
 
 // Read reads a state up to the end mark. The error has one line. It wraps ErrVersion,
 // ErrCorrupt or the error of r.
-func Read(r io.Reader) (*Loaded, error) {
-	l := &loader{chunkReader: newChunkReader(r)}
+func Read(r io.Reader) (*Loaded, error) { return read(r, false) }
+
+// Validate is Read without the bulk of the state: it runs the same checks on the output of Write,
+// but the result has no keys, no Pieces and no Once. It needs memory for the longest key and the
+// longest member, not for the data.
+func Validate(r io.Reader) (*Loaded, error) { return read(r, true) }
+
+func read(r io.Reader, discard bool) (*Loaded, error) {
+	l := &loader{chunkReader: newChunkReader(r), discard: discard}
 	l.opening()
 	if l.next() != secHeader {
 		l.corrupt("it does not start with its header")
@@ -35,10 +42,20 @@ func Read(r io.Reader) (*Loaded, error) {
 	return &loaded, nil
 }
 
+// keySink takes the keys. It is a keyspace.Space, or a keyspace.Validator.
+type keySink interface {
+	NewLoader(t keyspace.Type) (keyspace.Loader, error)
+	LoadItem(db int, it keyspace.Item) error
+	Stored(db int) int
+}
+
 // loader builds a state from sections.
 type loader struct {
 	*chunkReader
 	Loaded
+	discard   bool // see Validate
+	keys      keySink
+	hasOnce   bool
 	clusterID string
 	version   uint64
 	counter   uint64
@@ -109,6 +126,9 @@ func (l *loader) header() {
 	}
 	l.Space = keyspace.New(state.HashKey())
 	l.Space.SetCounter(l.counter)
+	if l.keys = l.Space; l.discard {
+		l.keys = l.Space.Validator()
+	}
 }
 
 func (l *loader) readMembers() {
@@ -220,7 +240,7 @@ func (l *loader) database() {
 	for i := uint64(0); i < n && l.err == nil; i++ {
 		l.item(db)
 	}
-	if l.err == nil && uint64(l.Space.Stored(db)) != n {
+	if l.err == nil && uint64(l.keys.Stored(db)) != n {
 		l.corrupt("it has a key twice")
 	}
 }
@@ -235,15 +255,17 @@ func (l *loader) item(db int) {
 	// The key must be copied from the chunk's buffer: reading the value may refill that.
 	l.key = append(l.key[:0], l.bytes(&l.text)...)
 	it.Key = l.key
-	l.value(&it)
+	err := l.value(&it)
 	switch {
-	case l.err != nil:
+	case l.err != nil || err != nil:
 	case it.Version > l.counter:
-		l.corrupt("a key has a version that was never given out")
+		err = errors.New("its version was never given out")
 	default:
-		if err := l.Space.LoadItem(db, it); err != nil {
-			l.corrupt(err.Error())
-		}
+		err = l.keys.LoadItem(db, it)
+	}
+	if err != nil {
+		const shown = 200
+		l.corrupt(fmt.Sprintf("key %q in database %d: %v", it.Key[:min(len(it.Key), shown)], db, err))
 	}
 }
 
@@ -262,35 +284,41 @@ func (l *loader) deadline(it *keyspace.Item, flags byte) {
 
 // value reads an item's value. A long string and a collection's members go straight to
 // their final place.
-func (l *loader) value(it *keyspace.Item) {
+//
+// The limits on what commands accept do not apply here: a piece also holds lengths, and may hold
+// several arguments. A false length costs nothing, because memory is allocated as the bytes come.
+func (l *loader) value(it *keyspace.Item) error {
 	if keyspace.Type(it.Type) != keyspace.String {
-		l.collection(it)
-		return
+		return l.collection(it)
 	}
-	n := l.number()
-	if n <= keyspace.InlineMax {
+	switch n := l.number(); {
+	case n <= keyspace.InlineMax:
 		it.Value = l.sized(n, &l.text)
-		return
+	case n > math.MaxInt:
+		return fmt.Errorf("a string of %d bytes", n)
+	case l.discard:
+		l.skip(n)
+	default:
+		long := keyspace.NewLongString(int(n))
+		l.pieces(n, long.Append)
+		it.Long = long.Text()
 	}
-	if n > keyspace.MaxString {
-		l.corrupt(fmt.Sprintf("it has a string of %d bytes", n))
-		return
-	}
-	long := keyspace.NewLongString(int(n))
-	l.pieces(n, long.Append)
-	it.Long = long.Text()
+	return nil
 }
 
+// maxPiece bounds a piece of a collection. The tables cannot hold a longer record.
+const maxPiece = math.MaxUint32
+
 // collection reads the pieces of a collection up to the empty one.
-func (l *loader) collection(it *keyspace.Item) {
-	load, err := l.Space.NewLoader(keyspace.Type(it.Type))
+func (l *loader) collection(it *keyspace.Item) error {
+	load, err := l.keys.NewLoader(keyspace.Type(it.Type))
 	for err == nil && l.err == nil {
 		n := l.number()
 		if n == 0 {
 			break
 		}
-		if n > keyspace.MaxString {
-			err = fmt.Errorf("it has a member of %d bytes", n)
+		if n > maxPiece {
+			err = fmt.Errorf("a member of %d bytes", n)
 		} else if part := l.sized(n, &l.text); l.err == nil {
 			err = load.Add(part)
 		}
@@ -298,9 +326,7 @@ func (l *loader) collection(it *keyspace.Item) {
 	if err == nil && l.err == nil {
 		it.Members, err = load.Done()
 	}
-	if err != nil {
-		l.corrupt(err.Error())
-	}
+	return err
 }
 
 func (l *loader) created() {

@@ -308,6 +308,9 @@ func TestReadRefuses(t *testing.T) {
 			if !errors.Is(err, tt.want) || strings.Contains(err.Error(), "\n") {
 				t.Errorf("got error %v, want %v in one line", err, tt.want)
 			}
+			if _, err := Validate(bytes.NewReader(build(tt.parts...))); !errors.Is(err, tt.want) {
+				t.Errorf("Validate: got error %v, want %v", err, tt.want)
+			}
 		})
 	}
 	for name, data := range map[string][]byte{
@@ -365,6 +368,15 @@ func TestReadAllocatesLittle(t *testing.T) {
 	}
 }
 
+// A piece is longer than the longest argument in it. The nightly tier loads real ones.
+func TestPieceMayExceedTheLongestArgument(t *testing.T) {
+	payload := binary.AppendUvarint([]byte{0, 1, byte(keyspace.Hash), 0, 4, 1, 'k', 1, 2}, keyspace.MaxString+7)
+	_, err := Read(bytes.NewReader(build(goodHeader, part{secDatabase, flagLast, payload}, goodEnd)))
+	if err == nil || !strings.Contains(err.Error(), "a section is too short") {
+		t.Errorf("got error %v, want one about the missing bytes", err)
+	}
+}
+
 // FuzzRead reads sections of any content with right checksums: nothing may panic,
 // and what is accepted must be written and read again the same.
 func FuzzRead(f *testing.F) {
@@ -375,9 +387,15 @@ func FuzzRead(f *testing.F) {
 			part{secCreated, flagLast, created}, goodEnd)
 		l, err := Read(bytes.NewReader(data))
 		if err != nil {
+			if _, invalid := Validate(bytes.NewReader(data)); invalid == nil {
+				t.Fatalf("Validate accepts what Read rejects: %v", err)
+			}
 			return
 		}
 		once := write(t, l.frozen())
+		if _, err := Validate(bytes.NewReader(once)); err != nil {
+			t.Fatal(err)
+		}
 		again, err := Read(bytes.NewReader(once))
 		if err != nil {
 			t.Fatal(fmt.Errorf("what was written cannot be read: %w", err))

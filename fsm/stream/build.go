@@ -1,11 +1,9 @@
 package stream
 
 import (
-	"bytes"
-	"fmt"
+	"errors"
 
 	"github.com/raftkv/raftkv/fsm/dict"
-	"github.com/raftkv/raftkv/fsm/pack"
 )
 
 // Node is a run of entries that Redis would store in one piece of memory.
@@ -62,7 +60,7 @@ func (s *Stream) FilledNodes() int {
 // refuses invalid ones.
 type Builder struct {
 	s     *Stream
-	entry ID // the last entry
+	order nodeOrder
 }
 
 // NewBuilder returns a Builder.
@@ -74,15 +72,23 @@ func (b *Builder) Node(n Node) error {
 	for _, name := range n.Names {
 		next.names = next.names.Append(name)
 	}
-	return b.begin(next)
+	if err := b.order.nextNode(next); err != nil {
+		return err
+	}
+	b.s.beginNode(next)
+	return nil
 }
 
 // Entry adds an entry. pairs are fields and values in turn, and are not kept.
 func (b *Builder) Entry(id ID, pairs [][]byte) error {
 	if len(pairs) == 0 || len(pairs)%2 != 0 {
-		return fmt.Errorf("an entry of a stream without fields")
+		return errors.New("an entry of a stream without fields")
 	}
-	return b.put(id, b.s.encode(pairs, b.s.tail.sameNames(pairs)))
+	if err := b.order.nextEntry(id); err != nil {
+		return err
+	}
+	b.s.putEntry(id, b.s.encode(pairs, b.s.tail.sameNames(pairs)))
+	return nil
 }
 
 // Done returns the stream. It gets this last ID, this highest deleted ID, and this count
@@ -90,63 +96,67 @@ func (b *Builder) Entry(id ID, pairs [][]byte) error {
 func (b *Builder) Done(last, maxDeleted ID, added uint64) (*Stream, error) {
 	s := b.s
 	s.last, s.maxDeleted, s.added = last, maxDeleted, added
-	if last.Less(b.entry) {
-		return nil, fmt.Errorf("entries of a stream above its last ID")
+	if last.Less(b.order.entry) {
+		return nil, errAboveLast
 	}
-	return s, b.checkTail()
+	return s, nil
 }
 
-// begin begins a node.
-func (b *Builder) begin(n node) error {
-	s := b.s
+var errAboveLast = errors.New("entries of a stream above its last ID")
+
+// nodeOrder checks a sequence of nodes and their entries.
+type nodeOrder struct {
+	node  node // the current one; n is 0 before the first
+	live  int  // its entries so far
+	entry ID   // the latest entry
+	// repeated is set if the current node has the same first ID as the one before it. Only the
+	// last node can: see Stream.DropSuperseded.
+	repeated bool
+}
+
+func (o *nodeOrder) nextNode(n node) error {
 	if n.n == 0 || n.total < 0 || n.size < 0 {
-		return fmt.Errorf("a node of a stream without fields")
+		return errors.New("a node of a stream without fields")
 	}
-	if s.tail.n > 0 && !(s.tail.first.Less(n.first) && b.entry.Less(n.first)) {
-		return fmt.Errorf("nodes of a stream out of order")
+	if o.node.n > 0 {
+		if o.repeated || n.first.Less(o.node.first) || !o.entry.Less(n.first) {
+			return errors.New("nodes of a stream out of order")
+		}
+		o.repeated = n.first == o.node.first // the earlier node has no entries, or they would not be below n
 	}
-	if err := b.checkTail(); err != nil {
-		return err
+	o.node, o.live = n, 0
+	return nil
+}
+
+func (o *nodeOrder) nextEntry(id ID) error {
+	if o.node.n == 0 || id.Less(o.node.first) || !o.entry.Less(id) {
+		return errors.New("entries of a stream out of order")
 	}
+	if o.live++; o.live > o.node.total {
+		return errors.New("a node of a stream with more entries than it ever had")
+	}
+	o.entry = id
+	return nil
+}
+
+// beginNode makes n, which has no entries yet, the last node.
+func (s *Stream) beginNode(n node) {
 	s.closeTail()
 	s.tail = n
-	s.bytes += s.tail.recordCost()
-	return nil
+	s.bytes += n.recordCost()
 }
 
-func (b *Builder) checkTail() error {
-	if b.s.tail.live > b.s.tail.total {
-		return fmt.Errorf("a node of a stream with more entries than it ever had")
-	}
-	return nil
-}
-
-// put adds an entry from its data, which must be valid.
-func (b *Builder) put(id ID, data []byte) error {
-	s := b.s
-	n := &s.tail
-	if n.n == 0 || id.Less(n.first) || !b.entry.Less(id) {
-		return fmt.Errorf("entries of a stream out of order")
-	}
-	b.entry = id
+// putEntry adds an entry to the last node. Its ID must be the highest, and its data valid.
+func (s *Stream) putEntry(id ID, data []byte) {
 	var buf [maxKey]byte
 	key := id.key(&buf)
 	c := &s.kit.Cursor
-	c.SeekEnd(s.entries, id.MS, key)
+	if !c.SeekEnd(s.entries, id.MS, key) {
+		panic("stream: an entry whose ID is not the highest")
+	}
 	c.Put(key, nil, data, nil)
 	cost := entryCost(len(key), len(data))
-	n.live++
-	n.cost += cost
+	s.tail.live++
+	s.tail.cost += cost
 	s.bytes += cost
-	return nil
-}
-
-// namesOf reads the names of a node's fields.
-func namesOf(b []byte) (names pack.Seq, n int, err error) {
-	names = bytes.Clone(b)
-	n, ok := names.Count()
-	if !ok || n == 0 {
-		err = fmt.Errorf("a node of a stream without fields")
-	}
-	return names, n, err
 }

@@ -120,9 +120,25 @@ func (s *Stream) nodeOf(id ID) (n node, next ID) {
 // closeTail stores the last node, if there is one, with the others.
 func (s *Stream) closeTail() {
 	if s.tail.n > 0 {
+		s.dropSuperseded() // otherwise its record would be overwritten, and still count in Size
 		s.storeNode(s.tail)
 	}
 	s.tail = node{}
+}
+
+// DropSuperseded removes the node that the last Append has superseded, if there is one. After Last
+// was set back, a new node can begin with the same ID as an empty node before it. Redis replaces
+// the empty node. Without this call it stays until the new node is full.
+func (s *Stream) DropSuperseded() {
+	if s.tail.total == 1 {
+		s.dropSuperseded()
+	}
+}
+
+func (s *Stream) dropSuperseded() {
+	if pos, r, ok := s.nodes.At(s.nodes.Len() - 1); ok && idAt(pos, r.Key) == s.tail.first {
+		s.dropNode(readNode(pos, r))
+	}
 }
 
 // dropTail removes the last node, which has no entries. The one before it becomes the

@@ -1,12 +1,15 @@
 package stream
 
 import (
+	"cmp"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/dict"
 	"github.com/raftkv/raftkv/fsm/pack"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // sample is a stream with everything in it.
@@ -94,20 +97,36 @@ func FuzzLoader(f *testing.F) {
 func TestLoaderRefuses(t *testing.T) {
 	good := pieces(t, sample())
 	load := func(list []string) error {
-		l := NewLoader(&dict.Kit{})
+		l, v := NewLoader(&dict.Kit{}), NewValidator(dict.Hasher{})
+		var rejected, invalid error
 		for _, part := range list {
-			if err := l.Add([]byte(part)); err != nil {
-				return err
+			if rejected == nil {
+				rejected = l.Add([]byte(part))
+			}
+			if invalid == nil {
+				invalid = v.Add([]byte(part))
 			}
 		}
 		_, err := l.Done()
+		if err, invalid = cmp.Or(rejected, err), cmp.Or(invalid, v.Done()); (err == nil) != (invalid == nil) {
+			t.Errorf("the Loader returns %v, the Validator %v", err, invalid)
+		}
 		return err
 	}
 	if err := load(good); err != nil {
 		t.Fatal(err)
 	}
+	lastNode := 0 // it may begin where an empty node does
 	for i := range good {
-		if err := load(slices.Insert(slices.Clone(good), i, good[i])); err == nil {
+		if good[i][0] == partNode {
+			lastNode = i
+		}
+	}
+	if n := len(good); load(append(slices.Clone(good), good[n-3])) == nil {
+		t.Errorf("an entry that is pending for two consumers (%q) is taken", good[n-3])
+	}
+	for i := range good {
+		if err := load(slices.Insert(slices.Clone(good), i, good[i])); err == nil && i != lastNode {
 			t.Errorf("piece %d twice (%q) is taken", i, good[i])
 		}
 		if err := load(slices.Insert(slices.Clone(good), i, "")); err == nil {
@@ -140,5 +159,33 @@ func TestPartsReadOverflow(t *testing.T) {
 	}
 	if g, ok := loaded.Group([]byte("g")); !ok || g.Read() != math.MinInt64 {
 		t.Errorf("the group is %v, %v", g, ok)
+	}
+}
+
+// TestIDsThatComeBack adds, deletes and trims a few IDs, and sets the last ID back. A stream that is
+// reloaded after each step must stay the same as one that is not.
+func TestIDsThatComeBack(t *testing.T) {
+	ids := []ID{{0, 1}, {1, math.MaxUint64}, {2, 0}, MaxID}
+	kit, r := &dict.Kit{}, rand.New(rand.NewPCG(1, 2))
+	for range tier.Size(500, 50_000) {
+		plain, reloaded := New(kit), New(kit)
+		for range 30 {
+			step, id, limits := r.IntN(4), ids[r.IntN(len(ids))], Limits{Entries: 1 + r.IntN(3)}
+			for _, s := range []*Stream{plain, reloaded} {
+				switch {
+				case step < 2 && s.Top().Less(id):
+					s.SetLast(s.Top())
+					s.Append(id, asBytes([]string{"f", "v"}), limits)
+				case step == 2:
+					s.Delete(id)
+				case step == 3:
+					s.Trim(Trim{ByID: true, MinID: id})
+				}
+			}
+			reloaded = reload(t, reloaded, kit)
+			if !slices.Equal(pieces(t, plain), pieces(t, reloaded)) || plain.Size() != reloaded.Size() {
+				t.Fatalf("got %q of %d bytes, want %q of %d", pieces(t, reloaded), reloaded.Size(), pieces(t, plain), plain.Size())
+			}
+		}
 	}
 }

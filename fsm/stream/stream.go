@@ -98,28 +98,14 @@ func (s *Stream) Append(id ID, pairs [][]byte, limits Limits) {
 		s.dropTail()
 	}
 	if s.tail.n == 0 || s.tail.full(pairs, limits) {
-		s.closeTail()
-		s.tail = newNode(id, pairs)
-		s.bytes += s.tail.recordCost()
+		s.beginNode(newNode(id, pairs))
 	}
 	n := &s.tail
 	same := n.sameNames(pairs)
 	n.size += listpackEntry(n.first, id, pairs, same)
 	n.last = id
-	n.live++
 	n.total++
-
-	data := s.encode(pairs, same)
-	var buf [maxKey]byte
-	key := id.key(&buf)
-	c := &s.kit.Cursor
-	if !c.SeekEnd(s.entries, id.MS, key) {
-		panic("stream: an entry whose ID is not the highest")
-	}
-	c.Put(key, nil, data, nil)
-	cost := entryCost(len(key), len(data))
-	n.cost += cost
-	s.bytes += cost
+	s.putEntry(id, s.encode(pairs, same))
 	s.last = id
 	s.added++
 }

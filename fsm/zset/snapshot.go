@@ -2,6 +2,7 @@ package zset
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math"
 
@@ -40,47 +41,156 @@ func (s *Set) Parts(fn func(part []byte) error) error {
 
 // Loader makes a sorted set from the pieces of Parts. They may come from anywhere.
 type Loader struct {
-	s    *Set
-	kind byte
-	done bool // the members of a small set have come
-
-	last      []byte // the latest member and its score
-	lastScore float64
+	parser
+	s *Set
 }
 
 // NewLoader returns a Loader.
-func NewLoader(kit *dict.Kit) *Loader { return &Loader{s: New(kit)} }
+func NewLoader(kit *dict.Kit) *Loader { return &Loader{parser{hasher: kit.Hasher}, New(kit)} }
 
 // Add takes the next piece. It does not keep it.
 func (l *Loader) Add(part []byte) error {
+	first := l.kind == 0
+	member, score, err := l.parse(part)
 	switch {
-	case l.kind == 0:
+	case err != nil:
+		return err
+	case first && l.kind == kindLarge:
+		l.s.byMember, l.s.byScore = dict.New[dict.None](), dict.New[dict.None]()
+	case l.kind == kindLarge:
+		return l.s.load(member, score)
+	case !first:
+		l.s.small, l.s.n = bytes.Clone(part), l.members
+	}
+	return nil
+}
+
+// Done returns the sorted set.
+func (l *Loader) Done() (*Set, error) {
+	if err := l.finish(); err != nil {
+		return nil, err
+	}
+	return l.s, nil
+}
+
+// load is put for new members that come in order.
+func (s *Set) load(member []byte, score float64) error {
+	c, pos, data := &s.kit.Cursor, s.kit.Position(member), encode(score)
+	if c.Seek(s.byMember, pos, member, nil) {
+		return errTwice
+	}
+	c.Put(member, nil, data[:], nil)
+	s.bytes += memberCost(len(member))
+	s.putScore(member, score)
+	return nil
+}
+
+// Validator runs a Loader's checks on one sorted set after another, without building them.
+type Validator struct {
+	parser
+	seen dict.Duplicates
+}
+
+// NewValidator returns a Validator.
+func NewValidator(hasher dict.Hasher) *Validator { return &Validator{parser: parser{hasher: hasher}} }
+
+// Add checks the next piece.
+func (v *Validator) Add(part []byte) error {
+	isMember := v.kind == kindLarge
+	member, _, err := v.parse(part)
+	if err == nil && isMember {
+		v.seen.Add(v.hasher.Hash(member))
+	}
+	return err
+}
+
+// Done ends a sorted set.
+func (v *Validator) Done() error {
+	err := v.finish()
+	v.parser = parser{hasher: v.hasher}
+	if v.seen.Done() {
+		return errTwice
+	}
+	return err
+}
+
+var errTwice = errors.New("sorted set with the same member twice")
+
+// parser decodes and checks the pieces of one sorted set.
+//
+// It accepts NaN as a score, because a geo search stored such a distance below cluster version 8.
+// NaN compares with nothing, so a small set that ever held it can be in any order.
+type parser struct {
+	hasher  dict.Hasher
+	kind    byte // 0 before the first piece
+	members int
+
+	last      []byte // the previous member of a large set
+	lastOrder uint64 // and the order of its score
+}
+
+// parse checks the next piece. If that is a member of a large set, it returns the member.
+func (p *parser) parse(part []byte) (member []byte, score float64, err error) {
+	switch p.kind {
+	case 0:
 		if len(part) != 1 || part[0] != kindSmall && part[0] != kindLarge {
-			return fmt.Errorf("sorted set of kind %x", part)
+			return nil, 0, fmt.Errorf("sorted set of kind %.16x", part)
 		}
-		if l.kind = part[0]; l.kind == kindLarge {
-			l.s.byMember, l.s.byScore = dict.New[dict.None](), dict.New[dict.None]()
+		p.kind = part[0]
+		return nil, 0, nil
+	case kindSmall:
+		return nil, 0, p.small(part)
+	}
+	return p.member(part)
+}
+
+func (p *parser) finish() error {
+	if p.members == 0 {
+		return errors.New("sorted set without members")
+	}
+	return nil
+}
+
+func (p *parser) member(part pack.Seq) (member []byte, score float64, err error) {
+	if n, ok := part.Count(); !ok || n != 2 {
+		return nil, 0, errors.New("invalid member of a sorted set")
+	}
+	if member, score, _, err = pair(part, 0); err != nil {
+		return nil, 0, err
+	}
+	pos := order(score)
+	if p.members > 0 && (pos < p.lastOrder || pos == p.lastOrder && bytes.Compare(member, p.last) <= 0) {
+		return nil, 0, errors.New("sorted set that is not sorted")
+	}
+	p.last, p.lastOrder = append(p.last[:0], member...), pos
+	p.members++
+	return member, score, nil
+}
+
+// small checks the piece that holds all members of a small set.
+func (p *parser) small(part pack.Seq) error {
+	if p.members > 0 {
+		return errors.New("small sorted set in two pieces")
+	}
+	n, ok := part.Count()
+	if !ok || n%2 != 0 {
+		return errors.New("invalid small sorted set")
+	}
+	p.members = n / 2
+	for at := 0; at < len(part); {
+		_, score, next, err := pair(part, at)
+		if err != nil {
+			return err
 		}
-		return nil
-	case l.kind == kindSmall:
-		if l.done {
-			return fmt.Errorf("small sorted set in two pieces")
+		if score == 0 && math.Signbit(score) {
+			return errors.New("small sorted set with a negative zero") // see smallScore
 		}
-		l.done = true
-		return l.small(part)
+		at = next
 	}
-	if n, ok := pack.Seq(part).Count(); !ok || n != 2 {
-		return fmt.Errorf("invalid member of a sorted set")
+	if !part.Distinct(p.members, 2, p.hasher.Hash) {
+		return errTwice
 	}
-	member, score, _, err := pair(part, 0)
-	if err != nil {
-		return err
-	}
-	if err := l.follows(member, score, l.s.Len() == 0); err != nil {
-		return err
-	}
-	l.last, l.lastScore = append(l.last[:0], member...), score
-	return l.s.load(member, score)
+	return nil
 }
 
 // pair reads a member and its score.
@@ -90,64 +200,5 @@ func pair(seq pack.Seq, at int) (member []byte, score float64, next int, err err
 	if len(data) != scoreSize {
 		return nil, 0, 0, fmt.Errorf("score of %d bytes", len(data))
 	}
-	if score = decode(data); math.IsNaN(score) {
-		return nil, 0, 0, fmt.Errorf("score that is not a number")
-	}
-	return member, score, next, nil
-}
-
-// follows refuses a member that does not belong after the last one.
-func (l *Loader) follows(member []byte, score float64, first bool) error {
-	if !first && compare(l.lastScore, l.last, score, member) >= 0 {
-		return fmt.Errorf("sorted set that is not sorted")
-	}
-	return nil
-}
-
-// load is put for new members that come in order.
-func (s *Set) load(member []byte, score float64) error {
-	c, pos, data := &s.kit.Cursor, s.kit.Position(member), encode(score)
-	if c.Seek(s.byMember, pos, member, nil) {
-		return fmt.Errorf("sorted set with the same member twice")
-	}
-	c.Put(member, nil, data[:], nil)
-	s.bytes += memberCost(len(member))
-	s.putScore(member, score)
-	return nil
-}
-
-func (l *Loader) small(part []byte) error {
-	n, ok := pack.Seq(part).Count()
-	if !ok || n%2 != 0 {
-		return fmt.Errorf("invalid small sorted set")
-	}
-	seen := dict.New[dict.None]() // the built-in map is not for the state machine
-	var c dict.Cursor[dict.None]
-	for at := 0; at < len(part); {
-		member, score, next, err := pair(part, at)
-		if err == nil && score == 0 && math.Signbit(score) {
-			err = fmt.Errorf("small sorted set with a negative zero") // we never write one
-		}
-		if err == nil {
-			err = l.follows(member, score, at == 0)
-		}
-		if err != nil {
-			return err
-		}
-		if c.Seek(seen, 0, member, nil) {
-			return fmt.Errorf("sorted set with the same member twice")
-		}
-		c.Put(member, nil, nil, nil)
-		l.last, l.lastScore, at = member, score, next
-	}
-	l.s.small, l.s.n = bytes.Clone(part), n/2
-	return nil
-}
-
-// Done returns the sorted set.
-func (l *Loader) Done() (*Set, error) {
-	if l.kind == 0 || l.kind == kindSmall && !l.done || l.s.Len() == 0 {
-		return nil, fmt.Errorf("sorted set without members")
-	}
-	return l.s, nil
+	return member, decode(data), next, nil
 }

@@ -1,0 +1,25 @@
+package dict
+
+import "testing"
+
+func TestDuplicates(t *testing.T) {
+	var d Duplicates
+	for _, tt := range []struct {
+		hashes []uint64
+		want   bool
+	}{{nil, false}, {[]uint64{3, 1, 2, 3}, true}, {[]uint64{3, 1, 2}, false}} {
+		for _, h := range tt.hashes {
+			d.Add(h)
+		}
+		if got := d.Done(); got != tt.want {
+			t.Errorf("%v: got %v, want %v", tt.hashes, got, tt.want)
+		}
+	}
+	d.Add(0)
+	for h := range uint64(duplicateWindow + 10) {
+		d.Add(h)
+	}
+	if len(d.hashes) > duplicateWindow || !d.Done() {
+		t.Error("a duplicate in an earlier window was forgotten, or the window has no limit")
+	}
+}

@@ -1,0 +1,75 @@
+package keyspace
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/raftkv/raftkv/fsm/hash"
+	"github.com/raftkv/raftkv/fsm/list"
+	"github.com/raftkv/raftkv/fsm/set"
+	"github.com/raftkv/raftkv/fsm/stream"
+	"github.com/raftkv/raftkv/fsm/zset"
+)
+
+// Validator has the loading methods of a Space and runs the same checks, but stores no key and builds
+// no collection. It must not be used after an error.
+type Validator struct {
+	space   *Space
+	loaders [Stream + 1]Loader
+	stored  [Databases]int
+
+	// The previous key and its position.
+	pos uint64
+	key []byte
+}
+
+// Validator returns a Validator for a snapshot of a Space with the same hash key. The keys must come
+// in the order of Snapshot.Each.
+func (s *Space) Validator() *Validator {
+	return &Validator{space: s, loaders: [...]Loader{
+		List:   discarding{new(list.Validator)},
+		Set:    discarding{set.NewValidator(s.hasher)},
+		ZSet:   discarding{zset.NewValidator(s.hasher)},
+		Hash:   discarding{hash.NewValidator(s.hasher)},
+		Stream: discarding{stream.NewValidator(s.hasher)},
+	}}
+}
+
+// NewLoader returns a Loader whose Done returns no collection.
+func (v *Validator) NewLoader(t Type) (Loader, error) {
+	if t == String || int(t) >= len(v.loaders) {
+		return nil, fmt.Errorf("value of unknown type %d", t)
+	}
+	return v.loaders[t], nil
+}
+
+// LoadItem checks a key. The item needs neither Long nor Members.
+func (v *Validator) LoadItem(db int, it Item) error {
+	if err := it.check(db); err != nil {
+		return err
+	}
+	// Ascending order rules out duplicates.
+	pos := v.space.position(it.Key)
+	if v.stored[db] > 0 && (pos < v.pos || pos == v.pos && bytes.Compare(it.Key, v.key) <= 0) {
+		return errors.New("the key is repeated or out of order")
+	}
+	v.pos, v.key = pos, append(v.key[:0], it.Key...)
+	v.stored[db]++
+	return nil
+}
+
+// Stored is how many keys of a database LoadItem has accepted.
+func (v *Validator) Stored(db int) int { return v.stored[db] }
+
+// partValidator is the Validator of one type of collection.
+type partValidator interface {
+	Add(part []byte) error
+	Done() error
+}
+
+// discarding makes a Loader of a partValidator.
+type discarding struct{ partValidator }
+
+// Done implements Loader.
+func (d discarding) Done() (Collection, error) { return nil, d.partValidator.Done() }

@@ -1,0 +1,66 @@
+package fsm
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+
+	"github.com/raftkv/raftkv/fsm/snapshot"
+)
+
+// ErrUnloadable means that Restore would reject the snapshot of a state. It is a bug: every state
+// that Apply can reach must load.
+var ErrUnloadable = errors.New("this state would not load from its snapshot")
+
+// WriteValidated is WriteTo, but also passes the bytes through the checks of Restore as they are
+// written, without building a second state. If a check fails, it stops, and the error wraps
+// ErrUnloadable. After any error, the caller must discard what was written.
+func (s *Snapshot) WriteValidated(w io.Writer) (n int64, err error) {
+	// The writer is a coroutine of the loader, so it runs on the caller's time and is paced by w.
+	next, stop := iter.Pull(func(yield func([]byte) bool) { n, err = s.WriteTo(tee{w, yield}) })
+	defer stop()
+	loaded, invalid := snapshot.Validate(&pullReader{next: next})
+	if invalid == nil {
+		_, invalid = thawCode(loaded)
+	}
+	stop()
+	if invalid != nil && (err == nil || errors.Is(err, errLoaderStopped)) {
+		return n, fmt.Errorf("%w: %w", ErrUnloadable, invalid)
+	}
+	return n, err
+}
+
+var errLoaderStopped = errors.New("the loader has stopped reading")
+
+// tee writes to w, and then yields the same bytes.
+type tee struct {
+	w     io.Writer
+	yield func([]byte) bool
+}
+
+func (t tee) Write(b []byte) (int, error) {
+	n, err := t.w.Write(b)
+	if err == nil && !t.yield(b) {
+		err = errLoaderStopped
+	}
+	return n, err
+}
+
+// pullReader reads the slices that next returns.
+type pullReader struct {
+	next func() ([]byte, bool)
+	rest []byte
+}
+
+func (r *pullReader) Read(b []byte) (int, error) {
+	if len(r.rest) == 0 {
+		var ok bool
+		if r.rest, ok = r.next(); !ok {
+			return 0, io.EOF
+		}
+	}
+	n := copy(b, r.rest)
+	r.rest = r.rest[n:]
+	return n, nil
+}
