@@ -282,7 +282,7 @@ func (r *rebuilds) writeDown(ctx context.Context, index uint64, err error) error
 		if at, _ := strconv.ParseUint(r.raft.Load().Stats()["last_snapshot_index"], 10, 64); err == nil && at >= index {
 			return nil
 		}
-		if pause(ctx, chunkPause); ctx.Err() != nil {
+		if pause(ctx, chunkPause); ctx.Err() != nil || r.snapshotter.recent.unloadable.backingOff(time.Now()) && err != nil {
 			return errors.Join(errors.New("its new state could not be written to disk"), err)
 		}
 		err = r.snapshotter.write(ctx, 0)

@@ -47,6 +47,9 @@ func (s *snapshotter) watch() {
 		if !s.cadence.Due(behind, size, idle) || s.applied.broken.Load() || !s.diverged.keeps() || s.rebuilding.Load() != nil {
 			continue
 		}
+		if s.recent.unloadable.backingOff(time.Now()) {
+			continue
+		}
 		var err error
 		s.recent.wants.Store(true)
 		if s.cadence.Pressing(behind, size) || s.myTurn() {
@@ -56,6 +59,7 @@ func (s *snapshotter) watch() {
 		switch {
 		case err == nil:
 			c = logger.Complaint{}
+		case s.recent.unloadable.backingOff(time.Now()): // Persist has logged it
 		case s.ctx.Err() == nil:
 			if c.Due(err.Error(), time.Now()) { // not at once: a change of members may be in the way
 				s.log.Warn("cannot write a snapshot, so the log keeps growing; trying again", "error", err)
@@ -153,13 +157,19 @@ type snapshot struct {
 }
 
 // Persist writes the snapshot while the Machine continues to work. It writes slowly,
-// unless the log grows so fast that the next snapshot would soon be due.
+// unless the log grows so fast that the next snapshot would soon be due. It fails if the
+// snapshot would not load, and hashicorp/raft then keeps the log and the previous snapshot.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	s.s.recent.writing.Add(1)
 	defer s.s.recent.writing.Add(-1)
 	defer s.s.recent.begin()()
 	s.state.Once()
-	size, err := s.state.WriteTo(pace.NewWriter(s.s.ctx, sink, s.haste))
+	size, err := s.state.WriteValidated(pace.NewWriter(s.s.ctx, sink, s.haste))
+	if errors.Is(err, fsm.ErrUnloadable) {
+		s.s.log.Error("snapshot failed validation and was discarded; no data is lost, but the log grows until a snapshot succeeds. "+
+			"This is a bug in raftkv: please report it. If the error names a key, rewrite or delete that key and run RAFT.SNAPSHOT",
+			"index", s.state.Position().Index, "error", err, "retry_in", s.s.recent.unloadable.fail(time.Now()))
+	}
 	if err != nil {
 		sink.Cancel()
 		return fmt.Errorf("write snapshot: %w", err)
@@ -215,6 +225,8 @@ type recent struct {
 	written atomic.Int64 // how many were, by this process
 	began   atomic.Int64 // when the one that is being written was begun, in Unix milliseconds; 0: none is
 	took    atomic.Int64 // nanoseconds for the last one, 0 if there was none
+
+	unloadable unloadable
 }
 
 // work is an amount of log entries that grows.
@@ -260,6 +272,7 @@ func (r *recent) begin() (end func()) {
 // figures are what INFO tells of the snapshots.
 func (r *recent) figures(now time.Time) api.Snapshots {
 	f := api.Snapshots{Written: r.written.Load(), Writing: -1, Last: -1, Changes: r.applied.writes.Load() - r.covered.writes.Load()}
+	f.Unloadable = r.unloadable.failed()
 	if at := r.began.Load(); at != 0 {
 		f.Writing = max(0, now.Sub(time.UnixMilli(at)))
 	}
@@ -275,6 +288,7 @@ func (r *recent) note(covered extent, size int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if covered.bytes >= r.covered.bytes.Load() {
+		r.unloadable.clear()
 		r.size.Store(size)
 		r.covered.bytes.Store(covered.bytes)
 		r.covered.writes.Store(covered.writes)

@@ -22,6 +22,8 @@ type Snapshots struct {
 	Writing, Last time.Duration
 	// Changes counts the clients' writes since the newest snapshot, also if a leader sent that.
 	Changes int64
+	// Unloadable is set from a snapshot that failed validation until the next valid one.
+	Unloadable bool
 }
 
 // Syncs counts what a node did for its followers.

@@ -23,13 +23,18 @@ import (
 
 // Check reads the data directory of a stopped node and changes nothing in it. It returns an
 // error only if the directory cannot be read at all; damage is among the report's Findings.
+// It loads the newest snapshot, so it needs as much memory as the node.
 func Check(dir string) (*Report, error) {
 	release, err := datadir.HoldToRead(dir)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	return check(dir, &Plan{})
+	r, err := check(dir, &Plan{})
+	if err == nil {
+		r.loadSnapshot()
+	}
+	return r, err
 }
 
 func check(dir string, plan *Plan) (*Report, error) {

@@ -135,7 +135,7 @@ func writeSnapshot(stores string, id datadir.Identity, m *fsm.Machine, last Plac
 	if err != nil {
 		return err
 	}
-	if _, err := m.Snapshot().WriteTo(sink); err != nil {
+	if _, err := m.Snapshot().WriteValidated(sink); err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
 	return sink.Close()

@@ -56,6 +56,8 @@ type SnapshotReport struct {
 	Term  uint64 `json:"term"`
 	Bytes int64  `json:"bytes"` // of its content
 	Whole bool   `json:"whole"` // all checksums fit
+	// Loaded is set if the state was restored from it. Only the newest is tried.
+	Loaded bool `json:"loaded"`
 }
 
 // ConfigReport is the latest configuration, committed or not.

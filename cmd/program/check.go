@@ -48,10 +48,15 @@ func printReport(out io.Writer, r *offline.Report) error {
 	row("term", "%d, last vote: %s in term %d", r.Term, orNone(r.Vote.Candidate), r.Vote.Term)
 	row("log", "%s: %d entries are valid, from (term %d, index %d) to (term %d, index %d), %d bytes",
 		orNone(string(r.Log.Store)), r.Log.Entries, r.Log.First.Term, r.Log.First.Index, r.Log.Last.Term, r.Log.Last.Index, r.Log.Bytes)
-	for _, s := range r.Snapshots {
+	for i, s := range r.Snapshots {
 		state := "whole"
-		if !s.Whole {
+		switch {
+		case !s.Whole:
 			state = "DAMAGED"
+		case s.Loaded:
+			state += ", loads"
+		case i == 0:
+			state = "DOES NOT LOAD"
 		}
 		row("snapshot", "(term %d, index %d), %d bytes, %s", s.Term, s.Index, s.Bytes, state)
 	}

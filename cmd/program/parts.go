@@ -120,7 +120,9 @@ func (p *process) watch() {
 		Bytes:        p.machine.Bytes,
 		Status:       p.node.Status,
 		LastSnapshot: p.node.LastSnapshot,
-		Backups:      p.backups.figures(),
-		Version:      p.ver, Commit: p.build,
+
+		SnapshotUnloadable: func() bool { return p.node.Local().Snapshots.Unloadable },
+		Backups:            p.backups.figures(),
+		Version:            p.ver, Commit: p.build,
 	})
 }

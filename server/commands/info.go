@@ -200,11 +200,10 @@ func (r *report) clients() {
 }
 
 func (r *report) persistence() {
-	status := "ok"
-	if r.srv.saver.failed.Load() {
+	saves, status := r.srv.Cluster.Local().Snapshots, "ok"
+	if r.srv.saver.failed.Load() || saves.Unloadable {
 		status = "err"
 	}
-	saves := r.srv.Cluster.Local().Snapshots
 	if saves.Writing < 0 && r.srv.saver.running.Load() {
 		saves.Writing = 0 // it is about to begin
 	}

@@ -51,6 +51,7 @@ const migrateDescription = "Converts the log of a stopped node to another format
 	"until it has finished, the node starts with the old format."
 
 const checkDescription = "Checks the data directory of a stopped node and reports what it holds. It changes nothing. " +
+	"It loads the newest snapshot, so it needs as much memory as the node. " +
 	"Exit status: 0 if all is well, 1 if something is damaged (one line for each fault), 2 if the command line is wrong."
 
 const logDescription = "Lists the log entries of a stopped node: index, term, time, database, command and keys, one command on each line. " +

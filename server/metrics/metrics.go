@@ -41,6 +41,8 @@ type Source struct {
 	Status func(ctx context.Context) api.Status
 	// LastSnapshot is when the last snapshot was finished, in Unix seconds; 0 means never.
 	LastSnapshot func() int64
+	// SnapshotUnloadable reports whether the latest snapshot failed validation.
+	SnapshotUnloadable func() bool
 	// Backups tells how the scheduled backups fare; see backup.Status. It is nil without a schedule.
 	Backups func() (last, failures int64)
 	// Version and Commit are the program's.
@@ -117,6 +119,7 @@ var (
 	descLast      = desc("raft_last_log_index", "Last index of this node's log.")
 	descSnapIndex = desc("raft_snapshot_index", "Log index of the last snapshot.")
 	descSnapTime  = desc("raft_last_snapshot_timestamp_seconds", "When the last snapshot was finished; 0 means never.")
+	descSnapBad   = desc("raft_snapshot_unloadable", "1 if this node's latest snapshot failed validation and was discarded; the log grows until one succeeds.")
 	descBackup    = desc("backup_last_success_timestamp_seconds", "When the newest scheduled backup began; 0 means that there is none. Only with --backup-to.")
 	descBackupBad = desc("backup_failures_total", "Tries of a scheduled backup that have failed on this node since the start.")
 	descDiverged  = desc("raft_diverged", "1 if an audit found that this node's state differs, until the node is rebuilt.")
@@ -153,6 +156,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 	gauge(descBytes, float64(c.src.Bytes()))
 	gauge(descSnapTime, float64(c.src.LastSnapshot()))
+	gauge(descSnapBad, oneIf(c.src.SnapshotUnloadable()))
 	if c.src.Backups != nil {
 		last, failures := c.src.Backups()
 		gauge(descBackup, float64(last))

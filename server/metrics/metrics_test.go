@@ -21,7 +21,9 @@ func source() Source {
 			each("config", 1)
 		},
 		LastSnapshot: func() int64 { return 1700000000 },
-		Version:      "v1", Commit: "abc",
+
+		SnapshotUnloadable: func() bool { return true },
+		Version:            "v1", Commit: "abc",
 		Status: func(ctx context.Context) api.Status {
 			return api.Status{
 				NodeID: "n1", ClusterID: "c", Role: api.Follower, Term: 4, Leader: system.Member{ID: "n2"},
@@ -75,6 +77,7 @@ func TestMetrics(t *testing.T) {
 		`raftkv_raft_snapshot_index 6`,
 		`raftkv_raft_cluster_version 3`,
 		`raftkv_raft_last_snapshot_timestamp_seconds 1.7e+09`,
+		`raftkv_raft_snapshot_unloadable 1`,
 		`raftkv_raft_diverged 0`,
 		`raftkv_raft_last_audit_timestamp_seconds 1.6e+09`,
 		`raftkv_raft_audit_differing_nodes 1`,

@@ -1,0 +1,39 @@
+package offline
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/fsm"
+)
+
+// loadSnapshot restores the newest snapshot, as a starting node does. Checksums alone do not show
+// that its content loads.
+func (r *Report) loadSnapshot() {
+	if len(r.Snapshots) == 0 || !r.Snapshots[0].Whole {
+		return
+	}
+	s := &r.Snapshots[0]
+	switch err := restoreFile(s.File); {
+	case err == nil:
+		s.Loaded = true
+	case fsm.Newer(err):
+		r.find(fmt.Errorf("%s: %w; use the version of raftkv that wrote it, or a newer one", s.File, err))
+	default:
+		r.find(fmt.Errorf("%s has valid checksums but does not load: %w; restore this node from the others, or the cluster from a backup", s.File, err))
+	}
+}
+
+func restoreFile(path string) error {
+	snaps, _, err := logstore.ReadSnapshots(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	_, in, err := snaps.Open(filepath.Base(path))
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	return fsm.New().Restore(in)
+}
