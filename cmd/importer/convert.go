@@ -77,9 +77,22 @@ func (c *converter) takes(r *rdb.Record) bool {
 		for _, part := range r.Lost {
 			c.leaveOut(r.DB, fmt.Sprintf("a part of the key %.200q: %s", r.Key, part))
 		}
+		if r.Kind == rdb.Stream {
+			c.warnOfLength(r)
+		}
 		return true
 	}
 	return false
+}
+
+// warnOfLength names a stream whose length RESTORE will correct.
+func (c *converter) warnOfLength(r *rdb.Record) {
+	var s *rdb.StreamObject
+	err := rdb.DecodeUnlimited(r.Value, func(o *rdb.Object) bool { s = o.Stream; return true })
+	if err == nil && s.WrongLength() {
+		c.tell.say("Warning: the stream %.200q in database %d has a stored length of %d, but its entries count %d. It gets the length %[4]d.",
+			r.Key, r.DB, s.StoredLength, s.Length)
+	}
 }
 
 func (c *converter) leaveOutKey(db int, key []byte, why string) {

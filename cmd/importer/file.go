@@ -35,13 +35,14 @@ type Load struct {
 	// OnAux, if set, is called with each auxiliary field. They come before the first key.
 	OnAux func(name, value string)
 
-	tell          *teller
-	w             *writer
-	conv          converter
-	size          int64 // of all files, 0 if unknown
-	keys, expired int64
-	commands      int64
-	needs         int64 // of a dry run: the memory of the keys
+	tell     *teller
+	w        *writer
+	conv     converter
+	size     int64 // of all files, 0 if unknown
+	keys     keyTally
+	expired  int64
+	commands int64
+	needs    int64 // of a dry run: the memory of the keys
 }
 
 // ErrIncomplete says that a file was read to its end, and all of it is there but what the error names.
@@ -191,7 +192,7 @@ func (l *Load) show(bytes int64) {
 	if l.size > 0 {
 		part = float64(bytes) / float64(l.size)
 	}
-	l.tell.show(func(line *progress.Line) { line.Show(l.keys, bytes, part) })
+	l.tell.show(func(line *progress.Line) { line.Show(l.keys.sent, bytes, part) })
 }
 
 // record sends a record, unless it is a key that is not wanted or has expired at now.
@@ -200,6 +201,9 @@ func (l *Load) record(r *rdb.Record, now int64) error {
 		l.OnAux(string(r.Key), string(r.Value))
 	}
 	if c, is := code(r, l.Replace || l.Flush); is && l.whole() {
+		if err := l.keys.settle(l.w); err != nil {
+			return err
+		}
 		return l.w.put(c)
 	}
 	switch {
@@ -215,9 +219,8 @@ func (l *Load) record(r *rdb.Record, now int64) error {
 	if !ok {
 		return nil
 	}
-	l.keys++
 	c.IfAbsent = !l.Replace && !l.Flush
-	return l.w.put(c)
+	return l.keys.put(l.w, c)
 }
 
 // brokenOff says what a failure has left behind.
@@ -230,7 +233,10 @@ func (l *Load) brokenOff(name string, err error) error {
 
 // end waits for the last step, ends the import, and reports.
 func (l *Load) end(began time.Time) error {
-	err := l.w.commit("")
+	err := l.keys.settle(l.w)
+	if err == nil {
+		err = l.w.commit("")
+	}
 	if err == nil {
 		err = l.w.sync()
 	}
@@ -241,7 +247,7 @@ func (l *Load) end(began time.Time) error {
 	if err != nil {
 		return l.brokenOff("the last step", err)
 	}
-	what := plural(l.keys-kept, "key")
+	what := plural(l.keys.accepted()-kept, "key")
 	if l.commands > 0 {
 		what += " and " + plural(l.commands, "command")
 	}

@@ -23,8 +23,9 @@ type pass struct {
 	masters []master
 	conns   []*remote.Conn // one for each
 
-	copied, removed, bytes, failed int64
-	version                        int // of the source's payloads; 0 before the first
+	keys                   keyTally
+	removed, bytes, failed int64
+	version                int // of the source's payloads; 0 before the first
 }
 
 const (
@@ -48,6 +49,9 @@ func (p *pass) run(ctx context.Context) error {
 			if err == nil {
 				err = p.copyDatabase(ctx, c, db)
 			}
+		}
+		if err == nil {
+			err = p.keys.settle(p.w)
 		}
 		if err != nil {
 			return err
@@ -166,7 +170,7 @@ func (p *pass) copyDatabase(ctx context.Context, c *remote.Conn, db int) error {
 				return err
 			}
 		}
-		p.tell.show(func(l *progress.Line) { l.Show(p.copied, p.bytes, 0) })
+		p.tell.show(func(l *progress.Line) { l.Show(p.keys.sent, p.bytes, 0) })
 		return nil
 	})
 }
@@ -207,8 +211,8 @@ func (p *pass) copyKey(db int, key, payload []byte, life int64) error {
 	if r.DB, r.Key = db, key; !p.conv.takes(r) {
 		return nil
 	}
-	p.copied, p.bytes = p.copied+1, p.bytes+int64(len(key)+len(payload))
-	return p.w.put(work.Command{DB: db, Args: [][]byte{wordRestore, key, strconv.AppendInt(nil, life, 10), r.Value, wordReplace}})
+	p.bytes += int64(len(key) + len(payload))
+	return p.keys.put(p.w, work.Command{DB: db, Args: [][]byte{wordRestore, key, strconv.AppendInt(nil, life, 10), r.Value, wordReplace}})
 }
 
 // sweep asks the source for each key of the cluster, and removes those that are gone there.

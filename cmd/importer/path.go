@@ -140,6 +140,9 @@ func (l *Load) replay(files *aof.Reader) error {
 }
 
 func (l *Load) command(args [][]byte) error {
+	if err := l.keys.settle(l.w); err != nil {
+		return err
+	}
 	translated, err := l.conv.command(args)
 	if l.commands += int64(len(translated)); err != nil || l.DryRun {
 		return err

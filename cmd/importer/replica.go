@@ -211,10 +211,11 @@ func (r *replica) load(c *remote.Conn, m master, conv *converter) error {
 	if err == nil && m.first() {
 		r.w.add(flushFunctions)
 	}
+	var keys keyTally
 	for err == nil {
 		var record *rdb.Record
 		if record, err = records.Next(); err == nil {
-			err = r.take(record, m, conv)
+			err = r.take(record, m, conv, &keys)
 			r.bytes.Store(records.Offset())
 		}
 	}
@@ -225,13 +226,19 @@ func (r *replica) load(c *remote.Conn, m master, conv *converter) error {
 		return broken{in.err}
 	}
 	if err == nil {
-		r.tell.say("Copied %s of %s, %s, in %s.", plural(r.keys.Load(), "key"), m.address, progress.Size(r.bytes.Load()), since(began))
+		err = keys.settle(r.w)
+	}
+	if err == nil {
+		r.tell.say("Copied %s of %s, %s, in %s.", plural(keys.accepted(), "key"), m.address, progress.Size(r.bytes.Load()), since(began))
 	}
 	return err
 }
 
-func (r *replica) take(record *rdb.Record, m master, conv *converter) error {
+func (r *replica) take(record *rdb.Record, m master, conv *converter, keys *keyTally) error {
 	if c, is := code(record, true); is && m.first() {
+		if err := keys.settle(r.w); err != nil {
+			return err
+		}
 		return r.w.put(c)
 	}
 	if record.What == rdb.Aux && string(record.Key) == "repl-stream-db" { // of a master that is a replica itself
@@ -249,7 +256,7 @@ func (r *replica) take(record *rdb.Record, m master, conv *converter) error {
 		return errResharding
 	}
 	r.keys.Add(1)
-	return r.w.put(c)
+	return keys.put(r.w, c)
 }
 
 // stream takes the master's commands. A step ends when it is full or nothing more has come, but never

@@ -40,7 +40,7 @@ func (l *Live) scan(ctx context.Context, s *source) error {
 		case err != nil || l.CutOver:
 			return err
 		default:
-			l.tell.say("Pass %d has copied %s and removed %s in %s. %s", n, plural(p.copied, "key"), progress.Count(p.removed), since(began), p.losses())
+			l.tell.say("Pass %d has copied %s and removed %s in %s. %s", n, plural(p.keys.accepted(), "key"), progress.Count(p.removed), since(began), p.losses())
 		}
 		pause(ctx, max(time.Second, time.Since(began))) // so both sides have at least half of their time for others
 	}
