@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/set"
 	"github.com/raftkv/raftkv/fsm/stream"
 	"github.com/raftkv/raftkv/fsm/zset"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // Validator has the loading methods of a Space and runs the same checks, but stores no key and builds
@@ -54,7 +55,7 @@ func (v *Validator) LoadItem(db int, it Item) error {
 	if v.stored[db] > 0 && (pos < v.pos || pos == v.pos && bytes.Compare(it.Key, v.key) <= 0) {
 		return errors.New("the key is repeated or out of order")
 	}
-	v.pos, v.key = pos, append(v.key[:0], it.Key...)
+	v.pos, v.key = pos, bigcopy.Append(v.key[:0], it.Key)
 	v.stored[db]++
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/pack"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // The first byte of a snapshot's piece: its kind.
@@ -108,7 +109,7 @@ func (l *Loader) more(b []byte) {
 	if have := len(l.long); have+len(b) > cap(l.long) {
 		// Make room for more than has come, but not for all that was announced.
 		room := min(have+len(b)+l.left, max(firstRoom, 8*have))
-		l.long = append(make([]byte, 0, room), l.long...)
+		l.long = bigcopy.Append(make([]byte, 0, room), l.long)
 	}
 	if l.long = append(l.long, b...); l.left == 0 {
 		l.l.adoptLong(l.long)

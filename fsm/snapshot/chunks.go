@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // chunkReader reads chunk after chunk and checks each before using it. After the first
@@ -201,7 +203,7 @@ func grow(b []byte, more int, total uint64) []byte {
 	for size/8 >= uint64(need) {
 		size /= 8
 	}
-	return append(make([]byte, 0, size), b...)
+	return bigcopy.Append(make([]byte, 0, size), b)
 }
 
 // skip reads n bytes and discards them.

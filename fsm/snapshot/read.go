@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // Read reads a state up to the end mark. The error has one line. It wraps ErrVersion,
@@ -253,7 +254,7 @@ func (l *loader) item(db int) {
 		l.deadline(&it, flags)
 	}
 	// The key must be copied from the chunk's buffer: reading the value may refill that.
-	l.key = append(l.key[:0], l.bytes(&l.text)...)
+	l.key = bigcopy.Append(l.key[:0], l.bytes(&l.text))
 	it.Key = l.key
 	err := l.value(&it)
 	switch {

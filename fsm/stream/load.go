@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/dict"
 	"github.com/raftkv/raftkv/fsm/pack"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // Loader makes a stream from the pieces of Parts. They may come from anywhere.
@@ -32,7 +33,7 @@ func (l *Loader) Add(part []byte) error {
 		s.last, s.maxDeleted, s.added = l.last, l.maxDeleted, l.added
 	case partNode:
 		n := l.order.node
-		n.names = bytes.Clone(l.data)
+		n.names = bigcopy.Clone(l.data)
 		s.beginNode(n)
 	case partEntry:
 		s.putEntry(l.order.entry, l.data)
@@ -207,7 +208,7 @@ func (p *parser) parseGroup(r *reader) error {
 	if p.previous >= partGroup && bytes.Compare(p.groupName, r.b) >= 0 {
 		return errors.New("groups of a stream out of order")
 	}
-	p.groupName = append(p.groupName[:0], r.b...)
+	p.groupName = bigcopy.Append(p.groupName[:0], r.b)
 	return nil
 }
 
@@ -216,7 +217,7 @@ func (p *parser) parseConsumer(r *reader) error {
 	if p.previous >= partConsumer && bytes.Compare(p.consumerName, r.b) >= 0 {
 		return errors.New("consumers of a stream out of order")
 	}
-	p.consumerName = append(p.consumerName[:0], r.b...)
+	p.consumerName = bigcopy.Append(p.consumerName[:0], r.b)
 	return nil
 }
 

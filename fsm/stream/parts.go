@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/raftkv/raftkv/fsm/dict"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // The first byte of a snapshot's piece says what it is. The stream comes first. Then
@@ -50,7 +51,7 @@ func (n *node) part(b []byte) []byte {
 	b = appendID(appendID(append(b, partNode), n.first), n.last)
 	b = binary.AppendUvarint(b, uint64(n.total))
 	b = binary.AppendUvarint(b, uint64(n.size))
-	return append(b, n.names...)
+	return bigcopy.Append(b, n.names)
 }
 
 // entryParts is Parts for n entries from this rank on.
@@ -60,7 +61,7 @@ func (s *Stream) entryParts(rank, n int, fn func(part []byte) error) (err error)
 	}
 	var b []byte
 	s.entries.AscendAt(rank, func(pos uint64, r dict.Record[dict.None]) bool {
-		b = append(appendID(append(b[:0], partEntry), idAt(pos, r.Key)), r.Data...)
+		b = bigcopy.Append(appendID(append(b[:0], partEntry), idAt(pos, r.Key)), r.Data)
 		err = fn(b)
 		n--
 		return err == nil && n > 0
@@ -71,12 +72,12 @@ func (s *Stream) entryParts(rank, n int, fn func(part []byte) error) (err error)
 func (g *Group) parts(name []byte, fn func(part []byte) error) error {
 	b := appendID([]byte{partGroup}, g.last)
 	b = binary.AppendVarint(b, g.read)
-	err := fn(append(b, name...))
+	err := fn(bigcopy.Append(b, name))
 	g.EachConsumer(func(c *Consumer) bool {
 		if err == nil {
 			b = binary.AppendVarint(append(b[:0], partConsumer), c.Seen)
 			b = binary.AppendVarint(b, c.Active)
-			err = fn(append(b, c.name...))
+			err = fn(bigcopy.Append(b, c.name))
 		}
 		if err == nil {
 			g.AscendOf(c, ID{}, func(p Pending) bool {

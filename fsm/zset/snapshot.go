@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/dict"
 	"github.com/raftkv/raftkv/fsm/pack"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // The kinds of a sorted set in a snapshot.
@@ -162,7 +163,7 @@ func (p *parser) member(part pack.Seq) (member []byte, score float64, err error)
 	if p.members > 0 && (pos < p.lastOrder || pos == p.lastOrder && bytes.Compare(member, p.last) <= 0) {
 		return nil, 0, errors.New("sorted set that is not sorted")
 	}
-	p.last, p.lastOrder = append(p.last[:0], member...), pos
+	p.last, p.lastOrder = bigcopy.Append(p.last[:0], member), pos
 	p.members++
 	return member, score, nil
 }
