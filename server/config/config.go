@@ -131,7 +131,7 @@ func Parse(args, environ []string, out io.Writer) (cfg *Config, done bool, err e
 	if err != nil {
 		return nil, false, src.explain(err)
 	}
-	if err := refuseEmpty(ctx); err != nil {
+	if err := refuseEmpty(ctx, "node-id"); err != nil {
 		return nil, false, src.place(err)
 	}
 	if cfg.Kept, err = src.readInert(); err != nil {

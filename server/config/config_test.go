@@ -134,6 +134,7 @@ func TestRefusals(t *testing.T) {
 		{"open HTTP", append(id, "--http-addr", ":80", "--http-advertise", "h:80"), "", "", []string{"--http-addr :80", "--requirepass"}},
 		{"join", append(id, "--join", "a:1,b"), "", "", []string{"--join", `"b"`}},
 		{"join nobody", append(id, "--join", ""), "", "", []string{"--join: the value is empty"}},
+		{"join unset variables", append(id, "--join", ",,"), "", "", []string{"--join: the value is empty"}},
 		{"empty data dir", append(id, "--data-dir="), "", "", []string{"--data-dir: the value is empty"}},
 		{"empty config", append(id, "--config", ""), "", "", []string{"--config: the value is empty"}},
 		{"level", append(id, "--log-level", "loud"), "", "", []string{"--log-level", "warn"}},

@@ -95,19 +95,30 @@ var (
 	longFlag = regexp.MustCompile(`^--[a-z-]+$`)
 )
 
-// refuseEmpty refuses flags with an empty value. Usually the value was to come from a
-// variable that is not set, and the default is not what was meant.
-func refuseEmpty(ctx *kong.Context) error {
+// refuseEmpty refuses flags with an empty value, and an empty optional argument. Usually the value
+// was to come from a variable that is not set, and the default is not what was meant. The caller
+// checks the flags named in except.
+func refuseEmpty(ctx *kong.Context, except ...string) error {
 	for _, p := range ctx.Path {
-		if p.Flag == nil || p.Flag.Name == "node-id" || mayBeEmpty(p.Flag.Name) {
-			continue
-		}
-		v := reflect.ValueOf(ctx.FlagValue(p.Flag))
-		if (v.Kind() == reflect.String || v.Kind() == reflect.Slice) && v.Len() == 0 {
+		switch {
+		case p.Positional != nil && !p.Positional.Required && isEmpty(ctx.Value(p).Interface()):
+			return Usagef("the %s is empty", p.Positional.Name)
+		case p.Flag == nil || slices.Contains(except, p.Flag.Name) || mayBeEmpty(p.Flag.Name):
+		case isEmpty(ctx.FlagValue(p.Flag)):
 			return Usagef("--%s: the value is empty: leave the flag out to use the default", p.Flag.Name)
 		}
 	}
 	return nil
+}
+
+// isEmpty reports whether a value is an empty string, or a list with only blank items, such as
+// "$A,$B" makes of unset variables.
+func isEmpty(value any) bool {
+	if items, ok := value.([]string); ok {
+		return strings.TrimSpace(strings.Join(items, "")) == ""
+	}
+	v := reflect.ValueOf(value)
+	return (v.Kind() == reflect.String || v.Kind() == reflect.Slice) && v.Len() == 0
 }
 
 // mayBeEmpty reports whether an empty value has a meaning. An empty requirepass means
