@@ -42,9 +42,7 @@ func newFence(c *remote.Conn) (*fence, error) {
 	if info["role"] != "master" {
 		return nil, fmt.Errorf("%s is a replica, and writes go to its master: import from that one", c.Address)
 	}
-	major, _, _ := strings.Cut(info["redis_version"], ".")
-	scripts, _ := strconv.Atoi(info["number_of_cached_scripts"])
-	f := &fence{c: c, passesScripts: len(major) == 1 && major < "7", hasScripts: scripts > 0}
+	f := fenceFor(c, info)
 	for _, word := range []string{"replicas", "slaves"} { // before Redis 5
 		if f.oldCount == "" && err == nil {
 			f.count, f.lag = "min-"+word+"-to-write", "min-"+word+"-max-lag"
@@ -67,6 +65,13 @@ func newFence(c *remote.Conn) (*fence, error) {
 		}
 	}
 	return f, nil
+}
+
+// fenceFor returns a fence that knows only what INFO says of the server's scripts.
+func fenceFor(c *remote.Conn, info map[string]string) *fence {
+	major, _, _ := strings.Cut(info["redis_version"], ".")
+	scripts, _ := strconv.Atoi(info["number_of_cached_scripts"])
+	return &fence{c: c, passesScripts: len(major) == 1 && major < "7", hasScripts: scripts > 0}
 }
 
 // setting returns a value of CONFIG GET, or "" if the server has no such setting.

@@ -59,6 +59,12 @@ func (p *Probe) Refusals(ctx context.Context) (reasons []error) {
 	return reasons
 }
 
+// CheckScripts returns the error of a cut-over if a master with this INFO has scripts that a fence
+// would not stop.
+func (p *Probe) CheckScripts(c *remote.Conn, info map[string]string) error {
+	return new(Live).withoutScripts([]*fence{fenceFor(c, info)})
+}
+
 // CopyFunctions copies a server's functions, and discards them.
 func (p *Probe) CopyFunctions(c *remote.Conn) error { return cause(p.pass.copyFunctions(c)) }
 

@@ -77,7 +77,7 @@ type Summary struct {
 	UsersWithheld bool `json:"users_withheld,omitempty"`
 	// TimedHashes is how many hashes in the file have fields that expire.
 	TimedHashes int `json:"hashes_with_field_expiry,omitempty"`
-	// EdgeStreams is how many streams keep Redis 8.8 and Valkey 9.1 from loading the file.
+	// EdgeStreams is how many streams make the file unfit for Redis 8.8 and Valkey 9.1.
 	EdgeStreams int `json:"streams_not_for_redis_8_8,omitempty"`
 	// Dropped counts and names the hashes whose fields have lost their expiry times.
 	Dropped string `json:"dropped,omitempty"`
@@ -185,6 +185,9 @@ func (b *Backup) Write(ctx context.Context, w io.Writer, log *slog.Logger) error
 }
 
 func (b *Backup) tell(log *slog.Logger, what string, size int64, began time.Time) {
+	if b.EdgeStreams > 0 {
+		log.Warn("this backup does not suit Redis 8.8 or Valkey 9.1, which changed the encoding of a value in a stream; see raftkv help backup", "streams", b.EdgeStreams)
+	}
 	log.Info(what, "index", b.Index, "keys", b.Keys, "bytes", size, "took", time.Since(began).Round(time.Millisecond))
 	if b.unsure != nil {
 		log.Warn("that backup is this node's own state, and may lack the newest writes", "reason", b.unsure)

@@ -63,7 +63,7 @@ func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func
 		c.Log.Warn("only Redis 7.4 and later can load this RDB file, because hashes have fields that expire", "hashes", n)
 	}
 	if n := file.EdgeStreams(); n > 0 && d.target.HasOldListpacks() {
-		c.Log.Warn("Redis 8.8 and Valkey 9.1 cannot load this RDB file, because of the length of a value in a stream; see export-target", "streams", n)
+		c.Log.Warn("this RDB file does not suit Redis 8.8 or Valkey 9.1, which changed the encoding of a value in a stream; see export-target", "streams", n)
 	}
 	return c.send(ctx, w, file, snap.Position().Index)
 }

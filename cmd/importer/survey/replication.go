@@ -70,6 +70,15 @@ func (s *survey) lookAtRights(n *node) {
 	}
 }
 
+func (s *survey) lookAtScripts(n *node) {
+	if s.probe == nil {
+		return
+	}
+	if err := s.probe.CheckScripts(n.Conn, n.info); err != nil {
+		s.add(toDo, "Before the cut-over: %v.", err)
+	}
+}
+
 const (
 	breakSeconds = 60       // a break of the connection that should not cost a new copy
 	copyRate     = 20 << 20 // bytes a second, a low guess

@@ -125,6 +125,7 @@ func (s *survey) look(n *node) error {
 	s.lookAtUsers(n)
 	s.lookAtCode(n)
 	s.tryCopy(n, "FUNCTION DUMP", func() error { return s.probe.CopyFunctions(n.Conn) })
+	s.lookAtScripts(n)
 	s.lookAtRights(n)
 	s.lookAtBuffers(n)
 	s.lookAtPeers(n)

@@ -98,7 +98,8 @@ func TestUsersOfValkey9(t *testing.T) {
 
 func TestRenamedCommands(t *testing.T) {
 	s := realredis.Redis6.Listen(t, "--rename-command", "PSYNC", "hidden1", "--rename-command", "CONFIG", "hidden2")
-	check(t, at(s), 0, "may not be a replica", "CONFIG SET is refused", "CONFIG GET is refused", "!hidden")
+	do(t, s, "EVAL return 0")
+	check(t, at(s), 0, "may not be a replica", "CONFIG SET is refused", "CONFIG GET is refused", "!hidden", "older than Redis 7")
 }
 
 func TestAllMastersOfACluster(t *testing.T) {
