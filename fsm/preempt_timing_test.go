@@ -5,6 +5,7 @@ package fsm
 import (
 	"regexp"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -31,7 +32,7 @@ func TestCommandsCanBePreempted(t *testing.T) {
 			p.reset()
 			p.index++
 			batch := &entry.Batch{Version: entry.Version, Now: p.now, Proposals: []entry.Proposal{{Commands: commandsOf(calls())}}}
-			runtime.GC()
+			debug.FreeOSMemory() // page faults make a copy much slower
 			wait = longestStop(func() {
 				took = cputime.Of(func() { p.m.Apply(Position{Index: p.index, Term: 1}, batch, []*resp.Writer{resp.NewWriter(2, nil)}) })
 			})

@@ -84,7 +84,7 @@ func (p *priceRig) entryPrice(cmds []entry.Command, rounds int) (price int) {
 // costPerPrice divides the CPU time of a run by its price. It raises the rounds until the time can be
 // measured. A garbage collection or a busy neighbour only adds time, so it takes the best of a few runs.
 func (p *priceRig) costPerPrice(line string, prepare func(rounds int) (run func() (steps int))) float64 {
-	const minTime, maxSteps, maxTries = time.Millisecond, 10_000_000, 3
+	const minTime, maxSteps, maxTries = time.Millisecond, 10_000_000, 4
 	best := math.Inf(1)
 	for rounds, tries := 1, 0; tries < maxTries && best > maxPriceError/3; {
 		if line != "FLUSHALL" { // filling takes long, and its cost does not depend on the keys

@@ -124,7 +124,7 @@ func (c *Command) complete() {
 	for i := range c.Sub {
 		if sub := &c.Sub[i]; sub.Name == "HELP" {
 			container := c.Command
-			sub.Steps = 100 * len(c.Sub)
+			sub.Steps = 200 * len(c.Sub)
 			sub.Plain = func(_ Args, w *resp.Writer) error {
 				spec.WriteHelp(w, &container)
 				return nil

@@ -84,7 +84,8 @@ func dumpLongString(v *keyspace.View, text keyspace.Text, w *resp.Writer) {
 
 // dumpSteps is the price of a payload. Compression is slowest where it saves least.
 func dumpSteps(e keyspace.Entry, payload []byte) int {
-	steps := e.Size()/16 + len(payload)/4
+	const maxTableSteps = 2000 // to set up the compressor
+	steps := min(e.Size()/8, maxTableSteps) + e.Size()/48 + len(payload)/4
 	if c, is := e.Value().(keyspace.Collection); is {
 		steps += c.Len() * lookupSteps
 	}
@@ -269,7 +270,7 @@ func restored(t *keyspace.Txn, payload []byte) (text []byte, value keyspace.Coll
 
 // restoreSteps is the price of unpacking a part of a value and adding it.
 func restoreSteps(o *rdb.Object) (steps int) {
-	each := changeSteps
+	each := rankSteps
 	switch o.Kind {
 	case rdb.List:
 		each = lookupSteps

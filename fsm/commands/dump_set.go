@@ -21,7 +21,7 @@ func makeSet(t *keyspace.Txn, o *rdb.Object) maker {
 	}
 	add := func() bool {
 		for _, member := range o.Items {
-			if s.Small() {
+			if s.Small() && !s.Ints() { // it is searched for each member
 				t.Spend(setChangeSteps(s))
 			}
 			if !s.Add(member, limits) {

@@ -264,6 +264,9 @@ func (o *sortOptions) sort(v *keyspace.View, key []byte) (*sorted, error) {
 		o.asTheyAre, o.alpha, o.by = false, true, nil
 	}
 	from, to := o.limits(src.len)
+	if z, is := e.Value().(keyspace.ZSetValue); is {
+		v.Spend(zsetLookupSteps(z.Set))
+	}
 	if o.asTheyAre && src.ordered {
 		s.load(src, from, to-from, o.desc)
 		return s, nil
@@ -361,11 +364,11 @@ func (o *sortOptions) order(items []sortItem) {
 		case a.score > b.score:
 			cmp = 1
 		case !o.alpha:
-			cmp = bytes.Compare(a.member, b.member)
+			cmp = bigcopy.Compare(a.member, b.member)
 		case a.absent || b.absent:
 			cmp = boolInt(b.absent) - boolInt(a.absent)
 		default:
-			cmp = bytes.Compare(a.text, b.text)
+			cmp = bigcopy.Compare(a.text, b.text)
 		}
 		if o.desc {
 			return -cmp

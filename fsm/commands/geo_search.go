@@ -196,7 +196,7 @@ func (s *geoSearch) run(v *keyspace.View) (found []geoFound) {
 		s.z.Ascend(from, to, func(member []byte, score float64) bool {
 			v.Searched += 2 * memberSteps
 			if s.area.Box { // a box takes up to three distances
-				v.Spend(2 * distanceSteps)
+				v.Spend(5 * distanceSteps)
 			}
 			at := geo.FromScore(score)
 			if meters, inside := s.area.Distance(at); inside {
@@ -217,7 +217,8 @@ func (s *geoSearch) run(v *keyspace.View) (found []geoFound) {
 		found = found[:s.count]
 	}
 	for i := range found {
-		v.Spend(copySteps(len(found[i].member)) + boolInt(s.withDist)*distanceSteps + boolInt(s.withCoord)*formatPointSteps)
+		spendOnReply(v, len(found[i].member))
+		v.Spend(boolInt(s.withDist)*distanceSteps + boolInt(s.withCoord)*formatPointSteps)
 	}
 	return found
 }

@@ -40,7 +40,7 @@ func cmdHGetDel(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			w.Null()
 			continue
 		}
-		t.Spend(copySteps(len(f.Value)))
+		spendOnReply(&t.View, len(f.Value))
 		w.Bulk(f.Value)
 		removed = h.Delete(name)
 	}
@@ -84,7 +84,7 @@ func cmdHGetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			w.Null()
 			continue
 		}
-		t.Spend(copySteps(len(f.Value)))
+		spendOnReply(&t.View, len(f.Value))
 		w.Bulk(f.Value)
 		switch {
 		case o.persist && f.Expires != 0:

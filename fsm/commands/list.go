@@ -1,11 +1,11 @@
 package commands
 
 import (
-	"bytes"
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -106,7 +106,7 @@ func sameElement(v *keyspace.View, a, b []byte) bool {
 	if len(a) >= longElement && len(a) == len(b) {
 		v.Spend(2 * compareSteps(a, b))
 	}
-	return bytes.Equal(a, b)
+	return bigcopy.Equal(a, b)
 }
 
 var declLLen = Command{

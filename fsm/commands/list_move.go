@@ -180,7 +180,8 @@ func (m move) run(t *keyspace.Txn, w *resp.Writer) error {
 		i = src.Len() - 1
 	}
 	element, gone := src.At(i), false
-	t.Spend(3 * copySteps(len(element)))
+	t.Spend(copySteps(len(element)))
+	spendOnReply(&t.View, 2*len(element))
 	w.Bulk(element)
 	if bytes.Equal(m.from, m.to) {
 		element = bigcopy.Clone(element) // a copy, because changing the list would move it

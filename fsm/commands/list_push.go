@@ -76,7 +76,8 @@ func (p popping) run(t *keyspace.Txn, w *resp.Writer) {
 	}
 	size := p.list.Size()
 	p.list.Delete(from, from+p.n)
-	t.Spend(p.n*visitSteps + copySteps(size-p.list.Size()))
+	t.Spend(p.n * visitSteps)
+	spendOnReply(&t.View, size-p.list.Size())
 	changed(t, popped(p.key, p.last))
 }
 

@@ -28,8 +28,15 @@ const (
 	scoreSteps  = 50 // the same for both tables of a sorted set
 )
 
-// copySteps is the price of copying bytes, for example into the reply of a write.
+// copySteps is the price of copying bytes.
 func copySteps(bytes int) int { return bytes / 32 }
+
+// spendOnReply pays for bytes in the reply of a write. A script pays for all replies itself.
+func spendOnReply(v *keyspace.View, bytes int) {
+	if !v.Scripted {
+		v.Spend(copySteps(bytes))
+	}
+}
 
 // hashSteps is the price of hashing a member or a key.
 func hashSteps(member []byte) int { return len(member) / 16 }
@@ -76,7 +83,7 @@ func zsetLookupSteps(z *zset.Set) int {
 	if z.Small() {
 		return 1 + z.Len()/3
 	}
-	return rankSteps
+	return lookupSteps
 }
 
 // zsetChangeSteps is the price of adding, moving or removing a member.

@@ -49,10 +49,14 @@ func cmdSAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 // addMember adds a member to a set, pays for it, and reports whether it is new.
 func addMember(v *keyspace.View, s keyspace.SetValue, member []byte) bool {
 	small, ints := s.Small(), s.Ints()
-	v.Spend(setChangeSteps(s))
 	added := s.Add(member, v.Limits().Set)
+	if added {
+		v.Spend(setChangeSteps(s))
+	} else {
+		v.Spend(setLookupSteps(s))
+	}
 	if small != s.Small() || ints != s.Ints() { // all members have moved to another form
-		v.Spend(s.Len() * setChangeSteps(s) / 2)
+		v.Spend(s.Len() * setChangeSteps(s))
 	}
 	return added
 }

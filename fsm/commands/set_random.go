@@ -66,7 +66,7 @@ type spopped struct {
 }
 
 func (p *spopped) take(member []byte) {
-	p.effect.t.Spend(copySteps(len(member)) + hashSteps(member))
+	p.effect.t.Spend(lookupSteps + copySteps(len(member)) + hashSteps(member))
 	p.w.Bulk(member)
 	p.effect.add(member)
 }
@@ -74,7 +74,6 @@ func (p *spopped) take(member []byte) {
 // popEach picks and removes n members one by one.
 func popEach(t *keyspace.Txn, s keyspace.SetValue, n int, out *spopped) {
 	if n == s.Len() { // all are popped, in the order of SMEMBERS
-		t.Spend(n * visitSteps)
 		s.Each(func(member []byte) bool {
 			out.take(member)
 			return true
@@ -153,7 +152,7 @@ func cmdSRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 		return randomMembers(v, s, -count, w)
 	default:
 		n := int(min(count, int64(s.Len())))
-		v.Spend(min(n*(setRankSteps(s)+changeSteps), s.Len()*changeSteps))
+		v.Spend(min(n*(setRankSteps(s)+rankSteps), s.Len()*lookupSteps))
 		w.Array(n)
 		s.Sample(n, v.Chance().Below, w.Bulk)
 	}

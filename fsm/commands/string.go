@@ -340,7 +340,7 @@ func get(v *keyspace.View, key []byte, w *resp.Writer) (found bool, err error) {
 func getInWrite(t *keyspace.Txn, key []byte, w *resp.Writer) (found bool, err error) {
 	if e, ok := t.Peek(key); ok {
 		text, _ := e.Text()
-		t.Spend(copySteps(text.Len()))
+		spendOnReply(&t.View, text.Len())
 	}
 	return get(&t.View, key, w)
 }

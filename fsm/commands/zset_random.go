@@ -61,7 +61,7 @@ func cmdZRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 		writeMember(w, member, score, withScores)
 	}
 	if count < 0 {
-		if err := prepay(v, int(-count)*zsetLookupSteps(z)); err != nil {
+		if err := prepay(v, int(-count)*(zsetLookupSteps(z)+lookupSteps)); err != nil {
 			return err
 		}
 		writeRandom(w, int(-count), withScores)

@@ -306,7 +306,7 @@ func (r *zrange) searchSteps(z *zset.Set, n int) int {
 	case byScore:
 		return r.parseSteps + 2*zsetLookupSteps(z)
 	case byLex:
-		return 5*zsetLookupSteps(z) + n
+		return 4*zsetLookupSteps(z) + n
 	}
 	return 0
 }

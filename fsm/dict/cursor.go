@@ -1,8 +1,9 @@
 package dict
 
 import (
-	"bytes"
 	"slices"
+
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // Cursor marks a writer's position in a table: where a record is, or where it belongs.
@@ -66,7 +67,7 @@ func (c *Cursor[P]) Data() ([]byte, *P) {
 // stays says whether a key with the cursor's position belongs where the cursor is.
 func (c *Cursor[P]) stays(key []byte) bool {
 	if c.found {
-		return bytes.Equal(c.leaf.key(c.i), key)
+		return bigcopy.Equal(c.leaf.key(c.i), key)
 	}
 	return c.lone
 }
@@ -174,7 +175,7 @@ func (c *Cursor[P]) SeekEnd(t *Table[P], pos uint64, key []byte) bool {
 		c.seekLast()
 	}
 	if n := c.leaf; c.i >= 0 {
-		if last := n.pos(c.i); pos < last || pos == last && bytes.Compare(key, n.key(c.i)) <= 0 {
+		if last := n.pos(c.i); pos < last || pos == last && bigcopy.Compare(key, n.key(c.i)) <= 0 {
 			return false
 		}
 	}

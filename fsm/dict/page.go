@@ -1,7 +1,6 @@
 package dict
 
 import (
-	"bytes"
 	"encoding/binary"
 	"slices"
 
@@ -116,7 +115,7 @@ func (n *node[P]) find(pos uint64, key []byte, s span) (int, bool) {
 	if lo == int(n.n) || n.pos(lo) != pos {
 		return lo, false
 	}
-	if bytes.Equal(n.key(lo), key) {
+	if bigcopy.Equal(n.key(lo), key) {
 		return lo, true
 	}
 	hi := lo + 1 // few records share a position, unless the caller wants it so
@@ -126,13 +125,13 @@ func (n *node[P]) find(pos uint64, key []byte, s span) (int, bool) {
 	end := hi
 	for lo < hi {
 		mid := int(uint(lo+hi) >> 1)
-		if bytes.Compare(n.key(mid), key) < 0 {
+		if bigcopy.Compare(n.key(mid), key) < 0 {
 			lo = mid + 1
 		} else {
 			hi = mid
 		}
 	}
-	return lo, lo < end && bytes.Equal(n.key(lo), key)
+	return lo, lo < end && bigcopy.Equal(n.key(lo), key)
 }
 
 // makeRoom packs or enlarges the page so that need bytes are free in one piece. If the

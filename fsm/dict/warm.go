@@ -1,6 +1,8 @@
 package dict
 
-import "bytes"
+import (
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
 
 // Probe is a place in a table that is about to be searched.
 type Probe[P any] struct {
@@ -73,7 +75,7 @@ func (p *Probe[P]) leads(t *Table[P], pos uint64, key []byte) bool {
 		return false
 	}
 	n := p.node
-	if p.i < int(n.n) && n.pos(p.i) == pos && bytes.Equal(n.key(p.i), key) {
+	if p.i < int(n.n) && n.pos(p.i) == pos && bigcopy.Equal(n.key(p.i), key) {
 		return true
 	}
 	i, ok := n.find(pos, key, p.span)

@@ -119,7 +119,7 @@ func (h HashView) Scan(cursor uint64, count int, fn func(hash.Field)) (next uint
 func (h HashView) Pick() hash.Picker {
 	h.lookAtAll()
 	if h.m.Small() {
-		h.v.Spend(h.m.Len() / 2)
+		h.v.Spend(h.m.Len())
 	}
 	return h.m.Pick(h.v.at.Logged)
 }

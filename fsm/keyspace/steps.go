@@ -28,7 +28,7 @@ const (
 
 // cloneSteps is the price of Clone, and of the pages that the first change after it copies.
 func cloneSteps(value Value) int {
-	const tree = 150
+	const tree = 60
 	switch c := value.(type) {
 	case *rope:
 		return 20 + len(c.chunks)

@@ -291,7 +291,9 @@ func (t *Txn) SetExpiry(key []byte, expireAt Deadline) bool {
 	default:
 		t.tell(Changed, key)
 		t.wrote(key, e.Type())
-		t.spendOnIndex(e.obj)
+		if t.spendOnIndex(e.obj); e.obj == nil {
+			t.Spend(len(e.inline()) / 16) // a short string is stored again
+		}
 		m := meta{version: t.space.nextVersion(), expireAt: expireAt}
 		t.data().put(t.place(key), key, content{m, t.space.lift(e), e.obj})
 	}

@@ -265,7 +265,7 @@ func (p *page) count(v []byte, i, j int) (n int) {
 	for ; i < j; i++ {
 		var item []byte
 		item, at = p.next(at)
-		if bytes.Equal(item, v) {
+		if bigcopy.Equal(item, v) {
 			n++
 		}
 	}
@@ -291,7 +291,7 @@ func (p *page) remove(r removal) {
 	to := at // elements that stay move here
 	for left := r.most; left > 0; {
 		item, end := p.next(at)
-		if bytes.Equal(item, r.v) {
+		if bigcopy.Equal(item, r.v) {
 			if keep--; keep < 0 {
 				left--
 				p.n--
@@ -314,7 +314,7 @@ func (p *page) find(r removal) int {
 		at := p.offset(r.to)
 		for i := r.to - 1; ; i-- {
 			var item []byte
-			if item, at = p.prev(at); bytes.Equal(item, r.v) {
+			if item, at = p.prev(at); bigcopy.Equal(item, r.v) {
 				return i
 			}
 		}
@@ -322,7 +322,7 @@ func (p *page) find(r removal) int {
 	at := p.offset(r.from)
 	for i := r.from; ; i++ {
 		var item []byte
-		if item, at = p.next(at); bytes.Equal(item, r.v) {
+		if item, at = p.next(at); bigcopy.Equal(item, r.v) {
 			return i
 		}
 	}

@@ -1,12 +1,15 @@
-// Package bigcopy copies data of perhaps hundreds of megabytes in chunks.
+// Package bigcopy copies and compares data of perhaps hundreds of megabytes in chunks.
 //
-// The Go runtime cannot preempt copy or append, nor the clearing of the memory that append
+// The Go runtime cannot preempt copy, append or a comparison, nor the clearing of the memory that append
 // allocates. If the garbage collector needs to stop the world meanwhile, every other goroutine waits
 // until the copy ends, and a leader misses its heartbeats. Short data costs one comparison more here
 // than with the built-in functions.
 package bigcopy
 
-import "strings"
+import (
+	"bytes"
+	"strings"
+)
 
 // Chunk is how many bytes are copied without a chance for preemption.
 const Chunk = 256 << 10
@@ -19,42 +22,46 @@ func Copy(dst, src []byte) int {
 	if len(src) <= Chunk {
 		return copy(dst, src)
 	}
-	return copyLong(dst, src)
+	return copyBytes(dst, src)
 }
 
-func copyLong(dst, src []byte) int {
-	n := min(len(dst), len(src))
-	appendLong(dst[:0], src[:n])
+// copyBytes is not generic and not inlined, so that Copy can be inlined.
+//
+//go:noinline
+func copyBytes(dst, src []byte) int { return copyLong(dst, src) }
+
+func copyLong[T Text](dst []byte, src T) (n int) {
+	for len(src) > 0 && len(dst) > 0 {
+		copied := copyChunk(dst, src[:min(len(src), Chunk)])
+		dst, src, n = dst[copied:], src[copied:], n+copied
+	}
 	return n
 }
+
+// copyChunk is not inlined because the runtime can preempt a loop of copies only at a call.
+//
+//go:noinline
+func copyChunk[T Text](dst []byte, src T) int { return copy(dst, src) }
 
 // Append is append.
 func Append[T Text](dst []byte, src T) []byte {
 	if len(src)+len(dst) <= Chunk {
 		return append(dst, src...)
 	}
-	return appendLong(dst, src)
+	n := len(dst)
+	dst = Grow(dst, len(src))[:n+len(src)]
+	copyLong(dst[n:], src)
+	return dst
 }
-
-func appendLong[T Text](dst []byte, src T) []byte {
-	dst = Grow(dst, len(src))
-	for len(src) > Chunk {
-		dst, src = appendChunk(dst, src[:Chunk]), src[Chunk:]
-	}
-	return appendChunk(dst, src)
-}
-
-// appendChunk is not inlined because the runtime can preempt a loop of copies only at a call.
-//
-//go:noinline
-func appendChunk[T Text](dst []byte, src T) []byte { return append(dst, src...) }
 
 // Clone returns a copy of b, which is nil if b is empty.
 func Clone(b []byte) []byte {
 	if len(b) <= Chunk {
 		return append([]byte(nil), b...)
 	}
-	return appendLong(make([]byte, 0, len(b)), b)
+	clone := make([]byte, len(b))
+	copyLong(clone, b)
+	return clone
 }
 
 // Grow makes room for n more bytes, and some to spare, so that a short append does not copy it all again.
@@ -63,10 +70,39 @@ func Grow(b []byte, n int) []byte {
 		return b
 	}
 	size := max(len(b)+n+Chunk/16, cap(b)+cap(b)/4)
-	return appendLong(make([]byte, 0, size), b) // unlike append and slices.Grow, make clears in chunks
+	grown := make([]byte, len(b), size) // unlike append and slices.Grow, make clears in chunks
+	copyLong(grown, b)
+	return grown
 }
 
-// String is string(b).
+// Equal is bytes.Equal.
+func Equal(a, b []byte) bool {
+	if len(a) <= Chunk {
+		return string(a) == string(b)
+	}
+	return equalLong(a, b)
+}
+
+//go:noinline
+func equalLong(a, b []byte) bool { return len(a) == len(b) && Compare(a, b) == 0 }
+
+// Compare is bytes.Compare.
+func Compare(a, b []byte) int {
+	for len(a) > Chunk && len(b) > Chunk {
+		if c := compareChunk(a[:Chunk], b[:Chunk]); c != 0 {
+			return c
+		}
+		a, b = a[Chunk:], b[Chunk:]
+	}
+	return bytes.Compare(a, b)
+}
+
+//go:noinline
+func compareChunk(a, b []byte) int { return bytes.Compare(a, b) }
+
+// String is string(b). If it were inlined, the generic call would move the caller's b to the heap.
+//
+//go:noinline
 func String(b []byte) string {
 	if len(b) <= Chunk {
 		return string(b)

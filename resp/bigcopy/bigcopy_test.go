@@ -19,6 +19,11 @@ func TestResultsAreThoseOfTheBuiltins(t *testing.T) {
 			if !bytes.Equal(Clone(want), want) || String(want) != string(want) {
 				t.Errorf("Clone or String of %d bytes", len(want))
 			}
+			for _, other := range [][]byte{tail, want, append(Clone(want), 0), Append(Clone(head), "x")} {
+				if Compare(want, other) != bytes.Compare(want, other) || Equal(want, other) != bytes.Equal(want, other) {
+					t.Errorf("Compare or Equal of %d bytes and %d", len(want), len(other))
+				}
+			}
 			dst := make([]byte, have, have+1)
 			if n := Copy(dst, tail); n != min(have, more) || !bytes.Equal(dst[:n], tail[:n]) || dst[:have+1][have] != 0 {
 				t.Errorf("Copy of %d bytes into %d returned %d, or copied other bytes", more, have, n)
