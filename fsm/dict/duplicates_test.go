@@ -7,7 +7,7 @@ func TestDuplicates(t *testing.T) {
 	for _, tt := range []struct {
 		hashes []uint64
 		want   bool
-	}{{nil, false}, {[]uint64{3, 1, 2, 3}, true}, {[]uint64{3, 1, 2}, false}} {
+	}{{nil, false}, {[]uint64{0, 16, 2, 0}, true}, {[]uint64{0, 16, 2}, false}} {
 		for _, h := range tt.hashes {
 			d.Add(h)
 		}
@@ -17,7 +17,7 @@ func TestDuplicates(t *testing.T) {
 	}
 	d.Add(0)
 	for h := range uint64(duplicateWindow + 10) {
-		d.Add(h)
+		d.Add(2 * h)
 	}
 	if len(d.hashes) > duplicateWindow || !d.Done() {
 		t.Error("a duplicate in an earlier window was forgotten, or the window has no limit")

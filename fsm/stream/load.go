@@ -192,7 +192,7 @@ func (p *parser) parseEntry(r *reader) error {
 // decodable says whether an entry's data is valid in a node with this many fields.
 func decodable(data []byte, names int) bool {
 	head, at := binary.Uvarint(data)
-	if at <= 0 || at != len(binary.AppendUvarint(nil, head)) {
+	if at <= 0 || at > 1 && data[at-1] == 0 { // not the shortest encoding
 		return false
 	}
 	items, ok := pack.Seq(data[at:]).Count()
