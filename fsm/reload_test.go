@@ -202,6 +202,7 @@ func TestEveryStateLoads(t *testing.T) {
 				script := []string{call, rolledBack}[g.IntN(2)]
 				p.run(append([][]byte{[]byte("EVAL"), []byte(script), []byte("0")}, g.command()...)...)
 			case 2:
+				p.apply(entry.Proposal{}) // logs the time, which the read needs
 				p.run([]byte("RESTORE"), g.pick("V"), g.pick("N"), p.plain.read0("DUMP", "k"), []byte("REPLACE"))
 			default:
 				p.run(g.command()...)
