@@ -1,10 +1,9 @@
 package commands
 
 import (
-	"bytes"
-
 	"github.com/raftkv/raftkv/fsm/hash"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // asFields states what has become of the fields that were changed. It names no others: a copy
@@ -48,7 +47,7 @@ type fieldDeadlines struct {
 }
 
 func (ft *fieldDeadlines) note(f hash.Field) {
-	ft.fields = append(ft.fields, hash.Field{Name: bytes.Clone(f.Name), Expires: f.Expires})
+	ft.fields = append(ft.fields, hash.Field{Name: bigcopy.Clone(f.Name), Expires: f.Expires})
 }
 
 func (ft *fieldDeadlines) state() {

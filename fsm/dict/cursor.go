@@ -341,7 +341,7 @@ func separator(lastPos uint64, last []byte, pos uint64, key []byte) (uint64, str
 	for n < len(last) && last[n] == key[n] {
 		n++
 	}
-	return pos, string(key[:n+1])
+	return pos, bigcopy.String(key[:n+1])
 }
 
 // addSibling adds a new node to the right of the cursor's leaf, and splits the inner

@@ -118,6 +118,21 @@ func CloneString[T Text](b T) string {
 	return s.String()
 }
 
+// Repeat is strings.Repeat.
+func Repeat(text string, n int) string {
+	size := len(text) * n
+	if size <= Chunk {
+		return strings.Repeat(text, n)
+	}
+	block := strings.Repeat(text, max(Chunk/len(text), 1))
+	var s strings.Builder
+	s.Grow(size)
+	for s.Len() < size {
+		Write(&s, block[:min(len(block), size-s.Len())])
+	}
+	return s.String()
+}
+
 // Write adds text to a Builder that has room for it.
 func Write[T Text](s *strings.Builder, text T) {
 	for len(text) > Chunk {

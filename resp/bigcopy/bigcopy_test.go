@@ -3,6 +3,7 @@ package bigcopy
 import (
 	"bytes"
 	"math/rand/v2"
+	"strings"
 	"testing"
 )
 
@@ -11,6 +12,9 @@ func TestResultsAreThoseOfTheBuiltins(t *testing.T) {
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
 	sizes := []int{0, 1, Chunk - 1, Chunk, Chunk + 1, 3*Chunk + 5}
 	for _, have := range sizes {
+		if text := string(data[:have]); Repeat("abc", have) != strings.Repeat("abc", have) || Repeat(text, 3) != text+text+text {
+			t.Errorf("Repeat with %d", have)
+		}
 		for _, more := range sizes {
 			head, tail, want := data[:have:have], data[have:have+more], data[:have+more]
 			if !bytes.Equal(Append(head, tail), want) || !bytes.Equal(Append(head, string(tail)), want) {

@@ -182,7 +182,7 @@ func stringRep(c *lua.Call) error {
 	if err := pay(c.Meter, len(s)*n); err != nil {
 		return err
 	}
-	c.Push(lua.StringOf(strings.Repeat(s, n)))
+	c.Push(lua.StringOf(bigcopy.Repeat(s, n)))
 	return nil
 }
 
