@@ -66,6 +66,8 @@ var (
 		"RAFT.IMPORT RUN file me 1 first \x00\x02\x04INCR\x08imported", "RAFT.IMPORT RUN file me 2 second \x00\x02\x04INCR\x08imported",
 		"RAFT.IMPORT OPEN old me REPLICA FORCE", "RAFT.IMPORT CLEAR old me 1 cleared 1 0 16383 scripted", "RAFT.IMPORT CLOSE old",
 		"HSETEX newer PXAT 4102444800000 FIELDS 3 a 1 b 2 c 3", "HGETEX newer PERSIST FIELDS 1 b", "HGETDEL newer FIELDS 1 c",
+	}, 8: {
+		"CONFIG SET script-max-steps 300000000", "RAFT.SNAPSHOT", "CONFIG SET maxmemory 100mb", "CONFIG SET script-max-reply 100mb",
 	}}
 	readsOf = map[int][]string{5: {
 		"CONFIG GET notify-keyspace-events", "CONFIG GET maxmemory-policy", "LRANGE queue 0 -1", "LRANGE served 0 -1",
@@ -75,6 +77,8 @@ var (
 		"GET once", "GET lock",
 	}, 7: {
 		"GET imported", "RAFT.IMPORT LIST", "HGETALL newer", "HPEXPIRETIME newer FIELDS 3 a b c",
+	}, 8: {
+		"CONFIG GET script-max-steps", "CONFIG GET script-max-reply", "GET deferred",
 	}}
 )
 
@@ -164,6 +168,13 @@ func recordStored(t *testing.T, kind string) {
 		do(line)
 	}
 	proc.Must(t, <-served)
+	if version >= 8 { // the script uses up its entry's budget, so the log has the INCR twice
+		pipe := n.Client().Pipeline()
+		pipe.Eval(ctx, "for i = 1, 11e6 do end return 1", nil)
+		pipe.Incr(ctx, "deferred")
+		_, err := pipe.Exec(ctx)
+		proc.Must(t, err)
+	}
 	answers := transcript(t, n, version)
 	n.Term()
 	base := filepath.Join("testdata", "stored", *record+"-"+kind)
