@@ -5,6 +5,8 @@ LDFLAGS := -X github.com/raftkv/raftkv/server/config.commit=$(COMMIT)
 TEST := $(GO) tool -modfile="$(CURDIR)/tests/tools/go.mod" gotestsum --format-hide-empty-pkg --
 LONG_TEST := $(GO) test -tags integration,nightly -count=1 -timeout 2h -v
 TAGGED := sh "$(CURDIR)/tests/tools/tagged.sh"
+# These repeat one sequence of file operations for each point of failure; make test runs them.
+CRASH_MATRICES := TestMigrate|TestRecoverCrashes|TestSegmentsCrashAtEveryStep|TestEveryBitFlipIsFound|TestDamagedPages
 # The programs of the harness module run in the repository's root, so that relative paths work.
 HARNESS = $(GO) build -C tests/harness -o ../../.build/bin/$@ ./$(1) && .build/bin/$@
 
@@ -33,13 +35,13 @@ clean: ## remove the binary, the data of make run and cover.out
 ##@ Test
 test: ## the quick tier, the same as go test ./...; needs only Go
 	@echo "Running the quick tier. The first time, compiling takes a few more minutes."
-	@$(TEST) ./...
+	@$(TEST) -vet=off ./...
 cover: ## statement coverage of the quick tier; writes cover.out
 	@sh tests/tools/cover.sh
 lint: ## gofmt, go vet, staticcheck and go mod tidy
 	@sh tests/tools/lint.sh
 race: ## the quick tier of server and cluster, and the concurrent tests of fsm, under the race detector
-	@GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race ./server/... ./cluster/...
+	@GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race -skip '^($(CRASH_MATRICES))$$' ./server/... ./cluster/...
 	@tests=$$(sh tests/tools/concurrent.sh) && $(TEST) -vet=off -race $$tests
 vuln: ## check the dependencies against Go's vulnerability database; needs the network
 	$(GO) tool -modfile=tests/tools/go.mod govulncheck ./...

@@ -17,7 +17,10 @@ func TestLoadRepairsStreamsAndCountsOnlyStoredKeys(t *testing.T) {
 	f.Library([]byte("no library"))
 	f.Database(0, 3, 0)
 	f.String(rdb.Key{Name: []byte("good")}, []byte("v"))
-	f.Set(rdb.Key{Name: []byte("bad")}, 2, func(fn func([]byte) bool) { _ = fn([]byte("twice")) && fn([]byte("twice")) })
+	f.Set(rdb.Key{Name: []byte("bad")}, 2, func(fn func([]byte) bool) {
+		fn([]byte("twice"))
+		fn([]byte("twice"))
+	})
 	s, id, text := f.Stream(rdb.Key{Name: []byte("s")}, 1), rdb.ID{MS: 1}, [][]byte{[]byte("x")}
 	s.Node(&rdb.StreamNode{First: id, Last: id, Total: 1, Fields: text, Entries: []rdb.StreamEntry{{ID: id, Same: true, Items: text}}})
 	s.Head(&rdb.StreamHead{Length: 5, Last: id, First: id, EntriesEver: 5}, 0)

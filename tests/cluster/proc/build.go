@@ -97,8 +97,15 @@ func Binary(tag string) (string, error) {
 	}
 	defer unlock()
 	path := filepath.Join(dir, "raftkv")
-	return path, goBuild(root, "-tags", tag, "-o", path, "./cmd/raftkv")
+	args := []string{"-tags", tag, "-o", path, "./cmd/raftkv"}
+	if tag == "nextversion" {
+		args = append([]string{unoptimized}, args...)
+	}
+	return path, goBuild(root, args...)
 }
+
+// unoptimized shortens a build that shares none of our packages with the other builds.
+const unoptimized = "-gcflags=github.com/raftkv/raftkv/...=-N -l"
 
 // BuildTo builds a private copy of the binary, with these flags of go build. It is for long runs,
 // during which the source may change.

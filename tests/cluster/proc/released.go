@@ -43,7 +43,7 @@ func buildRelease() (string, error) {
 		return "", err
 	}
 	path := filepath.Join(dir, "released")
-	return path, goBuild(dir, "-o", path, "./cmd/server")
+	return path, goBuild(dir, unoptimized, "-o", path, "./cmd/server")
 }
 
 func unpackRelease(dir string) error {
