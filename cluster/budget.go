@@ -17,9 +17,9 @@ type Evictor interface {
 	Used(db int, key []byte)
 	// Overfull reports whether there are keys to evict. It is cheap.
 	Overfull() bool
-	// Plan returns the memory budget and the keys to evict for an entry of that many commands.
+	// Plan returns the memory budget and the keys to evict for an entry with these proposals.
 	// Only the leader calls it, after it has applied the previous entry.
-	Plan(commands int) (entry.Budget, []fsm.Victim)
+	Plan(ps []entry.Proposal) (entry.Budget, []fsm.Victim)
 }
 
 // EvictBy sets the evictor. Call it before Start.
@@ -29,12 +29,8 @@ func (n *Node) EvictBy(e Evictor) { n.proposer.evictor = e }
 func (p *proposer) limit(f *flight) {
 	b := &f.batch
 	if p.evictor != nil {
-		commands := 0
-		for i := range b.Proposals {
-			commands += len(b.Proposals[i].Commands)
-		}
 		var victims []fsm.Victim
-		if b.Budget, victims = p.evictor.Plan(commands); len(victims) > 0 {
+		if b.Budget, victims = p.evictor.Plan(b.Proposals); len(victims) > 0 {
 			b.Proposals = append(b.Proposals, fsm.Evict(victims))
 			f.writers = append(f.writers, p.writer(2)) // its reply is discarded
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
 )
 
 // Databases is how many there are.
@@ -146,6 +147,27 @@ func (c *Choices) Find(db int, key []byte) (Choice, bool) {
 		return Choice{}, false
 	}
 	return c.choice(db, e), true
+}
+
+// Named calls fn for the existing keys that the commands of these proposals name.
+func (c *Choices) Named(ps []entry.Proposal, fn func(Choice)) {
+	var f finder
+	var keys []spec.KeyPos
+	for i := range ps {
+		for j := range ps[i].Commands {
+			args, db := ps[i].Commands[j].Args, ps[i].DBOf(j)
+			cmd, err := f.find(args, entry.Version)
+			if cmd, args, err = bare(cmd, args, err); err != nil || ps[i].System || !isDB(db) {
+				continue
+			}
+			keys, _ = spec.Keys(keys[:0], &cmd.Command.Command, args)
+			for _, k := range keys {
+				if found, ok := c.Find(db, args[k.Pos]); ok {
+					fn(found)
+				}
+			}
+		}
+	}
 }
 
 // SetUses has reads told how this node's clients use the keys.

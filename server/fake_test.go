@@ -134,7 +134,7 @@ func (f *fake) entry(ps []api.Proposal) (deferred []api.Proposal) {
 	taken := len(replies)
 	if f.own != nil {
 		var victims []fsm.Victim
-		if b.Budget, victims = f.own.Evictor().Plan(taken); len(victims) > 0 {
+		if b.Budget, victims = f.own.Evictor().Plan(b.Proposals); len(victims) > 0 {
 			b.Proposals, replies = append(b.Proposals, fsm.Evict(victims)), append(replies, resp.NewWriter(2, nil))
 		}
 	}

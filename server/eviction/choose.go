@@ -23,7 +23,6 @@ type selection struct {
 
 // run chooses victims until they free enough. Expired keys that still take memory come first.
 func (s *selection) run() {
-	clear(s.chosen)
 	if due, ok := s.machine.NextDue(); ok && due <= s.machine.Now() {
 		s.soonest(true)
 	}

@@ -28,7 +28,7 @@ type Evictor struct {
 	budget api.Budget // of the previous entry
 	growth forecast
 	pool   pool
-	chosen map[uint64]bool // the versions of the keys that are chosen already
+	chosen map[uint64]bool // the versions of the keys that are chosen already, or spared
 }
 
 // policy is a value of maxmemory-policy.

@@ -63,11 +63,7 @@ func (r *rig) do(words ...string) {
 
 // log applies one entry. It returns where its budget ran out.
 func (r *rig) log(ps ...api.Content) entry.Cut {
-	commands := 0
-	for i := range ps {
-		commands += len(ps[i].Commands)
-	}
-	budget, victims := r.e.Plan(commands)
+	budget, victims := r.e.Plan(ps)
 	if budget.Steps = 1 << 50; len(victims) > 0 {
 		ps = append(ps, fsm.Evict(victims))
 	}
@@ -234,6 +230,25 @@ func TestSteadyLoadIsNotDeferred(t *testing.T) {
 	}
 	if got := r.m.Stats().Evicted; evicted == 0 || got != evicted {
 		t.Errorf("%d keys were evicted for new ones, and %d more for overwrites", evicted, got-evicted)
+	}
+}
+
+// A pipeline that copies one large key many times evicts the copies, not their source.
+func TestSourceOfCopiesStays(t *testing.T) {
+	const size, limit = 80_000, 640_000
+	r := newRig(t, "allkeys-lru", limit)
+	r.do("SETRANGE", "day", fmt.Sprint(size), "x")
+	var p api.Content
+	for i := range 100 {
+		p.Commands = append(p.Commands, api.Command{Args: [][]byte{[]byte("BITOP"), []byte("NOT"), fmt.Append(nil, "away:", i), []byte("day")}})
+	}
+	for cut := r.log(p); cut.Set; cut = r.log(p) {
+		if p.Commands = p.Commands[cut.Command:]; r.m.Bytes() > limit+size*11/10 {
+			t.Fatalf("%d bytes with %d commands to go", r.m.Bytes(), len(p.Commands))
+		}
+	}
+	if !r.has("day") || !r.has("away:99") {
+		t.Errorf("the source exists: %v; the last copy exists: %v", r.has("day"), r.has("away:99"))
 	}
 }
 

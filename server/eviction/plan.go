@@ -13,28 +13,49 @@ const (
 	victimsPerCommand = 2 // so that small keys make room for large ones
 )
 
-// Plan returns the memory budget of an entry with that many commands, and the keys to evict, best
+const (
+	// maxForecastShare limits the candidates for an entry's expected growth to maxmemory divided
+	// by it. Further down the list they would be worse choices than the keys the entry creates.
+	maxForecastShare = 16
+	// largeGrowthShare is the divisor of maxmemory from which an entry's growth is large. The next
+	// entry then spares the keys that it names, because the keyspace turns over too fast for LRU to
+	// tell them apart. Otherwise finding those keys would cost more than it saves.
+	largeGrowthShare = 64
+)
+
+// Plan returns the memory budget of an entry with these proposals, and the keys to evict, best
 // first. The leader calls it for each entry, after it has applied the previous one.
 //
 // The keys cover the excess over maxmemory and the entry's expected growth. The entry evicts only
 // as many as it needs, and defers its remaining commands if it runs out. Below api.BudgetVersion
 // it evicts all of them, so they cover only the excess.
-func (e *Evictor) Plan(commands int) (b api.Budget, victims []fsm.Victim) {
+func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []fsm.Victim) {
 	limit, evicts := e.settings.MaxMemory.Load(), e.policy.Load().evicts
 	if limit == 0 {
 		e.budget = api.Budget{}
-		e.choose(0, 0)
+		e.choose(0, 0, nil)
 		return b, nil
 	}
 	size, budgeted := e.machine.Bytes(), e.machine.Version() >= api.BudgetVersion
+	commands := 0
+	for i := range ps {
+		commands += len(ps[i].Commands)
+	}
 	var need int64
 	if evicts {
 		need = size - limit
 		if budgeted {
-			need += e.growth.expect(e.machine.BytesBeforeEviction(), commands)
+			need += min(e.growth.expect(e.machine.BytesBeforeEviction(), commands), limit/maxForecastShare)
 		}
 	}
-	victims, freed := e.choose(need, maxVictims+victimsPerCommand*commands)
+	if e.growth.last < limit/largeGrowthShare {
+		ps = nil
+	}
+	maxKeys := maxVictims + victimsPerCommand*commands
+	victims, freed := e.choose(need, maxKeys, ps)
+	if len(victims) == 0 && ps != nil && evicts {
+		victims, freed = e.choose(size-limit, maxKeys, nil)
+	}
 	if !budgeted {
 		return b, victims
 	}
@@ -51,8 +72,9 @@ func (e *Evictor) Plan(commands int) (b api.Budget, victims []fsm.Victim) {
 	return b, victims
 }
 
-// choose returns up to maxKeys keys that together take need bytes, and their size.
-func (e *Evictor) choose(need int64, maxKeys int) (victims []fsm.Victim, size int64) {
+// choose returns up to maxKeys keys that together take need bytes, and their size. It leaves out
+// the keys that the spared proposals name.
+func (e *Evictor) choose(need int64, maxKeys int, spared []api.Content) (victims []fsm.Victim, size int64) {
 	u := e.uses.Load()
 	if need <= 0 && u == nil {
 		return nil, 0
@@ -64,6 +86,8 @@ func (e *Evictor) choose(need int64, maxKeys int) (victims []fsm.Victim, size in
 		if need > 0 {
 			c.Draw = rand.Uint64
 			s := selection{Evictor: e, keys: c, policy: e.policy.Load(), uses: u, now: e.now(), need: need, most: maxKeys}
+			clear(e.chosen)
+			c.Named(spared, func(key fsm.Choice) { e.chosen[key.Version] = true })
 			s.run()
 			victims, size = s.victims, need-s.need
 		}
@@ -76,6 +100,7 @@ func (e *Evictor) choose(need int64, maxKeys int) (victims []fsm.Victim, size in
 type forecast struct {
 	total      int64 // fsm.Machine.BytesBeforeEviction before the previous entry
 	commands   int   // of the previous entry
+	last       int64 // the growth of the last entry that had commands
 	perCommand int64
 }
 
@@ -83,7 +108,8 @@ type forecast struct {
 // slowly.
 func (f *forecast) expect(total int64, commands int) int64 {
 	if f.commands > 0 {
-		f.perCommand = max((total-f.total)/int64(f.commands), f.perCommand*3/4)
+		f.last = total - f.total
+		f.perCommand = max(f.last/int64(f.commands), f.perCommand*3/4)
 	}
 	f.total, f.commands = total, commands
 	// The last command needs no room, because a command may exceed maxmemory.

@@ -2,7 +2,6 @@ package session
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
@@ -87,7 +86,7 @@ func (g *segment) readTransaction(it *item, p *api.Content, now int64) {
 // readAt reads from the Machine at the time now, which a barrier gave. If a key has expired
 // by then and the log does not say so yet, it waits for a tick in the log first.
 func (s *Session) readAt(p *api.Content, now int64, w *resp.Writer) error {
-	if slices.ContainsFunc(p.Commands, func(c api.Command) bool { return c.Caller != nil }) {
+	if runsScripts(p) {
 		select {
 		case s.scriptReads <- struct{}{}:
 			defer func() { <-s.scriptReads }()
@@ -105,6 +104,16 @@ func (s *Session) readAt(p *api.Content, now int64, w *resp.Writer) error {
 		}
 	}
 	return api.ErrOverloaded
+}
+
+// runsScripts reports whether a proposal that only reads runs a script.
+func runsScripts(p *api.Content) bool {
+	for i := range p.Commands {
+		if p.Commands[i].Caller != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // eachOf calls fn for every command of the proposal that ends with last.
