@@ -46,7 +46,9 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 	m.ahead.keys.ExpectMember(m.keys, -1) // later reads are not expected
 	a.removeMore()
 	m.tellSignals()
-	m.scripts.used = seed(m.scripts.used, uint64(a.budget.steps))
+	if before.system.Effective() >= entry.BudgetVersion { // earlier, replicas may count differently
+		m.scripts.used = seed(m.scripts.used, uint64(a.budget.steps))
+	}
 	m.publish(at, a.now, a.system)
 	m.mu.Unlock()
 	return a.budget.cut
