@@ -186,12 +186,16 @@ func (a *applier) checkLimits(db int, cmd *entry.Command) (err error) {
 		b.spent.largest = max(b.spent.largest, b.steps-b.spent.previous)
 		b.spent.previous = b.steps
 		if b.steps-b.spent.start-b.spent.largest > a.system.ScriptSteps() {
-			err = errTransactionSteps
+			err = resp.ErrTransactionSteps
 		}
 	}
 	if err == nil && b.ceiling != 0 && isDB(db) {
-		if c, args := a.resolve(cmd); c != nil && a.outgrows(c, db, args, b.bytes) {
-			err = resp.ErrGrowth
+		if c, args := a.resolve(cmd); c != nil {
+			v := &a.in(db).View
+			if a.outgrows(c, v, args, b.bytes) {
+				err = resp.ErrGrowth
+			}
+			b.steps += int64(v.Searched)
 		}
 	}
 	if err != nil && a.repeats(db, cmd) {
@@ -200,10 +204,17 @@ func (a *applier) checkLimits(db int, cmd *entry.Command) (err error) {
 	return err
 }
 
-// checkScriptGrowth returns a lua.Limit if a script's command would exceed the ceiling.
-func (a *applier) checkScriptGrowth(c *command, db int, args [][]byte) error {
-	if a.budget.ceiling == 0 || a.imports != nil || !a.outgrows(c, db, args, a.m.keys.Bytes()) {
+// checkScriptGrowth returns a lua.Limit if a script's command would exceed the ceiling. The script
+// pays for the estimate, which stops where the script's steps run out.
+func (a *applier) checkScriptGrowth(m *lua.Meter, c *command, v *keyspace.View, args [][]byte) error {
+	if a.budget.ceiling == 0 || a.imports != nil || c.Flags&spec.DenyOOM == 0 {
 		return nil
+	}
+	v.Scripted, v.StepsLeft = true, m.StepsLeft()
+	outgrows := a.outgrows(c, v, args, a.m.keys.Bytes())
+	v.Scripted = false
+	if err := m.Step(v.Searched); err != nil || !outgrows {
+		return err
 	}
 	return lua.Limit(fmt.Sprintf("script adds more than %d MB (see the setting maxmemory)", MaxGrowth(a.budget.MaxMemory)>>20))
 }
@@ -226,12 +237,11 @@ func (a *applier) scriptLimits() script.Limits {
 	return l
 }
 
-const errTransactionSteps resp.Error = "ERR command was not run: the transaction has taken more steps than script-max-steps allows"
-
-// outgrows reports whether a command would take a keyspace of that size past the ceiling.
-func (a *applier) outgrows(c *command, db int, args [][]byte, size int64) bool {
-	if c.Expands != nil {
-		size += c.Expands(&a.in(db).View, args)
+// outgrows reports whether a command would take a keyspace of that size past the ceiling. It leaves
+// the price of the estimate in v.Searched.
+func (a *applier) outgrows(c *command, v *keyspace.View, args [][]byte, size int64) bool {
+	if v.Searched = 0; c.Expands != nil {
+		size += c.Expands(v, args)
 	}
 	return c.Flags&spec.DenyOOM != 0 && size > a.budget.ceiling
 }

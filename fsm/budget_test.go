@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -86,7 +87,7 @@ func TestBudgetNeverSplitsATransaction(t *testing.T) {
 func TestTransactionStepLimit(t *testing.T) {
 	r := newRig(t)
 	r.system(system.SettingsSet(system.Value{Name: system.ScriptMaxSteps, N: 1_000_000}))
-	const grow, stopped = "SETRANGE %s 20000000 x", "-" + string(errTransactionSteps)
+	const grow, stopped = "SETRANGE %s 20000000 x", "-" + string(resp.ErrTransactionSteps)
 	budget := entry.Budget{Steps: unlimitedSteps}
 	got, cut := r.within(budget, execOf(fmt.Sprintf(grow, "a"), "INCR n", fmt.Sprintf(grow, "b"), "INCR n"), pipelineOf("INCR n"))
 	wantEntry(t, got, cut, entry.Cut{}, "*4 :20000001 :1 :20000001 "+stopped, ":2")
@@ -155,5 +156,34 @@ func TestGrowthLimit(t *testing.T) {
 			t.Errorf("%q: got %q and %d more bytes, want %q", tt.p.Commands[0].Args, got[0], r.m.Bytes()-before, tt.want)
 		}
 		r.do("DEL k")
+	}
+}
+
+// Estimating a command's growth is work too, even if the command is then rejected or fails early.
+func TestGrowthEstimatesArePaidFor(t *testing.T) {
+	r := newRig(t)
+	r.do("SETRANGE block 33554432 x", "RPUSH three k k k", "RPUSH long"+strings.Repeat(" "+strings.Repeat("x", 1000), 8000))
+	budget := memoryBudget(r.m.Bytes()+1000, false)
+	budget.Steps = 100_000
+
+	got, cut := r.within(budget, pipelineOf("SORT three BY nosort GET bloc* STORE k", "INCR n"))
+	wantEntry(t, got, cut, entry.Cut{Set: true, Command: 1}, tooMuchGrowth)
+
+	w := resp.NewWriter(2, nil)
+	if err := r.m.Read(&entry.Proposal{Commands: writes("DUMP long")}, r.now, w); err != nil {
+		t.Fatal(err)
+	}
+	_, payload, _ := bytes.Cut(bytes.TrimSuffix(w.Bytes(), []byte("\r\n")), []byte("\r\n"))
+	restore := pipelineOf("RESTORE three 0 payload", "INCR n")
+	restore.Commands[0].Args[3] = payload
+	got, cut = r.within(budget, restore)
+	wantEntry(t, got, cut, entry.Cut{Set: true, Command: 1}, "-"+string(resp.ErrBusyKey))
+
+	r.system(system.SettingsSet(system.Value{Name: system.ScriptMaxSteps, N: 1_000_000}))
+	script := pipelineOf("EVAL text 0 payload")
+	script.Commands[0].Args[1] = []byte("for i = 1, 10 do redis.pcall('RESTORE', 'three', 0, ARGV[1]) end")
+	script.Commands[0].Args[3] = payload
+	if got, _ = r.within(budget, script); !strings.HasPrefix(got[0], "-ERR script takes more than 1,000,000 steps") {
+		t.Errorf("a script that decodes 80 MB in vain: got %q", got[0])
 	}
 }

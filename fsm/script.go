@@ -171,14 +171,12 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 			return err
 		}
 	}
-	v.StepsLeft = m.StepsLeft()
 	if h.a != nil {
-		v.Scripted, v.Searched = true, 0 // an estimate may repeat the command's work, so it has the same limit
-		err := h.a.checkScriptGrowth(c, h.db, args)
-		if v.Scripted = false; err != nil {
+		if err := h.a.checkScriptGrowth(m, c, v, args); err != nil {
 			return err
 		}
 	}
+	v.StepsLeft = m.StepsLeft()
 	h.wrote = h.wrote || c.Kind == spec.Write
 	h.calls++
 	witness, timed := h.witness(), entry.Command{Args: args}

@@ -40,6 +40,7 @@ const (
 	ErrNoMultiCommand   Error = "ERR Command not allowed inside a transaction"
 	ErrOOM              Error = "OOM command not allowed when used memory > 'maxmemory'."
 	ErrGrowth           Error = "OOM command not allowed when it would add more than 'maxmemory'."
+	ErrTransactionSteps Error = "ERR command was not run: the transaction has taken more steps than script-max-steps allows"
 	ErrLoading          Error = "LOADING Redis is loading the dataset in memory"
 )
 

@@ -94,7 +94,7 @@ func commandReplies(p *entry.Proposal, reply []byte) (replies []resp.Value, ran 
 func isRejection(reply resp.Value) bool {
 	text := resp.Error(reply.Str)
 	return reply.Kind == resp.KindError && (text == resp.ErrOOM ||
-		text == resp.ErrGrowth || bytes.HasPrefix(reply.Str, []byte("ERR command was not run:")) ||
+		text == resp.ErrGrowth || text == resp.ErrTransactionSteps ||
 		bytes.HasPrefix(reply.Str, []byte("EXECABORT ")))
 }
 

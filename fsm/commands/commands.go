@@ -47,7 +47,8 @@ type Command struct {
 	Grows func(*keyspace.View, Args) int64
 	// Expands is set if the command's result can be far larger than both its arguments and the
 	// keyspace. It returns roughly how many bytes the call will add, without overestimating much,
-	// and the same on every replica: a call that exceeds fsm.MaxGrowth is rejected.
+	// and the same on every replica: a call that exceeds fsm.MaxGrowth is rejected. It reports its
+	// own work with View.Spend.
 	Expands func(*keyspace.View, Args) int64
 	// Steps is the price of a Plain command, whose handler has no View to report its work to.
 	Steps int

@@ -204,9 +204,10 @@ func expandsByRestore(v *keyspace.View, args Args) (n int64) {
 		if add(o.Items); o.Kind == rdb.Stream {
 			n += streamGrowth(o.Stream) / 2
 		}
-		return true
+		return prepay(v, restoreSteps(o)) == nil
 	})
 	if !valid {
+		v.Spend(copySteps(rdb.MaxUnpacked(args[3]))) // the last part may have been unpacked in vain
 		return 0
 	}
 	return n
