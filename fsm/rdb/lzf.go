@@ -216,13 +216,28 @@ func decompressInto(buf, in []byte, size int) []byte {
 	if out == nil || cap(out) < size { // nil stands for damage, also if size is 0
 		out = make([]byte, 0, size)
 	}
-	for len(in) > 0 {
+	for len(in) > 0 && out != nil {
+		out, in = decompressChunk(out, in, size)
+	}
+	if len(out) != size {
+		return nil
+	}
+	return out
+}
+
+// decompressChunk appends about bigcopy.Chunk more bytes to out, and returns the rest of in. out is
+// nil if in is invalid or stands for more than size bytes. The loop spends nearly all its time in
+// copies, which the runtime cannot preempt; it can at each call of this function.
+//
+//go:noinline
+func decompressChunk(out, in []byte, size int) (_, rest []byte) {
+	for stop := len(out) + bigcopy.Chunk; len(in) > 0 && len(out) < stop; {
 		first := in[0]
 		in = in[1:]
 		if first < lzfLiteral {
 			n := int(first) + 1
 			if n > len(in) || len(out)+n > size {
-				return nil
+				return nil, nil
 			}
 			out, in = append(out, in[:n]...), in[n:]
 			continue
@@ -232,19 +247,16 @@ func decompressInto(buf, in []byte, size int) []byte {
 			n, in = n+int(in[0]), in[1:]
 		}
 		if len(in) == 0 {
-			return nil
+			return nil, nil
 		}
 		from := len(out) - (int(first&0x1f)<<8 | int(in[0])) - 1
 		in = in[1:]
 		if n += 2; from < 0 || len(out)+n > size {
-			return nil
+			return nil, nil
 		}
 		for end := len(out) + n; len(out) < end; { // the reference may overlap itself
 			out = append(out, out[from:min(len(out), from+end-len(out))]...)
 		}
 	}
-	if len(out) != size {
-		return nil
-	}
-	return out
+	return out, in
 }
