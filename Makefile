@@ -40,7 +40,7 @@ cover: ## statement coverage of the quick tier; writes cover.out
 	@sh tests/tools/cover.sh
 lint: ## gofmt, go vet, staticcheck and go mod tidy
 	@sh tests/tools/lint.sh
-race: ## the quick tier of server and cluster, and the concurrent tests of fsm, under the race detector
+race: ## the race detector on the quick tests of server and cluster (no crash matrices), and the concurrent ones of fsm
 	@GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race -skip '^($(CRASH_MATRICES))$$' ./server/... ./cluster/...
 	@tests=$$(sh tests/tools/concurrent.sh) && $(TEST) -vet=off -race $$tests
 vuln: ## check the dependencies against Go's vulnerability database; needs the network

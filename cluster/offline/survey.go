@@ -25,7 +25,7 @@ type survey struct {
 type skippedEntry struct {
 	index    uint64
 	commands int // as raftkv log numbers them
-	writes   int // those that somebody waited for: all but evictions
+	writes   int // those that a client waited for: all but evictions
 	summary  string
 }
 

@@ -20,8 +20,8 @@ const (
 	pieceOfString = 100
 	// largeMember is the size above which a member counts as several.
 	largeMember = 400
-	// mostSearched is more steps than any script has.
-	mostSearched = 1 << 28
+	// maxSearched is more steps than any script has.
+	maxSearched = 1 << 28
 )
 
 // Walk returns the steps that a script pays before a call runs.
@@ -70,10 +70,10 @@ func (c *Command) walkBefore8() Walk {
 
 // matchesBefore8 is matches for a script, which pays where a match takes longer than passing a member.
 func matchesBefore8[T ~string | ~[]byte](v *keyspace.View, pattern string, name T) bool {
-	if v.Searched > mostSearched {
+	if v.Searched > maxSearched {
 		return false
 	}
-	ok, looked := glob.MatchWithin(pattern, name, globBytes*mostSearched+pieceOfString+globBytes)
+	ok, looked := glob.MatchWithin(pattern, name, globBytes*maxSearched+pieceOfString+globBytes)
 	v.Searched += max(looked-pieceOfString, 0) / globBytes
 	return ok
 }

@@ -189,7 +189,7 @@ func (p *parser) parseEntry(r *reader) error {
 	return p.order.nextEntry(id)
 }
 
-// decodable says whether an entry's data is valid in a node with this many fields.
+// decodable reports whether an entry's data is valid in a node with this many fields.
 func decodable(data []byte, names int) bool {
 	head, at := binary.Uvarint(data)
 	if at <= 0 || at > 1 && data[at-1] == 0 { // not the shortest encoding

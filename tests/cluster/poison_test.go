@@ -168,7 +168,7 @@ func TestPoisonRunbook(t *testing.T) {
 	}
 }
 
-// A fatal error runs no deferred function. The node must stay down all the same, until it is told to retry.
+// A fatal error runs no deferred function. The node must stay down all the same, until --retry-entry is given.
 func TestPoisonRetry(t *testing.T) {
 	t.Parallel()
 	c := startPoisonable(t, 1)

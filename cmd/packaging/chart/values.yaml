@@ -49,7 +49,7 @@ resources:
 # too few, and the loss of one machine may then stop the cluster.
 antiAffinity: required
 
-# How long a pod that is told to stop keeps running while the cluster would have no quorum without it.
+# How long a terminating pod keeps running while the cluster would have no quorum without it.
 safeToStopWaitSeconds: 600
 
 # Lets only the nodes reach the Raft port. Without TLS nothing else protects it.
