@@ -1,7 +1,7 @@
 # make help lists the targets. The contributor guide explains the test tiers: raftkv help contributing.
 export GO ?= go
 COMMIT := $(shell git describe --always --dirty --abbrev=12 2>/dev/null || echo unknown)
-LDFLAGS := -X github.com/raftkv/raftkv/server/config.commit=$(COMMIT)
+LDFLAGS := -X github.com/raftkv/raftkv/cmd/internal/config.commit=$(COMMIT)
 TEST := $(GO) tool -modfile="$(CURDIR)/tests/tools/go.mod" gotestsum --format-hide-empty-pkg --
 LONG_TEST := $(GO) test -tags integration,nightly -count=1 -timeout 2h -v
 TAGGED := sh "$(CURDIR)/tests/tools/tagged.sh"
@@ -27,7 +27,7 @@ release: ## build binaries, Debian packages, images and the chart into .build/re
 	rm -rf .build/release
 	$(GO) run -C cmd/packaging . -out "$(CURDIR)/.build/release" -version "$(VERSION)"
 docs: ## regenerate the manual's lists of commands and settings
-	$(GO) run ./cmd/server/docs/generate cmd/server/docs
+	$(GO) run ./cmd/docs/generate cmd/docs
 clean: ## remove the binary, the data of make run and cover.out
 	rm -rf raftkv data/run cover.out .build/bin
 	@rmdir data 2>/dev/null || true

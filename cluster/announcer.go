@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/clock"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/logger"
+	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -31,7 +31,7 @@ type announcer struct {
 func (a *announcer) watch() {
 	const patience = 3 * time.Second
 	led, failing := time.Now(), time.Time{}
-	var warned logger.OnceAMinute
+	var warned logadapter.OnceAMinute
 	for a.ctx.Err() == nil {
 		a.cfg.Ticker.Await(a.ctx, announcePause)
 		if a.identity().State == datadir.Left {

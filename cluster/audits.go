@@ -12,9 +12,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/audit"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/logger"
+	"github.com/raftkv/raftkv/cluster/internal/audit"
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/fsm"
 )
 
@@ -246,7 +246,7 @@ func (a *audits) watch() {
 		}
 		level := slog.LevelInfo
 		if report.Verdict == api.AuditOK {
-			level = logger.Verbose
+			level = logadapter.Verbose
 		}
 		a.log.Log(a.ctx, level, "audit", "index", report.Index, "verdict", report.Verdict, "digest", report.Digest)
 	}

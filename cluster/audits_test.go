@@ -17,9 +17,10 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/spool"
+	"github.com/raftkv/raftkv/cluster/internal/rebuild"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/tests/tier"
 )
@@ -33,7 +34,7 @@ func (tn *testNode) spoil(t *testing.T) {
 		cmds = append(cmds, system.MemberSet(m))
 	}
 	wrong := fsm.New()
-	wrong.Apply(tn.machine.Applied(), &entry.Batch{Version: entry.Version, Now: tn.machine.Now(), Proposals: []entry.Proposal{
+	wrong.Apply(tn.machine.Applied(), &entry.Batch{Version: feature.Newest, Now: tn.machine.Now(), Proposals: []entry.Proposal{
 		{System: true, Commands: cmds},
 		{Commands: []entry.Command{{Args: words("SET wrong 1")}}},
 	}}, nil)
@@ -434,14 +435,14 @@ func testRebuildSurvivesTheLeadersDeath(t *testing.T) {
 	leader.write(t, "SET more v") // the leader continues without the third
 	eventually(t, "n2 goes on", func() bool { return nodes[1].applied.index.Load() >= leader.applied.index.Load() })
 	nodes[1].refuses(t)
-	nodes[1].rebuilds.chunk = spool.MaxPart
+	nodes[1].rebuilds.chunk = rebuild.MaxPart
 	heal(t, leader, nodes[1])
 	for i := range 400 {
 		if got := nodes[1].read(t, fmt.Sprintf("GET k%d", i)); !strings.HasSuffix(got, value+"\r\n") {
 			t.Fatalf("GET k%d = %.20q", i, got)
 		}
 	}
-	leftover := nodes[0].dir + "/" + strings.Replace(spool.Pattern, "*", "1", 1)
+	leftover := nodes[0].dir + "/" + strings.Replace(rebuild.Pattern, "*", "1", 1)
 	if err := os.WriteFile(leftover, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -516,29 +517,29 @@ func testRebuildTakesOnlyTheWholeState(t *testing.T) {
 	n2.spoil(t)
 	offer := n1.layReady(t)
 	before := n2.machine.Digest()
-	take := func(change func(*spool.Offer)) (*fsm.Machine, error) {
-		rb := &rebuild{nonce: "nonce", ctx: background(t), from: offer}
+	take := func(change func(*rebuild.Offer)) (*fsm.Machine, error) {
+		rb := &rebuildJob{nonce: "nonce", ctx: background(t), from: offer}
 		change(&rb.from)
 		return n2.rebuilds.load(rb)
 	}
 	n2.rebuilds.chunk = 1000
-	for name, change := range map[string]func(*spool.Offer){
-		"another sum":      func(from *spool.Offer) { from.Sum = strings.Repeat("0", 64) },
-		"cut off":          func(from *spool.Offer) { from.Size /= 2 },
-		"too long":         func(from *spool.Offer) { from.Size++ },
-		"nobody":           func(from *spool.Offer) { from.From = "n3" },
-		"of another place": func(from *spool.Offer) { from.Index++ },
+	for name, change := range map[string]func(*rebuild.Offer){
+		"another sum":      func(from *rebuild.Offer) { from.Sum = strings.Repeat("0", 64) },
+		"cut off":          func(from *rebuild.Offer) { from.Size /= 2 },
+		"too long":         func(from *rebuild.Offer) { from.Size++ },
+		"nobody":           func(from *rebuild.Offer) { from.From = "n3" },
+		"of another place": func(from *rebuild.Offer) { from.Index++ },
 	} {
 		if _, err := take(change); err == nil || n2.machine.Digest() != before {
 			t.Errorf("%s: %v; changed: %v", name, err, n2.machine.Digest() != before)
 		}
 	}
-	whole, err := take(func(*spool.Offer) {})
+	whole, err := take(func(*rebuild.Offer) {})
 	if err != nil || whole.Digest() != n1.machine.Digest() {
 		t.Errorf("the whole: %v; equal: %v", err, err == nil && whole.Digest() == n1.machine.Digest())
 	}
 	n2.rebuilds.letGo("n1", "nonce")
-	if _, err := take(func(*spool.Offer) {}); err == nil {
+	if _, err := take(func(*rebuild.Offer) {}); err == nil {
 		t.Error("what was let go still lies ready")
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // entrySteps is the work after which an entry starts no further command: about 100 ms. It is
@@ -35,7 +36,7 @@ func (p *proposer) limit(f *flight) {
 			f.writers = append(f.writers, p.writer(2)) // its reply is discarded
 		}
 	}
-	if p.machine.Version() >= entry.BudgetVersion {
+	if p.machine.Version() >= feature.Budgets {
 		b.Budget.Steps = cmp.Or(p.cfg.entrySteps, entrySteps)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/audit"
+	"github.com/raftkv/raftkv/cluster/internal/audit"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"

@@ -5,8 +5,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/raftkv/raftkv/cluster/claims"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -49,9 +49,9 @@ func (n *claimsNode) Raft() *raft.Raft {
 }
 
 // newClaims returns the claims of a node whose other parts are made later.
-func newClaims(n *claimsNode, book *datadir.Book, s *suffrage) *claims.Claims {
+func newClaims(n *claimsNode, book *datadir.Book, s *suffrage) *cloneguard.Claims {
 	c := n.core
-	return claims.New(claims.Config{
+	return cloneguard.New(cloneguard.Config{
 		Node: n, NodeID: c.cfg.NodeID, Dir: c.dir, Book: book, Machine: c.machine, Log: c.log, Ticker: c.cfg.Ticker,
 		Heartbeat: c.timing.heartbeat, Leaderless: c.timing.leaderless, Ctx: c.ctx, Changed: &c.changed, Fail: c.fail,
 		Behind: func(on bool) { s.abstain(isBehind, on) },

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/claims"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // copyOf returns a node, not started, with a copy of the data directory of a stopped one.
@@ -248,7 +248,7 @@ func testOlderCopyOfTwo(t *testing.T) {
 func TestStartsBelowTheirVersion(t *testing.T) { simulate(t, testStartsBelowTheirVersion) }
 func testStartsBelowTheirVersion(t *testing.T) {
 	a := newNode(t, "n1")
-	a.knows = claims.FromVersion - 1
+	a.knows = feature.CloneGuard - 1
 	a.run(t, "n1")
 	a.write(t, "SET k v")
 	b := newNode(t, "n2")

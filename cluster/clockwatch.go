@@ -6,7 +6,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/clock"
+	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 

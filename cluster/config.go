@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -23,7 +23,7 @@ const (
 	maxEntry    = 1 << 20
 	maxQueued   = 256 << 20
 	retryPause  = 20 * time.Millisecond
-	sweepPause  = beat.Shortest
+	sweepPause  = ticker.Shortest
 	outcomeWait = 10 * time.Second // for the outcome of an entry after leadership was lost
 	roundWait   = time.Second      // for a majority to answer a read round
 	adminWait   = 10 * time.Second
@@ -83,7 +83,7 @@ type Config struct {
 	Listen func(network, addr string) (net.Listener, error)
 	Dial   func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Ticker schedules all of the node's periodic work; nil means the process-wide ticker.
-	Ticker *beat.Ticker
+	Ticker *ticker.Ticker
 
 	// knows is the newest cluster version that the node claims to support, so that tests can
 	// simulate older programs. 0 means system.NewestVersion.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/raftkv/raftkv/cluster/beat"
-	"github.com/raftkv/raftkv/cluster/disk"
-	"github.com/raftkv/raftkv/cluster/pulse"
+	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/internal/disk"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -16,7 +16,7 @@ const (
 	// hangLimit is how long one write may take before this node gives up leading: far above
 	// what a busy disk needs, well below a client's patience.
 	hangLimit = 2 * time.Second
-	hangPause = beat.Shortest
+	hangPause = ticker.Shortest
 	// storeLimit is how long one write of entries may take on a follower before its leader no
 	// longer hears that the follower is alive.
 	storeLimit = time.Second
@@ -35,7 +35,7 @@ type diskState struct {
 	refuse  atomic.Bool                   // it is short of space, and nobody else could lead
 }
 
-func newDiskState(c *core, p *pulse.Pulse) *diskState {
+func newDiskState(c *core, p *clock.StallDetector) *diskState {
 	return &diskState{core: c, now: p.Awake, Disk: disk.New(disk.Config{
 		Dir: c.dir, Reserve: c.cfg.DiskReserve, Ballast: c.cfg.ballast, Log: c.log, Now: p.Awake, Wrote: c.cfg.OnDiskWrite,
 		Leads: func() bool {

@@ -11,10 +11,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/audit"
-	"github.com/raftkv/raftkv/cluster/batch"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/audit"
+	"github.com/raftkv/raftkv/cluster/internal/batch"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -170,7 +171,7 @@ func testNoReplyFromAStateKnownWrong(t *testing.T) {
 	p := api.Proposal{Proposal: entry.Proposal{Commands: []entry.Command{{Args: words("GET k")}}}, Done: func(_ []byte, err error) { told <- err }}
 	q.Add([]api.Proposal{p}, a.wall())
 	f := &flight{items: q.Take(1), writers: []*resp.Writer{resp.NewWriter(2, nil)}, done: make(chan struct{})}
-	f.batch = entry.Batch{Version: entry.Version, ID: 1, Now: a.machine.Now(), Proposals: []entry.Proposal{p.Proposal}}
+	f.batch = entry.Batch{Version: feature.Newest, ID: 1, Now: a.machine.Now(), Proposals: []entry.Proposal{p.Proposal}}
 	f.data = entry.Append(nil, &f.batch)
 	a.diverged.mark.Store(&datadir.Divergence{}) // set has looked for a flight and found none
 	a.outbox.flight.Store(f)

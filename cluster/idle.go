@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/raftkv/raftkv/cluster/beat"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -13,7 +13,7 @@ import (
 // often only while there is something to look after (DESIGN.md, "At rest").
 const (
 	// calmPause is the time between two looks of a loop that has nothing to look after.
-	calmPause = 4 * beat.Shortest
+	calmPause = 4 * ticker.Shortest
 	// restPause is the time between two looks that cost system calls or messages, while the log
 	// does not grow.
 	restPause = 4 * calmPause

@@ -13,7 +13,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/logger"
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -36,7 +36,7 @@ type joiner struct {
 // Join addresses, or the seeds of a pledge.
 func (j *joiner) watch() {
 	j.warnOfForeignSeeds()
-	var c logger.Complaint
+	var c logadapter.Complaint
 	invited, wait := false, askSoon
 	for j.ctx.Err() == nil {
 		changed := j.changed.C()
@@ -80,7 +80,7 @@ func untouched(r *raftNode) bool {
 }
 
 // seek asks each seed once. A refusal that cannot change ends the process.
-func (j *joiner) seek(id datadir.Identity, c *logger.Complaint) {
+func (j *joiner) seek(id datadir.Identity, c *logadapter.Complaint) {
 	reasons, final := j.askSeeds(id)
 	now := j.identity()
 	switch {

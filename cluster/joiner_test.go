@@ -9,7 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/logger"
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/logstore"
 )
 
@@ -83,7 +83,7 @@ func testBadNodeIDIsNotDialled(t *testing.T) {
 }
 
 func TestComplaint(t *testing.T) {
-	var c logger.Complaint
+	var c logadapter.Complaint
 	start := time.Unix(1000, 0)
 	for i, step := range []struct {
 		after time.Duration

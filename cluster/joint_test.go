@@ -7,7 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 func set(key, value string) entry.Proposal {
@@ -71,5 +71,5 @@ func testLostTailUnderSnapshot(t *testing.T) {
 
 // command is an entry as the first programs wrote it.
 func command(p entry.Proposal) *raft.Log {
-	return &raft.Log{Type: raft.LogCommand, Data: entry.Append(nil, &entry.Batch{Version: system.FirstVersion, ID: 1, Now: 1, Proposals: []entry.Proposal{p}})}
+	return &raft.Log{Type: raft.LogCommand, Data: entry.Append(nil, &entry.Batch{Version: feature.First, ID: 1, Now: 1, Proposals: []entry.Proposal{p}})}
 }

@@ -11,10 +11,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/raftkv/raftkv/cluster/claims"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/disk"
-	"github.com/raftkv/raftkv/cluster/logger"
+	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
+	"github.com/raftkv/raftkv/cluster/internal/disk"
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
@@ -35,7 +35,7 @@ type launcher struct {
 	applier    *applier
 	disk       *diskState
 	succession *succession
-	claims     *claims.Claims
+	claims     *cloneguard.Claims
 	terms      *terms
 }
 
@@ -216,7 +216,7 @@ func (l *launcher) raftConfig() *raft.Config {
 	c.SnapshotThreshold = 1 << 20
 	c.ShutdownOnRemove = false
 	c.NoLegacyTelemetry = true
-	c.Logger = logger.New(l.log)
+	c.Logger = logadapter.New(l.log)
 	return c
 }
 

@@ -8,11 +8,9 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
-
-// guardVersion is the cluster version from which on every leader checks the quorum before a removal.
-const guardVersion = 8
 
 // leaveRequest asks the leader to remove a node.
 type leaveRequest struct {
@@ -28,7 +26,7 @@ func (m *members) leave(ctx context.Context, r leaveRequest) error {
 	if m.identity().State == datadir.Pristine {
 		return refusedf("%s is alone; there is no cluster to leave", m.cfg.NodeID)
 	}
-	if _, self, ok := m.leadership.leader(); ok && !self && m.machine.Version() < guardVersion {
+	if _, self, ok := m.leadership.leader(); ok && !self && m.machine.Version() < feature.QuorumGuard {
 		if err := m.mayRemove(ctx, r); err != nil {
 			return err
 		}

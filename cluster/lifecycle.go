@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/claims"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
 	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -185,7 +186,7 @@ func (l *lifecycle) pledge(r pledgeRequest) (system.Member, error) {
 // diskIsLost says what to do with a member that came back without its data.
 func diskIsLost(id string, version uint64) string {
 	again := "start this node again"
-	if version < system.ReturnVersion {
+	if version < feature.ReusedNodeIDs {
 		again = "start this node with a new --node-id and --join"
 	}
 	return fmt.Sprintf("node id %q is in use by a member, and this node has no data of it: if it is a new node, choose another --node-id; if its disk did not come back, mount it and start the node again; if the disk is lost, run RAFT.LEAVE %s at a member, and %s", id, id, again)
@@ -324,7 +325,7 @@ func (l *lifecycle) claimed(by transport.Peer) {
 func (l *lifecycle) wasRemoved(by transport.Peer) bool {
 	ctx, cancel := context.WithTimeout(l.ctx, listenTime/2)
 	defer cancel()
-	_, caller, err := claims.Who(ctx, l.trans, by.Addr)
+	_, caller, err := cloneguard.Who(ctx, l.trans, by.Addr)
 	return err == nil && caller.Left
 }
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -164,7 +164,7 @@ func testBootstrapCutOff(t *testing.T) {
 	}
 	id := d.Identity()
 	id.State, id.Cluster, id.Stores, id.LogStore = datadir.Founded, id.UUID, true, testKind()
-	logs, err := id.LogKind().Create(d.Path(), id.Cluster, logstore.WithTicker(beat.NewTicker()), logstore.WithSegmentSize(testSegmentSize))
+	logs, err := id.LogKind().Create(d.Path(), id.Cluster, logstore.WithTicker(ticker.NewTicker()), logstore.WithSegmentSize(testSegmentSize))
 	if err != nil {
 		t.Fatal(err)
 	}

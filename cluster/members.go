@@ -10,10 +10,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/logger"
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -31,8 +32,8 @@ type members struct {
 	transfers  *transfers
 	oneChange  turn
 
-	stays     logger.OnceAMinute // limits the warning that this node was removed but still leads
-	postponed logger.OnceAMinute // limits the warning that a change waits for a quorum
+	stays     logadapter.OnceAMinute // limits the warning that this node was removed but still leads
+	postponed logadapter.OnceAMinute // limits the warning that a change waits for a quorum
 }
 
 // join adds a node for an operator; see server.Replicator.
@@ -105,7 +106,7 @@ func (m *members) addLearner(ctx context.Context, r admission) error {
 		return refusedf("%s is a voter already", r.ID)
 	}
 	gone, returns := m.machine.Departure(r.ID)
-	if version := m.machine.Version(); returns && version < system.ReturnVersion {
+	if version := m.machine.Version(); returns && version < feature.ReusedNodeIDs {
 		return refusedForGood("%s", system.IDIsSpent(r.ID, version))
 	}
 	if returns && at >= 0 { // its removal was interrupted
@@ -258,7 +259,7 @@ func (m *members) postpone(why error) {
 // their vote when they have caught up, and takes removed ones out of the configuration.
 func (m *members) reconcile() {
 	for m.ctx.Err() == nil {
-		m.awaitBeat(m.hasCompany(), 2*beat.Shortest)
+		m.awaitBeat(m.hasCompany(), 2*ticker.Shortest)
 		term, ok := m.leadership.serving()
 		if !ok {
 			continue

@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/claims"
-	"github.com/raftkv/raftkv/cluster/clock"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/faults"
+	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // Node is a member of a cluster, or a fresh node that may become one. It consists of
@@ -38,11 +38,11 @@ type Node struct {
 	leadership *leadership // who leads, and whether this node may serve
 
 	// Raft and its terms.
-	launcher   *launcher      // starts the library's node
-	succession *succession    // replaces a leader that is gone, or that stood still
-	transfers  *transfers     // hands leadership to another voter
-	suffrage   *suffrage      // whether this node votes, and stands for election
-	claims     *claims.Claims // that this process, and no copy, is the node
+	launcher   *launcher          // starts the library's node
+	succession *succession        // replaces a leader that is gone, or that stood still
+	transfers  *transfers         // hands leadership to another voter
+	suffrage   *suffrage          // whether this node votes, and stands for election
+	claims     *cloneguard.Claims // that this process, and no copy, is the node
 
 	// Who belongs to the cluster.
 	lifecycle *lifecycle // from a fresh data directory to one that has left
@@ -85,7 +85,7 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 		cfg.DiskReserve = DefaultDiskReserve
 	}
 	if cfg.knows == 0 {
-		cfg.knows = system.NewestVersion
+		cfg.knows = feature.Newest
 	}
 	network, timing, err := timingOf(cfg.Network)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/uring"
+	"github.com/raftkv/raftkv/cluster/sys/uring"
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -39,14 +40,14 @@ func trioBelow(t *testing.T, version uint64) []*testNode {
 	return nodes
 }
 
-// Below system.ReturnVersion, an id is used only once in a cluster's life. Otherwise a
+// Below feature.ReusedNodeIDs, an id is used only once in a cluster's life. Otherwise a
 // fresh node could be admitted under the id of one that was removed while it was down. If
 // the old data directory is then started again, there are two nodes that are the same
 // voter. Entries that the old one acknowledged with the leader would be lost when the new
 // one continues with the rest.
 func TestIDOfRemovedNodeIsSpent(t *testing.T) { simulate(t, testIDOfRemovedNodeIsSpent) }
 func testIDOfRemovedNodeIsSpent(t *testing.T) {
-	nodes := trioBelow(t, system.ReturnVersion)
+	nodes := trioBelow(t, feature.ReusedNodeIDs)
 	nodes[2].stop(t)
 	if err := nodes[0].Leave(background(t), "n3"); err != nil {
 		t.Fatal(err)
@@ -80,7 +81,7 @@ func testIDOfRemovedNodeIsSpent(t *testing.T) {
 	}
 }
 
-// From system.ReturnVersion on, a node that has lost its disk can return under its id, as
+// From feature.ReusedNodeIDs on, a node that has lost its disk can return under its id, as
 // a new incarnation. A member that was down meanwhile, and knows the old one, accepts the
 // new one. The old directory can never return.
 func TestNodeReturnsWithoutItsDisk(t *testing.T) { simulate(t, testNodeReturnsWithoutItsDisk) }
@@ -134,11 +135,11 @@ func testNodeReturnsWithoutItsDisk(t *testing.T) {
 
 // An interrupted join can be repeated by the same data directory, but by no other. After
 // RAFT.LEAVE has cancelled it, no data directory can repeat it below
-// system.ReturnVersion.
+// feature.ReusedNodeIDs.
 func TestJoinThatWasCutOff(t *testing.T) { simulate(t, testJoinThatWasCutOff) }
 func testJoinThatWasCutOff(t *testing.T) {
 	a, b, c := newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")
-	a.knows, b.knows, c.knows = system.ReturnVersion-1, system.ReturnVersion-1, system.ReturnVersion-1
+	a.knows, b.knows, c.knows = feature.ReusedNodeIDs-1, feature.ReusedNodeIDs-1, feature.ReusedNodeIDs-1
 	a.run(t, "n1")
 	b.run(t, "n2")
 	c.run(t, "n3")

@@ -4,10 +4,9 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/raftkv/raftkv/cluster/batch"
-	"github.com/raftkv/raftkv/cluster/gather"
-	"github.com/raftkv/raftkv/cluster/relay"
-	"github.com/raftkv/raftkv/cluster/waiting"
+	"github.com/raftkv/raftkv/cluster/internal/batch"
+	"github.com/raftkv/raftkv/cluster/internal/blocking"
+	"github.com/raftkv/raftkv/cluster/internal/forward"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -17,20 +16,20 @@ import (
 // node is to log.
 type outbox struct {
 	queue   *batch.Queue
-	waiters *waiting.List
-	relayed *relay.Follower
-	crowd   *gather.Crowd          // the clients whose proposals wait
-	takers  *gather.Crowd          // those with blocking commands, which may have to work before they come again
+	waiters *blocking.List
+	relayed *forward.Follower
+	crowd   *batch.Linger          // the clients whose proposals wait
+	takers  *batch.Linger          // those with blocking commands, which may have to work before they come again
 	flight  atomic.Pointer[flight] // the entry on its way
 	held    atomic.Bool            // nothing is proposed, because leadership is being transferred
 	sealed  atomic.Bool            // nothing is proposed any more, because this process ends
 }
 
 func newOutbox(c *core) *outbox {
-	o := &outbox{crowd: gather.New(), takers: gather.New(), waiters: waiting.New(maxQueued)}
+	o := &outbox{crowd: batch.NewLinger(), takers: batch.NewLinger(), waiters: blocking.New(maxQueued)}
 	c.machine.OnSignals(o.waiters)
 	o.queue = batch.New(maxQueued, func() int { return maxProposal(c.version()) }, o.crowd.Come)
-	o.relayed = relay.NewFollower(relay.Options{
+	o.relayed = forward.NewFollower(forward.Options{
 		Committed: func(ctx context.Context, term, index uint64) { c.trans.Committed(ctx, term, index) },
 		Await:     c.awaitApplied, Version: c.machine.Version, LeaderWait: c.cfg.LeaderWait, OutcomeWait: outcomeWait,
 	})
@@ -42,7 +41,7 @@ func newOutbox(c *core) *outbox {
 type flight struct {
 	batch   entry.Batch
 	data    []byte // its binary form
-	waiters []*waiting.Waiter
+	waiters []*blocking.Waiter
 	items   []*batch.Item
 	writers []*resp.Writer // of the waiters, then of the items
 	done    chan struct{}  // closed once the proposals are answered or put back

@@ -1,21 +1,20 @@
 package cluster
 
 import (
-	"github.com/raftkv/raftkv/cluster/beat"
-	"github.com/raftkv/raftkv/cluster/clock"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/logger"
+	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
+	"github.com/raftkv/raftkv/cluster/internal/rebuild"
 	"github.com/raftkv/raftkv/cluster/pace"
 	"github.com/raftkv/raftkv/cluster/poison"
-	"github.com/raftkv/raftkv/cluster/pulse"
-	"github.com/raftkv/raftkv/cluster/spool"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
 // makeParts makes each part after those that it uses.
 func (n *Node) makeParts() error {
 	c := n.core
-	pulse := pulse.New(clock.Monotonic(), c.timing.heartbeat/2-beat.Period(c.timing.beat()))
+	pulse := clock.NewStallDetector(clock.Monotonic(), c.timing.heartbeat/2-ticker.Period(c.timing.beat()))
 	newest, oneChange := &recent{}, newTurn()
 	n.clock = clock.New(c.cfg.Clock, c.cfg.elapsed)
 	n.book = datadir.OpenBook(c.dir, c.log)
@@ -87,7 +86,7 @@ func (n *Node) makeParts() error {
 	n.audits = newAudits(&audits{
 		core: c, diverged: n.diverged, former: former, leadership: n.leadership, proposer: n.proposer,
 	})
-	spools, err := spool.Open(spool.Config{
+	spools, err := rebuild.Open(rebuild.Config{
 		Node: c.cfg.NodeID, Dir: c.dir, Reserve: c.cfg.DiskReserve, Free: n.disk.Free, Log: c.log, Ctx: c.ctx, Spawn: c.wg.Go,
 	})
 	if err != nil {
@@ -95,7 +94,7 @@ func (n *Node) makeParts() error {
 	}
 	n.rebuilds = &rebuilds{
 		core: c, book: n.book, clock: n.clock, disk: n.disk, diverged: n.diverged, former: former, leadership: n.leadership,
-		proposer: n.proposer, snapshotter: n.snapshotter, spools: spools, chunk: spool.MaxPart,
+		proposer: n.proposer, snapshotter: n.snapshotter, spools: spools, chunk: rebuild.MaxPart,
 	}
 	n.status = &status{
 		core: c, audits: n.audits, book: n.book, diverged: n.diverged, former: former,
@@ -128,7 +127,7 @@ func (n *Node) bind() (err error) {
 		Counts: n.claims.Counts, Newcomer: n.claims.Newcomer, Gated: true,
 		Durable: n.disk.Durable, Storing: n.disk.storesFor, Stored: n.holders.stored, Lost: n.succession.notice,
 		Dir: func() string { return n.identity().DirName() }, Fits: n.claims.Fits, Claimed: n.lifecycle.claimed,
-		TLS: n.cfg.TLS, Logger: logger.New(n.log),
+		TLS: n.cfg.TLS, Logger: logadapter.New(n.log),
 	})
 	return err
 }

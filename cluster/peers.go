@@ -12,9 +12,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/claims"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // peers asks the other nodes for their progress, and tells them this node's.
@@ -24,7 +24,7 @@ type peers struct {
 	diverged  *diverged
 	lifecycle *lifecycle
 	recent    *recent
-	claims    *claims.Claims
+	claims    *cloneguard.Claims
 	// dropFeeds ends what this node holds, as the leader, for the nodes for which gone returns true.
 	dropFeeds func(gone func(id string) bool)
 
@@ -119,7 +119,7 @@ func (p *peers) askProgress(ctx context.Context, id string) (its progress, err e
 	if err == nil {
 		err = json.Unmarshal(text, &its)
 	}
-	if knows, cluster := max(its.Knows, system.FirstVersion), p.machine.Version(); err == nil && knows < cluster {
+	if knows, cluster := max(its.Knows, feature.First), p.machine.Version(); err == nil && knows < cluster {
 		err = &oldBinaryError{knows, cluster}
 	}
 	return its, err

@@ -5,9 +5,10 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/batch"
+	"github.com/raftkv/raftkv/cluster/internal/batch"
+	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/pieces"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -16,8 +17,6 @@ const (
 	// large ones are logged in pieces. It has room for the longest string, its key and some
 	// options.
 	MaxLarge = 513 << 20
-	// piecesVersion is the cluster version that brought them; below it MaxCommand holds.
-	piecesVersion = 4
 	// pieceSize is the size of a piece while others write, because they wait until the piece is
 	// on the disks. If nobody else writes, a piece is as large as any entry.
 	pieceSize = 256 << 10
@@ -28,7 +27,7 @@ const (
 // maxProposal returns the size of the largest proposal that is accepted at a cluster
 // version.
 func maxProposal(version uint64) int {
-	if version >= piecesVersion {
+	if version >= feature.Chunks {
 		return MaxLarge
 	}
 	return MaxCommand
@@ -40,7 +39,7 @@ func (p *proposer) inPieces(it *batch.Item) bool {
 	if it.Ticket.Term == 0 { // a follower counts on the exact limit
 		whole += keyRoom
 	}
-	return it.Size > whole && !it.System && (p.machine.Version() >= piecesVersion || it.Size > MaxCommand)
+	return it.Size > whole && !it.System && (p.machine.Version() >= feature.Chunks || it.Size > MaxCommand)
 }
 
 // proposePiece logs the next piece of a large proposal and waits for its outcome. Until
@@ -48,7 +47,7 @@ func (p *proposer) inPieces(it *batch.Item) bool {
 // in the queue like any other. If anything goes wrong with a piece, the proposal begins
 // again.
 func (p *proposer) proposePiece(it *batch.Item) {
-	if p.machine.Version() < piecesVersion { // it was accepted before this node joined an older cluster
+	if p.machine.Version() < feature.Chunks { // it was accepted before this node joined an older cluster
 		p.outbox.queue.Refuse([]*batch.Item{it}, api.ErrTooLarge)
 		return
 	}
@@ -110,7 +109,7 @@ func (p *proposer) rested() bool {
 // not follow the others, as after a change of leaders. Nothing was done then, and all pieces
 // are sent again.
 func (p *proposer) begin(it *batch.Item) {
-	it.Pieces = pieces.Cut(&it.Proposal.Proposal, rand.Uint64(), p.batchVersion(nil))
+	it.Pieces = chunk.Cut(&it.Proposal.Proposal, rand.Uint64(), p.batchVersion(nil))
 	done := it.Done
 	it.Done = func(reply []byte, err error) {
 		if err == nil && len(reply) == 0 {

@@ -12,9 +12,10 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/batch"
+	"github.com/raftkv/raftkv/cluster/internal/batch"
 	"github.com/raftkv/raftkv/cluster/pace"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
@@ -241,7 +242,7 @@ func testPiecesAndFailovers(t *testing.T) {
 func TestLargeCommandsNeedTheVersion(t *testing.T) { simulate(t, testLargeCommandsNeedTheVersion) }
 func testLargeCommandsNeedTheVersion(t *testing.T) {
 	a := newNode(t, "n1")
-	a.knows = piecesVersion - 1
+	a.knows = feature.Chunks - 1
 	a.run(t, "n1")
 	set := func(n int) error {
 		_, err := a.do(0, [][]byte{[]byte("SET"), []byte("k"), bytes.Repeat([]byte("x"), n)})

@@ -13,13 +13,14 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/batch"
-	"github.com/raftkv/raftkv/cluster/clock"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/batch"
+	"github.com/raftkv/raftkv/cluster/internal/blocking"
+	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/logstore"
-	"github.com/raftkv/raftkv/cluster/waiting"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -156,7 +157,7 @@ func (p *proposer) proposeWhole(items []*batch.Item) {
 
 // pickWaiters returns the blocking commands that may be served in an entry with these
 // proposals.
-func (p *proposer) pickWaiters(items []*batch.Item) (ws []*waiting.Waiter) {
+func (p *proposer) pickWaiters(items []*batch.Item) (ws []*blocking.Waiter) {
 	if !p.outbox.waiters.Any() || p.disk.refuses() {
 		return nil
 	}
@@ -194,7 +195,7 @@ func (p *proposer) send(f *flight) {
 }
 
 // newFlight makes an entry from proposals. Those that wait come first.
-func (p *proposer) newFlight(waiters []*waiting.Waiter, items []*batch.Item) *flight {
+func (p *proposer) newFlight(waiters []*blocking.Waiter, items []*batch.Item) *flight {
 	f := &flight{waiters: waiters, items: items, done: make(chan struct{})}
 	n := len(waiters) + len(items)
 	ps := make([]entry.Proposal, 0, n)
@@ -288,7 +289,7 @@ func (p *proposer) refuseClients(items []*batch.Item) (rest []*batch.Item) {
 // refuseNewer refuses system commands that not all members would understand, and returns
 // the rest.
 func (p *proposer) refuseNewer(items []*batch.Item) (rest []*batch.Item) {
-	if p.machine.Version() >= system.NewestVersion {
+	if p.machine.Version() >= feature.Newest {
 		return items
 	}
 	return slices.DeleteFunc(items, func(it *batch.Item) bool {
@@ -402,7 +403,7 @@ func (p *proposer) logMark(ctx context.Context, nonce, rebuild string) error {
 // batchVersion is the version of an entry of these proposals. It is the cluster's version as
 // applied here, or the one that the entry raises it to.
 func (c *core) batchVersion(ps []entry.Proposal) uint16 {
-	v := max(c.machine.Version(), system.FirstVersion)
+	v := max(c.machine.Version(), feature.First)
 	for i := range ps {
 		if !ps[i].System {
 			continue

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/broadcast"
+	"github.com/raftkv/raftkv/cluster/internal/broadcast"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/quorum"
+	"github.com/raftkv/raftkv/cluster/internal/quorum"
 )
 
 // quorumGuard checks that a quorum remains before a voter is added, removed or stopped. It asks the

@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -33,13 +34,13 @@ func (tn *testNode) misreport(change func(*progress)) {
 }
 
 func TestLeaveKeepsAQuorum(t *testing.T) {
-	for name, version := range map[string]uint64{"newest version": system.NewestVersion + 1, "leader without the check": guardVersion} {
+	for name, version := range map[string]uint64{"newest version": feature.Newest + 1, "leader without the check": feature.QuorumGuard} {
 		t.Run(name, simulated(func(t *testing.T) {
 			nodes := trioBelow(t, version)
 			n1, n2, n3 := nodes[0], nodes[1], nodes[2]
 			n2.stop(t)
 			askers := []*testNode{n1, n3}
-			if version == guardVersion {
+			if version == feature.QuorumGuard {
 				askers = askers[1:]
 				handle(n1.trans, kindLeave, false, func(ctx context.Context, r *target) (any, error) {
 					return struct{}{}, n1.members.leaveHere(ctx, leaveRequest{ID: r.ID, Force: true})

@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/claims"
-	"github.com/raftkv/raftkv/cluster/clock"
 	"github.com/raftkv/raftkv/cluster/faults"
+	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
 )
 
 // reader makes reads linearizable, on the leader and on followers.
@@ -23,7 +23,7 @@ type reader struct {
 	diverged   *diverged
 	leadership *leadership
 	lifecycle  *lifecycle
-	claims     *claims.Claims
+	claims     *cloneguard.Claims
 	proposer   *proposer
 
 	leading   rounds       // for reads on the leader, including those that followers ask for

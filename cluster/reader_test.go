@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/beat"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -27,7 +27,7 @@ func pollOf(t *testing.T, voters []pollVoter) (*poll, []string) {
 	start := func(id string, prepare func(*transport.Transport)) *transport.Transport {
 		trans, err := transport.New(transport.Config{
 			Addr: "127.0.0.1:0", Self: transport.Identity{ID: id, Cluster: "c"},
-			Listen: network.Listen, Dial: network.Dial, Ticker: beat.NewTicker(),
+			Listen: network.Listen, Dial: network.Dial, Ticker: ticker.NewTicker(),
 			Resolve: func(id string) (addr string, ok bool) {
 				mu.Lock()
 				defer mu.Unlock()

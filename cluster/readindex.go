@@ -9,14 +9,10 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/transport"
-	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // A follower reads at an index that the leader gives it. This file has both sides of that.
-
-// readIndexVersion is the cluster version from which on a leader knows kindOwnTerm, and logs the
-// time when a follower asks for it.
-const readIndexVersion = entry.TicketVersion
 
 // followerRound asks the leader for an index that is not before anything that was acknowledged when
 // the round began, and waits until this node has applied it.
@@ -24,7 +20,7 @@ func (r *reader) followerRound(rd *round) error {
 	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.LeaderWait)
 	defer cancel()
 	var answer []byte
-	wanted, exact := r.wanted.Swap(0), r.machine.Version() >= readIndexVersion
+	wanted, exact := r.wanted.Swap(0), r.machine.Version() >= feature.Forwarding
 	if library := r.raft.Load(); exact && wanted <= r.machine.Now() && r.claims.Votes() && r.decides(r.cfg.NodeID) {
 		req := binary.LittleEndian.AppendUint64(nil, library.CurrentTerm())
 		var err error
@@ -48,7 +44,7 @@ func (r *reader) followerRound(rd *round) error {
 	if r.awaitApplied(ctx, rd.index) != nil || r.diverged.on() {
 		return errRound
 	}
-	if rd.now = r.machine.Now(); r.machine.Version() >= readIndexVersion {
+	if rd.now = r.machine.Now(); r.machine.Version() >= feature.Forwarding {
 		rd.now = now
 	}
 	return nil
@@ -149,7 +145,7 @@ func (r *reader) indexAnswer(term, index uint64) []byte {
 func (r *reader) tick(ctx context.Context, now int64) error {
 	err := r.proposer.reachTick(ctx, now)
 	var other *api.NotLeaderError
-	if r.machine.Version() < readIndexVersion || !errors.As(err, &other) && !errors.Is(err, api.ErrNoLeader) {
+	if r.machine.Version() < feature.Forwarding || !errors.As(err, &other) && !errors.Is(err, api.ErrNoLeader) {
 		return err
 	}
 	raise(&r.wanted, now)

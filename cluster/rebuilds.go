@@ -13,9 +13,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/clock"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/spool"
+	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/internal/rebuild"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -56,16 +56,16 @@ type rebuilds struct {
 	leadership  *leadership
 	proposer    *proposer
 	snapshotter *snapshotter
-	spools      *spool.Spools
+	spools      *rebuild.Spools
 
 	chunk int // how many bytes of the leader's state are requested at once
 }
 
-// rebuild is a rebuild of this node that is running. The leader knows it by its nonce.
-type rebuild struct {
+// rebuildJob is a rebuild of this node that is running. The leader knows it by its nonce.
+type rebuildJob struct {
 	nonce string
 	ctx   context.Context
-	from  spool.Offer
+	from  rebuild.Offer
 	// fresh is the right state, offered to the applier. Whoever takes it out owns it.
 	fresh atomic.Pointer[fsm.Machine]
 	ended chan error // gets one result when the applier has tried to take the state over
@@ -106,7 +106,7 @@ func (r *rebuilds) here(ctx context.Context) error {
 		return refusedf("%s leads; hand leadership over with RAFT.TRANSFER first", r.cfg.NodeID)
 	}
 	limited, cancel := context.WithTimeout(r.ctx, rebuildLimit)
-	rb := &rebuild{nonce: crand.Text(), ctx: limited, ended: make(chan error, 1)}
+	rb := &rebuildJob{nonce: crand.Text(), ctx: limited, ended: make(chan error, 1)}
 	if !r.snapshotter.rebuilding.CompareAndSwap(nil, rb) {
 		cancel()
 		return refusedf("%s is already being rebuilt", r.cfg.NodeID)
@@ -129,7 +129,7 @@ func (r *rebuilds) here(ctx context.Context) error {
 // run asks the leader for a copy of its state and loads it into a second Machine, while the
 // applier continues. The second Machine catches up from this node's log, replaces the first
 // and is written to disk. Only then this node serves again.
-func (r *rebuilds) run(rb *rebuild) error {
+func (r *rebuilds) run(rb *rebuildJob) error {
 	id := r.cfg.NodeID
 	r.log.Info("rebuilding this node's state from the leader's")
 	err := r.leadership.askLeader(rb.ctx, request{kind: kindSpool, body: spoolRequest{ID: id, Nonce: rb.nonce}, answer: &rb.from},
@@ -165,7 +165,7 @@ func (r *rebuilds) unbuilt(err error) error {
 
 // load makes a Machine from the leader's copy. This node's own Machine continues to work
 // meanwhile.
-func (r *rebuilds) load(rb *rebuild) (*fsm.Machine, error) {
+func (r *rebuilds) load(rb *rebuildJob) (*fsm.Machine, error) {
 	fresh := fsm.New()
 	if err := fresh.Restore(rb.from.Reader(int64(r.chunk), func(offset, size int64) ([]byte, error) { return r.fetch(rb, offset, size) })); err != nil {
 		return nil, err
@@ -180,7 +180,7 @@ func (r *rebuilds) load(rb *rebuild) (*fsm.Machine, error) {
 // to disk. To reach the applier, it asks the library for a snapshot, which works in an
 // idle cluster, too. The applier takes the state over before it makes the snapshot, so
 // the right state is written.
-func (r *rebuilds) handIn(rb *rebuild, fresh *fsm.Machine) error {
+func (r *rebuilds) handIn(rb *rebuildJob, fresh *fsm.Machine) error {
 	for {
 		if err := r.catchUp(rb, fresh); err != nil {
 			return err
@@ -207,7 +207,7 @@ func (r *rebuilds) handIn(rb *rebuild, fresh *fsm.Machine) error {
 }
 
 // catchUp brings the fresh state to about the same place in the log as this node's applier.
-func (r *rebuilds) catchUp(rb *rebuild, fresh *fsm.Machine) error {
+func (r *rebuilds) catchUp(rb *rebuildJob, fresh *fsm.Machine) error {
 	for {
 		applied := r.applied.C()
 		to := r.machine.Applied()
@@ -231,7 +231,7 @@ func (r *rebuilds) catchUp(rb *rebuild, fresh *fsm.Machine) error {
 // replay applies the entries that this node's applier has applied, up to a position, to
 // the fresh state. They are all still in the log: during a rebuild no snapshot is made
 // that would remove them (takeOver).
-func (r *rebuilds) replay(rb *rebuild, fresh *fsm.Machine, to fsm.Position) error {
+func (r *rebuilds) replay(rb *rebuildJob, fresh *fsm.Machine, to fsm.Position) error {
 	library := r.raft.Load()
 	var decoder entry.Decoder
 	for i := fresh.Applied().Index + 1; i <= to.Index; i++ {
@@ -325,22 +325,22 @@ func (r *rebuilds) takeOver() error {
 }
 
 // spool makes a copy of this node's state for another node; on the leader.
-func (r *rebuilds) spool(ctx context.Context, req spoolRequest) (spool.Offer, error) {
+func (r *rebuilds) spool(ctx context.Context, req spoolRequest) (rebuild.Offer, error) {
 	switch _, ok := r.leadership.serving(); {
 	case !ok:
-		return spool.Offer{}, api.ErrNoLeader
+		return rebuild.Offer{}, api.ErrNoLeader
 	case req.ID == r.cfg.NodeID || !r.configured(req.ID):
-		return spool.Offer{}, refusedf("%s leads, and %q is not another member", r.cfg.NodeID, req.ID)
+		return rebuild.Offer{}, refusedf("%s leads, and %q is not another member", r.cfg.NodeID, req.ID)
 	}
 	if size := r.machine.Stats().Bytes; r.disk.Short() || r.spools.Room(size) != nil {
-		return spool.Offer{}, refusedf("the disk of the leader, %s, has no room for the copy of its state (%d MiB) that a rebuild needs", r.cfg.NodeID, size>>20)
+		return rebuild.Offer{}, refusedf("the disk of the leader, %s, has no room for the copy of its state (%d MiB) that a rebuild needs", r.cfg.NodeID, size>>20)
 	}
 	s := r.spools.Expect(req.ID, req.Nonce)
 	err := r.proposer.logMark(ctx, req.Nonce, req.ID)
 	if err == nil && !s.Reached() { // the applier took the place for an old one
 		err = refusedf("%s was not ready to be copied from; run it again", r.cfg.NodeID)
 	}
-	var ready spool.Offer
+	var ready rebuild.Offer
 	if err == nil {
 		r.log.Info("copying this node's state to rebuild another node", "rebuilds", req.ID)
 		if ready, err = s.Await(ctx); err != nil && ctx.Err() == nil {
@@ -349,7 +349,7 @@ func (r *rebuilds) spool(ctx context.Context, req spoolRequest) (spool.Offer, er
 	}
 	if err != nil {
 		r.spools.Drop(req.Nonce)
-		return spool.Offer{}, err
+		return rebuild.Offer{}, err
 	}
 	return ready, nil
 }
@@ -368,7 +368,7 @@ func (r *rebuilds) answerChunk(_ context.Context, _ transport.Peer, text []byte)
 }
 
 // fetch gets a part of the leader's copy.
-func (r *rebuilds) fetch(rb *rebuild, offset, size int64) ([]byte, error) {
+func (r *rebuilds) fetch(rb *rebuildJob, offset, size int64) ([]byte, error) {
 	req, err := json.Marshal(chunkRequest{Nonce: rb.nonce, Offset: offset, Size: size})
 	if err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/spool"
+	"github.com/raftkv/raftkv/cluster/internal/rebuild"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -38,7 +38,7 @@ func (tn *testNode) gate() (asked <-chan struct{}, open chan<- struct{}) {
 }
 
 // layReady copies a node's state for n2, under "nonce".
-func (tn *testNode) layReady(t *testing.T) spool.Offer {
+func (tn *testNode) layReady(t *testing.T) rebuild.Offer {
 	t.Helper()
 	s := tn.rebuilds.spools.Expect("n2", "nonce")
 	tn.rebuilds.spools.Reach("nonce", tn.machine.Snapshot)

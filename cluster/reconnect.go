@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/logger"
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 )
 
 const (
@@ -27,7 +27,7 @@ type reconnectWatch struct {
 
 // watch reports a member that answers on an open connection but fails two probes in a row.
 func (w *reconnectWatch) watch() {
-	failing := map[string]*logger.Complaint{}
+	failing := map[string]*logadapter.Complaint{}
 	for wait := reconnectPause; w.ctx.Err() == nil; {
 		w.cfg.Ticker.Await(w.ctx, wait)
 		failing = w.check(failing)
@@ -39,20 +39,20 @@ func (w *reconnectWatch) watch() {
 
 // check probes the members that answer. It takes the members that failed the last check, and
 // returns those that fail this one.
-func (w *reconnectWatch) check(before map[string]*logger.Complaint) (failing map[string]*logger.Complaint) {
+func (w *reconnectWatch) check(before map[string]*logadapter.Complaint) (failing map[string]*logadapter.Complaint) {
 	var ids []string
 	for _, s := range w.servers() {
 		if _, answers := w.peers.liveness.last(string(s.ID)); answers {
 			ids = append(ids, string(s.ID))
 		}
 	}
-	failing, confirmed := map[string]*logger.Complaint{}, map[string]error{}
+	failing, confirmed := map[string]*logadapter.Complaint{}, map[string]error{}
 	for id, err := range w.probe(w.ctx, ids, nil) {
 		if err == nil || w.ctx.Err() != nil {
 			continue
 		}
 		if failing[id] = before[id]; failing[id] == nil {
-			failing[id] = new(logger.Complaint)
+			failing[id] = new(logadapter.Complaint)
 			continue
 		}
 		confirmed[id] = err

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/relay"
+	"github.com/raftkv/raftkv/cluster/internal/forward"
 	"github.com/raftkv/raftkv/cluster/transport"
-	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -21,11 +21,11 @@ type relayer struct {
 	outbox     *outbox
 	proposer   *proposer
 	waits      *waits
-	leader     *relay.Leader
+	leader     *forward.Leader
 }
 
 func newRelayer(r *relayer) *relayer {
-	r.leader = relay.NewLeader(r)
+	r.leader = forward.NewLeader(r)
 	r.machine.OnUsers(func(u *system.Users) { r.leader.Users(u.At()) })
 	return r
 }
@@ -35,7 +35,7 @@ func (r *relayer) refusal() error {
 	if err := r.leadership.absent(); err != nil {
 		return err
 	}
-	if r.machine.Version() >= entry.TicketVersion && !r.leadership.diverged.on() && !r.leadership.disk.deposed() {
+	if r.machine.Version() >= feature.Forwarding && !r.leadership.diverged.on() && !r.leadership.disk.deposed() {
 		return nil
 	}
 	if err := r.leadership.elsewhere(); err != nil {

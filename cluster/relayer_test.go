@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // relay has a command done by whichever node leads, as a session does.
@@ -113,7 +114,7 @@ func testForwardedWaitThatNeverWaits(t *testing.T) {
 
 func TestNoForwardingBelowItsVersion(t *testing.T) { simulate(t, testNoForwardingBelowItsVersion) }
 func testNoForwardingBelowItsVersion(t *testing.T) {
-	nodes := trioBelow(t, api.ForwardVersion)
+	nodes := trioBelow(t, feature.Forwarding)
 	follower := othersOf(nodes, leaderOf(t, nodes))[0]
 	follower.read(t, "GET k")
 	var other *api.NotLeaderError

@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/raftkv/raftkv/cluster/uring"
+	"github.com/raftkv/raftkv/cluster/sys/uring"
 	"github.com/raftkv/raftkv/tests/memnet"
 	"github.com/raftkv/raftkv/tests/tier"
 )

@@ -13,11 +13,12 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/logger"
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/pace"
+	"github.com/raftkv/raftkv/cluster/sys/throttle"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/pieces"
 )
 
 // snapshotter writes snapshots of this node's state when they are due.
@@ -28,15 +29,15 @@ type snapshotter struct {
 	recent   *recent
 
 	cadence    pace.Cadence
-	cutting    turn                    // one snapshot at a time, with its own TrailingLogs
-	rebuilding atomic.Pointer[rebuild] // the rebuild of this node's state; until it ends, only it may write snapshots
-	awaited    atomic.Int32            // how many clients wait for a snapshot
+	cutting    turn                       // one snapshot at a time, with its own TrailingLogs
+	rebuilding atomic.Pointer[rebuildJob] // the rebuild of this node's state; until it ends, only it may write snapshots
+	awaited    atomic.Int32               // how many clients wait for a snapshot
 }
 
 // watch writes a snapshot whenever one is due and no other member is writing one.
 func (s *snapshotter) watch() {
 	idle, before := 0, int64(0)
-	var c logger.Complaint
+	var c logadapter.Complaint
 	for s.ctx.Err() == nil {
 		s.cfg.Ticker.Await(s.ctx, s.cadence.Tick)
 		behind, size := s.recent.since(), s.recent.size.Load()
@@ -58,7 +59,7 @@ func (s *snapshotter) watch() {
 		s.recent.wants.Store(false) // before the pause, so that the others need not wait for it
 		switch {
 		case err == nil:
-			c = logger.Complaint{}
+			c = logadapter.Complaint{}
 		case s.recent.unloadable.backingOff(time.Now()): // Persist has logged it
 		case s.ctx.Err() == nil:
 			if c.Due(err.Error(), time.Now()) { // not at once: a change of members may be in the way
@@ -164,7 +165,7 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	defer s.s.recent.writing.Add(-1)
 	defer s.s.recent.begin()()
 	s.state.Once()
-	size, err := s.state.WriteValidated(pace.NewWriter(s.s.ctx, sink, s.haste))
+	size, err := s.state.WriteValidated(throttle.NewWriter(s.s.ctx, sink, s.haste))
 	if errors.Is(err, fsm.ErrUnloadable) {
 		s.s.log.Error("snapshot failed validation and was discarded; no data is lost, but the log grows until a snapshot succeeds. "+
 			"This is a bug in raftkv: please report it. If the error names a key, rewrite or delete that key and run RAFT.SNAPSHOT",
@@ -180,7 +181,7 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	s.s.recent.note(s.covers, size)
 	s.s.recent.written.Add(1)
 	s.s.recent.at.Store(time.Now().Unix())
-	s.s.log.Log(s.s.ctx, logger.Verbose, "snapshot written", "bytes", size) // there may be thousands a day
+	s.s.log.Log(s.s.ctx, logadapter.Verbose, "snapshot written", "bytes", size) // there may be thousands a day
 	return nil
 }
 
@@ -242,7 +243,7 @@ func writesIn(b *entry.Batch) (n int64) {
 	for i := range b.Proposals {
 		p := &b.Proposals[i]
 		if p.System {
-			if piece, is := pieces.Of(p); is && piece.Last() {
+			if piece, is := chunk.Of(p); is && piece.Last() {
 				n++
 			}
 			continue

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/pulse"
+	"github.com/raftkv/raftkv/cluster/internal/clock"
 )
 
 // When the leader's process ends, its machine shows it at once: the connections close,
@@ -32,7 +32,7 @@ type testimony struct {
 type succession struct {
 	*core
 	disk      *diskState
-	pulse     *pulse.Pulse
+	pulse     *clock.StallDetector
 	suffrage  *suffrage
 	transfers *transfers
 

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/beat"
-	"github.com/raftkv/raftkv/cluster/pulse"
+	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
 )
 
 // patientTrio starts three nodes whose election timers do not fire during a test.
@@ -144,15 +144,15 @@ func testLeaderThatHandsOverDoesNotComeBack(t *testing.T) {
 }
 
 // steeredPulse returns a Pulse, and a function that moves its clock in steps of that length.
-func steeredPulse(t *testing.T) (p *pulse.Pulse, pass func(total, step time.Duration)) {
+func steeredPulse(t *testing.T) (p *clock.StallDetector, pass func(total, step time.Duration)) {
 	t.Helper()
 	var now, looks atomic.Int64
-	p = pulse.New(func() time.Duration { return time.Duration(now.Load()) }, beat.Shortest)
+	p = clock.NewStallDetector(func() time.Duration { return time.Duration(now.Load()) }, ticker.Shortest)
 	ctx, cancel := context.WithCancel(background(t))
 	t.Cleanup(cancel)
-	go p.Watch(ctx, beat.NewTicker(), func() time.Duration {
+	go p.Watch(ctx, ticker.NewTicker(), func() time.Duration {
 		looks.Add(1)
-		return beat.Shortest
+		return ticker.Shortest
 	})
 	eventually(t, "the pulse watches", func() bool { return looks.Load() > 1 })
 	return p, func(total, step time.Duration) {

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/clock"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/logger"
+	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -25,7 +25,7 @@ type tokens struct {
 	proposer   *proposer
 	reader     *reader
 
-	turnedAway logger.OnceAMinute // limits warnings about nodes that were refused
+	turnedAway logadapter.OnceAMinute // limits warnings about nodes that were refused
 }
 
 // tokenRequest asks the leader to add a join token with that hash, or to drop all.

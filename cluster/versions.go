@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/logger"
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -31,15 +31,15 @@ type versions struct {
 // watch raises the cluster's version, on the leader, when the programs of all members know a
 // newer one. On every node it keeps the version in the data directory up to date.
 func (v *versions) watch() {
-	var c logger.Complaint
-	var unsaved logger.OnceAMinute
+	var c logadapter.Complaint
+	var unsaved logadapter.OnceAMinute
 	for v.ctx.Err() == nil {
 		v.cfg.Ticker.Await(v.ctx, versionPause)
 		if err := v.lifecycle.requireVersion(v.machine.Version()); err != nil && unsaved.Due() {
 			v.log.Warn("the cluster version cannot be saved in the data directory", "error", err)
 		}
 		if _, ok := v.leadership.serving(); !ok || v.machine.Version() >= v.cfg.knows {
-			c = logger.Complaint{}
+			c = logadapter.Complaint{}
 			continue
 		}
 		ctx, cancel := context.WithTimeout(v.ctx, adminWait)
@@ -94,7 +94,7 @@ func (v *versions) raiseOnce(ctx context.Context) (to uint64, behind string, err
 // member can be restarted with an older binary without noticing, even if it never applies the entry.
 // prepare returns the first member that failed, or "".
 func (v *versions) prepare(ctx context.Context, to uint64) (failed string) {
-	if to < datadir.RecordedVersion {
+	if to < feature.RecordedVersion {
 		return ""
 	}
 	for _, id := range v.everybody() {

@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/offline"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/tests/ports"
 )
@@ -25,7 +26,7 @@ func oldTrio(t *testing.T) []*testNode {
 	t.Helper()
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
 	for i, tn := range nodes {
-		tn.knows = system.FirstVersion
+		tn.knows = feature.First
 		tn.run(t, fmt.Sprintf("n%d", i+1))
 	}
 	for i, tn := range nodes[1:] {
@@ -67,7 +68,7 @@ func holdsUp(t *testing.T, nodes []*testNode, want string) {
 		return behind == want
 	})
 	for _, tn := range nodes {
-		if v := tn.machine.Version(); v > system.FirstVersion {
+		if v := tn.machine.Version(); v > feature.First {
 			t.Errorf("%s is at version %d", tn.cfg.NodeID, v)
 		}
 	}
@@ -120,19 +121,19 @@ func TestNewClusterHasTheNewestVersion(t *testing.T) { simulate(t, testNewCluste
 func testNewClusterHasTheNewestVersion(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
-	if s := a.Status(background(t)); s.ClusterVersion != system.NewestVersion || s.Nodes[0].Knows != system.NewestVersion {
+	if s := a.Status(background(t)); s.ClusterVersion != feature.Newest || s.Nodes[0].Knows != feature.Newest {
 		t.Errorf("a fresh node says it is at %d, knows %d", s.ClusterVersion, s.Nodes[0].Knows)
 	}
 	if _, err := a.system(system.UsersSet(0, system.UserChange{Name: "bob", Rules: "on"})); err != nil {
 		t.Errorf("users as the first entry: %v", err)
 	}
 	for i, b := range a.batches(t) {
-		if b.Version != system.NewestVersion || len(raises(b)) > 0 && i > 0 {
+		if b.Version != feature.Newest || len(raises(b)) > 0 && i > 0 {
 			t.Errorf("entry %d has version %d and raises to %d", i, b.Version, raises(b))
 		}
 	}
-	if v := a.Status(background(t)).ClusterVersion; v != system.NewestVersion {
-		t.Errorf("the cluster is at version %d, want %d", v, system.NewestVersion)
+	if v := a.Status(background(t)).ClusterVersion; v != feature.Newest {
+		t.Errorf("the cluster is at version %d, want %d", v, feature.Newest)
 	}
 }
 
@@ -167,7 +168,7 @@ func testRollingUpgrade(t *testing.T) {
 		leaderOf(t, nodes).audit(t, api.AuditOK)
 	}
 	for _, b := range leaderOf(t, nodes).batches(t) {
-		if b.Version != system.FirstVersion {
+		if b.Version != feature.First {
 			t.Errorf("an entry of a cluster of version 1 has version %d", b.Version)
 		}
 	}
@@ -178,7 +179,7 @@ func testRollingUpgrade(t *testing.T) {
 	nodes[2].knows = 0
 	nodes[2].run(t, "n3")
 	for _, tn := range nodes {
-		tn.awaitVersion(t, system.NewestVersion)
+		tn.awaitVersion(t, feature.Newest)
 	}
 	leader := leaderOf(t, nodes)
 	if reply, err := leader.system(bob); err != nil || reply != "+OK\r\n" {
@@ -187,7 +188,7 @@ func testRollingUpgrade(t *testing.T) {
 	leader.fill(t, 100, "new")
 	leader.audit(t, api.AuditOK)
 	checkRaised(t, leader.batches(t))
-	if s := leader.Status(background(t)); s.ClusterVersion != system.NewestVersion || s.Nodes[2].Knows != system.NewestVersion {
+	if s := leader.Status(background(t)); s.ClusterVersion != feature.Newest || s.Nodes[2].Knows != feature.Newest {
 		t.Errorf("status: %+v", s)
 	}
 
@@ -202,7 +203,7 @@ func testRollingUpgrade(t *testing.T) {
 	id := leader.cfg.NodeID
 	leader.stop(t)
 	leader.run(t, id)
-	if v := leader.machine.Version(); v != system.NewestVersion {
+	if v := leader.machine.Version(); v != feature.Newest {
 		t.Errorf("restored at version %d", v)
 	}
 }
@@ -211,7 +212,7 @@ func testRollingUpgrade(t *testing.T) {
 // ones have the new version.
 func checkRaised(t *testing.T, all []*entry.Batch) {
 	t.Helper()
-	count, now := 0, uint16(system.FirstVersion)
+	count, now := 0, uint16(feature.First)
 	for i, b := range all {
 		if to := raises(b); i > 0 && len(to) > 0 {
 			count++
@@ -221,7 +222,7 @@ func checkRaised(t *testing.T, all []*entry.Batch) {
 			t.Errorf("entry %d has version %d, want %d", i, b.Version, now)
 		}
 	}
-	if count != 1 || now != system.NewestVersion {
+	if count != 1 || now != feature.Newest {
 		t.Errorf("the version was raised %d times, to %d", count, now)
 	}
 }
@@ -231,7 +232,7 @@ func checkRaised(t *testing.T, all []*entry.Batch) {
 func TestLearnerHoldsTheVersion(t *testing.T) { simulate(t, testLearnerHoldsTheVersion) }
 func testLearnerHoldsTheVersion(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
-	a.knows, b.knows = system.FirstVersion, system.FirstVersion
+	a.knows, b.knows = feature.First, feature.First
 	a.run(t, "n1")
 	b.run(t, "n2")
 	must(t, a.Join(background(t), api.JoinRequest{ID: "n2", Raft: b.addr, Learner: true}))
@@ -242,7 +243,7 @@ func testLearnerHoldsTheVersion(t *testing.T) {
 	b.upgrade(t)
 	holdsUp(t, pair, "n3 (no answer)")
 	must(t, a.Leave(background(t), "n3"))
-	b.awaitVersion(t, system.NewestVersion)
+	b.awaitVersion(t, feature.Newest)
 	settle(t, leaderOf(t, pair), b)
 	leaderOf(t, pair).audit(t, api.AuditOK)
 }
@@ -252,7 +253,7 @@ func testLearnerHoldsTheVersion(t *testing.T) {
 func TestNewProgramJoinsOldCluster(t *testing.T) { simulate(t, testNewProgramJoinsOldCluster) }
 func testNewProgramJoinsOldCluster(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
-	a.knows = system.FirstVersion
+	a.knows = feature.First
 	a.run(t, "n1")
 	a.write(t, "SET k v")
 	b.run(t, "n2", a.addr)
@@ -263,23 +264,23 @@ func testNewProgramJoinsOldCluster(t *testing.T) {
 	must(t, a.Transfer(background(t), "n2"))
 	holdsUp(t, []*testNode{b}, "n1 (knows 1)")
 	a.upgrade(t)
-	a.awaitVersion(t, system.NewestVersion)
-	b.awaitVersion(t, system.NewestVersion)
+	a.awaitVersion(t, feature.Newest)
+	b.awaitVersion(t, feature.Newest)
 }
 
 // A single node whose data has the first version raises the version by itself.
 func TestOldDataRise(t *testing.T) { simulate(t, testOldDataRise) }
 func testOldDataRise(t *testing.T) {
 	a := newNode(t, "n1")
-	a.knows = system.FirstVersion
+	a.knows = feature.First
 	a.run(t, "n1")
 	a.write(t, "SET k v")
-	if v := a.machine.Version(); v != system.FirstVersion {
+	if v := a.machine.Version(); v != feature.First {
 		t.Fatalf("founded at version %d", v)
 	}
 	must(t, a.Snapshot(background(t)))
 	a.upgrade(t)
-	a.awaitVersion(t, system.NewestVersion)
+	a.awaitVersion(t, feature.Newest)
 	if got := a.read(t, "GET k"); got != "$1\r\nv\r\n" {
 		t.Errorf("GET = %q", got)
 	}
@@ -312,7 +313,7 @@ func TestRecoveredNodeRises(t *testing.T) {
 func testRecoveredNodeRises(t *testing.T, recoverDir func(string) error) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.addr, b.addr = ports.Free(t), ports.Free(t) // reserved, so the probes reach no other process
-	a.knows, b.knows = system.FirstVersion, system.FirstVersion
+	a.knows, b.knows = feature.First, feature.First
 	startTrio(t, []*testNode{a, b})
 	eventually(t, "n2 votes", func() bool { return len(a.otherVoters()) == 1 })
 	a.write(t, "SET k v")
@@ -326,11 +327,11 @@ func testRecoveredNodeRises(t *testing.T, recoverDir func(string) error) {
 	if got := b.read(t, "GET k"); got != "$1\r\nv\r\n" {
 		t.Errorf("GET after the recover = %q", got)
 	}
-	if v := b.machine.Version(); v != system.FirstVersion {
+	if v := b.machine.Version(); v != feature.First {
 		t.Errorf("recovered at version %d", v)
 	}
 	b.upgrade(t)
-	b.awaitVersion(t, system.NewestVersion)
+	b.awaitVersion(t, feature.Newest)
 }
 
 // If a node's program does not know the cluster's version, the node is not admitted. It
@@ -339,9 +340,9 @@ func TestOldProgramCannotJoin(t *testing.T) { simulate(t, testOldProgramCannotJo
 func testOldProgramCannotJoin(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.run(t, "n1")
-	b.knows = system.FirstVersion
+	b.knows = feature.First
 	b.run(t, "n2")
-	want := fmt.Sprintf("n2 runs a version of raftkv that knows cluster versions up to 1, and the cluster is at %d", system.NewestVersion)
+	want := fmt.Sprintf("n2 runs a version of raftkv that knows cluster versions up to 1, and the cluster is at %d", feature.Newest)
 	var refused *api.RefusedError
 	for range 2 { // a fresh node invites, then one that has a cluster
 		err := a.Join(background(t), api.JoinRequest{ID: "n2", Raft: b.addr})
@@ -370,7 +371,7 @@ func testNewerDataEndTheNode(t *testing.T) {
 	const wayOut = "this program knows up to %d; start this node with the version of raftkv that wrote it, or a newer one"
 	for name, meet := range map[string]func(a *applier){
 		"entry": func(a *applier) {
-			b := &entry.Batch{Version: system.NewestVersion + 1, Proposals: []entry.Proposal{{System: true, Commands: []entry.Command{system.ClusterVersion(system.NewestVersion + 1)}}}}
+			b := &entry.Batch{Version: feature.Newest + 1, Proposals: []entry.Proposal{{System: true, Commands: []entry.Command{system.ClusterVersion(feature.Newest + 1)}}}}
 			a.Apply(&raft.Log{Index: 100, Term: 1, Type: raft.LogCommand, Data: entry.Append(nil, b)})
 		},
 		"snapshot": func(a *applier) {
@@ -384,7 +385,7 @@ func testNewerDataEndTheNode(t *testing.T) {
 		before := tn.machine.Applied()
 		a := *tn.launcher.applier
 		meet(&a)
-		wantFatal(t, tn, fmt.Sprintf(wayOut, system.NewestVersion))
+		wantFatal(t, tn, fmt.Sprintf(wayOut, feature.Newest))
 		if tn.machine.Applied() != before {
 			t.Errorf("%s: it was applied", name)
 		}
@@ -397,7 +398,7 @@ func newerSnapshot() []byte {
 	data := []byte("RaftKVsn\x01\x00")
 	table := crc32.MakeTable(crc32.Castagnoli)
 	crc := crc32.Update(0, table, data)
-	payload := []byte{system.NewestVersion + 1, 1, 'u', 200, 1, 2, 2, 9}
+	payload := []byte{feature.Newest + 1, 1, 'u', 200, 1, 2, 2, 9}
 	chunk := append(binary.LittleEndian.AppendUint32([]byte{1, 1}, uint32(len(payload))), payload...)
 	return binary.LittleEndian.AppendUint32(append(data, chunk...), crc32.Update(crc, table, chunk))
 }

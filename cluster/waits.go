@@ -5,9 +5,9 @@ import (
 	"errors"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/batch"
-	"github.com/raftkv/raftkv/cluster/clock"
-	"github.com/raftkv/raftkv/cluster/waiting"
+	"github.com/raftkv/raftkv/cluster/internal/batch"
+	"github.com/raftkv/raftkv/cluster/internal/blocking"
+	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -24,7 +24,7 @@ type waits struct {
 
 // begin takes a command; see Node.Wait.
 func (ws *waits) begin(p api.Proposal) (takeBack func()) {
-	w := waiting.NewWaiter(p, batch.Size(&p.Proposal))
+	w := blocking.NewWaiter(p, batch.Size(&p.Proposal))
 	if w.Size > batch.Whole {
 		p.Done(nil, api.ErrTooLarge)
 	} else if p.Commands[0].Read {
@@ -50,7 +50,7 @@ const (
 // enlist puts a command into the list of waiters if it has to wait. One that changes
 // something comes there even if it does not have to: the next entry answers it. It also goes into
 // that entry if the look may be stale, because a key of the wrong type wakes nobody later.
-func (ws *waits) enlist(w *waiting.Waiter) (n need) {
+func (ws *waits) enlist(w *blocking.Waiter) (n need) {
 	var err error
 	stale := !w.Commands[0].Read && ws.behind() // a read has passed a barrier
 	ws.machine.Await(&w.Proposal.Proposal, ws.clock.Now(), func(want *fsm.Wait, run bool) {
@@ -81,7 +81,7 @@ func (ws *waits) behind() bool {
 
 // read answers an XREAD that finds something. Otherwise it waits for what comes after the
 // present state.
-func (ws *waits) read(w *waiting.Waiter) {
+func (ws *waits) read(w *blocking.Waiter) {
 	at, err := ws.reader.leaderBarrier(ws.ctx)
 	for reply := resp.NewWriter(w.Proto, nil); err == nil; reply.Reset(w.Proto) {
 		need := ws.enlist(w)

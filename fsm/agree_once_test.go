@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/tier"
 )
@@ -64,7 +65,7 @@ func TestKeptRepliesAreTheCommands(t *testing.T) {
 		r.index++
 		w := resp.NewWriter(proto, nil)
 		p := entry.Proposal{Commands: []entry.Command{{Args: args}}}
-		r.m.Apply(Position{r.index, 1}, &entry.Batch{Version: entry.Version, ID: r.index, Now: r.now, Proposals: []entry.Proposal{p}}, []*resp.Writer{w})
+		r.m.Apply(Position{r.index, 1}, &entry.Batch{Version: feature.Newest, ID: r.index, Now: r.now, Proposals: []entry.Proposal{p}}, []*resp.Writer{w})
 		return w.Bytes()
 	}
 	rounds, compared := tier.Size(2000, 8000), 0

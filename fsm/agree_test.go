@@ -11,9 +11,10 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/once"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -34,7 +35,7 @@ func FuzzReplicasAgree(f *testing.F) {
 	f.Fuzz(func(t *testing.T, seed uint64, entries, cut uint8) {
 		g := newGenerator(seed)
 		whole, other := New(), follower{Machine: New()}
-		found := &entry.Batch{Version: entry.Version, Proposals: []entry.Proposal{
+		found := &entry.Batch{Version: feature.Newest, Proposals: []entry.Proposal{
 			{System: true, Commands: []entry.Command{system.ClusterInit("agree"), system.ClusterVersion(versionOf(seed))}},
 		}}
 		var kept []keptSnapshot
@@ -65,9 +66,9 @@ func FuzzReplicasAgree(f *testing.F) {
 
 func versionOf(seed uint64) uint64 {
 	if seed%2 == 0 {
-		return system.NewestVersion
+		return feature.Newest
 	}
-	return system.FirstVersion + seed/2%system.NewestVersion
+	return feature.First + seed/2%feature.Newest
 }
 
 // follower is a Machine that gets its entries in binary form.
@@ -209,7 +210,7 @@ type generator struct {
 	specs  []*spec.Command
 	group  spec.Group      // of the command that is being made
 	byRank bool            // its ranges are of ranks
-	memory *once.Memory    // of the proposer, for the ids of sessions; nil for no prefixes
+	memory *dedup.Memory   // of the proposer, for the ids of sessions; nil for no prefixes
 	sent   []entry.Command // with a prefix, to be sent again
 }
 
@@ -246,12 +247,12 @@ func (g *generator) batch(m *Machine) *entry.Batch {
 	case 1:
 		g.ahead += g.Int64N(100) - 50
 	}
-	b := &entry.Batch{Version: entry.Version, ID: g.Uint64(), Now: g.now, Ahead: g.ahead}
+	b := &entry.Batch{Version: feature.Newest, ID: g.Uint64(), Now: g.now, Ahead: g.ahead}
 	switch g.IntN(20) {
 	case 0:
 		b.Now = 0 // it opens a term
 	case 1:
-		b.Version = entry.WallVersion - 1 // from a leader that has not applied everything yet
+		b.Version = feature.WallClock - 1 // from a leader that has not applied everything yet
 	}
 	for range g.IntN(6) {
 		if g.IntN(40) == 0 {
@@ -292,7 +293,7 @@ func (g *generator) batch(m *Machine) *entry.Batch {
 
 // limit gives most entries a budget, often one that runs out, and some of them keys to evict.
 func (g *generator) limit(b *entry.Batch, m *Machine) {
-	if m.Version() < entry.BudgetVersion || g.IntN(4) == 0 {
+	if m.Version() < feature.Budgets || g.IntN(4) == 0 {
 		return
 	}
 	b.Budget.Steps = 1 << g.IntN(30)
@@ -347,7 +348,7 @@ func (g *generator) system() entry.Proposal {
 	case 5:
 		cmd = system.MemberAdmit(system.Member{ID: id, Raft: "h:1", Dir: strconv.Itoa(g.IntN(3))}, token, at)
 	case 8:
-		cmd = system.ClusterVersion(system.FirstVersion + g.Uint64N(system.NewestVersion))
+		cmd = system.ClusterVersion(feature.First + g.Uint64N(feature.Newest))
 	case 7:
 		s := system.Settings()[g.IntN(len(system.Settings()))]
 		cmd = system.SettingsSet(system.Value{Name: s.Name, N: g.Int64N(80) - 4}) // below 0 most are refused

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/pieces"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -22,8 +22,8 @@ import (
 // Apply stops where the entry's budget runs out, and returns that position. The commands from
 // there on have no effect and no reply; the proposer logs them again.
 func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) entry.Cut {
-	if b.Version == 0 || b.Version > entry.Version {
-		panic(fmt.Sprintf("fsm: entry %d has version %d, this program applies up to %d", at.Index, b.Version, entry.Version))
+	if b.Version == 0 || b.Version > feature.Newest {
+		panic(fmt.Sprintf("fsm: entry %d has version %d, this program applies up to %d", at.Index, b.Version, feature.Newest))
 	}
 	if replies != nil && len(replies) != len(b.Proposals) {
 		panic(fmt.Sprintf("fsm: %d writers for %d proposals", len(replies), len(b.Proposals)))
@@ -46,7 +46,7 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 	m.ahead.keys.ExpectMember(m.keys, -1) // later reads are not expected
 	a.removeMore()
 	m.tellSignals()
-	if before.system.Effective() >= entry.BudgetVersion { // earlier, replicas may count differently
+	if before.system.Effective() >= feature.Budgets { // earlier, replicas may count differently
 		m.scripts.used = seed(m.scripts.used, uint64(a.budget.steps))
 	}
 	m.publish(at, a.now, a.system)
@@ -76,7 +76,7 @@ func (a *applier) setWall(last int64) {
 
 // hasWall says whether the entry has the time of the wall clock.
 func (a *applier) hasWall() bool {
-	return a.batch.Version >= entry.WallVersion && a.version() >= entry.WallVersion && a.batch.Now != 0
+	return a.batch.Version >= feature.WallClock && a.version() >= feature.WallClock && a.batch.Now != 0
 }
 
 // Skip moves the applied position past an entry without a batch: one of Raft's own.
@@ -131,8 +131,8 @@ func (a *applier) proposal(i int) {
 		w = a.replies[i]
 		a.m.events.Client = p.Client
 	}
-	switch piece, is := pieces.Of(p); {
-	case p.Ticket.Term != 0 && p.Ticket.Term != a.term && a.batch.Version >= entry.TicketVersion: // its follower may have sent it again
+	switch piece, is := chunk.Of(p); {
+	case p.Ticket.Term != 0 && p.Ticket.Term != a.term && a.batch.Version >= feature.Forwarding: // its follower may have sent it again
 	case a.budget.cut.Set && (is || !p.System):
 	case is:
 		a.piece(i, piece, w)
@@ -275,7 +275,7 @@ func (a *applier) command(db int, cmd *entry.Command, w *resp.Writer, hint int) 
 	t.Expect(&a.m.ahead.keys, hint)
 	a.m.ahead.keys.ExpectMember(a.m.keys, hint)
 	mark := w.Mark()
-	w.LongDoubles(a.version() < commands.Redis72)
+	w.LongDoubles(a.version() < feature.Redis72)
 	c, err := a.finder.find(cmd.Args, a.version())
 	began := int64(0)
 	if w != nil && err == nil {
@@ -325,7 +325,7 @@ func (a *applier) in(db int) *keyspace.Txn {
 func (a *applier) version() uint64 { return a.system.Effective() }
 
 func (a *applier) systemCommand(args [][]byte, w *resp.Writer) {
-	if len(args) > 0 && string(args[0]) == system.CmdEvict && a.version() >= system.EvictVersion {
+	if len(args) > 0 && string(args[0]) == system.CmdEvict && a.version() >= feature.Eviction {
 		a.evict(args, w)
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -18,7 +19,7 @@ func TestServingIsTrue(t *testing.T) {
 	apply := func(p entry.Proposal) string {
 		index++
 		w := resp.NewWriter(2, nil)
-		m.Apply(Position{Index: index}, &entry.Batch{Version: entry.Version, ID: index, Now: g.now, Proposals: []entry.Proposal{p}}, []*resp.Writer{w})
+		m.Apply(Position{Index: index}, &entry.Batch{Version: feature.Newest, ID: index, Now: g.now, Proposals: []entry.Proposal{p}}, []*resp.Writer{w})
 		return string(w.Bytes())
 	}
 	waited, served := 0, 0

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -24,7 +25,7 @@ var benchValue = []byte(strings.Repeat("v", 64))
 
 // benchBatch is one entry of as many SETs as one pipeline of each caller has.
 func benchBatch(rnd *rand.Rand, pipeline, keys int) *entry.Batch {
-	b := &entry.Batch{Version: entry.Version, ID: rnd.Uint64(), Now: start}
+	b := &entry.Batch{Version: feature.Newest, ID: rnd.Uint64(), Now: start}
 	for range benchCallers {
 		var p entry.Proposal
 		for range pipeline {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/fsm/script"
@@ -53,7 +54,7 @@ type transactionSteps struct {
 
 // openBudget starts the accounting of the entry.
 func (a *applier) openBudget() {
-	if a.batch.Version < entry.BudgetVersion || a.batch.Budget.Steps == 0 {
+	if a.batch.Version < feature.Budgets || a.batch.Budget.Steps == 0 {
 		return
 	}
 	b := &a.budget

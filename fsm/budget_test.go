@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -21,7 +22,7 @@ const (
 // within applies one entry with a budget, and returns the replies and where the budget ran out.
 func (r *rig) within(budget entry.Budget, ps ...entry.Proposal) ([]string, entry.Cut) {
 	r.index++
-	b := &entry.Batch{Version: entry.Version, ID: r.index * 7919, Now: r.now, Budget: budget, Proposals: ps}
+	b := &entry.Batch{Version: feature.Newest, ID: r.index * 7919, Now: r.now, Budget: budget, Proposals: ps}
 	ws := make([]*resp.Writer, len(ps))
 	for i := range ws {
 		ws[i] = resp.NewWriter(2, nil)

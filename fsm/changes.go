@@ -3,7 +3,7 @@ package fsm
 import (
 	"sync"
 
-	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
@@ -15,9 +15,9 @@ func (m *Machine) KeepChanges(size int64) {
 	defer m.mu.Unlock()
 	applied := m.look().at.Index
 	m.changes.gap(applied)
-	var j *journal.Journal
+	var j *backlog.Journal
 	if m.changes = (changes{}); size > 0 {
-		j, m.changes.log = journal.New(size, applied, new(sync.Mutex), new(sync.Mutex))
+		j, m.changes.log = backlog.New(size, applied, new(sync.Mutex), new(sync.Mutex))
 		m.changes.effects = keyspace.NewEffects(m.changes.log)
 	}
 	m.brief.Lock()
@@ -27,7 +27,7 @@ func (m *Machine) KeepChanges(size int64) {
 
 // Journal returns the journal of changes. It is nil if none is kept, and its methods say so then.
 // It stays the same one when a snapshot replaces the state. Journal never waits.
-func (m *Machine) Journal() *journal.Journal {
+func (m *Machine) Journal() *backlog.Journal {
 	m.brief.Lock()
 	defer m.brief.Unlock()
 	return m.journal
@@ -36,10 +36,10 @@ func (m *Machine) Journal() *journal.Journal {
 // Follow returns the current state, and a reader of all changes after it. Applied to the
 // snapshot's RDB, they keep that equal to the data here. The caller releases the one and closes
 // the other. The error is journal.ErrOff.
-func (m *Machine) Follow(o journal.Options) (*Snapshot, *journal.Reader, error) {
+func (m *Machine) Follow(o backlog.Options) (*Snapshot, *backlog.Reader, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	r, err := m.Journal().Open(journal.After(m.look().at.Index), o)
+	r, err := m.Journal().Open(backlog.After(m.look().at.Index), o)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -48,11 +48,11 @@ func (m *Machine) Follow(o journal.Options) (*Snapshot, *journal.Reader, error) 
 
 // changes is the writing end of the journal. Without a journal its methods do nothing.
 type changes struct {
-	log     *journal.Writer
+	log     *backlog.Writer
 	effects *keyspace.Effects
 	depth   int          // of steps within steps, such as a script in a transaction
-	step    journal.Mark // where the outermost one began
-	script  journal.Mark // where the running script did
+	step    backlog.Mark // where the outermost one began
+	script  backlog.Mark // where the running script did
 }
 
 // beginChanges begins the entry in the journal.

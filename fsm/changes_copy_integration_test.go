@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/tests/realredis"
 	"github.com/raftkv/raftkv/tests/tier"
 )
@@ -31,7 +31,7 @@ func (to *realCopy) ask(db int, args [][]byte) []byte {
 	return reply
 }
 
-func (to *realCopy) apply(c *journal.Change, args [][]byte) error {
+func (to *realCopy) apply(c *backlog.Change, args [][]byte) error {
 	if reply := to.ask(c.DB, args); reply[0] == '-' {
 		return fmt.Errorf("%s", reply)
 	}

@@ -10,8 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/fsm/work"
@@ -36,7 +37,7 @@ func effectSeeds(usual int) uint64 {
 
 // dataCopy is a Machine or a real server.
 type dataCopy interface {
-	apply(c *journal.Change, args [][]byte) error
+	apply(c *backlog.Change, args [][]byte) error
 	ask(db int, args [][]byte) []byte
 }
 
@@ -51,7 +52,7 @@ type history struct {
 	proposer *Machine
 	follower follower
 	plain    *Machine
-	own, its *journal.Reader // of proposer and follower
+	own, its *backlog.Reader // of proposer and follower
 	names    map[string]bool // of all effects, with their causes
 }
 
@@ -76,11 +77,11 @@ func newHistory(t *testing.T, seed uint64, fieldExpiry bool, names map[string]bo
 		}
 	}
 	h.g.specs = specs
-	version := uint64(system.NewestVersion)
+	version := uint64(feature.Newest)
 	if seed%5 == 4 {
-		version = system.NewestVersion - 1 - seed/5%3
+		version = feature.Newest - 1 - seed/5%3
 	}
-	h.apply(&entry.Batch{Version: entry.Version, Now: future, Ahead: h.ahead(), Proposals: []entry.Proposal{
+	h.apply(&entry.Batch{Version: feature.Newest, Now: future, Ahead: h.ahead(), Proposals: []entry.Proposal{
 		{System: true, Commands: []entry.Command{system.ClusterInit("effects"), system.ClusterVersion(version)}},
 	}}, nil)
 	return h
@@ -149,7 +150,7 @@ func (h *history) apply(b *entry.Batch, to dataCopy) {
 		}
 	}
 	h.follower.apply(h.t, at, entry.Append(nil, b))
-	eachChange(h.t, h.own, func(c *journal.Change) {
+	eachChange(h.t, h.own, func(c *backlog.Change) {
 		its, _ := h.its.Next()
 		if its == nil || !bytes.Equal(c.RESP, its.RESP) || headOf(c) != headOf(its) {
 			h.t.Fatalf("seed %d: the follower does not have %s %.200q", h.seed, headOf(c), c.RESP)
@@ -165,7 +166,7 @@ func (h *history) apply(b *entry.Batch, to dataCopy) {
 	}
 }
 
-func headOf(c *journal.Change) string {
+func headOf(c *backlog.Change) string {
 	return fmt.Sprintf("%v %d %d %q %v %v %v %v", c.Cursor, c.Time, c.DB, c.Keys, c.Type, c.Cause, c.Begins, c.Ends)
 }
 
@@ -320,12 +321,12 @@ type stored struct{ m *Machine }
 
 func (s stored) ask(db int, args [][]byte) []byte {
 	w := resp.NewWriter(2, nil)
-	c, err := find(args, system.NewestVersion)
+	c, err := find(args, feature.Newest)
 	if err == nil && c.Script != nil {
 		err = s.m.Read(&entry.Proposal{Commands: []entry.Command{{Args: args}}}, s.m.Now(), w)
 	} else if err == nil {
 		v := s.m.keys.View(db, keyspace.Instant{})
-		v.ClusterVersion = system.NewestVersion
+		v.ClusterVersion = feature.Newest
 		err = c.read(v, args, w)
 	}
 	if err != nil {
@@ -341,9 +342,9 @@ type replica struct {
 	steps int
 }
 
-func (to *replica) apply(c *journal.Change, args [][]byte) error {
+func (to *replica) apply(c *backlog.Change, args [][]byte) error {
 	r := to.r
-	if c.Cause != journal.Command {
+	if c.Cause != backlog.Command {
 		probe := append(words("EXISTS"), args[1])
 		if len(args) > 2 {
 			probe = append(words("HEXISTS"), args[1], args[2])

@@ -3,7 +3,7 @@ package fsm
 import (
 	"bytes"
 
-	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/script"
 )
 
@@ -14,7 +14,7 @@ func (c *changes) libraries(db int, before, after script.Libraries) {
 		return
 	}
 	function := func(words ...[]byte) {
-		c.log.Add(&journal.Subject{DB: db}, append([][]byte{[]byte("FUNCTION")}, words...))
+		c.log.Add(&backlog.Subject{DB: db}, append([][]byte{[]byte("FUNCTION")}, words...))
 	}
 	gone, come := missing(before, after), missing(after, before)
 	switch {

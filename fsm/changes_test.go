@@ -7,19 +7,20 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // follow turns the journal on and returns a reader of what comes.
-func follow(t testing.TB, m *Machine) *journal.Reader {
+func follow(t testing.TB, m *Machine) *backlog.Reader {
 	t.Helper()
 	if m.Journal() == nil {
 		m.KeepChanges(1 << 20)
 	}
-	s, r, err := m.Follow(journal.Options{})
+	s, r, err := m.Follow(backlog.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +29,7 @@ func follow(t testing.TB, m *Machine) *journal.Reader {
 }
 
 // eachChange calls fn for the changes that are there.
-func eachChange(t testing.TB, r *journal.Reader, fn func(*journal.Change)) {
+func eachChange(t testing.TB, r *backlog.Reader, fn func(*backlog.Change)) {
 	t.Helper()
 	for {
 		c, err := r.Next()
@@ -43,12 +44,12 @@ func eachChange(t testing.TB, r *journal.Reader, fn func(*journal.Change)) {
 }
 
 // effectsOf writes changes as one line. Steps are in brackets, and T is the first digits of start.
-func effectsOf(t testing.TB, r *journal.Reader) string {
+func effectsOf(t testing.TB, r *backlog.Reader) string {
 	t.Helper()
 	var all []string
-	eachChange(t, r, func(c *journal.Change) {
+	eachChange(t, r, func(c *backlog.Change) {
 		line := string(bytes.Join(c.Args(nil), []byte(" ")))
-		if c.Cause != journal.Command {
+		if c.Cause != backlog.Command {
 			line += " (" + c.Cause.String() + ")"
 		}
 		if c.Begins {
@@ -124,7 +125,7 @@ func TestWhatAChangeTells(t *testing.T) {
 	changes := follow(t, r.m)
 	apply := func(ps ...entry.Proposal) {
 		r.index++
-		r.m.Apply(Position{r.index, 1}, &entry.Batch{Version: entry.Version, Now: r.now, Ahead: 500, Proposals: ps}, nil)
+		r.m.Apply(Position{r.index, 1}, &entry.Batch{Version: feature.Newest, Now: r.now, Ahead: 500, Proposals: ps}, nil)
 	}
 	apply(entry.Proposal{DB: 2, Atomic: true, Commands: writes("SADD a 1", "SINTERSTORE b a", "PEXPIRE a 5", "HSET h f 1 g 2", "HPEXPIRE h 5 FIELDS 1 f")},
 		entry.Proposal{Waits: true, Commands: writes("BLMOVE l m LEFT RIGHT 0")}, entry.Proposal{Commands: writes("RPUSH l x", "MOVE m 1")})
@@ -132,7 +133,7 @@ func TestWhatAChangeTells(t *testing.T) {
 	apply(Evict([]Victim{{2, []byte("b"), r.m.Versions(2, words("b"))[0]}}), entry.Proposal{Commands: writes("FLUSHALL")})
 	r.m.Skip(Position{r.index + 1, 1})
 	var got []string
-	eachChange(t, changes, func(c *journal.Change) {
+	eachChange(t, changes, func(c *backlog.Change) {
 		got = append(got, fmt.Sprintf("%v %d %d %s %v %v %v %v %s", c.Cursor, c.Time-start, c.DB, c.Keys, c.Type, c.Cause, c.Begins, c.Ends, c.Args(nil)))
 	})
 	r.want("changes", "\n"+strings.Join(got, "\n"), `
@@ -182,7 +183,7 @@ func TestEffectsOfAnImport(t *testing.T) {
 	r.do("RAFT.IMPORT OPEN i me REPLICA")
 	r.step(1, "SET a 1 PXAT 5", "SET b 1 PXAT 5")
 	r.m.KeepChanges(1 << 20)
-	s, changes, err := r.m.Follow(journal.Options{})
+	s, changes, err := r.m.Follow(backlog.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -197,7 +198,7 @@ func TestEffectsOfAnImport(t *testing.T) {
 
 func TestASnapshotMakesAGap(t *testing.T) {
 	r, other := newRig(t), newRig(t)
-	if _, _, err := r.m.Follow(journal.Options{}); !errors.Is(err, journal.ErrOff) {
+	if _, _, err := r.m.Follow(backlog.Options{}); !errors.Is(err, backlog.ErrOff) {
 		t.Errorf("without a journal: %v", err)
 	}
 	for name, replace := range map[string]func(){
@@ -209,7 +210,7 @@ func TestASnapshotMakesAGap(t *testing.T) {
 		other.do("SET k v")
 		replace()
 		_, err := changes.Next()
-		if gone, is := errors.AsType[*journal.GoneError](err); !is || gone.Oldest != journal.After(other.index) {
+		if gone, is := errors.AsType[*backlog.GoneError](err); !is || gone.Oldest != backlog.After(other.index) {
 			t.Errorf("%s: %v", name, err)
 		}
 		changes, r.index = follow(t, r.m), other.index
@@ -224,7 +225,7 @@ func TestTheJournalAddsNoAllocations(t *testing.T) {
 	count := func(size int64) float64 {
 		r := newRig(t)
 		r.m.KeepChanges(size)
-		b := &entry.Batch{Version: entry.Version, Now: r.now, Proposals: []entry.Proposal{p}}
+		b := &entry.Batch{Version: feature.Newest, Now: r.now, Proposals: []entry.Proposal{p}}
 		return testing.AllocsPerRun(2000, func() {
 			r.index++
 			r.m.Apply(Position{r.index, 1}, b, nil)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/tier"
@@ -24,7 +25,7 @@ func (r *clockRig) do(lines ...string) string {
 func (r *clockRig) apply(p entry.Proposal) string {
 	r.index++
 	w := resp.NewWriter(2, nil)
-	b := &entry.Batch{Version: entry.Version, ID: r.index * 7919, Now: r.now, Ahead: r.ahead, Proposals: []entry.Proposal{p}}
+	b := &entry.Batch{Version: feature.Newest, ID: r.index * 7919, Now: r.now, Ahead: r.ahead, Proposals: []entry.Proposal{p}}
 	r.m.Apply(Position{Index: r.index, Term: 1}, b, []*resp.Writer{w})
 	return short(w)
 }
@@ -85,14 +86,14 @@ func TestExpiredStaysExpired(t *testing.T) {
 
 // TestRaiseMovesNoDeadline: keys stored below version 4 expire when they would have.
 func TestRaiseMovesNoDeadline(t *testing.T) {
-	r := &clockRig{rigAt(t, entry.WallVersion-1), 0}
+	r := &clockRig{rigAt(t, feature.WallClock-1), 0}
 	r.do("SET a v PX 1000", fmt.Sprint("SET b v PXAT ", start+1000), "HSET h f v g v", "HPEXPIRE h 1000 FIELDS 1 f", fmt.Sprintf("HPEXPIREAT h %d FIELDS 1 g", start+1000))
 	times := []string{"PTTL a", "PTTL b", "HPTTL h FIELDS 2 f g", "PEXPIRETIME a", "PEXPIRETIME b", "HPEXPIRETIME h FIELDS 2 f g"}
 	before := r.do(times...)
 	r.ahead = 5 * day // which version 3 does not know
 	r.want("before the raise", r.do(times...), before)
 	r.ahead = 0
-	r.apply(entry.Proposal{System: true, Commands: []entry.Command{system.ClusterVersion(entry.WallVersion)}})
+	r.apply(entry.Proposal{System: true, Commands: []entry.Command{system.ClusterVersion(feature.WallClock)}})
 	r.want("behind it", r.do(times...), before)
 	r.ahead = 5 * day
 	r.want("once a leader tells another wall clock", r.do(times[:3]...), ":1000 :1000 *2 :1000 :1000")

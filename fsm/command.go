@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -103,8 +103,8 @@ func find(args [][]byte, version uint64) (*command, error) {
 // find does the same with the current cluster version. Reading the version takes a lock,
 // so it only does so for commands that the first version did not have.
 func (m *Machine) find(args [][]byte) (*command, error) {
-	c, err := find(args, system.NewestVersion)
-	if c != nil && c.From > system.FirstVersion {
+	c, err := find(args, feature.Newest)
+	if c != nil && c.From > feature.First {
 		return find(args, m.version())
 	}
 	return c, err

@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/raftkv/raftkv/fsm/feature"
+
 // Expired keys and fields of hashes disappear for every reader at once. Their memory is
 // freed step by step: each entry removes a few. That keeps up with any load, and there is
 // no pause if a million expire at once. All nodes must remove the same number with an
@@ -15,10 +17,6 @@ const (
 	// few long entries in a second, and they must remove keys faster than their commands
 	// make new ones that expire.
 	duePerCommand = 2
-
-	// moreDueVersion is the cluster version from which an entry removes more than
-	// mostDue.
-	moreDueVersion = 3
 )
 
 // removeDue removes up to most expired keys and fields, unless that is switched off in
@@ -35,7 +33,7 @@ func (a *applier) removeMore() {
 	a.m.once.Expire(a.now, mostDue+moreDue+duePerCommand*int(a.logged))
 	given := a.m.keys.TakeTimesGiven()
 	switch {
-	case a.version() < moreDueVersion:
+	case a.version() < feature.ScaledExpiry:
 	case a.logged == 0:
 		a.removeDue(moreDue)
 	default:

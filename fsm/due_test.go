@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -68,12 +69,12 @@ func TestBacklogsAgree(t *testing.T) {
 	index := uint64(0)
 	apply := func(now int64, ps ...entry.Proposal) {
 		index++
-		applyBoth(t, Position{Index: index, Term: 1}, &entry.Batch{Version: entry.Version, ID: index, Now: now, Proposals: ps}, whole, &other)
+		applyBoth(t, Position{Index: index, Term: 1}, &entry.Batch{Version: feature.Newest, ID: index, Now: now, Proposals: ps}, whole, &other)
 		if a, b := whole.Stats(), other.Stats(); a.Databases[0] != b.Databases[0] || a.Bytes != b.Bytes {
 			t.Fatalf("entry %d: the proposer stores %+v, %d bytes, the follower %+v, %d bytes", index, a.Databases[0], a.Bytes, b.Databases[0], b.Bytes)
 		}
 	}
-	apply(start, entry.Proposal{System: true, Commands: []entry.Command{system.ClusterInit("agree"), system.ClusterVersion(system.NewestVersion)}})
+	apply(start, entry.Proposal{System: true, Commands: []entry.Command{system.ClusterInit("agree"), system.ClusterVersion(feature.Newest)}})
 	for i := range 100 {
 		p := entry.Proposal{}
 		for j := range 100 {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -156,7 +157,7 @@ func (c *Choices) Named(ps []entry.Proposal, fn func(Choice)) {
 	for i := range ps {
 		for j := range ps[i].Commands {
 			args, db := ps[i].Commands[j].Args, ps[i].DBOf(j)
-			cmd, err := f.find(args, entry.Version)
+			cmd, err := f.find(args, feature.Newest)
 			if cmd, args, err = bare(cmd, args, err); err != nil || ps[i].System || !isDB(db) {
 				continue
 			}

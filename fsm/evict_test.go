@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -65,7 +66,7 @@ func TestEvict(t *testing.T) {
 // Older programs do not know the command.
 func TestEvictNeedsItsVersion(t *testing.T) {
 	r := &rig{t: t, m: New(), now: start}
-	r.system(system.ClusterInit("test"), system.ClusterVersion(system.EvictVersion-1))
+	r.system(system.ClusterInit("test"), system.ClusterVersion(feature.Eviction-1))
 	r.do("SET a 1")
 	p := Evict([]Victim{r.victim(0, "a")})
 	if r.m.Admits(p.Commands[0].Args) == nil {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -32,7 +33,7 @@ func TestExtrasComeBackFromTheirFields(t *testing.T) {
 
 func TestExtrasHaveUsersOnlyIfAsked(t *testing.T) {
 	m := New()
-	state, _ := system.NewState("id", system.NewestVersion, nil, nil)
+	state, _ := system.NewState("id", feature.Newest, nil, nil)
 	state, err := Extras{Users: []system.User{{Name: "u", Rules: "on"}}}.onto(state)
 	if err != nil {
 		t.Fatal(err)

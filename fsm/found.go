@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -8,7 +9,7 @@ import (
 // Found returns the empty state of a new cluster with one member, at the newest cluster version and
 // the log's first position. It is for a restore, which fills it before there is a log.
 func Found(uuid string, founder system.Member) (*Machine, error) {
-	state, err := system.NewState(uuid, system.NewestVersion, []system.Member{founder}, nil)
+	state, err := system.NewState(uuid, feature.Newest, []system.Member{founder}, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/tier"
 )
@@ -30,7 +31,7 @@ func TestGrowthIsABound(t *testing.T) {
 			continue
 		}
 		most, before := m.Growth(0, cmd.Args), m.Stats().Bytes
-		b := &entry.Batch{Version: entry.Version, ID: g.Uint64(), Now: start, Proposals: []entry.Proposal{{Commands: []entry.Command{cmd}}}}
+		b := &entry.Batch{Version: feature.Newest, ID: g.Uint64(), Now: start, Proposals: []entry.Proposal{{Commands: []entry.Command{cmd}}}}
 		m.Apply(Position{uint64(i + 1), 1}, b, nil)
 		got := m.Stats().Bytes - before
 		if got != m.Bytes()-before {
@@ -95,7 +96,7 @@ func TestGrowthBeyondArguments(t *testing.T) {
 				for _, word := range words {
 					args = append(args, []byte(word))
 				}
-				m.Apply(at, &entry.Batch{Version: entry.Version, Now: start, Proposals: []entry.Proposal{{Commands: []entry.Command{{Args: args}}}}}, nil)
+				m.Apply(at, &entry.Batch{Version: feature.Newest, Now: start, Proposals: []entry.Proposal{{Commands: []entry.Command{{Args: args}}}}}, nil)
 			}
 			if tt.before != nil {
 				apply(tt.before)
@@ -117,7 +118,7 @@ func TestGrowthBeyondArguments(t *testing.T) {
 // A string that is already long enough does not grow, wherever a bit is set.
 func TestNoGrowthWithin(t *testing.T) {
 	m := New()
-	m.Apply(Position{1, 1}, &entry.Batch{Version: entry.Version, Now: start, Proposals: []entry.Proposal{
+	m.Apply(Position{1, 1}, &entry.Batch{Version: feature.Newest, Now: start, Proposals: []entry.Proposal{
 		{Commands: []entry.Command{{Args: words("SETBIT k 80000000 1")}}},
 	}}, nil)
 	for _, line := range []string{"SETBIT k 80000000 1", "SETRANGE k 9999990 x", "BITFIELD k SET u8 79999990 1", "SETBIT k 80000015 1"} {
@@ -148,7 +149,7 @@ func TestGrowthOfPending(t *testing.T) {
 			args = append(args, []byte(word))
 		}
 		before, most := m.Bytes(), m.Growth(0, args)
-		m.Apply(at, &entry.Batch{Version: entry.Version, Now: start, Proposals: []entry.Proposal{{Commands: []entry.Command{{Args: args}}}}}, nil)
+		m.Apply(at, &entry.Batch{Version: feature.Newest, Now: start, Proposals: []entry.Proposal{{Commands: []entry.Command{{Args: args}}}}}, nil)
 		if got := m.Bytes() - before; got > most {
 			t.Errorf("%.80q added %d bytes, %d were foretold", words, got, most)
 		}

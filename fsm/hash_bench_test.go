@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -51,7 +52,7 @@ func BenchmarkHashes(b *testing.B) {
 		batches := make([]*entry.Batch, benchEntries)
 		writers := make([]*resp.Writer, 8)
 		for i := range batches {
-			batches[i] = &entry.Batch{Version: entry.Version, Now: start}
+			batches[i] = &entry.Batch{Version: feature.Newest, Now: start}
 			for j := range writers {
 				writers[j] = resp.NewWriter(2, nil)
 				var p entry.Proposal

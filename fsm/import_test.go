@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/fsm/work"
 	"github.com/raftkv/raftkv/resp"
@@ -88,7 +89,7 @@ func TestHeldKeysOutliveAClockThatGoesBack(t *testing.T) {
 	r.do("RAFT.IMPORT OPEN i me REPLICA")
 	r.step(1, fmt.Sprint("SET a 1 PXAT ", start-10))
 	r.index++
-	r.m.Apply(Position{r.index, 1}, &entry.Batch{Version: entry.Version, Now: r.now, Ahead: -1000}, nil)
+	r.m.Apply(Position{r.index, 1}, &entry.Batch{Version: feature.Newest, Now: r.now, Ahead: -1000}, nil)
 	r.want("expired stays expired", r.reads("GET a"), "$-1")
 	r.step(2, "PERSIST a")
 	r.want("prolonged", r.reads("GET a"), "$1 1")
@@ -171,8 +172,8 @@ func FuzzImportsAgree(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, seed uint64) {
 		g, whole, other := newGenerator(seed), New(), follower{Machine: New()}
-		b := &entry.Batch{Version: entry.Version, Proposals: []entry.Proposal{
-			{System: true, Commands: []entry.Command{system.ClusterInit("agree"), system.ClusterVersion(system.NewestVersion)}},
+		b := &entry.Batch{Version: feature.Newest, Proposals: []entry.Proposal{
+			{System: true, Commands: []entry.Command{system.ClusterInit("agree"), system.ClusterVersion(feature.Newest)}},
 		}}
 		for i := range uint64(80) {
 			applyBoth(t, Position{Index: i + 1, Term: 1}, b, whole, &other)

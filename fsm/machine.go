@@ -8,10 +8,10 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/fsm/backlog"
+	"github.com/raftkv/raftkv/fsm/chunk"
+	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/once"
-	"github.com/raftkv/raftkv/fsm/pieces"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -23,8 +23,8 @@ type Machine struct {
 	mu    sync.RWMutex
 	keys  *keyspace.Space // guarded by mu
 	ahead ahead           // guarded by mu; for writes; empty between two entries
-	shelf pieces.Shelf    // guarded by mu; large proposals that still lack pieces
-	once  *once.Memory    // guarded by mu; what must not be done again
+	shelf chunk.Shelf     // guarded by mu; large proposals that still lack pieces
+	once  *dedup.Memory   // guarded by mu; what must not be done again
 
 	recorder resp.Writer // guarded by mu; for a reply that is kept
 
@@ -59,7 +59,7 @@ type Machine struct {
 	notifier notifier         // guarded by mu
 
 	changes changes          // guarded by mu
-	journal *journal.Journal // guarded by brief; nil if none is kept
+	journal *backlog.Journal // guarded by brief; nil if none is kept
 }
 
 // shown never changes once it is published.
@@ -81,7 +81,7 @@ type Position struct{ Index, Term uint64 }
 
 // New returns an empty Machine.
 func New() *Machine {
-	m := &Machine{keys: keyspace.New([16]byte{}), once: new(once.Memory), shown: &shown{}}
+	m := &Machine{keys: keyspace.New([16]byte{}), once: new(dedup.Memory), shown: &shown{}}
 	m.draw, m.ahead.members = m.drawChance, true
 	m.scripts.known = new(script.Known)
 	return m

@@ -8,8 +8,9 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/once"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -26,7 +27,7 @@ func ownerOf(user []byte, state *system.State) []byte {
 
 // owner returns the owner that has sent a command, as all nodes see it.
 func (a *applier) owner(cmd *entry.Command) []byte {
-	if cmd.Caller == nil || a.batch.Version < entry.OnceVersion {
+	if cmd.Caller == nil || a.batch.Version < feature.Dedup {
 		return ownerOf(nil, a.system)
 	}
 	return ownerOf(cmd.Caller.User, a.system)
@@ -58,17 +59,17 @@ func (a *applier) session(db int, cmd *entry.Command, w *resp.Writer) error {
 
 // asker looks at the memory as one owner sees it at one time.
 type asker struct {
-	memory *once.Memory
+	memory *dedup.Memory
 	owner  []byte
 	now    int64
 }
 
 func (a *applier) asker(cmd *entry.Command) asker { return asker{a.m.once, a.owner(cmd), a.now} }
 
-func (k asker) session(name []byte) (once.Session, bool) {
+func (k asker) session(name []byte) (dedup.Session, bool) {
 	id, ok := commands.SessionID(name)
 	if !ok {
-		return once.Session{}, false
+		return dedup.Session{}, false
 	}
 	return k.memory.Session(id, k.owner, k.now)
 }
@@ -76,7 +77,7 @@ func (k asker) session(name []byte) (once.Session, bool) {
 // attempt is what a session knows of a RAFT.ONCE.
 type attempt struct {
 	session, seq uint64
-	reply        once.Reply // without a Text unless it is done
+	reply        dedup.Reply // without a Text unless it is done
 	done         bool
 }
 
@@ -111,7 +112,7 @@ func (a *applier) once(cmd *entry.Command, in call, w *resp.Writer) error {
 		replay(t.reply, w)
 	} else {
 		// A transaction drops no reply before its end, so it must not keep any number of them.
-		if text := a.record(in, w); !a.atomic || a.kept <= once.MostSessionBytes {
+		if text := a.record(in, w); !a.atomic || a.kept <= dedup.MostSessionBytes {
 			t.reply.Text, a.kept = text, a.kept+len(text)
 		}
 		a.m.once.Keep(t.session, t.seq, t.reply)
@@ -132,7 +133,7 @@ func (a *applier) admitsAll(p *entry.Proposal, w *resp.Writer) bool {
 	var all []attempt
 	for j := range p.Commands {
 		cmd := &p.Commands[j]
-		if cmd.Read || !isOnce(cmd.Args) || a.version() < commands.Once {
+		if cmd.Read || !isOnce(cmd.Args) || a.version() < feature.Dedup {
 			continue
 		}
 		t, err := a.asker(cmd).attempt(p.DBOf(j), cmd.Args)
@@ -177,7 +178,7 @@ func (a *applier) trim() {
 
 // idempotent runs a request that has an idempotency key.
 func (a *applier) idempotent(cmd *entry.Command, in call, w *resp.Writer) error {
-	name, sum := once.NameOf(a.owner(cmd), cmd.Args[1]), checksum(in.db, in.cmd.Args)
+	name, sum := dedup.NameOf(a.owner(cmd), cmd.Args[1]), checksum(in.db, in.cmd.Args)
 	kept, done := a.m.once.Request(name, a.now)
 	switch {
 	case done && kept.Checksum != sum:
@@ -192,7 +193,7 @@ func (a *applier) idempotent(cmd *entry.Command, in call, w *resp.Writer) error 
 		return nil
 	}
 	w.Int(0)
-	a.m.once.KeepRequest(name, once.Reply{Checksum: sum, Text: a.record(in, w)}, a.now)
+	a.m.once.KeepRequest(name, dedup.Reply{Checksum: sum, Text: a.record(in, w)}, a.now)
 	return nil
 }
 
@@ -200,7 +201,7 @@ func (a *applier) idempotent(cmd *entry.Command, in call, w *resp.Writer) error 
 // all nodes: nothing if it is too long. The result is valid until the next call.
 func (a *applier) record(in call, w *resp.Writer) []byte {
 	r := &a.m.recorder
-	r.Record(once.MostReply, w != nil)
+	r.Record(dedup.MostReply, w != nil)
 	err := a.inner(in, r)
 	if err != nil {
 		writeError(r, 0, err)
@@ -213,7 +214,7 @@ func (a *applier) record(in call, w *resp.Writer) []byte {
 	return r.Bytes()
 }
 
-func replay(kept once.Reply, w *resp.Writer) {
+func replay(kept dedup.Reply, w *resp.Writer) {
 	if len(kept.Text) == 0 {
 		w.Error(resp.ErrReplyNotKept)
 	} else {
@@ -263,7 +264,7 @@ func deduplicated(args [][]byte) bool {
 // repeats reports whether a deduplicated command was applied before.
 func (k asker) repeats(db int, args [][]byte) bool {
 	if !isOnce(args) {
-		_, done := k.memory.Request(once.NameOf(k.owner, args[1]), k.now)
+		_, done := k.memory.Request(dedup.NameOf(k.owner, args[1]), k.now)
 		return done
 	}
 	t, _ := k.attempt(db, args)

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/once"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -61,14 +61,14 @@ func TestSessionsEnd(t *testing.T) {
 // A follower stops recording a long reply, but does all that the command does.
 func TestReplyTooLongToKeep(t *testing.T) {
 	r := newRig(t)
-	long := strings.Repeat("x", once.MostReply)
+	long := strings.Repeat("x", dedup.MostReply)
 	r.do("XADD a 1-1 f "+long, "XADD b 1-1 f v", "XGROUP CREATE a g 0", "XGROUP CREATE b g 0")
 	line := "RAFT.ONCE " + r.open("") + " 1 XREADGROUP GROUP g c STREAMS a b > >"
 	other := follower{Machine: r.copy()}
 	if got := r.do(line); !strings.Contains(got, long) || !strings.HasSuffix(got, "$1 f $1 v") {
 		t.Errorf("the first reply has %d bytes", len(got))
 	}
-	other.apply(t, Position{r.index, 1}, entry.Append(nil, &entry.Batch{Version: entry.Version, Now: r.now, Proposals: []entry.Proposal{{Commands: writes(line)}}}))
+	other.apply(t, Position{r.index, 1}, entry.Append(nil, &entry.Batch{Version: feature.Newest, Now: r.now, Proposals: []entry.Proposal{{Commands: writes(line)}}}))
 	if r.m.Digest() != other.Digest() {
 		t.Error("the replicas differ")
 	}
@@ -88,7 +88,7 @@ func TestTransactionOnce(t *testing.T) {
 	r.want("two have one number", exec(s+" 3 INCR a", s+" 3 INCR b"), refusal(resp.ErrSeqReused))
 
 	// Its own replies push out higher numbers than that of its last command.
-	r.do("SET long " + strings.Repeat("x", once.MostReply-100))
+	r.do("SET long " + strings.Repeat("x", dedup.MostReply-100))
 	var lines []string
 	for seq := range 70 {
 		lines = append(lines, fmt.Sprint(s, " ", 10+seq, " GET long"))
@@ -103,7 +103,7 @@ func TestTransactionOnce(t *testing.T) {
 func TestTransactionKeepsWithinBounds(t *testing.T) {
 	r := newRig(t)
 	s := "RAFT.ONCE " + r.open("")
-	r.do("SET long " + strings.Repeat("x", once.MostReply-100))
+	r.do("SET long " + strings.Repeat("x", dedup.MostReply-100))
 	p := entry.Proposal{Atomic: true}
 	for seq := range 200 {
 		p.Commands = append(p.Commands, writes(fmt.Sprint(s, " ", 1+seq, " GET long"))...)
@@ -117,8 +117,8 @@ func TestTransactionKeepsWithinBounds(t *testing.T) {
 		}
 	}
 	r.index++
-	r.m.Apply(Position{r.index, 1}, &entry.Batch{Version: entry.Version, Now: r.now, Proposals: []entry.Proposal{p}}, nil)
-	if held == 0 || held > once.MostSessionBytes+2*once.MostReply {
+	r.m.Apply(Position{r.index, 1}, &entry.Batch{Version: feature.Newest, Now: r.now, Proposals: []entry.Proposal{p}}, nil)
+	if held == 0 || held > dedup.MostSessionBytes+2*dedup.MostReply {
 		t.Errorf("at its end %d MiB were kept", held>>20)
 	}
 	r.want("its last command", r.do(s+" 200 GET long"), refusal(resp.ErrReplyNotKept))
@@ -164,7 +164,7 @@ func TestIdempotencyKeys(t *testing.T) {
 	r.do("SET k v")
 	r.want("first", r.as("ann", del), "*2 :0 :1")
 	r.m = r.copy()
-	r.now += once.RequestLifetime - 1
+	r.now += dedup.RequestLifetime - 1
 	r.want("again", r.as("ann", del), "*2 :1 :1")
 	r.want("another request", r.as("ann", del+"2"), refusal(resp.ErrKeyReused))
 	r.want("another user", r.as("bob", del), "*2 :0 :0")
@@ -175,7 +175,7 @@ func TestIdempotencyKeys(t *testing.T) {
 // Below their version the commands are unknown, also to a script that asks for them.
 func TestOnceHasItsVersion(t *testing.T) {
 	r := &rig{t: t, m: New(), now: start}
-	r.system(system.ClusterInit("test"), system.ClusterVersion(commands.Once-1))
+	r.system(system.ClusterInit("test"), system.ClusterVersion(feature.Dedup-1))
 	for _, line := range []string{"RAFT.SESSION", "RAFT.ONCE s 1 INCR n", "RAFT.FENCE INCR n", resp.Idempotent + " k INCR n"} {
 		unknown := resp.UnknownCommand(words(line))
 		r.want(line, r.apply(entry.Proposal{Atomic: true, Commands: writes(line)})[0], "*1 "+refusal(unknown))

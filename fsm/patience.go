@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -13,7 +14,7 @@ type Wait = commands.Wait
 // Patience returns how many milliseconds a call of a blocking command waits if it finds
 // nothing; 0 means for ever. waits is false if the call never waits: because its arguments
 // are wrong, because the command does not block, or because the cluster version is below
-// commands.Waiting.
+// feature.Blocking.
 func (m *Machine) Patience(args [][]byte) (timeout int64, waits bool) {
 	w, waits := m.look().awaited(args)
 	return w.Timeout, waits
@@ -23,7 +24,7 @@ func (m *Machine) Patience(args [][]byte) (timeout int64, waits bool) {
 func (s *shown) awaited(args [][]byte) (w Wait, waits bool) {
 	version := s.system.Effective()
 	c, err := find(args, version)
-	if err != nil || c.Waits == nil || version < commands.Waiting {
+	if err != nil || c.Waits == nil || version < feature.Blocking {
 		return w, false
 	}
 	return c.Waits(args, commands.LongestTimeout(version, s.now+s.ahead))
@@ -91,7 +92,7 @@ func Fills(p *entry.Proposal, fn func(Fill)) {
 		if cmd.Read || p.System {
 			continue
 		}
-		c, err := f.find(cmd.Args, entry.Version)
+		c, err := f.find(cmd.Args, feature.Newest)
 		c, args, err := bare(c, cmd.Args, err)
 		if err != nil || !c.fills() {
 			continue

@@ -4,15 +4,15 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
 func TestPatience(t *testing.T) {
 	const never = -1
 	m := New()
-	m.Apply(Position{Index: 1}, &entry.Batch{Version: entry.Version, Now: 1_700_000_000_000}, nil)
+	m.Apply(Position{Index: 1}, &entry.Batch{Version: feature.Newest, Now: 1_700_000_000_000}, nil)
 	for _, tt := range []struct {
 		call string
 		want int64
@@ -55,10 +55,10 @@ func TestPatience(t *testing.T) {
 // while the cluster has their version.
 func TestNothingWaitsBelowItsVersion(t *testing.T) {
 	m := New()
-	m.Apply(Position{Index: 1, Term: 1}, &entry.Batch{Version: commands.Waiting - 1, Proposals: []entry.Proposal{{
-		System: true, Commands: []entry.Command{system.ClusterInit("u"), system.ClusterVersion(commands.Waiting - 1)},
+	m.Apply(Position{Index: 1, Term: 1}, &entry.Batch{Version: feature.Blocking - 1, Proposals: []entry.Proposal{{
+		System: true, Commands: []entry.Command{system.ClusterInit("u"), system.ClusterVersion(feature.Blocking - 1)},
 	}}}, nil)
-	if m.Version() != commands.Waiting-1 {
+	if m.Version() != feature.Blocking-1 {
 		t.Fatalf("the cluster version is %d", m.Version())
 	}
 	if _, waits := m.Patience(bytes.Fields([]byte("BLPOP a 0"))); waits {

@@ -1,20 +1,18 @@
 package fsm
 
 import (
+	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/pieces"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 )
-
-// piecesVersion is the cluster version that introduced large proposals in pieces.
-const piecesVersion = 4
 
 // piece takes a piece of a large proposal, and with the last one runs the whole. For the
 // last piece, w gets the replies of the whole, and for every other piece OK. If a piece
 // was not taken, w gets nothing: nothing of the proposal was done, and the pieces that
 // have come will do nothing.
-func (a *applier) piece(i int, p pieces.Piece, w *resp.Writer) {
-	if a.version() < piecesVersion {
+func (a *applier) piece(i int, p chunk.Piece, w *resp.Writer) {
+	if a.version() < feature.Chunks {
 		return
 	}
 	whole, taken := a.m.shelf.Put(p, a.now)
@@ -25,7 +23,7 @@ func (a *applier) piece(i int, p pieces.Piece, w *resp.Writer) {
 		w.OK()
 		return
 	}
-	q, err := pieces.Join(whole)
+	q, err := chunk.Join(whole)
 	if err != nil { // all nodes have the same bytes
 		w.Error(resp.Error("ERR " + err.Error()))
 		return
@@ -84,5 +82,5 @@ func (m *Machine) Unfinished() (bytes int64, some bool) {
 // a fresh node may still join an older cluster.
 func (m *Machine) TakesPieces() (now, stays bool) {
 	s := m.look().system
-	return s.Effective() >= piecesVersion, s.Version() >= piecesVersion
+	return s.Effective() >= feature.Chunks, s.Version() >= feature.Chunks
 }

@@ -5,8 +5,9 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/pieces"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -32,10 +33,10 @@ func args(words ...string) (a [][]byte) {
 // has no effect before its last piece.
 func TestPieces(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
-	a, at := founded(piecesVersion)
-	b, _ := founded(piecesVersion)
+	a, at := founded(feature.Chunks)
+	b, _ := founded(feature.Chunks)
 	type sent struct {
-		*pieces.Cutter
+		*chunk.Cutter
 		p *entry.Proposal
 	}
 	var waiting []sent
@@ -46,7 +47,7 @@ func TestPieces(t *testing.T) {
 			{Args: args("STRLEN", key), Read: true},
 			{Args: args("RPUSH", "order", key)},
 		}}
-		waiting = append(waiting, sent{pieces.Cut(p, uint64(i), piecesVersion), p})
+		waiting = append(waiting, sent{chunk.Cut(p, uint64(i), feature.Chunks), p})
 	}
 	for len(waiting) > 0 {
 		i := rnd.IntN(len(waiting))
@@ -55,7 +56,7 @@ func TestPieces(t *testing.T) {
 		if piece.Last() {
 			p.Whole = waiting[i].p
 		}
-		batch := &entry.Batch{Version: piecesVersion, ID: rnd.Uint64(), Now: 1000, Proposals: []entry.Proposal{p}}
+		batch := &entry.Batch{Version: feature.Chunks, ID: rnd.Uint64(), Now: 1000, Proposals: []entry.Proposal{p}}
 		at.Index++
 		w := resp.NewWriter(2, nil)
 		a.Apply(at, batch, []*resp.Writer{w})
@@ -97,13 +98,13 @@ func TestPieces(t *testing.T) {
 // A value that came in pieces stays in the memory where they were put together. It can be
 // changed like any other, without affecting the values that came with it.
 func TestValueOfPieces(t *testing.T) {
-	a, at := founded(piecesVersion)
-	b, _ := founded(piecesVersion)
+	a, at := founded(feature.Chunks)
+	b, _ := founded(feature.Chunks)
 	value := bytes.Repeat([]byte("0123456789"), 30_000)
 	p := &entry.Proposal{Atomic: true, Commands: []entry.Command{
 		{Args: args("SET", "k", string(value))}, {Args: args("SET", "other", string(value[:9000]))},
 	}}
-	c := pieces.Cut(p, 1, piecesVersion)
+	c := chunk.Cut(p, 1, feature.Chunks)
 	whole := c.Next(1 << 20)
 	changes := entry.Proposal{Commands: []entry.Command{
 		{Args: args("COPY", "k", "copy")}, {Args: args("SETRANGE", "k", "65535", "xy")}, {Args: args("APPEND", "k", "end")}, {Args: args("APPEND", "other", "end")},
@@ -113,7 +114,7 @@ func TestValueOfPieces(t *testing.T) {
 		first entry.Proposal
 	}{{a, whole.Proposal()}, {b, *p}} {
 		for i, p := range []entry.Proposal{to.first, changes} {
-			to.Apply(Position{at.Index + 1 + uint64(i), at.Term}, &entry.Batch{Version: piecesVersion, ID: 1, Now: 1000, Proposals: []entry.Proposal{p}}, nil)
+			to.Apply(Position{at.Index + 1 + uint64(i), at.Term}, &entry.Batch{Version: feature.Chunks, ID: 1, Now: 1000, Proposals: []entry.Proposal{p}}, nil)
 		}
 	}
 	if a.Digest() != b.Digest() {
@@ -156,7 +157,7 @@ func TestPiecesAreDropped(t *testing.T) {
 	apply := func(m *Machine, at Position, now int64, ps ...entry.Proposal) string {
 		w := resp.NewWriter(2, nil)
 		ws := []*resp.Writer{w}[:len(ps)]
-		m.Apply(at, &entry.Batch{Version: piecesVersion - 1, ID: 1, Now: now, Proposals: ps}, ws)
+		m.Apply(at, &entry.Batch{Version: feature.Chunks - 1, ID: 1, Now: now, Proposals: ps}, ws)
 		return string(w.Bytes())
 	}
 	for _, tt := range []struct {
@@ -167,14 +168,14 @@ func TestPiecesAreDropped(t *testing.T) {
 		begun   string
 		ended   string
 	}{
-		{"goes on", piecesVersion, Position{3, 1}, 1000, "+OK\r\n", "+OK\r\n"},
-		{"another term", piecesVersion, Position{3, 2}, 1000, "+OK\r\n", ""},
-		{"two minutes later", piecesVersion, Position{3, 1}, 121_000, "+OK\r\n", ""},
-		{"older cluster", piecesVersion - 1, Position{3, 1}, 1000, "", ""},
+		{"goes on", feature.Chunks, Position{3, 1}, 1000, "+OK\r\n", "+OK\r\n"},
+		{"another term", feature.Chunks, Position{3, 2}, 1000, "+OK\r\n", ""},
+		{"two minutes later", feature.Chunks, Position{3, 1}, 121_000, "+OK\r\n", ""},
+		{"older cluster", feature.Chunks - 1, Position{3, 1}, 1000, "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m, _ := founded(tt.version)
-			c := pieces.Cut(big, 1, piecesVersion)
+			c := chunk.Cut(big, 1, feature.Chunks)
 			first := c.Next(500)
 			if got := apply(m, Position{2, 1}, 1000, first.Proposal()); got != tt.begun {
 				t.Errorf("the first piece: %q, want %q", got, tt.begun)
@@ -195,7 +196,7 @@ func TestPiecesAreDropped(t *testing.T) {
 func TestPiecesKeepTheCaller(t *testing.T) {
 	caller := &entry.Caller{Full: true, Rights: []byte("few")}
 	p := &entry.Proposal{Commands: []entry.Command{{Args: args("EVAL", "return 1", "0"), Caller: caller}}}
-	joined, err := pieces.Join(pieces.Cut(p, 1, entry.Version).Next(1000).Data)
+	joined, err := chunk.Join(chunk.Cut(p, 1, feature.Newest).Next(1000).Data)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/cputime"
 )
@@ -22,7 +23,7 @@ import (
 func TestCommandsCanBePreempted(t *testing.T) {
 	const size, maxWait, maxTries = 64 << 20, 20 * time.Millisecond, 3
 	only, multiplies := regexp.MustCompile(*onlyCases), regexp.MustCompile(`\d\*|-1000`)
-	p := newPriceRig(t, priceData{members: 3, width: size, onlyOne: true}, entry.Version)
+	p := newPriceRig(t, priceData{members: 3, width: size, onlyOne: true}, feature.Newest)
 	check := func(line string, calls func() [][]string) {
 		if !only.MatchString(line) || multiplies.MatchString(line) || line == "FLUSHALL" {
 			return
@@ -31,7 +32,7 @@ func TestCommandsCanBePreempted(t *testing.T) {
 		for try := 0; try == 0 || try < maxTries && wait > maxWait; try++ {
 			p.reset()
 			p.index++
-			batch := &entry.Batch{Version: entry.Version, Now: p.now, Proposals: []entry.Proposal{{Commands: commandsOf(calls())}}}
+			batch := &entry.Batch{Version: feature.Newest, Now: p.now, Proposals: []entry.Proposal{{Commands: commandsOf(calls())}}}
 			debug.FreeOSMemory() // page faults make a copy much slower
 			wait = longestStop(func() {
 				took = cputime.Of(func() { p.m.Apply(Position{Index: p.index, Term: 1}, batch, []*resp.Writer{resp.NewWriter(2, nil)}) })

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -44,7 +45,7 @@ func (c *command) declare(args [][]byte, version uint64) (*spec.Command, error) 
 // bare returns the command of a call without its prefixes. It takes what find has returned.
 func bare(c *command, args [][]byte, err error) (*command, [][]byte, error) {
 	for err == nil && c.Words > 0 {
-		c, args, err = c.behind(args, entry.Version)
+		c, args, err = c.behind(args, feature.Newest)
 	}
 	return c, args, err
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -256,7 +257,7 @@ func (p *priceRig) entrySteps(cmds []entry.Command, w *resp.Writer) (steps, grow
 // allOf reports whether all commands are data commands of these kinds.
 func allOf(cmds []entry.Command, kinds ...spec.Kind) bool {
 	for _, cmd := range cmds {
-		if c, err := find(cmd.Args, entry.Version); err != nil || !slices.Contains(kinds, c.Kind) {
+		if c, err := find(cmd.Args, feature.Newest); err != nil || !slices.Contains(kinds, c.Kind) {
 			return false
 		}
 	}

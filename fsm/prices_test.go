@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -18,11 +18,11 @@ import (
 // each command that a script can call.
 func TestEveryCommandHasPriceCase(t *testing.T) {
 	measured := map[*command]bool{}
-	p := newPriceRig(t, priceData{members: 3}, entry.Version)
+	p := newPriceRig(t, priceData{members: 3}, feature.Newest)
 	for _, line := range priceCases(t) {
 		cmds := commandsOf(p.parse(line).calls)
 		args := cmds[len(cmds)-1].Args
-		c, err := find(args, entry.Version)
+		c, err := find(args, feature.Newest)
 		if c == nil {
 			c, err = findOwn(args)
 		}
@@ -64,7 +64,7 @@ func TestPricesAreFrozen(t *testing.T) {
 			return fmt.Sprintf("%d %d\t%s\n", small.scriptSteps(line, small.parse(line).eval(1)), wide.scriptSteps(line, wide.parse(line).eval(1)), line)
 		}
 		file := fmt.Sprintf("testdata/prices-v%d.txt", version)
-		if *recordPrices && version == entry.Version {
+		if *recordPrices && version == feature.Newest {
 			text := ""
 			for _, line := range priceCases(t) {
 				text += prices(line)
@@ -90,7 +90,7 @@ func TestPricesAreFrozen(t *testing.T) {
 // TestPricesAreTheSameOnAllReplicas compares a node that answers clients and keeps a journal with one
 // that does neither and was restored from a snapshot.
 func TestPricesAreTheSameOnAllReplicas(t *testing.T) {
-	leader := newPriceRig(t, priceData{members: 130, width: 70}, entry.Version)
+	leader := newPriceRig(t, priceData{members: 130, width: 70}, feature.Newest)
 	follower := *leader
 	follower.rig = &rig{t: t, m: leader.copy(), index: leader.index, now: leader.now}
 	for _, line := range priceCases(t) {
@@ -119,7 +119,7 @@ func TestSortPaysOnlyForItsPage(t *testing.T) {
 // A command whose arguments multiply its work stops when the script's steps are used up, not at its end.
 func TestCommandStopsAtTheStepLimit(t *testing.T) {
 	const limit = 100_000
-	p := newPriceRig(t, priceData{members: 1000}, entry.Version)
+	p := newPriceRig(t, priceData{members: 1000}, feature.Newest)
 	p.reset()
 	p.set(system.ScriptMaxSteps, limit)
 	for _, line := range []string{

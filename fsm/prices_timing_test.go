@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -37,7 +38,7 @@ func TestPricesMatchCosts(t *testing.T) {
 		{name: "wide", members: 20, width: 50_000},
 	} {
 		t.Run(data.name, func(t *testing.T) {
-			p := newPriceRig(t, data, entry.Version)
+			p := newPriceRig(t, data, feature.Newest)
 			for _, line := range priceCases(t) {
 				if !only.MatchString(line) {
 					continue

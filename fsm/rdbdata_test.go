@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/realredis"
 )
@@ -34,7 +35,7 @@ func machineStore(t *testing.T) *store {
 		}
 		w, p := resp.NewWriter(2, nil), entry.Proposal{DB: db, Commands: []entry.Command{{Args: args}}}
 		r.index++
-		r.m.Apply(Position{Index: r.index, Term: 1}, &entry.Batch{Version: entry.Version, ID: r.index, Now: r.now, Proposals: []entry.Proposal{p}}, []*resp.Writer{w})
+		r.m.Apply(Position{Index: r.index, Term: 1}, &entry.Batch{Version: feature.Newest, ID: r.index, Now: r.now, Proposals: []entry.Proposal{p}}, []*resp.Writer{w})
 		return w.Bytes()
 	}}
 }

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -14,7 +14,7 @@ import (
 // TestNewerPayloadsWaitForTheVersion: members with the program before refuse them.
 func TestNewerPayloadsWaitForTheVersion(t *testing.T) {
 	r := oldRig(t)
-	r.system(system.ClusterVersion(commands.Moving - 1))
+	r.system(system.ClusterVersion(feature.Import - 1))
 	restore := func(body string, version uint16) [][]byte {
 		return append(words("RESTORE k 0"), rdb.Seal([]byte(body), version), []byte("REPLACE"))
 	}
@@ -37,7 +37,7 @@ func TestNewerPayloadsWaitForTheVersion(t *testing.T) {
 	for _, c := range cases {
 		r.want("before", send(c.args), "-"+string(c.before))
 	}
-	r.system(system.ClusterVersion(commands.Moving))
+	r.system(system.ClusterVersion(feature.Import))
 	for _, c := range cases {
 		r.want("after", send(c.args), "+OK")
 	}

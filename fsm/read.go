@@ -4,8 +4,8 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/resp"
@@ -147,7 +147,7 @@ func (r *reader) commands(p *entry.Proposal) {
 func (r *reader) look(db int) {
 	r.view.Look(r.m.keys, db, r.at)
 	r.view.Draw, r.view.ClusterVersion = r.m.draw, r.version()
-	r.w.LongDoubles(r.version() < commands.Redis72)
+	r.w.LongDoubles(r.version() < feature.Redis72)
 	r.cache = cacheOf{&r.m.cache, r.m.keys}
 	r.view.Cache, r.view.Uses = &r.cache, r.m.uses
 	r.hear()

@@ -9,6 +9,7 @@ import (
 	"weak"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -216,7 +217,7 @@ func TestHitsAndMisses(t *testing.T) {
 		t.Errorf("%d hits, %d misses; want 1, 1: what must be read again does not count", s.Hits, s.Misses)
 	}
 	r.index++
-	r.m.Apply(Position{Index: r.index, Term: 1}, &entry.Batch{Version: entry.Version, ID: 1, Now: start, Proposals: []entry.Proposal{{Commands: writes("GETEX k")}}}, nil)
+	r.m.Apply(Position{Index: r.index, Term: 1}, &entry.Batch{Version: feature.Newest, ID: 1, Now: start, Proposals: []entry.Proposal{{Commands: writes("GETEX k")}}}, nil)
 	if s := r.m.Stats(); s.Hits != 1 {
 		t.Error("a replica counts what another node was asked")
 	}

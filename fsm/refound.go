@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -16,7 +17,7 @@ func (m *Machine) Refound(uuid string, members []system.Member) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	before := m.look()
-	state, err := system.NewState(uuid, max(before.system.Version(), system.FirstVersion), members, nil)
+	state, err := system.NewState(uuid, max(before.system.Version(), feature.First), members, nil)
 	if err == nil {
 		state, err = state.WithUsers(before.system.Users())
 	}

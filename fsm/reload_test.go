@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/tests/compat/gen"
@@ -215,7 +216,7 @@ func TestEveryStateLoads(t *testing.T) {
 // After XSETID has set the last ID back, a new node can begin where an empty one does.
 func TestStreamWithRepeatedNodeLoads(t *testing.T) {
 	long := strings.Repeat("v", 5000)
-	for version, wantNodes := range map[uint64]string{3: ":2", 7: ":2", system.NewestVersion: ":1"} {
+	for version, wantNodes := range map[uint64]string{3: ":2", 7: ":2", feature.Newest: ":1"} {
 		p := newReloadPair(t, version)
 		for _, line := range []string{
 			"XADD s 5-0 f a", "XADD s 6-0 f a", "XDEL s 6-0", "XTRIM s MINID 6", "XSETID s 6-0 MAXDELETEDID 0-1", "XSETID s 1-0",
@@ -235,7 +236,7 @@ func TestStreamWithRepeatedNodeLoads(t *testing.T) {
 func TestStoredGeoDistanceLoads(t *testing.T) {
 	const center = "-169.99999791383743 -57.36896373876924"
 	for _, entries := range []int64{0, math.MaxInt64} {
-		for version, want := range map[uint64]string{7: "nan", system.NewestVersion: "2.0020734"} {
+		for version, want := range map[uint64]string{7: "nan", feature.Newest: "2.0020734"} {
 			p := newReloadPair(t, version)
 			p.apply(entry.Proposal{System: true, Commands: []entry.Command{system.SettingsSet(system.Value{Name: "zset-max-listpack-entries", N: entries})}})
 			p.run(words("GEOADD g 10.000002086162567 57.36896373864194 m 0 0 z 10 10 a 20 20 y")...)

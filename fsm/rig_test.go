@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -23,7 +24,7 @@ type rig struct {
 
 func newRig(t testing.TB) *rig {
 	r := &rig{t: t, m: New(), now: start}
-	r.system(system.ClusterInit("test"), system.ClusterVersion(system.NewestVersion))
+	r.system(system.ClusterInit("test"), system.ClusterVersion(feature.Newest))
 	return r
 }
 
@@ -49,7 +50,7 @@ func writes(lines ...string) (cmds []entry.Command) {
 // apply applies one entry and returns the replies of its proposals.
 func (r *rig) apply(ps ...entry.Proposal) []string {
 	r.index++
-	b := &entry.Batch{Version: entry.Version, ID: r.index * 7919, Now: r.now, Proposals: ps}
+	b := &entry.Batch{Version: feature.Newest, ID: r.index * 7919, Now: r.now, Proposals: ps}
 	ws := make([]*resp.Writer, len(ps))
 	for i := range ws {
 		ws[i] = resp.NewWriter(2, nil)

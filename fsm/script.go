@@ -6,9 +6,10 @@ import (
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/lua"
-	"github.com/raftkv/raftkv/fsm/rights"
+	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -53,7 +54,7 @@ func (h *host) begin(cmd *entry.Command, db int, seed uint64, now int64) {
 // are not those of the last one.
 type callerRights struct {
 	form []byte
-	may  *rights.Rights
+	may  *permission.Rights
 }
 
 func (r *callerRights) of(c *entry.Caller) {
@@ -62,7 +63,7 @@ func (r *callerRights) of(c *entry.Caller) {
 		form = c.Rights
 	}
 	if !bytes.Equal(form, r.form) {
-		r.form, r.may = bytes.Clone(form), rights.Decode(form)
+		r.form, r.may = bytes.Clone(form), permission.Decode(form)
 	}
 }
 
@@ -204,7 +205,7 @@ func (h *host) payWrites(m *lua.Meter) error {
 	if err := h.a.m.scripts.runner.CheckWritten(h.written); err != nil {
 		return err
 	}
-	if h.version() >= keyspace.PricesVersion {
+	if h.version() >= feature.Prices {
 		h.written -= h.a.m.keys.Shared()
 	}
 	return m.Step((h.written - before) / 16)
@@ -255,7 +256,7 @@ func (h *host) find(args [][]byte) (*command, error) {
 // refuses says why a command must not run now.
 func (h *host) refuses(c *command, args [][]byte, f script.Flags) error {
 	if h.rights.may != nil {
-		if d := h.rights.may.Check(&c.Command.Command, args); d.Reason != rights.Allowed {
+		if d := h.rights.may.Check(&c.Command.Command, args); d.Reason != permission.Allowed {
 			if w := h.witness(); w != nil {
 				w.Refused(args)
 			}
@@ -331,7 +332,7 @@ func (h *host) Permits(args [][]byte) (ok, known bool) {
 		}
 	}
 	reason := h.rights.may.Check(&c.Command.Command, args).Reason
-	return reason == rights.Allowed || reason == rights.DeniedPattern, true
+	return reason == permission.Allowed || reason == permission.DeniedPattern, true
 }
 
 // Log is redis.log. Only the node that proposed the script writes the line.

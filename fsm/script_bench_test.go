@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -62,7 +63,7 @@ return { redis.call('hgetall', job), id }`
 		for _, word := range line {
 			args = append(args, []byte(word))
 		}
-		batch := &entry.Batch{Version: entry.Version, ID: 1, Now: start}
+		batch := &entry.Batch{Version: feature.Newest, ID: 1, Now: start}
 		writers := make([]*resp.Writer, benchCallers)
 		for i := range writers {
 			writers[i] = resp.NewWriter(2, nil)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/tests/cputime"
 )
 
@@ -21,7 +22,7 @@ func TestTablesThatHoldThemselves(t *testing.T) {
 	} {
 		r.index++
 		eval := entry.Command{Args: [][]byte{[]byte("EVAL"), []byte("redis.call('set', 'k', 1) " + text), []byte("0")}}
-		batch := &entry.Batch{Version: entry.Version, Now: r.now, Proposals: []entry.Proposal{{Commands: []entry.Command{eval}}}}
+		batch := &entry.Batch{Version: feature.Newest, Now: r.now, Proposals: []entry.Proposal{{Commands: []entry.Command{eval}}}}
 		if took := cputime.Of(func() { r.m.Apply(Position{Index: r.index, Term: 1}, batch, nil) }); took > time.Minute {
 			t.Fatalf("%s: took %v of CPU time", text, took)
 		}

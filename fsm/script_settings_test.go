@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/tests/tier"
 )
@@ -52,7 +53,7 @@ func TestScriptLimitsAreSettings(t *testing.T) {
 }
 
 func TestScriptLimitsAreFixedBeforeTheirVersion(t *testing.T) {
-	r := rigAt(t, system.ScriptLimitsVersion-1)
+	r := rigAt(t, feature.ScriptLimits-1)
 	r.want("setting", r.system(system.SettingsSet(system.Value{Name: system.ScriptMaxSteps, N: 1e6})), `-ERR unknown setting "script-max-steps"`)
 	r.want("error", r.eval("return ('x'):rep(2^29)"), "-ERR script takes more than 256 MB of memory")
 }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/fsm/script"
@@ -37,12 +38,12 @@ func limits(s *system.State) keyspace.Limits {
 func scriptLimits(s *system.State) script.Limits {
 	set := s.ScriptLimits()
 	l := script.Limits{Limits: lua.Limits{Steps: int(set.Steps), Memory: int(set.Memory)}, Written: int(set.Written), Reply: int(set.Reply)}
-	if s.Effective() >= system.ScriptLimitsVersion {
+	if s.Effective() >= feature.ScriptLimits {
 		const see = " (see the setting "
 		l.StepsHint, l.MemoryHint = see+system.ScriptMaxSteps+")", see+system.ScriptMaxMemory+")"
 		l.WrittenHint, l.ReplyHint = see+system.ScriptMaxWritten+")", see+system.ScriptMaxReply+")"
 	}
-	l.CheapArguments = s.Effective() >= keyspace.PricesVersion
+	l.CheapArguments = s.Effective() >= feature.Prices
 	return l
 }
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/compat/gen"
@@ -89,7 +89,7 @@ func (p *duePair) setWall(ahead int64) {
 func (p *duePair) run(args [][]byte) {
 	p.t.Helper()
 	name := "" // of none
-	if c, err := find(args, system.NewestVersion); err == nil {
+	if c, err := find(args, feature.Newest); err == nil {
 		name = c.FullName()
 	}
 	p.clears.RemoveDue(p.now, 1<<30)
@@ -116,10 +116,10 @@ func (p *duePair) hurry(args [][]byte) {
 // reply runs a command on a space.
 func reply(s *keyspace.Space, now int64, seed uint64, args [][]byte) []byte {
 	w := resp.NewWriter(2, nil)
-	c, err := find(args, system.NewestVersion)
+	c, err := find(args, feature.Newest)
 	if err == nil {
 		txn := s.Txn(0, now, seed)
-		txn.ClusterVersion = system.NewestVersion
+		txn.ClusterVersion = feature.Newest
 		if c.Write != nil {
 			err = c.Write(txn, args, w)
 		} else {

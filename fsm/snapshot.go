@@ -6,9 +6,9 @@ import (
 	"errors"
 	"io"
 
+	"github.com/raftkv/raftkv/fsm/chunk"
+	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/once"
-	"github.com/raftkv/raftkv/fsm/pieces"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/snapshot"
 )
@@ -104,8 +104,8 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.replace(loaded.Space, loaded.System)
-	m.shelf = pieces.Load(loaded.Pieces)
-	m.scripts.known, m.once = known, cmp.Or(loaded.Once, new(once.Memory))
+	m.shelf = chunk.Load(loaded.Pieces)
+	m.scripts.known, m.once = known, cmp.Or(loaded.Once, new(dedup.Memory))
 	m.changes.gap(loaded.Index)
 	m.publish(Position{Index: loaded.Index, Term: loaded.Term}, loaded.Now, loaded.System)
 	return nil

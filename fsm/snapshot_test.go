@@ -11,6 +11,7 @@ import (
 	"testing/iotest"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
@@ -222,7 +223,7 @@ func fill(tb testing.TB, r *rig, n int) {
 			i++
 		}
 		r.index++
-		r.m.Apply(Position{Index: r.index, Term: 1}, &entry.Batch{Version: entry.Version, Now: r.now, Proposals: []entry.Proposal{p}}, nil)
+		r.m.Apply(Position{Index: r.index, Term: 1}, &entry.Batch{Version: feature.Newest, Now: r.now, Proposals: []entry.Proposal{p}}, nil)
 	}
 }
 

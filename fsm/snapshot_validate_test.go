@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/once"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/tests/cputime"
 )
@@ -45,7 +45,7 @@ func TestValidationRejectsWhatRestoreRejects(t *testing.T) {
 		{"XADD k 1 f v", stutter, "out of order"},
 		{"PING", func(r *rig) { txn := r.m.keys.Txn(3, r.now, 0); txn.Set([]byte("a\n"), txn.NewList(), 0) }, `key "a\n" in database 3: list without`},
 		{"SET k v", func(r *rig) { r.m.keys.SetCounter(0) }, "never given out"},
-		{"PING", func(r *rig) { r.m.once.Open(1, nil, 5, r.now); r.m.once.Keep(1, 0, once.Reply{}) }, once.ErrPart.Error()},
+		{"PING", func(r *rig) { r.m.once.Open(1, nil, 5, r.now); r.m.once.Keep(1, 0, dedup.Reply{}) }, dedup.ErrPart.Error()},
 		{"PING", func(r *rig) {
 			r.system(system.UsersSet(0, system.UserChange{Name: "u", Rules: "on"}))
 			r.m.look().system.Users().List[0].Rules = ""
@@ -90,7 +90,7 @@ func TestValidationBuildsNoSecondState(t *testing.T) {
 	for i := range 500 {
 		r.do(fmt.Sprintf("SET k%d %s", i, value), fmt.Sprintf("HSET h %d %s", i, value), fmt.Sprintf("SADD s %d%s", i, value),
 			fmt.Sprintf("ZADD z 1 %d%s", i, value), "RPUSH l "+value, "XADD x * f "+value, "APPEND long "+value)
-		r.m.once.KeepRequest(once.NameOf(nil, fmt.Append(nil, i)), once.Reply{Text: []byte(value)}, r.now)
+		r.m.once.KeepRequest(dedup.NameOf(nil, fmt.Append(nil, i)), dedup.Reply{Text: []byte(value)}, r.now)
 	}
 	allocated := func(write func(io.Writer) (int64, error)) int64 {
 		var before, after runtime.MemStats

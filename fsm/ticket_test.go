@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // A forwarded proposal counts only in the term that its ticket names, on all replicas alike. An
@@ -14,7 +15,7 @@ func TestTicketIsForOneTerm(t *testing.T) {
 		term    uint64
 		want    string
 	}{
-		{entry.TicketVersion, 2, "$1 1"}, {entry.TicketVersion, 1, "$-1"}, {entry.TicketVersion, 3, "$-1"}, {entry.TicketVersion - 1, 1, "$1 1"},
+		{feature.Forwarding, 2, "$1 1"}, {feature.Forwarding, 1, "$-1"}, {feature.Forwarding, 3, "$-1"}, {feature.Forwarding - 1, 1, "$1 1"},
 	} {
 		r := newRig(t)
 		other := follower{Machine: r.copy()}

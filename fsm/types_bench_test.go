@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // typesLoads are the main writing commands of each type. %k is one of 5000 keys, %m one of
@@ -62,7 +63,7 @@ func BenchmarkTypes(b *testing.B) {
 			}
 			data := make([][]byte, different)
 			for i := range data {
-				batch := &entry.Batch{Version: entry.Version, ID: rnd.Uint64(), Now: start}
+				batch := &entry.Batch{Version: feature.Newest, ID: rnd.Uint64(), Now: start}
 				for range benchCallers {
 					var p entry.Proposal
 					for range 16 {

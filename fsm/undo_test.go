@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/tests/compat/gen"
 	"github.com/raftkv/raftkv/tests/tier"
 )
@@ -194,12 +194,12 @@ func BenchmarkScriptedWrite(b *testing.B) {
 					}
 					lines[i] = words(line)
 				}
-				c, err := find(lines[0], system.NewestVersion)
+				c, err := find(lines[0], feature.Newest)
 				if err != nil {
 					b.Fatal(err)
 				}
 				txn := s.Txn(0, start, 0)
-				txn.ClusterVersion = system.NewestVersion
+				txn.ClusterVersion = feature.Newest
 				b.ReportAllocs()
 				for i := 0; b.Loop(); i++ {
 					if script {

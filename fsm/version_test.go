@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -135,7 +136,7 @@ func TestFreshMachineHasAllCommands(t *testing.T) {
 		t.Error(err)
 	}
 	w := resp.NewWriter(2, nil)
-	if err := m.Read(&entry.Proposal{Commands: writes("MARKED k")}, start, w); err != nil || short(w) != fmt.Sprintf(":%d", system.NewestVersion) {
+	if err := m.Read(&entry.Proposal{Commands: writes("MARKED k")}, start, w); err != nil || short(w) != fmt.Sprintf(":%d", feature.Newest) {
 		t.Errorf("%q, %v", short(w), err)
 	}
 }
@@ -146,8 +147,8 @@ func TestNoCommandIsTooNewForItsProgram(t *testing.T) {
 	var check func(list []commands.Command)
 	check = func(list []commands.Command) {
 		for i := range list {
-			if list[i].From > system.NewestVersion {
-				t.Errorf("%s comes with version %d, and this program knows up to %d", list[i].FullName(), list[i].From, system.NewestVersion)
+			if list[i].From > feature.Newest {
+				t.Errorf("%s comes with version %d, and this program knows up to %d", list[i].FullName(), list[i].From, feature.Newest)
 			}
 			check(list[i].Sub)
 		}
@@ -179,16 +180,16 @@ func TestUsersOfVersionOne(t *testing.T) {
 func TestUnknownVersionStopsTheMachine(t *testing.T) {
 	r := oldRig(t)
 	defer func() {
-		want := fmt.Sprintf("fsm: log entry of a newer version: cluster version %d, this program knows up to %d", system.NewestVersion+1, system.NewestVersion)
+		want := fmt.Sprintf("fsm: log entry of a newer version: cluster version %d, this program knows up to %d", feature.Newest+1, feature.Newest)
 		if got := recover(); got != want {
 			t.Errorf("panicked with %v, want %q", got, want)
 		}
 	}()
-	r.system(system.ClusterVersion(system.NewestVersion + 1))
+	r.system(system.ClusterVersion(feature.Newest + 1))
 }
 
 func TestRefoundKeepsTheVersion(t *testing.T) {
-	for version, r := range map[uint64]*rig{1: oldRig(t), system.NewestVersion: newRig(t)} {
+	for version, r := range map[uint64]*rig{1: oldRig(t), feature.Newest: newRig(t)} {
 		if err := r.m.Refound("another", []system.Member{{ID: "n1"}}); err != nil {
 			t.Fatal(err)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -89,7 +90,7 @@ func (s *waiting) hear(signals []keyspace.Signal) {
 
 // waits says whether a proposal is a blocking command that waits.
 func (a *applier) waits(p *entry.Proposal) bool {
-	return p.Waits && !p.Atomic && len(p.Commands) == 1 && a.batch.Version >= entry.WaitsVersion
+	return p.Waits && !p.Atomic && len(p.Commands) == 1 && a.batch.Version >= feature.Blocking
 }
 
 // await runs a blocking command. If it finds nothing, it waits for the rest of the entry. One

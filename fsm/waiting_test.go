@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // proposals makes an entry of lines. A line that begins with "wait" is a blocking command
@@ -234,7 +235,7 @@ func TestWaiting(t *testing.T) {
 				r.want(tt.then, got, tt.left)
 			}
 			f.apply(t, Position{Index: r.index, Term: 1}, entry.Append(nil, &entry.Batch{
-				Version: entry.Version, ID: r.index * 7919, Now: r.now, Proposals: ps,
+				Version: feature.Newest, ID: r.index * 7919, Now: r.now, Proposals: ps,
 			}))
 			if !bytes.Equal(stream(t, r.m), stream(t, f.Machine)) {
 				t.Error("a follower has another state")
@@ -255,7 +256,7 @@ func TestEmptyKeyIsOneKey(t *testing.T) {
 	ps := proposals([]string{"later wait XREADGROUP GROUP g c BLOCK 0 STREAMS s >", `RPUSH "" a`, "SPOP set"})
 	r.apply(ps...)
 	f.apply(t, Position{Index: r.index, Term: 1}, entry.Append(nil, &entry.Batch{
-		Version: entry.Version, ID: r.index * 7919, Now: r.now, Proposals: ps,
+		Version: feature.Newest, ID: r.index * 7919, Now: r.now, Proposals: ps,
 	}))
 	if !bytes.Equal(stream(t, r.m), stream(t, f.Machine)) {
 		t.Error("a restarted follower has another state")

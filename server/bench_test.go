@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // instant is a Replicator that answers at once, so that a benchmark measures only the
@@ -41,7 +42,7 @@ func benchSession(b *testing.B, cmd string, depth int) {
 	rep := &instant{fake: &fake{machine: m, leader: node1, self: true, now: 1}, reply: []byte(strings.Repeat("+OK\r\n", depth))}
 	value := []byte(strings.Repeat("x", 64))
 	set := entry.Command{Args: [][]byte{[]byte("SET"), []byte("key:000000000001"), value}}
-	m.Apply(fsm.Position{Index: 1, Term: 1}, &entry.Batch{Version: entry.Version, Now: 1, Proposals: []entry.Proposal{{Commands: []entry.Command{set}}}}, nil)
+	m.Apply(fsm.Position{Index: 1, Term: 1}, &entry.Batch{Version: feature.Newest, Now: 1, Proposals: []entry.Proposal{{Commands: []entry.Command{set}}}}, nil)
 	s := New(Options{NodeID: "node1", Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}, rep, m)
 	here, there := net.Pipe()
 	ended := make(chan struct{})

@@ -18,6 +18,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/settings"
@@ -110,7 +111,7 @@ func (f *fake) entry(ps []api.Proposal) (deferred []api.Proposal) {
 	f.mu.Lock()
 	var refused error
 	var sizes []int
-	b := &entry.Batch{Version: entry.Version, ID: batchIDs.Add(1), Now: f.now}
+	b := &entry.Batch{Version: feature.Newest, ID: batchIDs.Add(1), Now: f.now}
 	for i := range ps {
 		sizes = append(sizes, len(ps[i].Commands))
 		if refused == nil && f.refuse != nil {
@@ -197,7 +198,7 @@ func (f *fake) Tick(_ context.Context, now int64) error {
 	f.index++
 	at := fsm.Position{Index: f.index, Term: 1}
 	f.mu.Unlock()
-	f.machine.Apply(at, &entry.Batch{Version: entry.Version, ID: batchIDs.Add(1), Now: now}, nil)
+	f.machine.Apply(at, &entry.Batch{Version: feature.Newest, ID: batchIDs.Add(1), Now: now}, nil)
 	return nil
 }
 

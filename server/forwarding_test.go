@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/settings"
@@ -187,7 +188,7 @@ func testRewaitOfARead(t *testing.T) {
 // An older program that leads can neither log a follower's writes nor count who has them.
 func TestForwardingInAnOlderCluster(t *testing.T) {
 	s := forwarding(t)
-	older := api.Content{System: true, Commands: []api.Command{system.ClusterInit("uuid"), system.ClusterVersion(api.ForwardVersion - 1)}}
+	older := api.Content{System: true, Commands: []api.Command{system.ClusterInit("uuid"), system.ClusterVersion(feature.Forwarding - 1)}}
 	s.fake.entry([]api.Proposal{{Proposal: older, Proto: 2, Forward: true, Done: func([]byte, error) {}}})
 	s.dial().roundTrip(inline("GET foo", "WAIT 1 1", "SET foo 1"), "$-1\r\n-"+string(errWaitOnFollower)+"\r\n-MOVED 12182 127.0.0.1:6380\r\n")
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -33,7 +34,7 @@ func TestRulesOfAnOldCluster(t *testing.T) {
 		return stored
 	}
 	log(system.ClusterInit("old"))
-	log(system.ClusterVersion(system.RulesVersion - 1))
+	log(system.ClusterVersion(feature.VerbatimRules - 1))
 	c := s.dial()
 	c.roundTrip("ACL SETUSER app on +@all -eval\r\n", "-ERR Error in ACL SETUSER modifier '-eval': A rule can name a command that is not here yet "+
 		"once all nodes run a version of raftkv that knows cluster version 4: upgrade the nodes that know less in RAFT.STATUS\r\n")
@@ -41,7 +42,7 @@ func TestRulesOfAnOldCluster(t *testing.T) {
 	if got := rules(); got != "on sanitize-payload ~* resetchannels -@all +@read" {
 		t.Errorf("stored as %s", got)
 	}
-	log(system.ClusterVersion(system.RulesVersion))
+	log(system.ClusterVersion(feature.VerbatimRules))
 	c.roundTrip("ACL SETUSER app -@admin -eval\r\n", ok)
 	if got := rules(); got != "as-given on sanitize-payload ~* resetchannels -@all +@read -@admin -eval" {
 		t.Errorf("stored as %s", got)

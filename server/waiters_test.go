@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -126,6 +127,6 @@ func (f *fake) hear(line string) {
 	f.index++
 	at := fsm.Position{Index: f.index, Term: 1}
 	f.mu.Unlock()
-	b := &entry.Batch{Version: entry.Version, ID: batchIDs.Add(1), Now: f.now, Proposals: []api.Content{{Commands: []api.Command{{Args: args}}}}}
+	b := &entry.Batch{Version: feature.Newest, ID: batchIDs.Add(1), Now: f.now, Proposals: []api.Content{{Commands: []api.Command{{Args: args}}}}}
 	f.machine.Apply(at, b, []*resp.Writer{nil})
 }

@@ -17,12 +17,6 @@ type (
 	Budget = entry.Budget
 )
 
-// ForwardVersion is the cluster version from which on a proposal may have Forward.
-const ForwardVersion = entry.TicketVersion
-
-// BudgetVersion is the cluster version from which on entries have a Budget.
-const BudgetVersion = entry.BudgetVersion
-
 // Proposal is an entry.Proposal, with the protocol for its reply and a function that
 // receives the outcome.
 type Proposal struct {

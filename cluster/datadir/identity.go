@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -28,10 +29,6 @@ const (
 	// Left is a node that was removed from its cluster.
 	Left = "left"
 )
-
-// RecordedVersion is the first cluster version that identity.json records. A file that records one
-// has versionedFormat, which all earlier releases refuse before they open a port.
-const RecordedVersion = 8
 
 // The formats of identity.json.
 const (
@@ -68,7 +65,7 @@ type Identity struct {
 	// bbolt, which was once the only kind.
 	LogStore logstore.Kind `json:"log_store,omitempty"`
 	// ClusterVersion is the version that a binary must know to use this directory. It is 0 below
-	// RecordedVersion.
+	// feature.RecordedVersion.
 	ClusterVersion uint64 `json:"cluster_version,omitempty"`
 	// Sum is a checksum of all other fields.
 	Sum string `json:"sum,omitempty"`
@@ -91,12 +88,12 @@ func ReadIdentity(path string) (id Identity, err error) {
 	if err != nil || id.UUID == "" || id.State == "" || id.Sum != "" && id.Sum != sum || logstore.CheckKind(id.LogKind()) != nil {
 		return id, fmt.Errorf("%s is damaged; restore it from a backup, or start this node anew under another --node-id and --data-dir", path)
 	}
-	return id, id.CheckVersion(filepath.Dir(path), system.NewestVersion)
+	return id, id.CheckVersion(filepath.Dir(path), feature.Newest)
 }
 
 // WithVersion returns the identity of a directory that needs at least that cluster version.
 func (id Identity) WithVersion(version uint64) Identity {
-	if version >= RecordedVersion && version > id.ClusterVersion {
+	if version >= feature.RecordedVersion && version > id.ClusterVersion {
 		id.Format, id.ClusterVersion = versionedFormat, version
 	}
 	return id

@@ -11,8 +11,8 @@ import (
 	"sync"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/pieces"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -142,7 +142,7 @@ func lookup(p *entry.Proposal, args [][]byte) (name string, decl *spec.Command) 
 	if len(args) == 0 {
 		return "(empty)", nil
 	}
-	if _, is := pieces.Of(p); is {
+	if _, is := chunk.Of(p); is {
 		return "(chunk of a large command)", nil
 	}
 	if !p.System {

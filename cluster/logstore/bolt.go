@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
-	"github.com/raftkv/raftkv/cluster/procs"
+	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 )
 
 // The two buckets of a file. They and the format of the entries are those of raft-boltdb,
@@ -48,7 +48,7 @@ func (f *boltFile) view(fn func(logs, conf *bbolt.Bucket) error) error {
 // update runs fn, which changes the file, and returns once that is on disk.
 func (f *boltFile) update(fn func(logs, conf *bbolt.Bucket) error) error {
 	return f.write(func() error {
-		procs.Blocks()
+		maxprocs.Blocks()
 		return f.db.Update(func(tx *bbolt.Tx) error { return fn(tx.Bucket(bucketLogs), tx.Bucket(bucketConf)) })
 	})
 }

@@ -3,12 +3,12 @@ package logstore
 import (
 	"os"
 
-	"github.com/raftkv/raftkv/cluster/procs"
+	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 )
 
 // Datasync returns once what was written to a file is on disk. Unlike File.Sync it does not
 // wait for the file's times.
 func Datasync(f *os.File) error {
-	procs.Blocks()
+	maxprocs.Blocks()
 	return datasync(f)
 }

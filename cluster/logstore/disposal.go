@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/procs"
+	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 )
 
 const (
@@ -126,7 +126,7 @@ func (d *disposal) cut(path string, rest func(time.Duration) bool) error {
 	for err == nil && size > d.step {
 		size -= d.step
 		from := time.Now()
-		procs.Blocks()
+		maxprocs.Blocks()
 		if err = f.Truncate(size); err != nil {
 			break
 		}

@@ -5,8 +5,8 @@ import (
 	"os"
 	"sync"
 
-	"github.com/raftkv/raftkv/cluster/procs"
-	"github.com/raftkv/raftkv/cluster/uring"
+	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
+	"github.com/raftkv/raftkv/cluster/sys/uring"
 )
 
 // osFile is a file of the operating system. Where the kernel allows it, what an append needs goes
@@ -44,7 +44,7 @@ func (f *osFile) writeDurably(to *os.File, b []byte, at int64) error {
 			return f.failure(err)
 		}
 	}
-	procs.Blocks()
+	maxprocs.Blocks()
 	if _, err := to.WriteAt(b, at); err != nil || to != f.File {
 		return err
 	}
@@ -148,7 +148,7 @@ func (f *osFile) closeRing() error {
 func (f *osFile) Close() error { return errors.Join(f.closeRing(), f.direct.close(), f.File.Close()) }
 
 func (f *osFile) reserve(size int64) error {
-	procs.Blocks()
+	maxprocs.Blocks()
 	return reserve(f.File, size)
 }
 

@@ -9,14 +9,14 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/raftkv/raftkv/cluster/beat"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
 )
 
 // segmentOptions are settings that only tests change.
 type segmentOptions struct {
 	disk     files
 	size     int64 // of a segment
-	ticker   *beat.Ticker
+	ticker   *ticker.Ticker
 	readOnly bool
 	quiet    bool  // no goroutines: segments are made when they are needed, and removed at once
 	step     int64 // how much is cut off a segment at once when it is removed
@@ -26,7 +26,7 @@ type segmentOptions struct {
 type Option func(*segmentOptions)
 
 // WithTicker sets the ticker for the log's periodic work; nil means the process-wide ticker.
-func WithTicker(t *beat.Ticker) Option {
+func WithTicker(t *ticker.Ticker) Option {
 	return func(o *segmentOptions) { o.ticker = t }
 }
 

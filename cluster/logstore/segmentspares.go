@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/raftkv/raftkv/cluster/beat"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
 )
 
 // spares makes segments in its own goroutine, before they are needed. The goroutine also
@@ -17,7 +17,7 @@ type spares struct {
 	dir    string
 	size   int64 // of a segment
 	note   *tailNote
-	ticker *beat.Ticker
+	ticker *ticker.Ticker
 	// waste has files that still use disk space, which may be needed here.
 	waste *disposal
 	large atomic.Bool // the last full segment took large appends, and the next ones may, too

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/raftkv/raftkv/cluster/procs"
+	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 )
 
 const (
@@ -175,7 +175,7 @@ func (s *Snapshots) removeLeftovers() error {
 // Create begins a snapshot, which exists once the sink's Close has returned nil.
 func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
-	procs.Blocks()
+	maxprocs.Blocks()
 	if version != 1 {
 		return nil, fmt.Errorf("unsupported snapshot version %d", version)
 	}

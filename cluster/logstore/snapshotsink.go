@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/raftkv/raftkv/cluster/procs"
+	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 )
 
 // The format of a snapshot file; numbers are little-endian:
@@ -108,7 +108,7 @@ func (k *sink) flush() error {
 	k.blocks++
 	k.total += uint64(len(content))
 	k.block = k.block[:blockPrefix]
-	procs.Blocks()
+	maxprocs.Blocks()
 	return k.file.Sync()
 }
 

@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/pieces"
 )
 
 // editor applies the entries of a log without the commands that a plan skips, and in such a way that
@@ -131,13 +131,13 @@ func (e *editor) forceOutcome(m *fsm.Machine, index uint64, b *entry.Batch) {
 
 // assembler rebuilds large proposals from their chunks, by the Machine's rules.
 type assembler struct {
-	shelf pieces.Shelf
+	shelf chunk.Shelf
 	term  uint64
 }
 
 // add takes the next proposal of the log. It returns the large proposal that p completes, or nil.
 func (a *assembler) add(term uint64, now int64, p *entry.Proposal) *entry.Proposal {
-	chunk, is := pieces.Of(p)
+	part, is := chunk.Of(p)
 	if !is {
 		return nil
 	}
@@ -146,10 +146,10 @@ func (a *assembler) add(term uint64, now int64, p *entry.Proposal) *entry.Propos
 		a.shelf.Clear()
 	}
 	a.shelf.Expire(now)
-	data, _ := a.shelf.Put(chunk, now)
+	data, _ := a.shelf.Put(part, now)
 	if data == nil {
 		return nil
 	}
-	whole, _ := pieces.Join(data) // nil if it is malformed, and then the Machine rejects it too
+	whole, _ := chunk.Join(data) // nil if it is malformed, and then the Machine rejects it too
 	return whole
 }

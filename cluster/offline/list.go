@@ -16,8 +16,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/describe"
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/pieces"
 )
 
 // ListOptions selects what List prints.
@@ -130,7 +130,7 @@ func (p *printer) entry(l *raft.Log) error {
 // completes, or nil; all commands of that one share the number of the chunk.
 func (p *printer) proposal(first int, proposal, whole *entry.Proposal) (err error) {
 	step := 1
-	if chunk, is := pieces.Of(proposal); is {
+	if chunk, is := chunk.Of(proposal); is {
 		err = p.line(first, "chunk", fmt.Sprintf("(bytes %d to %d of %d, of large command %016x)", chunk.At, chunk.At+len(chunk.Data), chunk.Size, chunk.ID))
 		if whole == nil {
 			return err

@@ -5,8 +5,8 @@ import (
 	"bytes"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/pieces"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -80,7 +80,7 @@ func commandReplies(p *entry.Proposal, reply []byte) (replies []resp.Value, ran 
 	for value, err := reader.Read(); err == nil; value, err = reader.Read() {
 		replies = append(replies, value)
 	}
-	if _, chunk := pieces.Of(p); chunk { // one that was deferred has no reply
+	if _, chunk := chunk.Of(p); chunk { // one that was deferred has no reply
 		return replies, len(reply) > 0 && string(reply) != "*-1\r\n"
 	}
 	if p.Atomic && len(replies) == 1 {

@@ -22,6 +22,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/tier"
@@ -96,7 +97,7 @@ func set(key, value string) entry.Proposal {
 
 // command is an entry as the first programs wrote it.
 func command(p entry.Proposal) *raft.Log {
-	return &raft.Log{Type: raft.LogCommand, Data: entry.Append(nil, &entry.Batch{Version: system.FirstVersion, ID: 1, Now: 1, Proposals: []entry.Proposal{p}})}
+	return &raft.Log{Type: raft.LogCommand, Data: entry.Append(nil, &entry.Batch{Version: feature.First, ID: 1, Now: 1, Proposals: []entry.Proposal{p}})}
 }
 
 func must(t *testing.T, err error) {
@@ -303,7 +304,7 @@ func checkRecovered(t *testing.T, r *Recovery) {
 	if rep.Term != 7 || rep.Vote != (VoteReport{6, "n2"}) {
 		t.Errorf("term %d, vote %v: want 7, and n2 in 6", rep.Term, rep.Vote)
 	}
-	if v := r.machine.Version(); v != system.FirstVersion {
+	if v := r.machine.Version(); v != feature.First {
 		t.Errorf("cluster version %d, want the old cluster's", v)
 	}
 	if got := r.machine.Members(); r.machine.ClusterID() != rep.ClusterID || len(got) != 1 || got[0].Dir != rep.ClusterID {

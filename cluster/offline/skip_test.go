@@ -16,8 +16,9 @@ import (
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/pieces"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -33,7 +34,7 @@ type history struct {
 func newHistory(t *testing.T, snapshot bool) *history {
 	dir := survivor(t, snapshot)
 	h := &history{t: t, dir: dir, machine: holds(t, dir).machine, last: 13}
-	h.log(entry.Proposal{System: true, Commands: []entry.Command{system.ClusterVersion(entry.Version)}})
+	h.log(entry.Proposal{System: true, Commands: []entry.Command{system.ClusterVersion(feature.Newest)}})
 	return h
 }
 
@@ -41,7 +42,7 @@ func newHistory(t *testing.T, snapshot bool) *history {
 func (h *history) log(ps ...entry.Proposal) uint64 { return h.logBatch(entry.Batch{Proposals: ps}) }
 
 func (h *history) logBatch(b entry.Batch) uint64 {
-	b.Version, b.ID, b.Now = entry.Version, h.last, 1_700_000_000_000
+	b.Version, b.ID, b.Now = feature.Newest, h.last, 1_700_000_000_000
 	index := h.logData(entry.Append(nil, &b))
 	h.machine.Apply(fsm.Position{Index: index, Term: 4}, &b, nil)
 	return index
@@ -57,7 +58,7 @@ func (h *history) logData(data []byte) uint64 {
 
 // logChunks logs a proposal in two chunks, and returns the index of the second.
 func (h *history) logChunks(p entry.Proposal) uint64 {
-	cutter := pieces.Cut(&p, h.last, entry.Version)
+	cutter := chunk.Cut(&p, h.last, feature.Newest)
 	for _, size := range []int{10, 1 << 20} {
 		chunk := cutter.Next(size)
 		h.log(chunk.Proposal())

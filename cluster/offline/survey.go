@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/describe"
 	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/pieces"
 )
 
 // survey is what a pass over the log finds without applying anything.
@@ -96,7 +96,7 @@ func countCommands(b *entry.Batch) (all, writes, clients int) {
 		if !fsm.Evicts(p) {
 			writes += len(p.Commands)
 		}
-		if _, chunk := pieces.Of(p); chunk || !p.System {
+		if _, chunk := chunk.Of(p); chunk || !p.System {
 			clients += len(p.Commands)
 		}
 	}

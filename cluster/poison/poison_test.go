@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
@@ -35,7 +35,7 @@ func start(t *testing.T, dir string, log *slog.Logger) (w *Watchdog, stop func()
 	defer root.Close()
 	file, err := OpenCrashFile(root, cluster)
 	must(t, err)
-	w = NewWatchdog(Config{Log: log, Ticker: beat.NewTicker(), Client: func(id int64) string { return fmt.Sprint("client", id) }})
+	w = NewWatchdog(Config{Log: log, Ticker: ticker.NewTicker(), Client: func(id int64) string { return fmt.Sprint("client", id) }})
 	w.RecordTo(file, 100)
 	ctx, cancel := context.WithCancel(t.Context())
 	go w.Watch(ctx)

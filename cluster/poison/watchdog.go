@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/beat"
 	"github.com/raftkv/raftkv/cluster/describe"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
@@ -30,7 +30,7 @@ const (
 type Config struct {
 	Log *slog.Logger
 	// Ticker schedules the polls; nil means the process-wide ticker.
-	Ticker *beat.Ticker
+	Ticker *ticker.Ticker
 	// Client, if set, describes a connection of this node. It must not wait for the Machine.
 	Client func(id int64) string
 	// Offline marks a replay that may alter entries. Its crashes are recorded, but its successes prove
@@ -111,7 +111,7 @@ func (w *Watchdog) Watch(ctx context.Context) {
 		case <-ctx.Done():
 		}
 		for active := true; active && ctx.Err() == nil; {
-			w.cfg.Ticker.Await(ctx, beat.Shortest)
+			w.cfg.Ticker.Await(ctx, ticker.Shortest)
 			last, active = w.poll(last)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/sock"
+	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
 // Pinned returns an address that is dialled at one of the IP addresses of addr's host. A
@@ -64,7 +64,7 @@ func (t *Transport) dialWith(ctx context.Context, r dialRequest) (*link, error) 
 	if err != nil {
 		return nil, notSent{err}
 	}
-	c = sock.Wrap(c)
+	c = rawconn.Wrap(c)
 	tune(c, t.limits.unacked)
 	c.SetDeadline(time.Now().Add(t.limits.handshake))
 	stop := context.AfterFunc(ctx, func() { c.SetDeadline(time.Unix(1, 0)) })

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/raftkv/raftkv/cluster/sock"
+	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
 // Feed is a connection between two members on which both sides send messages whenever they
@@ -113,7 +113,7 @@ func (f *Feed) Receive() (code uint8, body []byte, err error) {
 
 // Abort ends the feed like Close, and the kernel does not go on sending what it has.
 func (f *Feed) Abort() {
-	if c, ok := socket(f.link.Conn).(*sock.Conn); ok {
+	if c, ok := socket(f.link.Conn).(*rawconn.Conn); ok {
 		_ = c.SetLinger(0)
 		_ = c.Close() // first, since TLS says goodbye and would wait for that
 	}

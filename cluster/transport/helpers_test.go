@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/raftkv/raftkv/cluster/beat"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/tests/memnet"
 )
 
@@ -96,7 +96,7 @@ func start(t testing.TB, b *book, self Identity, addr string, tweak ...func(*Tra
 	}
 	cfg := Config{Addr: addr, Self: self, Resolve: b.resolve, TLS: testTLS(t)}
 	if simulated != nil {
-		cfg.Listen, cfg.Dial, cfg.Ticker = simulated.Listen, simulated.Dial, beat.NewTicker()
+		cfg.Listen, cfg.Dial, cfg.Ticker = simulated.Listen, simulated.Dial, ticker.NewTicker()
 	}
 	n, err := New(cfg)
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/sock"
+	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
 // link is a connection whose handshake is done. Close also removes it from the Transport.
@@ -155,7 +155,7 @@ func (t *Transport) closeLinks(match func(*link) bool) {
 // never hears of it. That side waits for the answer and has sent nothing that could remain
 // unacknowledged, so only a keep-alive probe tells it.
 func tune(c net.Conn, unacked time.Duration) {
-	tcp, ok := socket(c).(*sock.Conn)
+	tcp, ok := socket(c).(*rawconn.Conn)
 	if !ok {
 		return
 	}

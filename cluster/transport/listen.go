@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/sock"
+	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
 // accept takes connections until the listener is closed.
@@ -17,7 +17,7 @@ func (t *Transport) accept() {
 		c, err := t.listener.Accept()
 		if err == nil {
 			pause = 5 * time.Millisecond
-			t.greet(sock.Wrap(c))
+			t.greet(rawconn.Wrap(c))
 			continue
 		}
 		if errors.Is(err, net.ErrClosed) {

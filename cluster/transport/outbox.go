@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/sock"
+	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
 // outbox holds the frames that wait to be written to a connection. Frames that are added
@@ -79,7 +79,7 @@ func (o *outbox) sendLocked() (left bool) {
 	o.mu.Unlock()
 	sent := 0
 	_ = o.direct.Write(func(fd uintptr) bool { // run meets the same error again and closes the connection
-		sent, _ = sock.Write(fd, out)
+		sent, _ = rawconn.Write(fd, out)
 		return true
 	})
 	o.mu.Lock()

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/raftkv/raftkv/cluster/sock"
+	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
 const (
@@ -80,7 +80,7 @@ func (w *raftWriter) gather() error {
 		w.out = append(w.out, w.msg.buf[from:])
 	}
 	w.vec = w.out // WriteAll advances w.out
-	err := sock.WriteAll(w.conn, &w.out)
+	err := rawconn.WriteAll(w.conn, &w.out)
 	clear(w.vec) // so that the pieces can be freed
 	clear(w.msg.large)
 	return err

@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/sock"
+	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
 // tcpUserTimeout is TCP_USER_TIMEOUT from linux/tcp.h, which package syscall lacks.
@@ -39,7 +39,7 @@ func quiet(c net.Conn) bool {
 	open := false
 	err = raw.Control(func(fd uintptr) {
 		var b [1]byte
-		_, err := sock.Peek(fd, b[:])
+		_, err := rawconn.Peek(fd, b[:])
 		open = err == syscall.EAGAIN
 	})
 	return err == nil && open

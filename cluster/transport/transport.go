@@ -23,7 +23,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/raftkv/raftkv/cluster/beat"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
 )
 
 // Kind says which handler a call is for. Kinds are part of the wire format.
@@ -54,7 +54,7 @@ type Config struct {
 	// listens at addr, its error must match syscall.ECONNREFUSED (see Refuses).
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Ticker schedules pings and idle heartbeats; nil means the process-wide ticker.
-	Ticker *beat.Ticker
+	Ticker *ticker.Ticker
 	// Advertise is the Raft address that others are told; the listener's own if empty.
 	Advertise string
 	// Self is who this node is at the start; see SetIdentity.

@@ -49,7 +49,7 @@ func (r *release) program(arch, given string) (p *program, err error) {
 
 // build leaves out whatever differs between two machines: paths, the C library, and Go's settings.
 func (r *release) build(arch, path string) error {
-	const config = "github.com/raftkv/raftkv/server/config"
+	const config = "github.com/raftkv/raftkv/cmd/internal/config"
 	link := fmt.Sprintf("-s -w -X %s.version=%s -X %[1]s.commit=%[3]s", config, r.version, r.commit)
 	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", link, "-o", path, "./cmd/raftkv")
 	cmd.Dir = source

@@ -4,6 +4,6 @@
 // migrate converts a stopped node's log to another kind, and certs makes certificates.
 package main
 
-import "github.com/raftkv/raftkv/cmd/program"
+import "github.com/raftkv/raftkv/cmd/internal/cli"
 
-func main() { program.Main() }
+func main() { cli.Main() }

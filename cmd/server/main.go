@@ -2,6 +2,6 @@
 // this path.
 package main
 
-import "github.com/raftkv/raftkv/cmd/program"
+import "github.com/raftkv/raftkv/cmd/internal/cli"
 
-func main() { program.Main() }
+func main() { cli.Main() }

@@ -1,7 +1,7 @@
 package commands
 
 import (
-	"github.com/raftkv/raftkv/fsm/bits"
+	"github.com/raftkv/raftkv/fsm/internal/bits"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"

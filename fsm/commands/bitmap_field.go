@@ -1,12 +1,14 @@
 package commands
 
 import (
-	"github.com/raftkv/raftkv/fsm/bits"
+	"math"
+
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/bits"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
-	"math"
 )
 
 var declBitField = Command{
@@ -235,7 +237,7 @@ func runFieldOps(t *keyspace.Txn, key []byte, ops []fieldOp, w *resp.Writer) err
 			w.Int(old)
 			continue
 		}
-		if op.overflow == bits.Saturate && t.ClusterVersion >= Redis72 && op.name == 'S' && op.field.FarBelow(op.value) {
+		if op.overflow == bits.Saturate && t.ClusterVersion >= feature.Redis72 && op.name == 'S' && op.field.FarBelow(op.value) {
 			op.value = math.MaxInt64
 		}
 		value, ok := op.field.Fit(op.value, op.overflow)

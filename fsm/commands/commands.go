@@ -11,20 +11,6 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// Redis72 is the cluster version from which replies, and what some commands store, are as
-// in Redis 7.2. Below it they are as in 7.0. Only error texts do not depend on it.
-const Redis72 = 4
-
-// Waiting is the cluster version from which blocking commands wait.
-const Waiting = 5
-
-// Moving is the cluster version from which the data of Redis 8 and Valkey 9 can move in.
-const Moving = 7
-
-// repairVersion is the cluster version from which XADD replaces an empty node with the same first
-// ID, a geo search stores no NaN, and RESTORE corrects the stored length of a stream.
-const repairVersion = 8
-
 // Args are a command's arguments. Args[0] is its name; for a subcommand, so is Args[1].
 // Their number has been checked.
 type Args [][]byte

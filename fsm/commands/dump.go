@@ -3,6 +3,7 @@ package commands
 import (
 	"math"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/resp"
@@ -40,7 +41,7 @@ var dumps = [...]dump{
 
 var declDump = Command{
 	Command: spec.Command{
-		Name: "DUMP", Syntax: "key",
+		Name: "DUMP", Differs: true, Syntax: "key",
 		Group: spec.Generic, Keys: spec.OneKey(spec.RO | spec.Access),
 		Tips:  []string{"nondeterministic_output"},
 		Since: "2.6.0", Cost: "O(N) with N the size of the value",
@@ -56,7 +57,7 @@ func cmdDump(v *keyspace.View, args Args, w *resp.Writer) error {
 		w.Null()
 		return nil
 	}
-	if text, _ := e.Text(); text.Len() > longDump && v.ClusterVersion >= longDumpVersion {
+	if text, _ := e.Text(); text.Len() > longDump && v.ClusterVersion >= feature.FastDump {
 		dumpLongString(v, text, w)
 		return nil
 	}
@@ -70,8 +71,6 @@ const (
 	// longDump is the length above which DUMP of a string favours speed over Redis's exact payload.
 	// Writes wait while a read runs, and LZF takes up to a second for 100 MB.
 	longDump = 4 << 20
-	// longDumpVersion is the cluster version from which it does so. A script can store a payload.
-	longDumpVersion = 8
 )
 
 // dumpLongString writes the reply of DUMP straight from the chunks of a string.
@@ -179,7 +178,7 @@ func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 
 // soundPayload says whether a payload has the right checksum, and a version that all members read.
 func soundPayload(clusterVersion uint64, payload []byte) bool {
-	if clusterVersion < Moving {
+	if clusterVersion < feature.Import {
 		return rdb.Check74(payload) == nil
 	}
 	return rdb.Check(payload) == nil
@@ -215,11 +214,11 @@ func expandsByRestore(v *keyspace.View, args Args) (n int64) {
 
 // eachPart calls fn with the parts of a payload's value, and says whether all was valid.
 func eachPart(v *keyspace.View, payload []byte, fn func(*rdb.Object) bool) bool {
-	if v.ClusterVersion < Moving {
+	if v.ClusterVersion < feature.Import {
 		o, err := rdb.Decode74(payload, keyspace.MaxString)
 		return err == nil && fn(o)
 	}
-	if v.ClusterVersion < repairVersion {
+	if v.ClusterVersion < feature.ValidValues {
 		return rdb.DecodeParts(payload, func(o *rdb.Object) bool { return (o.Stream == nil || !o.Stream.WrongLength()) && fn(o) }) == nil
 	}
 	if v.Offline() {

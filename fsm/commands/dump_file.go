@@ -3,10 +3,10 @@ package commands
 import (
 	"math"
 
-	"github.com/raftkv/raftkv/fsm/hash"
+	"github.com/raftkv/raftkv/fsm/internal/hash"
+	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/fsm/stream"
 )
 
 // FileKeys are the keys of a snapshot that go into an RDB file: those that exist at one time.
@@ -112,7 +112,7 @@ func (k *FileKeys) item(f *rdb.File, it keyspace.Item) {
 	case keyspace.ZSetValue:
 		f.ZSet(key, v.Len(), func(fn func(member []byte, score float64) bool) {
 			v.Descend(0, v.Len(), func(member []byte, score float64) bool {
-				if math.IsNaN(score) { // stored below repairVersion; no server loads it
+				if math.IsNaN(score) { // stored below feature.ValidValues; no server loads it
 					score = math.Inf(1)
 				}
 				return fn(member, score)

@@ -1,9 +1,9 @@
 package commands
 
 import (
+	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/fsm/stream"
 )
 
 var dumpStream = dump{kind: rdb.Stream, append: appendStream, make: makeStream}

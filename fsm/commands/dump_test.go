@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
@@ -55,7 +56,7 @@ func TestRestoreGrows(t *testing.T) {
 		args := Args{[]byte("RESTORE"), []byte("copy"), []byte("0"), []byte(payload(t, our.do("DUMP", "k")))}
 		before := our.space.Bytes()
 		v := our.space.View(0, keyspace.Instant{})
-		v.ClusterVersion = Moving
+		v.ClusterVersion = feature.Import
 		foretold := growsByRestore(v, args)
 		if got := our.do("RESTORE", "copy", "0", string(args[3])); string(got) != "+OK\r\n" {
 			t.Fatalf("%s: %q", name, got)

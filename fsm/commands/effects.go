@@ -9,7 +9,7 @@ import (
 )
 
 // Effect says how the effects of a command are made: commands that do the same to a copy of the
-// data, at any time and in any version of Redis (fsm/journal/DESIGN.md). A change of what they
+// data, at any time and in any version of Redis (fsm/backlog/DESIGN.md). A change of what they
 // are needs a new journal.Form.
 type Effect struct {
 	// state states them, after a call that has changed something.

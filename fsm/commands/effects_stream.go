@@ -1,8 +1,8 @@
 package commands
 
 import (
+	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/stream"
 )
 
 // asXAdd states the entry with its ID. Where "~" ends depends on how a stream is stored, so

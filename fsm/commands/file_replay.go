@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/fsm/stream"
 )
 
 // isEdgeStream reports whether a key is a stream with a field or value that Redis encodes in two

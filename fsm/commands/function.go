@@ -3,6 +3,7 @@ package commands
 import (
 	"strings"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/glob"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/script"
@@ -20,7 +21,7 @@ var declFCall = Command{
 		Since: "7.0.0", Cost: "Depends on the function.",
 		Summary: "Runs a function of a library: all of it, or nothing of what it does is seen.",
 	},
-	From:   Waiting,
+	From:   feature.Blocking,
 	Script: fcall(0),
 	Turns: func(c script.Catalog, args Args) bool {
 		f := c.Libraries.Function(args[1]) // an unknown one may come before this command does
@@ -35,7 +36,7 @@ var declFCallRO = Command{
 		Since: "7.0.0", Cost: "Depends on the function.",
 		Summary: "Runs a function of a library that only reads.",
 	},
-	From: Waiting, Reads: true,
+	From: feature.Blocking, Reads: true,
 	Script: fcall(script.NoWrites),
 }
 
@@ -65,7 +66,7 @@ var declFunction = Command{
 		Since: "7.0.0", Cost: "Depends on the subcommand.",
 		Summary: "Contains the commands about libraries of functions.",
 	},
-	From: Waiting,
+	From: feature.Blocking,
 	Sub: []Command{
 		declFunctionDelete, declFunctionDump, declFunctionFlush, declFunctionHelp, declFunctionKill, declFunctionList,
 		declFunctionLoad, declFunctionRestore, declFunctionStats,

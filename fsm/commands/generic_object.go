@@ -3,6 +3,7 @@ package commands
 import (
 	"math"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/resp"
@@ -45,11 +46,11 @@ func encoding(v *keyspace.View, e keyspace.Entry) string {
 		each := func(fn func(element []byte) bool) {
 			value.Ascend(0, func(element []byte) bool { return visit(v) && fn(element) })
 		}
-		if v.ClusterVersion >= Redis72 && rdb.OneNode(v.Limits().ListNode, each) {
+		if v.ClusterVersion >= feature.Redis72 && rdb.OneNode(v.Limits().ListNode, each) {
 			return small
 		}
 	case keyspace.SetValue:
-		if v.ClusterVersion < Redis72 && name == small {
+		if v.ClusterVersion < feature.Redis72 && name == small {
 			return "hashtable"
 		}
 	}

@@ -6,8 +6,9 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/list"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/list"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -61,7 +62,7 @@ func cmdSort(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	if o.storeAt == 0 && w == nil && t.ClusterVersion < keyspace.PricesVersion { // it would change nothing, not even the entry's budget
+	if o.storeAt == 0 && w == nil && t.ClusterVersion < feature.Prices { // it would change nothing, not even the entry's budget
 		return nil
 	}
 	s, err := o.sort(&t.View, args[1])
@@ -321,7 +322,7 @@ func (o *sortOptions) weigh(s *sorted) error {
 			value, ok = lookUpPattern(s.view, o.by, it.member)
 			total += len(value)
 		}
-		if total > keyspace.MaxString && s.view.ClusterVersion >= keyspace.PricesVersion { // a list can name one long string again and again
+		if total > keyspace.MaxString && s.view.ClusterVersion >= feature.Prices { // a list can name one long string again and again
 			return errLongWeights
 		}
 		if s.view.Exhausted() {

@@ -1,9 +1,9 @@
 package commands
 
 import (
-	"github.com/raftkv/raftkv/fsm/geo"
+	"github.com/raftkv/raftkv/fsm/internal/geo"
+	"github.com/raftkv/raftkv/fsm/internal/zset"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/zset"
 	"github.com/raftkv/raftkv/resp"
 )
 

@@ -5,9 +5,10 @@ import (
 	"math"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/geo"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/geo"
+	"github.com/raftkv/raftkv/fsm/internal/zset"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/zset"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -145,7 +146,7 @@ func writeSearch(t *keyspace.Txn, args Args, w *resp.Writer, s geoSearch) error 
 		return err
 	}
 	if s.storeKey == nil {
-		if w != nil || t.ClusterVersion >= keyspace.PricesVersion { // all replicas need the search's price for the entry's budget
+		if w != nil || t.ClusterVersion >= feature.Prices { // all replicas need the search's price for the entry's budget
 			s.write(w, s.run(&t.View))
 		}
 		return nil
@@ -155,7 +156,7 @@ func writeSearch(t *keyspace.Txn, args Args, w *resp.Writer, s geoSearch) error 
 	for _, f := range found {
 		score := f.score
 		if s.storeDist {
-			if math.IsNaN(f.meters) && t.ClusterVersion >= repairVersion {
+			if math.IsNaN(f.meters) && t.ClusterVersion >= feature.ValidValues {
 				f.meters = geo.MaxDistance
 			}
 			score = f.meters / s.area.Unit

@@ -24,7 +24,7 @@ var declHExpire = Command{
 
 var declHExpireAt = Command{
 	Command: spec.Command{
-		Name: "HEXPIREAT", Syntax: "key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
+		Name: "HEXPIREAT", Differs: true, Syntax: "key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
 		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Update), Flags: spec.DenyOOM | spec.Fast,
 		Since: "7.4.0", Cost: "O(N) with N the number of fields given",
 		Summary: "Sets the Unix time in seconds at which fields of a hash expire.",
@@ -102,7 +102,7 @@ var declHPExpire = Command{
 
 var declHPExpireAt = Command{
 	Command: spec.Command{
-		Name: "HPEXPIREAT", Syntax: "key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
+		Name: "HPEXPIREAT", Differs: true, Syntax: "key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
 		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Update), Flags: spec.DenyOOM | spec.Fast,
 		Since: "7.4.0", Cost: "O(N) with N the number of fields given",
 		Summary: "Sets the Unix time in milliseconds at which fields of a hash expire.",

@@ -3,7 +3,8 @@ package commands
 import (
 	"math"
 
-	"github.com/raftkv/raftkv/fsm/hash"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/hash"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -19,7 +20,7 @@ var declHGetDel = Command{
 		Since: "8.0.0", Cost: "O(N) with N the number of fields given",
 		Summary: "Returns fields of a hash and removes them. The hash goes with its last field.",
 	},
-	From:  Moving,
+	From:  feature.Import,
 	Write: cmdHGetDel,
 }
 
@@ -62,7 +63,7 @@ var declHGetEx = Command{
 		Since: "8.0.0", Cost: "O(N) with N the number of fields given",
 		Summary: "Returns fields of a hash, and can set or remove their expiry.",
 	},
-	From:  Moving,
+	From:  feature.Import,
 	Write: cmdHGetEx,
 	Grows: growsByTimes,
 }
@@ -113,7 +114,7 @@ var declHSetEx = Command{
 		Since: "8.0.0", Cost: "O(N) with N the number of fields to set",
 		Summary: "Sets fields of a hash and their expiry, also only if none or all of them exist.",
 	},
-	From:  Moving,
+	From:  feature.Import,
 	Write: cmdHSetEx,
 	Grows: growsByTimedFields,
 }

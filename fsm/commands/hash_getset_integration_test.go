@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -74,7 +75,7 @@ func TestSameAsRedis8FieldsRandom(t *testing.T) {
 	real, our := observeServer(t, realredis.Redis8, "An", places), observeOurs(keyspace.AllClasses|keyspace.Creations, places)
 	twin, ourTwin := &realRedis{t, realredis.Redis8.Run(t).Client(t)}, newOurs(3) // run does not return replies
 	twin.do("HELLO", "3")
-	our.version, ourTwin.version = Moving, Moving
+	our.version, ourTwin.version = feature.Import, feature.Import
 	g := generator{rand.New(rand.NewPCG(8, 8))}
 	for step := range tier.Size(1000, 4000) {
 		args := []string{"SET", "s", "v"}

@@ -1,7 +1,7 @@
 package commands
 
 import (
-	"github.com/raftkv/raftkv/fsm/hll"
+	"github.com/raftkv/raftkv/fsm/internal/hll"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"

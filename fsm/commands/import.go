@@ -1,6 +1,9 @@
 package commands
 
-import "github.com/raftkv/raftkv/resp/spec"
+import (
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/resp/spec"
+)
 
 // NameImport is the container of the commands that raftkv import and raftkv restore send. The
 // Machine runs them itself.
@@ -22,7 +25,7 @@ func importCommands() []Command {
 			Name: NameImport, Group: spec.RaftGroup, Since: "7.2.0", Cost: "Depends on the subcommand.",
 			Summary: "Contains the commands that raftkv import and raftkv restore send.",
 		},
-		From: Moving,
+		From: feature.Import,
 		Sub: []Command{
 			own("CLEAR", "name owner step position databases first-slot last-slot prefix", 0,
 				"As a step of an import, removes the keys with a prefix from some slots of some databases."),

@@ -3,6 +3,7 @@ package commands
 import (
 	"math"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/bigcopy"
@@ -293,7 +294,7 @@ func cmdLRem(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		} else if count < 0 {
 			most, rank = int(min(uint64(-count), uint64(most))), -1
 		}
-		measured := t.ClusterVersion >= keyspace.PricesVersion
+		measured := t.ClusterVersion >= feature.Prices
 		if most == l.Len() && (len(args[3]) < longElement || !measured) {
 			t.Searched += most
 		} else if t.Scripted || measured { // Remove goes page by page, and the pages of replicas differ

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/tests/realredis"
 )
@@ -110,7 +111,7 @@ type ourObserved struct {
 
 func observeOurs(classes keyspace.Class, watched []place) *ourObserved {
 	o := &ourObserved{ours: newOurs(2), watched: watched}
-	o.version = Waiting
+	o.version = feature.Blocking
 	o.space.Notifies(classes|keyspace.ByEvent, &o.events)
 	o.missed = func(db int, key []byte) { o.space.Txn(db, 0, 0).Notify(keyspace.Misses, "keymiss", key) }
 	return o

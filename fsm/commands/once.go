@@ -4,12 +4,10 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
-
-// Once is the cluster version that brought sessions, idempotency keys and fencing numbers.
-const Once = 6
 
 // The names of the commands that the Machine runs itself.
 const (
@@ -19,7 +17,9 @@ const (
 )
 
 // onceCommands are those for clients that send a command again, and for those that take locks.
-func onceCommands() []Command { return from(Once, []Command{declFence, declOnce, declSession}) }
+func onceCommands() []Command {
+	return from(feature.Dedup, []Command{declFence, declOnce, declSession})
+}
 
 // innerKeys makes a cluster client ask COMMAND GETKEYS.
 var innerKeys = []spec.KeySpec{{Flags: spec.RW | spec.Access | spec.Update, Unknown: true, Notes: "The keys are those of the command that follows"}}
@@ -60,7 +60,7 @@ var declSession = Command{
 func Idempotent() Command {
 	c := Command{
 		Command: spec.Command{Name: resp.Idempotent, Syntax: "name command [arg [arg ...]]", Words: 2, Group: spec.RaftGroup, Flags: spec.NoScript | spec.NoAuth},
-		From:    Once, Own: true,
+		From:    feature.Dedup, Own: true,
 	}
 	c.complete()
 	return c

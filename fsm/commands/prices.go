@@ -4,9 +4,10 @@ import (
 	"bytes"
 	"math/bits"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/glob"
+	"github.com/raftkv/raftkv/fsm/internal/zset"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/zset"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -144,7 +145,7 @@ func matches[T ~string | ~[]byte](v *keyspace.View, pattern string, name T) bool
 		return true
 	case !v.Scripted:
 		return glob.Match(pattern, name)
-	case v.ClusterVersion < keyspace.PricesVersion:
+	case v.ClusterVersion < feature.Prices:
 		return matchesBefore8(v, pattern, name)
 	case v.Exhausted():
 		return false

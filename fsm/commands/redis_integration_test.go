@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
@@ -20,7 +21,7 @@ func startRedis(t *testing.T) *realRedis {
 // Much of it is the same in 7.2 but not in Valkey, which we test instead of 7.2.
 func startRedis70(t *testing.T, our *ours) *realRedis {
 	t.Helper()
-	our.version = Redis72 - 1
+	our.version = feature.Redis72 - 1
 	return &realRedis{t, realredis.Former.Run(t).Client(t)}
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -54,7 +55,7 @@ func newOurs(proto int) *ours {
 		now:   time.Now().UnixMilli(),
 		w:     resp.NewWriter(proto, nil),
 
-		version: Redis72,
+		version: feature.Redis72,
 	}
 }
 
@@ -97,7 +98,7 @@ func (o *ours) run(argv Args) error {
 	if !c.Accepts(len(argv)) {
 		return resp.WrongArity(c.FullName())
 	}
-	o.w.LongDoubles(o.version < Redis72)
+	o.w.LongDoubles(o.version < feature.Redis72)
 	switch {
 	case c.Write != nil:
 		t := o.space.Txn(o.db, o.now, o.seed)

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -31,7 +32,7 @@ var declEval = Command{
 		Since: "2.6.0", Cost: "Depends on the script.",
 		Summary: "Runs a script in Lua: all of it, or nothing of what it does is seen.",
 	},
-	From:   Waiting,
+	From:   feature.Blocking,
 	Script: calls((*script.Context).Eval, 0),
 	Turns:  func(c script.Catalog, args Args) bool { return c.FindText(args[1]).OnlyReads() },
 }
@@ -43,7 +44,7 @@ var declEvalRO = Command{
 		Since: "7.0.0", Cost: "Depends on the script.",
 		Summary: "Runs a script in Lua that only reads.",
 	},
-	From: Waiting, Reads: true,
+	From: feature.Blocking, Reads: true,
 	Script: calls((*script.Context).Eval, script.NoWrites),
 	Turns:  func(c script.Catalog, args Args) bool { return c.FindText(args[1]) == nil },
 }
@@ -55,7 +56,7 @@ var declEvalSHA = Command{
 		Since: "2.6.0", Cost: "Depends on the script.",
 		Summary: "Runs a script that the cluster knows, by the SHA-1 of its text.",
 	},
-	From:   Waiting,
+	From:   feature.Blocking,
 	Script: byName(0),
 	Turns:  func(c script.Catalog, args Args) bool { return c.Find(args[1]).OnlyReads() },
 }
@@ -67,7 +68,7 @@ var declEvalSHARO = Command{
 		Since: "7.0.0", Cost: "Depends on the script.",
 		Summary: "Runs a script that the cluster knows and that only reads.",
 	},
-	From: Waiting, Reads: true,
+	From: feature.Blocking, Reads: true,
 	Script: byName(script.NoWrites),
 }
 
@@ -106,7 +107,7 @@ var declScript = Command{
 		Since: "2.6.0", Cost: "Depends on the subcommand.",
 		Summary: "Contains the commands about scripts that the cluster knows.",
 	},
-	From: Waiting,
+	From: feature.Blocking,
 	Sub:  []Command{declScriptDebug, declScriptExists, declScriptFlush, declScriptHelp, declScriptKill, declScriptLoad},
 }
 

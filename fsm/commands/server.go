@@ -16,7 +16,7 @@ func serverCommands() []Command {
 
 var declDBSize = Command{
 	Command: spec.Command{
-		Name: "DBSIZE", Group: spec.Server, Flags: spec.Fast, Categories: spec.CatKeyspace,
+		Name: "DBSIZE", Differs: true, Group: spec.Server, Flags: spec.Fast, Categories: spec.CatKeyspace,
 		Tips:  []string{"request_policy:all_shards", "response_policy:agg_sum"},
 		Since: "1.0.0", Cost: "O(log N) with N the number of keys that expire",
 		Summary: "Counts the keys of the database.",

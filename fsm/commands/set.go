@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strconv"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -201,7 +202,7 @@ func cmdSMove(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		}
 		if addMember(&t.View, target, member) {
 			changed(t, event{keyspace.Sets, "sadd", to})
-		} else if t.ClusterVersion < Waiting {
+		} else if t.ClusterVersion < feature.Blocking {
 			t.Changed(to)
 		}
 	}

@@ -3,8 +3,8 @@ package commands
 import (
 	"slices"
 
+	"github.com/raftkv/raftkv/fsm/internal/pack"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/pack"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )

@@ -3,6 +3,7 @@ package commands
 import (
 	"math"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/bigcopy"
@@ -99,7 +100,7 @@ const fewLeft = 5
 // this is a set of integers again if it only has integers, as in Redis.
 func popMost(t *keyspace.Txn, s keyspace.SetValue, left int, out *spopped) (rest keyspace.SetValue) {
 	rest = t.NewSet()
-	if !s.Ints() && t.ClusterVersion >= Redis72 {
+	if !s.Ints() && t.ClusterVersion >= feature.Redis72 {
 		rest.Mix(t.Limits().Set)
 	}
 	s.Sample(left, t.Chance().Below, func(member []byte) { addMember(&t.View, rest, member) })

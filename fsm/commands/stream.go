@@ -1,8 +1,9 @@
 package commands
 
 import (
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/stream"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -69,7 +70,7 @@ func cmdXAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		t.Set(args[1], s, 0)
 	}
 	s.Append(id, fields, t.Limits().Stream)
-	if t.ClusterVersion >= repairVersion {
+	if t.ClusterVersion >= feature.ValidValues {
 		s.DropSuperseded()
 	}
 	trimmed := o.trims && trim(t, s, o.trim) > 0
@@ -317,7 +318,7 @@ func cmdXSetID(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return err
 	case !ok:
 		return resp.ErrNoSuchKey
-	case last.Less(s.MaxDeleted()) && t.ClusterVersion >= Redis72:
+	case last.Less(s.MaxDeleted()) && t.ClusterVersion >= feature.Redis72:
 		return resp.ErrXSetIDNow
 	case s.Len() > 0 && last.Less(s.Top()):
 		return resp.ErrXSetIDTop
@@ -339,7 +340,7 @@ func cmdXSetID(t *keyspace.Txn, args Args, w *resp.Writer) error {
 // used is changed for what Redis does not count as a change of a stream, because it is about
 // its groups or its last ID. The event is empty if there is none to tell.
 func used(t *keyspace.Txn, key []byte, event string) {
-	if t.ClusterVersion < Waiting {
+	if t.ClusterVersion < feature.Blocking {
 		t.Changed(key)
 	} else {
 		t.Used(key)
@@ -362,7 +363,7 @@ var declXTrim = Command{
 }
 
 // cmdXTrim with "~" removes only whole nodes, as Redis does. The nodes depend only on the
-// stream (see fsm/stream).
+// stream (see fsm/internal/stream).
 func cmdXTrim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	o, _, err := parseAddOptions(t, args[2:], false)
 	if err != nil {

@@ -3,6 +3,7 @@ package commands
 import (
 	"math"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -241,14 +242,10 @@ func (l *lifetime) deadline(t *keyspace.Txn, command string) (keyspace.Deadline,
 	return keyspace.Deadline(t.Now() + n), nil
 }
 
-// wallVersion is the cluster version from which the log also has the wall clock. Below
-// it, all times are of the log's only clock.
-const wallVersion = 4
-
 // atWall returns the deadline for a time that a client gives, in Unix milliseconds above
 // 0.
 func atWall(t *keyspace.Txn, ms int64) keyspace.Deadline {
-	if t.ClusterVersion < wallVersion {
+	if t.ClusterVersion < feature.WallClock {
 		return keyspace.Deadline(ms)
 	}
 	return keyspace.ByWall(ms)

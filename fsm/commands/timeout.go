@@ -4,6 +4,7 @@ import (
 	"math"
 	"math/big"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
@@ -12,7 +13,7 @@ import (
 // LongestTimeout is how many milliseconds a command may wait, if the wall clock shows
 // this time. Since Redis72, the end of the wait must be a 64-bit time.
 func LongestTimeout(version uint64, wall int64) int64 {
-	if version < Redis72 {
+	if version < feature.Redis72 {
 		return math.MaxInt64
 	}
 	return math.MaxInt64 - wall
@@ -26,7 +27,7 @@ func checkTimeout(v *keyspace.View, arg []byte) error {
 		v.Spend(parseLongDoubleSteps(arg))
 	}
 	_, err := parseTimeout(arg, longestTimeout(v))
-	if err == resp.ErrTimeoutRange && v.ClusterVersion < Redis72 {
+	if err == resp.ErrTimeoutRange && v.ClusterVersion < feature.Redis72 {
 		return resp.ErrTimeoutBelow0
 	}
 	return err

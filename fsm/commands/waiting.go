@@ -3,8 +3,8 @@ package commands
 import (
 	"slices"
 
+	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/stream"
 )
 
 // Wait is what a call of a blocking command waits for if it finds nothing.

@@ -3,13 +3,14 @@ package commands
 import (
 	"math"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/glob"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// This file has the prices of the cluster versions before keyspace.PricesVersion, which must not
+// This file has the prices of the cluster versions before feature.Prices, which must not
 // change. They are estimated from the sizes of the keys before a command runs. Some handlers add to
 // keyspace.View.Searched directly; those prices hold in all versions.
 
@@ -35,7 +36,7 @@ func (c *Command) Walk() Walk {
 	}
 	return func(v *keyspace.View, args Args) int {
 		switch {
-		case v.ClusterVersion >= keyspace.PricesVersion:
+		case v.ClusterVersion >= feature.Prices:
 			return fixed
 		case estimate != nil:
 			return estimate(v, args)

@@ -4,8 +4,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/raftkv/raftkv/fsm/internal/zset"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/zset"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -95,7 +95,7 @@ var declZUnion = Command{
 
 var declZUnionStore = Command{
 	Command: spec.Command{
-		Name: "ZUNIONSTORE", Syntax: "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
+		Name: "ZUNIONSTORE", Differs: true, Syntax: "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
 		Group: spec.SortedSet, Keys: combinedStoreKeys(), Flags: spec.DenyOOM,
 		Since: "2.0.0", Cost: unionCost,
 		Summary: "Stores the members that are in at least one of the given sorted sets.",

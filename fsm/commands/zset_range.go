@@ -3,8 +3,9 @@ package commands
 import (
 	"math"
 
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/zset"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/zset"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -30,7 +31,7 @@ func zcount(v *keyspace.View, args Args, w *resp.Writer, by rangeKind) error {
 		return err
 	}
 	v.Spend(r.searchSteps(z, 0))
-	if by == byLex && v.ClusterVersion >= Redis72 {
+	if by == byLex && v.ClusterVersion >= feature.Redis72 {
 		w.Int(int64(z.CountLex(&r.lexLow, &r.lexHigh)))
 		return nil
 	}
@@ -102,7 +103,7 @@ var declZRangeStore = Command{
 }
 
 func cmdZRangeStore(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	r := zrange{free: true, store: true, former: t.ClusterVersion < Redis72}
+	r := zrange{free: true, store: true, former: t.ClusterVersion < feature.Redis72}
 	if err := r.parse(args[3:]); err != nil {
 		return err
 	}
@@ -162,7 +163,7 @@ func readRange(v *keyspace.View, args Args, w *resp.Writer, r zrange) error {
 	if err := r.parse(args[2:]); err != nil {
 		return err
 	}
-	r.former = v.ClusterVersion < Redis72
+	r.former = v.ClusterVersion < feature.Redis72
 	z, err := zsetOrEmpty(v, args[1])
 	if err != nil {
 		return err

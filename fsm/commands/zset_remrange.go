@@ -1,8 +1,9 @@
 package commands
 
 import (
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/zset"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/zset"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -63,7 +64,7 @@ func zremRange(t *keyspace.Txn, args Args, w *resp.Writer, by rangeKind) error {
 	}
 	from, to := 0, 0
 	switch {
-	case ok && by == byLex && t.ClusterVersion >= Redis72:
+	case ok && by == byLex && t.ClusterVersion >= feature.Redis72:
 		from, to = z.RemovedByLex(&r.lexLow, &r.lexHigh)
 	case ok:
 		from, to = r.within(z.Set)

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
@@ -39,7 +40,7 @@ func cmdZScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	var text [32]byte
 	for i, member := range members {
 		w.Bulk(member)
-		w.Bulk(appendScanned(text[:0], scores[i], z.Small(), v.ClusterVersion >= Redis72)) // a bulk string even in RESP3
+		w.Bulk(appendScanned(text[:0], scores[i], z.Small(), v.ClusterVersion >= feature.Redis72)) // a bulk string even in RESP3
 	}
 	return nil
 }

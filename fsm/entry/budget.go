@@ -2,7 +2,7 @@ package entry
 
 // Budget limits what one entry may cost. The leader chooses it and logs it with the entry, so
 // every replica stops at the same command. The zero value limits nothing, and entries below
-// BudgetVersion have no other.
+// feature.Budgets have no other.
 type Budget struct {
 	// Steps is the work after which the entry starts no further command, in steps of about 10 ns.
 	Steps int64

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // The form of a batch (numbers are varints unless a size is given):
@@ -106,10 +108,10 @@ func Append(dst []byte, b *Batch) []byte {
 }
 
 func (b *Batch) flags() (flags uint64) {
-	if b.Ahead != 0 && b.Version >= WallVersion {
+	if b.Ahead != 0 && b.Version >= feature.WallClock {
 		flags |= flagAhead
 	}
-	if b.Version < BudgetVersion {
+	if b.Version < feature.Budgets {
 		return flags
 	}
 	if b.Budget.Steps != 0 {
@@ -157,7 +159,7 @@ func (p *Proposal) Size() int {
 func (p *Proposal) inLog(version uint16) bool { return p.logged() > 0 || p.hasTicket(version) }
 
 func (p *Proposal) hasTicket(version uint16) bool {
-	return p.Ticket.Term != 0 && version >= TicketVersion
+	return p.Ticket.Term != 0 && version >= feature.Forwarding
 }
 
 // logged is the number of commands that go into the binary form.
@@ -188,13 +190,13 @@ func (p *Proposal) append(dst []byte, version uint16) []byte {
 	if p.severalDBs() {
 		flags |= flagSeveralDBs
 	}
-	if p.Waits && version >= WaitsVersion {
+	if p.Waits && version >= feature.Blocking {
 		flags |= flagWaits
 	}
-	if p.Later && version >= WaitsVersion {
+	if p.Later && version >= feature.Blocking {
 		flags |= flagLater
 	}
-	if p.tellsCallers(version) && version >= WaitsVersion {
+	if p.tellsCallers(version) && version >= feature.Blocking {
 		flags |= flagCallers
 	}
 	if p.hasTicket(version) {
@@ -246,7 +248,7 @@ func (c *Caller) flags(version uint16) (f uint64) {
 	if c != nil && len(c.Rights) > 0 {
 		f |= flagRights
 	}
-	if c != nil && len(c.User) > 0 && version >= OnceVersion {
+	if c != nil && len(c.User) > 0 && version >= feature.Dedup {
 		f |= flagUser
 	}
 	return f
@@ -344,25 +346,25 @@ func (d *decoder) begin(data []byte) {
 // batch reads a batch. It reuses ps for the proposals.
 func (d *decoder) batch(ps []Proposal) Batch {
 	version := d.number()
-	if d.err == nil && (version == 0 || version > Version) {
-		d.err = fmt.Errorf("%w: version %d, this program knows up to %d", ErrVersion, version, Version)
+	if d.err == nil && (version == 0 || version > feature.Newest) {
+		d.err = fmt.Errorf("%w: version %d, this program knows up to %d", ErrVersion, version, feature.Newest)
 	}
 	var known uint64
-	if version >= WallVersion {
+	if version >= feature.WallClock {
 		known = flagAhead
 	}
-	if version >= BudgetVersion {
+	if version >= feature.Budgets {
 		known |= flagSteps | flagMaxMemory | flagEvicts
 	}
 	d.known = firstProposalFlags
-	if version >= WaitsVersion {
+	if version >= feature.Blocking {
 		d.known |= flagWaits | flagLater | flagCallers
 	}
-	if version >= TicketVersion {
+	if version >= feature.Forwarding {
 		d.known |= flagTicket
 	}
 	d.callerFlags = firstCallerFlags
-	if version >= OnceVersion {
+	if version >= feature.Dedup {
 		d.callerFlags |= flagUser
 	}
 	flags := d.flags(known)

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"weak"
+
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 func cmd(words ...string) Command {
@@ -126,13 +128,13 @@ func TestRoundTrip(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			in := &Batch{Version: Version, ID: math.MaxUint64 - 1, Now: 1_700_000_000_123, Proposals: tt.in}
+			in := &Batch{Version: feature.Newest, ID: math.MaxUint64 - 1, Now: 1_700_000_000_123, Proposals: tt.in}
 			data := Append([]byte("before"), in)
 			got, err := Decode(data[len("before"):])
 			if err != nil {
 				t.Fatal(err)
 			}
-			want := &Batch{Version: Version, ID: in.ID, Now: in.Now, Proposals: tt.want}
+			want := &Batch{Version: feature.Newest, ID: in.ID, Now: in.Now, Proposals: tt.want}
 			if !reflect.DeepEqual(got, want) {
 				t.Errorf("got %+v\nwant %+v", got, want)
 			}
@@ -164,15 +166,15 @@ func TestForm(t *testing.T) {
 		t.Errorf("got  %x\nwant %x", got, want)
 	}
 	for version, want := range map[uint16]string{
-		WallVersion - 1: "\x03\x00" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x04" + "\x00",
-		WallVersion:     "\x04\x01" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x04" + "\xab\x02" + "\x00", // ahead behind now
+		feature.WallClock - 1: "\x03\x00" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x04" + "\x00",
+		feature.WallClock:     "\x04\x01" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x04" + "\xab\x02" + "\x00", // ahead behind now
 	} {
 		b := &Batch{Version: version, ID: 1, Now: 2, Ahead: -150}
 		got := Append(nil, b)
 		if string(got) != want {
 			t.Errorf("version %d: got  %x\nwant %x", version, got, want)
 		}
-		if version < WallVersion {
+		if version < feature.WallClock {
 			b.Ahead = 0
 		}
 		if back, err := Decode(got); err != nil || !reflect.DeepEqual(back, b) {
@@ -181,18 +183,18 @@ func TestForm(t *testing.T) {
 	}
 }
 
-// TestWaitsHasItsVersion: below WaitsVersion the mark is neither written nor read.
+// TestWaitsHasItsVersion: below feature.Blocking the mark is neither written nor read.
 func TestWaitsHasItsVersion(t *testing.T) {
 	waits := Proposal{Waits: true, Commands: []Command{cmd("A")}}
 	for version, want := range map[uint16]string{
-		WaitsVersion - 1: "\x04\x00" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x04" + "\x01" + "\x00" + "\x01\x01\x01A",
-		WaitsVersion:     "\x05\x00" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x04" + "\x01" + "\x20" + "\x01\x01\x01A",
+		feature.Blocking - 1: "\x04\x00" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x04" + "\x01" + "\x00" + "\x01\x01\x01A",
+		feature.Blocking:     "\x05\x00" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x04" + "\x01" + "\x20" + "\x01\x01\x01A",
 	} {
 		got := Append(nil, &Batch{Version: version, ID: 1, Now: 2, Proposals: []Proposal{waits}})
 		if string(got) != want {
 			t.Errorf("version %d: got  %x\nwant %x", version, got, want)
 		}
-		if back, err := Decode(got); err != nil || back.Proposals[0].Waits != (version == WaitsVersion) {
+		if back, err := Decode(got); err != nil || back.Proposals[0].Waits != (version == feature.Blocking) {
 			t.Errorf("version %d: got back %+v, %v", version, back, err)
 		}
 	}
@@ -220,7 +222,7 @@ func TestTicketsAndUsersHaveTheirVersion(t *testing.T) {
 }
 
 func TestManyCommandsShareNothing(t *testing.T) {
-	b := &Batch{Version: Version}
+	b := &Batch{Version: feature.Newest}
 	for i := range 1000 {
 		b.Proposals = append(b.Proposals, Proposal{Commands: []Command{cmd("SET", strings.Repeat("k", i%7), "v")}})
 	}
@@ -237,7 +239,7 @@ func TestManyCommandsShareNothing(t *testing.T) {
 }
 
 func TestDecodeRefuses(t *testing.T) {
-	good := Append(nil, &Batch{Version: Version, ID: 7, Now: 1, Proposals: []Proposal{{
+	good := Append(nil, &Batch{Version: feature.Newest, ID: 7, Now: 1, Proposals: []Proposal{{
 		DB: 1, Atomic: true, Watches: []Watch{{Key: []byte("w"), Version: 3}}, Commands: []Command{cmd("SET", "k", "v")},
 	}}})
 	change := func(i int, b byte) []byte {
@@ -253,11 +255,11 @@ func TestDecodeRefuses(t *testing.T) {
 	}{
 		{"empty", nil, ErrCorrupt},
 		{"version 0", change(0, 0), ErrVersion},
-		{"a newer version", change(0, Version+1), ErrVersion},
+		{"a newer version", change(0, feature.Newest+1), ErrVersion},
 		{"unknown batch flag", change(1, flagEvicts<<1), ErrVersion},
-		{"a batch flag that came later", append([]byte{WallVersion - 1}, change(1, flagAhead)[1:]...), ErrVersion},
+		{"a batch flag that came later", append([]byte{feature.WallClock - 1}, change(1, flagAhead)[1:]...), ErrVersion},
 		{"unknown proposal flag", slices.Concat(good[:headLen+1], []byte{0x80, 0x04}, good[headLen+2:]), ErrVersion},
-		{"a proposal flag that came later", append([]byte{WaitsVersion - 1}, change(headLen+1, flagWaits)[1:]...), ErrVersion},
+		{"a proposal flag that came later", append([]byte{feature.Blocking - 1}, change(headLen+1, flagWaits)[1:]...), ErrVersion},
 		{"more proposals than bytes", change(headLen, 0x7f), ErrCorrupt},
 		{"one proposal more", change(headLen, 2), ErrCorrupt},
 		{"bytes behind", append(bytes.Clone(good), 0), ErrCorrupt},
@@ -279,7 +281,7 @@ func TestDecodeRefuses(t *testing.T) {
 
 // TestDecodeAllocatesLittle: a count larger than the data must not cause an allocation.
 func TestDecodeAllocatesLittle(t *testing.T) {
-	head := Append(nil, &Batch{Version: Version})
+	head := Append(nil, &Batch{Version: feature.Newest})
 	head = head[:len(head)-1]
 	hostile := append(head, 0xff, 0xff, 0xff, 0x7f)
 	hostile = append(hostile, make([]byte, 64)...)
@@ -299,11 +301,11 @@ func TestDecodeAllocatesLittle(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte{})
-	f.Add(Append(nil, &Batch{Version: Version, ID: 1, Now: 2, Proposals: []Proposal{{
+	f.Add(Append(nil, &Batch{Version: feature.Newest, ID: 1, Now: 2, Proposals: []Proposal{{
 		DB: 1, Atomic: true, System: true, Watches: []Watch{{DB: 1, Key: []byte("w"), Version: 300}},
 		Commands: []Command{cmd("SET", "k", "v"), cmd("GET", "k")},
 	}, {Commands: []Command{cmd("PING"), in(7, cmd("PING"))}}, {Waits: true, Commands: []Command{cmd("BLPOP", "k", "0")}}, {Commands: []Command{by(&Caller{Rights: []byte("r"), Full: true})}}}}))
-	f.Add(Append(nil, &Batch{Version: Version, Proposals: []Proposal{
+	f.Add(Append(nil, &Batch{Version: feature.Newest, Proposals: []Proposal{
 		{Ticket: Ticket{3, 9}, Commands: []Command{by(&Caller{User: []byte("u")})}}, {Ticket: Ticket{4, 1}},
 	}}))
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -326,7 +328,7 @@ func FuzzDecode(f *testing.F) {
 }
 
 func BenchmarkCodec(b *testing.B) {
-	batch := &Batch{Version: Version}
+	batch := &Batch{Version: feature.Newest}
 	for range 128 {
 		batch.Proposals = append(batch.Proposals, Proposal{Commands: []Command{cmd("SET", "key:000000001234", strings.Repeat("v", 100))}})
 	}
@@ -352,13 +354,13 @@ func BenchmarkCodec(b *testing.B) {
 // TestDecoderLetsGo: the memory that a Decoder reuses for the next batch must not keep
 // data of earlier ones alive, even if they were much longer.
 func TestDecoderLetsGo(t *testing.T) {
-	long := &Batch{Version: Version}
+	long := &Batch{Version: feature.Newest}
 	for range 100 {
 		long.Proposals = append(long.Proposals, Proposal{
 			Atomic: true, Watches: []Watch{{Key: []byte("w")}}, Commands: []Command{cmd("SET", "k", "v"), cmd("SET", "k", "v")},
 		})
 	}
-	short := &Batch{Version: Version, Proposals: []Proposal{{Commands: []Command{cmd("SET", "k", "v")}}}}
+	short := &Batch{Version: feature.Newest, Proposals: []Proposal{{Commands: []Command{cmd("SET", "k", "v")}}}}
 	var d Decoder
 	decode := func(b *Batch) weak.Pointer[byte] {
 		data := Append(nil, b)
@@ -380,13 +382,13 @@ func TestDecoderLetsGo(t *testing.T) {
 
 func TestBudgetHasItsVersion(t *testing.T) {
 	budget := Budget{Steps: 300, MaxMemory: 64, Threshold: 65, Evicts: true}
-	for version, want := range map[uint16]Budget{BudgetVersion - 1: {}, BudgetVersion: budget} {
+	for version, want := range map[uint16]Budget{feature.Budgets - 1: {}, feature.Budgets: budget} {
 		data := Append(nil, &Batch{Version: version, ID: 1, Now: 2, Budget: budget})
 		if got, err := Decode(data); err != nil || got.Budget != want {
 			t.Errorf("version %d: got %+v, %v; want %+v", version, got, err, want)
 		}
 		const form = "\x08\x0e\x01\x00\x00\x00\x00\x00\x00\x00\x04\xd8\x04\x80\x01\x02\x00"
-		if version == BudgetVersion && string(data) != form {
+		if version == feature.Budgets && string(data) != form {
 			t.Errorf("got %q, want %q", data, form)
 		}
 	}

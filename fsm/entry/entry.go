@@ -3,23 +3,6 @@
 // package does not know what the commands mean.
 package entry
 
-// WallVersion is the first version whose entries have the wall clock's time besides the
-// log's.
-const WallVersion = 4
-
-// WaitsVersion is the first version whose entries have blocking commands that wait.
-const WaitsVersion = 5
-
-// TicketVersion is the first version whose entries have proposals that a follower forwarded.
-const TicketVersion = 6
-
-// OnceVersion is the first version whose entries say which user has sent a command.
-const OnceVersion = 6
-
-// BudgetVersion is the first version in which an entry has a budget for work and for memory
-// growth, and in which the script limits are cluster settings.
-const BudgetVersion = 8
-
 // Batch is one log entry.
 type Batch struct {
 	// Version is the cluster version of the node that wrote the entry. A program that
@@ -32,7 +15,7 @@ type Batch struct {
 	// Now is the leader's clock when it made the entry, in Unix milliseconds.
 	Now int64
 	// Ahead is how far the leader's wall clock was ahead of Now, in milliseconds. Entries
-	// below WallVersion do not have it.
+	// below feature.WallClock do not have it.
 	Ahead int64
 	// Budget limits the cost of applying the entry.
 	Budget    Budget
@@ -51,12 +34,12 @@ type Proposal struct {
 	System bool
 	// Waits marks a blocking command that waits for the rest of the entry if it finds nothing.
 	// Then it is the only one. If it has found nothing at the end, it has no reply. Below
-	// WaitsVersion it does not wait.
+	// feature.Blocking it does not wait.
 	Waits bool
 	// Later marks a Waits that found nothing when it came, in an earlier entry or without one. It
 	// does not run at its own place, but only after a command that brings something for it.
 	Later bool
-	// Ticket is set if a follower has forwarded the proposal. Below TicketVersion it is left out.
+	// Ticket is set if a follower has forwarded the proposal. Below feature.Forwarding it is left out.
 	Ticket   Ticket
 	Watches  []Watch
 	Commands []Command
@@ -113,7 +96,7 @@ type Command struct {
 // Caller is what a command has to know of who called it. It never changes, so commands may share
 // one.
 type Caller struct {
-	// User tells the owners of sessions and idempotency keys apart. Below OnceVersion it is
+	// User tells the owners of sessions and idempotency keys apart. Below feature.Dedup it is
 	// left out.
 	User []byte
 	// Rights are what the user may do, in the form of package rights. Empty: everything.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/raftkv/raftkv/fsm/dict"
+	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
 
 // AheadMost is how many keys an Ahead takes. With this many, the waits for memory

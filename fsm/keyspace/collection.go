@@ -3,11 +3,11 @@ package keyspace
 import (
 	"fmt"
 
-	"github.com/raftkv/raftkv/fsm/hash"
-	"github.com/raftkv/raftkv/fsm/list"
-	"github.com/raftkv/raftkv/fsm/set"
-	"github.com/raftkv/raftkv/fsm/stream"
-	"github.com/raftkv/raftkv/fsm/zset"
+	"github.com/raftkv/raftkv/fsm/internal/hash"
+	"github.com/raftkv/raftkv/fsm/internal/list"
+	"github.com/raftkv/raftkv/fsm/internal/set"
+	"github.com/raftkv/raftkv/fsm/internal/stream"
+	"github.com/raftkv/raftkv/fsm/internal/zset"
 	"github.com/raftkv/raftkv/resp"
 )
 

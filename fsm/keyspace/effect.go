@@ -5,15 +5,15 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Effects gathers what the running command does, for the journal (fsm/journal/DESIGN.md). What
+// Effects gathers what the running command does, for the journal (fsm/backlog/DESIGN.md). What
 // expires is written there at once. The command's own effects follow when it has ended. Nothing
 // of the state depends on any of this.
 type Effects struct {
-	log *journal.Writer
+	log *backlog.Writer
 
 	written []Written
 	whole   bool // a whole database has changed
@@ -50,7 +50,7 @@ type stated struct {
 }
 
 // NewEffects returns Effects that are written to log.
-func NewEffects(log *journal.Writer) *Effects { return &Effects{log: log} }
+func NewEffects(log *backlog.Writer) *Effects { return &Effects{log: log} }
 
 // Record has the effects of later Txns gathered in e; nil for none.
 func (s *Space) Record(e *Effects) { s.effects = e }
@@ -145,7 +145,7 @@ func (e *Effects) keep(b []byte) []byte {
 
 // Repeat writes a command as the effect on all keys that were changed.
 func (e *Effects) Repeat(db int, args [][]byte) {
-	s := journal.Subject{DB: db, Keys: e.keys[:0]}
+	s := backlog.Subject{DB: db, Keys: e.keys[:0]}
 	for i := range e.written {
 		w := &e.written[i]
 		first := s.Keys[:min(len(s.Keys), 2)] // MOVE and LMOVE write a key twice
@@ -161,11 +161,11 @@ func (e *Effects) Repeat(db int, args [][]byte) {
 // anything expired any more, because that must be written first.
 func (e *Effects) Flush() {
 	if e != nil && len(e.stated) > 0 {
-		e.flush(journal.Command)
+		e.flush(backlog.Command)
 	}
 }
 
-func (e *Effects) flush(cause journal.Cause) {
+func (e *Effects) flush(cause backlog.Cause) {
 	for i, s := range e.stated {
 		end := len(e.words)
 		if i+1 < len(e.stated) {
@@ -194,11 +194,11 @@ func (e *Effects) End() {
 	*e = Effects{log: e.log, wantFields: e.wantFields}
 }
 
-func (e *Effects) add(about Written, cause journal.Cause, args [][]byte) {
-	e.log.Add(&journal.Subject{DB: about.DB, Keys: [][]byte{about.Key}, Type: about.Type.inJournal(), Cause: cause}, args)
+func (e *Effects) add(about Written, cause backlog.Cause, args [][]byte) {
+	e.log.Add(&backlog.Subject{DB: about.DB, Keys: [][]byte{about.Key}, Type: about.Type.inJournal(), Cause: cause}, args)
 }
 
-func (t Type) inJournal() journal.Type { return journal.String + journal.Type(t) }
+func (t Type) inJournal() backlog.Type { return backlog.String + backlog.Type(t) }
 
 func (w *Written) is(db int, key []byte) bool { return w.DB == db && bytes.Equal(w.Key, key) }
 
@@ -243,7 +243,7 @@ func (h *HashEdit) replacesField(name []byte) {
 		return
 	}
 	if old, stored := h.m.Get(name, 0); stored && h.t.expired(Deadline(old.Expires)) {
-		e.add(Written{h.t.index, h.key, Hash}, journal.Expired, [][]byte{wordHDel, h.key, name})
+		e.add(Written{h.t.index, h.key, Hash}, backlog.Expired, [][]byte{wordHDel, h.key, name})
 	}
 }
 
@@ -255,7 +255,7 @@ func (t *Txn) removeDueFields(key []byte, h HashValue, most int) (removed int) {
 	}
 	e.State(Written{t.index, key, Hash}).Arg(wordHDel, key)
 	removed = h.RemoveDue(t.at.Logged, most, func(name []byte) { e.Copy(name) })
-	e.flush(journal.Expired)
+	e.flush(backlog.Expired)
 	e.End()
 	return removed
 }
@@ -267,7 +267,7 @@ var wordDel, wordHDel = []byte("DEL"), []byte("HDEL")
 const mostHidden = 8
 
 // removed writes the DEL of a key that no command has removed.
-func (e *Effects) removed(key Written, cause journal.Cause) {
+func (e *Effects) removed(key Written, cause backlog.Cause) {
 	if e == nil {
 		return
 	}

@@ -3,7 +3,7 @@ package keyspace
 import (
 	"encoding/binary"
 
-	"github.com/raftkv/raftkv/fsm/dict"
+	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
 
 // Entry is a key with its value and expiry time, as stored in the table: a short string

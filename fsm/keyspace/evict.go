@@ -1,8 +1,8 @@
 package keyspace
 
 import (
-	"github.com/raftkv/raftkv/fsm/dict"
-	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/fsm/backlog"
+	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
 
 // Evict removes a key if it still has this version. It says whether the key existed: one that
@@ -16,7 +16,7 @@ func (t *Txn) Evict(key []byte, version uint64) (existed bool) {
 	case e.Version() != version:
 		return false
 	case t.exists(e):
-		t.effects.removed(Written{t.index, key, e.Type()}, journal.Evicted)
+		t.effects.removed(Written{t.index, key, e.Type()}, backlog.Evicted)
 		t.tell(Removed, key)
 		d.remove(at, key)
 		t.Notify(Evictions, "evicted", key)

@@ -1,7 +1,7 @@
 package keyspace
 
 import (
-	"github.com/raftkv/raftkv/fsm/hash"
+	"github.com/raftkv/raftkv/fsm/internal/hash"
 	"github.com/raftkv/raftkv/resp"
 )
 

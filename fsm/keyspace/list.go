@@ -1,6 +1,6 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/fsm/list"
+import "github.com/raftkv/raftkv/fsm/internal/list"
 
 // ListValue is the value of a list.
 type ListValue struct{ *list.List }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // The values are recorded from redis-server 7.2.4: what CONFIG SET takes, and what CONFIG GET
@@ -77,7 +79,7 @@ func TestSwapIsPrecise(t *testing.T) {
 	}
 	swap := func(s *Space) {
 		t := s.Txn(3, now, 0)
-		t.ClusterVersion = preciseSwaps
+		t.ClusterVersion = feature.PreciseSwap
 		t.SwapDB(0, 1)
 	}
 	many := func(s *Space) {

@@ -1,8 +1,8 @@
 package keyspace
 
 import (
-	"github.com/raftkv/raftkv/fsm/dict"
-	"github.com/raftkv/raftkv/fsm/set"
+	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/set"
 )
 
 // SetValue is the value of a set.

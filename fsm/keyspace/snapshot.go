@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/raftkv/raftkv/fsm/dict"
+	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
 
 // Snapshot is a space at one point in time. Any goroutine may read it while the space

@@ -9,8 +9,8 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/dict"
-	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/fsm/backlog"
+	"github.com/raftkv/raftkv/fsm/internal/dict"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
@@ -293,7 +293,7 @@ func (s *Space) RemoveDue(now int64, max int) (keys int) {
 func (s *Space) removeExpired(db int, key []byte, now int64) {
 	key = s.hold(key) // the index is about to change
 	before, was, _ := s.dbs[db].remove(place{pos: s.position(key)}, key)
-	s.effects.removed(Written{db, key, was}, journal.Expired)
+	s.effects.removed(Written{db, key, was}, backlog.Expired)
 	s.notifyExpired(db, key, &before, now)
 }
 

@@ -1,16 +1,14 @@
 package keyspace
 
 import (
-	"github.com/raftkv/raftkv/fsm/hash"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/hash"
 )
 
-// PricesVersion is the cluster version from which commands report all their work with Spend.
-const PricesVersion = 8
-
 // Spend adds work to Searched, in steps of 10 ns. The amount must follow from replicated state and
-// the arguments alone. Before PricesVersion, Spend does nothing.
+// the arguments alone. Before feature.Prices, Spend does nothing.
 func (v *View) Spend(steps int) {
-	if v.ClusterVersion >= PricesVersion {
+	if v.ClusterVersion >= feature.Prices {
 		v.Searched += steps
 	}
 }
@@ -18,7 +16,7 @@ func (v *View) Spend(steps int) {
 // Exhausted reports whether the running command has spent more steps than its script has left. The
 // script will be undone, so the command may stop with any result.
 func (v *View) Exhausted() bool {
-	return v.Scripted && v.Searched > v.StepsLeft && v.ClusterVersion >= PricesVersion
+	return v.Scripted && v.Searched > v.StepsLeft && v.ClusterVersion >= feature.Prices
 }
 
 const (

@@ -1,6 +1,6 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/fsm/stream"
+import "github.com/raftkv/raftkv/fsm/internal/stream"
 
 // StreamValue is the value of a stream.
 type StreamValue struct{ *stream.Stream }

@@ -1,10 +1,9 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/fsm/dict"
-
-// preciseSwaps is the cluster version from which SWAPDB does not count as a change of keys
-// that neither database has.
-const preciseSwaps = 5
+import (
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/dict"
+)
 
 // SwapDB exchanges the contents of two databases. It counts as a change of all keys that one
 // of them has. The time it takes has a limit.
@@ -20,7 +19,7 @@ func (t *Txn) SwapDB(a, b int) {
 	s.wroteAll(da)
 	s.wroteAll(db)
 	version := s.nextVersion()
-	if t.ClusterVersion < preciseSwaps {
+	if t.ClusterVersion < feature.PreciseSwap {
 		da.base, db.base = version, version
 	} else {
 		// What is known of absent keys belongs to the database's number.

@@ -1,7 +1,7 @@
 package keyspace
 
 import (
-	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -109,7 +109,7 @@ func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
 	}
 	gone := replaced && t.expired(Deadline(old.end(t.space.ahead)))
 	if gone {
-		t.effects.removed(Written{t.index, key, oldObj.kind()}, journal.Expired)
+		t.effects.removed(Written{t.index, key, oldObj.kind()}, backlog.Expired)
 		t.space.notifyExpired(t.index, key, &old, t.at.Logged)
 	}
 	if !replaced || gone {
@@ -129,7 +129,7 @@ func (t *Txn) comeAndGo(key []byte) {
 	switch old, was, stored := t.data().remove(at, key); {
 	case !stored:
 	case t.expired(Deadline(old.end(t.space.ahead))):
-		t.effects.removed(Written{t.index, key, was}, journal.Expired)
+		t.effects.removed(Written{t.index, key, was}, backlog.Expired)
 	default:
 		t.wrote(key, was)
 	}

@@ -1,6 +1,6 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/fsm/dict"
+import "github.com/raftkv/raftkv/fsm/internal/dict"
 
 // There are two clocks (see Deadline). The log's clock never goes back and is never set.
 // How far the wall clock is ahead of it is part of the state. It changes when a leader's

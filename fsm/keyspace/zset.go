@@ -1,8 +1,8 @@
 package keyspace
 
 import (
-	"github.com/raftkv/raftkv/fsm/dict"
-	"github.com/raftkv/raftkv/fsm/zset"
+	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/zset"
 )
 
 // ZSetValue is the value of a sorted set.

@@ -4,7 +4,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/raftkv/raftkv/fsm/double"
+	"github.com/raftkv/raftkv/fsm/lua/libm"
 	"github.com/raftkv/raftkv/fsm/lua/syntax"
 )
 
@@ -31,7 +31,7 @@ func FormatNumber(n float64) string {
 func ParseNumber(s string) (n float64, ok bool) { return syntax.ParseNumber(s) }
 
 // Pow returns x^y, the same on every machine.
-func Pow(x, y float64) float64 { return double.Pow(x, y) }
+func Pow(x, y float64) float64 { return libm.Pow(x, y) }
 
 // ToString returns a string, or a number as one. ok is false for other types.
 func (v Value) ToString() (s string, ok bool) {

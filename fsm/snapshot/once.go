@@ -1,6 +1,6 @@
 package snapshot
 
-import "github.com/raftkv/raftkv/fsm/once"
+import "github.com/raftkv/raftkv/fsm/dedup"
 
 // once writes the clients' sessions and all else of package once, if there is anything: its parts,
 // up to the section's end. The section is not optional: a program that skipped it would do
@@ -23,9 +23,9 @@ func (l *loader) readOnce() {
 		return
 	}
 	l.hasOnce = true
-	load := new(once.Validator).Load
+	load := new(dedup.Validator).Load
 	if !l.discard {
-		l.Once = new(once.Memory)
+		l.Once = new(dedup.Memory)
 		load = l.Once.Load
 	}
 	for l.err == nil && l.more() {

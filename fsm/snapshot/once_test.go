@@ -6,8 +6,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/once"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -17,11 +17,11 @@ func TestFormOfSessions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, name := new(once.Memory), once.NameOf([]byte("u"), []byte("k"))
+	m, name := new(dedup.Memory), dedup.NameOf([]byte("u"), []byte("k"))
 	m.Fence(5)
 	m.Open(7, []byte("u"), 2, 1)
-	m.Keep(7, 4, once.Reply{Checksum: 9, Text: []byte("r")})
-	m.KeepRequest(name, once.Reply{Checksum: 8, Text: []byte("s")}, 0)
+	m.Keep(7, 4, dedup.Reply{Checksum: 9, Text: []byte("r")})
+	m.KeepRequest(name, dedup.Reply{Checksum: 8, Text: []byte("s")}, 0)
 	s := &Frozen{System: state, Keys: keyspace.New(state.HashKey()).Snapshot(), Once: m.Freeze()}
 	checkForm(t, s, []string{
 		"01 01 07000000 06 0175 00 00 00 00",

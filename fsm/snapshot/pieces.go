@@ -1,6 +1,6 @@
 package snapshot
 
-import "github.com/raftkv/raftkv/fsm/pieces"
+import "github.com/raftkv/raftkv/fsm/chunk"
 
 // pieces writes the proposals that still lack pieces, if there are any: for each its id,
 // the size of the whole, when its latest piece came, and the bytes so far. The section is
@@ -26,13 +26,13 @@ func (l *loader) readPieces() {
 		l.corrupt("it has its unfinished proposals twice")
 		return
 	}
-	l.Pieces = []pieces.Part{}
+	l.Pieces = []chunk.Part{}
 	for n := l.number(); n > 0 && l.err == nil; n-- {
-		p := pieces.Part{ID: l.number()}
+		p := chunk.Part{ID: l.number()}
 		size := l.number()
 		p.Last = l.signed()
 		have := l.number()
-		if l.err == nil && (size > pieces.Most || have >= size) {
+		if l.err == nil && (size > chunk.Most || have >= size) {
 			l.corrupt("the sizes of an unfinished proposal cannot be")
 			return
 		}

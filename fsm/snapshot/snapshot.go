@@ -7,9 +7,9 @@ package snapshot
 import (
 	"errors"
 
+	"github.com/raftkv/raftkv/fsm/chunk"
+	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/once"
-	"github.com/raftkv/raftkv/fsm/pieces"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -87,10 +87,10 @@ type Frozen struct {
 	Meta
 	System    *system.State
 	Keys      *keyspace.Snapshot
-	Pieces    []pieces.Part
+	Pieces    []chunk.Part
 	Scripts   Scripts
-	Libraries [][]byte     // the code of the libraries of functions
-	Once      *once.Frozen // may be nil
+	Libraries [][]byte      // the code of the libraries of functions
+	Once      *dedup.Frozen // may be nil
 }
 
 // Loaded is a state that was read.
@@ -98,8 +98,8 @@ type Loaded struct {
 	Meta
 	System    *system.State
 	Space     *keyspace.Space
-	Pieces    []pieces.Part
+	Pieces    []chunk.Part
 	Scripts   Scripts
-	Libraries [][]byte     // the code of the libraries of functions
-	Once      *once.Memory // nil if there is nothing
+	Libraries [][]byte      // the code of the libraries of functions
+	Once      *dedup.Memory // nil if there is nothing
 }

@@ -3,6 +3,8 @@ package system
 import (
 	"strconv"
 	"strings"
+
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // A node that lost its disk can come back under the same id, with a new data directory.
@@ -32,5 +34,5 @@ func Incarnation(dir string) uint64 {
 // Returns says whether a former member may come back with this data directory: it is a
 // newer incarnation, and the cluster version allows it.
 func (s *State) Returns(gone Departure, dir string) bool {
-	return s.Version() >= ReturnVersion && Incarnation(dir) > Incarnation(gone.Dir)
+	return s.Version() >= feature.ReusedNodeIDs && Incarnation(dir) > Incarnation(gone.Dir)
 }

@@ -1,8 +1,5 @@
 package system
 
-// ScriptLimitsVersion is the cluster version from which the limits of scripts are settings.
-const ScriptLimitsVersion = 8
-
 // The settings that limit one call of a script or function.
 const (
 	ScriptMaxSteps   = "script-max-steps"
@@ -11,7 +8,7 @@ const (
 	ScriptMaxReply   = "script-max-reply"
 )
 
-// The defaults are the fixed limits of the cluster versions before ScriptLimitsVersion, so they
+// The defaults are the fixed limits of the cluster versions before feature.ScriptLimits, so they
 // must not change.
 const (
 	defaultScriptSteps   = 200_000_000

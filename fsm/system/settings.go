@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // Setting is a number that the replicated state depends on, mostly for the form of stored
@@ -53,12 +54,12 @@ var settings = [...]Setting{
 	{Name: "hash-max-listpack-value", Alias: "hash-max-ziplist-value", Default: 64, Most: math.MaxInt64, Bytes: true},
 	{Name: "hll-sparse-max-bytes", Default: 3000, Most: math.MaxInt64, Bytes: true},
 	{Name: "list-max-listpack-size", Alias: "list-max-ziplist-size", Default: -2, Least: math.MinInt32, Most: math.MaxInt32},
-	{Name: MaxMemoryPolicy, Default: 7, Most: 7, From: EvictVersion},
-	{Name: NotifyKeyspaceEvents, Most: 1<<15 - 1, From: NotifyVersion},
-	{Name: ScriptMaxMemory, Default: defaultScriptMemory, Least: 1 << 20, Most: 4 << 30, Bytes: true, From: ScriptLimitsVersion},
-	{Name: ScriptMaxReply, Default: defaultScriptReply, Least: 1 << 20, Most: 4 << 30, Bytes: true, From: ScriptLimitsVersion},
-	{Name: ScriptMaxSteps, Default: defaultScriptSteps, Least: 100_000, Most: 100_000_000_000, From: ScriptLimitsVersion},
-	{Name: ScriptMaxWritten, Default: defaultScriptWritten, Least: 1 << 20, Most: 64 << 30, Bytes: true, From: ScriptLimitsVersion},
+	{Name: MaxMemoryPolicy, Default: 7, Most: 7, From: feature.Eviction},
+	{Name: NotifyKeyspaceEvents, Most: 1<<15 - 1, From: feature.Notifications},
+	{Name: ScriptMaxMemory, Default: defaultScriptMemory, Least: 1 << 20, Most: 4 << 30, Bytes: true, From: feature.ScriptLimits},
+	{Name: ScriptMaxReply, Default: defaultScriptReply, Least: 1 << 20, Most: 4 << 30, Bytes: true, From: feature.ScriptLimits},
+	{Name: ScriptMaxSteps, Default: defaultScriptSteps, Least: 100_000, Most: 100_000_000_000, From: feature.ScriptLimits},
+	{Name: ScriptMaxWritten, Default: defaultScriptWritten, Least: 1 << 20, Most: 64 << 30, Bytes: true, From: feature.ScriptLimits},
 	{Name: "set-max-intset-entries", Default: 512, Most: math.MaxInt64},
 	{Name: "set-max-listpack-entries", Default: 128, Most: math.MaxInt64},           // 7.2
 	{Name: "set-max-listpack-value", Default: 64, Most: math.MaxInt64, Bytes: true}, // 7.2
@@ -80,9 +81,9 @@ func findSetting(name string) (i int, ok bool) {
 func settingSince(name string) uint64 {
 	i, ok := findSetting(name)
 	if !ok {
-		return FirstVersion
+		return feature.First
 	}
-	return max(settings[i].From, settingsVersion)
+	return max(settings[i].From, feature.Settings)
 }
 
 // Value is what a setting was set to.
@@ -204,7 +205,7 @@ func ForClients(args [][]byte) bool { return IsUsersSet(args) || IsSettingsSet(a
 
 // setSettings applies a SettingsSet. words are its arguments after the name.
 func (s *State) setSettings(words []string) (*State, error) {
-	if settingsVersion > s.Effective() {
+	if feature.Settings > s.Effective() {
 		return s, fmt.Errorf("the cluster has no settings yet")
 	}
 	var values []Value

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 func TestSettings(t *testing.T) {
@@ -40,7 +41,7 @@ func TestSettings(t *testing.T) {
 }
 
 func TestSettingsRefused(t *testing.T) {
-	s, err := (&State{clusterID: "c", version: settingsVersion}).Apply(SettingsSet(Value{"hash-max-listpack-value", 5}).Args)
+	s, err := (&State{clusterID: "c", version: feature.Settings}).Apply(SettingsSet(Value{"hash-max-listpack-value", 5}).Args)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +65,7 @@ func TestSettingsRefused(t *testing.T) {
 // Programs without settings refuse them. So must this program in a cluster at their
 // version.
 func TestSettingsNeedTheirVersion(t *testing.T) {
-	s := &State{clusterID: "c", version: settingsVersion - 1}
+	s := &State{clusterID: "c", version: feature.Settings - 1}
 	c := SettingsSet(Value{"hash-max-listpack-entries", 1})
 	if s.Admits(c.Args) == nil {
 		t.Error("it may be logged")
@@ -80,7 +81,7 @@ func TestSettingsNeedTheirVersion(t *testing.T) {
 // A setting of a later version than the others is unknown below it, as for the programs that
 // lack it.
 func TestSettingOfLaterVersion(t *testing.T) {
-	old := &State{clusterID: "c", version: EvictVersion - 1}
+	old := &State{clusterID: "c", version: feature.Eviction - 1}
 	c := SettingsSet(Value{"hash-max-listpack-entries", 1}, Value{MaxMemoryPolicy, 4})
 	if old.Admits(c.Args) == nil {
 		t.Error("it may be logged")
@@ -88,7 +89,7 @@ func TestSettingOfLaterVersion(t *testing.T) {
 	if next, err := old.Apply(c.Args); err == nil || next != old {
 		t.Errorf("it is applied: %v", err)
 	}
-	now := apply(t, old, ClusterVersion(EvictVersion), c)
+	now := apply(t, old, ClusterVersion(feature.Eviction), c)
 	if got := Policies[now.Setting(MaxMemoryPolicy)]; got != "allkeys-lru" || now.Admits(c.Args) != nil {
 		t.Errorf("in the version that brought it: %s, %v", got, now.Admits(c.Args))
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // State is the replicated state that is not keys. It never changes: Apply returns a new
@@ -36,8 +37,8 @@ const maxIDs = 1 << 16
 // NewState returns the state of a snapshot. Members and departed may come in any order.
 // The error says what is invalid.
 func NewState(clusterID string, version uint64, members []Member, departed []Departure) (*State, error) {
-	if version > NewestVersion {
-		return nil, fmt.Errorf("cluster version %d, this program knows up to %d", version, NewestVersion)
+	if version > feature.Newest {
+		return nil, fmt.Errorf("cluster version %d, this program knows up to %d", version, feature.Newest)
 	}
 	if len(members)+len(departed) > maxIDs {
 		return nil, fmt.Errorf("%d node ids; there are at most %d", len(members)+len(departed), maxIDs)
@@ -125,7 +126,7 @@ const (
 	cmdAudit       = "AUDIT"
 )
 
-// ClusterInit founds the cluster: it sets its UUID, and FirstVersion. It is refused if
+// ClusterInit founds the cluster: it sets its UUID, and feature.First. It is refused if
 // there already is another UUID.
 func ClusterInit(uuid string) entry.Command { return command(cmdClusterInit, uuid) }
 
@@ -214,7 +215,7 @@ func (s *State) initCluster(uuid string) (*State, error) {
 		return s, fmt.Errorf("the cluster is %s already", have)
 	}
 	next := s.with(s.Members(), s.Departures())
-	next.clusterID, next.version = uuid, FirstVersion
+	next.clusterID, next.version = uuid, feature.First
 	return next, nil
 }
 
@@ -248,7 +249,7 @@ func (s *State) setMember(m Member) (*State, error) {
 // IDIsSpent is the message that a node cannot be added under the id of a former member,
 // and what to do.
 func IDIsSpent(id string, version uint64) string {
-	if version >= ReturnVersion {
+	if version >= feature.ReusedNodeIDs {
 		return fmt.Sprintf("node id %q was removed from this cluster, and a data dir is used once: what it holds cannot come back; start the node with a fresh --data-dir", id)
 	}
 	return fmt.Sprintf("node id %q was removed from this cluster, and an id is used once in a cluster's life; start the node with another --node-id and a fresh --data-dir", id)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 func apply(t *testing.T, s *State, cmds ...entry.Command) *State {
@@ -66,7 +67,7 @@ func TestStateNeverChanges(t *testing.T) {
 	if len(before.Departures()) != 0 || len(after.Departures()) != 1 {
 		t.Errorf("left before %v, after %v", before.Departures(), after.Departures())
 	}
-	if after.ClusterID() != "u" || after.Version() != FirstVersion {
+	if after.ClusterID() != "u" || after.Version() != feature.First {
 		t.Errorf("a member's change lost the identity: %q, %d", after.ClusterID(), after.Version())
 	}
 }
@@ -114,7 +115,7 @@ func TestNewState(t *testing.T) {
 		members  []Member
 		departed []Departure
 	}{
-		{"newer version", NewestVersion + 1, nil, nil},
+		{"newer version", feature.Newest + 1, nil, nil},
 		{"member without id", 1, []Member{{}}, nil},
 		{"member twice", 1, []Member{{ID: "a"}, {ID: "a"}}, nil},
 		{"former member without id", 1, nil, []Departure{{}}},
@@ -185,7 +186,7 @@ func TestFormerMemberReturns(t *testing.T) {
 	if after, err := old.Apply(cmd.Args); err == nil || after != old {
 		t.Errorf("at version %d: %v", old.Version(), err)
 	}
-	s := apply(t, old, ClusterVersion(ReturnVersion), MemberSet(second))
+	s := apply(t, old, ClusterVersion(feature.ReusedNodeIDs), MemberSet(second))
 	if m, ok := s.Member("b"); !ok || m != second || len(s.Departures()) != 0 {
 		t.Errorf("got %v, %v, left %v", m, ok, s.Departures())
 	}

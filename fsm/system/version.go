@@ -5,47 +5,23 @@ import (
 	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// The cluster version is what the programs of all members know. It is part of the
-// replicated state, so all replicas have the same version at each index of the log. A
-// newer program does only what this version allows. So replicas stay equal while they run
-// different programs. The version rises once every member knows the next one. It never
-// falls.
-const (
-	// FirstVersion is the version of a new cluster.
-	FirstVersion = 1
-	// NewestVersion is the newest version that this program knows.
-	NewestVersion = entry.Version
-
-	// accessVersion brought users and join tokens, settingsVersion the cluster's settings.
-	accessVersion   = 2
-	settingsVersion = 3
-	// ReturnVersion allows another data directory to use the id of a former member.
-	ReturnVersion = 4
-	// RulesVersion stores the rules of users as they were given, even if they name
-	// commands that do not exist yet.
-	RulesVersion = 4
-	// EvictVersion lets the leader evict keys.
-	EvictVersion = 5
-	// NotifyVersion has the setting for keyspace notifications.
-	NotifyVersion = 5
-)
-
-// since returns the version that introduced a system command. Below accessVersion, its
+// since returns the version that introduced a system command. Below feature.Access, its
 // commands are not logged any more (Admits). But they count if they are in the log,
 // because programs that did not check this have logged them at the first version. Apply
 // must also refuse later commands below their version, as older programs do.
 func since(name string) uint64 {
 	switch name {
 	case cmdUsersSet, cmdTokenAdd, cmdTokensOff, cmdMemberAdmit:
-		return accessVersion
+		return feature.Access
 	case cmdSettingsSet:
-		return settingsVersion
+		return feature.Settings
 	case CmdEvict:
-		return EvictVersion
+		return feature.Eviction
 	}
-	return FirstVersion
+	return feature.First
 }
 
 // CmdEvict is the name of the command that evicts keys. The Machine runs it: it is about keys.
@@ -85,11 +61,11 @@ func (s *State) Effective() uint64 {
 	if v := s.Version(); v != 0 {
 		return v
 	}
-	return NewestVersion
+	return feature.Newest
 }
 
 // HasAccess says whether the cluster can have users and join tokens.
-func (s *State) HasAccess() bool { return s.Effective() >= accessVersion }
+func (s *State) HasAccess() bool { return s.Effective() >= feature.Access }
 
 // Admits returns an error if a system command with these arguments is too new for the
 // cluster and must not be logged yet. The text is for the person who asked.
@@ -118,8 +94,8 @@ func (s *State) raise(word string) (*State, error) {
 		return s, fmt.Errorf("%s is not a cluster version", strconv.Quote(word))
 	case have == 0:
 		return s, fmt.Errorf("there is no cluster yet")
-	case n > NewestVersion:
-		return s, fmt.Errorf("%w: cluster version %d, this program knows up to %d", entry.ErrVersion, n, NewestVersion)
+	case n > feature.Newest:
+		return s, fmt.Errorf("%w: cluster version %d, this program knows up to %d", entry.ErrVersion, n, feature.Newest)
 	case n < have:
 		return s, fmt.Errorf("the cluster is at version %d already", have)
 	case n == have:

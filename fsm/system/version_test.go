@@ -9,21 +9,22 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 func TestClusterVersion(t *testing.T) {
 	s := apply(t, nil, ClusterInit("u"), MemberSet(Member{ID: "a"}))
-	if s.Version() != FirstVersion {
-		t.Errorf("a cluster begins at version %d, want %d", s.Version(), FirstVersion)
+	if s.Version() != feature.First {
+		t.Errorf("a cluster begins at version %d, want %d", s.Version(), feature.First)
 	}
-	raised := apply(t, s, ClusterVersion(NewestVersion), ClusterVersion(NewestVersion))
-	if raised.Version() != NewestVersion || raised.ClusterID() != "u" || len(raised.Members()) != 1 {
+	raised := apply(t, s, ClusterVersion(feature.Newest), ClusterVersion(feature.Newest))
+	if raised.Version() != feature.Newest || raised.ClusterID() != "u" || len(raised.Members()) != 1 {
 		t.Errorf("raised: version %d, %+v", raised.Version(), raised)
 	}
-	if s.Version() != FirstVersion {
+	if s.Version() != feature.First {
 		t.Error("a state changed under its holder")
 	}
-	if kept := apply(t, raised, MemberSet(Member{ID: "b"}), MemberLeft("a"), ClusterInit("u")); kept.Version() != NewestVersion {
+	if kept := apply(t, raised, MemberSet(Member{ID: "b"}), MemberLeft("a"), ClusterInit("u")); kept.Version() != feature.Newest {
 		t.Errorf("other commands made it version %d", kept.Version())
 	}
 	for _, tt := range []struct {
@@ -32,13 +33,13 @@ func TestClusterVersion(t *testing.T) {
 		cmd  entry.Command
 		want error // nil: any
 	}{
-		{"lower", raised, ClusterVersion(FirstVersion), nil},
+		{"lower", raised, ClusterVersion(feature.First), nil},
 		{"none", raised, ClusterVersion(0), nil},
 		{"no number", raised, command(cmdClusterVersion, "x"), nil},
 		{"a number that no batch can have", raised, command(cmdClusterVersion, "65536"), nil},
 		{"no word", raised, command(cmdClusterVersion), nil},
-		{"no cluster", nil, ClusterVersion(NewestVersion), nil},
-		{"unknown here", s, ClusterVersion(NewestVersion + 1), entry.ErrVersion},
+		{"no cluster", nil, ClusterVersion(feature.Newest), nil},
+		{"unknown here", s, ClusterVersion(feature.Newest + 1), entry.ErrVersion},
 	} {
 		after, err := tt.from.Apply(tt.cmd.Args)
 		if err == nil || after != tt.from || tt.want != nil && !errors.Is(err, tt.want) || tt.want == nil && errors.Is(err, entry.ErrVersion) {
@@ -72,14 +73,14 @@ func TestNewCommandsInAnOldCluster(t *testing.T) {
 			t.Errorf("%s is admitted at version 1", c.Args[0])
 		}
 	}
-	for _, s := range []*State{nil, apply(t, old, ClusterVersion(accessVersion))} {
+	for _, s := range []*State{nil, apply(t, old, ClusterVersion(feature.Access))} {
 		for _, c := range all {
 			if err := s.Admits(c.Args); err != nil || !s.HasAccess() {
 				t.Errorf("%s at version %d: %v", c.Args[0], s.Version(), err)
 			}
 		}
 	}
-	for _, s := range []*State{nil, old, apply(t, old, ClusterVersion(accessVersion))} {
+	for _, s := range []*State{nil, old, apply(t, old, ClusterVersion(feature.Access))} {
 		if got := apply(t, s, all...); got.Users().At() != 1 || len(got.Members()) != 1 {
 			t.Errorf("what was logged at version %d has no effect", s.Version())
 		}

@@ -28,6 +28,12 @@ type Command struct {
 	Since, Cost, Summary string
 	// Deprecated, if not empty, is "since version; replacement" for COMMAND DOCS.
 	Deprecated string
+	// Unavailable marks a command that is declared only to return an error that names an
+	// alternative.
+	Unavailable bool
+	// Differs marks a command whose behaviour differs from Redis's in a way that an application
+	// may notice. raftkv import --check reports these.
+	Differs bool
 	// NoGroupCategory says that the ACL category of Group does not apply. Redis's own
 	// table leaves it out for a few commands.
 	NoGroupCategory bool

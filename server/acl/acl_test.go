@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/fsm/rights"
+	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/cputime"
 )
@@ -308,7 +308,7 @@ func TestCheck(t *testing.T) {
 		if got := check(t, u, tt.line); got != tt.want {
 			t.Errorf("%s: %s: got %v, want %v", tt.rules, tt.line, got, tt.want)
 		}
-		u.rights = *rights.Decode(u.rights.Encode())
+		u.rights = *permission.Decode(u.rights.Encode())
 		if got := check(t, u, tt.line); got != tt.want {
 			t.Errorf("%s: %s: as in the log: got %v, want %v", tt.rules, tt.line, got, tt.want)
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftkv/raftkv/fsm/rights"
+	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -65,7 +65,7 @@ func (c *Commands) apply(g *granted, rule string) (changes bool) {
 
 // ready returns the allowed commands in the form that checks need. It lists those that are
 // allowed or those that are not, whichever are fewer.
-func (c *Commands) ready(g *granted) (set rights.Commands) {
+func (c *Commands) ready(g *granted) (set permission.Commands) {
 	have := 0
 	for i := range c.list {
 		if g.has(i) {
@@ -78,7 +78,7 @@ func (c *Commands) ready(g *granted) (set rights.Commands) {
 			set.List = append(set.List, c.list[i].id)
 		}
 		for _, arg := range g.firstArgs[i] {
-			set.FirstArgs = append(set.FirstArgs, rights.FirstArg{Command: c.list[i].id, Arg: arg})
+			set.FirstArgs = append(set.FirstArgs, permission.FirstArg{Command: c.list[i].id, Arg: arg})
 		}
 	}
 	return set

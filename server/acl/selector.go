@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftkv/raftkv/fsm/rights"
+	"github.com/raftkv/raftkv/fsm/permission"
 )
 
 // selector is a set of commands, and the keys and channels that they may use. It never
@@ -12,8 +12,8 @@ import (
 type selector struct {
 	allKeys     bool
 	allChannels bool
-	keys        []rights.KeyPattern // empty with allKeys
-	channels    []string            // empty with allChannels
+	keys        []permission.KeyPattern // empty with allKeys
+	channels    []string                // empty with allChannels
 
 	// If fromAll is true, the rules start with all commands, including those of later
 	// versions. Otherwise they start with none. rules are in canonical form, in the order
@@ -24,15 +24,15 @@ type selector struct {
 }
 
 // mayAll is the access to a key that ~pattern gives.
-const mayAll = rights.Reading | rights.Writing
+const mayAll = permission.Reading | permission.Writing
 
 // keyRule returns a pattern as a rule. After %RW~* other patterns may follow, but not
 // after ~*, which means allkeys.
-func keyRule(p rights.KeyPattern) string {
+func keyRule(p permission.KeyPattern) string {
 	switch p.May {
-	case rights.Reading:
+	case permission.Reading:
 		return "%R~" + p.Text
-	case rights.Writing:
+	case permission.Writing:
 		return "%W~" + p.Text
 	}
 	if p.Text == "*" {
@@ -81,8 +81,8 @@ func (s *selector) set(c *Commands, op string, former bool) error {
 }
 
 // ready returns the selector in the form that checks need.
-func (s *selector) ready(c *Commands) rights.Selector {
-	return rights.Selector{Commands: c.ready(&s.granted), AllKeys: s.allKeys, AllChannels: s.allChannels, Keys: s.keys, Channels: s.channels}
+func (s *selector) ready(c *Commands) permission.Selector {
+	return permission.Selector{Commands: c.ready(&s.granted), AllKeys: s.allKeys, AllChannels: s.allChannels, Keys: s.keys, Channels: s.channels}
 }
 
 func (s *selector) setAll(c *Commands, all bool) {
@@ -112,19 +112,19 @@ func (s *selector) addKeys(op string) error {
 			return nil
 		}
 	}
-	s.keys = append(s.keys, rights.KeyPattern{Text: text, May: may})
+	s.keys = append(s.keys, permission.KeyPattern{Text: text, May: may})
 	return nil
 }
 
 // accessOf reads the letters between % and ~.
-func accessOf(letters string) (may rights.Access, ok bool) {
+func accessOf(letters string) (may permission.Access, ok bool) {
 	for _, l := range strings.ToUpper(letters) {
-		one := rights.Access(0)
+		one := permission.Access(0)
 		switch l {
 		case 'R':
-			one = rights.Reading
+			one = permission.Reading
 		case 'W':
-			one = rights.Writing
+			one = permission.Writing
 		}
 		if one == 0 || may&one != 0 {
 			return 0, false

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftkv/raftkv/fsm/rights"
+	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -22,7 +22,7 @@ type User struct {
 	passwords []Hash
 	selectors []*selector // the first one is the user's own; never empty
 	all       bool        // a selector allows everything
-	rights    rights.Rights
+	rights    permission.Rights
 	encoded   []byte // the rights in the form for log entries
 }
 
@@ -45,7 +45,7 @@ func (c *Commands) NewUser(name string) *User {
 // settle makes the ready form of the user's rules. Call it after they have changed.
 func (u *User) settle() {
 	u.all = slices.ContainsFunc(u.selectors, (*selector).unrestricted)
-	u.rights = rights.Rights{User: u.Name}
+	u.rights = permission.Rights{User: u.Name}
 	for _, s := range u.selectors {
 		u.rights.Selectors = append(u.rights.Selectors, s.ready(u.commands))
 	}
@@ -146,7 +146,7 @@ func (u *User) All() bool { return u.all }
 // Hears reports whether the user may listen to a channel, or to a pattern of channels, with
 // any of its selectors.
 func (u *User) Hears(name string, pattern bool) bool {
-	return slices.ContainsFunc(u.rights.Selectors, func(s rights.Selector) bool { return s.AllowsChannel([]byte(name), pattern) })
+	return slices.ContainsFunc(u.rights.Selectors, func(s permission.Selector) bool { return s.AllowsChannel([]byte(name), pattern) })
 }
 
 // Flags returns the flags that ACL GETUSER shows.
@@ -230,19 +230,19 @@ func (u *User) Matches(password []byte) bool {
 }
 
 // Reason says why something was refused.
-type Reason = rights.Reason
+type Reason = permission.Reason
 
 // Denial says why a command line is refused.
-type Denial = rights.Denial
+type Denial = permission.Denial
 
 // The reasons.
 const (
-	Allowed       = rights.Allowed
-	DeniedCommand = rights.DeniedCommand
-	DeniedKey     = rights.DeniedKey
-	DeniedChannel = rights.DeniedChannel
-	DeniedAuth    = rights.DeniedAuth
-	DeniedPattern = rights.DeniedPattern
+	Allowed       = permission.Allowed
+	DeniedCommand = permission.DeniedCommand
+	DeniedKey     = permission.DeniedKey
+	DeniedChannel = permission.DeniedChannel
+	DeniedAuth    = permission.DeniedAuth
+	DeniedPattern = permission.DeniedPattern
 )
 
 // Check decides whether the user may run a command line. Nobody who is restricted may run a
@@ -262,7 +262,7 @@ func (u *User) Check(decl *spec.Command, args [][]byte) Denial {
 func (u *User) Encoded() []byte { return u.encoded }
 
 // Rights returns what the user may do, or nil if that is everything.
-func (u *User) Rights() *rights.Rights {
+func (u *User) Rights() *permission.Rights {
 	if u.all {
 		return nil
 	}

@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/uring"
+	"github.com/raftkv/raftkv/cluster/sys/uring"
 )
 
 // Files are the paths of PEM files: a certificate (with its chain, if it has one),

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/sock"
+	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
 const (
@@ -57,14 +57,14 @@ func (p *Port) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	if p.tls == nil {
-		return &plainConn{Conn: sock.New(c), port: p}, nil
+		return &plainConn{Conn: rawconn.New(c), port: p}, nil
 	}
-	return &Conn{Conn: tls.Server(sock.New(c), p.tls), tcp: c, port: p}, nil
+	return &Conn{Conn: tls.Server(rawconn.New(c), p.tls), tcp: c, port: p}, nil
 }
 
 // plainConn is a client's connection without TLS.
 type plainConn struct {
-	*sock.Conn
+	*rawconn.Conn
 	port  *Port
 	heard bool // something was read; only the reader uses this field
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
@@ -54,9 +55,9 @@ func declACL() command {
 			sub("GETUSER", "username", "Returns the rules of a user.", cmdACLGetuser),
 			helpCommand("ACL", spec.Server, spec.Loading|spec.Stale, "6.0.0"),
 			sub("LIST", "", "Returns the users with their rules, in the words of ACL SETUSER.", cmdACLList),
-			sub("LOAD", "", "Not available: users are in the Raft log, on all nodes, and in no file.", cmdACLFile),
+			unavailable(sub("LOAD", "", "users are in the Raft log, on all nodes, and in no file.", cmdACLFile)),
 			sub("LOG", "[count | RESET]", "Returns the latest refusals of this node, or clears them.", cmdACLLog),
-			sub("SAVE", "", "Not available: users are in the Raft log, on all nodes, and in no file.", cmdACLFile),
+			unavailable(sub("SAVE", "", "users are in the Raft log, on all nodes, and in no file.", cmdACLFile)),
 			setuser,
 			sub("USERS", "", "Returns the names of the users.", cmdACLUsers),
 			anybody(sub("WHOAMI", "", "Returns the name of this connection's user.", cmdACLWhoami)),
@@ -293,14 +294,14 @@ func (s caller) setUser(name string, rules []string) error {
 
 // modify returns a user after the rules of ACL SETUSER, and what the log keeps of it.
 func modify(s *session.Session, user *acl.User, rules []string) (next *acl.User, stored []string, err error) {
-	version := cmp.Or(s.Machine.Version(), system.NewestVersion) // a node without a cluster founds one at the newest
+	version := cmp.Or(s.Machine.Version(), feature.Newest) // a node without a cluster founds one at the newest
 	if next, err = user.Modify(rules); err == nil {
 		err = next.CheckFor(version)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	if version < system.RulesVersion {
+	if version < feature.VerbatimRules {
 		if next, err = user.ModifyFormer(rules); err != nil {
 			return nil, nil, err
 		}

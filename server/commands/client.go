@@ -54,6 +54,9 @@ func declClient() command {
 	capa.Early = false // what is before it is still forwarded, or gets MOVED
 	unblock := admin(sub("UNBLOCK", "client-id [TIMEOUT | ERROR]", "5.0.0", "Ends another connection's blocking command.", cmdClientUnblock))
 	unblock.Early = false // a push before it in the pipeline may end the wait, too
+	pause := admin(sub("PAUSE", "timeout [WRITE | ALL]", "3.0.0",
+		"Makes this node's clients wait with their writes, or with all commands, for so many milliseconds.", cmdClientPause))
+	pause.Differs = true
 	return command{
 		Command: spec.Command{
 			Name: "CLIENT", Group: spec.Connection, Since: "2.4.0", Cost: "Depends on subcommand.",
@@ -71,8 +74,7 @@ func declClient() command {
 			list,
 			admin(sub("NO-EVICT", "<ON | OFF>", "7.0.0", "Protects this connection from eviction. No connection is ever evicted here.", cmdClientNoEvict)),
 			sub("NO-TOUCH", "<ON | OFF>", "7.2.0", "Keeps this connection's commands from counting as uses of their keys, which eviction and OBJECT IDLETIME go by.", cmdClientNoTouch),
-			admin(sub("PAUSE", "timeout [WRITE | ALL]", "3.0.0",
-				"Makes this node's clients wait with their writes, or with all commands, for so many milliseconds.", cmdClientPause)),
+			pause,
 			sub("REPLY", "<ON | OFF | SKIP>", "3.2.0", "Says whether the server answers this connection.", cmdClientReply),
 			sub("SETINFO", "<LIB-NAME libname | LIB-VER libver>", "7.2.0", "Names the client's library, or its version.", cmdClientSetinfo),
 			sub("SETNAME", "connection-name", "2.6.9", "Names this connection.", cmdClientSetname),

@@ -23,7 +23,7 @@ func declCluster() command {
 	sub := append(clusterShows(), clusterNever()...)
 	return command{
 		Command: spec.Command{
-			Name: "CLUSTER", Group: spec.Cluster, Since: "3.0.0", Cost: "Depends on subcommand.",
+			Name: "CLUSTER", Differs: true, Group: spec.Cluster, Since: "3.0.0", Cost: "Depends on subcommand.",
 			Summary: "A container for commands about the cluster.",
 		},
 		sub: append(sub, helpCommand("CLUSTER", spec.Cluster, spec.Loading|spec.Stale, "5.0.0")),

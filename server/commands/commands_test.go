@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/session"
 )
@@ -48,7 +49,7 @@ func TestReloadFails(t *testing.T) {
 	for i := range 1000 {
 		p.Commands = append(p.Commands, entry.Command{Args: [][]byte{[]byte("SET"), fmt.Append(nil, i), []byte("v")}})
 	}
-	m.Apply(fsm.Position{Index: 1, Term: 1}, &entry.Batch{Version: entry.Version, Now: 1, Proposals: []entry.Proposal{p}}, nil)
+	m.Apply(fsm.Position{Index: 1, Term: 1}, &entry.Batch{Version: feature.Newest, Now: 1, Proposals: []entry.Proposal{p}}, nil)
 	s := caller{&session.Session{Shared: &session.Shared{Machine: m}}, &Server{}}
 	failed := errors.New("no")
 	for range 300 {

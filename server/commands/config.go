@@ -31,9 +31,10 @@ func declConfig() command {
 		}
 	}
 	set := sub("SET", "parameter value [parameter value ...]", "Changes settings, all or none: those of this node until it stops, those of the cluster for good.", cmdConfigSet)
+	set.Differs = true
 	set.Early = false // requirepass goes through the log
 	set.Tips = []string{"request_policy:all_nodes", "response_policy:all_succeeded"}
-	rewrite := sub("REWRITE", "", "Not available: the configuration file is never written.", cmdConfigRewrite)
+	rewrite := unavailable(sub("REWRITE", "", "the configuration file is never written.", cmdConfigRewrite))
 	rewrite.Since = "2.8.0"
 	get := sub("GET", "parameter [parameter ...]", "Returns the settings whose names match a pattern.", cmdConfigGet)
 	get.Late = namesShared

@@ -16,7 +16,7 @@ func debugCommands() []command { return []command{declDebug} }
 
 var declDebug = command{
 	Command: spec.Command{
-		Name: "DEBUG", Arity: -2, Group: spec.Server, Flags: spec.Admin | spec.NoScript | spec.Loading | spec.Stale,
+		Name: "DEBUG", Differs: true, Arity: -2, Group: spec.Server, Flags: spec.Admin | spec.NoScript | spec.Loading | spec.Stale,
 		Since: "1.0.0", Cost: "Depends on the subcommand.",
 		Summary: "A container for commands that look inside the server or help with tests. The flag --enable-debug-command allows them; DEBUG HELP lists them.",
 	},

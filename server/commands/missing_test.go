@@ -84,7 +84,7 @@ func TestEveryCommandIsTested(t *testing.T) {
 	calls := strings.ToUpper(strings.ReplaceAll(tests.String(), `", "`, " "))
 	check := func(c spec.Command, line string) {
 		// One test covers all commands that are not available, and another one covers HELP.
-		if !strings.HasPrefix(c.Summary, notAvailable) && c.Name != "HELP" && !hasWords(calls, line) {
+		if !c.Unavailable && c.Name != "HELP" && !hasWords(calls, line) {
 			t.Errorf("nothing tests %s: write a script in tests/scripts, or a test in server", line)
 		}
 	}
@@ -114,7 +114,7 @@ func hasWords(text, words string) bool {
 // TestNotAvailable: each command that is not available on purpose says why.
 func TestNotAvailable(t *testing.T) {
 	check := func(c command, words ...string) {
-		if !strings.HasPrefix(c.Summary, notAvailable) || c.run == nil {
+		if !c.Unavailable || c.run == nil {
 			return
 		}
 		var args [][]byte

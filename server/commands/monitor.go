@@ -9,7 +9,7 @@ func monitorCommands() []command { return []command{declMonitor} }
 
 var declMonitor = command{
 	Command: spec.Command{
-		Name: "MONITOR", Group: spec.Server, Flags: spec.Admin | spec.NoScript | spec.Loading | spec.Stale, Since: "1.0.0", Cost: "O(1)",
+		Name: "MONITOR", Differs: true, Group: spec.Server, Flags: spec.Admin | spec.NoScript | spec.Loading | spec.Stale, Since: "1.0.0", Cost: "O(1)",
 		Summary: "Shows this connection every command that clients of this node run, until RESET.",
 	},
 	run: cmdMonitor,

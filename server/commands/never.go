@@ -5,15 +5,18 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// notAvailable begins the summaries of commands that are not here on purpose.
-const notAvailable = "Not available: "
+// unavailable marks a command that only returns an error. Its summary must give the reason.
+func unavailable(c command) command {
+	c.Unavailable, c.Summary = true, "Not available: "+c.Summary
+	return c
+}
 
 // never declares a command that is left out on purpose, so that its error can say what to
 // use instead.
 func never(c spec.Command, instead string) command {
 	c.Cost = "O(1)"
-	c.Summary = notAvailable + instead + "."
-	return command{
+	c.Summary = instead + "."
+	return unavailable(command{
 		Command: c,
 		Turn:    early,
 		run: func(_ caller, args [][]byte, _ *resp.Writer) error {
@@ -23,7 +26,7 @@ func never(c spec.Command, instead string) command {
 			}
 			return resp.Error("ERR " + name + " is not available: " + instead)
 		},
-	}
+	})
 }
 
 const (

@@ -112,7 +112,7 @@ func (s caller) confirm(w *resp.Writer, k pubsub.Kind, command, name []byte) {
 
 var declPublish = command{
 	Command: spec.Command{
-		Name: "PUBLISH", Syntax: "channel message", Group: spec.PubSubGroup, Flags: spec.PubSub | spec.Loading | spec.Stale | spec.Fast,
+		Name: "PUBLISH", Differs: true, Syntax: "channel message", Group: spec.PubSubGroup, Flags: spec.PubSub | spec.Loading | spec.Stale | spec.Fast,
 		Since: "2.0.0", Cost: "O(N+M), where N is the number of clients that get the message and M that of all patterns",
 		Summary: "Sends a message to all who listen to a channel, on any node. Returns how many of them listen on this node.",
 	},

@@ -93,7 +93,7 @@ func (r *report) backups() {
 
 var declBgsave = command{
 	Command: spec.Command{
-		Name: "BGSAVE", Syntax: "[SCHEDULE]", Group: spec.Server, Since: "1.0.0", Cost: "O(1)",
+		Name: "BGSAVE", Differs: true, Syntax: "[SCHEDULE]", Group: spec.Server, Since: "1.0.0", Cost: "O(1)",
 		Flags:   spec.Admin | spec.NoScript | spec.NoAsyncLoading,
 		Summary: "Does what SAVE does, in the background.",
 	},
@@ -136,7 +136,7 @@ func cmdLastsave(s caller, _ [][]byte, w *resp.Writer) error {
 
 var declSave = command{
 	Command: spec.Command{
-		Name: "SAVE", Group: spec.Server, Since: "1.0.0", Cost: "O(N), where N is the size of the data",
+		Name: "SAVE", Differs: true, Group: spec.Server, Since: "1.0.0", Cost: "O(N), where N is the size of the data",
 		Flags:   spec.Admin | spec.NoScript | spec.NoAsyncLoading | spec.NoMulti,
 		Summary: "Writes a snapshot, shortens this node's log, and writes the backup dump.rdb into its data directory. Other clients are served meanwhile.",
 	},
@@ -152,7 +152,7 @@ func cmdSave(s caller, _ [][]byte, w *resp.Writer) error {
 
 var declShutdown = command{
 	Command: spec.Command{
-		Name: "SHUTDOWN", Syntax: "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]", Group: spec.Server, Since: "1.0.0",
+		Name: "SHUTDOWN", Differs: true, Syntax: "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]", Group: spec.Server, Since: "1.0.0",
 		Flags:   spec.Admin | spec.NoScript | spec.Loading | spec.Stale | spec.NoMulti | spec.AllowBusy,
 		Cost:    "O(N) with SAVE, where N is the size of the data",
 		Summary: "Stops this node cleanly. No acknowledged write is lost: they are all in the log.",

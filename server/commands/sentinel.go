@@ -43,7 +43,7 @@ func declSentinel() command {
 	slaves.Deprecated = "5.0.0; `SENTINEL REPLICAS`"
 	return command{
 		Command: spec.Command{
-			Name: "SENTINEL", Group: sentinelGroup, Since: "2.8.4", Cost: "Depends on subcommand.",
+			Name: "SENTINEL", Differs: true, Group: sentinelGroup, Since: "2.8.4", Cost: "Depends on subcommand.",
 			Summary: "A container for the questions that clients ask a Redis Sentinel.",
 		},
 		sub: []command{

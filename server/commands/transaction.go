@@ -25,7 +25,7 @@ func cmdDiscard(s caller, _ [][]byte, w *resp.Writer) error { return ok(w, s.Dis
 
 var declExec = command{
 	Command: spec.Command{
-		Name: "EXEC", Group: spec.Transactions, Since: "1.2.0",
+		Name: "EXEC", Differs: true, Group: spec.Transactions, Since: "1.2.0",
 		Flags:   spec.NoScript | spec.Loading | spec.Stale | spec.SkipSlowlog,
 		Cost:    "Depends on the commands in the transaction",
 		Summary: "Runs the queued commands of a transaction, unless a watched key has changed.",
@@ -61,7 +61,7 @@ func cmdUnwatch(s caller, _ [][]byte, w *resp.Writer) error {
 
 var declWatch = command{
 	Command: spec.Command{
-		Name: "WATCH", Syntax: "key [key ...]", Group: spec.Transactions, Flags: transactionFlags,
+		Name: "WATCH", Differs: true, Syntax: "key [key ...]", Group: spec.Transactions, Flags: transactionFlags,
 		Keys: spec.AllKeys(spec.RO), Since: "2.2.0", Cost: "O(1) for every key",
 		Summary: "Makes the next EXEC do nothing if one of the keys changes before it.",
 	},

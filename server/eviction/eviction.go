@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/settings"
 )
@@ -59,7 +60,7 @@ func (e *Evictor) learn(state *system.State) {
 	if n, set := state.Chosen(system.MaxMemoryPolicy); set {
 		name = system.Policies[n]
 	}
-	if state.Effective() < system.EvictVersion {
+	if state.Effective() < feature.Eviction {
 		name = system.NoEviction
 	}
 	p := parsePolicy(name)

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/settings"
@@ -31,7 +32,7 @@ func newRig(t testing.TB, policy string, maxMemory int64) *rig {
 	r.s.MaxMemory.Store(maxMemory)
 	r.e = New(r.m, r.s, func() time.Time { return r.now })
 	r.system(system.ClusterInit("test"))
-	r.system(system.ClusterVersion(system.NewestVersion))
+	r.system(system.ClusterVersion(feature.Newest))
 	r.policy(policy)
 	return r
 }
@@ -77,7 +78,7 @@ func (r *rig) apply(budget entry.Budget, ps ...entry.Proposal) entry.Cut {
 	for i := range ps {
 		replies[i] = resp.NewWriter(2, nil)
 	}
-	b := &entry.Batch{Version: entry.Version, ID: r.index, Now: r.now.UnixMilli(), Budget: budget, Proposals: ps}
+	b := &entry.Batch{Version: feature.Newest, ID: r.index, Now: r.now.UnixMilli(), Budget: budget, Proposals: ps}
 	cut := r.m.Apply(fsm.Position{Index: r.index, Term: 1}, b, replies)
 	for i := range replies {
 		if b := replies[i].Bytes(); len(b) > 0 && b[0] == '-' {
@@ -174,9 +175,9 @@ func TestOwnPolicy(t *testing.T) {
 		}
 	}
 	r.system(system.ClusterInit("test"))
-	r.system(system.ClusterVersion(system.EvictVersion - 1))
+	r.system(system.ClusterVersion(feature.Eviction - 1))
 	want("with older nodes", system.NoEviction)
-	r.system(system.ClusterVersion(system.EvictVersion))
+	r.system(system.ClusterVersion(feature.Eviction))
 	want("without them", "allkeys-random")
 	r.policy("volatile-ttl")
 	want("with a policy of the cluster", "volatile-ttl")

@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // These limit the keys that one entry evicts, because all clients wait while it does.
@@ -27,7 +28,7 @@ const (
 // first. The leader calls it for each entry, after it has applied the previous one.
 //
 // The keys cover the excess over maxmemory and the entry's expected growth. The entry evicts only
-// as many as it needs, and defers its remaining commands if it runs out. Below api.BudgetVersion
+// as many as it needs, and defers its remaining commands if it runs out. Below feature.Budgets
 // it evicts all of them, so they cover only the excess.
 func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []fsm.Victim) {
 	limit, evicts := e.settings.MaxMemory.Load(), e.policy.Load().evicts
@@ -36,7 +37,7 @@ func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []fsm.Victim) {
 		e.choose(0, 0, nil)
 		return b, nil
 	}
-	size, budgeted := e.machine.Bytes(), e.machine.Version() >= api.BudgetVersion
+	size, budgeted := e.machine.Bytes(), e.machine.Version() >= feature.Budgets
 	commands := 0
 	for i := range ps {
 		commands += len(ps[i].Commands)

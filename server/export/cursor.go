@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/fsm/backlog"
 )
 
 // Cursor says what a reader of the feed has had: all changes up to and including those of a log
@@ -57,15 +57,15 @@ func (c Cursor) String() string {
 func (c Cursor) Index() uint64 { return c.index }
 
 // entry returns the beginning of the first entry that the reader has not had as a whole.
-func (c Cursor) entry() journal.Cursor {
+func (c Cursor) entry() backlog.Cursor {
 	if c.form == 0 {
-		return journal.After(c.index)
+		return backlog.After(c.index)
 	}
-	return journal.Cursor{Index: c.index}
+	return backlog.Cursor{Index: c.index}
 }
 
 // covers says whether the reader has had a change of that entry or a later one.
-func (c Cursor) covers(at journal.Cursor) bool { return at.Index == c.index && at.Place <= c.place }
+func (c Cursor) covers(at backlog.Cursor) bool { return at.Index == c.index && at.Place <= c.place }
 
 // noCluster stands for the id while a new node has none. No change comes before the id.
 const noCluster = "new"
@@ -82,7 +82,7 @@ func (c Cursor) fits(cluster string, applied uint64) error {
 	switch {
 	case c.cluster != "" && c.cluster != noCluster && c.cluster != shortID(cluster):
 		return fmt.Errorf("%w: the cursor is one of another cluster; a restored or recovered cluster is a new one", ErrForeign)
-	case c.form != 0 && c.form != journal.Form:
+	case c.form != 0 && c.form != backlog.Form:
 		return fmt.Errorf("%w: the cursor comes from a version of raftkv that counts the changes of an entry differently; "+
 			"ask a node with that version, or undo what you have of index %d and use from=%d", ErrForeign, c.index, c.index-1)
 	case c.index > applied:

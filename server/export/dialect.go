@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/settings"
 )
@@ -85,7 +85,7 @@ func (w *Wish) TellCapability(name string) {
 
 // say returns a change's command as the replica takes it, or nil if it needs none. lost says that
 // fields lose their expiry. args is memory for the words.
-func (d dialect) say(c *journal.Change, args [][]byte) (command []byte, lost bool, err error) {
+func (d dialect) say(c *backlog.Change, args [][]byte) (command []byte, lost bool, err error) {
 	switch string(nameOf(c.RESP)) {
 	case "HPEXPIREAT":
 		if !d.target.HoldsFieldExpiry() {
@@ -110,7 +110,7 @@ func nameOf(command []byte) []byte {
 }
 
 // restore converts the payload of RESTORE key ttl payload.
-func (d dialect) restore(c *journal.Change, args [][]byte) (command []byte, lost bool, err error) {
+func (d dialect) restore(c *backlog.Change, args [][]byte) (command []byte, lost bool, err error) {
 	w := resp.NewWriter(2, nil)
 	if replayed, err := fsm.ReplayRestore(args, d.target, func(args [][]byte) { writeCommand(w, args) }); replayed || err != nil {
 		return w.Bytes(), false, err
@@ -141,13 +141,13 @@ func writeCommand(w *resp.Writer, args [][]byte) {
 }
 
 // loses returns an error unless a change's fields may lose their expiry.
-func (d dialect) loses(c *journal.Change) error {
+func (d dialect) loses(c *backlog.Change) error {
 	if d.drops {
 		return nil
 	}
 	return fmt.Errorf("%w: %s, %s; %s", fsm.ErrFieldExpiry, d.target, subjectOf(c), waysOut)
 }
 
-func subjectOf(c *journal.Change) string {
+func subjectOf(c *backlog.Change) string {
 	return fmt.Sprintf("%.100q in database %d", c.Keys[0], c.DB)
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/server/settings"
 )
 
@@ -132,7 +132,7 @@ func (x *Exports) barrier(ctx context.Context) (now int64, err error) {
 
 // follower is a reader of the journal, and what watches over it.
 type follower struct {
-	*journal.Reader
+	*backlog.Reader
 	x     *Exports
 	woken chan struct{}
 	sure  chan struct{} // gets an element after each barrier
@@ -142,12 +142,12 @@ func (x *Exports) newFollower() *follower {
 	return &follower{x: x, woken: make(chan struct{}, 1), sure: make(chan struct{}, 1)}
 }
 
-func (f *follower) options() journal.Options {
+func (f *follower) options() backlog.Options {
 	keep := f.x.settings.Output.Load().Replica.Hard
 	if keep == 0 {
 		keep = math.MaxInt64
 	}
-	return journal.Options{Keep: keep, Wake: f.wake}
+	return backlog.Options{Keep: keep, Wake: f.wake}
 }
 
 func (f *follower) wake() { signal(f.woken) }
@@ -160,13 +160,13 @@ func signal(c chan struct{}) {
 }
 
 // next is the Reader's Next with this package's errors.
-func (f *follower) next() (*journal.Change, error) {
+func (f *follower) next() (*backlog.Change, error) {
 	c, err := f.Next()
 	return c, reworded(err)
 }
 
 func reworded(err error) error {
-	if errors.Is(err, journal.ErrBehind) {
+	if errors.Is(err, backlog.ErrBehind) {
 		return ErrSlow
 	}
 	return err

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -117,7 +117,7 @@ func (x *Exports) cursor(index uint64) Cursor {
 }
 
 func (x *Exports) explain(err error) error {
-	var gone *journal.GoneError
+	var gone *backlog.GoneError
 	if !errors.As(err, &gone) {
 		return err
 	}
@@ -198,7 +198,7 @@ func (f *Feed) rest(to Sink, sure bool) error {
 }
 
 // take hands over a change, if the reader wants it and may see it.
-func (f *Feed) take(c *journal.Change, to Sink) (shown bool, err error) {
+func (f *Feed) take(c *backlog.Change, to Sink) (shown bool, err error) {
 	f.within = (f.within || c.Begins) && !c.Ends
 	if f.last.covers(c.Cursor) {
 		f.owes = f.within
@@ -209,7 +209,7 @@ func (f *Feed) take(c *journal.Change, to Sink) (shown bool, err error) {
 		return false, nil
 	}
 	f.last = f.x.cursor(c.Cursor.Index)
-	f.last.place, f.last.form = c.Cursor.Place, journal.Form
+	f.last.place, f.last.form = c.Cursor.Place, backlog.Form
 	if f.owes = f.within; !shown {
 		return false, to.Progress(f.last, false) // the end of the step
 	}
@@ -218,7 +218,7 @@ func (f *Feed) take(c *journal.Change, to Sink) (shown bool, err error) {
 }
 
 // show makes f.change of a change. It returns false if the reader does not get it.
-func (f *Feed) show(c *journal.Change) bool {
+func (f *Feed) show(c *backlog.Change) bool {
 	keys := f.change.Keys[:0]
 	for _, key := range c.Keys {
 		if f.rights.Key(key) {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -287,7 +287,7 @@ func (r *Replica) logEnd(why error) {
 
 // leave keeps the stream for the next connection, unless it cannot go on, or may be wrong.
 func (r *Replica) leave(why error) {
-	var gone *journal.GoneError
+	var gone *backlog.GoneError
 	x := r.x
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/fsm/journal"
+	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -24,7 +24,7 @@ type stream struct {
 	dropped int64    // how often a hash has lost expiry times
 
 	// These belong to the Replica that is served. They describe the end of the tail.
-	next    journal.Cursor // of the first change that is not in the tail
+	next    backlog.Cursor // of the first change that is not in the tail
 	db      int            // that the replica has selected; -1 at first
 	changed int64          // the offset at which the last change ends; PINGs may follow
 	torn    bool           // it lacks changes, so it cannot be continued
@@ -36,7 +36,7 @@ const firstOffset = 1
 func newStream(d dialect, index uint64) *stream {
 	return &stream{
 		id: randomID(), dialect: d, tail: tail{start: firstOffset, end: firstOffset},
-		next: journal.After(index), db: -1, changed: firstOffset,
+		next: backlog.After(index), db: -1, changed: firstOffset,
 	}
 }
 
@@ -100,7 +100,7 @@ func (s *sender) catchUp() error {
 		}
 	}
 	seen := s.from.Seen()
-	s.stream.next = journal.After(seen)
+	s.stream.next = backlog.After(seen)
 	if asked := s.asked.Load(); asked != 0 && asked <= seen && s.asked.CompareAndSwap(asked, 0) {
 		s.say(sayGetAck)
 	}
@@ -113,7 +113,7 @@ func (s *sender) say(text string) {
 }
 
 // add gathers a change. If pieces has anything then, flush before the next one.
-func (s *sender) add(c *journal.Change, words [][]byte) error {
+func (s *sender) add(c *backlog.Change, words [][]byte) error {
 	command, lost, err := s.stream.dialect.say(c, words)
 	if err != nil {
 		return err

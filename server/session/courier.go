@@ -6,7 +6,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/raftkv/raftkv/cluster/sock"
+	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
 // courier writes messages to the clients. A message to 1,000 clients would otherwise wake a
@@ -115,7 +115,7 @@ func newSocket(conn net.Conn) *socket {
 		return nil
 	}
 	s := &socket{raw: raw}
-	s.write = func(fd uintptr) { s.n, _ = sock.Write(fd, s.b) }
+	s.write = func(fd uintptr) { s.n, _ = rawconn.Write(fd, s.b) }
 	return s
 }
 

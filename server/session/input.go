@@ -11,7 +11,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"github.com/raftkv/raftkv/server/guard"
+	"github.com/raftkv/raftkv/resp/request"
 )
 
 // input reads whole commands from one client, after the guard has checked them. Only the
@@ -20,11 +20,11 @@ type input struct {
 	*Shared
 	conn   net.Conn
 	raw    *rawReader // nil where conn itself must read
-	reader *guard.Reader
-	place  *guard.Place // the memory that its large commands use
-	arena  *arena       // nil between pipelines
-	armed  bool         // the connection has a read deadline
-	idling bool         // the session waits for a command
+	reader *request.Reader
+	place  *request.Place // the memory that its large commands use
+	arena  *arena         // nil between pipelines
+	armed  bool           // the connection has a read deadline
+	idling bool           // the session waits for a command
 
 	finishBy time.Time // once the server stops: until when the client may finish its pipeline
 
@@ -37,7 +37,7 @@ type input struct {
 // memory that its large command uses.
 func newInput(sh *Shared, conn net.Conn, giveWay func()) *input {
 	in := &input{Shared: sh, conn: conn, raw: openReader(conn), place: sh.large.Place(giveWay)}
-	in.reader = guard.NewReader(in)
+	in.reader = request.NewReader(in)
 	in.reader.Share(in.place)
 	in.touch()
 	return in
@@ -48,7 +48,7 @@ func (in *input) touch() { in.heard.Store(time.Now().UnixMilli()) }
 
 // next waits for the client's next commands. A stranger is a client that has not
 // authenticated yet.
-func (in *input) next(stranger bool) ([]guard.Frame, error) {
+func (in *input) next(stranger bool) ([]request.Frame, error) {
 	for {
 		in.setIdleDeadline()
 		if in.Stopping.Err() != nil && !in.finishes() {
@@ -65,8 +65,8 @@ func (in *input) next(stranger bool) ([]guard.Frame, error) {
 }
 
 // limits returns the limits that the guard enforces now.
-func (in *input) limits(stranger bool) guard.Limits {
-	return guard.Limits{
+func (in *input) limits(stranger bool) request.Limits {
+	return request.Limits{
 		MaxBulk:         in.Settings.MaxBulk.Load(),
 		MaxCommand:      in.Settings.MaxCommand.Load(),
 		MaxQuery:        in.Settings.MaxQuery.Load(),
@@ -101,7 +101,7 @@ func (in *input) Read(b []byte) (int, error) {
 }
 
 // ReadLate is Read without a buffer while nothing arrives.
-func (in *input) ReadLate(m guard.Memory) (n int, ok bool, err error) {
+func (in *input) ReadLate(m request.Memory) (n int, ok bool, err error) {
 	if in.raw == nil {
 		return 0, false, nil
 	}
@@ -140,7 +140,7 @@ func (in *input) wake() { _ = in.conn.SetReadDeadline(time.Unix(1, 0)) }
 // parse splits a frame into its arguments. They stay in the arena and in the guard's
 // buffer until the pipeline ends. Each has no spare capacity, so an append to one cannot
 // overwrite the next.
-func (in *input) parse(f guard.Frame) ([][]byte, error) {
+func (in *input) parse(f request.Frame) ([][]byte, error) {
 	if in.arena == nil {
 		in.arena = arenas.Get().(*arena)
 	}
@@ -154,7 +154,7 @@ func (in *input) parse(f guard.Frame) ([][]byte, error) {
 		return nil, err
 	}
 	if !ok || len(rest) > 0 || len(args) != f.Argc {
-		return nil, guard.ProtocolError("invalid command")
+		return nil, request.ProtocolError("invalid command")
 	}
 	for i, a := range args {
 		args[i] = a[:len(a):len(a)]
@@ -194,7 +194,7 @@ func (in *input) readOn(over *atomic.Bool, gone func()) {
 		case err == nil:
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			_ = in.conn.SetReadDeadline(time.Time{}) // not the end yet: the timeout was changed, or a deadline ran out
-		case !errors.Is(err, guard.ErrFull):
+		case !errors.Is(err, request.ErrFull):
 			gone()
 			return
 		default:
@@ -215,7 +215,7 @@ func (in *input) await() {
 // returns false when the client has left. Once the buffer is full, it only waits.
 func (in *input) hear() bool {
 	err := in.reader.Fill()
-	if errors.Is(err, guard.ErrFull) {
+	if errors.Is(err, request.ErrFull) {
 		err = in.rest()
 	}
 	return err == nil || errors.Is(err, os.ErrDeadlineExceeded)
@@ -225,7 +225,7 @@ func (in *input) hear() bool {
 func (in *input) rest() error {
 	tcp, ok := TCP(in.conn)
 	if !ok {
-		return guard.ErrFull
+		return request.ErrFull
 	}
 	raw, err := tcp.SyscallConn()
 	if err != nil {

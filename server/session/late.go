@@ -6,8 +6,8 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/raftkv/raftkv/cluster/sock"
-	"github.com/raftkv/raftkv/server/guard"
+	"github.com/raftkv/raftkv/resp/rawconn"
+	"github.com/raftkv/raftkv/resp/request"
 )
 
 // rawReader reads from a connection as net.Conn does, but takes memory only once there is
@@ -16,7 +16,7 @@ type rawReader struct {
 	raw    syscall.RawConn
 	try    func(fd uintptr) bool // is attempt; a new one for each read would cost memory
 	vetter vetter                // nil once it has seen the first bytes
-	memory guard.Memory
+	memory request.Memory
 	got    []byte
 	err    error
 }
@@ -41,7 +41,7 @@ func openReader(conn net.Conn) *rawReader {
 	return k
 }
 
-func (k *rawReader) read(m guard.Memory) (int, error) {
+func (k *rawReader) read(m request.Memory) (int, error) {
 	k.memory, k.err = m, nil
 	if err := k.raw.Read(k.try); err != nil {
 		return 0, err
@@ -60,7 +60,7 @@ func (k *rawReader) read(m guard.Memory) (int, error) {
 // attempt reads, and returns false if nothing has arrived.
 func (k *rawReader) attempt(fd uintptr) bool {
 	b := k.memory.Lend()
-	switch n, err := sock.Read(fd, b); {
+	switch n, err := rawconn.Read(fd, b); {
 	case err == syscall.EAGAIN:
 		k.memory.Return()
 		return false
@@ -79,6 +79,6 @@ func (k *rawReader) await() { _ = k.raw.Read(readable) }
 
 func readable(fd uintptr) bool {
 	var one [1]byte
-	_, err := sock.Peek(fd, one[:])
+	_, err := rawconn.Peek(fd, one[:])
 	return err != syscall.EAGAIN
 }

@@ -6,9 +6,9 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/acl"
-	"github.com/raftkv/raftkv/server/guard"
 	"github.com/raftkv/raftkv/server/users"
 )
 
@@ -17,8 +17,8 @@ type multi struct {
 	s         *Session
 	txn       *transaction // nil outside MULTI
 	watches   []api.Watch
-	place     *guard.Place // the memory that a large transaction takes
-	executing bool         // a queued session command runs within EXEC: nothing may wait
+	place     *request.Place // the memory that a large transaction takes
+	executing bool           // a queued session command runs within EXEC: nothing may wait
 }
 
 // InExec says whether a queued command runs within EXEC: nothing may wait then.

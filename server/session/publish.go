@@ -5,16 +5,16 @@ import (
 	"runtime"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/acl"
-	"github.com/raftkv/raftkv/server/guard"
 )
 
 // publishing is the messages that a pipeline publishes one behind the other. The first command
 // sends them all: on a follower each would otherwise wait for the leader.
 type publishing struct {
-	frames []guard.Frame // the pipeline's commands
-	at     int           // the one that runs
-	first  int           // the command that sent ms
+	frames []request.Frame // the pipeline's commands
+	at     int             // the one that runs
+	first  int             // the command that sent ms
 	ms     []api.Message
 	err    error
 }

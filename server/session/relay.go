@@ -6,11 +6,12 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
 // A session that forwards makes its proposals as on the leader. The Replicator has the leader log
-// them, and answers when they are applied here (cluster/relay). This file has what the session adds:
+// them, and answers when they are applied here (cluster/internal/forward). This file has what the session adds:
 // it proposes again what was certainly not done, because the leader or the users have changed.
 
 // mostTries is how often in a row the same commands are proposed. Each further try needs another
@@ -23,7 +24,7 @@ func (s *Session) Relays() bool {
 		return false
 	}
 	v := s.Machine.Version()
-	return v == 0 || v >= api.ForwardVersion
+	return v == 0 || v >= feature.Forwarding
 }
 
 // runsHere says whether a follower answers a data command with keys, instead of naming the leader.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"github.com/raftkv/raftkv/server/guard"
+	"github.com/raftkv/raftkv/resp/request"
 )
 
 // Replica is what a Redis that follows this node is served by.
@@ -23,7 +23,7 @@ type Replica interface {
 }
 
 // replicaLimits are enough for REPLCONF ACK.
-var replicaLimits = guard.Limits{MaxBulk: 1 << 10, MaxCommand: 4 << 10, MaxQuery: 64 << 10}
+var replicaLimits = request.Limits{MaxBulk: 1 << 10, MaxCommand: 4 << 10, MaxQuery: 64 << 10}
 
 // Replicate is Download for a client that goes on talking. Its commands are not run.
 func (s *Session) Replicate(r Replica) error {
@@ -48,7 +48,7 @@ type replicaInput struct {
 func (in *replicaInput) listen(over *atomic.Bool, gone func()) {
 	defer gone()
 	in.over = over
-	reader := guard.NewReader(in)
+	reader := request.NewReader(in)
 	for {
 		frames, err := reader.Next(replicaLimits)
 		if err != nil {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/server/guard"
+	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/pubsub"
 )
 
@@ -176,7 +176,7 @@ func (s *Session) answer() bool {
 
 // pipeline runs whole commands in order and gathers their replies. If the last one has to wait,
 // it may stay parked.
-func (s *Session) pipeline(frames []guard.Frame) {
+func (s *Session) pipeline(frames []request.Frame) {
 	s.active.Store(s.Now().UnixMilli())
 	s.in.touch()
 	s.count(frames)
@@ -228,7 +228,7 @@ func (s *Session) giveWay() {
 
 // count adds a pipeline to the statistics, all of it at once: the counters are
 // shared by all connections.
-func (s *Session) count(frames []guard.Frame) {
+func (s *Session) count(frames []request.Frame) {
 	size := 0
 	for i := range frames {
 		size += len(frames[i].Raw)
@@ -239,12 +239,12 @@ func (s *Session) count(frames []guard.Frame) {
 
 // readFailed ends the session. If the client broke the protocol, it gets an error first.
 func (s *Session) readFailed(err error) {
-	var broken guard.ProtocolError
+	var broken request.ProtocolError
 	switch {
 	case errors.As(err, &broken):
 		s.protocolError(broken)
 		_ = s.out.flush()
-	case errors.Is(err, guard.ErrQuery):
+	case errors.Is(err, request.ErrQuery):
 		// Redis logs the command's first bytes, too; they may be a password.
 		s.Stats.QueryCuts.Add(1)
 		s.Log.Warn("Closing client that reached max query buffer length", "client", strings.TrimSpace(s.Describe()))

@@ -12,8 +12,8 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/eviction"
-	"github.com/raftkv/raftkv/server/guard"
 	"github.com/raftkv/raftkv/server/latency"
 	"github.com/raftkv/raftkv/server/pubsub"
 	"github.com/raftkv/raftkv/server/settings"
@@ -49,7 +49,7 @@ func (r single) ReadBarrier(context.Context) (int64, error) { return r.machine.N
 
 func parseLine(t *testing.T, raw string) [][]byte {
 	t.Helper()
-	frames, err := guard.NewReader(strings.NewReader(raw)).Next(guard.Limits{MaxBulk: 1 << 20, MaxCommand: 1 << 20})
+	frames, err := request.NewReader(strings.NewReader(raw)).Next(request.Limits{MaxBulk: 1 << 20, MaxCommand: 1 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,9 +151,9 @@ func FuzzGuardAgreesWithRedcon(f *testing.F) {
 	}
 	s := &input{}
 	f.Fuzz(func(t *testing.T, in []byte) {
-		r := guard.NewReader(strings.NewReader(string(in)))
+		r := request.NewReader(strings.NewReader(string(in)))
 		for {
-			frames, err := r.Next(guard.Limits{MaxBulk: 1 << 20, MaxCommand: 1 << 20})
+			frames, err := r.Next(request.Limits{MaxBulk: 1 << 20, MaxCommand: 1 << 20})
 			if err != nil {
 				return
 			}

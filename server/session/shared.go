@@ -9,9 +9,9 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/eviction"
-	"github.com/raftkv/raftkv/server/guard"
 	"github.com/raftkv/raftkv/server/latency"
 	"github.com/raftkv/raftkv/server/notify"
 	"github.com/raftkv/raftkv/server/pubsub"
@@ -66,8 +66,8 @@ type Shared struct {
 	commands *table
 	arrivals arrivals
 	courier  courier
-	large    *guard.Room  // the memory for the large commands of all connections
-	underway atomic.Int64 // what admitted writes may add to the keyspace, see reserve
+	large    *request.Room // the memory for the large commands of all connections
+	underway atomic.Int64  // what admitted writes may add to the keyspace, see reserve
 	costs    scriptCosts
 	// scriptReads has an element for each read that is running a script.
 	scriptReads chan struct{}
@@ -90,7 +90,7 @@ func (sh *Shared) Declare(commands []Command) {
 	sh.arrivals.sh = sh
 	sh.Catalog = newCatalog(sh.commands.byName.All(), data)
 	sh.scriptReads = make(chan struct{}, maxScriptReads)
-	sh.large = guard.NewRoom(largeRoom, sh.Now)
+	sh.large = request.NewRoom(largeRoom, sh.Now)
 }
 
 // called finds the declaration for a command line, or nil.

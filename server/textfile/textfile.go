@@ -13,7 +13,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"github.com/raftkv/raftkv/cluster/uring"
+	"github.com/raftkv/raftkv/cluster/sys/uring"
 )
 
 // Read reads a file and decodes it with Decode. Its errors are the system's, without the

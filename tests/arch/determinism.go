@@ -56,8 +56,8 @@ func isExempt(f *File, name string) bool {
 func indefiniteConstruct(f *File, n ast.Node) string {
 	switch n := n.(type) {
 	case *ast.MapType:
-		if f.Room != "fsm/dict" {
-			return "a map outside fsm/dict"
+		if f.Room != "fsm/internal/dict" {
+			return "a map outside fsm/internal/dict"
 		}
 	case *ast.GoStmt:
 		return "a goroutine"

@@ -7,7 +7,7 @@ import (
 
 // structures are the rooms of one data structure or algorithm each.
 var structures = []string{
-	"fsm/pack", "fsm/hash", "fsm/set", "fsm/zset", "fsm/list", "fsm/stream", "fsm/hll", "fsm/geo", "fsm/bits", "fsm/glob", "fsm/prng",
+	"fsm/internal/pack", "fsm/internal/hash", "fsm/internal/set", "fsm/internal/zset", "fsm/internal/list", "fsm/internal/stream", "fsm/internal/hll", "fsm/internal/geo", "fsm/internal/bits", "fsm/glob", "fsm/internal/prng",
 }
 
 // room says which of our packages the files of a package may import. It does not apply to tests.
@@ -17,7 +17,7 @@ type room struct {
 }
 
 // anyRoom may be imported by every room.
-var anyRoom = []string{"resp/decimal", "resp/bigcopy"} // numbers as Redis writes them; preemptible copies
+var anyRoom = []string{"resp/decimal", "resp/bigcopy", "fsm/feature"} // numbers as Redis writes them; preemptible copies
 
 // rooms is the table of the architecture; the first pattern that matches counts. The
 // structures, which may import the dict and packed sequences, are not repeated here.
@@ -26,80 +26,81 @@ var rooms = []room{
 	{"resp/bigcopy", nil},
 	{"resp/decimal", nil},
 	{"resp/spec", nil},
-	{"fsm/dict", nil},
+	{"resp/request", []string{"resp"}},
+	{"fsm/internal/dict", nil},
 	{"fsm/entry", nil},
+	{"fsm/feature", nil},
 	{"fsm/system", []string{"fsm/entry"}}, // its changes are commands
-	{"fsm/pieces", []string{"fsm/entry"}}, // of proposals
+	{"fsm/chunk", []string{"fsm/entry"}},  // of proposals
 	{"fsm/work", []string{"fsm/entry"}},
-	{"fsm/once", []string{"fsm/dict"}},
-	{"fsm/journal", []string{"resp"}},
-	{"fsm/keyspace", with(structures, "fsm/dict", "fsm/journal", "resp")},
+	{"fsm/dedup", []string{"fsm/internal/dict"}},
+	{"fsm/backlog", []string{"resp"}},
+	{"fsm/keyspace", with(structures, "fsm/internal/dict", "fsm/backlog", "resp")},
 	{"fsm/rdb", nil},
 	{"fsm/commands", with(structures, "fsm/keyspace", "fsm/rdb", "fsm/script", "resp", "resp/spec")},
-	{"fsm/double", nil},
-	{"fsm/lua", []string{"fsm/double", "fsm/lua/syntax"}},
-	{"fsm/lua/syntax", []string{"fsm/double"}},
-	{"fsm/lua/*", []string{"fsm/double", "fsm/lua"}}, // libraries
-	{"fsm/rights", []string{"fsm/glob", "resp", "resp/spec"}},
+	{"fsm/lua/libm", nil},
+	{"fsm/lua", []string{"fsm/lua/libm", "fsm/lua/syntax"}},
+	{"fsm/lua/syntax", []string{"fsm/lua/libm"}},
+	{"fsm/lua/*", []string{"fsm/lua/libm", "fsm/lua"}}, // libraries
+	{"fsm/permission", []string{"fsm/glob", "resp", "resp/spec"}},
 	{"fsm/script", []string{"fsm/lua", "fsm/lua/*", "resp"}},
-	{"fsm/snapshot", with(structures, "fsm/keyspace", "fsm/once", "fsm/pieces", "fsm/system")},
-	{"fsm", []string{"fsm/*", "resp", "resp/spec"}},
-	{"cluster", []string{"fsm", "fsm/entry", "fsm/pieces", "fsm/system", "resp", "cluster/*"}},
+	{"fsm/snapshot", with(structures, "fsm/keyspace", "fsm/dedup", "fsm/chunk", "fsm/system")},
+	{"fsm", []string{"fsm/**", "resp", "resp/spec"}},
+	{"cluster", []string{"fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp", "cluster/**"}},
 	{"cluster/api", []string{"resp", "fsm/entry", "fsm/system"}},
-	{"cluster/audit", []string{"fsm", "cluster/api"}},
-	{"cluster/batch", []string{"fsm/entry", "fsm/pieces", "cluster/api"}},
-	{"cluster/beat", nil},
-	{"cluster/broadcast", []string{"cluster/api"}},
-	{"cluster/claims", []string{"cluster/beat", "cluster/datadir", "cluster/logger", "cluster/transport", "fsm", "fsm/system"}},
-	{"cluster/clock", []string{"fsm", "fsm/entry"}}, // a Machine tells what was logged
+	{"cluster/internal/audit", []string{"fsm", "cluster/api"}},
+	{"cluster/internal/batch", []string{"fsm/entry", "fsm/chunk", "cluster/api"}},
+	{"cluster/sys/ticker", nil},
+	{"cluster/internal/broadcast", []string{"cluster/api"}},
+	{"cluster/internal/cloneguard", []string{"cluster/sys/ticker", "cluster/datadir", "cluster/internal/logadapter", "cluster/transport", "fsm", "fsm/system"}},
+	{"cluster/internal/clock", []string{"cluster/sys/ticker", "fsm", "fsm/entry"}}, // a Machine tells what was logged
 	{"cluster/datadir", []string{"cluster/logstore", "fsm/system"}},
-	{"cluster/describe", []string{"fsm", "fsm/entry", "fsm/pieces", "fsm/system", "resp/spec"}},
-	{"cluster/disk", []string{"cluster/datadir", "cluster/faults", "cluster/logstore", "cluster/statfs"}},
+	{"cluster/describe", []string{"fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp/spec"}},
+	{"cluster/internal/disk", []string{"cluster/datadir", "cluster/faults", "cluster/logstore", "cluster/sys/statfs"}},
 	{"cluster/faults", nil},
-	{"cluster/gather", nil},
-	{"cluster/logger", nil},
-	{"cluster/logstore", []string{"cluster/beat", "cluster/procs", "cluster/uring"}},
+	{"cluster/sys/throttle", nil},
+	{"cluster/internal/logadapter", nil},
+	{"cluster/logstore", []string{"cluster/sys/ticker", "cluster/sys/maxprocs", "cluster/sys/uring"}},
 	// What is done to a stopped node's directory. It asks other nodes who lives, and runs none.
-	{"cluster/offline", []string{"cluster/datadir", "cluster/describe", "cluster/logstore", "cluster/statfs", "cluster/poison", "cluster/transport", "fsm", "fsm/entry", "fsm/pieces", "fsm/system", "resp"}},
+	{"cluster/offline", []string{"cluster/datadir", "cluster/describe", "cluster/logstore", "cluster/sys/statfs", "cluster/poison", "cluster/transport", "fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp"}},
 	{"cluster/pace", nil},
-	{"cluster/poison", []string{"cluster/api", "cluster/beat", "cluster/datadir", "cluster/describe", "cluster/faults", "fsm", "fsm/entry"}},
-	{"cluster/procs", nil},
-	{"cluster/pulse", []string{"cluster/beat"}},
-	{"cluster/quorum", nil},
-	{"cluster/relay", []string{"cluster/api", "cluster/batch", "cluster/faults", "cluster/gather", "fsm/entry", "fsm/pieces", "resp"}},
-	{"cluster/spool", []string{"cluster/datadir", "fsm"}},
-	{"cluster/sock", nil},
-	{"cluster/statfs", nil},
-	{"cluster/transport", []string{"cluster/beat", "cluster/sock"}},
-	{"cluster/uring", nil},
-	{"cluster/waiting", []string{"cluster/api", "fsm"}},
+	{"cluster/poison", []string{"cluster/api", "cluster/sys/ticker", "cluster/datadir", "cluster/describe", "cluster/faults", "fsm", "fsm/entry"}},
+	{"cluster/sys/maxprocs", nil},
+	{"cluster/internal/quorum", nil},
+	{"cluster/internal/forward", []string{"cluster/api", "cluster/internal/batch", "cluster/faults", "fsm/entry", "fsm/chunk", "resp"}},
+	{"cluster/internal/rebuild", []string{"cluster/datadir", "fsm"}},
+	{"resp/rawconn", nil},
+	{"cluster/sys/statfs", nil},
+	{"cluster/transport", []string{"cluster/sys/ticker", "resp/rawconn"}},
+	{"cluster/sys/uring", nil},
+	{"cluster/internal/blocking", []string{"cluster/api", "fsm"}},
 	{"server", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/*"}},
 	{"server/commands", []string{"cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/acl", "server/backup", "server/pubsub", "server/latency", "server/session", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users", "server/export"}}, // glob: patterns of CONFIG GET and COMMAND LIST
-	{"server/certs", []string{"cluster/sock", "cluster/uring", "server/textfile"}},
-	{"server/session", []string{"cluster/api", "cluster/sock", "fsm", "fsm/system", "resp", "resp/spec", "server/acl", "server/eviction", "server/guard", "server/latency", "server/notify", "server/pubsub", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users"}},
+	{"server/certs", []string{"resp/rawconn", "cluster/sys/uring", "server/textfile"}},
+	{"server/session", []string{"cluster/api", "resp/rawconn", "fsm", "fsm/system", "resp", "resp/spec", "server/acl", "server/eviction", "resp/request", "server/latency", "server/notify", "server/pubsub", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users"}},
 	{"server/eviction", []string{"cluster/api", "fsm", "fsm/system", "server/settings"}}, // the Machine shows the keys
-	{"server/export", []string{"cluster/api", "fsm", "fsm/journal", "resp", "resp/spec", "server/settings"}},
+	{"server/export", []string{"cluster/api", "fsm", "fsm/backlog", "resp", "resp/spec", "server/settings"}},
 	{"server/pubsub", []string{"fsm/glob", "resp"}},
 	{"server/tracking", []string{"fsm", "resp"}}, // the Machine tells what changes
 	{"server/notify", []string{"fsm"}},           // and what was done to which key
 	{"server/users", []string{"fsm/system", "resp/spec", "server/acl"}},
-	{"server/acl", []string{"resp/spec", "fsm/rights"}},
-	{"server/textfile", []string{"cluster/uring"}},
+	{"server/acl", []string{"resp/spec", "fsm/permission"}},
+	{"server/textfile", []string{"cluster/sys/uring"}},
 	{"server/backup", []string{"cluster/api", "fsm", "resp", "server/backup/store"}},
-	{"server/backup/store", []string{"cluster/statfs", "cluster/uring", "server/textfile"}},
+	{"server/backup/store", []string{"cluster/sys/statfs", "cluster/sys/uring", "server/textfile"}},
 	{"server/httpapi", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/backup", "server/textfile", "server/export"}},
-	{"server/config", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/settings", "server/textfile"}},
+	{"cmd/internal/config", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/settings", "server/textfile"}},
 	{"server/*", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/textfile"}}, // files of users are read in one way
-	{"cmd/program", []string{"server/**", "cluster/**", "fsm", "fsm/system", "cmd/**"}},
-	{"cmd/importer/survey", []string{"cmd/importer", "cmd/remote", "cmd/progress", "cmd/server/docs", "fsm", "fsm/rdb", "fsm/system", "resp", "server", "server/config", "server/settings"}},
-	{"cmd/importer/translate", []string{"fsm", "resp/spec"}},
-	{"cmd/importer", []string{"cmd/aof", "cmd/importer/translate", "cmd/progress", "cmd/remote", "fsm", "fsm/commands", "fsm/entry", "fsm/rdb", "fsm/system", "fsm/work", "resp"}},
-	{"cmd/progress", nil},
-	{"cmd/aof", []string{"fsm/rdb", "resp", "server/textfile"}},
-	{"cmd/remote", []string{"resp"}},
-	{"cmd/server/docs", nil},                                                 // the manual's pages, which the program shows
-	{"cmd/server/docs/generate", []string{"server", "server/config", "fsm"}}, // whose declarations it lists
-	{"cmd/*", []string{"cmd/program"}},
+	{"cmd/internal/cli", []string{"server/**", "cluster/**", "fsm", "fsm/system", "cmd/**"}},
+	{"cmd/internal/importer/precheck", []string{"cmd/internal/importer", "cmd/internal/client", "cmd/internal/progress", "fsm", "fsm/rdb", "fsm/system", "resp", "resp/spec", "server", "cmd/internal/config", "server/settings"}},
+	{"cmd/internal/importer/translate", []string{"fsm", "resp/spec"}},
+	{"cmd/internal/importer", []string{"cmd/internal/importer/aof", "cmd/internal/importer/translate", "cmd/internal/progress", "cmd/internal/client", "fsm", "fsm/commands", "fsm/entry", "fsm/rdb", "fsm/system", "fsm/work", "resp"}},
+	{"cmd/internal/progress", nil},
+	{"cmd/internal/importer/aof", []string{"fsm/rdb", "resp", "server/textfile"}},
+	{"cmd/internal/client", []string{"resp"}},
+	{"cmd/docs", nil}, // the manual's pages, which the program shows
+	{"cmd/docs/generate", []string{"resp/spec", "server", "cmd/internal/config", "fsm"}}, // whose declarations it lists
+	{"cmd/*", []string{"cmd/internal/cli"}},
 	// The script corpus and the comparison with Redis read and print replies; what both run against
 	// has a Machine in memory, and the commands to compare are made from its declarations.
 	{"tests/scripts", []string{"tests/**", "resp"}},
@@ -126,13 +127,13 @@ var owners = []struct {
 	{"go.etcd.io/bbolt", []string{"cluster/**"}},
 	{"github.com/google/uuid", []string{"cluster/**"}},
 	{"golang.org/x/sys", []string{"cluster/**"}},
-	{"github.com/alecthomas/kong", []string{"server/config"}},
-	{"github.com/goccy/go-yaml", []string{"server/config", "tests/packaging"}},
-	{"github.com/KimMachineGun/automemlimit", []string{"cmd/program"}},
+	{"github.com/alecthomas/kong", []string{"cmd/internal/config"}},
+	{"github.com/goccy/go-yaml", []string{"cmd/internal/config", "tests/packaging"}},
+	{"github.com/KimMachineGun/automemlimit", []string{"cmd/internal/cli"}},
 	{"github.com/minio/minio-go", []string{"server/backup/store"}},
 	{"gopkg.in/ini.v1", []string{"server/backup/store"}},
 	{"github.com/johannesboyne/gofakes3", []string{"tests/harness/s3"}},
-	{"github.com/coreos/go-systemd", []string{"cmd/program"}},
+	{"github.com/coreos/go-systemd", []string{"cmd/internal/cli"}},
 	// A module of its own makes the release.
 	{"github.com/goreleaser/nfpm", []string{"cmd/packaging"}},
 	{"github.com/google/go-containerregistry", []string{"cmd/packaging"}},
@@ -214,7 +215,7 @@ func findRoom(dir string) (room, bool) {
 		}
 	}
 	if matchesAny(structures, dir) {
-		return room{dir, []string{"fsm/dict", "fsm/pack"}}, true
+		return room{dir, []string{"fsm/internal/dict", "fsm/internal/pack"}}, true
 	}
 	return room{}, false
 }

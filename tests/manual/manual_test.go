@@ -41,7 +41,7 @@ func TestManual(t *testing.T) {
 		t.Fatal(err)
 	}
 	programs.Module = root
-	pages, err := filepath.Glob(filepath.Join(root, "cmd", "server", "docs", "*.md"))
+	pages, err := filepath.Glob(filepath.Join(root, "cmd", "docs", "*.md"))
 	if err != nil || len(pages) == 0 {
 		t.Fatal("no pages: ", err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -23,7 +24,7 @@ type Machine struct {
 func NewMachine() (*Machine, error) {
 	m := &Machine{m: fsm.New()}
 	found := entry.Proposal{System: true, Commands: []entry.Command{
-		system.ClusterInit("peer"), system.ClusterVersion(system.NewestVersion),
+		system.ClusterInit("peer"), system.ClusterVersion(feature.Newest),
 	}}
 	_, err := m.apply(2, 0, found)
 	return m, err
@@ -98,7 +99,7 @@ func (m *Machine) apply(proto int, now int64, p entry.Proposal) ([]byte, error) 
 
 func (m *Machine) log(now int64, ps []entry.Proposal, replies []*resp.Writer) error {
 	m.index++
-	b := &entry.Batch{Version: entry.Version, ID: m.index * 0x9E3779B97F4A7C15, Now: now, Proposals: ps}
+	b := &entry.Batch{Version: feature.Newest, ID: m.index * 0x9E3779B97F4A7C15, Now: now, Proposals: ps}
 	decoded, err := entry.Decode(entry.Append(nil, b))
 	if err != nil {
 		return err

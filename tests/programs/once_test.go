@@ -61,7 +61,7 @@ func TestHooksCountOnce(t *testing.T) {
 func withHooks(t *testing.T) string {
 	dir := t.TempDir()
 	proc.Must(t, os.CopyFS(dir, os.DirFS("testdata/once")))
-	page, err := os.ReadFile("../../cmd/server/docs/retries.md")
+	page, err := os.ReadFile("../../cmd/docs/retries.md")
 	proc.Must(t, err)
 	blocks, err := manual.Blocks(string(page))
 	proc.Must(t, err)

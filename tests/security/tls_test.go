@@ -24,7 +24,7 @@ func TestAClusterWithTLS(t *testing.T) {
 	a := certs(t)
 	c := a.cluster(t)
 	client := redis.NewClusterClient(&redis.ClusterOptions{
-		Addrs: c.Addrs(), TLSConfig: c.Nodes[0].TLS, ClusterStateReloadInterval: 250 * time.Millisecond, DialerRetries: 1, // see cmd/server/docs/clients.md
+		Addrs: c.Addrs(), TLSConfig: c.Nodes[0].TLS, ClusterStateReloadInterval: 250 * time.Millisecond, DialerRetries: 1, // see cmd/docs/clients.md
 		DialTimeout: proc.Patience, ReadTimeout: proc.Patience,
 	})
 	defer client.Close()

@@ -16,7 +16,7 @@ for module in . tests/harness cmd/packaging; do
 	"$go" vet -C "$module" -tags integration,nightly,timing ./...
 	(cd "$module" && "$staticcheck" -tags integration,nightly,timing ./...)
 done
-"$go" vet -tags faults,slowdisk,nextversion ./cluster/faults ./server/config ./fsm/entry
+"$go" vet -tags faults,slowdisk,nextversion ./cluster/faults ./cmd/internal/config ./fsm/feature
 
 echo go mod tidy
 for module in . tests/harness tests/tools cmd/packaging; do

@@ -3,8 +3,8 @@ package stdlib
 import (
 	"math"
 
-	"github.com/raftkv/raftkv/fsm/double"
 	"github.com/raftkv/raftkv/fsm/lua"
+	"github.com/raftkv/raftkv/fsm/lua/libm"
 )
 
 // Math returns the library math. random and randomseed are those of Redis: the same seed gives the
@@ -19,33 +19,33 @@ func Math(m *lua.Meter) *lua.Table {
 
 var mathFunctions = []function{
 	{"abs", ofOne(1, math.Abs)},
-	{"acos", ofOne(slow, double.Acos)},
-	{"asin", ofOne(slow, double.Asin)},
-	{"atan2", ofTwo(slow, double.Atan2)},
-	{"atan", ofOne(slow, double.Atan)},
+	{"acos", ofOne(slow, libm.Acos)},
+	{"asin", ofOne(slow, libm.Asin)},
+	{"atan2", ofTwo(slow, libm.Atan2)},
+	{"atan", ofOne(slow, libm.Atan)},
 	{"ceil", ofOne(1, math.Ceil)},
-	{"cosh", ofOne(slow, double.Cosh)},
-	{"cos", ofOne(slow, double.Cos)},
+	{"cosh", ofOne(slow, libm.Cosh)},
+	{"cos", ofOne(slow, libm.Cos)},
 	{"deg", ofOne(1, func(x float64) float64 { return x / degree })},
-	{"exp", ofOne(slow, double.Exp)},
+	{"exp", ofOne(slow, libm.Exp)},
 	{"floor", ofOne(1, math.Floor)},
 	{"fmod", mathFmod},
 	{"frexp", mathFrexp},
 	{"ldexp", mathLdexp},
-	{"log10", ofOne(slow, double.Log10)},
-	{"log", ofOne(slow, double.Log)},
+	{"log10", ofOne(slow, libm.Log10)},
+	{"log", ofOne(slow, libm.Log)},
 	{"max", mathMax},
 	{"min", mathMin},
 	{"modf", mathModf},
-	{"pow", ofTwo(slow, double.Pow)},
+	{"pow", ofTwo(slow, libm.Pow)},
 	{"rad", ofOne(1, func(x float64) float64 { return x * degree })},
 	{"random", mathRandom},
 	{"randomseed", mathRandomseed},
-	{"sinh", ofOne(slow, double.Sinh)},
-	{"sin", ofOne(slow, double.Sin)},
-	{"sqrt", ofOne(1, double.Sqrt)},
-	{"tanh", ofOne(slow, double.Tanh)},
-	{"tan", ofOne(slow, double.Tan)},
+	{"sinh", ofOne(slow, libm.Sinh)},
+	{"sin", ofOne(slow, libm.Sin)},
+	{"sqrt", ofOne(1, libm.Sqrt)},
+	{"tanh", ofOne(slow, libm.Tanh)},
+	{"tan", ofOne(slow, libm.Tan)},
 }
 
 const (
@@ -86,7 +86,7 @@ func mathFmod(c *lua.Call) error {
 	if err := c.Step(slow + max(0, bits-least)); err != nil { // the remainder is found bit by bit
 		return err
 	}
-	c.Push(lua.NumberOf(double.Mod(x, y)))
+	c.Push(lua.NumberOf(libm.Mod(x, y)))
 	return nil
 }
 

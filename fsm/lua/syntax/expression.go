@@ -3,7 +3,7 @@ package syntax
 import (
 	"math"
 
-	"github.com/raftkv/raftkv/fsm/double"
+	"github.com/raftkv/raftkv/fsm/lua/libm"
 )
 
 // reads gives a variable or an element the line at which Lua reads it: the one of the last token that
@@ -135,7 +135,7 @@ func fold(op string, left, right Expression) (n float64, ok bool) {
 			n = a - float64(math.Floor(n)*b)
 		}
 	case "^":
-		n = double.Pow(a, b)
+		n = libm.Pow(a, b)
 	default:
 		return 0, false
 	}

@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/raftkv/raftkv/cluster/statfs"
-	"github.com/raftkv/raftkv/cluster/uring"
+	"github.com/raftkv/raftkv/cluster/sys/statfs"
+	"github.com/raftkv/raftkv/cluster/sys/uring"
 )
 
 // syncEvery is how many bytes are written between two syncs. A single one at the end would hold up

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/uring"
+	"github.com/raftkv/raftkv/cluster/sys/uring"
 )
 
 func run(t *testing.T, name string, args ...string) {

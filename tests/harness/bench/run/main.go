@@ -115,7 +115,7 @@ func (s *settings) run() (code int, err error) {
 	if err := report.Write(dir, res); err != nil {
 		return 0, err
 	}
-	fmt.Fprintf(s.Out, "\nFor cmd/server/docs/performance.md:\n\n")
+	fmt.Fprintf(s.Out, "\nFor cmd/docs/performance.md:\n\n")
 	report.Speed(s.Out, res)
 	fmt.Fprintf(s.Out, "\nwritten to %s\n", dir)
 	if len(res.Failed) > 0 {

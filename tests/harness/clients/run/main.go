@@ -95,7 +95,7 @@ func report(plan *clients.Plan, paths clients.Paths) (code int, err error) {
 			fmt.Printf("| %s | %s |\n", c.Name, result)
 		}
 	}
-	fmt.Println("\nFor cmd/server/docs/failover.md:")
+	fmt.Println("\nFor cmd/docs/failover.md:")
 	table.Summary(os.Stdout)
 	for _, failure := range failures {
 		fmt.Println("\nFAILED", failure)

@@ -1,0 +1,276 @@
+package blocking
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/tier"
+)
+
+// sim is a leader without Raft: a Machine, a List, and entries whose outcome is up to
+// chance. Every element that is pushed is a number of its own, with an "e" before it.
+type sim struct {
+	*rand.Rand
+	t       *testing.T
+	m       *fsm.Machine
+	l       *List
+	index   uint64
+	next    int
+	pushed  []string // by entries that were applied
+	taken   []string // by clients that got a reply, or whose outcome is unknown
+	waiting []*Waiter
+	done    map[*Waiter]int // how often Done was called
+	entries int
+}
+
+func proposal(line string) entry.Proposal {
+	var p entry.Proposal
+	if rest, ok := strings.CutPrefix(line, "1> "); ok {
+		p.DB, line = 1, rest
+	}
+	for part := range strings.SplitSeq(line, "; ") {
+		var c entry.Command
+		for word := range strings.FieldsSeq(part) {
+			c.Args = append(c.Args, []byte(word))
+		}
+		p.Commands = append(p.Commands, c)
+	}
+	p.Atomic = len(p.Commands) > 1
+	return p
+}
+
+// elements returns those in a reply.
+func elements(reply []byte) (all []string) {
+	for word := range strings.SplitSeq(string(reply), "\r\n") {
+		if strings.HasPrefix(word, "e") {
+			all = append(all, word)
+		}
+	}
+	return all
+}
+
+// element returns a new one.
+func (s *sim) element() string {
+	s.next++
+	return fmt.Sprintf("e%d", s.next)
+}
+
+func (s *sim) key() string { return string("abcd"[s.IntN(4)]) }
+
+// come has a client wait.
+func (s *sim) come() {
+	call := [...]string{
+		"BLPOP " + s.key() + " 0", "BRPOP " + s.key() + " " + s.key() + " 0", "BLMPOP 0 2 " + s.key() + " " + s.key() + " LEFT COUNT 2",
+		"BLMOVE " + s.key() + " " + s.key() + " LEFT RIGHT 0", "BZPOPMIN z" + s.key() + " 0", "BZMPOP 0 1 z" + s.key() + " MAX",
+	}[s.IntN(6)]
+	moves := strings.HasPrefix(call, "BLMOVE")
+	p := api.Proposal{Proposal: proposal(call), Proto: 2}
+	var w *Waiter
+	p.Done = func(reply []byte, err error) {
+		s.done[w]++
+		if err == nil && !moves {
+			s.taken = append(s.taken, elements(reply)...)
+		}
+	}
+	w = NewWaiter(p, len(call))
+	s.m.Await(&w.Proposal.Proposal, 0, func(want *fsm.Wait, run bool) {
+		if err := s.l.Add(w, want, run); err != nil {
+			s.t.Fatal(err)
+		}
+	})
+	s.waiting = append(s.waiting, w)
+}
+
+// command returns what another client sends.
+func (s *sim) command() string {
+	push := func(key string) string {
+		line := "RPUSH " + key
+		for range 1 + s.IntN(3) {
+			line += " " + s.element()
+		}
+		return line
+	}
+	switch s.IntN(12) {
+	case 0, 1:
+		return "LPOP " + s.key()
+	case 2:
+		return "ZADD z" + s.key() + " 1 " + s.element() + " 2 " + s.element()
+	case 3:
+		return push(s.key()) + "; " + push(s.key())
+	case 4: // where nobody waits, and then to where they do
+		return push("x") + "; RENAMENX x " + s.key()
+	case 5:
+		return "SWAPDB 0 1"
+	case 6:
+		key := s.key()
+		return "1> " + push(key) + "; MOVE " + key + " 0" // nobody expects it there
+	}
+	return push(s.key())
+}
+
+// entry logs one entry, whose outcome is up to chance if it may fail.
+func (s *sim) entry(lines []string, mayFail bool) {
+	ps := make([]entry.Proposal, 0, 8)
+	var ws []*Waiter
+	s.m.Serving(func(serves func(int, *fsm.Wait, int) int) {
+		ws = s.l.Pick(serves, func(fill func(fsm.Fill)) {
+			for _, line := range lines {
+				p := proposal(line)
+				fsm.Fills(&p, fill)
+			}
+		})
+	})
+	if len(ws)+len(lines) == 0 {
+		return
+	}
+	s.entries++
+	if !slices.IsSortedFunc(ws, func(a, b *Waiter) int { return int(a.order) - int(b.order) }) {
+		s.t.Fatal("not the longest waiting first")
+	}
+	for _, w := range ws {
+		ps = append(ps, w.Proposal.Proposal)
+	}
+	for _, line := range lines {
+		ps = append(ps, proposal(line))
+	}
+	if mayFail && len(ws) > 0 && s.IntN(4) == 0 {
+		w := ws[s.IntN(len(ws))]
+		s.l.TakeBack(w)
+		defer func() {
+			if s.done[w] != 1 {
+				s.t.Fatalf("%s was taken back during its entry, and then answered %d times", w.Commands[0].Args, s.done[w])
+			}
+		}()
+	}
+	known := true
+	if mayFail {
+		switch s.IntN(10) {
+		case 0, 1:
+			s.l.PutBack(ws)
+			return
+		case 2: // unknown, and not done
+			s.l.Abandon(ws, api.ErrUnknownOutcome)
+			return
+		case 3: // unknown, but done
+			known = false
+			s.l.Abandon(ws, api.ErrUnknownOutcome)
+		}
+	}
+	replies := s.apply(ps)
+	for i, line := range lines {
+		if strings.HasPrefix(line, "LPOP") {
+			s.taken = append(s.taken, elements(replies[len(ws)+i].Bytes())...)
+		} else {
+			s.pushed = append(s.pushed, elements([]byte(strings.NewReplacer(";", "", " ", "\r\n").Replace(line)))...)
+		}
+	}
+	if known {
+		s.l.Finish(ws, func(i int) []byte { return replies[i].Bytes() })
+		return
+	}
+	for i, w := range ws { // the test sees what these clients do not
+		if w.want.To == nil {
+			s.taken = append(s.taken, elements(replies[i].Bytes())...)
+		}
+	}
+}
+
+func (s *sim) apply(ps []entry.Proposal) []*resp.Writer {
+	s.index++
+	replies := make([]*resp.Writer, len(ps))
+	for i := range replies {
+		replies[i] = resp.NewWriter(2, nil)
+	}
+	s.m.Apply(fsm.Position{Index: s.index}, &entry.Batch{Version: feature.Newest, ID: s.index, Now: 1, Proposals: ps}, replies)
+	return replies
+}
+
+// left returns the elements that nobody has taken.
+func (s *sim) left() (all []string) {
+	for db := range 2 {
+		for _, key := range []string{"a", "b", "c", "d", "x", "za", "zb", "zc", "zd"} {
+			for _, read := range []string{"LRANGE " + key + " 0 -1", "ZRANGE " + key + " 0 -1"} {
+				p := proposal(read)
+				p.DB = db
+				w := resp.NewWriter(2, nil)
+				if err := s.m.Read(&p, 0, w); err != nil {
+					s.t.Fatal(err)
+				}
+				all = append(all, elements(w.Bytes())...)
+			}
+		}
+	}
+	return all
+}
+
+// calm logs entries until nothing is due, and makes sure that nobody waits for something
+// that is there.
+func (s *sim) calm() {
+	for i := 0; s.l.Due(); i++ {
+		if i > 1000 {
+			s.t.Fatal("one entry after the other, though nothing happens")
+		}
+		s.entry(nil, false)
+	}
+	s.m.Serving(func(serves func(int, *fsm.Wait, int) int) {
+		for _, w := range s.waiting {
+			for i, key := range w.want.Keys {
+				if n := serves(0, &w.want, i); s.done[w] == 0 && n > 0 {
+					s.t.Fatalf("%s waits, and %d are there for it at %s", w.Commands[0].Args, n, key)
+				}
+			}
+		}
+	})
+}
+
+// TestEachElementOnce: whatever becomes of the entries, each element is delivered once or
+// is still there, each client is answered once, and nobody is forgotten.
+func TestEachElementOnce(t *testing.T) {
+	for seed := range tier.Size[uint64](40, 300) {
+		s := &sim{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, m: fsm.New(), l: New(1 << 20), done: map[*Waiter]int{}}
+		s.m.OnSignals(s.l)
+		for range 200 {
+			switch s.IntN(8) {
+			case 0, 1, 2:
+				s.come()
+			case 3:
+				if len(s.waiting) > 0 {
+					s.l.TakeBack(s.waiting[s.IntN(len(s.waiting))])
+				}
+			case 4:
+				s.calm()
+			default:
+				var lines []string
+				for range s.IntN(4) {
+					lines = append(lines, s.command())
+				}
+				s.entry(lines, true)
+			}
+		}
+		s.calm()
+		found := append(s.left(), s.taken...)
+		slices.Sort(found)
+		slices.Sort(s.pushed)
+		if !slices.Equal(found, s.pushed) {
+			t.Fatalf("seed %d: pushed %v\nfound %v", seed, s.pushed, found)
+		}
+		s.l.Close(errors.New("closed"))
+		for _, w := range s.waiting {
+			if s.done[w] != 1 {
+				t.Fatalf("seed %d: %s was answered %d times", seed, w.Commands[0].Args, s.done[w])
+			}
+		}
+		if len(s.l.spots) > 0 || s.l.bytes != 0 || s.l.Any() {
+			t.Fatalf("seed %d: %d keys and %d bytes are left in an empty list", seed, len(s.l.spots), s.l.bytes)
+		}
+	}
+}

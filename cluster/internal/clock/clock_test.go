@@ -1,0 +1,247 @@
+package clock
+
+import (
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
+)
+
+// fakeWall is a wall clock and a monotonic one that tests move.
+type fakeWall struct {
+	t      time.Time
+	passed time.Duration
+}
+
+func (f *fakeWall) now() time.Time         { return f.t }
+func (f *fakeWall) mono() time.Duration    { return f.passed }
+func (f *fakeWall) pass(d time.Duration)   { f.t, f.passed = f.t.Add(d), f.passed+d }
+func (f *fakeWall) set(d time.Duration)    { f.t = f.t.Add(d) }
+func at(ms int64) *fakeWall                { return &fakeWall{t: time.UnixMilli(ms)} }
+func near(got, want, tolerance int64) bool { return got >= want-tolerance && got <= want+tolerance }
+
+func TestClockColdStartTakesTheLater(t *testing.T) {
+	for _, tt := range []struct {
+		name               string
+		wall, logged, want int64
+	}{
+		{"wall ahead of an old log", 10_000_000, 5_000_000, 10_000_000},
+		{"log ahead of the wall", 10_000_000, 12_000_000, 12_000_000},
+		{"empty log", 10_000_000, 0, 10_000_000},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			c := New(at(tt.wall).now, at(tt.wall).mono)
+			c.Observe(fsm.Clocks{Now: tt.logged})
+			c.Lead()
+			if got := c.Now(); got != tt.want {
+				t.Errorf("Now = %d, want %d", got, tt.want)
+			}
+		})
+	}
+}
+
+func TestClockTakesOverWithoutAJump(t *testing.T) {
+	w := at(20_000_000) // ten seconds ahead of the leader's clock
+	c := New(w.now, w.mono)
+	c.Sync(19_990_000)
+	w.pass(time.Second)
+	c.Lead()
+	if got := c.Now(); got != 19_991_000 {
+		t.Errorf("at the takeover: %d, want the old leader's 19991000", got)
+	}
+	w.pass(10 * time.Second)
+	if got := c.Now(); !near(got, 19_991_000+11_000, 1) {
+		t.Errorf("after 10 s: %d, want a tenth faster, 20002000", got)
+	}
+	w.pass(1000 * time.Second)
+	if got, want := c.Now(), w.t.UnixMilli(); got != want {
+		t.Errorf("in the end: %d, want the wall's %d", got, want)
+	}
+}
+
+func TestClockSlowsDownButNeverGoesBack(t *testing.T) {
+	w := at(10_000_000)
+	c := New(w.now, w.mono)
+	c.Sync(13_600_000) // an hour ahead
+	c.Lead()
+	last := c.Now()
+	for range 100 {
+		w.pass(100 * time.Millisecond)
+		now := c.Now()
+		if now < last {
+			t.Fatalf("went back from %d to %d", last, now)
+		}
+		last = now
+	}
+	if want := int64(13_600_000 + 9_000); !near(last, want, 1) {
+		t.Errorf("after 10 s: %d, want %d, a tenth slower", last, want)
+	}
+}
+
+// A busy leader applies its own entries all the time. Its clock must still approach the
+// wall clock.
+func TestClockSlewsUnderLoad(t *testing.T) {
+	w := at(10_000_000)
+	c := New(w.now, w.mono)
+	c.Sync(13_600_000)
+	c.Lead()
+	last := c.Now()
+	for range 1000 {
+		w.pass(9 * time.Millisecond)
+		c.Observe(fsm.Clocks{Now: last})
+		w.pass(time.Millisecond)
+		now := c.Now()
+		if now < last {
+			t.Fatalf("went back from %d to %d", last, now)
+		}
+		last = now
+	}
+	if want := int64(13_600_000 + 9_000); !near(last, want, 10) {
+		t.Errorf("after 10 s: %d, want %d, a tenth slower", last, want)
+	}
+}
+
+// When somebody sets the wall clock, no time has passed.
+func TestClockDoesNotJumpWithTheWall(t *testing.T) {
+	for _, jump := range []time.Duration{time.Hour, -time.Hour} {
+		w := at(10_000_000)
+		c := New(w.now, w.mono)
+		c.Sync(10_000_000)
+		c.Lead()
+		before := c.Now()
+		w.set(jump)
+		if got := c.Now(); got != before {
+			t.Errorf("set by %v: the clock moved from %d to %d", jump, before, got)
+		}
+		w.pass(10 * time.Second)
+		if got := c.Now(); !near(got, before+10_000, 1001) {
+			t.Errorf("10 s after it was set by %v: %d, want %d within a tenth", jump, got, before+10_000)
+		}
+	}
+}
+
+// A leader whose wall clock is slow slows down the log's clock. Its successor must
+// continue from there. With its own estimate it would be ahead by a tenth of the time
+// that the other one led, and locks would end that much too early.
+func TestClockTakesOverFromASlowLeader(t *testing.T) {
+	w := at(10_000_000)
+	c := New(w.now, w.mono)
+	c.Sync(10_000_000)
+	logged := int64(10_000_000)
+	for range 6000 {
+		w.pass(100 * time.Millisecond)
+		logged += 90
+		c.Observe(fsm.Clocks{Now: logged})
+	}
+	c.Lead()
+	if got := c.Now(); !near(got, logged, 1) {
+		t.Errorf("after 10 min: %d, want %d, where the leader was", got, logged)
+	}
+}
+
+// A follower does not slew its clock towards its own wall clock. When it leads later, it
+// does not catch up on the time in which another node led.
+func TestClockOfAFollowerIsNotSlewed(t *testing.T) {
+	for _, off := range []time.Duration{time.Hour, -time.Hour} {
+		w := at(10_000_000)
+		w.set(off)
+		c := New(w.now, w.mono)
+		c.Sync(10_000_000)
+		w.pass(10 * time.Minute)
+		if got := c.Now(); !near(got, 10_600_000, 1) {
+			t.Errorf("wall off by %v: asked after 10 min of following: %d, want 10600000", off, got)
+		}
+		c.Observe(fsm.Clocks{Now: 10_600_000})
+		c.Lead()
+		if got := c.Now(); !near(got, 10_600_000, 1) {
+			t.Errorf("wall off by %v: when it takes over: %d, want 10600000", off, got)
+		}
+		w.pass(time.Minute)
+		c.Now()
+		c.Follow()
+		c.Observe(fsm.Clocks{Now: 10_655_000})
+		if got := c.Now(); !near(got, 10_655_000, 1) {
+			t.Errorf("wall off by %v: following again: %d, want the leader's 10655000", off, got)
+		}
+	}
+}
+
+// The time of a running leader counts more than old entries that are applied only now. A
+// node that catches up after a long time may lead right after that.
+func TestClockCatchingUpDoesNotGoBack(t *testing.T) {
+	w := at(10_000_000)
+	c := New(w.now, w.mono)
+	c.Sync(10_000_000)
+	w.pass(time.Second)
+	c.Observe(fsm.Clocks{Now: 7_000_000})
+	c.Lead()
+	if got := c.Now(); got < 10_000_900 {
+		t.Errorf("%d: it took an entry of an hour ago for the time of now", got)
+	}
+}
+
+// After a long time without entries, an old entry does not set the clock back.
+func TestClockTakesOverAfterALongRest(t *testing.T) {
+	w := at(1_000_000_000)
+	c := New(w.now, w.mono)
+	logged := fsm.Clocks{Now: 900_000_000, Ahead: 100_000_000, Version: feature.WallClock}
+	c.Observe(logged)
+	c.Sync(logged.Now)
+	w.pass(10 * time.Hour)
+	c.Observe(logged)
+	c.Lead()
+	if now, ahead, _ := c.Stamp(); now != 936_000_000 || ahead != 100_000_000 {
+		t.Errorf("stamp = %d, %d, want 936000000, 100000000", now, ahead)
+	}
+}
+
+// A follower's clock is late by the time that entries take until they are applied there.
+// When it leads, its times still continue those of the last leader.
+func TestClockTransfersKeepBothClocks(t *testing.T) {
+	const ahead = 100_000_000
+	w := at(1_000_000_000)
+	var nodes []*Clock
+	for range 3 {
+		c := New(w.now, w.mono)
+		c.Observe(fsm.Clocks{Now: 900_000_000, Ahead: ahead, Version: feature.WallClock})
+		c.Sync(900_000_000)
+		nodes = append(nodes, c)
+	}
+	for i := range 30 {
+		leader := nodes[i%3]
+		leader.Lead()
+		for range 2 {
+			now, got, again := leader.Stamp()
+			if want := w.t.UnixMilli() - ahead; got != ahead || again || !near(now, want, 1) {
+				t.Fatalf("leader %d stamps %d, %d, want %d, %d", i, now, got, want, ahead)
+			}
+			w.pass(20 * time.Millisecond)
+			for _, c := range nodes {
+				c.Observe(fsm.Clocks{Now: now, Ahead: got, Version: feature.WallClock})
+			}
+			if now, _, _ = leader.Stamp(); !near(now, w.t.UnixMilli()-ahead, 1) {
+				t.Fatalf("leader %d went to %d by its own entry", i, now)
+			}
+			w.pass(time.Minute) // after this time, a late entry would be accepted
+		}
+		now, got, _ := leader.Stamp()
+		w.pass(20 * time.Millisecond)
+		leader.Follow()
+		for _, c := range nodes {
+			c.Observe(fsm.Clocks{Now: now, Ahead: got, Version: feature.WallClock})
+		}
+	}
+}
+
+// If a machine's clock is further ahead than an entry can take, locks do not end early.
+func TestClockOfAnotherMachineMovesNoTimeToLive(t *testing.T) {
+	w := at(1_000_000_500)
+	c := New(w.now, w.mono)
+	c.Observe(fsm.Clocks{Now: 900_000_000, Ahead: 100_000_000, Version: feature.WallClock})
+	c.Sync(900_000_000)
+	c.Lead()
+	if now, ahead, _ := c.Stamp(); now != 900_000_000 || ahead != 100_000_500 {
+		t.Errorf("stamp = %d, %d, want 900000000, 100000500", now, ahead)
+	}
+}

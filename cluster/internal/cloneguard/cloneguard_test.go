@@ -1,0 +1,152 @@
+package cloneguard
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// Any two groups of witnesses share a member, so two processes cannot both have one. Each
+// group also shares a member with every majority that the node was part of.
+func TestWitnesses(t *testing.T) {
+	for voters := 2; voters < 12; voters++ {
+		w, quorum := witnesses(voters), voters/2+1
+		if 2*w <= voters-1 {
+			t.Errorf("%d voters: two sets of %d can be apart", voters, w)
+		}
+		if w+quorum-1 <= voters-1 {
+			t.Errorf("%d voters: %d can miss a majority's others", voters, w)
+		}
+		if w > voters-1 {
+			t.Errorf("%d voters: there are no %d others", voters, w)
+		}
+	}
+}
+
+// voters is a node of a cluster whose voters are these, and of which it leads.
+type voters []string
+
+func (v voters) Identity() datadir.Identity {
+	return datadir.Identity{UUID: "u", State: datadir.Pledged, Cluster: "c"}
+}
+func (v voters) CommitIndex() uint64                 { return 0 }
+func (v voters) Raft() *raft.Raft                    { return nil }
+func (v voters) LastEntry() (term, index uint64)     { return 3, 30 }
+func (v voters) HadLog() bool                        { return true }
+func (v voters) Member(string) (system.Member, bool) { return system.Member{}, false }
+func (v voters) Serves() bool                        { return true }
+func (v voters) Committed(context.Context) uint64    { return 30 }
+func (v voters) Servers() (all []raft.Server) {
+	for _, id := range v {
+		all = append(all, raft.Server{ID: raft.ServerID(id)})
+	}
+	return all
+}
+
+type silent struct{}
+
+func (silent) C() <-chan struct{} { return nil }
+func (silent) Broadcast()         {}
+
+// judgeOf returns the claims of n1, which leads and knows a start of n3.
+func judgeOf(t *testing.T, ids ...string) (*Claims, datadir.Start) {
+	t.Helper()
+	dir, err := datadir.Open(t.TempDir(), "n1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := fsm.New()
+	m.Apply(fsm.Position{Index: 1, Term: 1}, &entry.Batch{Version: feature.First, Now: 1, Proposals: []entry.Proposal{
+		{System: true, Commands: []entry.Command{system.ClusterInit("c"), system.ClusterVersion(feature.CloneGuard)}},
+	}}, nil)
+	log := slog.New(slog.DiscardHandler)
+	c := New(Config{
+		Node: voters(ids), NodeID: "n1", Dir: dir, Book: datadir.OpenBook(dir, log), Machine: m, Log: log,
+		Ctx: t.Context(), Changed: silent{}, Fail: func(err error) { t.Error(err) }, Behind: func(bool) {},
+	})
+	trans, err := transport.New(transport.Config{
+		Addr: "127.0.0.1:0", Self: transport.Identity{ID: "n1", Cluster: "c"}, Resolve: c.Book.Address,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Attach(trans)
+	t.Cleanup(func() {
+		trans.Close()
+		c.Close()
+		c.Book.Close()
+		dir.Close()
+	})
+	known := claim{Process: Process{Word: 7, Dir: "d"}, Starts: 2, Words: []uint64{6, 7}, Term: 3, Last: 30, Commit: 20, Take: true}
+	if v := c.starts.judge(t.Context(), "n3", known); !v.Kept {
+		t.Fatalf("the first claim: %+v", v)
+	}
+	return c, c.Known()["n3"]
+}
+
+// A start counts once it is saved. If a later process has less than its node had, or
+// comes from a directory that does not know that start, it is told so, unless the number
+// of voters is even.
+func TestJudgeOfClaims(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		voters []string
+		change func(*claim)
+		behind bool
+	}{
+		{"the next start", []string{"n1", "n2", "n3"}, func(*claim) {}, false},
+		{"an earlier term", []string{"n1", "n2", "n3"}, func(c *claim) { c.Term = 2 }, true},
+		{"a shorter log", []string{"n1", "n2", "n3"}, func(c *claim) { c.Last = 19 }, true},
+		{"from before the start that counts", []string{"n1", "n2", "n3"}, func(c *claim) { c.Words = []uint64{6, 8} }, true},
+		{"a shorter log of one of two", []string{"n1", "n3"}, func(c *claim) { c.Last = 19 }, false},
+		// It may have asked for a leader's word before anybody told it that it is an older copy. With the
+		// word alone it would be let in with its vote.
+		{"an older copy that asks", []string{"n1", "n2", "n3"}, func(c *claim) { c.Term, c.Asks = 2, true }, true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			judge, known := judgeOf(t, c.voters...)
+			next := claim{Process: Process{Word: 8, Dir: known.Dir}, Starts: 3, Words: []uint64{6, 7, 8}, Term: 3, Last: 30, Commit: 20}
+			c.change(&next)
+			v := judge.starts.judge(t.Context(), "n3", next)
+			if v.Behind != c.behind || v.Kept || next.Asks != (v.UpTo == 30) {
+				t.Errorf("judged %+v, want behind %v", v, c.behind)
+			}
+			if !judge.Counts("n3", known.Dir, 7) || judge.Counts("n3", known.Dir, 8) {
+				t.Error("a start counts that was not written down")
+			}
+		})
+	}
+}
+
+// joined is a node that has joined a cluster, and whose log names it as the only voter.
+type joined struct {
+	voters
+	hadLog bool
+}
+
+func (j joined) Identity() datadir.Identity { return datadir.Identity{State: datadir.Pledged} }
+func (j joined) Raft() *raft.Raft           { return new(raft.Raft) }
+func (j joined) HadLog() bool               { return j.hadLog }
+
+// A founder that was removed and joins again with a fresh directory gets the log from its first entry. So
+// for a moment it looks like an old copy. It must only abstain, and an old copy must still end.
+func TestFounderThatJoinsAgainIsNoOldCopy(t *testing.T) {
+	for _, hadLog := range []bool{false, true} {
+		c, _ := judgeOf(t, "n1", "n2", "n3")
+		var failed error
+		c.Node, c.Fail = joined{voters{"n1"}, hadLog}, func(err error) { failed = err }
+		goesOn := c.claimant.heed(c.Node.Raft(), Process{}, map[string]verdict{"n2": {Commit: 6000}})
+		if goesOn == hadLog || (failed != nil) != hadLog || goesOn && c.owes.Load() == 0 {
+			t.Errorf("with a log at its start: %v; it goes on: %v, owes %d, error %v", hadLog, goesOn, c.owes.Load(), failed)
+		}
+	}
+}

@@ -1,0 +1,179 @@
+package forward
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/batch"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
+)
+
+const leaderWait, outcomeWait = time.Hour, 3 * time.Hour
+
+// newFollower returns one that has applied everything, if await is nil.
+func newFollower(await func(context.Context, uint64) error) *Follower {
+	if await == nil {
+		await = func(context.Context, uint64) error { return nil }
+	}
+	return NewFollower(Options{
+		Committed: func(context.Context, uint64, uint64) {}, Await: await, Version: func() uint64 { return feature.Newest },
+		LeaderWait: leaderWait, OutcomeWait: outcomeWait,
+	})
+}
+
+// connect has f follow a leader of term 1, whose part the test plays.
+func connect(t *testing.T, f *Follower) (leader *pipe, ended <-chan struct{}) {
+	here, leader := newPipe()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_ = f.Follow(context.Background(), here, 1)
+	}()
+	t.Cleanup(func() { leader.Close(); <-done })
+	leader.expect(t, codeHello)
+	_ = leader.Send(codeFence, numbers(1))
+	return leader, done
+}
+
+// proposal returns one with a value of that size, and where its error comes.
+func proposal(size int) (api.Proposal, chan error) {
+	outcome := make(chan error, 2)
+	return api.Proposal{
+		Proposal: entry.Proposal{Commands: []entry.Command{{Args: [][]byte{[]byte("SET"), []byte("k"), filling[:size]}}}},
+		Proto:    2, Done: func(_ []byte, err error) { outcome <- err },
+	}, outcome
+}
+
+func wantEmpty(t *testing.T, f *Follower) {
+	t.Helper()
+	if f.bytes != 0 || f.owed != 0 || len(f.sent) != 0 || f.out.Load() != 0 {
+		t.Errorf("left are %d bytes, %d owed, %d sent, %d out", f.bytes, f.owed, len(f.sent), f.out.Load())
+	}
+}
+
+func TestSweep(t *testing.T) {
+	for _, tt := range []struct {
+		name                           string
+		waits, recalled, sent, unlinks bool
+		applies                        bool
+		after                          time.Duration
+		want                           error // nil: it waits on
+	}{
+		{name: "no leader", after: leaderWait, want: api.ErrNoLeader},
+		{name: "no leader to wait at", waits: true, after: leaderWait, want: api.ErrNoLeader},
+		{name: "no fence", sent: true, unlinks: true, applies: true, after: outcomeWait, want: api.ErrUnknownOutcome},
+		{name: "no fence for a waiter", waits: true, sent: true, unlinks: true, after: outcomeWait, want: api.ErrUnknownOutcome},
+		{name: "nothing is applied", sent: true, after: outcomeWait, want: api.ErrUnknownOutcome},
+		{name: "a recall has no answer", waits: true, recalled: true, sent: true, after: outcomeWait, want: api.ErrUnknownOutcome},
+		{name: "this node catches up", sent: true, applies: true, after: outcomeWait},
+		{name: "a waiter in an idle cluster", waits: true, sent: true, after: outcomeWait},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			f := newFollower(nil)
+			p, outcome := proposal(1)
+			code, takeBack := codeGroups, func() {}
+			if tt.waits {
+				code, takeBack = codeWait, f.Wait(p)
+			} else {
+				f.Submit([]api.Proposal{p})
+			}
+			var ended <-chan struct{}
+			if tt.sent {
+				var leader *pipe
+				leader, ended = connect(t, f)
+				if leader.expect(t, code); tt.recalled {
+					takeBack()
+					leader.expect(t, codeRecall)
+				}
+				if tt.unlinks {
+					leader.Close()
+					<-ended
+				}
+			}
+			applied := uint64(1)
+			for _, d := range []time.Duration{0, tt.after - 10*time.Minute, tt.after + time.Minute} {
+				if len(outcome) > 0 {
+					t.Fatalf("%v before %v", <-outcome, d)
+				}
+				if f.Sweep(time.Now().Add(d), applied); tt.applies {
+					applied++
+				}
+			}
+			if tt.want == nil {
+				if len(outcome) > 0 {
+					t.Errorf("got %v, want none", <-outcome)
+				}
+				return
+			}
+			if len(outcome) != 1 || !errors.Is(<-outcome, tt.want) {
+				t.Fatalf("want %v, once", tt.want)
+			}
+			if tt.sent { // or the leader would go on serving it
+				await(t, "the end of the feed", ended)
+			}
+			wantEmpty(t, f)
+		})
+	}
+}
+
+func TestLimitsOfAFollower(t *testing.T) {
+	f := newFollower(nil)
+	var first chan error
+	for i := range mostBytes/batch.Whole + 1 {
+		p, outcome := proposal(batch.Whole - 100)
+		if f.Submit([]api.Proposal{p}); i == 0 {
+			first = outcome
+		}
+		if full := i == mostBytes/batch.Whole; full != (len(outcome) > 0) || full && <-outcome != api.ErrOverloaded {
+			t.Fatalf("megabyte %d has the wrong outcome", i+1)
+		}
+	}
+	p, outcome := proposal(batch.Whole)
+	if f.Wait(p); await(t, "a refusal", outcome) != api.ErrTooLarge {
+		t.Error("a large command may wait")
+	}
+	for range 1000 {
+		f.Used(0, filling[:1000])
+	}
+	if n := len(f.used); n < mostUsed/2 || n > mostUsed+16 {
+		t.Errorf("%d bytes of used keys", n)
+	}
+	f.Close(api.ErrShutdown)
+	f.Submit([]api.Proposal{p})
+	if await(t, "the end", first) != api.ErrShutdown || await(t, "a refusal", outcome) != api.ErrShutdown || f.Wanted() {
+		t.Error("a closed follower has proposals")
+	}
+	wantEmpty(t, f)
+}
+
+// A waiter that got nothing in an entry may be taken back at the leader while this node still
+// applies that entry. The Machine has the client's own command until then.
+func TestNoOutcomeWhileApplied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFollower(nil)
+		p, outcome := proposal(1)
+		f.Wait(p)
+		leader, _ := connect(t, f)
+		groups, err := readGroups(leader.expect(t, codeWait))
+		if err != nil {
+			t.Fatal(err)
+		}
+		b := &entry.Batch{Proposals: []entry.Proposal{groups[0][0].Proposal}}
+		writers := f.Claim(b, 1)
+		_ = leader.Send(codeRecalled, numbers(b.Proposals[0].Ticket.Number))
+		synctest.Wait()
+		if f.Abandon(); len(outcome) > 0 {
+			t.Error("the client has its command back while it is applied")
+		}
+		f.Answer(b, entry.Cut{}, writers, nil)
+		if synctest.Wait(); len(outcome) != 1 || <-outcome != nil {
+			t.Error("it was not taken back")
+		}
+		wantEmpty(t, f)
+	})
+}

@@ -1,0 +1,292 @@
+package forward
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/batch"
+	"github.com/raftkv/raftkv/fsm/chunk"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
+)
+
+// world is a log, two nodes that take turns in leading, and a follower that applies the log. A
+// proposal's name is the second word of its first command.
+type world struct {
+	t        *testing.T
+	follower *Follower
+	nodes    [2]*node
+	rand     *rand.Rand // only step uses it
+
+	mu      sync.Mutex
+	moved   *sync.Cond         // anything has changed
+	term    uint64             // guarded by mu
+	leader  *node              // guarded by mu
+	reign   context.Context    // guarded by mu; ends with the term
+	depose  context.CancelFunc // guarded by mu
+	log     []logged           // guarded by mu
+	applied uint64             // guarded by mu; by the follower
+	effects []string           // guarded by mu; the proposals that were done, in their order
+	came    map[string]int     // guarded by mu; how often each has reached a leader
+	over    bool               // guarded by mu
+}
+
+// logged is an entry.
+type logged struct {
+	term    uint64
+	data    []byte
+	replies []string // for each proposal; empty if it does nothing
+}
+
+// node is a Log. world.mu guards its fields. Its queue outlasts its terms.
+type node struct {
+	*world
+	relay   *Leader
+	queue   []*queued
+	waiters []*queued
+}
+
+// queued is a proposal at a leader, or a fence if it has no commands.
+type queued struct {
+	api.Proposal
+	group *int
+}
+
+func name(p *entry.Proposal) string { return string(p.Commands[0].Args[1]) }
+
+// tells are calls of Done that wait until the lock is free.
+type tells []func()
+
+func (ts *tells) add(q *queued, reply string, err error) {
+	*ts = append(*ts, func() { q.Done([]byte(reply), err) })
+}
+
+// change runs fn under the lock, and then what it wants to tell.
+func (w *world) change(fn func(ts *tells)) {
+	var ts tells
+	w.mu.Lock()
+	fn(&ts)
+	w.moved.Broadcast()
+	w.mu.Unlock()
+	for _, tell := range ts {
+		tell()
+	}
+}
+
+func (n *node) Submit(groups [][]api.Proposal) {
+	n.change(func(*tells) {
+		for _, ps := range groups {
+			group := new(int)
+			for _, p := range ps {
+				if len(p.Commands) > 0 {
+					n.came[name(&p.Proposal)]++
+				}
+				n.queue = append(n.queue, &queued{p, group})
+			}
+		}
+	})
+}
+
+func (n *node) Wait(p api.Proposal) (takeBack func()) {
+	q := &queued{Proposal: p}
+	n.change(func(*tells) { n.waiters = append(n.waiters, q) })
+	return func() {
+		n.change(func(ts *tells) {
+			if i := slices.Index(n.waiters, q); i >= 0 {
+				n.waiters = slices.Delete(n.waiters, i, i+1)
+				ts.add(q, "", nil)
+			}
+		})
+	}
+}
+
+func (n *node) Lead(ctx context.Context, term uint64) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.leader != n || n.term != term {
+		cancel()
+	}
+	context.AfterFunc(n.reign, cancel)
+	return ctx, cancel
+}
+
+func (n *node) Fence(ctx context.Context, term uint64) (uint64, error) {
+	done := make(chan error, 1)
+	n.Submit([][]api.Proposal{{{Done: func(_ []byte, err error) { done <- err }}}})
+	select {
+	case err := <-done:
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if err == nil && n.log[len(n.log)-1].term != term {
+			err = errors.New("the term has ended")
+		}
+		return uint64(len(n.log)), err
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
+}
+
+func (n *node) Used(int, []byte) {}
+
+func (n *node) Timeout([][]byte) time.Duration { return 0 }
+
+// electLocked begins a term, with an entry.
+func (w *world) electLocked(leader *node) {
+	if w.depose != nil {
+		w.depose()
+	}
+	w.term, w.leader = w.term+1, leader
+	w.reign, w.depose = context.WithCancel(context.Background())
+	w.appendLocked(nil)
+}
+
+// appendLocked commits an entry, and returns the reply of each that is in it.
+func (w *world) appendLocked(qs []*queued) (replies []string) {
+	b, e := entry.Batch{Version: feature.Newest}, logged{term: w.term}
+	for _, q := range qs {
+		p, reply := q.Proposal.Proposal, ""
+		if len(p.Commands) > 0 && p.Ticket.Term == w.term && !p.Later {
+			reply = name(&p)
+			w.effects = append(w.effects, reply)
+		}
+		if batch.Size(&p) > batch.Whole {
+			p = (&chunk.Piece{Size: 1, Data: []byte("x")}).Proposal()
+			p.Ticket = q.Ticket
+		}
+		if replies = append(replies, reply); len(p.Commands) > 0 {
+			b.Proposals, e.replies = append(b.Proposals, p), append(e.replies, reply)
+		}
+	}
+	e.data = entry.Append(nil, &b)
+	w.log = append(w.log, e)
+	return replies
+}
+
+// proposeLocked makes an entry of some waiters, which may get nothing, and the first of the queue. If
+// the outcome is not known, it may be lost.
+func (n *node) proposeLocked(ts *tells, known bool) {
+	var qs []*queued
+	n.waiters = slices.DeleteFunc(n.waiters, func(q *queued) bool {
+		if n.rand.IntN(2) == 0 {
+			return false
+		}
+		q.Waits, q.Later = true, n.rand.IntN(2) == 0
+		qs = append(qs, q)
+		return !known || !q.Later && q.Ticket.Term == n.term
+	})
+	waiters, taken := len(qs), min(1+n.rand.IntN(4), len(n.queue))
+	qs, n.queue = append(qs, n.queue[:taken]...), n.queue[taken:]
+	if !known {
+		if n.rand.IntN(2) == 0 {
+			n.appendLocked(qs)
+		}
+		n.refuseLocked(ts, qs, api.ErrUnknownOutcome)
+		return
+	}
+	for i, reply := range n.appendLocked(qs) {
+		if i >= waiters || reply != "" {
+			ts.add(qs[i], reply, nil)
+		}
+	}
+}
+
+// refuseLocked refuses proposals, and what the queue has of their groups.
+func (n *node) refuseLocked(ts *tells, qs []*queued, err error) {
+	for _, q := range qs {
+		ts.add(q, "", err)
+	}
+	n.queue = slices.DeleteFunc(n.queue, func(later *queued) bool {
+		same := slices.ContainsFunc(qs, func(q *queued) bool { return q.group == later.group })
+		if same {
+			ts.add(later, "", err)
+		}
+		return same
+	})
+}
+
+// cutLocked refuses one proposal of the queue, and those behind it in its group.
+func (n *node) cutLocked(ts *tells, err error) {
+	if len(n.queue) == 0 {
+		return
+	}
+	i := n.rand.IntN(len(n.queue))
+	before, q := slices.Clone(n.queue[:i]), n.queue[i]
+	n.queue = n.queue[i+1:]
+	n.refuseLocked(ts, []*queued{q}, err)
+	n.queue = append(before, n.queue...)
+}
+
+// step waits until there is something to do, and does what chance says. It returns false at the end.
+func (w *world) step() (more bool) {
+	w.change(func(ts *tells) {
+		for !w.over && w.applied == uint64(len(w.log)) && len(w.nodes[0].queue)+len(w.nodes[1].queue)+len(w.leader.waiters) == 0 {
+			w.moved.Wait()
+		}
+		more = !w.over
+		other := w.nodes[1-slices.Index(w.nodes[:], w.leader)]
+		switch n := w.rand.IntN(200); {
+		case n < 4:
+			w.electLocked(w.nodes[n%2])
+		case n < 6:
+			w.leader.proposeLocked(ts, false)
+		case n < 10:
+			w.leader.cutLocked(ts, refusals[w.rand.IntN(len(refusals))])
+		case n < 16:
+			other.cutLocked(ts, &api.NotLeaderError{})
+		case n < 18:
+			to := uint64(len(w.log))
+			*ts = append(*ts, w.follower.Abandon, func() { w.reach(to) }) // a snapshot
+		case n < 90 && len(w.leader.queue)+len(w.leader.waiters) > 0:
+			w.leader.proposeLocked(ts, true)
+		case w.applied < uint64(len(w.log)):
+			e, index := w.log[w.applied], w.applied+1
+			*ts = append(*ts, func() { w.apply(e) }, func() { w.reach(index) })
+		}
+	})
+	return more
+}
+
+func (w *world) reach(index uint64) { w.change(func(*tells) { w.applied = index }) }
+
+// apply applies an entry on the follower. A client's own form of a proposal ends with a read.
+func (w *world) apply(e logged) {
+	b, err := entry.Decode(e.data)
+	if err != nil {
+		w.t.Error(err)
+		return
+	}
+	writers := w.follower.Claim(b, e.term)
+	for k, writer := range writers {
+		if writer == nil {
+			continue
+		}
+		p := &b.Proposals[k]
+		if p.System {
+			p = p.Whole
+		}
+		if own := name(p); !p.Commands[len(p.Commands)-1].Read || e.replies[k] != "" && e.replies[k] != own {
+			w.t.Errorf("%s has the place of %q, with %d commands", own, e.replies[k], len(p.Commands))
+		}
+		writer.Raw([]byte(e.replies[k]))
+	}
+	if writers != nil {
+		w.follower.Answer(b, entry.Cut{}, writers, nil)
+	}
+}
+
+func (w *world) awaitApplied(ctx context.Context, index uint64) error {
+	defer context.AfterFunc(ctx, func() { w.change(func(*tells) {}) })()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for w.applied < index && ctx.Err() == nil {
+		w.moved.Wait()
+	}
+	return ctx.Err()
+}

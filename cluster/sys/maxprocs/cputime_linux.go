@@ -1,0 +1,16 @@
+package maxprocs
+
+import (
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// cpuTime returns how much CPU time the process has taken. An ordinary system call would wake the
+// runtime's monitor thread.
+func cpuTime() (used time.Duration, ok bool) {
+	var t unix.Timespec
+	_, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_PROCESS_CPUTIME_ID, uintptr(unsafe.Pointer(&t)), 0)
+	return time.Duration(t.Nano()), errno == 0
+}

@@ -1,0 +1,80 @@
+package maxprocs
+
+import (
+	"context"
+	"runtime"
+	"sync"
+	"testing"
+	"time"
+)
+
+func TestPolicy(t *testing.T) {
+	const enough = int(linger / look)
+	for _, tt := range []struct {
+		what   string
+		cores  int
+		load   float64
+		needed bool
+		narrow bool
+	}{
+		{"light load", 8, 0.3, false, true},
+		{"something blocks", 8, 0.01, true, false},
+		{"much load, cores to spare", 8, 0.7, false, false},
+		{"much load, two cores", 2, 0.7, false, true},
+		{"a whole core of two", 2, 0.98, false, false},
+	} {
+		p := newPolicy(tt.cores)
+		p.next(sample{took: time.Second})
+		if got := p.next(sample{look, time.Duration(tt.load * float64(look)), tt.needed}); got != tt.narrow {
+			t.Errorf("%s: one processor is enough: %v", tt.what, got)
+		}
+		for i := 1; i <= enough && !tt.narrow; i++ {
+			if got := p.next(sample{took: look}); got != (i == enough) {
+				t.Errorf("%s: %d looks later one processor is enough: %v", tt.what, i, got)
+			}
+		}
+	}
+}
+
+// The process has one processor at rest, and all of them when something blocks, and at the end.
+func TestGovern(t *testing.T) { testGovern(t, Blocks) }
+
+// testGovern checks that each kind of work makes the process use all processors.
+func testGovern(t *testing.T, work ...func()) {
+	t.Setenv("GOMAXPROCS", "")
+	runtime.SetDefaultGOMAXPROCS()
+	all, least := runtime.GOMAXPROCS(0), 1
+	if _, can := cpuTime(); !can {
+		least = all
+	}
+	await := func(want int, meanwhile func()) {
+		t.Helper()
+		for end := time.Now().Add(time.Minute); runtime.GOMAXPROCS(0) != want; meanwhile() {
+			if time.Now().After(end) {
+				t.Fatalf("%d processors, want %d", runtime.GOMAXPROCS(0), want)
+			}
+		}
+	}
+	rest := func() { time.Sleep(look) }
+	ctx, cancel := context.WithCancel(t.Context())
+	var governed sync.WaitGroup
+	governed.Go(func() { Govern(ctx) })
+	await(least, rest)
+	for _, w := range work {
+		await(all, w)
+		await(least, rest)
+	}
+	cancel()
+	if governed.Wait(); runtime.GOMAXPROCS(0) != all {
+		t.Errorf("%d processors at the end", runtime.GOMAXPROCS(0))
+	}
+}
+
+func TestTheOperatorsChoiceStands(t *testing.T) {
+	t.Setenv("GOMAXPROCS", "2")
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if Govern(ctx); ctx.Err() != nil {
+		t.Error("the number of processors was governed")
+	}
+}

@@ -1,0 +1,63 @@
+package ticker
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestPeriod(t *testing.T) {
+	const ms = time.Millisecond
+	for d, want := range map[time.Duration]time.Duration{
+		0: 60 * ms, 119 * ms: 60 * ms, 120 * ms: 120 * ms, 250 * ms: 240 * ms, time.Second: 960 * ms, 5 * time.Second: 3840 * ms,
+	} {
+		if got := Period(d); got != want {
+			t.Errorf("Period(%s) = %s, want %s", d, got, want)
+		}
+	}
+}
+
+// Waiters for different periods wake together, and a long wait does not delay a short wait.
+func TestBeatsAreShared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ticker, start := NewTicker(), time.Now()
+		never, long := ticker.Next(1000*time.Hour), ticker.Next(2*Shortest)
+		time.Sleep(Shortest / 3)
+		<-ticker.Next(Shortest)
+		if got := time.Since(start); got != Shortest {
+			t.Errorf("the first short beat came after %s, want %s", got, Shortest)
+		}
+		if ticker.Next(Shortest) != long {
+			t.Error("the second short beat is not the first long beat")
+		}
+		<-long
+		if got := time.Since(start); got != 2*Shortest {
+			t.Errorf("the long beat came after %s, want %s", got, 2*Shortest)
+		}
+		select {
+		case <-never:
+			t.Error("a beat came early")
+		default:
+		}
+	})
+}
+
+func TestAwaitEndsWithItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		start := time.Now()
+		if NewTicker().Await(ctx, time.Hour); time.Since(start) != 0 {
+			t.Error("Await waited for the beat")
+		}
+	})
+}
+
+func TestNilTickerIsTheProcessTicker(t *testing.T) {
+	var ticker *Ticker
+	if ticker.Next(1000*time.Hour) != Next(1000*time.Hour) {
+		t.Error("a nil Ticker and the process-wide ticker have different beats")
+	}
+	Await(t.Context(), Shortest)
+}

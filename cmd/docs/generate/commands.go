@@ -1,0 +1,46 @@
+package main
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server"
+)
+
+// commands lists the commands by group, then those that are refused, then those that are missing.
+func commands() (string, error) {
+	items := make(map[string][]string)
+	var refused []string
+	add := func(group spec.Group, name string, c *spec.Command) {
+		if c.Unavailable {
+			refused = append(refused, "`"+name+"`")
+			return
+		}
+		items[string(group)] = append(items[string(group)], item(strings.TrimSpace(name+" "+c.Syntax), c.Summary))
+	}
+	// A server that serves nothing: only its declarations are asked for.
+	for _, c := range server.New(server.Options{}, nil, fsm.New()).Commands() {
+		if len(c.Subcommands) == 0 || c.Arity == -1 { // COMMAND is one that can also be called alone
+			add(c.Group, c.Name, &c)
+		}
+		for _, sub := range c.Subcommands {
+			add(c.Group, c.Name+" "+sub.Name, &sub)
+		}
+	}
+	var groups []string
+	for g := range items {
+		groups = append(groups, g)
+	}
+	slices.Sort(groups)
+	var b strings.Builder
+	for _, g := range groups {
+		slices.Sort(items[g])
+		b.WriteString("### " + g + "\n\n" + strings.Join(items[g], "") + "\n")
+	}
+	slices.Sort(refused)
+	b.WriteString("### Refused\n\nThese answer with an error that says what to use instead:\n" + wrap(strings.Join(refused, ", ")+".", "") + "\n")
+	b.WriteString("### Missing\n\nThese commands of Redis 7.2 are not there:\n\n" + missingList())
+	return b.String(), nil
+}

@@ -1,0 +1,237 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/backup/store"
+)
+
+// progressEvery is after how many bytes of a file the progress is shown.
+const progressEvery = 256 << 10
+
+// runBackup fetches a backup from a running node.
+func runBackup(args []string, env environment) error {
+	cfg, done, err := config.ParseBackup(args, env.stdout)
+	if err != nil || done {
+		return err
+	}
+	if _, err := fsm.ParseRDBTarget(cfg.For); err != nil {
+		return config.Usagef("--for: %v", err)
+	}
+	address, err := nodeAddress(cfg.Remote, env)
+	if err != nil {
+		return err
+	}
+	ctx, stop := untilSignal()
+	defer stop()
+	out, err := createBackup(ctx, cfg, env)
+	if err != nil {
+		return err
+	}
+	defer out.Abort()
+	sum, size, err := fetchBackup(ctx, address, cfg, copying{out, progress.New(env.stderr)})
+	if err == nil {
+		err = out.Commit()
+	}
+	if err != nil && ctx.Err() != nil {
+		err = errors.New("interrupted")
+	}
+	if _, direct := out.(stream); err != nil && !direct {
+		err = fmt.Errorf("%w; %s was not written", err, cfg.File)
+	}
+	if err == nil {
+		tellOfBackup(env, cfg, sum, size)
+	}
+	return err
+}
+
+// createBackup begins the file. What is no plain file, such as a pipe, is written as it is.
+func createBackup(ctx context.Context, cfg *config.Backup, env environment) (store.File, error) {
+	path, out := cfg.File, env.stdout
+	if path != "-" {
+		info, err := os.Stat(path)
+		target, _ := os.Readlink(path)
+		switch {
+		case err != nil && target != "": // its disk may not be mounted
+			return nil, fmt.Errorf("%s is a link to %q, which is not there: name that file itself", path, target)
+		case store.IsS3(path) || err != nil || info.Mode().IsRegular():
+			place, name, err := placeOf(path, cfg.S3)
+			if err != nil {
+				return nil, err
+			}
+			return place.Create(ctx, name, largeBackup)
+		case info.IsDir():
+			return nil, config.Usagef("%s is a directory: name a file in it", path)
+		}
+		if out, err = os.OpenFile(path, os.O_WRONLY, 0); err != nil {
+			return nil, err
+		}
+	}
+	if progress.IsTerminal(out) {
+		return nil, config.Usagef("a backup is not written to a terminal: name a file, or redirect the output")
+	}
+	return stream{out}, nil
+}
+
+// largeBackup stands for the size of a backup, which is not known when its file is begun.
+const largeBackup = 128 << 30
+
+// placeOf returns the store that a file is in, and its name there. A link is followed.
+func placeOf(file string, s3 config.S3) (place store.Store, name string, err error) {
+	if !store.IsS3(file) {
+		if target, err := filepath.EvalSymlinks(file); err == nil {
+			file = target
+		}
+		dir, name := filepath.Split(file)
+		if name == "" {
+			return nil, "", config.Usagef("%s names no file", file)
+		}
+		return store.Dir{Path: dir}, name, nil
+	}
+	i := strings.LastIndexByte(file, '/')
+	if strings.Count(file, "/") < len("///") || i == len(file)-1 {
+		return nil, "", config.Usagef("the URL names no file: write s3://BUCKET/NAME")
+	}
+	if place, err = store.NewS3(file[:i], s3.S3Endpoint); err != nil {
+		return nil, "", config.Usagef("%v", err)
+	}
+	return place, file[i+1:], nil
+}
+
+// stream is a file that cannot be taken back.
+type stream struct{ io.Writer }
+
+func (stream) Abort() {}
+
+func (s stream) Commit() error {
+	if f, is := s.Writer.(*os.File); is {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			return f.Sync()
+		}
+	}
+	return nil
+}
+
+func fetchBackup(ctx context.Context, a client.Address, cfg *config.Backup, to copying) (sum backup.Summary, size int64, err error) {
+	conn, err := client.Dial(ctx, a)
+	if err != nil {
+		return sum, 0, err
+	}
+	defer conn.Close()
+	words := []string{"RAFT.BACKUP"}
+	if cfg.For != "" {
+		words = append(words, "FOR", cfg.For)
+	}
+	if cfg.DropFieldExpiry {
+		words = append(words, "DROP-FIELD-EXPIRY")
+	}
+	conn.Send(client.Args(words...)...)
+	if err := conn.Flush(); err != nil {
+		return sum, 0, err
+	}
+	line, err := conn.Line()
+	switch {
+	case err == nil:
+	case client.Code(err) == "FIELDEXPIRY":
+		return sum, 0, fmt.Errorf("%s; with --drop-field-expiry these fields stay for ever", strings.TrimPrefix(err.Error(), "FIELDEXPIRY "))
+	case strings.HasPrefix(err.Error(), "ERR unknown command"):
+		return sum, 0, fmt.Errorf("%s has no RAFT.BACKUP: it is Redis, or an older RaftKV. Upgrade that node; "+
+			"until then redis-cli --rdb may get its keys and functions, without users and settings", a)
+	default:
+		return sum, 0, err
+	}
+	if json.Unmarshal([]byte(line[1:]), &sum) != nil {
+		return sum, 0, fmt.Errorf("%s sends %.60q in place of a backup", a, line)
+	}
+	size, err = to.check(conn.In, sum.Keys)
+	return sum, size, err
+}
+
+// copying is where a backup goes, and where its progress is shown.
+type copying struct {
+	out  io.Writer
+	line *progress.Line
+}
+
+// check copies a file, and reads it meanwhile: its structure, its checksum, and the number of keys.
+func (c copying) check(in io.Reader, want int) (size int64, err error) {
+	defer c.line.Clear()
+	copied := &tee{in: in, out: c.out}
+	file, err := fsm.NewRDBReader(copied)
+	keys, shown := 0, int64(0)
+	for err == nil {
+		var rec *fsm.RDBRecord
+		file.SkipValues, file.MaxValue = true, 1<<62
+		if rec, err = file.Next(); err == nil && rec.What == fsm.RecordValue {
+			keys++
+		}
+		if file.Offset()-shown >= progressEvery {
+			shown = file.Offset()
+			c.line.Show(int64(keys), shown, float64(keys)/float64(max(want, 1)))
+		}
+	}
+	switch {
+	case copied.err != nil:
+		return 0, copied.err
+	case err != io.EOF:
+		return 0, fmt.Errorf("the backup did not arrive whole: %w", err)
+	case keys != want:
+		return 0, fmt.Errorf("the backup has %d keys, and the node has announced %d", keys, want)
+	}
+	return file.Offset(), nil
+}
+
+// tee is io.TeeReader, but keeps the error of writing: a reader with a buffer may never ask again.
+type tee struct {
+	in  io.Reader
+	out io.Writer
+	err error
+}
+
+func (t *tee) Read(b []byte) (n int, err error) {
+	if n, err = t.in.Read(b); n > 0 && t.err == nil {
+		_, t.err = t.out.Write(b[:n])
+	}
+	if t.err != nil {
+		return 0, t.err
+	}
+	return n, err
+}
+
+func tellOfBackup(env environment, cfg *config.Backup, sum backup.Summary, size int64) {
+	out, name := env.stdout, cfg.File
+	if info, err := os.Stat(name); name == "-" || err == nil && !info.Mode().IsRegular() || name == "/dev/stdout" {
+		out, name = env.stderr, "The backup" // standard output may be the file
+	}
+	keys := progress.Count(sum.Keys) + " keys"
+	if sum.Keys == 1 {
+		keys = "1 key"
+	}
+	fmt.Fprintf(out, "%s has %s in %s, as of index %d, %s.\n", name, keys, progress.Size(size), sum.Index, sum.Time.Format(time.RFC3339))
+	if sum.UsersWithheld {
+		fmt.Fprintln(env.stderr, "Warning: the users are not in it, because this user may not run ACL LIST.")
+	}
+	if sum.Dropped != "" {
+		fmt.Fprintf(env.stderr, "Warning: %s. In the file these fields stay for ever.\n", sum.Dropped)
+	}
+	if sum.EdgeStreams > 0 {
+		fmt.Fprintf(env.stderr, "Redis 8.8 and Valkey 9.1 changed the encoding of a value in %s of its streams, so they need a backup with --for redis-8 or --for valkey-9.\n",
+			progress.Count(sum.EdgeStreams))
+	}
+	if sum.TimedHashes > 0 && cfg.For == "" {
+		fmt.Fprintf(env.stderr, "Fields expire in %s of its hashes, so besides RaftKV only Redis 7.4 and later load it; see --for.\n", progress.Count(sum.TimedHashes))
+	}
+}

@@ -1,0 +1,139 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"strings"
+
+	"github.com/raftkv/raftkv/cluster"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/server/certs"
+	"github.com/raftkv/raftkv/server/commands"
+)
+
+// runCerts makes a CA, and certificates for nodes and clients.
+func runCerts(args []string, env environment) error {
+	cfg, done, err := config.ParseCerts(args, env.stdout)
+	if err != nil || done {
+		return err
+	}
+	paths, err := certs.Make(certs.Order{Dir: cfg.Dir, Nodes: cfg.NodeIDs, Hosts: cfg.Hosts, Clients: cfg.Clients, Days: cfg.Days})
+	if err != nil {
+		return err
+	}
+	_, err = io.WriteString(env.stdout, strings.Join(paths, "\n")+"\n")
+	return err
+}
+
+// secrets are a node's certificates.
+type secrets struct {
+	clients *certs.Store // for clients; nil for plaintext
+	nodes   *certs.Store // for other nodes; nil for plaintext; may be the same as clients
+}
+
+// open loads the certificates that the configuration names.
+func (s *secrets) open(cfg *config.Config, log *slog.Logger) (err error) {
+	forClients, withTLS := cfg.ClientFiles()
+	forNodes, raftWithTLS := cfg.RaftFiles()
+	if withTLS {
+		if s.clients, err = certs.Open(certs.Files(forClients), certs.Auth(cfg.TLSAuthClients), log); err != nil {
+			return fmt.Errorf("TLS: %w", err)
+		}
+	}
+	switch {
+	case !raftWithTLS:
+		return nil
+	case withTLS && forNodes == forClients:
+		s.nodes = s.clients
+	default:
+		if s.nodes, err = certs.Open(certs.Files(forNodes), certs.AuthNo, log); err != nil {
+			return fmt.Errorf("TLS between nodes: %w", err)
+		}
+	}
+	if err := s.nodes.CheckNode(cfg.NodeID); err != nil {
+		return fmt.Errorf("TLS between nodes: %w", err)
+	}
+	return nil
+}
+
+// betweenNodes is the TLS configuration of the Raft port, or nil for plaintext.
+func (s *secrets) betweenNodes() *transport.TLS {
+	if s.nodes == nil {
+		return nil
+	}
+	return &transport.TLS{Accept: s.nodes.AcceptNode, Dial: s.nodes.DialNode, NodeOf: certs.NodeOf}
+}
+
+// verifyWithPeers checks changed certificates against the other members before they are used, until
+// ctx ends.
+func (s *secrets) verifyWithPeers(ctx context.Context, node *cluster.Node, advertised string) {
+	if s.nodes == nil {
+		return
+	}
+	host, _, _ := net.SplitHostPort(advertised) // the configuration has checked its form
+	s.nodes.VerifyWith(certs.Peers{Host: host, Probe: node.ProbeMembers})
+	go s.nodes.Watch(ctx)
+}
+
+// spoken is the TLS configuration that a stopped node used with the other nodes,
+// according to the flags and settings of raftkv recover.
+func spoken(cfg *config.Recover) (*transport.TLS, error) {
+	files, ok := cfg.RaftFiles()
+	if !ok {
+		return nil, nil
+	}
+	store, err := certs.Open(certs.Files(files), certs.AuthNo, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil, fmt.Errorf("TLS between nodes: %w", err)
+	}
+	return (&secrets{nodes: store}).betweenNodes(), nil
+}
+
+// shown has the settings that CONFIG GET shows.
+func (s *secrets) shown(cfg *config.Config) *commands.TLSSettings {
+	if s.clients == nil {
+		return nil
+	}
+	return &commands.TLSSettings{CertFile: cfg.TLSCertFile, KeyFile: cfg.TLSKeyFile, CACertFile: cfg.TLSCACertFile, AuthClients: cfg.TLSAuthClients}
+}
+
+// listenFor binds an address for clients. flag is the one that sets it.
+func (p *process) listenFor(flag, addr string, words certs.Words) (net.Listener, error) {
+	ln, err := listen(flag, addr)
+	if err != nil {
+		return nil, err
+	}
+	var secure *tls.Config
+	if p.secrets.clients != nil {
+		secure = p.secrets.clients.Clients()
+	}
+	return certs.NewPort(ln, secure, words, p.log), nil
+}
+
+// reload reads the certificates again at each SIGHUP. The signal never ends the node.
+// Without TLS, and after an error, nothing changes.
+func (p *process) reload(hangups <-chan os.Signal, ended <-chan struct{}) {
+	for {
+		select {
+		case <-hangups:
+		case <-ended:
+			return
+		}
+		stores := map[*certs.Store]bool{p.secrets.clients: true, p.secrets.nodes: true}
+		delete(stores, nil)
+		if len(stores) == 0 {
+			p.log.Info("SIGHUP: there are no certificates to load")
+		}
+		for s := range stores {
+			if err := s.Reload(); err != nil {
+				p.log.Error("SIGHUP: the certificates cannot be loaded; the old ones stay in use", "error", err)
+			}
+		}
+	}
+}

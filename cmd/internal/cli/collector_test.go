@@ -1,0 +1,138 @@
+package cli
+
+import (
+	"log/slog"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"testing"
+	"time"
+)
+
+func TestHeadroom(t *testing.T) {
+	for _, tt := range []struct {
+		use      heapUse
+		headroom uint64
+		percent  int
+	}{
+		{heapUse{}, leastHeadroom, leastHeadroom * 100 >> 22},
+		{heapUse{live: leastHeadroom}, leastHeadroom, 100},
+		{heapUse{live: 2 * leastHeadroom, rate: 1 << 30}, leastHeadroom, 50},
+		{heapUse{live: 1000 << 20, scanned: 30 << 20, rate: 100 << 20}, 100 << 20, 10},
+		{heapUse{live: 1000 << 20, scanned: 150 << 20}, 150 << 20, 15},
+		{heapUse{live: 1000 << 20, scanned: 900 << 20}, 250 << 20, 25},
+		{heapUse{live: 1000 << 20, rate: 1000 << 20}, 200 << 20, 20},
+		{heapUse{live: 1000 << 20, rate: 1 << 40}, 250 << 20, 25},
+		{heapUse{live: 10 << 40}, 1 << 40, 10},
+	} {
+		if h, p := tt.use.headroom(), tt.use.percent(); h != tt.headroom || p != tt.percent {
+			t.Errorf("%+v: headroom %d, %d %%; want %d, %d %%", tt.use, h, p, tt.headroom, tt.percent)
+		}
+	}
+}
+
+// headroom is the least for that many bytes alive.
+func headroom(live uint64) uint64 { return heapUse{live: live}.headroom() }
+
+// heap is what is alive since the last cycle, where the next one begins, and how many
+// there were.
+func heap() (live, goal, cycles uint64) {
+	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/goal:bytes"}, {Name: "/gc/cycles/total:gc-cycles"}}
+	metrics.Read(s)
+	return s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64()
+}
+
+// kept and dropped keep the compiler from leaving allocations out.
+var kept, dropped []byte
+
+// TestCollectorFollowsTheHeap: with much alive and with little, the next collection
+// comes when the headroom is used up, not at twice of what is alive, and a small heap
+// is collected seldom.
+func TestCollectorFollowsTheHeap(t *testing.T) {
+	before, limit := gcPercent(), debug.SetMemoryLimit(-1)
+	stop := tuneCollector(nil, slog.New(slog.DiscardHandler))
+	defer func() {
+		stop()
+		kept = nil
+		if after := gcPercent(); after != before {
+			t.Errorf("the setting is %d after stop, it was %d", after, before)
+		}
+		if after := debug.SetMemoryLimit(-1); after != limit {
+			t.Errorf("the limit of memory is %d after stop, it was %d", after, limit)
+		}
+	}()
+	for _, size := range []int{256 << 20, 1 << 20} {
+		kept = make([]byte, size)
+		runtime.GC()
+		// The setting follows in a goroutine of the runtime.
+		live, goal, _ := heap()
+		for end := time.Now().Add(patience); !near(goal, live+headroom(live)); live, goal, _ = heap() {
+			if time.Now().After(end) {
+				t.Fatalf("%d bytes kept, %d alive: the goal stays at %d, want about %d", size, live, goal, live+headroom(live))
+			}
+			runtime.Gosched()
+		}
+		if size > leastHeadroom && goal > live*3/2 {
+			t.Errorf("%d bytes alive, the next collection comes at %d only", live, goal)
+		}
+		_, _, from := heap()
+		const garbage, piece = 400 << 20, 16 << 10
+		for range garbage / piece {
+			dropped = make([]byte, piece)
+		}
+		_, _, to := heap()
+		// A cycle begins, at the earliest, at 70 % of the way to its goal
+		// (runtime/mgcpacer.go:minTriggerRatioNum), where marking is slow or others
+		// have the cores.
+		if got, most := to-from, garbage*10/7/headroom(live)+2; got == 0 || got > most {
+			t.Errorf("%d bytes alive: %d collections for %d bytes of garbage, want 1 to %d", live, got, garbage, most)
+		}
+	}
+}
+
+// TestCollectorCorrectsTheReclaimer: after FLUSHALL, collect sets the headroom of an empty heap. If a
+// snapshot still holds the data, the heap is as large as before, and must get its own setting back.
+func TestCollectorCorrectsTheReclaimer(t *testing.T) {
+	defer debug.SetGCPercent(gcPercent())
+	kept = make([]byte, 256<<20)
+	defer func() { kept = nil }()
+	runtime.GC()
+	c := &collector{then: time.Now(), allocated: allocated()}
+	c.set()
+	collect(0)
+	c.set()
+	if got, most := gcPercent(), 100/mostShare; got > most {
+		t.Errorf("a heap of 256 MiB may grow by %d %%, want %d at most", got, most)
+	}
+}
+
+// gcPercent reads the setting.
+func gcPercent() int {
+	s := []metrics.Sample{{Name: "/gc/gogc:percent"}}
+	metrics.Read(s)
+	return int(s[0].Value.Uint64())
+}
+
+// near says whether a and b differ by less than a fifth: stacks and globals count, and
+// small changes are left.
+func near(a, b uint64) bool { return max(a, b)-min(a, b) < b/5 }
+
+// TestCollectorLeavesSettingsAlone: whoever starts the process decides.
+func TestCollectorLeavesSettingsAlone(t *testing.T) {
+	before, limit := gcPercent(), debug.SetMemoryLimit(-1)
+	for _, v := range []string{"GOGC=50", "GOGC=off", "GOMEMLIMIT=1GiB"} {
+		stop := tuneCollector([]string{"A=b", v}, slog.New(slog.DiscardHandler))
+		if got := gcPercent(); got != before {
+			t.Errorf("with %s the setting becomes %d", v, got)
+		}
+		if got := debug.SetMemoryLimit(-1); got != limit {
+			t.Errorf("with %s the limit of memory becomes %d", v, got)
+		}
+		stop()
+	}
+	stop := tuneCollector([]string{"GOGC="}, slog.New(slog.DiscardHandler)) // as good as none
+	if got := gcPercent(); got == before {
+		t.Errorf("the setting stays at %d", got)
+	}
+	stop()
+}

@@ -1,0 +1,18 @@
+package cli
+
+import "github.com/raftkv/raftkv/server/metrics"
+
+// exports gathers the metrics of replicas and of the feed of changes.
+func (p *process) exports() metrics.Exports {
+	x := p.server.Exports()
+	replicas, n := x.Replicas(), x.Counts()
+	e := metrics.Exports{
+		Replicas: int64(len(replicas)), Readers: n.Readers, JournalBytes: p.machine.Journal().Stats().Bytes, OldestIndex: x.Oldest(),
+		Full: n.Full, Continued: n.Continued, Slow: n.Slow, Changes: n.Changes, Gone: n.Gone,
+	}
+	applied := p.machine.Applied().Index
+	for _, r := range replicas {
+		e.Lag = max(e.Lag, applied-min(r.Index, applied))
+	}
+	return e
+}

@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unicode"
+
+	"github.com/raftkv/raftkv/cmd/internal/config"
+)
+
+const (
+	healthTimeout = 4 * time.Second // a node takes up to 3 s to say that it is not ready
+	healthPause   = 100 * time.Millisecond
+	healthBytes   = 4 << 10 // of an answer
+)
+
+// finalError is a "no" to --safe-to-stop that waiting will not change. The package and the chart go
+// ahead after it, because they could otherwise never restart such a node.
+type finalError struct{ error }
+
+// runHealth asks a node how it is, for machines that have no curl.
+func runHealth(args []string, env environment) error {
+	cfg, done, err := config.ParseHealth(args, env.variables, env.stdout)
+	if err != nil || done {
+		return err
+	}
+	for end := time.Now().Add(cfg.Wait); ; time.Sleep(healthPause) {
+		status, err := askHealth(cfg)
+		if err == nil {
+			_, err = fmt.Fprintln(env.stdout, status)
+			return err
+		}
+		if !time.Now().Before(end) || errors.As(err, new(finalError)) {
+			return fmt.Errorf("%s: %w", cfg.HTTPAddr, err)
+		}
+	}
+}
+
+// askHealth asks once, and returns the node's word for yes.
+func askHealth(cfg *config.Health) (string, error) {
+	to, want := url.URL{Scheme: "http", Host: cfg.HTTPAddr, Path: "/healthz"}, "ok"
+	if cfg.Ready || cfg.Voter {
+		to.Path, want = "/readyz", "ready"
+	}
+	if cfg.Voter {
+		to.RawQuery = "voter"
+	}
+	if cfg.SafeToStop {
+		to.Path, want = "/safe-to-stop", "safe"
+	}
+	transport := &http.Transport{DisableKeepAlives: true} // and no proxy
+	var greeted atomic.Bool
+	if cfg.TLSCertFile != "" {
+		to.Scheme, transport.TLSClientConfig = "https", healthTLS(cfg, &greeted)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), healthTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, to.String(), nil)
+	if err != nil {
+		return "", err
+	}
+	res, err := transport.RoundTrip(req)
+	switch {
+	case err == nil:
+		defer res.Body.Close()
+		if cfg.SafeToStop {
+			return want, readSafeToStop(res, want)
+		}
+		return want, readHealth(res, want)
+	case ctx.Err() != nil:
+		return "", fmt.Errorf("no answer within %s", healthTimeout)
+	case greeted.Load() && want == "ok":
+		// The node is alive, but refuses the certificate. If that has expired, all nodes would
+		// be restarted for nothing.
+		return want, nil
+	}
+	return "", err
+}
+
+// healthTLS sets greeted once the node asks for a certificate.
+func healthTLS(cfg *config.Health, greeted *atomic.Bool) *tls.Config {
+	return &tls.Config{
+		// The node's certificate need not name the address on which it listens, and no secret is sent.
+		InsecureSkipVerify: true,
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			greeted.Store(true)
+			if cfg.TLSAuthClients != "yes" {
+				return &tls.Certificate{}, nil
+			}
+			cert, err := tls.LoadX509KeyPair(cfg.TLSCertFile, cfg.TLSKeyFile)
+			return &cert, err
+		},
+	}
+}
+
+// readSafeToStop is readHealth for /safe-to-stop.
+func readSafeToStop(res *http.Response, want string) error {
+	err := readHealth(res, want)
+	switch res.StatusCode {
+	case http.StatusConflict:
+		return finalError{err}
+	case http.StatusNotFound, http.StatusUnauthorized, http.StatusForbidden: // the answers to an unknown path
+		return finalError{errors.New("the node runs a release without this check: make sure that RAFT.STATUS shows all other voters alive")}
+	}
+	return err
+}
+
+// readHealth returns nil if the answer is a node's yes.
+func readHealth(res *http.Response, want string) error {
+	var answer struct{ Status, Error string }
+	err := json.NewDecoder(io.LimitReader(res.Body, healthBytes)).Decode(&answer)
+	switch {
+	case err == nil && res.StatusCode == http.StatusOK && answer.Status == want:
+		return nil
+	case err == nil && answer.Error != "" && !strings.ContainsFunc(answer.Error, unicode.IsControl):
+		return errors.New(answer.Error)
+	}
+	return fmt.Errorf("the answer, with status %d, is not that of a node: name the node's settings with --config", res.StatusCode)
+}

@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/importer"
+	"github.com/raftkv/raftkv/cmd/internal/importer/precheck"
+)
+
+// runImport moves data into a running cluster.
+func runImport(args []string, env environment) error {
+	cfg, done, err := config.ParseImport(args, env.stdout)
+	if err != nil || done {
+		return err
+	}
+	node, err := nodeAddress(cfg.Remote, env)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := untilSignal()
+	defer cancel()
+	to := importer.NewCluster(node)
+	switch {
+	case cfg.Abort:
+		return importer.Abort(ctx, to, env.stdout)
+	case cfg.Live():
+		return importLive(ctx, cfg, to, env)
+	}
+	load := &importer.Load{
+		To: to, Out: env.stdout, Replace: cfg.Replace, Flush: cfg.Flush, DryRun: cfg.DryRun, DB: client.AllDatabases, Prefix: cfg.Prefix,
+	}
+	if cfg.DB != nil {
+		load.DB = *cfg.DB
+	}
+	if cfg.Source == "-" {
+		return load.RDB(ctx, "standard input", os.Stdin, 0)
+	}
+	return load.Path(ctx, cfg.Source)
+}
+
+func importLive(ctx context.Context, cfg *config.Import, to *importer.Cluster, env environment) error {
+	source, err := client.Parse(cfg.Source)
+	if err != nil {
+		return config.Usagef("the source: %v", err)
+	}
+	if source.DB > 0 {
+		return config.Usagef("the source's URL names a database, but a running server is copied whole; of an RDB file, --db takes one")
+	}
+	if source, err = withSecrets(source, cfg.SourceTLS(), "SOURCE_REDISCLI_AUTH", env); err != nil {
+		return err
+	}
+	if cfg.Check {
+		blocking, err := precheck.Run(ctx, source, env.stdout)
+		if err == nil && blocking > 0 {
+			err = fmt.Errorf("findings that block the move: %d", blocking)
+		}
+		return err
+	}
+	live := &importer.Live{Source: source, To: to, Out: env.stdout, Flush: cfg.Flush, Scan: cfg.Scan, CutOver: cfg.CutOver, AllowLoss: cfg.AllowLoss}
+	return live.Run(ctx)
+}

@@ -1,0 +1,47 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"syscall"
+)
+
+// listen binds an address. flag is the one that sets it.
+func listen(flag, addr string) (*net.TCPListener, error) {
+	ln, err := net.Listen("tcp", addr)
+	if err != nil {
+		return nil, explainListen(flag, addr, err)
+	}
+	return ln.(*net.TCPListener), nil
+}
+
+// explainListen says what to do if a node cannot listen on an address.
+func explainListen(flag, addr string, err error) error {
+	var dns *net.DNSError
+	switch {
+	case errors.Is(err, syscall.EADDRINUSE):
+		return fmt.Errorf("%s is already in use: stop the program that uses it, or choose another port with %s HOST:PORT", addr, flag)
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return fmt.Errorf("%s is not an address of this machine: choose one with %s HOST:PORT", addr, flag)
+	case errors.Is(err, syscall.EACCES):
+		return fmt.Errorf("listening on %s is not permitted: choose a port above 1023 with %s HOST:PORT", addr, flag)
+	case errors.As(err, &dns):
+		return fmt.Errorf("the host of %s cannot be resolved: correct %s HOST:PORT", addr, flag)
+	}
+	return fmt.Errorf("cannot listen on %s: %w (choose another address with %s)", addr, err, flag)
+}
+
+// announced returns the address to tell others. Port 0 asks the system for any port, so the
+// chosen one replaces it.
+func announced(advertise string, ln net.Listener) string {
+	host, port, err := net.SplitHostPort(advertise)
+	if err != nil || port != "0" {
+		return advertise
+	}
+	_, chosen, err := net.SplitHostPort(ln.Addr().String())
+	if err != nil {
+		return advertise
+	}
+	return net.JoinHostPort(host, chosen)
+}

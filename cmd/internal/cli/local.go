@@ -1,0 +1,453 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"text/tabwriter"
+	"time"
+
+	"github.com/raftkv/raftkv/cmd/internal/config"
+)
+
+const (
+	// formTime is how long the three nodes may take to form a cluster.
+	formTime = time.Minute
+	// settleTime is how long they may then take to learn each other's addresses, which
+	// may be new.
+	settleTime = 10 * time.Second
+	// pollPause is the time between two checks while the cluster is forming.
+	pollPause = 100 * time.Millisecond
+	// endTime is a little more than a node takes at most to end.
+	endTime = 12 * time.Second
+)
+
+// localRun is three nodes on this machine.
+type localRun struct {
+	cfg     *config.Local
+	program string
+	args    []string // the program's arguments, to show how to run it again
+	nodes   []*localNode
+	exits   chan *localNode
+	mourned bool // a node has ended by itself
+	out     io.Writer
+}
+
+// localNode is one of them.
+type localNode struct {
+	*config.Config
+	cmd  *exec.Cmd
+	log  string // the file that it logs to
+	done bool   // it has ended; used only by the run's goroutine
+	err  error  // how it ended, once done
+}
+
+// runLocal starts three nodes, prints how to use them, and stops them at the end.
+func runLocal(args []string, env environment) error {
+	cfg, done, err := config.ParseLocal(args, env.stdout)
+	if err != nil || done {
+		return err
+	}
+	// The nodes end with the thread that starts them (see attributes), so it must live as
+	// long as this process.
+	runtime.LockOSThread()
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
+	defer signal.Stop(signals)
+	r := &localRun{cfg: cfg, args: append([]string{"run-local"}, args...), exits: make(chan *localNode, config.LocalNodes), out: env.stdout}
+	if r.program, err = os.Executable(); err != nil {
+		return err
+	}
+	for n := 1; n <= config.LocalNodes; n++ {
+		r.nodes = append(r.nodes, &localNode{Config: cfg.Node(n), log: filepath.Join(cfg.DataDir, fmt.Sprintf("node%d.log", n))})
+	}
+	if err := r.checkPorts(); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
+		return fmt.Errorf("--data-dir %s cannot be used: %w: choose another", cfg.DataDir, err)
+	}
+	err = r.live(signals)
+	if r.end(signals); err == nil {
+		r.adviseLater()
+	}
+	return err
+}
+
+// live starts the nodes and returns when they must be stopped.
+func (r *localRun) live(signals <-chan os.Signal) error {
+	for _, n := range r.nodes {
+		if err := r.startNode(n); err != nil {
+			return err
+		}
+	}
+	st, stopped, err := r.form(signals)
+	if err != nil || stopped {
+		return err
+	}
+	r.explain(st)
+	for {
+		select {
+		case <-signals:
+			return nil
+		case n := <-r.exits:
+			n.done = true
+			r.mourn(n)
+			if r.alive() == 0 {
+				return errors.New("all three nodes have ended")
+			}
+		}
+	}
+}
+
+// checkPorts checks before the start that all ports are free.
+func (r *localRun) checkPorts() error {
+	for _, n := range r.nodes {
+		for _, a := range []struct{ addr, flag, variable, example string }{
+			{n.RESPAddr, "--port", "PORT", "7379"},
+			{n.HTTPAddr, "--http-port", "HTTP_PORT", "9080"},
+			{n.RaftAddr, "--raft-port", "RAFT_PORT", "9000"},
+			{n.ForwardAddr, "--forward-port", "", ""},
+			{n.SentinelAddr, "--sentinel-port", "", ""},
+		} {
+			if a.addr == "" {
+				continue
+			}
+			ln, err := net.Listen("tcp", a.addr)
+			if err != nil {
+				if errors.Is(err, syscall.EADDRINUSE) && a.variable == "" {
+					return fmt.Errorf("%s, the port of %s, is already in use: choose another %s", a.addr, n.NodeID, a.flag)
+				}
+				if errors.Is(err, syscall.EADDRINUSE) {
+					return fmt.Errorf("%s, the port of %s, is already in use. Is another make run still running? Stop it, or choose other ports, for example make run %s=%s (or raftkv run-local %s %s)",
+						a.addr, n.NodeID, a.variable, a.example, a.flag, a.example)
+				}
+				return explainListen(a.flag, a.addr, err)
+			}
+			ln.Close()
+		}
+	}
+	return nil
+}
+
+// arguments returns the node's command line arguments.
+func (n *localNode) arguments() []string {
+	args := []string{
+		"--node-id", n.NodeID, "--resp-addr", n.RESPAddr, "--http-addr", n.HTTPAddr,
+		"--raft-addr", n.RaftAddr, "--data-dir", n.DataDir,
+	}
+	if n.FollowerMode == "forward" {
+		args = append(args, "--follower-mode", n.FollowerMode)
+	}
+	if n.ForwardAddr != "" {
+		args = append(args, "--forward-addr", n.ForwardAddr)
+	}
+	if n.SentinelAddr != "" {
+		args = append(args, "--sentinel-addr", n.SentinelAddr)
+	}
+	if len(n.Join) > 0 {
+		args = append(args, "--join", strings.Join(n.Join, ","))
+	}
+	return args
+}
+
+// startNode starts a process of this same program.
+func (r *localRun) startNode(n *localNode) error {
+	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	n.cmd = exec.Command(r.program, n.arguments()...)
+	n.cmd.Stdout, n.cmd.Stderr = log, log
+	n.cmd.SysProcAttr = attributes()
+	// The user's environment may have settings for another node. They would affect all
+	// three.
+	for _, e := range os.Environ() {
+		if !strings.HasPrefix(e, "RAFTKV_") {
+			n.cmd.Env = append(n.cmd.Env, e)
+		}
+	}
+	if err := n.cmd.Start(); err != nil {
+		n.done = true
+		return fmt.Errorf("%s: %w", n.NodeID, err)
+	}
+	go func() {
+		n.err = n.cmd.Wait()
+		r.exits <- n
+	}()
+	return nil
+}
+
+// localStatus is the part of GET /status that is used here.
+type localStatus struct {
+	Nodes []struct {
+		ID         string  `json:"id"`
+		Role       string  `json:"role"`
+		Raft       string  `json:"raft"`
+		RESP       string  `json:"resp"`
+		HTTP       string  `json:"http"`
+		MatchIndex *uint64 `json:"match_index"`
+	} `json:"nodes"`
+}
+
+// formed reports whether all nodes vote, answer, and have a leader.
+func (s *localStatus) formed() bool {
+	leaders, voters := 0, 0
+	for _, n := range s.Nodes {
+		if n.MatchIndex == nil {
+			return false
+		}
+		switch n.Role {
+		case "leader":
+			leaders++
+			voters++
+		case "follower":
+			voters++
+		}
+	}
+	return leaders == 1 && voters == config.LocalNodes
+}
+
+// current reports whether the status has the current addresses of all nodes.
+func (s *localStatus) current(nodes []*localNode) bool {
+	named := 0
+	for _, n := range nodes {
+		for _, m := range s.Nodes {
+			if m.ID == n.NodeID && m.Raft == n.RaftAddr && m.RESP == n.RESPAddr && m.HTTP == n.HTTPAddr {
+				named++
+			}
+		}
+	}
+	return named == len(nodes)
+}
+
+// settled reports whether all nodes know the others' current addresses. They need them to
+// redirect clients.
+func (r *localRun) settled() bool {
+	for _, n := range r.nodes {
+		if st, err := status(n); err != nil || !st.formed() || !st.current(r.nodes) {
+			return false
+		}
+	}
+	return true
+}
+
+// form waits until the nodes have formed a cluster. stopped means that the user
+// interrupted it.
+func (r *localRun) form(signals <-chan os.Signal) (st *localStatus, stopped bool, err error) {
+	fmt.Fprintf(r.out, "Starting three nodes, data and logs in %s ...\n", r.cfg.DataDir)
+	late := time.NewTimer(formTime)
+	defer late.Stop()
+	poll := time.NewTicker(pollPause)
+	defer poll.Stop()
+	var formed time.Time
+	for {
+		select {
+		case <-signals:
+			return nil, true, nil
+		case n := <-r.exits:
+			n.done = true
+			return nil, false, fmt.Errorf("%s did not start: %s", n.NodeID, lastLine(n.log))
+		case <-late.C:
+			return nil, false, fmt.Errorf("the nodes did not form a cluster within %s: see %s/node*.log", formTime, r.cfg.DataDir)
+		case <-poll.C:
+			st, err := status(r.nodes[0])
+			if err != nil || !st.formed() {
+				continue
+			}
+			if formed.IsZero() {
+				formed = time.Now()
+			}
+			if r.settled() || time.Since(formed) > settleTime {
+				return st, false, nil
+			}
+		}
+	}
+}
+
+// status gets a node's status.
+func status(n *localNode) (*localStatus, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.HTTPAddr+"/status", nil)
+	if err != nil {
+		return nil, err
+	}
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer res.Body.Close()
+	st := new(localStatus)
+	return st, json.NewDecoder(res.Body).Decode(st)
+}
+
+// explain prints the nodes and what to try.
+func (r *localRun) explain(st *localStatus) {
+	roles := make(map[string]string)
+	for _, n := range st.Nodes {
+		roles[n.ID] = n.Role
+	}
+	fmt.Fprint(r.out, "\nThree nodes run here as one cluster:\n\n")
+	table := tabwriter.NewWriter(r.out, 0, 0, 3, ' ', 0)
+	fmt.Fprintln(table, "  NODE\tROLE\tREDIS CLIENTS\tHTTP\tRAFT\tPID\tLOG")
+	leader := r.nodes[0]
+	for _, n := range r.nodes {
+		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\t%d\t%s\n", n.NodeID, roles[n.NodeID], n.RESPAddr, n.HTTPAddr, n.RaftAddr, n.cmd.Process.Pid, n.log)
+		if roles[n.NodeID] == "leader" {
+			leader = n
+		}
+	}
+	table.Flush()
+	port := r.cfg.Port
+	fmt.Fprintf(r.out, `
+Try, in another shell:
+
+  redis-cli -c -p %d SET greeting hello
+  redis-cli -c -p %d GET greeting
+  redis-cli -p %d RAFT.STATUS
+  curl -L -X PUT http://%s/key/greeting -d '{"value": "hi"}'
+  curl -L http://%s/key/greeting
+  curl http://%s/status
+%s
+Kill the leader, then read again from another node:
+
+  kill -9 %d
+
+A killed node is not restarted. You will see here how to start it again. Ctrl-C stops all nodes.
+`, port, port+1, port, r.nodes[1].HTTPAddr, r.nodes[2].HTTPAddr, r.nodes[0].HTTPAddr, r.furtherPorts(), leader.cmd.Process.Pid)
+}
+
+// furtherPorts returns lines to try for the ports that were asked for.
+func (r *localRun) furtherPorts() (lines string) {
+	if port := r.cfg.ForwardPort; port != 0 {
+		lines += fmt.Sprintf("  redis-cli -p %d GET greeting\n", port+1)
+	}
+	if port := r.cfg.SentinelPort; port != 0 {
+		lines += fmt.Sprintf("  redis-cli -p %d SENTINEL GET-MASTER-ADDR-BY-NAME mymaster\n", port)
+	}
+	return lines
+}
+
+// mourn prints that a node has ended, and how to start it again.
+func (r *localRun) mourn(n *localNode) {
+	r.mourned = true
+	how := "ended"
+	if n.err != nil {
+		how = "ended (" + n.err.Error() + ")"
+	}
+	fmt.Fprintf(r.out, "\n%s (process %d) has %s. To start it again, run this in another shell in the same directory. Stop it there with Ctrl-C:\n\n  %s\n",
+		n.NodeID, n.cmd.Process.Pid, how, commandLine(r.program, n.arguments()))
+}
+
+func (r *localRun) alive() int {
+	alive := 0
+	for _, n := range r.nodes {
+		if n.cmd != nil && !n.done {
+			alive++
+		}
+	}
+	return alive
+}
+
+// end stops the running nodes. It kills those that take too long, or all of them after a
+// second signal.
+func (r *localRun) end(signals <-chan os.Signal) {
+	if r.alive() == 0 {
+		return
+	}
+	fmt.Fprintln(r.out, "\nStopping the nodes ...")
+	r.signal(syscall.SIGTERM)
+	late := time.NewTimer(endTime)
+	defer late.Stop()
+	for r.alive() > 0 {
+		select {
+		case n := <-r.exits:
+			n.done = true
+			if n.err != nil {
+				fmt.Fprintf(r.out, "%s: %v: %s\n", n.NodeID, n.err, lastLine(n.log))
+			}
+		case <-signals:
+			r.signal(syscall.SIGKILL)
+		case <-late.C:
+			fmt.Fprintln(r.out, "Some nodes take too long to end; killing them.")
+			r.signal(syscall.SIGKILL)
+		}
+	}
+	all := "All stopped"
+	if r.mourned {
+		all += ", except nodes that you started again yourself"
+	}
+	fmt.Fprintln(r.out, all+".")
+}
+
+// adviseLater prints how to continue with the data, and how to remove it. Do not call it after
+// an error: another cluster may be running on this data.
+func (r *localRun) adviseLater() {
+	// Remove only the nodes' own files. The directory may have others.
+	own := filepath.Join(r.cfg.DataDir, "node")
+	fmt.Fprintf(r.out, "The data stays in %s. The first command continues with it, the second removes it:\n\n  %s\n  rm -rf %s[123] %s[123].log\n",
+		r.cfg.DataDir, commandLine(r.program, r.args), quote(own), quote(own))
+}
+
+func (r *localRun) signal(s syscall.Signal) {
+	for _, n := range r.nodes {
+		if n.cmd != nil && !n.done {
+			_ = n.cmd.Process.Signal(s) // it may have ended just now
+		}
+	}
+}
+
+// lastLine returns the last line of a log, which says why a node did not start.
+func lastLine(path string) string {
+	const tail = 4096
+	f, err := os.Open(path)
+	if err != nil {
+		return err.Error()
+	}
+	defer f.Close()
+	if info, err := f.Stat(); err == nil && info.Size() > tail {
+		_, _ = f.Seek(-tail, io.SeekEnd) // if this fails, the whole log is read
+	}
+	data, err := io.ReadAll(f)
+	if err != nil {
+		return err.Error()
+	}
+	lines := strings.Split(strings.TrimSpace(string(data)), "\n")
+	return strings.TrimPrefix(lines[len(lines)-1], "raftkv: ")
+}
+
+// commandLine returns a command as it must be typed into a shell.
+func commandLine(program string, args []string) string {
+	if wd, err := os.Getwd(); err == nil {
+		if rel, err := filepath.Rel(wd, program); err == nil && !strings.HasPrefix(rel, "..") {
+			program = "./" + rel
+		}
+	}
+	words := []string{quote(program)}
+	for _, a := range args {
+		words = append(words, quote(a))
+	}
+	return strings.Join(words, " ")
+}
+
+// quote quotes a word for the shell if necessary.
+func quote(word string) string {
+	const plain = "-_./:,=@%+abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+	if word != "" && strings.Trim(word, plain) == "" {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}

@@ -1,0 +1,278 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster"
+	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
+	"github.com/raftkv/raftkv/cluster/sys/uring"
+	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/server"
+	"github.com/raftkv/raftkv/server/export"
+	"github.com/raftkv/raftkv/server/httpapi"
+	"github.com/raftkv/raftkv/server/latency"
+	"github.com/raftkv/raftkv/server/metrics"
+	"github.com/raftkv/raftkv/server/settings"
+)
+
+// A node may take ten seconds to end. These are the parts: to hand over leadership, to
+// finish running commands, and to close the files.
+const (
+	handOverTime = 3 * time.Second
+	lingerTime   = time.Second // how long a former leader redirects its clients before it closes
+	drainTime    = 3 * time.Second
+	closeTime    = 2 * time.Second
+	endTimeout   = 9800 * time.Millisecond
+)
+
+// process is a running node and all its parts.
+type process struct {
+	cfg        *config.Config
+	share      connections
+	log        *slog.Logger
+	level      *slog.LevelVar // of log
+	machine    *fsm.Machine
+	node       *cluster.Node
+	server     *server.Server
+	http       *httpapi.Server
+	metrics    *metrics.Registry
+	ports      listeners
+	secrets    secrets
+	backups    backups
+	serving    sync.WaitGroup
+	failed     chan error    // a listener that failed
+	stop       chan struct{} // closed by SHUTDOWN
+	stopOnce   sync.Once
+	ver, build string
+	output     settings.OutputLimits
+	notify     fsm.Class
+	latency    latency.Monitor
+}
+
+// runNode runs one node until it is told to stop.
+func runNode(args []string, env environment) error {
+	cfg, done, err := config.Parse(args, env.variables, env.stdout)
+	if err != nil || done {
+		return err
+	}
+	output, err := settings.ParseOutputLimits(cfg.OutputLimits, settings.DefaultOutputLimits)
+	if err != nil {
+		return config.Usagef("--client-output-buffer-limit: %v", err)
+	}
+	notify, ok := fsm.ParseClasses(cfg.Notify)
+	if !ok {
+		return config.Usagef("--notify-keyspace-events: %q has a letter that is none of Ag$lshzxeKEtmdn", cfg.Notify)
+	}
+	if cfg.ExportTarget, err = export.CheckTarget(cfg.ExportTarget); err != nil {
+		return config.Usagef("--export-target: %v", err)
+	}
+	log, level := newLogger(cfg, uring.IsolatedWriter{Writer: env.stderr})
+	defer tuneCollector(env.variables, log)()
+	// From here on, a signal ends the node in order, even if it comes very early.
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
+	defer signal.Stop(signals)
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
+	p := &process{
+		cfg: cfg, log: log, level: level, machine: fsm.New(), metrics: metrics.New(),
+		failed: make(chan error, 1), stop: make(chan struct{}), output: output, notify: notify,
+	}
+	p.ver, p.build = config.Release()
+	uring.Allow(cfg.IOUring != "no")
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	if err := p.start(ctx); err != nil {
+		return err
+	}
+	go maxprocs.Govern(ctx)
+	if !tunedOutside(env.variables) {
+		go reclaim(ctx, p.machine.Bytes)
+	}
+	ended := make(chan struct{})
+	defer close(ended)
+	go p.reload(hangups, ended)
+	return p.wait(signals)
+}
+
+// start opens everything, the sockets first. So if a port is in use, nothing on disk was
+// changed yet. ctx ends with the process.
+func (p *process) start(ctx context.Context) (err error) {
+	if err := p.secrets.open(p.cfg, p.log); err != nil {
+		return err
+	}
+	if err := p.backups.open(p.cfg); err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			p.closePorts()
+		}
+	}()
+	if err := p.openPorts(); err != nil {
+		return err
+	}
+	if err := p.openNode(); err != nil {
+		return err
+	}
+	p.secrets.verifyWithPeers(ctx, p.node, p.cfg.RaftAdvertise)
+	// Warnings come only now, so that a failed start prints a single line.
+	if p.cfg.RaftIsOpen() {
+		p.log.Warn("the Raft port can be reached from other machines without TLS: anyone who can reach it can join, and read and change everything (--insecure-raft yes)", "raft", p.cfg.RaftAddr)
+	}
+	for _, warning := range p.cfg.Warnings {
+		p.log.Warn(warning)
+	}
+	p.warnOfReaders()
+	if p.share, err = shareDescriptors(p.cfg.MaxClients, p.log); err == nil {
+		p.makeServers()
+		p.node.OnForward(p.server.RunForwarded)
+		p.node.OnMessage(p.server.Deliver, p.server.Listening)
+		p.node.EvictBy(p.server.Evictor())
+		err = p.startAndServe()
+	}
+	if err != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), closeTime)
+		defer cancel()
+		return errors.Join(err, p.node.Stop(ctx))
+	}
+	p.log.With("version", p.ver, "commit", p.build, "data-dir", p.cfg.DataDir).Info("node started", p.addresses()...)
+	return nil
+}
+
+// startAndServe starts the node. One that has a state to restore answers clients meanwhile: older
+// cluster clients keep asking a former leader until it names the new one.
+func (p *process) startAndServe() error {
+	if !p.node.Loading() {
+		if err := p.node.Start(); err != nil {
+			return err
+		}
+		p.servePorts()
+		p.tellListening(false)
+		return nil
+	}
+	p.server.ServeWhile(p.node)
+	p.servePorts()
+	p.tellListening(true)
+	err := p.node.Start()
+	if err != nil {
+		now, cancel := context.WithCancel(context.Background())
+		cancel()
+		_, _ = p.server.Shutdown(now), p.http.Shutdown(now) // they only say that clients were cut off
+		return err
+	}
+	p.tellListening(false)
+	return nil
+}
+
+// serve runs a listener. If it fails by itself, the node ends.
+func (p *process) serve(what string, fn func() error) {
+	p.serving.Go(func() {
+		if err := fn(); err != nil && !errors.Is(err, server.ErrClosed) {
+			select {
+			case p.failed <- fmt.Errorf("%s listener: %w", what, err):
+			default: // the first one ends the node
+			}
+		}
+	})
+}
+
+// askToStop is the SHUTDOWN command.
+func (p *process) askToStop() { p.stopOnce.Do(func() { close(p.stop) }) }
+
+// wait returns once the node has ended. It returns nil if the node was asked to end.
+func (p *process) wait(signals <-chan os.Signal) error {
+	select {
+	case s := <-signals:
+		p.log.Info("stopping", "signal", s.String())
+	case <-p.stop:
+		p.log.Info("stopping", "command", "SHUTDOWN")
+	case err := <-p.failed:
+		p.log.Error("stopping", "error", err)
+		p.end(signals)
+		return err
+	case err := <-p.node.Fatal():
+		// The data on disk or in memory may be wrong, so nothing more may be done with
+		// it, not even to end in order.
+		return fmt.Errorf("this node cannot go on: %w", err)
+	}
+	return p.end(signals)
+}
+
+// end stops the node in the order that is best for clients: first another node takes over
+// leadership, then running commands get their replies, and then the files are closed.
+// Ctrl-C, a fatal error of the node, or a delay of ten seconds ends it at once.
+func (p *process) end(signals <-chan os.Signal) error {
+	p.tellStopping()
+	ended := make(chan error, 1)
+	go func() { ended <- p.endInOrder() }()
+	late := time.NewTimer(endTimeout)
+	defer late.Stop()
+	for {
+		select {
+		case err := <-ended:
+			if err == nil {
+				p.log.Info("stopped")
+			}
+			return err
+		case err := <-p.node.Fatal():
+			return fmt.Errorf("this node cannot go on: %w", err)
+		case s := <-signals:
+			if s == syscall.SIGINT {
+				return errors.New("ended at once by Ctrl-C")
+			}
+		case <-late.C:
+			return errors.New("ended at once: it took too long to end in order")
+		}
+	}
+}
+
+func (p *process) endInOrder() error {
+	within := func(d time.Duration, what string, fn func(context.Context) error) {
+		ctx, cancel := context.WithTimeout(context.Background(), d)
+		defer cancel()
+		if err := fn(ctx); err != nil {
+			p.log.Info(what, "error", err)
+		}
+	}
+	// This comes first, while clients are still served. From now on no leader hands over to
+	// this node.
+	p.node.TakeLeave(context.Background())
+	// If all nodes are stopped together, there is no node to hand over to.
+	within(handOverTime, "leadership was not handed over", func(ctx context.Context) error {
+		led, err := p.node.HandOver(ctx)
+		if led && err == nil {
+			// Some cluster clients reload the slots only now and then, and would connect
+			// to a closed port. For a while MOVED sends them to the new leader.
+			time.Sleep(lingerTime)
+		}
+		return err
+	})
+	var drained sync.WaitGroup
+	drained.Go(func() { within(drainTime, "clients were cut off", p.server.Shutdown) })
+	drained.Go(func() { within(drainTime, "HTTP clients were cut off", p.http.Shutdown) })
+	drained.Wait()
+	p.serving.Wait()
+	ctx, cancel := context.WithTimeout(context.Background(), closeTime)
+	defer cancel()
+	return p.node.Stop(ctx)
+}
+
+// absolute returns an absolute path.
+func absolute(path string) string {
+	if full, err := filepath.Abs(path); err == nil {
+		return full
+	}
+	return path
+}

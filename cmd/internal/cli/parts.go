@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster"
+	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
+	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/server"
+	"github.com/raftkv/raftkv/server/commands"
+	"github.com/raftkv/raftkv/server/httpapi"
+	"github.com/raftkv/raftkv/server/latency"
+	"github.com/raftkv/raftkv/server/metrics"
+	"github.com/raftkv/raftkv/server/settings"
+	"github.com/raftkv/raftkv/server/slowlog"
+	"github.com/raftkv/raftkv/server/stats"
+)
+
+// usersFile is where a node keeps the users that were last in force, in its data directory.
+const usersFile = "users.json"
+
+// httpBodies is how much memory the bodies of all HTTP requests may use together.
+const httpBodies = 1 << 30
+
+func (p *process) openNode() (err error) {
+	p.node, err = cluster.Open(cluster.Config{
+		NodeID: p.cfg.NodeID, DataDir: p.cfg.DataDir, Join: p.cfg.Join, LeaderWait: p.cfg.LeaderWait, Logger: p.log,
+		RaftAddr: p.cfg.RaftAddr, RaftAdvertise: p.cfg.RaftAdvertise,
+		RESPAdvertise: p.cfg.RESPAdvertise, HTTPAdvertise: p.cfg.HTTPAdvertise, Ports: p.advertised(),
+		OnBatch: p.metrics.Batch, OnDiskWrite: func(took time.Duration) { p.latency.Observe(latency.DiskWrite, took) },
+		DiskReserve: int64(p.cfg.DiskReserve), AuditInterval: p.cfg.AuditInterval,
+		LogStore: logstore.Kind(p.cfg.LogStore), Network: cluster.Network(p.cfg.Network),
+		TLS: p.secrets.betweenNodes(), JoinToken: string(p.cfg.JoinToken),
+		RetryEntry: p.cfg.RetryEntry, OwnsProcess: true, DescribeClient: func(id int64) string { return p.server.DescribeClient(id) },
+	}, p.machine)
+	var onAddress *net.OpError
+	if errors.Is(err, syscall.EADDRINUSE) || errors.As(err, &onAddress) {
+		return explainListen("--raft-addr", p.cfg.RaftAddr, err)
+	}
+	var onPath *fs.PathError
+	if errors.As(err, &onPath) {
+		return fmt.Errorf("data dir %s cannot be used: %w: correct that, or choose another --data-dir", p.cfg.DataDir, onPath)
+	}
+	return err
+}
+
+// makeServers makes the servers for Redis and HTTP clients.
+func (p *process) makeServers() {
+	p.makeBackups()
+	p.server = server.New(server.Options{
+		Face: p.face(), NodeID: p.cfg.NodeID, Settings: p.settings(), Notify: p.notify, Slowlog: slowlog.New(p.cfg.SlowlogSlower, p.cfg.SlowlogLen), Latency: &p.latency,
+		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absolute(p.cfg.DataDir), usersFile),
+		DebugCommand: p.cfg.DebugCommand, Wrote: p.metrics.Write, Logger: p.log,
+		Process: commands.Process{
+			Version: p.ver, Commit: p.build, ConfigFile: p.cfg.ConfigFile, DataDir: absolute(p.cfg.DataDir), TLS: p.secrets.shown(p.cfg),
+			RoomFor: func(clients int64) int64 { return roomFor(clients, p.share.http, p.log) },
+			Crash:   crash, Stop: p.askToStop, LogLevel: p.level, Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
+			Backups: p.backups.source, Schedule: p.backups.schedule, Await: ticker.Await,
+		},
+	}, p.node, p.machine)
+	p.watch()
+	local := p.server.NewLocal()
+	p.http = httpapi.New(httpapi.Options{
+		Executor: local, Cluster: p.node, Backups: p.backups.source, Metrics: p.metrics.Handler(),
+		Denies: p.server.Denies, Users: p.server, Feeds: p.server,
+		MaxValue: local.MaxValue, CheckID: config.CheckNodeID, CheckAddress: config.CheckDialable,
+		Secure: p.secrets.clients != nil, MaxConnections: p.share.http, MaxBodies: httpBodies, Logger: p.log,
+	})
+}
+
+// settings has what CONFIG SET can change while the node runs.
+func (p *process) settings() *settings.Settings {
+	s := settings.New()
+	s.Protected.Store(p.cfg.ProtectedMode != "no")
+	s.MaxClients.Store(int64(p.share.redis))
+	s.Timeout.Store(int64(p.cfg.Timeout))
+	s.KeepAlive.Store(int64(p.cfg.TCPKeepAlive))
+	s.MaxBulk.Store(min(int64(p.cfg.MaxBulk), settings.LargestBulk))
+	s.MaxCommand.Whole, s.MaxCommand.InPieces = cluster.MaxCommand, cluster.MaxLarge
+	s.MaxMemory.Store(int64(p.cfg.MaxMemory))
+	s.Policy = p.cfg.Policy
+	for i := range settings.Inerts {
+		one := &settings.Inerts[i]
+		if value, given := p.cfg.Kept[one.Name]; given && s.Kept.Set(one, value) {
+			one.Tell(p.log)
+		}
+	}
+	s.MaxQuery.Store(int64(p.cfg.QueryLimit))
+	s.Output.Store(&p.output)
+	s.Backlog.Store(int64(p.cfg.Backlog))
+	s.ExportTarget.Store(&p.cfg.ExportTarget)
+	s.DropFieldExpiry.Store(p.cfg.DropFieldExpiry == "yes")
+	return s
+}
+
+// watch connects the metrics to their sources.
+func (p *process) watch() {
+	p.metrics.WatchExports(p.exports)
+	p.metrics.Watch(metrics.Source{
+		Connections: func() (c metrics.Connections) {
+			c.Open, c.Accepted, c.Rejected = p.server.Connections()
+			return c
+		},
+		Commands: p.server.Calls,
+		Databases: func() []metrics.Database {
+			var dbs []metrics.Database
+			keys, _ := stats.ReadUnlessStuck(func() bool { return p.node.SlowEntry().Index != 0 }, p.machine.Stats)
+			for _, db := range keys.Databases {
+				dbs = append(dbs, metrics.Database{Keys: db.Keys, Expires: db.Expires})
+			}
+			return dbs
+		},
+		Bytes:        p.machine.Bytes,
+		Status:       p.node.Status,
+		LastSnapshot: p.node.LastSnapshot,
+
+		SnapshotUnloadable: func() bool { return p.node.Local().Snapshots.Unloadable },
+		Backups:            p.backups.figures(),
+		Version:            p.ver, Commit: p.build,
+	})
+}

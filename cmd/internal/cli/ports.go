@@ -1,0 +1,97 @@
+package cli
+
+import (
+	"net"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/server/certs"
+	"github.com/raftkv/raftkv/server/session"
+)
+
+// listeners are where a node listens for clients.
+type listeners struct {
+	resp, web net.Listener
+	further   []furtherPort // those that are open
+}
+
+// furtherPort is a port for Redis clients beside the main one.
+type furtherPort struct {
+	name      string // as its flags begin
+	addr      string
+	advertise *string
+	kind      session.Port
+	ln        net.Listener
+}
+
+// face is that of the main port.
+func (p *process) face() session.Face {
+	if p.cfg.FollowerMode == "forward" {
+		return session.Standalone
+	}
+	return session.Cluster
+}
+
+// advertised is what the other members are told of the ports, once they are open.
+func (p *process) advertised() api.Ports {
+	return api.Ports{
+		Standalone: p.face() == session.Standalone,
+		Forward:    p.cfg.ForwardAdvertise, Sentinel: p.cfg.SentinelAdvertise, Outside: p.cfg.OutsideAdvertise,
+	}
+}
+
+// openPorts binds them. Connections wait in the kernel's queue until they are served.
+func (p *process) openPorts() (err error) {
+	if p.ports.resp, err = p.listenFor("--resp-addr", p.cfg.RESPAddr, certs.RESPWords); err != nil {
+		return err
+	}
+	if p.ports.web, err = p.listenFor("--http-addr", p.cfg.HTTPAddr, certs.HTTPWords); err != nil {
+		return err
+	}
+	p.cfg.RESPAdvertise = announced(p.cfg.RESPAdvertise, p.ports.resp)
+	p.cfg.HTTPAdvertise = announced(p.cfg.HTTPAdvertise, p.ports.web)
+	for _, f := range []furtherPort{
+		{name: "forward", addr: p.cfg.ForwardAddr, advertise: &p.cfg.ForwardAdvertise, kind: session.Port{Face: session.Standalone}},
+		{name: "sentinel", addr: p.cfg.SentinelAddr, advertise: &p.cfg.SentinelAdvertise, kind: session.Port{Face: session.Sentinel}},
+		{name: "outside", addr: p.cfg.OutsideAddr, advertise: &p.cfg.OutsideAdvertise, kind: session.Port{Face: p.face(), Outside: true}},
+	} {
+		if f.addr == "" {
+			continue
+		}
+		if f.ln, err = p.listenFor("--"+f.name+"-addr", f.addr, certs.RESPWords); err != nil {
+			return err
+		}
+		*f.advertise = announced(*f.advertise, f.ln)
+		p.ports.further = append(p.ports.further, f)
+	}
+	return nil
+}
+
+// closePorts closes those that are open, after a start that failed.
+func (p *process) closePorts() {
+	for _, ln := range []net.Listener{p.ports.resp, p.ports.web} {
+		if ln != nil {
+			ln.Close()
+		}
+	}
+	for _, f := range p.ports.further {
+		f.ln.Close()
+	}
+}
+
+// servePorts begins to accept clients.
+func (p *process) servePorts() {
+	p.serve("RESP", func() error { return p.server.Serve(p.ports.resp) })
+	p.serve("HTTP", func() error { return p.http.Serve(p.ports.web) })
+	for _, f := range p.ports.further {
+		p.serve(f.name, func() error { return p.server.ServeAt(f.kind, f.ln) })
+	}
+}
+
+// addresses are for the log: where the node listens.
+func (p *process) addresses() []any {
+	all := []any{"resp", p.ports.resp.Addr().String(), "http", p.ports.web.Addr().String(), "raft", p.cfg.RaftAddr}
+	for _, f := range p.ports.further {
+		all = append(all, f.name, f.ln.Addr().String())
+	}
+	return all
+}

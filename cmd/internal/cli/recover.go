@@ -1,0 +1,118 @@
+package cli
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+
+	"github.com/raftkv/raftkv/cluster/offline"
+	"github.com/raftkv/raftkv/cmd/internal/config"
+)
+
+// runRecover makes a survivor the only voter of a new cluster.
+func runRecover(args []string, env environment) error {
+	cfg, done, err := config.ParseRecover(args, env.variables, env.stdout)
+	if err != nil || done {
+		return err
+	}
+	plan, err := recoveryPlan(cfg, env)
+	if err != nil {
+		return err
+	}
+	around := offline.Around{Ask: cfg.Ask, Foreign: cfg.Foreign, Compare: cfg.Compare}
+	if around.TLS, err = spoken(cfg); err != nil {
+		return err
+	}
+	r, err := offline.OpenRecovery(context.Background(), cfg.DataDir, around, plan)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	if r.Unfinished != "" {
+		return finish(env, r)
+	}
+	explainLoss(env, r, plan.Until)
+	if !cfg.Yes {
+		fmt.Fprintf(env.stdout, "\nTo continue, type the old cluster's id (%s): ", r.Report.ClusterID)
+		line, err := bufio.NewReader(os.Stdin).ReadString('\n')
+		if strings.TrimSpace(line) != r.Report.ClusterID {
+			return errors.Join(errors.New("not confirmed; nothing was changed (--yes skips this question)"), unlessEOF(err))
+		}
+	}
+	id, err := r.Apply()
+	if err != nil {
+		return fmt.Errorf("%w (run recover again)", err)
+	}
+	fmt.Fprintf(env.stdout, "\n%s is now the only voter of the new cluster %s. Start it, then join the other nodes, each with an empty --data-dir.\n"+
+		"The old files are kept in %s/before-recover-%s. Remove them once all is well.\n", r.Report.NodeID, id, cfg.DataDir, r.Report.ClusterID)
+	return nil
+}
+
+// finish completes an interrupted recover. It does not ask, because nothing can be lost.
+func finish(env environment, r *offline.Recovery) error {
+	id, err := r.Apply()
+	if err != nil {
+		return fmt.Errorf("%w (run recover again)", err)
+	}
+	fmt.Fprintf(env.stdout, "The last recover, of cluster %s, was interrupted after %s had become the only voter of the new cluster %s. It is complete now, and nothing else was changed.\n"+
+		"The old files are kept in %s/before-recover-%s. Start the node. Run recover again only if the new cluster loses its majority too.\n",
+		r.Unfinished, r.Report.NodeID, id, r.Report.DataDir, r.Unfinished)
+	return nil
+}
+
+// unlessEOF drops io.EOF, which only means that nobody answered the question.
+func unlessEOF(err error) error {
+	if err == nil || err.Error() == "EOF" {
+		return nil
+	}
+	return err
+}
+
+// recoveryPlan returns what the flags say to keep.
+func recoveryPlan(cfg *config.Recover, env environment) (offline.Plan, error) {
+	plan := offline.Plan{
+		Retry: cfg.RetryEntry, RecordCrashes: true,
+		Progress: func(line string) { fmt.Fprintln(env.stdout, line) },
+		Log:      slog.New(slog.NewTextHandler(env.stderr, nil)),
+	}
+	if cfg.Until != nil {
+		plan.Until = *cfg.Until
+	}
+	for _, text := range cfg.Skip {
+		skip, err := offline.ParseSkip(text)
+		if err != nil {
+			return plan, config.Usagef("--skip: %v", err)
+		}
+		plan.Skip = append(plan.Skip, skip)
+	}
+	return plan, nil
+}
+
+// explainLoss says what may be missing afterwards.
+func explainLoss(env environment, r *offline.Recovery, until uint64) {
+	rep, last := r.Report, r.Report.Last()
+	fmt.Fprintf(env.stdout, "Cluster %s, voters %s. Answered: %s.\n", rep.ClusterID, strings.Join(rep.Configuration.Voters, " "), orNone(strings.Join(r.Alive, ", ")))
+	fmt.Fprintf(env.stdout, "%s holds everything up to (term %d, index %d).\n", rep.NodeID, last.Term, last.Index)
+	for _, note := range r.Notes {
+		fmt.Fprintf(env.stdout, "- %s\n", note)
+	}
+	fmt.Fprintf(env.stdout, "- Writes after index %d are lost, even if other nodes acknowledged them.\n", last.Index)
+	if known, kept := committed(rep), cmp.Or(until, last.Index); known < kept {
+		fmt.Fprintf(env.stdout, "- Entries %d to %d may contain writes that were never acknowledged. They will be kept.\n", known+1, kept)
+	}
+	fmt.Fprintf(env.stdout, "- First run raftkv check on every surviving data directory, and recover the one whose last entry has the highest (term, index). Or name the others with --compare.\n")
+	fmt.Fprintf(env.stdout, "- The other members of the old cluster can never come back with their data.\n")
+}
+
+// committed is the last index that was certainly committed, as far as this directory shows.
+func committed(r *offline.Report) uint64 {
+	if len(r.Snapshots) == 0 {
+		return 0
+	}
+	return r.Snapshots[0].Index
+}

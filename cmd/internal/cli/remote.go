@@ -1,0 +1,47 @@
+package cli
+
+import (
+	"context"
+	"log/slog"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/server/certs"
+)
+
+// nodeAddress returns the address of the node that a subcommand's flags name.
+func nodeAddress(r config.Remote, env environment) (client.Address, error) {
+	a, err := client.Parse(r.Node)
+	if err != nil {
+		return a, config.Usagef("--node: %v", err)
+	}
+	if a.DB > 0 {
+		return a, config.Usagef("--node: it stands for the whole cluster, and cannot name a database")
+	}
+	return withSecrets(a, r.ClientTLS, "REDISCLI_AUTH", env)
+}
+
+// withSecrets adds the files for TLS to an address, and the password in a variable if it has none.
+func withSecrets(a client.Address, files config.ClientTLS, variable string, env environment) (_ client.Address, err error) {
+	for _, v := range env.variables {
+		if password, is := strings.CutPrefix(v, variable+"="); is && a.Password == "" {
+			a.Password = password
+		}
+	}
+	if (files.Cert == "") != (files.Key == "") {
+		return a, config.Usagef("a client certificate needs its key, and a key its certificate")
+	}
+	if files != (config.ClientTLS{}) {
+		log := slog.New(slog.NewTextHandler(env.stderr, nil))
+		a.TLS, err = certs.Dialing(certs.Files{Cert: files.Cert, Key: files.Key, CA: files.CACert}, log)
+	}
+	return a, err
+}
+
+// untilSignal returns a context that Ctrl-C and SIGTERM end.
+func untilSignal() (context.Context, context.CancelFunc) {
+	return signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+}

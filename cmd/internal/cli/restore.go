@@ -1,0 +1,192 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/offline"
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/importer"
+	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/users"
+)
+
+const usersWithheld = "the old cluster had users, but whoever made this backup was not allowed to list them"
+
+// restoring is a run of raftkv restore.
+type restoring struct {
+	cfg  *config.Restore
+	env  environment
+	load importer.Load
+	name string // of the file, for people
+	in   io.Reader
+	size int64
+
+	mu     sync.Mutex
+	origin backup.Origin // guarded by mu
+	extras fsm.Extras    // guarded by mu
+	err    error         // guarded by mu: why the extras cannot be taken
+}
+
+// runRestore brings an RDB file into a new cluster or a running one.
+func runRestore(args []string, env environment) error {
+	cfg, done, err := config.ParseRestore(args, env.stdout)
+	if err != nil || done {
+		return err
+	}
+	r := &restoring{cfg: cfg, env: env}
+	r.load = importer.Load{
+		Out: env.stdout, Replace: cfg.Replace, Flush: cfg.Flush, DryRun: cfg.DryRun, DB: client.AllDatabases, Prefix: cfg.Prefix, OnAux: r.aux,
+	}
+	if cfg.DB != nil {
+		r.load.DB = *cfg.DB
+	}
+	ctx, stop := untilSignal()
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second signal ends a read that waits
+	in, err := r.open(ctx)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	if r.in = in; cfg.NodeID != "" && !cfg.DryRun {
+		return r.intoDirectory(ctx)
+	}
+	return r.intoCluster(ctx)
+}
+
+func (r *restoring) open(ctx context.Context) (io.ReadCloser, error) {
+	if r.name = r.cfg.File; r.name == "-" {
+		if r.name = "standard input"; progress.IsTerminal(os.Stdin) {
+			return nil, config.Usagef("a backup is not read from a terminal: name a file, or redirect the input")
+		}
+		return os.Stdin, nil
+	}
+	place, name, err := placeOf(r.cfg.File, r.cfg.S3)
+	if err != nil {
+		return nil, err
+	}
+	in, size, err := place.Open(ctx, name)
+	r.size = size
+	return in, err
+}
+
+func (r *restoring) aux(name, value string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.origin.Take(name, value)
+	r.err = cmp.Or(r.err, r.extras.Take(name, value))
+}
+
+func (r *restoring) say(format string, args ...any) { fmt.Fprintf(r.env.stdout, format+"\n", args...) }
+
+func (r *restoring) tellOrigin() {
+	if r.origin.Cluster != "" {
+		r.say("The file is of cluster %s, as of index %d, %s.", r.origin.Cluster, r.origin.Index, r.origin.Time.Format(time.RFC3339))
+	}
+}
+
+// intoCluster also does a dry run.
+func (r *restoring) intoCluster(ctx context.Context) error {
+	if r.cfg.Node != "" {
+		node, err := nodeAddress(config.Remote{Node: r.cfg.Node, ClientTLS: r.cfg.ClientTLS}, r.env)
+		if err != nil {
+			return err
+		}
+		r.load.To = importer.NewCluster(node)
+	}
+	err := r.load.RDB(ctx, r.name, r.in, r.size)
+	if err != nil && !errors.Is(err, importer.ErrIncomplete) {
+		return err
+	}
+	r.tellOrigin()
+	if n, m := len(r.extras.Users), len(r.extras.Settings); n+m > 0 {
+		r.say("Its users (%d) and settings (%d) only come back in a new cluster; a running one keeps its own.", n, m)
+	}
+	return err
+}
+
+func (r *restoring) intoDirectory(ctx context.Context) error {
+	dir, err := offline.OpenRestore(r.cfg.DataDir, r.cfg.NodeID, usersFile, logstore.Kind(r.cfg.LogStore))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	m, err := fsm.Found(dir.ClusterID(), dir.Founder())
+	if err != nil {
+		return err
+	}
+	if err = r.fill(ctx, m); err == nil {
+		err = r.keepUsers(m)
+	}
+	if ctx.Err() != nil {
+		err = errors.New("interrupted")
+	}
+	if err == nil {
+		err = dir.Apply(m)
+	}
+	if err != nil {
+		return fmt.Errorf("%w; nothing was restored", err)
+	}
+	r.tellOrigin()
+	r.say("%s is now the only node of the new cluster %s. Users from the file: %d, settings: %d.", r.cfg.NodeID, dir.ClusterID(), len(r.extras.Users), len(r.extras.Settings))
+	r.say("Start it with --node-id %s --data-dir %s. Then let the others join, each with an empty data directory.", r.cfg.NodeID, r.cfg.DataDir)
+	if r.extras.UsersWithheld {
+		fmt.Fprintf(r.env.stderr, "Warning: %s. The new one has none: set a password.\n", usersWithheld)
+	}
+	return nil
+}
+
+// fill loads the file into a new state.
+func (r *restoring) fill(ctx context.Context, m *fsm.Machine) error {
+	apply := importer.Applying(m)
+	inherit := sync.OnceFunc(func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.err = cmp.Or(r.err, m.Inherit(r.extras, time.Now().UnixMicro()))
+	})
+	r.load.Replace = true // there is nothing to keep, so no key need be looked for
+	r.load.To = importer.Local(func(args [][]byte) []byte {
+		if string(args[1]) != "OPEN" { // any later call comes after the auxiliary fields
+			inherit()
+		}
+		return apply(args)
+	})
+	err := r.load.RDB(ctx, r.name, r.in, r.size)
+	if errors.Is(err, importer.ErrIncomplete) {
+		if !r.cfg.AllowLoss {
+			return fmt.Errorf("%w (--allow-loss restores the rest)", err)
+		}
+		fmt.Fprintf(r.env.stderr, "Warning: %v.\n", err)
+		err = nil
+	}
+	if err == nil && r.extras.UsersWithheld && !r.cfg.AllowLoss {
+		return fmt.Errorf("%s, so the new one would let anybody in (--allow-loss accepts that)", usersWithheld)
+	}
+	if err == nil && r.err != nil {
+		err = fmt.Errorf("%s: %w (a newer raftkv may have written it)", r.name, r.err)
+	}
+	return err
+}
+
+// keepUsers writes the users that the node knows at its start. Without them it would let anybody in
+// while it loads.
+func (r *restoring) keepUsers(m *fsm.Machine) error {
+	var have *system.Users
+	if m.OnUsers(func(u *system.Users) { have = u }); have == nil {
+		return nil
+	}
+	return users.Write(filepath.Join(r.cfg.DataDir, usersFile), have)
+}

@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"sync/atomic"
+
+	"github.com/raftkv/raftkv/cluster/faults"
+	"github.com/raftkv/raftkv/cluster/sys/throttle"
+	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/backup/store"
+	"github.com/raftkv/raftkv/server/commands"
+)
+
+// backups are the parts of a node that make backups.
+type backups struct {
+	source   *backup.Source
+	place    store.Store      // nil without --backup-to
+	schedule *backup.Schedule // the same
+}
+
+// spare is how much of a disk a backup leaves free. It is more than the reserve, so that the log
+// can grow meanwhile without making the node refuse writes.
+func spare(cfg *config.Config) int64 { return int64(cfg.DiskReserve + cfg.DiskReserve/2) }
+
+// open finds the mistakes in the settings. Whether the place can be reached shows later: a node
+// must start even if it cannot.
+func (b *backups) open(cfg *config.Config) error {
+	switch {
+	case store.IsS3(cfg.BackupTo):
+		s3, err := store.NewS3(cfg.BackupTo, cfg.S3Endpoint)
+		if err != nil {
+			return config.Usagef("--backup-to: %v", err)
+		}
+		b.place = s3
+	case cfg.BackupTo != "":
+		b.place = store.Dir{Path: absolute(cfg.BackupTo), Make: true, Spare: spare(cfg)}
+	}
+	return nil
+}
+
+// makeBackups needs the node to be open, so that the data directory is ours.
+func (p *process) makeBackups() {
+	b := &p.backups
+	b.source = backup.NewSource(p.machine, p.node)
+	b.source.Spare = spare(p.cfg)
+	b.source.Pace = func(ctx context.Context, w io.Writer, haste func() float64) io.Writer {
+		return throttle.NewWriter(ctx, w, haste)
+	}
+	if faults.On(faults.StaleBackup) {
+		b.source.Snapshot = oneBehind(p.machine)
+	}
+	// A crash may have left this. If it cannot be removed, SAVE says so.
+	_ = store.Dir{Path: p.cfg.DataDir}.Remove(context.Background(), commands.DumpFile+store.Unfinished)
+	if b.place != nil {
+		b.schedule = &backup.Schedule{
+			Source: b.source, Store: b.place, Every: p.cfg.BackupEvery, Keep: p.cfg.BackupKeep,
+			NodeID: p.cfg.NodeID, Members: p.node.Members, Wall: p.node.Wall, Log: p.log,
+		}
+	}
+}
+
+// figures is metrics.Source.Backups.
+func (b *backups) figures() func() (last, failures int64) {
+	if b.schedule == nil {
+		return nil
+	}
+	return func() (last, failures int64) {
+		st := b.schedule.Status()
+		return st.Last, st.Failures
+	}
+}
+
+// oneBehind is the planted bug faults.StaleBackup: it returns the snapshot of the call before.
+func oneBehind(m *fsm.Machine) func() *fsm.Snapshot {
+	var last atomic.Pointer[fsm.Snapshot]
+	return func() *fsm.Snapshot {
+		if before := last.Swap(m.Snapshot()); before != nil {
+			return before
+		}
+		return m.Snapshot()
+	}
+}

@@ -1,0 +1,134 @@
+//go:build integration
+
+package cli
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/ports"
+)
+
+// TestRunLocal is the way a newcomer takes: start three nodes, write, kill the
+// leader, read, bring it back by the command that was printed, stop all, find the
+// data again by the next, and remove it by the last.
+func TestRunLocal(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	resp, web, raft := ports.Row(t, 3), ports.Row(t, 3), ports.Row(t, 3)
+	flags := []string{"run-local", "--port", strconv.Itoa(resp), "--http-port", strconv.Itoa(web), "--raft-port", strconv.Itoa(raft), "--data-dir", "my data/run"}
+	url := func(node int) string { return fmt.Sprintf("http://127.0.0.1:%d/key/greeting", web+node-1) }
+
+	run := start(t, dir, flags...)
+	run.waitFor("Ctrl-C stops all")
+	text, _ := run.output()
+	rows := regexp.MustCompile(`(node\d) +(\w+) .* (\d+) +my data/run/node\d\.log`).FindAllStringSubmatch(text, -1)
+	if len(rows) != 3 {
+		t.Fatalf("%d nodes in the table:\n%s", len(rows), text)
+	}
+	leader, pid := leaderOf(t, rows)
+	request(t, "PUT", url(leader%3+1), `{"value":"hello"}`) // a follower redirects
+
+	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	again := run.waitFor(`To start it again.*\n\n  (.+)\n`)[1]
+	if got := request(t, "GET", url(leader%3+1), ""); got != `{"key":"greeting","value":"hello"}` {
+		t.Errorf("after kill -9 of the leader: %s", got)
+	}
+	back := startCommand(t, dir, exec.Command("sh", "-c", "exec "+again))
+	back.waitFor("node started")
+	if got := request(t, "GET", url(leader), ""); got != `{"key":"greeting","value":"hello"}` {
+		t.Errorf("from the node that came back: %s", got)
+	}
+	_ = run.cmd.Process.Signal(syscall.SIGINT)
+	code, text := run.wait(patience)
+	if code != exitOK {
+		t.Errorf("Ctrl-C: exit code %d\n%s", code, text)
+	}
+	hints := regexp.MustCompile(`All stopped, except nodes that you started again yourself.\n.*\n\n  (.+)\n  (rm .+)\n`).FindStringSubmatch(text)
+	if hints == nil {
+		t.Fatalf("no hints at the end:\n%s", text)
+	}
+	for _, row := range rows {
+		if p, _ := strconv.Atoi(row[3]); syscall.Kill(p, 0) == nil {
+			t.Errorf("%s, process %d, is still there", row[1], p)
+		}
+	}
+	_ = back.cmd.Process.Signal(syscall.SIGTERM)
+	if code, text := back.wait(patience); code != exitOK {
+		t.Errorf("the node that came back: exit code %d\n%s", code, text)
+	}
+
+	run = startCommand(t, dir, exec.Command("sh", "-c", "exec "+hints[1]))
+	run.waitFor("Ctrl-C stops all")
+	if got := request(t, "GET", url(1), ""); got != `{"key":"greeting","value":"hello"}` {
+		t.Errorf("after a restart of all: %s", got)
+	}
+	_ = run.cmd.Process.Signal(syscall.SIGTERM)
+	if code, text := run.wait(patience); code != exitOK {
+		t.Errorf("SIGTERM: exit code %d\n%s", code, text)
+	}
+	other := filepath.Join(dir, "my data/run/other")
+	if err := os.WriteFile(other, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	remove := exec.Command("sh", "-c", hints[2])
+	remove.Dir = dir
+	if out, err := remove.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v %s", hints[2], err, out)
+	}
+	if left, err := filepath.Glob(filepath.Join(filepath.Dir(other), "*")); err != nil || len(left) != 1 || left[0] != other {
+		t.Errorf("%s left %q", hints[2], left)
+	}
+}
+
+// leaderOf returns number and process id of the leader in the printed table.
+func leaderOf(t *testing.T, rows [][]string) (number, pid int) {
+	t.Helper()
+	for i, row := range rows {
+		if row[2] == "leader" {
+			pid, err := strconv.Atoi(row[3])
+			if err != nil {
+				t.Fatal(err)
+			}
+			return i + 1, pid
+		}
+	}
+	t.Fatalf("no leader in %v", rows)
+	return 0, 0
+}
+
+// TestDescriptorLimit: a node that may open few files gets more, or takes fewer
+// clients and says so, also to CONFIG GET.
+func TestDescriptorLimit(t *testing.T) {
+	p := startCommand(t, t.TempDir(), exec.Command("sh", "-c", fmt.Sprintf(
+		`ulimit -n 400 && exec "$0" --node-id n --resp-addr 127.0.0.1:0 --http-addr 127.0.0.1:0 --raft-addr 127.0.0.1:%d`, ports.Row(t, 1)), os.Args[0]))
+	said := p.waitFor(`(raised the limit of file descriptors|maxclients has been reduced)(?:.* maxclients=(\d+))?`)
+	most := "108"
+	if strings.HasPrefix(said[1], "raised") {
+		most = "10000"
+	} else if said[2] != most {
+		t.Errorf("%s: maxclients %s, want %s", said[1], said[2], most)
+	}
+	conn, err := net.Dial("tcp", p.waitFor(`node started.* resp=(\S+)`)[1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	want := fmt.Sprintf("*2\r\n$10\r\nmaxclients\r\n$%d\r\n%s\r\n", len(most), most)
+	got := make([]byte, len(want))
+	_, _ = io.WriteString(conn, "CONFIG GET maxclients\r\n")
+	if _, err := io.ReadFull(conn, got); err != nil || string(got) != want {
+		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}

@@ -1,0 +1,87 @@
+package client
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"strconv"
+	"strings"
+)
+
+// Address says where a server is, and how to log in there.
+type Address struct {
+	Network        string      // tcp or unix
+	Host           string      // HOST:PORT, or the path of a socket
+	TLS            *tls.Config // nil for plaintext
+	User, Password string
+	// DB is the database that the URL names, or AllDatabases. A connection does not select it.
+	DB int
+	// Aliases are further names for which the server's certificate may be valid.
+	Aliases Aliases
+}
+
+// Aliases are names of a node that its cluster lists by IP address. Either may be empty.
+type Aliases struct {
+	Announced string // the hostname in CLUSTER NODES
+	Seed      string // the host through which the cluster was found: managed services have one certificate for all nodes
+}
+
+// AllDatabases is the DB of a URL that names none.
+const AllDatabases = -1
+
+// IsURL says whether a word is meant as the URL of a server.
+func IsURL(word string) bool { return strings.Contains(word, "://") }
+
+// Parse reads redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], rediss:// for TLS, unix:///PATH, or
+// HOST[:PORT]. As in redis-cli, a single word before the @ is a password. No error shows the
+// password.
+func Parse(text string) (Address, error) {
+	if !IsURL(text) {
+		text = "redis://" + text
+	}
+	u, err := url.Parse(text)
+	if err != nil || u.Fragment != "" || u.RawQuery != "" || strings.Contains(u.Path, "@") && u.Scheme != "unix" {
+		return Address{}, errors.New("it is not a URL such as redis://user:password@host:6379 (in a password, write / as %2F, ? as %3F, # as %23 and % as %25)")
+	}
+	a := Address{Network: "tcp", DB: AllDatabases}
+	if password, both := u.User.Password(); both {
+		a.User, a.Password = u.User.Username(), password
+	} else {
+		a.Password = u.User.Username()
+	}
+	switch u.Scheme {
+	case "unix":
+		a.Network, a.Host = "unix", u.Path
+		return a, nil
+	case "rediss", "valkeys":
+		a.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
+	case "redis", "valkey":
+	default:
+		return Address{}, fmt.Errorf("%s:// is not known: write redis://, rediss:// for TLS, or unix://", u.Scheme)
+	}
+	a.Host = net.JoinHostPort(cmp.Or(u.Hostname(), "127.0.0.1"), cmp.Or(u.Port(), "6379"))
+	if db := strings.Trim(u.Path, "/"); db != "" {
+		if a.DB, err = strconv.Atoi(db); err != nil || a.DB < 0 {
+			return Address{}, fmt.Errorf("%q is not the number of a database", db)
+		}
+	}
+	return a, nil
+}
+
+// At returns the address of another server with the same login, such as one that MOVED names. An
+// empty host is this one's.
+func (a Address) At(hostPort string) Address {
+	i := strings.LastIndexByte(hostPort, ':') // Redis writes IPv6 without brackets
+	host, port := strings.Trim(hostPort[:max(i, 0)], "[]"), hostPort[i+1:]
+	if host == "" && a.Network == "tcp" {
+		host, _, _ = net.SplitHostPort(a.Host)
+	}
+	a.Network, a.Host, a.Aliases = "tcp", net.JoinHostPort(host, port), Aliases{}
+	return a
+}
+
+// String is the address for messages: it has no password.
+func (a Address) String() string { return a.Host }

@@ -1,0 +1,198 @@
+// Package client is a small client for the subcommands that talk to a running RaftKV or Redis.
+// They need the bytes of a connection, for files and streams of commands, which client
+// libraries do not hand out.
+package client
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unicode"
+
+	"github.com/raftkv/raftkv/resp"
+)
+
+const (
+	dialTime = 5 * time.Second
+	// Patience is how long a server may send nothing that is awaited, or take nothing.
+	Patience = time.Minute
+	buffer   = 64 << 10
+)
+
+// Conn is a connection in RESP2. One goroutine may send while another one receives.
+type Conn struct {
+	Address Address
+	// In is what the server sends, for a caller that reads other things than replies.
+	In *bufio.Reader
+
+	socket  *socket
+	out     *bufio.Writer
+	replies *resp.Reader
+	stop    func() bool
+}
+
+// Dial connects and logs in. The connection is closed when ctx ends.
+func Dial(ctx context.Context, a Address) (*Conn, error) {
+	raw, err := connect(ctx, a)
+	if err != nil {
+		return nil, fmt.Errorf("cannot connect to %s: %w", a, err)
+	}
+	c := &Conn{Address: a, socket: &socket{Conn: raw}, stop: context.AfterFunc(ctx, func() { raw.Close() })}
+	c.SetPatience(Patience)
+	c.In, c.out = bufio.NewReaderSize(c.socket, buffer), bufio.NewWriterSize(c.socket, buffer)
+	c.replies = resp.NewReader(c.In)
+	if err := c.login(); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func connect(ctx context.Context, a Address) (net.Conn, error) {
+	plain := &net.Dialer{Timeout: dialTime}
+	if a.TLS != nil {
+		return (&tls.Dialer{NetDialer: plain, Config: a.tlsConfig()}).DialContext(ctx, a.Network, a.Host)
+	}
+	return plain.DialContext(ctx, a.Network, a.Host)
+}
+
+// login also finds out whether a login or TLS is missing, so that the error can say so.
+func (c *Conn) login() (err error) {
+	switch a := c.Address; {
+	case a.User != "":
+		_, err = c.Do("AUTH", a.User, a.Password)
+	case a.Password != "":
+		_, err = c.Do("AUTH", a.Password)
+	default:
+		if _, err = c.Do("PING"); Code(err) != "" && Code(err) != "NOAUTH" && Code(err) != "DENIED" {
+			return nil // it loads, or this user may not ping
+		}
+	}
+	switch {
+	case err == nil:
+		return nil
+	case c.Address.Password != "" && strings.Contains(err.Error(), "unknown command"): // the reply repeats the arguments
+		return fmt.Errorf("cannot log in at %s: AUTH is an unknown command there", c.Address)
+	case Code(err) == "NOAUTH":
+		return fmt.Errorf("%s wants a password: write redis://USER:PASSWORD@%[1]s: %w", c.Address, err)
+	case Code(err) == "" && c.Address.TLS == nil:
+		return fmt.Errorf("%s does not answer as Redis does (for TLS, write rediss://): %w", c.Address, err)
+	}
+	return fmt.Errorf("cannot log in at %s: %w", c.Address, err)
+}
+
+// Close closes the connection. Any goroutine may call it, also more than once.
+func (c *Conn) Close() {
+	c.stop()
+	c.socket.Close()
+}
+
+// SetPatience replaces Patience, from the next read or write on.
+func (c *Conn) SetPatience(d time.Duration) { c.socket.patience.Store(int64(d)) }
+
+// Do runs a command. An error reply is returned as a resp.Error.
+func (c *Conn) Do(words ...string) (resp.Value, error) {
+	c.Send(Args(words...)...)
+	if err := c.Flush(); err != nil {
+		return resp.Value{}, err
+	}
+	return c.Receive()
+}
+
+// Send adds a command to what Flush sends. Flush also returns the errors.
+func (c *Conn) Send(args ...[]byte) {
+	c.header('*', len(args))
+	for _, arg := range args {
+		c.header('$', len(arg))
+		_, _ = c.out.Write(arg)
+		_, _ = c.out.WriteString("\r\n")
+	}
+}
+
+func (c *Conn) header(kind byte, n int) {
+	b := strconv.AppendInt(append(c.out.AvailableBuffer(), kind), int64(n), 10)
+	_, _ = c.out.Write(append(b, '\r', '\n'))
+}
+
+// Flush sends the commands.
+func (c *Conn) Flush() error { return c.out.Flush() }
+
+// Receive reads a reply. An error reply is returned as a resp.Error.
+func (c *Conn) Receive() (resp.Value, error) {
+	v, err := c.replies.Read()
+	if errors.Is(err, io.EOF) {
+		return v, fmt.Errorf("%s has closed the connection: %w", c.Address, io.ErrUnexpectedEOF)
+	}
+	if err != nil {
+		return v, err
+	}
+	return v, v.Err()
+}
+
+// Info returns the fields of a section of INFO.
+func (c *Conn) Info(section string) (map[string]string, error) {
+	v, err := c.Do("INFO", section)
+	fields := make(map[string]string)
+	for line := range strings.Lines(v.Text()) {
+		if name, value, is := strings.Cut(strings.TrimSpace(line), ":"); is && err == nil {
+			fields[name] = value
+		}
+	}
+	return fields, err
+}
+
+// Args returns words as the arguments of a command.
+func Args(words ...string) [][]byte {
+	args := make([][]byte, len(words))
+	for i, w := range words {
+		args[i] = []byte(w)
+	}
+	return args
+}
+
+// Code returns the first word of an error reply, such as MOVED, and "" for any other error.
+func Code(err error) string {
+	reply, _ := errors.AsType[resp.Error](err)
+	code, _, _ := strings.Cut(string(reply), " ")
+	return code
+}
+
+// Printable makes one line of a message that may hold a server's words, and leaves nothing in it that a
+// terminal would obey.
+func Printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return unicode.ReplacementChar
+		}
+		return r
+	}, strings.ReplaceAll(text, "\n", "; "))
+}
+
+// socket gives each read and write a deadline of its own.
+type socket struct {
+	net.Conn
+	patience atomic.Int64
+}
+
+func (s *socket) deadline() time.Time { return time.Now().Add(time.Duration(s.patience.Load())) }
+
+func (s *socket) Read(b []byte) (int, error) {
+	_ = s.SetReadDeadline(s.deadline())
+	return s.Conn.Read(b)
+}
+
+func (s *socket) Write(b []byte) (done int, err error) {
+	for n := 0; done < len(b) && err == nil; done += n {
+		_ = s.SetWriteDeadline(s.deadline())
+		n, err = s.Conn.Write(b[done:min(len(b), done+1<<20)])
+	}
+	return done, err
+}

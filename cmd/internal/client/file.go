@@ -1,0 +1,101 @@
+package client
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/raftkv/raftkv/resp"
+)
+
+// markSize is the length of the random text that ends a file whose size was not known before.
+const markSize = 40
+
+// Line reads a line of the replication protocol. It skips the empty ones, by which a server shows
+// that it is alive. An error reply is returned as a resp.Error.
+func (c *Conn) Line() (string, error) {
+	for {
+		raw, err := c.In.ReadSlice('\n')
+		if err != nil {
+			return "", fmt.Errorf("no answer from %s: %w", c.Address, err)
+		}
+		switch line := strings.TrimRight(string(raw), "\r\n"); {
+		case line == "":
+		case line[0] == '-':
+			return "", resp.Error(line[1:])
+		default:
+			return line, nil
+		}
+	}
+}
+
+// File returns the RDB file that follows SYNC or a full PSYNC, and its size, or 0 if the server
+// does not tell it. The file ends with io.EOF only if it is whole. Nothing behind it is taken
+// from In. Source: valkey/src/replication.c:readSyncBulkPayload.
+func (c *Conn) File() (file io.Reader, size int64, err error) {
+	line, err := c.Line()
+	if err != nil {
+		return nil, 0, err
+	}
+	if mark, is := strings.CutPrefix(line, "$EOF:"); is && len(mark) == markSize {
+		return &marked{in: c.In, mark: []byte(mark)}, 0, nil
+	}
+	if size, err = strconv.ParseInt(line[1:], 10, 64); line[0] != '$' || err != nil || size < 0 {
+		return nil, 0, fmt.Errorf("%s sends %.60q in place of an RDB file", c.Address, line)
+	}
+	return &sized{in: c.In, left: size}, size, nil
+}
+
+type sized struct {
+	in   io.Reader
+	left int64
+}
+
+func (s *sized) Read(b []byte) (int, error) {
+	if s.left == 0 {
+		return 0, io.EOF
+	}
+	n, err := s.in.Read(b[:min(int64(len(b)), s.left)])
+	s.left -= int64(n)
+	return n, unexpected(err)
+}
+
+type marked struct {
+	in    *bufio.Reader
+	mark  []byte
+	plain int // so many bytes in the buffer are known to come before the mark
+	ended bool
+}
+
+func (m *marked) Read(b []byte) (int, error) {
+	if m.ended {
+		return 0, io.EOF
+	}
+	if m.plain == 0 {
+		if _, err := m.in.Peek(markSize); err != nil {
+			return 0, unexpected(err)
+		}
+		seen, _ := m.in.Peek(m.in.Buffered())
+		switch m.plain = bytes.Index(seen, m.mark); m.plain {
+		case 0:
+			_, _ = m.in.Discard(markSize)
+			m.ended = true
+			return 0, io.EOF
+		case -1:
+			m.plain = len(seen) - markSize + 1
+		}
+	}
+	n, err := m.in.Read(b[:min(len(b), m.plain)])
+	m.plain -= n
+	return n, err
+}
+
+func unexpected(err error) error {
+	if err == io.EOF {
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}

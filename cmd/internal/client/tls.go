@@ -1,0 +1,45 @@
+package client
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"net"
+)
+
+// tlsConfig returns the TLS settings for a connection to a. The server's certificate must be valid
+// for its host or for one of its Aliases.
+func (a Address) tlsConfig() *tls.Config {
+	if a.Aliases == (Aliases{}) || a.TLS.InsecureSkipVerify {
+		return a.TLS
+	}
+	host, _, _ := net.SplitHostPort(a.Host)
+	names := []string{a.Aliases.Announced, a.Aliases.Seed, host}
+	config := a.TLS.Clone()
+	for _, name := range names { // the first name is sent as SNI
+		if config.ServerName == "" && net.ParseIP(name) == nil {
+			config.ServerName = name
+		}
+	}
+	config.InsecureSkipVerify = true // crypto/tls checks only one name, so VerifyConnection does its work
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		return verify(state.PeerCertificates, config.RootCAs, names)
+	}
+	return config
+}
+
+// verify checks that a chain leads to one of the roots, and that it is valid for one of the names.
+func verify(chain []*x509.Certificate, roots *x509.CertPool, names []string) (err error) {
+	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+	for _, certificate := range chain[1:] { // crypto/tls rejects an empty chain
+		options.Intermediates.AddCert(certificate)
+	}
+	if _, err := chain[0].Verify(options); err != nil {
+		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
+	}
+	for _, name := range names {
+		if err = chain[0].VerifyHostname(name); err == nil {
+			return nil
+		}
+	}
+	return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
+}

@@ -1,0 +1,77 @@
+package importer
+
+import (
+	"context"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/cmd/internal/client"
+)
+
+// ackInterval is the longest time between two acknowledgements. A master that has sent its file
+// without a disk waits for one.
+const ackInterval = 100 * time.Millisecond
+
+// acker reports to a master how much of its stream the cluster has stored.
+//
+// It withholds the last byte that it has received. FAILOVER promotes the first replica that has
+// acknowledged the master's whole stream (updateFailoverStatus in redis/src/replication.c), and the
+// importer cannot become a master. WAIT is unaffected, because its REPLCONF GETACK follows the
+// writes that it waits for.
+type acker struct {
+	received  atomic.Int64 // the offset of the last byte read from the master
+	requested atomic.Int64 // the offset that a GETACK waits for, or 0
+	// exact disables the withholding, for a master that will not fail over.
+	exact    atomic.Bool
+	wake     chan struct{}
+	interval time.Duration
+}
+
+func newAcker() *acker { return &acker{wake: make(chan struct{}, 1), interval: ackInterval} }
+
+// request asks for an acknowledgement now, and after each step until offset is stored.
+func (a *acker) request(offset int64) {
+	a.requested.Store(offset)
+	a.stepStored()
+}
+
+// stepStored sends an acknowledgement if a GETACK waits for one.
+func (a *acker) stepStored() {
+	if a.requested.Load() != 0 {
+		select {
+		case a.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// run sends acknowledgements until ctx ends or the connection fails. stored returns the offset that
+// the cluster has stored.
+func (a *acker) run(ctx context.Context, c *client.Conn, stored func() int64) {
+	ticker := time.NewTicker(a.interval)
+	defer ticker.Stop()
+	for {
+		offset := stored()
+		if !a.exact.Load() {
+			offset = max(0, min(offset, a.received.Load()-1))
+		}
+		if requested := a.requested.Load(); offset >= requested {
+			a.requested.CompareAndSwap(requested, 0)
+		}
+		c.Send(client.Args("REPLCONF", "ACK", strconv.FormatInt(offset, 10))...)
+		if c.Flush() != nil {
+			return
+		}
+		select {
+		case <-a.wake:
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func isGetAck(args [][]byte) bool {
+	return len(args) > 1 && is(args[0], "REPLCONF") && is(args[1], "GETACK")
+}

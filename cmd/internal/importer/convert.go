@@ -1,0 +1,212 @@
+package importer
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/raftkv/raftkv/cmd/internal/importer/translate"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/work"
+	"github.com/raftkv/raftkv/resp/decimal"
+)
+
+// converter turns the records of an RDB file, and the commands that follow one, into the commands of
+// steps. What it returns is valid until its next call.
+type converter struct {
+	tell *teller
+	// offline says that the commands need not fit into a log entry.
+	offline bool
+	// left counts the keys and commands that cannot be taken.
+	left int64
+	// db is the database that the commands have selected, and inMulti says that they are within a
+	// transaction.
+	db      int
+	inMulti bool
+
+	args     [][]byte
+	time     []byte
+	commands [][][]byte
+}
+
+var (
+	wordSet, wordPXAT                     = []byte("SET"), []byte("PXAT")
+	wordRestore, wordReplace, wordAbsTime = []byte("RESTORE"), []byte("REPLACE"), []byte("ABSTTL")
+)
+
+// aroundValue is more than a step needs besides a key and its value, as that is in an RDB file.
+const aroundValue = 1 << 10
+
+// onlyOffline is the way in for a value that a log entry cannot bring.
+const onlyOffline = "only raftkv restore --node-id takes such a key, into a new cluster"
+
+// key returns the command that stores a record's key. ok is false if it is left out.
+func (c *converter) key(r *rdb.Record) (_ work.Command, ok bool) {
+	if !c.takes(r) {
+		return work.Command{}, false
+	}
+	c.time = strconv.AppendInt(c.time[:0], r.Expires, 10)
+	switch {
+	case r.Kind != rdb.String:
+		c.args = append(c.args[:0], wordRestore, r.Key, c.time, r.Value, wordReplace, wordAbsTime)
+	case r.Expires == 0:
+		c.args = append(c.args[:0], wordSet, r.Key, r.Value)
+	default:
+		c.args = append(c.args[:0], wordSet, r.Key, r.Value, wordPXAT, c.time)
+	}
+	return work.Command{DB: r.DB, Args: c.args}, true
+}
+
+var noSuchDatabase = fmt.Sprintf("RaftKV has databases 0 to %d", fsm.Databases-1)
+
+// takes says whether a record's key can be stored, and names what is left out of it.
+func (c *converter) takes(r *rdb.Record) bool {
+	switch size := max(r.Size, int64(len(r.Value))); {
+	case r.Kind == rdb.String && size > rdb.MaxValue:
+		c.leaveOutKey(r.DB, r.Key, fmt.Sprintf("it is a string of more than %d MB", rdb.MaxValue>>20))
+	case !c.offline && size > int64(mostStep-aroundValue-len(r.Key)):
+		c.leaveOutKey(r.DB, r.Key, fmt.Sprintf("it has more than %d MB; %s", mostStep>>20, onlyOffline))
+	case r.What == rdb.Foreign:
+		c.leaveOutKey(r.DB, r.Key, r.Why)
+	case r.DB >= fsm.Databases:
+		c.leaveOutKey(r.DB, r.Key, noSuchDatabase)
+	default:
+		for _, part := range r.Lost {
+			c.leaveOut(r.DB, fmt.Sprintf("a part of the key %.200q: %s", r.Key, part))
+		}
+		if r.Kind == rdb.Stream {
+			c.warnOfLength(r)
+		}
+		return true
+	}
+	return false
+}
+
+// warnOfLength names a stream whose length RESTORE will correct.
+func (c *converter) warnOfLength(r *rdb.Record) {
+	var s *rdb.StreamObject
+	err := rdb.DecodeUnlimited(r.Value, func(o *rdb.Object) bool { s = o.Stream; return true })
+	if err == nil && s.WrongLength() {
+		c.tell.say("Warning: the stream %.200q in database %d has a stored length of %d, but its entries count %d. It gets the length %[4]d.",
+			r.Key, r.DB, s.StoredLength, s.Length)
+	}
+}
+
+func (c *converter) leaveOutKey(db int, key []byte, why string) {
+	if key == nil {
+		c.leaveOut(db, why)
+	} else {
+		c.leaveOut(db, fmt.Sprintf("the key %.200q: %s", key, why))
+	}
+}
+
+func (c *converter) leaveOut(db int, what string) {
+	c.left++
+	c.tell.leftOut(db, what)
+}
+
+// code returns the command that loads a record's library of functions, or its script: before Redis
+// 7, commands that follow a file may call scripts by their hashes.
+func code(r *rdb.Record, replace bool) (_ work.Command, is bool) {
+	words := [][]byte{[]byte("FUNCTION"), []byte("LOAD")}
+	switch {
+	case r.What == rdb.Aux && string(r.Key) == "lua":
+		words[0] = []byte("SCRIPT")
+	case r.What != rdb.Library:
+		return work.Command{}, false
+	case replace:
+		words = append(words, wordReplace)
+	}
+	return work.Command{Args: append(words, r.Value)}, true
+}
+
+// command returns what a command of a master or of an AOF comes to: it may be nothing. The commands
+// are for the database db.
+func (c *converter) command(args [][]byte) ([][][]byte, error) {
+	switch name := args[0]; {
+	case is(name, "SELECT"):
+		db, ok := decimal.ParseInt(args[len(args)-1])
+		if !ok || db < 0 || db >= 1<<30 {
+			return nil, fmt.Errorf("the source selects the database %.40q", args[len(args)-1])
+		}
+		c.db = int(db)
+	case is(name, "MULTI"), is(name, "EXEC"):
+		c.inMulti = is(name, "MULTI")
+	case changesNothing(args):
+	default:
+		return c.translate(args), nil
+	}
+	return nil, nil
+}
+
+func (c *converter) translate(args [][]byte) [][][]byte {
+	var err error
+	if c.commands, err = translate.Append(c.commands[:0], args, time.Now().UnixMilli()); err != nil {
+		c.leaveOut(c.db, err.Error()) // the commands may still do a part
+	}
+	if c.db >= fsm.Databases && len(c.commands) > 0 && !everywhere(args) {
+		c.leaveOut(c.db, fmt.Sprintf("%.40q: %s", args[:min(2, len(args))], noSuchDatabase))
+		return nil
+	}
+	if len(c.commands) == 1 {
+		if c.commands[0] = c.withRestorablePayload(c.commands[0]); c.commands[0] == nil {
+			return nil
+		}
+	}
+	return c.commands
+}
+
+// withRestorablePayload converts the payload of a RESTORE or FUNCTION RESTORE from a later server. It
+// returns nil if the value is left out, and any other command unchanged.
+func (c *converter) withRestorablePayload(args [][]byte) [][]byte {
+	switch {
+	case is(args[0], "FUNCTION") && is(args[1], "RESTORE"):
+		return slices.Concat(args[:2], [][]byte{functionsPayload(args[2])}, args[3:])
+	case !is(args[0], "RESTORE") && !is(args[0], "RESTORE-ASKING"):
+		return args
+	}
+	r, err := rdb.Inspect(args[3])
+	if err != nil {
+		return args // the cluster rejects it, and counts that
+	}
+	if r.DB, r.Key = c.db, args[1]; !c.takes(r) {
+		return nil
+	}
+	return slices.Concat(args[:3], [][]byte{r.Value}, args[4:])
+}
+
+// functionsPayload returns a reply of FUNCTION DUMP as FUNCTION RESTORE takes it, unless it is damaged.
+func functionsPayload(dump []byte) []byte {
+	if _, err := rdb.PayloadVersion(dump); err != nil {
+		return dump
+	}
+	return rdb.Reseal(dump)
+}
+
+// in returns a command of the selected database.
+func (c *converter) in(args [][]byte) work.Command {
+	if c.db >= fsm.Databases { // then it does not depend on it
+		return work.Command{Args: args}
+	}
+	return work.Command{DB: c.db, Args: args}
+}
+
+// everywhere says whether a command does the same in any database.
+func everywhere(args [][]byte) bool {
+	return is(args[0], "FLUSHALL") || is(args[0], "SWAPDB") || aboutCode(args)
+}
+
+func changesNothing(args [][]byte) bool {
+	return is(args[0], "PING") || is(args[0], "REPLCONF") || is(args[0], "PUBLISH") || is(args[0], "SPUBLISH")
+}
+
+func aboutCode(args [][]byte) bool { return is(args[0], "FUNCTION") || is(args[0], "SCRIPT") }
+
+func is(word []byte, name string) bool {
+	return len(word) == len(name) && bytes.EqualFold(word, []byte(name))
+}
+
+var flushFunctions = work.Command{Args: [][]byte{[]byte("FUNCTION"), []byte("FLUSH")}}

@@ -1,0 +1,159 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/raftkv/raftkv/cmd/internal/progress"
+)
+
+// lastWait is how long a cut-over waits for the last writes before it is given up.
+const lastWait = longestPause / 2
+
+// cutOver moves the writes from the source to the cluster. At no time do both take writes.
+func (g *group) cutOver(ctx context.Context) error {
+	if err := g.complete(); err != nil {
+		return err
+	}
+	var fences []*fence
+	for _, s := range g.shards {
+		f, err := newFence(s.control)
+		if err != nil {
+			return fmt.Errorf("%w; to cut over without that, stop all writers yourself, wait until the import is behind by 0 B, and run raftkv import --abort", err)
+		}
+		fences = append(fences, f)
+	}
+	if err := g.withoutScripts(fences); err != nil {
+		return err
+	}
+	closer, err := connect(context.WithoutCancel(ctx), g.To, g.tell, "")
+	if err != nil {
+		return err
+	}
+	defer closer.hangUp()
+	began := time.Now()
+	if err := g.drain(ctx, fences); err != nil {
+		return g.giveUp(fences, cmp.Or(context.Cause(ctx), err))
+	}
+	var writers []*writer
+	for _, s := range g.shards {
+		s.closing.Store(true)
+		writers = append(writers, s.w)
+	}
+	g.lost = losses(g.losses())
+	return g.finish(closer, writers, fences, began)
+}
+
+// drain stops the source's writes, and waits until the cluster has the last one. It looks again behind
+// the fences, because a pause may have run out before they stood.
+func (g *group) drain(ctx context.Context, fences []*fence) error {
+	for _, stop := range []func(*fence) error{(*fence).pause, (*fence).raise} {
+		for _, f := range fences {
+			if err := stop(f); err != nil {
+				return err
+			}
+		}
+		if _, lag, err := g.lag(ctx, lastWait); err != nil {
+			return err
+		} else if lag >= lastWait {
+			return fmt.Errorf("the last writes have not come within %s", lastWait)
+		}
+	}
+	for i, s := range g.shards {
+		if s.control != fences[i].c {
+			return errors.New("the source has failed over")
+		}
+		if err := fences[i].stands(); err != nil {
+			return err
+		}
+	}
+	return g.complete()
+}
+
+// withoutScripts refuses a source whose scripts would go on writing behind the fence.
+func (l *Live) withoutScripts(fences []*fence) error {
+	for _, f := range fences {
+		if f.passesScripts && f.hasScripts && !l.AllowLoss {
+			return fmt.Errorf("%s is older than Redis 7, so its scripts could still write there after the cut-over: "+
+				"stop the programs that run them, or forbid it (ACL SETUSER default -eval -evalsha), and then run SCRIPT FLUSH there; "+
+				"--allow-loss cuts over all the same", f.c.Address)
+		}
+	}
+	return nil
+}
+
+// giveUp removes the fences of a cut-over that has failed. They stay if another process has taken the
+// import: its own cut-over may rest on them.
+func (l *Live) giveUp(fences []*fence, cause error) error {
+	open := len(fences) > 0
+	for _, f := range fences {
+		open = f.undo(l.tell, overtaken(cause)) && open
+	}
+	if open {
+		return fmt.Errorf("the cut-over was given up, and the source takes writes as before: %w", cause)
+	}
+	return fmt.Errorf("the cut-over was given up: %w", cause)
+}
+
+// complete returns an error if the cluster lacks something that the source has.
+func (g *group) complete() error {
+	left, failed, failure := g.losses()
+	return g.allows(left, failed, failure)
+}
+
+func (l *Live) allows(left, failed int64, failure string) error {
+	if lost := losses(left, failed, failure); lost != "" && !l.AllowLoss {
+		return fmt.Errorf("the cluster is no whole copy of the source: %s; --allow-loss cuts over all the same", lost)
+	}
+	return nil
+}
+
+// losses says in words what is missing, if anything is.
+func losses(left, failed int64, failure string) (text string) {
+	if left > 0 {
+		text = fmt.Sprintf("keys or commands that were left out: %s", progress.Count(left))
+	}
+	if left > 0 && failed > 0 {
+		text += "; "
+	}
+	if failed > 0 {
+		text += fmt.Sprintf("commands that failed: %s, first %s", progress.Count(failed), failure)
+	}
+	return text
+}
+
+// finish opens the cluster for writes. From here on the fences stay, whatever happens: a call without a
+// reply may have been done.
+func (l *Live) finish(closer *writer, writers []*writer, fences []*fence, began time.Time) (err error) {
+	for _, w := range writers {
+		if err == nil {
+			err = closer.endOf(w)
+		}
+	}
+	took := since(began)
+	for _, f := range fences {
+		f.unpause()
+	}
+	var others []string
+	if err == nil {
+		others, err = exclusive(closer)
+	}
+	if len(others) > 0 {
+		err = fmt.Errorf("meanwhile another process has begun the import %q", others[0])
+	}
+	if err == nil {
+		l.opened = false
+		state := "has all data and takes writes"
+		if l.lost != "" {
+			state = "takes writes, but may lack data (" + l.lost + ")"
+		}
+		l.tell.say("Cut over: the cluster %s. Neither side took any for %s. Point your programs at the cluster now.", state, took)
+	}
+	for _, f := range fences {
+		f.keep(l.tell)
+	}
+	return err
+}

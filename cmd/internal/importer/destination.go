@@ -1,0 +1,207 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// Destination is where data goes.
+type Destination interface {
+	connect(ctx context.Context) (link, error)
+}
+
+// link carries calls of RAFT.IMPORT, and their replies in the same order.
+type link interface {
+	Send(args ...[]byte)
+	Flush() error
+	Receive() (resp.Value, error)
+	SetPatience(time.Duration)
+	Close()
+}
+
+// Cluster is a running cluster as a Destination. It learns the other members from the node that it
+// is given, and so outlives that node.
+type Cluster struct {
+	given client.Address
+
+	mu      sync.Mutex
+	id      string   // guarded by mu
+	members []string // guarded by mu; their addresses for clients
+}
+
+// NewCluster returns the cluster of a node.
+func NewCluster(node client.Address) *Cluster { return &Cluster{given: node} }
+
+// ID returns the cluster's id as of the last connection.
+func (c *Cluster) ID() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.id
+}
+
+func (c *Cluster) connect(ctx context.Context) (link, error) {
+	conn, err := c.node(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return member{conn}, nil
+}
+
+// member is a link to a node, which may lead or follow, and may change that at any time.
+type member struct{ *client.Conn }
+
+// Receive turns a refusal of a large step into an error that passes: the next connection may reach the
+// leader. No step is too large for that one, unless its own limit was lowered.
+func (m member) Receive() (resp.Value, error) {
+	v, err := m.Conn.Receive()
+	if client.Code(err) == "ERR" && strings.Contains(err.Error(), "exceeds the maximum size") {
+		err = fmt.Errorf("%s does not take a large value (%v). A follower passes on 32 MB at most: the leader's own address must be reachable from here", m.Address, err)
+	}
+	return v, err
+}
+
+// node connects to the leader if it can. Any member will do for small calls: it has the leader run them.
+func (c *Cluster) node(ctx context.Context) (*client.Conn, error) {
+	conn, leader, err := c.dial(ctx, c.given)
+	c.mu.Lock()
+	members := c.members
+	c.mu.Unlock()
+	for i := 0; err != nil && i < len(members); i++ {
+		if other, itsLeader, failed := c.dial(ctx, c.given.At(members[i])); failed == nil {
+			conn, leader, err = other, itsLeader, nil
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	if leader != "" {
+		if better, _, err := c.dial(ctx, c.given.At(leader)); err == nil {
+			conn.Close()
+			conn = better
+		}
+	}
+	return conn, nil
+}
+
+// statusTime is how long a node may take to say what it is.
+const statusTime = 5 * time.Second
+
+// dial connects to a member. leader is the address of another one that leads, if any.
+func (c *Cluster) dial(ctx context.Context, a client.Address) (conn *client.Conn, leader string, err error) {
+	if conn, err = client.Dial(ctx, a); err != nil {
+		return nil, "", err
+	}
+	conn.SetPatience(statusTime)
+	status, err := conn.Do("RAFT.STATUS")
+	switch code := client.Code(err); {
+	case code == "NOPERM" && a == c.given:
+		return conn, "", nil
+	case code == "ERR":
+		err = fmt.Errorf("%s is not a node of RaftKV: name one with --node", a)
+	case err == nil:
+		err = c.learn(a, status)
+	}
+	if err != nil {
+		conn.Close()
+		return nil, "", err
+	}
+	conn.SetPatience(client.Patience)
+	if text(status, "leader-id") == text(status, "node-id") {
+		return conn, "", nil
+	}
+	return conn, text(status, "leader"), nil
+}
+
+// learn takes the members from a node's status. From here, a member's address may lead to
+// something else, so the cluster's id must be the one that the given node has told.
+func (c *Cluster) learn(from client.Address, status resp.Value) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	id := text(status, "cluster-id")
+	if from != c.given && (id != c.id || id == "") {
+		return fmt.Errorf("%s belongs to another cluster", from)
+	}
+	if slices.Contains([]string{"removed", "diverged"}, text(status, "role")) {
+		return fmt.Errorf("%s serves no data: it is %s", from, text(status, "role"))
+	}
+	if version := number(status, "cluster-version"); version > 0 && version < feature.Import {
+		return fmt.Errorf("imports need cluster version %d, and this cluster has %d: upgrade all its nodes first", feature.Import, version)
+	}
+	c.id, c.members = id, nil
+	nodes, _ := status.Lookup("nodes")
+	for _, n := range nodes.Elems {
+		c.members = append(c.members, text(n, "resp"))
+	}
+	return nil
+}
+
+func text(m resp.Value, name string) string {
+	v, _ := m.Lookup(name)
+	return v.Text()
+}
+
+func number(m resp.Value, name string) int64 {
+	v, _ := m.Lookup(name)
+	return v.Int
+}
+
+// Local is a state machine in this process as a Destination. The function applies a command and
+// returns its reply in RESP. It runs beside the reading of the source, and never after the import
+// has returned.
+type Local func(args [][]byte) (reply []byte)
+
+// Applying returns the Local that applies each command to a Machine as an entry of its own, behind
+// the last one, at this machine's time.
+func Applying(m *fsm.Machine) Local {
+	return func(args [][]byte) []byte {
+		at, w := m.Applied(), resp.NewWriter(2, nil)
+		at.Index++
+		p := entry.Proposal{Commands: []entry.Command{{Args: args}}}
+		b := &entry.Batch{Version: feature.Newest, ID: rand.Uint64(), Now: time.Now().UnixMilli(), Proposals: []entry.Proposal{p}}
+		m.Apply(at, b, []*resp.Writer{w})
+		return w.Bytes()
+	}
+}
+
+func (run Local) connect(context.Context) (link, error) {
+	l := &localLink{calls: make(chan [][]byte, window+1), replies: make(chan []byte, window+1)}
+	go func() {
+		defer close(l.replies)
+		for args := range l.calls {
+			l.replies <- run(args)
+		}
+	}()
+	return l, nil
+}
+
+type localLink struct {
+	calls   chan [][]byte
+	replies chan []byte
+}
+
+func (l *localLink) Send(args ...[]byte)       { l.calls <- args }
+func (l *localLink) Flush() error              { return nil }
+func (l *localLink) SetPatience(time.Duration) {}
+
+func (l *localLink) Receive() (resp.Value, error) {
+	v, err := resp.Parse(<-l.replies)
+	return v, errors.Join(err, v.Err())
+}
+
+func (l *localLink) Close() {
+	close(l.calls)
+	for range l.replies {
+	}
+}

@@ -1,0 +1,289 @@
+package importer
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// Load brings the content of a file into a destination. Each key comes whole or not at all. After a
+// break, the next try begins again.
+type Load struct {
+	To  Destination // not needed for a dry run
+	Out io.Writer
+	// Keys that exist are kept, unless Replace is set. Flush first removes all keys that DB and
+	// Prefix choose, and without those the functions, too.
+	Replace, Flush bool
+	// DryRun changes nothing, and tells all that could not be taken.
+	DryRun bool
+	// DB is the only database that is taken, or remote.AllDatabases. Prefix begins all keys that are
+	// taken. With either, functions are not.
+	DB     int
+	Prefix string
+	// OnAux, if set, is called with each auxiliary field. They come before the first key.
+	OnAux func(name, value string)
+
+	tell     *teller
+	w        *writer
+	conv     converter
+	size     int64 // of all files, 0 if unknown
+	keys     keyTally
+	expired  int64
+	commands int64
+	needs    int64 // of a dry run: the memory of the keys
+}
+
+// ErrIncomplete says that a file was read to its end, and all of it is there but what the error names.
+var ErrIncomplete = errors.New("not all was taken")
+
+// RDB loads an RDB file of a size, 0 if that is unknown. If in can seek, a running cluster is only
+// changed once the whole file has proved sound.
+func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) error {
+	defer l.begin(size)()
+	began := time.Now()
+	if err := l.connect(ctx, "file "+name); err != nil {
+		return err
+	}
+	if l.changesCluster() {
+		if err := l.verify(ctx, in); err != nil {
+			return fmt.Errorf("%s: %w; nothing was changed", name, err)
+		}
+	}
+	buffered := bufio.NewReaderSize(in, fileBuffer)
+	records, err := rdb.NewReader(buffered)
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	records.MaxValue = mostStep
+	if _, l.conv.offline = l.To.(Local); l.conv.offline {
+		records.MaxValue = math.MaxInt
+	}
+	if err := l.open(system.SharedImport); err != nil {
+		return err
+	}
+	if err = l.records(records); err == nil {
+		err = noCommands(buffered)
+	}
+	if err != nil {
+		return l.brokenOff(name, err)
+	}
+	return l.end(began)
+}
+
+// begin returns what to call at the end.
+func (l *Load) begin(size int64) (done func()) {
+	l.tell, l.size = newTeller(l.Out), size
+	l.tell.namesAll, l.conv.tell = l.DryRun, l.tell
+	return func() {
+		l.tell.done()
+		if l.w != nil {
+			l.w.hangUp()
+		}
+	}
+}
+
+func (l *Load) connect(ctx context.Context, name string) (err error) {
+	to := l.To
+	if l.DryRun {
+		to = trial(&l.needs)
+	}
+	l.w, err = connect(ctx, to, l.tell, name[:min(len(name), system.MostImportText)])
+	return err
+}
+
+// verify reads a file to its checksum, and goes back to its beginning.
+func (l *Load) verify(ctx context.Context, in io.Reader) error {
+	file, seeks := in.(io.Seeker)
+	if !seeks {
+		return nil
+	}
+	start, err := file.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return nil // it is a pipe
+	}
+	l.tell.show(func(line *progress.Line) { line.Say("Checking the file.") })
+	buffered := bufio.NewReaderSize(in, fileBuffer)
+	records, err := rdb.NewReader(buffered)
+	for err == nil {
+		records.SkipValues = true
+		if _, err = records.Next(); err == nil {
+			err = ctx.Err()
+		}
+	}
+	if err != io.EOF {
+		return err
+	}
+	if err := noCommands(buffered); err != nil {
+		return err
+	}
+	_, err = file.Seek(start, io.SeekStart)
+	return err
+}
+
+const fileBuffer = 128 << 10
+
+// noCommands looks behind the end of an RDB file. Other things may stand there: redis-cli leaves a mark.
+func noCommands(in *bufio.Reader) error {
+	if next, _ := in.Peek(1); len(next) > 0 && (next[0] == '*' || next[0] == '#') {
+		return errors.New("commands follow the keys, so it is an AOF: import it as a file whose name ends with .aof")
+	}
+	return nil
+}
+
+func (l *Load) changesCluster() bool {
+	_, running := l.To.(*Cluster)
+	return running && !l.DryRun
+}
+
+func (l *Load) whole() bool { return l.DB == client.AllDatabases && l.Prefix == "" }
+
+// open begins the import, and removes what it shall.
+func (l *Load) open(mode system.ImportMode) error {
+	if err := l.w.open(mode, l.Flush); err != nil || !l.Flush {
+		return err
+	}
+	return l.flush()
+}
+
+func (l *Load) flush() error {
+	s := scope{databases: allDatabases, slots: allSlots, prefix: l.Prefix}
+	if l.DB != client.AllDatabases {
+		s.databases &= 1 << l.DB
+	}
+	if err := l.w.clear(s); err != nil || !l.whole() {
+		return err
+	}
+	return l.w.put(flushFunctions)
+}
+
+// records sends the content of an RDB file.
+func (l *Load) records(records *rdb.Reader) error {
+	for n, now := 0, time.Now().UnixMilli(); ; n++ {
+		r, err := records.Next()
+		if err == io.EOF {
+			return nil
+		}
+		if err == nil {
+			err = l.record(r, now)
+		}
+		if err != nil {
+			return err
+		}
+		if n%1024 == 0 || r.Size > stepSize {
+			l.show(records.Offset())
+		}
+	}
+}
+
+func (l *Load) show(bytes int64) {
+	part := 0.0
+	if l.size > 0 {
+		part = float64(bytes) / float64(l.size)
+	}
+	l.tell.show(func(line *progress.Line) { line.Show(l.keys.sent, bytes, part) })
+}
+
+// record sends a record, unless it is a key that is not wanted or has expired at now.
+func (l *Load) record(r *rdb.Record, now int64) error {
+	if r.What == rdb.Aux && l.OnAux != nil {
+		l.OnAux(string(r.Key), string(r.Value))
+	}
+	if c, is := code(r, l.Replace || l.Flush); is && l.whole() {
+		if err := l.keys.settle(l.w); err != nil {
+			return err
+		}
+		return l.w.put(c)
+	}
+	switch {
+	case r.What != rdb.Value && r.What != rdb.Foreign:
+		return nil
+	case !l.whole() && (r.Key == nil || l.DB != client.AllDatabases && r.DB != l.DB || !strings.HasPrefix(string(r.Key), l.Prefix)):
+		return nil
+	case r.Expires != 0 && r.Expires <= now:
+		l.expired++
+		return nil
+	}
+	c, ok := l.conv.key(r)
+	if !ok {
+		return nil
+	}
+	c.IfAbsent = !l.Replace && !l.Flush
+	return l.keys.put(l.w, c)
+}
+
+// brokenOff says what a failure has left behind.
+func (l *Load) brokenOff(name string, err error) error {
+	if !l.changesCluster() {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	return fmt.Errorf("%s: %w; the cluster has only some of the keys, each of them whole: run this again with --replace or --flush", name, err)
+}
+
+// end waits for the last step, ends the import, and reports.
+func (l *Load) end(began time.Time) error {
+	err := l.keys.settle(l.w)
+	if err == nil {
+		err = l.w.commit("")
+	}
+	if err == nil {
+		err = l.w.sync()
+	}
+	kept, failed, failure := number(l.w.reply, "kept"), number(l.w.reply, "failed"), text(l.w.reply, "failure")
+	if err == nil {
+		err = l.w.endOf(l.w)
+	}
+	if err != nil {
+		return l.brokenOff("the last step", err)
+	}
+	what := plural(l.keys.accepted()-kept, "key")
+	if l.commands > 0 {
+		what += " and " + plural(l.commands, "command")
+	}
+	if l.DryRun {
+		l.tell.say("Nothing was changed. The file has %s; the keys count for %s of maxmemory.", what, progress.Size(l.needs))
+	} else {
+		l.tell.say("Loaded %s in %s.", what, since(began))
+	}
+	if l.expired > 0 {
+		l.tell.say("%s in it had expired.", plural(l.expired, "key"))
+	}
+	var missing []string
+	if lost := losses(l.conv.left, failed, failure); lost != "" {
+		missing = append(missing, lost)
+	}
+	if !l.conv.offline && strings.HasSuffix(failure, string(resp.ErrBadFormat)) {
+		missing = append(missing, fmt.Sprintf("that value is damaged, or unpacks to more than %d GB: %s", rdb.Room>>30, onlyOffline))
+	}
+	if kept > 0 {
+		missing = append(missing, fmt.Sprintf("the cluster had %s already and has kept its own (--replace takes those of the file)", plural(kept, "key")))
+	}
+	if missing != nil {
+		return fmt.Errorf("%w: %s", ErrIncomplete, strings.Join(missing, "; "))
+	}
+	return nil
+}
+
+// trial is the destination of a dry run: a state machine that forgets its keys after each step, and
+// adds their memory to needs.
+func trial(needs *int64) Destination {
+	m := fsm.New()
+	run := Applying(m)
+	return Local(func(args [][]byte) []byte {
+		reply := run(args)
+		*needs += m.Bytes()
+		run(client.Args("FLUSHALL"))
+		return reply
+	})
+}

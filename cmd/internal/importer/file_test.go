@@ -1,0 +1,52 @@
+package importer
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdb"
+)
+
+func TestOnlyALocalDestinationTakesMoreThanAStep(t *testing.T) {
+	defer func(was int) { mostStep = was }(mostStep)
+	mostStep = 1 << 20
+	element := make([]byte, mostStep)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(element)
+	var file bytes.Buffer
+	m := fsm.New()
+	Applying(m)([][]byte{[]byte("RPUSH"), []byte("large"), element, element})
+	backup, err := m.Snapshot().RDB(fsm.RDBOptions{Content: fsm.RDBAll})
+	if err == nil {
+		_, err = backup.WriteTo(&file)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var out strings.Builder
+	dry := Load{Out: &out, DryRun: true, DB: client.AllDatabases}
+	if err := dry.RDB(t.Context(), "file", bytes.NewReader(file.Bytes()), 0); !errors.Is(err, ErrIncomplete) || !strings.Contains(out.String(), "restore --node-id") {
+		t.Errorf("for a running cluster: %v, %s", err, &out)
+	}
+	run := Applying(fsm.New())
+	local := Load{Out: &out, To: run, DB: client.AllDatabases}
+	if err := local.RDB(t.Context(), "file", &file, 0); err != nil {
+		t.Fatal(err)
+	}
+	if got := run(client.Args("RPUSH", "large", "third")); string(got) != ":3\r\n" {
+		t.Errorf("RPUSH answers %q", got)
+	}
+}
+
+func TestNoDestinationTakesTooLongAString(t *testing.T) {
+	var out strings.Builder
+	c := converter{tell: newTeller(&out), offline: true}
+	if c.takes(&rdb.Record{What: rdb.Value, Kind: rdb.String, Key: []byte("k"), Size: rdb.MaxValue + 1}) || !strings.Contains(out.String(), "512 MB") {
+		t.Errorf("it says %q", &out)
+	}
+}

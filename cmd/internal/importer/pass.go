@@ -1,0 +1,270 @@
+package importer
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/work"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// pass copies each key of a source once, and removes the keys that the source does not have.
+type pass struct {
+	*Live
+	w       *writer
+	conv    converter
+	masters []master
+	conns   []*client.Conn // one for each
+
+	keys                   keyTally
+	removed, bytes, failed int64
+	version                int // of the source's payloads; 0 before the first
+}
+
+const (
+	// scanAtOnce is how many keys a SCAN asks for, and dumpAtOnce how many values the source has to
+	// hold for this client at a time.
+	scanAtOnce = 1000
+	dumpAtOnce = 50
+)
+
+func (p *pass) run(ctx context.Context) error {
+	failedBefore := number(p.w.reply, "failed")
+	for i, c := range p.conns {
+		databases, err := p.databases(c)
+		if err == nil && p.masters[i].first() {
+			if err = p.copyFunctions(c); client.Code(err) == "NOPERM" {
+				p.conv.leaveOut(0, "the functions, because this user may not run FUNCTION DUMP")
+				err = nil
+			}
+		}
+		for _, db := range databases {
+			if err == nil {
+				err = p.copyDatabase(ctx, c, db)
+			}
+		}
+		if err == nil {
+			err = p.keys.settle(p.w)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := p.sweep(ctx); err != nil {
+		return err
+	}
+	return p.flush(failedBefore)
+}
+
+// flush waits until all commands are applied, and counts those that have failed since failedBefore.
+func (p *pass) flush(failedBefore int64) error {
+	if err := p.w.commit(""); err != nil {
+		return err
+	}
+	err := p.w.sync()
+	p.failed = number(p.w.reply, "failed") - failedBefore
+	return err
+}
+
+func (p *pass) losses() string { return losses(p.conv.left, p.failed, text(p.w.reply, "failure")) }
+
+// ofSource makes an error of a server one after which the next pass may succeed, unless it is a refusal.
+func ofSource(c *client.Conn, err error) error {
+	if err == nil {
+		return nil
+	}
+	if err = fmt.Errorf("%s: %w", c.Address, err); passes(err) || client.Code(err) == "ASK" {
+		return broken{err}
+	}
+	return err
+}
+
+// maxDatabases bounds the search for databases where INFO does not list them.
+const maxDatabases = 1024
+
+// databases returns the databases that may have keys. An INFO that lists none proves nothing,
+// because managed services and proxies omit sections.
+func (p *pass) databases(c *client.Conn) (databases []int, err error) {
+	info, err := c.Info("keyspace")
+	if err != nil && client.Code(err) == "" {
+		return nil, ofSource(c, err)
+	}
+	for name := range info {
+		if db, err := strconv.Atoi(strings.TrimPrefix(name, "db")); err == nil {
+			databases = append(databases, db)
+		}
+	}
+	if len(databases) > 0 {
+		slices.Sort(databases)
+		return databases, nil
+	}
+	for db := 1; db < maxDatabases; db++ {
+		databases = append(databases, db-1)
+		switch _, err := c.Do("SELECT", strconv.Itoa(db)); {
+		case client.Code(err) == "NOPERM":
+			p.conv.leaveOut(db, "any keys in this and higher databases, because INFO lists none and this user may not run SELECT")
+			return databases, nil
+		case client.Code(err) == "ERR": // there are no more
+			return databases, nil
+		case err != nil:
+			return nil, ofSource(c, err)
+		}
+	}
+	return append(databases, maxDatabases-1), nil
+}
+
+// use selects a database. A server that has only one may refuse SELECT.
+func use(c *client.Conn, db int) error {
+	if _, err := c.Do("SELECT", strconv.Itoa(db)); db != 0 || client.Code(err) == "" {
+		return err
+	}
+	return nil
+}
+
+func (p *pass) copyFunctions(c *client.Conn) error {
+	dump, err := c.Do("FUNCTION", "DUMP")
+	switch {
+	case err == nil:
+		p.version, _ = rdb.PayloadVersion(dump.Str)
+		return p.w.put(work.Command{Args: [][]byte{[]byte("FUNCTION"), wordRestore, functionsPayload(dump.Str), []byte("FLUSH")}})
+	case client.Code(err) != "ERR": // before Redis 7 there are none
+		return ofSource(c, err)
+	}
+	return nil
+}
+
+// eachKey calls fn with the keys of a database, some at a time.
+func eachKey(ctx context.Context, c *client.Conn, db int, fn func(keys []resp.Value) error) error {
+	if err := use(c, db); err != nil {
+		return ofSource(c, err)
+	}
+	for cursor := "0"; ctx.Err() == nil; {
+		reply, err := c.Do("SCAN", cursor, "COUNT", strconv.Itoa(scanAtOnce))
+		if err == nil && len(reply.Elems) != 2 {
+			err = resp.ErrProtocol
+		}
+		if err != nil {
+			return ofSource(c, err)
+		}
+		if err := fn(reply.Elems[1].Elems); err != nil {
+			return err
+		}
+		if cursor = reply.Elems[0].Text(); cursor == "0" {
+			break
+		}
+	}
+	return ctx.Err()
+}
+
+func (p *pass) copyDatabase(ctx context.Context, c *client.Conn, db int) error {
+	return eachKey(ctx, c, db, func(keys []resp.Value) error {
+		for some := range slices.Chunk(keys, dumpAtOnce) {
+			if err := p.copyKeys(c, db, some); err != nil {
+				return err
+			}
+		}
+		p.tell.show(func(l *progress.Line) { l.Show(p.keys.sent, p.bytes, 0) })
+		return nil
+	})
+}
+
+// copyKeys reads all replies even after an error, so that the connection stays in step.
+func (p *pass) copyKeys(c *client.Conn, db int, keys []resp.Value) (first error) {
+	for _, key := range keys {
+		c.Send([]byte("DUMP"), key.Str)
+		c.Send([]byte("PTTL"), key.Str)
+	}
+	_ = c.Flush() // the replies tell
+	for _, key := range keys {
+		value, err1 := c.Receive()
+		life, err2 := c.Receive()
+		for _, err := range []error{err1, err2} {
+			if err != nil && client.Code(err) == "" {
+				return ofSource(c, err)
+			} else if first == nil {
+				first = ofSource(c, err)
+			}
+		}
+		if first == nil && !value.IsNull() && life.Int != -2 && life.Int != 0 {
+			first = p.copyKey(db, key.Str, value.Str, max(life.Int, 0))
+		}
+	}
+	return first
+}
+
+// copyKey takes a time to live, so that the source's clock does not matter.
+func (p *pass) copyKey(db int, key, payload []byte, life int64) error {
+	if p.version == 0 {
+		p.version, _ = rdb.PayloadVersion(payload)
+	}
+	r, err := rdb.Inspect(payload)
+	if err != nil {
+		r = &rdb.Record{What: rdb.Foreign, Why: "its DUMP cannot be read: " + err.Error()}
+	}
+	if r.DB, r.Key = db, key; !p.conv.takes(r) {
+		return nil
+	}
+	p.bytes += int64(len(key) + len(payload))
+	return p.keys.put(p.w, work.Command{DB: db, Args: [][]byte{wordRestore, key, strconv.AppendInt(nil, life, 10), r.Value, wordReplace}})
+}
+
+// sweep asks the source for each key of the cluster, and removes those that are gone there.
+func (p *pass) sweep(ctx context.Context) error {
+	node, err := p.To.node(ctx)
+	if err != nil {
+		return broken{err}
+	}
+	defer node.Close()
+	for db := range fsm.Databases {
+		err := eachKey(ctx, node, db, func(keys []resp.Value) error {
+			for i, m := range p.masters {
+				its := slices.DeleteFunc(slices.Clone(keys), func(key resp.Value) bool { return !m.has(key.Str) })
+				if err := p.removeAbsent(p.conns[i], db, its); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *pass) removeAbsent(c *client.Conn, db int, keys []resp.Value) (first error) {
+	if len(keys) == 0 {
+		return nil
+	}
+	err := use(c, db)
+	hasDB := err == nil
+	if !hasDB && client.Code(err) != "ERR" {
+		return ofSource(c, err)
+	}
+	for i := 0; hasDB && i < len(keys); i++ {
+		c.Send([]byte("EXISTS"), keys[i].Str)
+	}
+	_ = c.Flush() // the replies tell
+	for _, key := range keys {
+		var exists resp.Value
+		if hasDB {
+			if exists, err = c.Receive(); err != nil && client.Code(err) == "" {
+				return ofSource(c, err)
+			} else if first == nil {
+				first = ofSource(c, err)
+			}
+		}
+		if first == nil && exists.Int == 0 {
+			p.removed++
+			first = p.w.put(work.Command{DB: db, Args: [][]byte{[]byte("DEL"), key.Str}})
+		}
+	}
+	return first
+}

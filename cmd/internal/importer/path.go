@@ -1,0 +1,157 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/cmd/internal/importer/aof"
+	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// Path loads an RDB file, or an AOF: its directory, its manifest, or its single file.
+func (l *Load) Path(ctx context.Context, path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	if info.IsDir() || info.Mode().IsRegular() && isAOF(f) {
+		return l.aof(ctx, path)
+	}
+	return l.RDB(ctx, path, f, info.Size())
+}
+
+// isAOF goes by the name of a file that begins as an RDB file, because an AOF may do that, too.
+func isAOF(f *os.File) bool {
+	start := make([]byte, 1)
+	_, _ = f.ReadAt(start, 0) // an error comes again
+	name := strings.ToLower(filepath.Base(f.Name()))
+	return start[0] == '*' || start[0] == '#' || strings.Contains(name, ".aof") && !strings.HasSuffix(name, ".rdb")
+}
+
+// aof replays commands that need all keys as their server had them. So it is imported as that server
+// would be.
+func (l *Load) aof(ctx context.Context, path string) error {
+	if !l.whole() || l.Replace && !l.Flush {
+		return errors.New("an AOF is taken whole, into an empty cluster or with --flush; for a part of it, let Redis write an RDB file")
+	}
+	files, err := aof.Open(path)
+	if err != nil {
+		return err
+	}
+	defer files.Close()
+	defer l.begin(files.Size())()
+	began := time.Now()
+	if err := l.connect(ctx, "AOF"); err != nil {
+		return err
+	}
+	if l.changesCluster() {
+		l.tell.show(func(line *progress.Line) { line.Say("Checking the files.") })
+		if err := verifyAOF(ctx, path); err != nil {
+			return fmt.Errorf("%w; nothing was changed", err)
+		}
+	}
+	if err := l.openAlone(); err != nil {
+		return err
+	}
+	if err := l.replay(files); err != nil && l.changesCluster() {
+		return fmt.Errorf("%w; the cluster has only a part, and takes no writes: run this again, or raftkv import --abort", err)
+	} else if err != nil {
+		return err
+	}
+	if tail := files.Dropped(); tail != nil {
+		l.tell.say("%s, as Redis does.", tail)
+	}
+	return l.end(began)
+}
+
+func verifyAOF(ctx context.Context, path string) error {
+	files, err := aof.Open(path)
+	if err != nil {
+		return err
+	}
+	defer files.Close()
+	for err == nil {
+		if _, err = files.Next(); err == nil {
+			err = ctx.Err()
+		}
+	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+// openAlone begins an import that has the cluster to itself, and empties it.
+func (l *Load) openAlone() error {
+	if l.DryRun {
+		return l.open(system.SharedImport)
+	}
+	earlier, err := exclusive(l.w)
+	others := slices.DeleteFunc(earlier, func(name string) bool { return name == l.w.name })
+	if err == nil && len(others) > 0 && !l.Flush {
+		err = unfinished(others[0])
+	}
+	if err == nil {
+		err = l.w.open(system.ReplicaImport, l.Flush)
+	}
+	if err == nil {
+		err = l.w.endAll(others)
+	}
+	if l.Flush = true; err == nil { // an earlier try may have left keys
+		err = l.flush()
+	}
+	return err
+}
+
+// replay sends all records and commands. A dry run only looks whether it knows the commands, because it
+// keeps no keys for them.
+func (l *Load) replay(files *aof.Reader) error {
+	for n := 0; ; n++ {
+		item, err := files.Next()
+		switch {
+		case err == io.EOF:
+			return nil
+		case err != nil:
+		case item.Record != nil:
+			err = l.record(item.Record, 0) // a later command may prolong what has expired
+		default:
+			err = l.command(item.Args)
+		}
+		if err != nil {
+			return err
+		}
+		if n%1024 == 0 {
+			l.show(files.Offset())
+		}
+	}
+}
+
+func (l *Load) command(args [][]byte) error {
+	if err := l.keys.settle(l.w); err != nil {
+		return err
+	}
+	translated, err := l.conv.command(args)
+	if l.commands += int64(len(translated)); err != nil || l.DryRun {
+		return err
+	}
+	for _, args := range translated {
+		l.w.add(l.conv.in(args))
+	}
+	if l.w.full() && !l.conv.inMulti {
+		return l.w.commit("")
+	}
+	return nil
+}

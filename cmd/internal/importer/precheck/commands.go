@@ -1,0 +1,127 @@
+package precheck
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server"
+)
+
+// declared maps the names used by INFO commandstats to our command declarations.
+var declared = sync.OnceValue(func() map[string]spec.Command {
+	all := map[string]spec.Command{}
+	for _, c := range server.New(server.Options{}, nil, fsm.New()).Commands() {
+		for _, c := range append(slices.Clone(c.Subcommands), c) {
+			all[c.FullName()] = c
+		}
+	}
+	return all
+})
+
+// supported reports whether RaftKV runs the command, rather than lacking or refusing it.
+func supported(name string) bool {
+	c, ok := declared()[name]
+	return ok && !c.Unavailable
+}
+
+func (s *survey) countCommands(n *node) {
+	seen := false
+	for field, line := range n.info {
+		name, is := strings.CutPrefix(strings.ToLower(field), "cmdstat_")
+		if seen = seen || is; !is || part(line, "calls") == 0 {
+			continue
+		}
+		if s.used[name] += part(line, "calls"); !supported(name) {
+			s.aboutKeys[name] = n.aboutKeys(name)
+		}
+	}
+	if !seen && len(n.info) > 0 {
+		s.add(unseen, "The commands in use: INFO has no commandstats. Compare your program with raftkv help commands.")
+	}
+	if n.info["valkey_version"] != "" || n.major() >= 8 || n.major() == 7 && n.info["redis_version"] >= "7.4" {
+		s.add(unseen, "The options of commands. RaftKV has those of Redis 7.2: search your program for newer ones, such as "+
+			"IFEQ of SET, DIFF of BITOP, ACKED and IDMP of XADD, or CLAIM of XREADGROUP.")
+	}
+}
+
+// aboutKeys says whether a command reads or writes keys. If the server does not tell, it may.
+func (n *node) aboutKeys(name string) bool {
+	v, ok := n.ask("COMMAND", "INFO", name)
+	if !ok || len(v.Elems) == 0 || len(v.Elems[0].Elems) < 3 {
+		return true
+	}
+	return slices.ContainsFunc(v.Elems[0].Elems[2].Elems, func(flag resp.Value) bool {
+		return flag.Text() == "write" || flag.Text() == "readonly" || flag.Text() == "module"
+	})
+}
+
+func (s *survey) judgeCommands() {
+	var needed, tools, other []string
+	for name, calls := range s.used {
+		shown := plain(strings.ToUpper(strings.ReplaceAll(name, "|", " ")))
+		switch c, known := declared()[name]; {
+		case supported(name) && c.Differs:
+			other = append(other, shown)
+		case supported(name) || name == "psync": // of replicas
+		case s.aboutKeys[name] && !known:
+			needed = append(needed, fmt.Sprintf("%s (calls: %s)", shown, progress.Count(calls)))
+		default:
+			tools = append(tools, shown)
+		}
+	}
+	if len(needed) > 0 {
+		s.add(blocks, "Commands in use that RaftKV does not have: %s. Change your program first. The server counts since "+
+			"its start, or since CONFIG RESETSTAT.", list(needed))
+	}
+	if len(tools) > 0 {
+		s.add(toDo, "Commands for running Redis that are refused or missing here: %s. Check the tools that send them.", list(tools))
+	}
+	if len(other) > 0 {
+		s.add(differs, "Commands in use that work a little differently here: %s. See raftkv help commands.", list(other))
+	}
+}
+
+func (s *survey) lookAtCode(n *node) {
+	if modules, ok := n.ask("MODULE", "LIST"); ok {
+		var names []string
+		for _, m := range modules.Elems {
+			if name := field(m, "name").Text(); name != "lua" && name != "vectorset" { // they are built in
+				names = append(names, plain(name))
+			}
+		}
+		if len(names) > 0 {
+			s.add(toDo, "Modules are loaded: %s. RaftKV has none, so their keys and indexes cannot move. "+
+				"raftkv import --dry-run of an RDB file names every such key.", list(names))
+		}
+	} else if n.major() >= 4 || len(n.info) == 0 {
+		s.add(unseen, "Modules: MODULE LIST is refused.")
+	}
+	if number(n.info["number_of_libraries"]) > 0 {
+		s.add(differs, "Libraries of functions move with the data. Their limits count steps here, not seconds: see raftkv help scripts.")
+	}
+	if number(n.info["number_of_cached_scripts"]) > 0 || n.info["cmdstat_evalsha"] != "" {
+		s.add(differs, "Cached scripts do not move: clients get NOSCRIPT once, and must send them again. "+
+			"Their limits count steps here, not seconds: see raftkv help scripts.")
+	}
+}
+
+// field returns a value of a map, which in RESP2 is an array.
+func field(v resp.Value, name string) resp.Value {
+	for i := 0; i+1 < len(v.Elems); i += 2 {
+		if v.Elems[i].Text() == name {
+			return v.Elems[i+1]
+		}
+	}
+	return resp.Value{}
+}
+
+func (n *node) major() int64 {
+	first, _, _ := strings.Cut(n.info["redis_version"], ".")
+	return number(first)
+}

@@ -1,0 +1,155 @@
+package precheck
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/resp"
+)
+
+const (
+	pages    = 20 // of SCAN, in each database
+	pageSize = 100
+	// maxCopied is the size of the largest value that is copied for a trial. DUMP blocks the server.
+	maxCopied = 1 << 20
+)
+
+// nearLimit is the memory of a value from which it is named. Tests lower it.
+var nearLimit int64 = resp.MaxBulk / 2
+
+var ourTypes = []string{"none", "string", "list", "set", "zset", "hash", "stream"}
+
+func (s *survey) lookAtKeys(n *node) {
+	var above []string
+	filled := map[int]bool{}
+	for name, line := range n.info {
+		db, err := strconv.Atoi(strings.TrimPrefix(name, "db"))
+		if err != nil {
+			continue
+		}
+		if s.keys += part(line, "keys"); db >= fsm.Databases {
+			above = append(above, strconv.Itoa(db))
+		} else {
+			filled[db] = true
+		}
+		if part(line, "subexpiry")+part(line, "keys_with_volatile_items") > 0 {
+			s.add(differs, "Fields of hashes expire. Their times move along, but the way back needs Redis 7.4 or Valkey 9.")
+		}
+	}
+	if len(above) > 0 {
+		s.add(blocks, "RaftKV has the databases 0 to %d, but there are keys in %s. Use SWAPDB or MOVE first.", fsm.Databases-1, list(above))
+	}
+	listed := len(filled) > 0 // otherwise INFO may lack the section
+	for db := range fsm.Databases {
+		if listed && !filled[db] {
+			continue
+		}
+		if db > 0 {
+			if _, ok := n.ask("SELECT", strconv.Itoa(db)); !ok {
+				if listed {
+					s.add(unseen, "The keys of other databases than 0: SELECT is refused.")
+				}
+				return
+			}
+		}
+		s.sample(n, db)
+	}
+}
+
+// sample looks at the first keys of SCAN, whose order is as good as random.
+func (s *survey) sample(n *node, db int) {
+	cursor := "0"
+	for range pages {
+		page, ok := n.ask("SCAN", cursor, "COUNT", strconv.Itoa(pageSize))
+		if !ok || len(page.Elems) != 2 {
+			s.add(unseen, "Types and sizes of keys: SCAN is refused.")
+			return
+		}
+		s.measure(n, db, page.Elems[1].Elems)
+		if cursor = page.Elems[0].Text(); cursor == "0" {
+			return
+		}
+	}
+	s.add(unseen, "Keys outside the sample. raftkv import --dry-run of an RDB file looks at all.")
+}
+
+func (s *survey) measure(n *node, db int, keys []resp.Value) {
+	for _, key := range keys {
+		n.Send([]byte("TYPE"), key.Str)
+		n.Send([]byte("MEMORY"), []byte("USAGE"), key.Str)
+	}
+	n.broken = n.Flush()
+	receive := func(refusal string) (v resp.Value, ok bool) {
+		if n.broken != nil {
+			return v, false
+		}
+		v, err := n.Receive()
+		if client.Code(err) != "" {
+			s.add(unseen, "%s", refusal)
+		} else {
+			n.broken = err
+		}
+		return v, err == nil
+	}
+	var small []resp.Value
+	for _, key := range keys {
+		name := fmt.Sprintf("%.80q in database %d", key.Str, db)
+		kind, typed := receive("The types of some keys: TYPE is refused.")
+		size, _ := receive("The sizes of some keys: MEMORY USAGE is refused.")
+		if typed {
+			s.sampled++
+		}
+		if typed && !slices.Contains(ourTypes, kind.Text()) {
+			s.foreign[plain(kind.Text())] = name
+		} else if size.Int <= maxCopied {
+			small = append(small, key)
+		}
+		if size.Int >= nearLimit {
+			s.large = append(s.large, name+" ("+progress.Size(size.Int)+")")
+		}
+	}
+	s.tryCopy(n, "DUMP or PTTL", func() error { return s.probe.CopyKeys(n.Conn, db, small) })
+}
+
+// tryCopy runs one of the probe's copies, which sends the named commands.
+func (s *survey) tryCopy(n *node, commands string, run func() error) {
+	if s.probe == nil || n.broken != nil {
+		return
+	}
+	if err := run(); client.Code(err) != "" {
+		s.add(unseen, "Whether the server's data can be loaded here: %s is refused.", commands)
+	} else {
+		n.broken = err
+	}
+}
+
+// judgeCopies reports what became of the probe's copies.
+func (s *survey) judgeCopies() error {
+	lost, err := s.probe.Losses()
+	if lost != "" {
+		s.add(blocks, "A trial copy of the sample is incomplete, so a cut-over would need --allow-loss: %s", client.Printable(lost))
+	}
+	if version := s.probe.RDBVersion(); !rdb.IsTested(version) {
+		s.add(toDo, "The server writes RDB version %d, which is newer than this release. A value of an unknown type would stop "+
+			"the import: run raftkv import --dry-run on an RDB file first.", version)
+	}
+	return err
+}
+
+func (s *survey) judgeSample() {
+	for _, kind := range slices.Sorted(maps.Keys(s.foreign)) {
+		s.add(blocks, "Keys of the type %s cannot move, such as %s. Delete them, or keep them in Redis and cut over with --allow-loss.",
+			kind, s.foreign[kind])
+	}
+	if len(s.large) > 0 {
+		s.add(toDo, "Values near or above the limit of %s for a string or a command: %s. "+
+			"raftkv import --dry-run of an RDB file says whether they fit.", progress.Size(resp.MaxBulk), list(s.large))
+	}
+}

@@ -1,0 +1,165 @@
+// Package precheck looks at a running Redis or Valkey, and says what would differ in RaftKV. It only
+// reads, and of the keys only a sample. What RaftKV has comes from its declarations and its manual.
+package precheck
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/cmd/internal/importer"
+	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// Run writes a report for a person, and returns how many of its findings block the move.
+func Run(ctx context.Context, source client.Address, out io.Writer) (blocking int, err error) {
+	s := &survey{used: map[string]int64{}, aboutKeys: map[string]bool{}, foreign: map[string]string{}}
+	first, err := s.open(ctx, source)
+	if err != nil {
+		return 0, err
+	}
+	defer first.Close()
+	switch s.probe, err = importer.NewProbe(ctx, source); {
+	case errors.Is(err, importer.ErrSentinel):
+		return 0, err
+	case err != nil:
+		s.add(blocks, "An import cannot begin: %s.", client.Printable(err.Error()))
+		err = s.look(first)
+	default:
+		defer s.probe.Close()
+		err = s.lookAtMasters(ctx, first)
+	}
+	if err != nil {
+		return 0, err
+	}
+	if err := ctx.Err(); err != nil {
+		return 0, err
+	}
+	s.judgeCommands()
+	s.judgeSample()
+	return len(s.findings[blocks]), s.write(out, s.summary(first))
+}
+
+// survey is what is known so far, of all masters together.
+type survey struct {
+	report
+	probe        *importer.Probe // nil if an import cannot begin
+	looked       int             // masters
+	keys, memory int64
+	sampled      int
+	used         map[string]int64  // calls by command
+	aboutKeys    map[string]bool   // of commands that we lack: they read or write keys
+	foreign      map[string]string // a key for each type that we lack
+	large        []string
+}
+
+// node is a connection to a server.
+type node struct {
+	*client.Conn
+	info, config map[string]string // empty where the server refuses
+	broken       error             // the connection's first error
+}
+
+// ask runs a command. ok is false if the server refuses it, or has gone.
+func (n *node) ask(words ...string) (v resp.Value, ok bool) {
+	if n.broken != nil {
+		return v, false
+	}
+	v, err := n.Do(words...)
+	if err != nil && client.Code(err) == "" {
+		n.broken = err
+	}
+	return v, err == nil
+}
+
+func (s *survey) open(ctx context.Context, address client.Address) (*node, error) {
+	c, err := client.Dial(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	n := &node{Conn: c, config: map[string]string{}}
+	if n.info, err = c.Info("all"); err != nil && (client.Code(err) == "" || client.Code(err) == "NOAUTH") {
+		c.Close()
+		return nil, err
+	} else if err != nil {
+		s.add(unseen, "Version, size, databases and the commands in use: INFO is refused.")
+	}
+	return n, nil
+}
+
+// lookAtMasters looks at the servers that an import would connect to.
+func (s *survey) lookAtMasters(ctx context.Context, first *node) error {
+	for _, reason := range s.probe.Refusals(ctx) {
+		s.add(blocks, "%s.", client.Printable(reason.Error()))
+	}
+	for _, address := range s.probe.Masters() {
+		if address == first.Address {
+			if err := s.look(first); err != nil {
+				return err
+			}
+			continue
+		}
+		n, err := s.open(ctx, address)
+		if err == nil {
+			err = s.look(n)
+			n.Close()
+		}
+		if err != nil {
+			s.add(blocks, "A master cannot be asked: %s. An import needs all of them.", client.Printable(err.Error()))
+		}
+	}
+	return s.judgeCopies()
+}
+
+func (s *survey) look(n *node) error {
+	s.looked++
+	s.memory += number(n.info["used_memory"])
+	s.countCommands(n)
+	s.lookAtSettings(n)
+	s.lookAtUsers(n)
+	s.lookAtCode(n)
+	s.tryCopy(n, "FUNCTION DUMP", func() error { return s.probe.CopyFunctions(n.Conn) })
+	s.lookAtScripts(n)
+	s.lookAtRights(n)
+	s.lookAtBuffers(n)
+	s.lookAtPeers(n)
+	s.lookAtKeys(n)
+	return n.broken
+}
+
+func (s *survey) summary(n *node) string {
+	if len(n.info) == 0 {
+		return fmt.Sprintf("%s does not say what it is. Keys looked at: %d.", n.Address, s.sampled)
+	}
+	what := "Redis " + cmp.Or(n.info["redis_version"], "of an unknown version")
+	if v := n.info["valkey_version"]; v != "" {
+		what = "Valkey " + v
+	}
+	if n.info["cluster_enabled"] == "1" {
+		what += fmt.Sprintf(", a cluster of %d masters", s.looked)
+	}
+	// The factors are those of "Size the machines" in the manual.
+	return fmt.Sprintf("%s is %s, with %s keys in %s of memory. Keys looked at: %s. "+
+		"Every node here holds all data, and takes roughly %s for it. Plan machines with %s of memory and %s of disk.",
+		n.Address, plain(what), progress.Count(s.keys), progress.Size(s.memory), progress.Count(s.sampled),
+		progress.Size(s.memory*5/2), progress.Size(max(4*s.memory, 1<<30)), progress.Size(3*s.memory+2<<30))
+}
+
+// number is 0 for what is missing.
+func number(text string) int64 {
+	n, _ := strconv.ParseInt(text, 10, 64)
+	return n
+}
+
+// part returns a number of a line of INFO such as keys=1,expires=0.
+func part(line, name string) int64 {
+	_, rest, _ := strings.Cut(","+line, ","+name+"=")
+	value, _, _ := strings.Cut(rest, ",")
+	return number(value)
+}

@@ -1,0 +1,132 @@
+package precheck
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/server/settings"
+)
+
+// redisDefaults are Redis's where settings.Inerts shows others.
+var redisDefaults = map[string]string{
+	"appendfsync": "everysec", "save": "3600 1 300 100 60 10000", "replica-serve-stale-data": "yes",
+}
+
+func (s *survey) lookAtSettings(n *node) {
+	all, ok := n.ask("CONFIG", "GET", "*")
+	if !ok {
+		s.add(unseen, "Settings, and the size of the buffers for replicas: CONFIG GET is refused. Compare maxmemory, "+
+			"maxmemory-policy and notify-keyspace-events yourself.")
+		return
+	}
+	for i := 0; i+1 < len(all.Elems); i += 2 {
+		n.config[all.Elems[i].Text()] = all.Elems[i+1].Text()
+	}
+	if flags := n.flags(); flags != "" {
+		s.add(toDo, "To keep these settings, start every node with the flags below. Of a Redis Cluster, add up maxmemory.%s", flags)
+	}
+	if lines := n.configSets(); lines != "" {
+		s.add(toDo, "To keep these settings, run the commands below in RaftKV.%s", lines)
+	}
+	if n.config["requirepass"] != "" {
+		s.add(toDo, "The password does not move. Give it to every node in RAFTKV_REQUIREPASS.")
+	}
+	if number(n.config["tls-port"]) != 0 {
+		s.add(toDo, "The server has TLS. Start the nodes with --tls-cert-file, --tls-key-file and --tls-ca-cert-file.")
+	}
+	if n.config["unixsocket"] != "" {
+		s.add(differs, "The server has a Unix socket. Clients that use it need a TCP address here.")
+	}
+	var inert []string
+	for _, p := range settings.Inerts {
+		value, has := n.config[p.Name]
+		if !has || value == p.Default || value == cmp.Or(redisDefaults[p.Name], p.Default) || p.Secret && value == "" {
+			continue
+		}
+		if _, err := p.Read(value); err != nil && value != "" && err.Error() == p.Why {
+			s.add(differs, "The value of %s is refused here: %s.", p.Name, p.Why) // it may be a password
+		} else {
+			inert = append(inert, p.Name)
+		}
+	}
+	if len(inert) > 0 {
+		s.add(differs, "Settings that differ from the defaults of Redis 7.2, and have no effect here: %s.", list(inert))
+	}
+}
+
+// flags returns a line for each flag of a node that has a setting's name and another default.
+func (n *node) flags() (lines string) {
+	all, _ := config.Settings() // it only fails if the flags are declared wrongly
+	for _, flag := range all {
+		name, standard, _ := strings.Cut(strings.TrimPrefix(flag.Usage, "--"), "=")
+		value := n.config[name]
+		switch {
+		case value == "" || value == standard || name == "requirepass" || strings.HasPrefix(name, "tls-"):
+			continue
+		case name == "log-format" || name == "protected-mode" || name == "enable-debug-command": // to be decided anew
+			continue
+		case name == "repl-backlog-size": // the members do not need it
+			continue
+		case name == "client-output-buffer-limit":
+			limits, err := settings.ParseOutputLimits(value, settings.DefaultOutputLimits)
+			if limits.Replica = settings.DefaultOutputLimits.Replica; err != nil || limits == settings.DefaultOutputLimits {
+				continue
+			}
+			value = limits.String()
+		}
+		if size, err := settings.Size(standard, 0, math.MaxInt64); err != nil || strconv.FormatInt(size, 10) != value {
+			lines += fmt.Sprintf("\n--%s='%s'", name, plain(value))
+		}
+	}
+	return lines
+}
+
+// configSets returns a line for each setting without a flag that differs from ours.
+func (n *node) configSets() (lines string) {
+	add := func(name, value string, standard int64, note string) {
+		if got, err := strconv.ParseInt(value, 10, 64); err == nil && got != standard {
+			lines += fmt.Sprintf("\nredis-cli CONFIG SET %s %d   # %s", name, got, note)
+		}
+	}
+	for _, p := range system.Settings() {
+		if !p.Hidden {
+			add(p.Name, cmp.Or(n.config[p.Name], n.config[p.Alias]), p.Default, "once")
+		}
+	}
+	ours := settings.New()
+	for _, p := range []struct {
+		name     string
+		standard int64
+	}{
+		{"latency-monitor-threshold", 0}, {"lfu-decay-time", ours.LFUDecay.Load()}, {"lfu-log-factor", ours.LFUFactor.Load()},
+		{"maxmemory-samples", ours.Samples.Load()}, {"tracking-table-max-keys", ours.TrackedKeys.Load()},
+	} {
+		add(p.name, n.config[p.name], p.standard, "on each node, after each start")
+	}
+	return lines
+}
+
+func (s *survey) lookAtUsers(n *node) {
+	users, ok := n.ask("ACL", "USERS")
+	if !ok && (n.major() >= 6 || len(n.info) == 0) {
+		s.add(unseen, "Users: ACL USERS is refused. They do not move by themselves.")
+	}
+	var names []string
+	for _, u := range users.Elems {
+		if u.Text() != "default" {
+			names = append(names, plain(u.Text()))
+		}
+	}
+	if len(names) > 0 {
+		s.add(toDo, "Users do not move by themselves: %s. Run each line of the server's ACL LIST in RaftKV, with ACL SETUSER "+
+			"in place of its first word. The passwords come along as hashes.", list(names))
+	}
+	if len(names) > 0 && n.info["valkey_version"] >= "9.1" {
+		s.add(toDo, "Leave the word alldbs out of those lines. RaftKV cannot keep a user to some databases.")
+	}
+}

@@ -1,0 +1,328 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/cmd/internal/importer/aof"
+	"github.com/raftkv/raftkv/cmd/internal/importer/translate"
+	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/fsm/rdb"
+)
+
+// position is a place in a master's stream of commands. The zero value is none: the keys are not all
+// there.
+type position struct {
+	id     string // of the stream
+	offset int64  // of the last byte that was taken
+	db     int    // that the stream has selected: it does not say so again
+	left   int64  // how much was left out since the last full resync
+}
+
+func (p position) String() string { return fmt.Sprint(p.id, " ", p.offset, " ", p.db, " ", p.left) }
+
+func parsePosition(text string) (p position) {
+	if _, err := fmt.Sscan(text, &p.id, &p.offset, &p.db, &p.left); err != nil {
+		return position{}
+	}
+	return p
+}
+
+// standing is how far a replica has come. It never changes.
+type standing struct {
+	position        // that the cluster has stored
+	failed   int64  // commands that gave an error there
+	failure  string // the first of them
+}
+
+// replica follows one master. Source: valkey/src/replication.c:syncWithPrimary.
+type replica struct {
+	source *source
+	w      *writer
+	tell   *teller
+	acks   *acker
+
+	// Other goroutines read these.
+	master      atomic.Pointer[master]
+	standing    atomic.Pointer[standing]
+	streaming   atomic.Bool  // it is connected, and has all of the file
+	keys, bytes atomic.Int64 // of the file that it loads
+	size        atomic.Int64 // of that file, 0 if unknown
+
+	closing atomic.Bool // its import is being ended, so its steps may be refused
+
+	accepted bool // the master has answered PSYNC once
+}
+
+func newReplica(s *source, m master, w *writer) *replica {
+	r := &replica{source: s, w: w, tell: w.tell, acks: newAcker()}
+	r.acks.exact.Store(s.raftID != "")
+	r.master.Store(&m)
+	w.onStep = func() {
+		r.standing.Store(&standing{parsePosition(w.position()), number(w.reply, "failed"), text(w.reply, "failure")})
+		r.acks.stepStored()
+	}
+	w.onStep()
+	return r
+}
+
+// broken is an error after which the replica connects again.
+type broken struct{ error }
+
+// refused says that the master takes no replica, or not this user as one.
+type refused struct{ error }
+
+// errFlushed asks for a full resync. FLUSHALL of one master of a cluster must only clear its slots.
+var errFlushed = errors.New("it was flushed")
+
+// run follows the master until ctx ends, or until it cannot go on.
+func (r *replica) run(ctx context.Context) error {
+	for told := ""; ; {
+		err := r.follow(ctx)
+		if r.streaming.Swap(false) {
+			told = ""
+		}
+		r.keys.Store(0)
+		r.w.work, r.w.clearFirst = nil, nil // commands behind the last step come again
+		if ctx.Err() != nil {
+			return nil
+		}
+		if errors.Is(err, errResharding) || errors.Is(err, errFlushed) {
+			err = cmp.Or(r.w.commit(""), err)
+		}
+		if _, again := err.(broken); !again && !errors.Is(err, errFlushed) {
+			return cmp.Or(r.w.sync(), err)
+		}
+		if err := r.w.sync(); err != nil {
+			return err
+		}
+		m := *r.master.Load()
+		if told == "" {
+			told = err.Error()
+			r.tell.say("Connecting to %s again: %v", m.address, err)
+		}
+		pause(ctx, retryPause)
+		if m, err = r.source.masterOf(ctx, m); errors.Is(err, errResharding) {
+			return err
+		}
+		r.master.Store(&m)
+	}
+}
+
+// follow is one connection to the master.
+func (r *replica) follow(ctx context.Context) error {
+	m := *r.master.Load()
+	c, err := client.Dial(ctx, m.address)
+	if err != nil {
+		return broken{err}
+	}
+	var acks sync.WaitGroup
+	ctx, cancel := context.WithCancel(ctx)
+	defer acks.Wait()
+	defer c.Close()
+	defer cancel()
+	at := r.standing.Load().position
+	at, full, err := r.handshake(c, at)
+	if err != nil {
+		return err
+	}
+	r.acks.received.Store(at.offset)
+	r.acks.requested.Store(0)
+	acks.Go(func() { r.acks.run(ctx, c, func() int64 { return r.stored(at.id) }) })
+	conv := &converter{tell: r.tell, db: at.db, left: at.left}
+	if full {
+		err = r.load(c, m, conv)
+	} else {
+		r.tell.say("Going on with %s at offset %d.", m.address, at.offset)
+	}
+	if err != nil {
+		return err
+	}
+	return r.stream(c, m, conv, at)
+}
+
+// handshake asks for the stream behind a position. It returns where the stream begins, and whether
+// a file with all keys comes first.
+func (r *replica) handshake(c *client.Conn, at position) (_ position, full bool, err error) {
+	if _, err := c.Do("REPLCONF", "capa", "eof", "capa", "psync2"); err != nil && client.Code(err) == "" {
+		return at, false, broken{err}
+	}
+	// Valkey chooses the form of its file by this, and would otherwise refuse fields that expire.
+	if _, err := c.Do("REPLCONF", "version", "9.1.0"); err != nil && client.Code(err) == "" {
+		return at, false, broken{err}
+	}
+	c.Send(client.Args("PSYNC", cmp.Or(at.id, "?"), strconv.FormatInt(at.offset+1, 10))...)
+	_ = c.Flush() // the reply tells
+	line, err := c.Line()
+	if err != nil && !passes(err) && !r.accepted {
+		return at, false, refused{fmt.Errorf("%s refuses PSYNC: %w", c.Address, err)}
+	}
+	if err != nil {
+		return at, false, broken{err}
+	}
+	r.accepted = true
+	switch words := strings.Fields(line); {
+	case words[0] == "+CONTINUE" && at.id != "":
+		if len(words) > 1 { // it has taken over from another master
+			at.id = words[1]
+		}
+		return at, false, nil
+	case words[0] == "+FULLRESYNC" && len(words) == 3:
+		if offset, err := strconv.ParseInt(words[2], 10, 64); err == nil {
+			return position{id: words[1], offset: offset}, true, nil
+		}
+	}
+	return at, false, fmt.Errorf("%s answers PSYNC with %.80q", c.Address, line)
+}
+
+// stored returns the offset up to which the cluster has stored a stream, or 0.
+func (r *replica) stored(id string) int64 {
+	if s := r.standing.Load(); s.id == id && r.streaming.Load() {
+		return s.offset
+	}
+	return 0
+}
+
+// load replaces the master's keys by those of its file. Until the last one is there, the import has no
+// position, so a break is followed by another full resync.
+func (r *replica) load(c *client.Conn, m master, conv *converter) error {
+	r.tell.say("Copying all keys of %s.", m.address)
+	began := time.Now()
+	file, size, err := c.File()
+	if err != nil {
+		return broken{err}
+	}
+	in := &watched{Reader: file}
+	records, err := rdb.NewReader(in)
+	if err == nil {
+		r.size.Store(size)
+		r.w.clearFirst = &scope{databases: allDatabases, slots: m.slots}
+	}
+	if err == nil && m.first() {
+		r.w.add(flushFunctions)
+	}
+	var keys keyTally
+	for err == nil {
+		var record *rdb.Record
+		if record, err = records.Next(); err == nil {
+			err = r.take(record, m, conv, &keys)
+			r.bytes.Store(records.Offset())
+		}
+	}
+	if err == io.EOF {
+		_, err = io.Copy(io.Discard, in) // the mark behind it
+	}
+	if in.err != nil {
+		return broken{in.err}
+	}
+	if err == nil {
+		err = keys.settle(r.w)
+	}
+	if err == nil {
+		r.tell.say("Copied %s of %s, %s, in %s.", plural(keys.accepted(), "key"), m.address, progress.Size(r.bytes.Load()), since(began))
+	}
+	return err
+}
+
+func (r *replica) take(record *rdb.Record, m master, conv *converter, keys *keyTally) error {
+	if c, is := code(record, true); is && m.first() {
+		if err := keys.settle(r.w); err != nil {
+			return err
+		}
+		return r.w.put(c)
+	}
+	if record.What == rdb.Aux && string(record.Key) == "repl-stream-db" { // of a master that is a replica itself
+		db, _ := strconv.Atoi(string(record.Value))
+		conv.db = max(db, 0)
+	}
+	if record.What != rdb.Value && record.What != rdb.Foreign {
+		return nil
+	}
+	c, ok := conv.key(record)
+	if !ok {
+		return nil
+	}
+	if !m.has(record.Key) {
+		return errResharding
+	}
+	r.keys.Add(1)
+	return keys.put(r.w, c)
+}
+
+// stream takes the master's commands. A step ends when it is full or nothing more has come, but never
+// within a transaction.
+func (r *replica) stream(c *client.Conn, m master, conv *converter, at position) error {
+	commands := aof.NewCommands(c.In)
+	var keys [][]byte
+	for idle := true; ; idle = c.In.Buffered() == 0 {
+		if !conv.inMulti && (idle || r.w.full()) {
+			at.db, at.left = conv.db, conv.left
+			err := r.w.commit(at.String())
+			if err == nil && idle { // meanwhile the commands of the next step gather
+				err = r.w.sync()
+			}
+			if err != nil {
+				return err
+			}
+			r.streaming.Store(true)
+		}
+		args, n, err := commands.Next()
+		if err != nil {
+			return broken{err}
+		}
+		at.offset += int64(n)
+		if r.acks.received.Store(at.offset); isGetAck(args) {
+			r.acks.request(at.offset - int64(n))
+		}
+		if !m.whole() && !is(args[0], "SELECT") && !changesNothing(args) {
+			keys = translate.Keys(keys[:0], args)
+			switch {
+			case slices.ContainsFunc(keys, func(key []byte) bool { return !m.has(key) }):
+				return errResharding
+			case is(args[0], "FLUSHALL"), is(args[0], "FLUSHDB"):
+				return errFlushed
+			case aboutCode(args) && !m.first():
+				continue
+			}
+		}
+		translated, err := conv.command(args)
+		if err != nil {
+			return err
+		}
+		for _, args := range translated {
+			r.w.add(conv.in(args))
+		}
+	}
+}
+
+// watched keeps the error of a connection, to tell it from a mistake in what was read.
+type watched struct {
+	io.Reader
+	err error
+}
+
+func (w *watched) Read(b []byte) (int, error) {
+	n, err := w.Reader.Read(b)
+	if err != nil && err != io.EOF {
+		w.err = err
+	}
+	return n, err
+}
+
+func since(t time.Time) time.Duration {
+	took := time.Since(t)
+	if took < 10*time.Second {
+		return took.Round(time.Millisecond)
+	}
+	return took.Round(time.Second)
+}

@@ -1,0 +1,238 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// slotRange has the slots from first to last.
+type slotRange struct{ first, last int }
+
+var allSlots = []slotRange{{0, resp.Slots - 1}}
+
+// master is a server that has a part of the source's keys, or all.
+type master struct {
+	address client.Address
+	slots   []slotRange // in order
+}
+
+func (m master) whole() bool { return slices.Equal(m.slots, allSlots) }
+
+// first says whether the source's functions and scripts are taken from it. All masters have the same.
+func (m master) first() bool { return m.slots[0].first == 0 }
+
+func (m master) has(key []byte) bool {
+	if m.whole() {
+		return true
+	}
+	slot := resp.Slot(key)
+	i, _ := slices.BinarySearchFunc(m.slots, slot, func(r slotRange, slot int) int { return r.last - slot })
+	return i < len(m.slots) && m.slots[i].first <= slot
+}
+
+// source is a running Redis, or a Redis Cluster.
+type source struct {
+	given   client.Address
+	cluster bool
+	raftID  string           // if it is a RaftKV
+	masters []master         // ordered by their first slots
+	nodes   []client.Address // all nodes of a cluster
+}
+
+// name is what the import from a master is called. It stays when another node takes its slots over.
+func (s *source) name(m master) string {
+	if m.whole() {
+		return s.given.Host
+	}
+	return fmt.Sprintf("%s from slot %d (%08x)", s.given.Host, m.slots[0].first, crc32.ChecksumIEEE(fmt.Append(nil, m.slots)))
+}
+
+// owns says whether an import's name is one of this source's, now or with other slots.
+func (s *source) owns(name string) bool {
+	return name == s.given.Host || strings.HasPrefix(name, s.given.Host+" from slot ")
+}
+
+// errResharding ends the imports from all masters. A key that moves is deleted in one stream and
+// restored in another, and the two have no order.
+var errResharding = errors.New("slots of the source move between its masters")
+
+// discover finds out what a server is. Where INFO does not show it, a server that answers CLUSTER
+// NODES is a cluster.
+func discover(ctx context.Context, a client.Address) (*source, error) {
+	c, err := client.Dial(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	info, err := c.Info("default")
+	if err != nil && client.Code(err) == "" {
+		return nil, err
+	}
+	s := &source{given: a, masters: []master{{a, allSlots}}}
+	switch {
+	case info["redis_mode"] == "sentinel" || info["server_mode"] == "sentinel":
+		return nil, fmt.Errorf("%s is %w", a, ErrSentinel)
+	case info["raftkv_version"] != "":
+		info, _ = c.Info("raft")
+		s.raftID = info["raft_cluster_id"]
+	case info["cluster_enabled"] == "1", info["cluster_enabled"] == "" && answers(c, "CLUSTER", "NODES"):
+		s.cluster = true
+		if err := s.readNodes(c); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+func answers(c *client.Conn, command ...string) bool {
+	_, err := c.Do(command...)
+	return err == nil
+}
+
+// checkReachable returns an error unless every master accepts a connection and the login.
+func (s *source) checkReachable(ctx context.Context) error {
+	for _, m := range s.masters {
+		c, err := client.Dial(ctx, m.address)
+		if err != nil {
+			return err
+		}
+		c.Close()
+	}
+	return nil
+}
+
+// checkCurrent returns an error if the source has the fence of an earlier cut-over.
+func (s *source) checkCurrent(ctx context.Context) error {
+	if wasCutOver(ctx, s.masters[0]) {
+		return fmt.Errorf("%s was cut over already, so its data is old; to import it all the same, first run there: CONFIG SET %s 0", s.given, minReplicas)
+	}
+	return nil
+}
+
+// checkCutOver returns an error for a kind of source that cannot be fenced.
+func (s *source) checkCutOver() error {
+	if s.raftID != "" {
+		return fmt.Errorf("%s is a RaftKV, which cannot be cut over: raftkv help changes has the steps", s.given)
+	}
+	return nil
+}
+
+// refresh returns a cluster as it is now, as the first node tells that answers.
+func (s *source) refresh(ctx context.Context) (now *source, err error) {
+	if !s.cluster {
+		return s, nil
+	}
+	for _, node := range append([]client.Address{s.given}, s.nodes...) {
+		var c *client.Conn
+		if c, err = client.Dial(ctx, node); err != nil {
+			continue
+		}
+		now = &source{given: s.given, cluster: true}
+		err = now.readNodes(c)
+		c.Close()
+		if err == nil || errors.Is(err, errResharding) {
+			break
+		}
+	}
+	return now, err
+}
+
+// masterOf returns the master that has the same slots as m now.
+func (s *source) masterOf(ctx context.Context, m master) (master, error) {
+	now, err := s.refresh(ctx)
+	if err != nil {
+		return m, err
+	}
+	for _, other := range now.masters {
+		if slices.Equal(other.slots, m.slots) {
+			return other, nil
+		}
+	}
+	return m, errResharding
+}
+
+// stillHas returns errResharding unless the node says that it has just the slots of m. Only a node
+// itself tells which of its slots are moving.
+func (s *source) stillHas(c *client.Conn, m master) error {
+	if !s.cluster {
+		return nil
+	}
+	now := &source{given: s.given}
+	if err := now.readNodes(c); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(now.masters, func(other master) bool { return slices.Equal(other.slots, m.slots) }) {
+		return errResharding
+	}
+	return nil
+}
+
+// readNodes reads CLUSTER NODES. Source: valkey-doc/commands/cluster-nodes.md.
+func (s *source) readNodes(c *client.Conn) error {
+	reply, err := c.Do("CLUSTER", "NODES")
+	if err != nil {
+		return fmt.Errorf("%s does not tell the nodes of its cluster: %w", c.Address, err)
+	}
+	s.masters, s.nodes = nil, nil
+	covered := 0
+	for line := range strings.Lines(reply.Text()) {
+		fields := strings.Fields(line)
+		if len(fields) < 8 || strings.Contains(fields[2], "noaddr") {
+			continue
+		}
+		m := master{address: s.nodeAddress(c.Address, fields[1])}
+		s.nodes = append(s.nodes, m.address)
+		for _, field := range fields[8:] {
+			r, err := parseSlots(field)
+			if err != nil {
+				return err
+			}
+			m.slots, covered = append(m.slots, r), covered+r.last-r.first+1
+		}
+		if len(m.slots) > 0 {
+			slices.SortFunc(m.slots, func(a, b slotRange) int { return a.first - b.first })
+			s.masters = append(s.masters, m)
+		}
+	}
+	if covered != resp.Slots {
+		return fmt.Errorf("the masters of %s have %d of %d slots: repair the cluster with redis-cli --cluster fix", c.Address, covered, resp.Slots)
+	}
+	slices.SortFunc(s.masters, func(a, b master) int { return a.slots[0].first - b.slots[0].first })
+	return nil
+}
+
+// nodeAddress parses "ip:port@bus[,hostname[,...]]", as the node at from has reported it.
+func (s *source) nodeAddress(from client.Address, field string) client.Address {
+	hostPort, rest, _ := strings.Cut(field, "@")
+	_, rest, _ = strings.Cut(rest, ",")
+	a := from.At(hostPort)
+	a.Aliases.Announced, _, _ = strings.Cut(rest, ",")
+	a.Aliases.Seed, _, _ = net.SplitHostPort(s.given.Host)
+	return a
+}
+
+func parseSlots(field string) (r slotRange, err error) {
+	if field[0] == '[' {
+		return r, errResharding
+	}
+	first, last, isRange := strings.Cut(field, "-")
+	if !isRange {
+		last = first
+	}
+	if r.first, err = strconv.Atoi(first); err == nil {
+		r.last, err = strconv.Atoi(last)
+	}
+	if err != nil || r.first > r.last || r.last >= resp.Slots {
+		return r, fmt.Errorf("CLUSTER NODES has the slots %.40q", field)
+	}
+	return r, nil
+}

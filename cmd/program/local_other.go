@@ -1,9 +1,0 @@
-//go:build !linux
-
-package program
-
-import "syscall"
-
-// attributes prevent that Ctrl-C reaches the nodes directly, because this process stops
-// them in order.
-func attributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

@@ -1,0 +1,223 @@
+package backlog
+
+import "strconv"
+
+// Writer adds the changes of one entry after the other. It belongs to whoever applies the log.
+// Readers see nothing of an entry before Commit.
+type Writer struct {
+	j     *Journal
+	index uint64
+	time  int64
+	at    Mark
+	free  []byte // the rest of the chunk at at.pos
+	// lost says that the entry is larger than the journal, and that no reader keeps it. Its
+	// changes are only counted.
+	lost bool
+	line [32]byte
+}
+
+// Mark is a place between two changes of the entry that is being written.
+type Mark struct {
+	pos    int64
+	last   int64 // the position of the change before
+	offset int64
+	place  uint32
+}
+
+// Begin starts the entry at index. time is the entry's, by the wall clock.
+func (w *Writer) Begin(index uint64, time int64) { w.index, w.time, w.at.place = index, time, 0 }
+
+// Add adds a change. It copies what it is given, and writes the command's name in upper case.
+func (w *Writer) Add(s *Subject, args [][]byte) {
+	keys, command := 0, lineSize(len(args))
+	for _, key := range s.Keys {
+		keys += 4 + len(key)
+	}
+	for _, arg := range args {
+		command += lineSize(len(arg)) + len(arg) + 2
+	}
+	var head [headSize]byte
+	head[atDB], head[atKind] = byte(s.DB), byte(s.Type)|byte(s.Cause)<<4
+	le.PutUint32(head[atPlace:], w.at.place)
+	le.PutUint64(head[atIndex:], w.index)
+	le.PutUint64(head[atTime:], uint64(w.time))
+	le.PutUint64(head[atKeys:], uint64(keys))
+	le.PutUint64(head[atCommand:], uint64(command))
+	w.at.last, w.at.offset, w.at.place = w.at.pos, w.at.offset+int64(command), w.at.place+1
+
+	all := headSize + keys + command
+	if all <= len(w.free) {
+		encode(append(w.free[:0], head[:]...), s.Keys, args)
+		w.free, w.at.pos = w.free[all:], w.at.pos+int64(all)
+		return
+	}
+	w.expect(int64(all))
+	w.write(head[:])
+	w.spread(s.Keys, args)
+}
+
+// encode appends keys and command to b, which has room for them.
+func encode(b []byte, keys, args [][]byte) {
+	for _, key := range keys {
+		b = append(le.AppendUint32(b, uint32(len(key))), key...)
+	}
+	b = appendLine(b, '*', len(args))
+	b = append(appendUpper(appendLine(b, '$', len(args[0])), args[0]), '\r', '\n')
+	for _, arg := range args[1:] {
+		b = append(append(appendLine(b, '$', len(arg)), arg...), '\r', '\n')
+	}
+}
+
+// spread is encode for a change that does not fit into the chunk.
+func (w *Writer) spread(keys, args [][]byte) {
+	line := w.line[:0]
+	for _, key := range keys {
+		w.write(le.AppendUint32(line, uint32(len(key))))
+		w.write(key)
+	}
+	w.write(appendLine(line, '*', len(args)))
+	for i, arg := range args {
+		w.write(appendLine(line, '$', len(arg)))
+		if i == 0 {
+			arg = appendUpper(line, arg)
+		}
+		w.write(arg)
+		w.write(append(line, '\r', '\n'))
+	}
+}
+
+func appendLine(b []byte, kind byte, n int) []byte {
+	if n < 10 {
+		return append(b, kind, '0'+byte(n), '\r', '\n')
+	}
+	return append(strconv.AppendInt(append(b, kind), int64(n), 10), '\r', '\n')
+}
+
+func lineSize(n int) int {
+	size := 4
+	for ; n >= 10; n /= 10 {
+		size++
+	}
+	return size
+}
+
+func appendUpper(b, name []byte) []byte {
+	for _, c := range name {
+		if 'a' <= c && c <= 'z' {
+			c -= 'a' - 'A'
+		}
+		b = append(b, c)
+	}
+	return b
+}
+
+// write copies chunk by chunk, so the runtime can interrupt it.
+func (w *Writer) write(b []byte) {
+	for len(b) > 0 && !w.lost {
+		if len(w.free) == 0 {
+			w.grow()
+		}
+		n := copy(w.free, b)
+		b, w.free, w.at.pos = b[n:], w.free[n:], w.at.pos+int64(n)
+	}
+}
+
+// expect prepares for n more bytes. It ends the readers that would be too far behind, and gives
+// up the entry if there is no room for it. So a huge value is not copied for nobody.
+func (w *Writer) expect(n int64) {
+	j := w.j
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	end := w.at.pos + n
+	j.dismissLocked(func(r *Reader) error {
+		if end-r.pos > r.keep {
+			return ErrBehind
+		}
+		return nil
+	})
+	begin := j.end.pos - (j.end.pos-j.first)%chunkSize
+	if len(j.readers) == 0 && end-begin > j.size-j.size%chunkSize {
+		w.lost, w.free = true, nil
+	}
+}
+
+// grow adds a chunk: the oldest one, if it can go.
+func (w *Writer) grow() {
+	j := w.j
+	j.mu.Lock()
+	c := j.trimLocked(chunkSize)
+	if c == nil {
+		j.mu.Unlock()
+		c = &chunk{data: new([chunkSize]byte)}
+		j.mu.Lock()
+	}
+	c.border = border{}
+	if j.end.pos == w.at.pos {
+		c.border = j.end
+	}
+	j.chunks, w.free = append(j.chunks, c), c.data[:]
+	j.mu.Unlock()
+}
+
+// Mark returns the place after the last change.
+func (w *Writer) Mark() Mark { return w.at }
+
+// Join makes one step of the changes since a Mark, if there are several (see Change.Begins).
+func (w *Writer) Join(since Mark) {
+	if w.at.place-since.place < 2 || w.lost {
+		return
+	}
+	w.j.mu.Lock()
+	defer w.j.mu.Unlock()
+	w.j.atLocked(since.pos + atBegins)[0] = 1
+	w.j.atLocked(w.at.last + atEnds)[0] = 1
+}
+
+// Undo takes back the changes since a Mark.
+func (w *Writer) Undo(since Mark) {
+	j := w.j
+	if w.at = since; w.lost {
+		return
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	used := (since.pos - j.first + chunkSize - 1) / chunkSize
+	clear(j.chunks[used:])
+	j.chunks, w.free = j.chunks[:used], nil
+	if since.pos < j.first+j.bytesLocked() {
+		w.free = j.atLocked(since.pos)
+	}
+}
+
+// Commit shows readers all entries up to index. An entry without changes needs no Begin.
+func (w *Writer) Commit(index uint64) {
+	if w.lost {
+		w.Reset(index)
+		return
+	}
+	j := w.j
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.end = border{w.at.pos, index + 1, w.at.offset}
+	if len(w.free) > 0 {
+		if c := j.chunks[len(j.chunks)-1]; c.border.index == 0 {
+			c.border = j.end
+		}
+	}
+	if j.bytesLocked() > j.size {
+		j.trimLocked(0)
+	}
+	for _, r := range j.readers {
+		r.wake()
+	}
+}
+
+// Reset makes a gap: the journal begins anew after the entry at index, and all readers fail.
+func (w *Writer) Reset(index uint64) {
+	j := w.j
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.dismissLocked(func(*Reader) error { return &GoneError{After(index)} })
+	j.chunks, j.first, j.end = nil, w.at.pos, border{w.at.pos, index + 1, w.at.offset}
+	j.begin, w.free, w.lost = j.end, nil, false
+}

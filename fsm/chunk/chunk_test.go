@@ -1,0 +1,145 @@
+package chunk
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"testing"
+
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/tests/tier"
+)
+
+// proposal returns a random proposal, and how it must look after Join.
+func proposal(rnd *rand.Rand) (p, want *entry.Proposal) {
+	p = &entry.Proposal{Atomic: rnd.IntN(2) == 0, DB: rnd.IntN(3)}
+	for range rnd.IntN(3) {
+		p.Watches = append(p.Watches, entry.Watch{DB: 1, Key: []byte("w"), Version: rnd.Uint64N(1000)})
+	}
+	want = &entry.Proposal{Atomic: p.Atomic, DB: p.DB, Watches: p.Watches}
+	for i := range 1 + rnd.IntN(5) {
+		c := entry.Command{Read: i > 0 && rnd.IntN(4) == 0}
+		for range 1 + rnd.IntN(6) {
+			a := make([]byte, []int{0, 1, 126, 127, 128, 129, 999, 1000, 1001, 16383, 16384, 5000}[rnd.IntN(12)])
+			for j := range a {
+				a[j] = byte(rnd.Uint32())
+			}
+			c.Args = append(c.Args, a)
+		}
+		if rnd.IntN(4) == 0 {
+			c.In(p.DB + 1)
+		}
+		p.Commands = append(p.Commands, c)
+		if !c.Read {
+			want.Commands = append(want.Commands, c)
+		}
+	}
+	return p, want
+}
+
+// Cut and Join give the same proposal, whatever the lengths, even if one piece or all of
+// them are made again.
+func TestCutAndJoin(t *testing.T) {
+	for seed := range tier.Size[uint64](10, 300) {
+		rnd := rand.New(rand.NewPCG(seed, 1))
+		p, want := proposal(rnd)
+		c := Cut(p, seed, feature.Newest)
+		var s Shelf
+		most := 1 + rnd.IntN(3000)
+		for n := 0; ; n++ {
+			piece := c.Next(most)
+			if len(piece.Data) == 0 {
+				t.Fatalf("seed %d: an empty piece at %d of %d", seed, piece.At, piece.Size)
+			}
+			switch rnd.IntN(40) {
+			case 0:
+				continue // it was not logged: once more
+			case 1:
+				if n < 1000 {
+					c.Restart()
+					continue
+				}
+			}
+			wire := piece.Proposal()
+			got, is := Of(&wire)
+			if !is || !reflect.DeepEqual(got, piece) {
+				t.Fatalf("seed %d: a piece at %d of %d became one at %d of %d", seed, piece.At, piece.Size, got.At, got.Size)
+			}
+			whole, taken := s.Put(got, int64(n))
+			if !taken {
+				t.Fatalf("seed %d: the piece at %d was not taken", seed, piece.At)
+			}
+			c.Advance()
+			if !piece.Last() {
+				continue
+			}
+			joined, err := Join(whole)
+			if err != nil {
+				t.Fatalf("seed %d: %v", seed, err)
+			}
+			if a, b := fmt.Sprint(*joined), fmt.Sprint(*want); a != b {
+				t.Fatalf("seed %d: another proposal came out", seed)
+			}
+			break
+		}
+		if _, left := s.Due(); left {
+			t.Fatalf("seed %d: the whole is on the shelf still", seed)
+		}
+	}
+}
+
+func piece(id uint64, size, at, n int) Piece {
+	return Piece{ID: id, Size: size, At: at, Data: bytes.Repeat([]byte{byte(id)}, n)}
+}
+
+func TestShelf(t *testing.T) {
+	var s Shelf
+	put := func(p Piece, now int64, want bool) {
+		t.Helper()
+		if _, taken := s.Put(p, now); taken != want {
+			t.Errorf("piece %d of proposal %d: taken is %v", p.At, p.ID, taken)
+		}
+	}
+	put(piece(1, 10, 4, 2), 1, false) // nothing begins there
+	put(piece(1, 10, 0, 4), 1, true)
+	put(piece(2, 10, 0, 5), 2, true)
+	put(piece(1, 10, 5, 2), 3, false) // a gap
+	put(piece(1, 10, 3, 2), 3, false) // twice
+	put(piece(1, 11, 4, 2), 3, false) // another size
+	put(piece(1, 10, 4, 2), 3, true)
+	shown := s.Parts()
+	put(piece(2, 10, 0, 3), 4, true) // anew
+	if len(shown) != 2 || len(shown[0].Data) != 6 || len(shown[1].Data) != 5 {
+		t.Errorf("what was shown changed: %v", shown)
+	}
+	if due, ok := s.Due(); !ok || due != 3+patience {
+		t.Errorf("due at %d, %v", due, ok)
+	}
+	s.Expire(3 + patience)
+	put(piece(1, 10, 6, 1), 5, false)
+	put(piece(2, 10, 3, 1), 5, true)
+	put(piece(3, Most, 0, 1), 6, true) // needs all the room
+	put(piece(2, 10, 4, 1), 7, false)
+	s.Clear()
+	if _, left := s.Due(); left {
+		t.Error("something is left")
+	}
+}
+
+// Arbitrary bytes are refused or are a proposal. Nothing panics, and no more memory is
+// allocated than they need.
+func FuzzJoin(f *testing.F) {
+	rnd := rand.New(rand.NewPCG(1, 1))
+	for range 5 {
+		p, _ := proposal(rnd)
+		f.Add(Cut(p, 1, feature.Newest).Next(1 << 20).Data)
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		p, err := Join(data)
+		if err == nil && len(p.Commands) > len(data) {
+			t.Errorf("%d commands of %d bytes", len(p.Commands), len(data))
+		}
+	})
+}

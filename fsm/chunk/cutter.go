@@ -1,0 +1,155 @@
+package chunk
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/raftkv/raftkv/fsm/entry"
+)
+
+// The whole form of a proposal begins with a length and that many bytes: a batch with the
+// proposal, but without the arguments of its commands. Then come, for each command, the
+// number of its arguments, and for each argument its length and its bytes.
+
+// Cutter makes the pieces of a proposal one at a time, straight from its arguments. So
+// there is never a copy of the whole.
+type Cutter struct {
+	id     uint64
+	logged []entry.Command // the commands that are logged
+	head   []byte
+	size   int
+	from   place // where the next piece begins
+	to     place // where the last piece ends
+}
+
+// place is a position in the whole form, between two bytes.
+type place struct {
+	at      int    // bytes before it
+	rest    []byte // what is left of the current bytes
+	command int    // the next command, or the one whose arguments come next
+	arg     int    // the next argument; -1: the number of arguments comes next
+}
+
+// Cut returns the Cutter of a proposal, which must not change any more. id must be
+// random. version is the cluster's.
+func Cut(p *entry.Proposal, id uint64, version uint16) *Cutter {
+	c := &Cutter{id: id}
+	bare := *p
+	bare.Commands = nil
+	for i := range p.Commands {
+		cmd := &p.Commands[i]
+		if cmd.Read {
+			continue
+		}
+		c.logged = append(c.logged, *cmd)
+		bare.Commands = append(bare.Commands, entry.Command{Elsewhere: cmd.Elsewhere, OwnDB: cmd.OwnDB, Caller: cmd.Caller})
+		c.size += numberSize(len(cmd.Args))
+		for _, a := range cmd.Args {
+			c.size += numberSize(len(a)) + len(a)
+		}
+	}
+	form := entry.Append(nil, &entry.Batch{Version: version, Proposals: []entry.Proposal{bare}})
+	c.head = append(binary.AppendUvarint(nil, uint64(len(form))), form...)
+	c.size += len(c.head)
+	c.Restart()
+	return c
+}
+
+func numberSize(n int) int {
+	size := 1
+	for ; n > 0x7f; n >>= 7 {
+		size++
+	}
+	return size
+}
+
+// Restart goes back to the first piece.
+func (c *Cutter) Restart() { c.from = place{rest: c.head, arg: -1} }
+
+// Advance goes on to the piece after the last one. Without it, Next makes the same piece
+// again.
+func (c *Cutter) Advance() { c.from = c.to }
+
+// Next makes a piece of about most bytes, at least one.
+func (c *Cutter) Next(most int) Piece {
+	data := make([]byte, 0, min(most, c.size-c.from.at)+2*binary.MaxVarintLen64)
+	p := c.from
+	for len(data) < most && p.at+len(data) < c.size {
+		if len(p.rest) > 0 {
+			n := min(len(p.rest), most-len(data))
+			data, p.rest = append(data, p.rest[:n]...), p.rest[n:]
+			continue
+		}
+		args := c.logged[p.command].Args
+		switch {
+		case p.arg < 0:
+			data = binary.AppendUvarint(data, uint64(len(args)))
+		case p.arg < len(args):
+			data = binary.AppendUvarint(data, uint64(len(args[p.arg])))
+			p.rest = args[p.arg]
+		}
+		if p.arg++; p.arg >= len(args) {
+			p.command, p.arg = p.command+1, -1
+		}
+	}
+	piece := Piece{ID: c.id, Size: c.size, At: p.at, Data: data}
+	p.at += len(data)
+	c.to = p
+	return piece
+}
+
+// errBroken says that the pieces do not make a proposal.
+var errBroken = errors.New("the pieces of a command make none")
+
+// Join reads a proposal from its whole form. Its arguments alias data.
+func Join(data []byte) (*entry.Proposal, error) {
+	n, used := binary.Uvarint(data)
+	if used <= 0 || n > uint64(len(data)-used) {
+		return nil, errBroken
+	}
+	b, err := entry.Decode(data[used : used+int(n)])
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errBroken, err)
+	}
+	if len(b.Proposals) != 1 {
+		return nil, errBroken
+	}
+	r := reader{rest: data[used+int(n):]}
+	p := &b.Proposals[0]
+	for i := range p.Commands {
+		args := make([][]byte, r.count())
+		for j := range args {
+			args[j] = r.bytes()
+		}
+		p.Commands[i].Args = args
+	}
+	if r.broken || len(r.rest) > 0 {
+		return nil, errBroken
+	}
+	return p, nil
+}
+
+// reader reads from rest. After the first error it finds nothing more.
+type reader struct {
+	rest   []byte
+	broken bool
+}
+
+// count reads the number of things that follow. Each takes at least one byte.
+func (r *reader) count() int {
+	n, used := binary.Uvarint(r.rest)
+	if used <= 0 || n > uint64(len(r.rest)-used) {
+		r.rest, r.broken = nil, true
+		return 0
+	}
+	r.rest = r.rest[used:]
+	return int(n)
+}
+
+func (r *reader) bytes() []byte {
+	n := r.count()
+	b := r.rest[:n:n]
+	r.rest = r.rest[n:]
+	return b
+}

@@ -1,0 +1,143 @@
+package dedup
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+
+	"github.com/raftkv/raftkv/fsm/internal/dict"
+)
+
+// The stored form is a row of parts. Each has its kind, numbers of 8 bytes (big endian), and
+// then bytes up to its end.
+const (
+	partFence   = 1 // the last fencing number
+	partSession = 2 // id, lifetime, its end, the highest dropped sequence number; the owner
+	partReply   = 3 // session, sequence number, checksum; the reply
+	partRequest = 4 // the two halves of the Name, the end of the lifetime, checksum; the reply
+)
+
+// Frozen is a Memory at one point in time. Any goroutine may read it while the Memory goes on.
+type Frozen struct {
+	sessions, replies, requests *table
+	fence                       uint64
+}
+
+// Freeze returns the Memory as it is now, in constant time.
+func (m *Memory) Freeze() *Frozen {
+	return &Frozen{m.sessions.Snapshot(), m.replies.Snapshot(), m.requests.Snapshot(), m.fence}
+}
+
+// Release says that nobody reads f any more. Only who may change the Memory may call it.
+func (f *Frozen) Release() {
+	f.sessions.Release()
+	f.replies.Release()
+	f.requests.Release()
+}
+
+// Fence is the last fencing number, 0 if there was none.
+func (f *Frozen) Fence() uint64 { return f.fence }
+
+// Empty says that there are no parts. So it is for nil.
+func (f *Frozen) Empty() bool {
+	return f == nil || f.fence == 0 && f.sessions.Len() == 0 && f.requests.Len() == 0
+}
+
+// Parts calls fn with each part of the stored form, until it returns false. fn must not keep it.
+func (f *Frozen) Parts(fn func(part []byte) bool) {
+	var part []byte
+	more := f.fence == 0 || fn(append([]byte{partFence}, number(f.fence)...))
+	each := func(t *table, kind byte, rest func(r dict.Record[dict.None]) (a, b []byte)) {
+		t.Ascend(0, func(pos uint64, r dict.Record[dict.None]) bool {
+			a, b := rest(r)
+			part = append(append(binary.BigEndian.AppendUint64(append(part[:0], kind), pos), a...), b...)
+			more = more && fn(part)
+			return more
+		})
+	}
+	whole := func(r dict.Record[dict.None]) (a, b []byte) { return r.Key, r.Data }
+	each(f.sessions, partSession, func(r dict.Record[dict.None]) (a, b []byte) { return r.Data[:8*3], r.Data[8*5:] })
+	each(f.replies, partReply, whole)
+	each(f.requests, partRequest, whole)
+}
+
+// ErrPart says that a part is none that a Memory has written.
+var ErrPart = errors.New("a session, reply or idempotency key cannot be")
+
+// Load adds the next part of a stored form.
+func (m *Memory) Load(part []byte) error {
+	if err := m.check(part); err != nil {
+		return err
+	}
+	switch part[0] {
+	case partFence:
+		m.fence = numberAt(part, 0)
+	case partSession:
+		m.add(sessionIn(part))
+	case partReply:
+		m.Keep(numberAt(part, 0), numberAt(part, 1), replyOf(part[1+8*2:]))
+	case partRequest:
+		m.putRequest(Name(part[1:]), replyOf(part[1+8*3:]), int64(numberAt(part, 2)))
+	}
+	return nil
+}
+
+// check returns ErrPart unless a part may be added to m.
+func (m *Memory) check(part []byte) error {
+	has := func(kind byte, numbers int) bool { return len(part) > 8*numbers && part[0] == kind }
+	valid := false
+	switch {
+	case has(partFence, 1):
+		valid = len(part) == 1+8 && m.fence == 0
+	case has(partSession, 4):
+		s := sessionIn(part)
+		_, twice := m.session(s.ID)
+		valid = !twice && s.lifetime > 0 && s.end >= 0 && m.sessions.Len() < MostSessions
+	case has(partReply, 3):
+		id, seq := numberAt(part, 0), numberAt(part, 1)
+		s, ok := m.session(id)
+		_, twice := m.Reply(id, seq)
+		valid = ok && !twice && !s.Forgot(seq)
+	case has(partRequest, 4):
+		name := Name(part[1:])
+		_, twice := m.requests.Get(name.place())
+		valid = !twice && int64(numberAt(part, 2)) >= 0
+	}
+	if !valid {
+		return ErrPart
+	}
+	return nil
+}
+
+func numberAt(part []byte, i int) uint64 { return binary.BigEndian.Uint64(part[1+8*i:]) }
+
+func sessionIn(part []byte) Session {
+	return Session{
+		ID: numberAt(part, 0), lifetime: int64(numberAt(part, 1)), end: int64(numberAt(part, 2)), floor: numberAt(part, 3),
+		owner: part[1+8*4:],
+	}
+}
+
+// Validator runs the checks of Memory.Load on what Frozen.Parts writes. It keeps the sessions, but no
+// replies. The zero value is ready for use.
+type Validator struct {
+	sessions Memory
+	previous [1 + 8*2]byte // the kind and the key of the previous reply or request
+}
+
+// Load checks the next part.
+func (v *Validator) Load(part []byte) error {
+	if len(part) == 0 || part[0] != partReply && part[0] != partRequest {
+		return v.sessions.Load(part)
+	}
+	if err := v.sessions.check(part); err != nil {
+		return err
+	}
+	// Parts writes these in ascending order, which rules out duplicates.
+	key := part[:len(v.previous)]
+	if bytes.Compare(key, v.previous[:]) <= 0 {
+		return ErrPart
+	}
+	copy(v.previous[:], key)
+	return nil
+}

@@ -1,0 +1,53 @@
+package dedup
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+)
+
+// Name stands for an idempotency key of one user.
+type Name [16]byte
+
+// NameOf returns the Name of a user's key. Nobody can find a key that has another user's Name.
+func NameOf(owner, key []byte) Name {
+	sum := sha256.Sum256(append(append(number(uint64(len(owner))), owner...), key...))
+	return Name(sum[:len(Name{})])
+}
+
+func (n *Name) place() (pos uint64, key []byte) { return binary.BigEndian.Uint64(n[:]), n[8:] }
+
+// Request returns the reply that was kept under a Name.
+func (m *Memory) Request(n Name, now int64) (Reply, bool) {
+	r, ok := m.requests.Get(n.place())
+	if !ok || endOf(r.Data) <= now {
+		return Reply{}, false
+	}
+	return replyOf(r.Data[8:]), true
+}
+
+// A request's record has the end of its lifetime, and then the reply.
+func endOf(data []byte) int64 { return int64(binary.BigEndian.Uint64(data)) }
+
+// TakesRequest says whether there is room for one more. None is dropped before its time: it
+// would be done again.
+func (m *Memory) TakesRequest() bool { return m.requests.Len() < MostRequests }
+
+// KeepRequest stores a reply under a Name that has none, or one whose time is over.
+func (m *Memory) KeepRequest(n Name, r Reply, now int64) {
+	if old, ok := m.requests.Get(n.place()); ok {
+		m.removeRequest(n, endOf(old.Data))
+	}
+	m.putRequest(n, r, now+RequestLifetime)
+}
+
+func (m *Memory) putRequest(n Name, r Reply, end int64) {
+	pos, key := n.place()
+	m.put(&m.requests, pos, key, append(binary.BigEndian.AppendUint64(number(uint64(end)), r.Checksum), r.Text...))
+	m.put(&m.due, uint64(end), n[:], nil)
+}
+
+func (m *Memory) removeRequest(n Name, end int64) {
+	pos, key := n.place()
+	m.remove(&m.requests, pos, key)
+	m.remove(&m.due, uint64(end), n[:])
+}

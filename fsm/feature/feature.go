@@ -1,0 +1,57 @@
+// Package feature lists the cluster version that introduced each change to a stored format or to
+// the effect of a logged command. Code gates on it with version >= feature.X.
+//
+// The cluster version is replicated state, so every replica sees the same version at each log
+// index, and replicas stay identical while they run different binaries. It rises once all members
+// support the next version, and never falls. A released number must not change.
+package feature
+
+// First is the version of a newly bootstrapped cluster.
+const First = 1
+
+// Access adds ACL users and join tokens.
+const Access = 2
+
+// Version 3.
+const (
+	Settings     = 3 // replicated cluster settings
+	ScaledExpiry = 3 // an entry with many commands removes more expired keys
+)
+
+// Version 4.
+const (
+	WallClock     = 4 // entries carry wall-clock time in addition to the log's time
+	Redis72       = 4 // replies and stored values follow Redis 7.2 instead of 7.0
+	Chunks        = 4 // a large proposal is split across several entries
+	CloneGuard    = 4 // each start of a node is registered, to detect copied data directories
+	ReusedNodeIDs = 4 // a new data directory may take the ID of a former member
+	VerbatimRules = 4 // ACL rules are stored as given, and may name commands that do not exist yet
+)
+
+// Version 5.
+const (
+	Blocking      = 5 // blocking commands wait in the state machine
+	Eviction      = 5 // the leader evicts keys
+	Notifications = 5 // the notify-keyspace-events setting
+	PreciseSwap   = 5 // SWAPDB does not touch watched keys that neither database has
+)
+
+// Version 6.
+const (
+	Forwarding = 6 // followers forward proposals, and ask the leader for a read index
+	Dedup      = 6 // sessions, idempotency keys and fencing tokens; entries name the user
+)
+
+// Import adds the import commands, and the data of Redis 8 and Valkey 9.
+const Import = 7
+
+// Version 8.
+const (
+	Budgets         = 8 // each entry has a budget for steps and for memory growth
+	Prices          = 8 // commands charge steps for all their work
+	ScriptLimits    = 8 // script limits are cluster settings
+	ValidValues     = 8 // XADD, RESTORE and geo searches store only values that a snapshot can reload
+	FastDump        = 8 // DUMP of a long string favours speed over Redis's exact payload
+	QuorumGuard     = 8 // the leader checks the quorum before it removes a member
+	RecordedVersion = 8 // identity.json records the cluster version
+)

@@ -1,0 +1,241 @@
+package hash
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/pack"
+)
+
+// The kinds of a hash in a snapshot.
+const (
+	kindSmall = 1
+	kindLarge = 2
+	kindTimed = 3 // small, with times
+)
+
+// Parts calls fn with the pieces of the snapshot form, until fn returns an error, which
+// Parts returns. The first piece is the kind, followed by the latest time at which a
+// field expired, if any did. Then come the fields. A small hash has all of them in one
+// piece. A large one has a piece for each field: its name, its value, and its expiry time
+// if it has one.
+func (m *Map) Parts(fn func(part []byte) error) error {
+	kind := []byte{kindLarge}
+	switch {
+	case m.large != nil:
+	case m.timed:
+		kind[0] = kindTimed
+	default:
+		kind[0] = kindSmall
+	}
+	if m.expired != 0 {
+		kind = binary.LittleEndian.AppendUint64(kind, uint64(m.expired))
+	}
+	err := fn(kind)
+	if m.large == nil {
+		if err == nil {
+			err = fn(m.small)
+		}
+		return err
+	}
+	var part pack.Seq
+	m.all(func(f Field) bool {
+		if err == nil {
+			part = part[:0].Append(f.Name, f.Value)
+			if f.Expires != 0 {
+				var buf [timeSize]byte
+				part = part.Append(stamp(f.Expires, &buf))
+			}
+			err = fn(part)
+		}
+		return err == nil
+	})
+	return err
+}
+
+// Loader makes a hash from the pieces of Parts. They may come from anywhere.
+type Loader struct {
+	parser
+	m *Map
+}
+
+// NewLoader returns a Loader.
+func NewLoader(kit *dict.Kit) *Loader { return &Loader{parser{hasher: kit.Hasher}, New(kit)} }
+
+// Add takes the next piece. It does not keep it.
+func (l *Loader) Add(part []byte) error {
+	first := l.kind == 0
+	f, err := l.parse(part)
+	switch {
+	case err != nil:
+		return err
+	case first:
+		l.m.timed, l.m.expired = l.kind == kindTimed, l.expired
+		if l.kind == kindLarge {
+			l.m.large = dict.New[dict.None]()
+		}
+	case l.kind == kindLarge:
+		return l.m.load(f)
+	default:
+		l.m.small, l.m.n = bytes.Clone(part), l.fields
+	}
+	return nil
+}
+
+// Done returns the hash.
+func (l *Loader) Done() (*Map, error) {
+	if err := l.finish(); err != nil {
+		return nil, err
+	}
+	return l.m, nil
+}
+
+// load adds a field to a large hash. Fields usually come in the table's own order. They do not if
+// the cluster has a new hash.
+func (m *Map) load(f Field) error {
+	if f.Expires != 0 || m.fading != nil {
+		if _, there := m.fetch(f.Name); there {
+			return errTwice
+		}
+	}
+	if f.Expires != 0 {
+		m.putFading(f)
+		return nil
+	}
+	c, pos := &m.kit.Cursor, m.kit.Position(f.Name)
+	if !c.SeekEnd(m.large, pos, f.Name) && c.Seek(m.large, pos, f.Name, nil) {
+		return errTwice
+	}
+	c.Put(f.Name, nil, f.Value, nil)
+	m.bytes += cost(len(f.Name), len(f.Value))
+	return nil
+}
+
+// Validator runs a Loader's checks on one hash after another, without building them.
+type Validator struct {
+	parser
+	names dict.Duplicates
+}
+
+// NewValidator returns a Validator.
+func NewValidator(hasher dict.Hasher) *Validator { return &Validator{parser: parser{hasher: hasher}} }
+
+// Add checks the next piece.
+func (v *Validator) Add(part []byte) error {
+	isField := v.kind == kindLarge
+	f, err := v.parse(part)
+	if err == nil && isField {
+		v.names.Add(v.hasher.Hash(f.Name))
+	}
+	return err
+}
+
+// Done ends a hash.
+func (v *Validator) Done() error {
+	err := v.finish()
+	v.parser = parser{hasher: v.hasher}
+	if v.names.Done() {
+		return errTwice
+	}
+	return err
+}
+
+var (
+	errTwice  = errors.New("hash with the same field twice")
+	errExpiry = errors.New("hash with an invalid expiry time")
+)
+
+// parser decodes and checks the pieces of one hash.
+type parser struct {
+	hasher  dict.Hasher
+	kind    byte // 0 before the first piece
+	expired int64
+	fields  int
+}
+
+// parse checks the next piece. If that is a field of a large hash, it returns the field.
+func (p *parser) parse(part []byte) (Field, error) {
+	switch p.kind {
+	case 0:
+		return Field{}, p.head(part)
+	case kindLarge:
+		return p.field(part)
+	}
+	return Field{}, p.small(part)
+}
+
+func (p *parser) finish() error {
+	if p.fields == 0 {
+		return errors.New("hash without fields")
+	}
+	return nil
+}
+
+func (p *parser) head(part []byte) (err error) {
+	if n := len(part); n != 1 && n != 1+timeSize || part[0] < kindSmall || part[0] > kindTimed || part[0] == kindSmall && n != 1 {
+		return fmt.Errorf("hash of kind %.16x", part)
+	}
+	p.kind = part[0]
+	if len(part) > 1 {
+		p.expired, err = readTime(part[1:])
+	}
+	return err
+}
+
+func (p *parser) field(part pack.Seq) (f Field, err error) {
+	n, ok := part.Count()
+	if !ok || n != 2 && n != 3 {
+		return f, errors.New("invalid field of a hash")
+	}
+	at := 0
+	f.Name, at = part.Next(at)
+	f.Value, at = part.Next(at)
+	if n == 3 {
+		t, _ := part.Next(at)
+		f.Expires, err = readTime(t)
+	}
+	p.fields++
+	return f, err
+}
+
+// small checks the piece that holds all fields of a small hash.
+func (p *parser) small(part pack.Seq) error {
+	if p.fields > 0 {
+		return errors.New("small hash in two pieces")
+	}
+	timed, stride := p.kind == kindTimed, 2
+	if timed {
+		stride = 3
+	}
+	n, ok := part.Count()
+	if !ok || n == 0 || n%stride != 0 {
+		return errors.New("invalid small hash")
+	}
+	p.fields = n / stride
+	for at := 0; timed && at < len(part); {
+		var t []byte
+		for range stride {
+			t, at = part.Next(at)
+		}
+		if _, err := readTime(t); len(t) > 0 && err != nil {
+			return err
+		}
+	}
+	if !part.Distinct(p.fields, stride, p.hasher.Hash) {
+		return errTwice
+	}
+	return nil
+}
+
+// readTime reads an expiry time.
+func readTime(b []byte) (int64, error) {
+	if len(b) == timeSize {
+		if ms := int64(binary.LittleEndian.Uint64(b)); ms > 0 {
+			return ms, nil
+		}
+	}
+	return 0, errExpiry
+}

@@ -1,0 +1,188 @@
+package list
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/raftkv/raftkv/fsm/internal/pack"
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
+
+// The first byte of a snapshot's piece: its kind.
+const (
+	kindPacked = 1 // elements, as in package pack
+	kindLarge  = 2 // the length of a long element (a varint) and its first bytes
+	kindMore   = 3 // its next bytes
+)
+
+const (
+	// maxPiece is how many bytes of elements a piece may have.
+	maxPiece = 8 << 10
+	// maxElement is the length of the longest element that a page can hold.
+	maxElement = math.MaxInt32
+)
+
+// Parts calls fn with the pieces of the snapshot form, until fn returns an error, which
+// Parts returns. The form depends only on the elements, not on their pages.
+func (l *List) Parts(fn func(part []byte) error) (err error) {
+	part := []byte{kindPacked}
+	flush := func() error {
+		if len(part) == 1 {
+			return nil
+		}
+		err := fn(part)
+		part = part[:1]
+		return err
+	}
+	l.Ascend(0, func(v []byte) bool {
+		if len(v) > maxPacked || len(part)+pack.Size(len(v)) > maxPiece {
+			err = flush()
+		}
+		if err == nil && len(v) > maxPacked {
+			err = largeParts(v, fn)
+		} else {
+			part = pack.Seq(part).Append(v)
+		}
+		return err == nil
+	})
+	if err != nil {
+		return err
+	}
+	return flush()
+}
+
+func largeParts(v []byte, fn func(part []byte) error) error {
+	part := make([]byte, 0, 1+binary.MaxVarintLen64+maxPiece)
+	part = binary.AppendUvarint(append(part, kindLarge), uint64(len(v)))
+	for len(v) > 0 {
+		n := min(len(v), maxPiece)
+		if err := fn(append(part, v[:n]...)); err != nil {
+			return err
+		}
+		part, v = append(part[:0], kindMore), v[n:]
+	}
+	return nil
+}
+
+// Loader makes a list from the pieces of Parts. They may come from anywhere.
+type Loader struct {
+	parser
+	l    List
+	long []byte // the part of a long element that has come
+}
+
+// NewLoader returns a Loader.
+func NewLoader() *Loader { return &Loader{} }
+
+// Add takes the next piece. It does not keep it.
+func (l *Loader) Add(part []byte) error {
+	packed, long, err := l.parse(part)
+	if err != nil {
+		return err
+	}
+	for at := 0; at < len(packed); {
+		var v []byte
+		v, at = packed.Next(at)
+		l.l.PushBack(v)
+	}
+	if long != nil {
+		l.more(long)
+	}
+	return nil
+}
+
+// Done returns the list.
+func (l *Loader) Done() (*List, error) {
+	if err := l.finish(); err != nil {
+		return nil, err
+	}
+	return &l.l, nil
+}
+
+// firstRoom is how much is first allocated for a long element.
+const firstRoom = 1 << 20
+
+// more takes the next bytes of a long element.
+func (l *Loader) more(b []byte) {
+	if have := len(l.long); have+len(b) > cap(l.long) {
+		// Make room for more than has come, but not for all that was announced.
+		room := min(have+len(b)+l.left, max(firstRoom, 8*have))
+		l.long = bigcopy.Append(make([]byte, 0, room), l.long)
+	}
+	if l.long = append(l.long, b...); l.left == 0 {
+		l.l.adoptLong(l.long)
+		l.long = nil
+	}
+}
+
+// adoptLong adds a long element at the end, without copying it.
+func (l *List) adoptLong(v []byte) {
+	l.PushBack(v[:maxPacked+1]) // this also gets a page of its own
+	n, _ := l.edit(l.n-1, false, 0)
+	n.page = page{buf: v, hi: int32(len(v)), n: 1, large: true}
+	l.bytes += len(v) - (maxPacked + 1)
+}
+
+// Validator runs a Loader's checks on one list after another, without building them. The zero value
+// is ready for use.
+type Validator struct{ parser }
+
+// Add checks the next piece.
+func (v *Validator) Add(part []byte) error {
+	_, _, err := v.parse(part)
+	return err
+}
+
+// Done ends a list.
+func (v *Validator) Done() error {
+	err := v.finish()
+	v.parser = parser{}
+	return err
+}
+
+var errLong = errors.New("invalid long element of a list")
+
+// parser decodes and checks the pieces of one list.
+type parser struct {
+	started bool
+	left    int // how many bytes of a long element are still to come
+}
+
+// parse checks the next piece. It returns either whole elements or the next bytes of a long one.
+func (p *parser) parse(part []byte) (packed pack.Seq, long []byte, err error) {
+	if len(part) == 0 || p.left > 0 != (part[0] == kindMore) {
+		return nil, nil, errors.New("piece of a list in the wrong place")
+	}
+	p.started = true
+	kind, rest := part[0], part[1:]
+	switch kind {
+	case kindPacked:
+		if n, ok := pack.Seq(rest).Count(); !ok || n == 0 {
+			return nil, nil, errors.New("invalid elements of a list")
+		}
+		return rest, nil, nil
+	case kindLarge:
+		size, n := binary.Uvarint(rest)
+		if n <= 0 || size <= maxPacked || size > maxElement {
+			return nil, nil, errLong
+		}
+		p.left, rest = int(size), rest[n:]
+	case kindMore:
+	default:
+		return nil, nil, fmt.Errorf("piece of a list of kind %d", kind)
+	}
+	if len(rest) == 0 || len(rest) > p.left {
+		return nil, nil, errLong
+	}
+	p.left -= len(rest)
+	return nil, rest, nil
+}
+
+func (p *parser) finish() error {
+	if p.left > 0 || !p.started {
+		return errors.New("list without an end, or without elements")
+	}
+	return nil
+}

@@ -1,0 +1,183 @@
+package set
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/pack"
+)
+
+// Parts calls fn with the pieces of the snapshot form, until fn returns an error, which
+// Parts returns. The first piece is the set's form, for a row of integers followed by its
+// width. Then come the members: one piece for each member of a large set, and a single
+// piece for all members of another one.
+func (s *Set) Parts(fn func(part []byte) error) error {
+	head := []byte{s.form}
+	if s.form == formInts {
+		head = append(head, s.width)
+	}
+	err := fn(head)
+	if s.form != formLarge {
+		if err == nil {
+			err = fn(s.memory)
+		}
+		return err
+	}
+	var part pack.Seq
+	s.Each(func(member []byte) bool {
+		if err == nil {
+			part = part[:0].Append(member) // so an empty member is not an empty piece
+			err = fn(part)
+		}
+		return err == nil
+	})
+	return err
+}
+
+// Loader makes a set from the pieces of Parts. They may come from anywhere.
+type Loader struct {
+	parser
+	s *Set
+}
+
+// NewLoader returns a Loader.
+func NewLoader(kit *dict.Kit) *Loader { return &Loader{parser{hasher: kit.Hasher}, New(kit)} }
+
+// Add takes the next piece. It does not keep it.
+func (l *Loader) Add(part []byte) error {
+	s, first := l.s, l.form == 0
+	member, err := l.parse(part)
+	switch {
+	case err != nil:
+		return err
+	case first:
+		if s.form, s.width = l.form, l.width; s.form == formLarge {
+			s.large = dict.New[dict.None]()
+		}
+	case s.form == formLarge:
+		return s.load(member)
+	case s.form == formPacked:
+		s.memory, s.n = bytes.Clone(part), l.members
+	default:
+		s.memory = bytes.Clone(part)
+	}
+	return nil
+}
+
+// Done returns the set.
+func (l *Loader) Done() (*Set, error) {
+	if err := l.finish(); err != nil {
+		return nil, err
+	}
+	return l.s, nil
+}
+
+// load is put for new members that usually come in the table's own order. They do not if
+// the cluster has a new hash.
+func (s *Set) load(member []byte) error {
+	c, pos := &s.kit.Cursor, s.kit.Position(member)
+	if !c.SeekEnd(s.large, pos, member) && c.Seek(s.large, pos, member, nil) {
+		return errTwice
+	}
+	c.Put(member, nil, nil, nil)
+	s.bytes += cost(len(member))
+	return nil
+}
+
+// Validator runs a Loader's checks on one set after another, without building them.
+type Validator struct {
+	parser
+	seen dict.Duplicates
+}
+
+// NewValidator returns a Validator.
+func NewValidator(hasher dict.Hasher) *Validator { return &Validator{parser: parser{hasher: hasher}} }
+
+// Add checks the next piece.
+func (v *Validator) Add(part []byte) error {
+	isMember := v.form == formLarge
+	member, err := v.parse(part)
+	if err == nil && isMember {
+		v.seen.Add(v.hasher.Hash(member))
+	}
+	return err
+}
+
+// Done ends a set.
+func (v *Validator) Done() error {
+	err := v.finish()
+	v.parser = parser{hasher: v.hasher}
+	if v.seen.Done() {
+		return errTwice
+	}
+	return err
+}
+
+var errTwice = errors.New("set with the same member twice")
+
+// parser decodes and checks the pieces of one set.
+type parser struct {
+	hasher      dict.Hasher
+	form, width uint8 // 0 before the first piece
+	members     int
+}
+
+// parse checks the next piece. If that is a member of a large set, it returns the member.
+func (p *parser) parse(part pack.Seq) (member []byte, err error) {
+	switch {
+	case p.form == 0:
+		return nil, p.head(part)
+	case p.form == formLarge:
+		if n, ok := part.Count(); !ok || n != 1 {
+			return nil, errors.New("invalid member of a set")
+		}
+		p.members++
+		member, _ = part.Next(0)
+		return member, nil
+	case p.members > 0:
+		return nil, errors.New("small set in two pieces")
+	case p.form == formInts:
+		return nil, p.ints(ints{part, p.width})
+	}
+	return nil, p.packed(part)
+}
+
+func (p *parser) finish() error {
+	if p.members == 0 {
+		return errors.New("set without members")
+	}
+	return nil
+}
+
+func (p *parser) head(part []byte) error {
+	switch {
+	case len(part) == 2 && part[0] == formInts:
+		p.width = part[1]
+	case len(part) == 1 && (part[0] == formPacked || part[0] == formLarge):
+	default:
+		return fmt.Errorf("set of the form %.16x", part)
+	}
+	p.form = part[0]
+	return nil
+}
+
+func (p *parser) ints(row ints) error {
+	if !row.sound() {
+		return errors.New("invalid row of integers")
+	}
+	p.members = row.len()
+	return nil
+}
+
+func (p *parser) packed(part pack.Seq) error {
+	var ok bool
+	if p.members, ok = part.Count(); !ok {
+		return errors.New("invalid small set")
+	}
+	if !part.Distinct(p.members, 1, p.hasher.Hash) {
+		return errTwice
+	}
+	return nil
+}

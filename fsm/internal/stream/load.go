@@ -1,0 +1,266 @@
+package stream
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/pack"
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
+
+// Loader makes a stream from the pieces of Parts. They may come from anywhere.
+type Loader struct {
+	parser
+	s     *Stream
+	group Editor    // the current one
+	owner *Consumer // the current one
+}
+
+// NewLoader returns a Loader.
+func NewLoader(kit *dict.Kit) *Loader { return &Loader{s: New(kit)} }
+
+// Add takes the next piece. It does not keep it.
+func (l *Loader) Add(part []byte) error {
+	if err := l.parse(part); err != nil {
+		return err
+	}
+	switch s := l.s; part[0] {
+	case partStream:
+		s.last, s.maxDeleted, s.added = l.last, l.maxDeleted, l.added
+	case partNode:
+		n := l.order.node
+		n.names = bigcopy.Clone(l.data)
+		s.beginNode(n)
+	case partEntry:
+		s.putEntry(l.order.entry, l.data)
+	case partGroup:
+		s.Create(l.groupName, l.delivered, l.read)
+		l.group, _ = s.Edit(l.groupName)
+	case partConsumer:
+		l.owner = l.group.Create(l.consumerName, l.seen)
+		l.owner.Active = l.active
+	case partPending:
+		if _, there := l.group.Find(l.pending.ID); there {
+			return errPendingTwice
+		}
+		l.group.Assign(l.pending, l.owner)
+	}
+	return nil
+}
+
+// Done returns the stream.
+func (l *Loader) Done() (*Stream, error) {
+	if err := l.finish(); err != nil {
+		return nil, err
+	}
+	return l.s, nil
+}
+
+// Validator runs a Loader's checks on one stream after another, without building them.
+type Validator struct {
+	parser
+	hasher dict.Hasher
+	owned  dict.Duplicates // the pending entries of the current group
+}
+
+// NewValidator returns a Validator.
+func NewValidator(hasher dict.Hasher) *Validator { return &Validator{hasher: hasher} }
+
+// Add checks the next piece.
+func (v *Validator) Add(part []byte) error {
+	if err := v.parse(part); err != nil {
+		return err
+	}
+	switch part[0] {
+	case partGroup:
+		if v.owned.Done() {
+			return errPendingTwice
+		}
+	case partPending:
+		var buf [2 * binary.MaxVarintLen64]byte
+		v.owned.Add(v.hasher.Hash(appendID(buf[:0], v.pending.ID)))
+	}
+	return nil
+}
+
+// Done ends a stream.
+func (v *Validator) Done() error {
+	err := v.finish()
+	v.parser = parser{}
+	if v.owned.Done() {
+		return errPendingTwice
+	}
+	return err
+}
+
+var errPendingTwice = errors.New("entry of a stream that is pending twice")
+
+// parser decodes and checks the pieces of one stream. Its fields hold the latest piece of each kind.
+type parser struct {
+	previous byte // the kind of the previous piece, 0 before the first
+
+	last, maxDeleted ID
+	added            uint64
+
+	order nodeOrder
+	data  []byte // a node's names or an entry's data; it points into the piece
+
+	groupName []byte
+	delivered ID
+	read      int64
+
+	consumerName []byte
+	seen, active int64
+
+	pending Pending
+}
+
+// parse checks the next piece.
+func (p *parser) parse(part []byte) (err error) {
+	if len(part) == 0 || !mayFollow(p.previous, part[0]) {
+		return errors.New("piece of a stream in the wrong place")
+	}
+	r := reader{b: part[1:]}
+	switch part[0] {
+	case partStream:
+		p.last, p.maxDeleted, p.added = r.id(), r.id(), r.uint()
+		r.bad = r.bad || len(r.b) > 0
+	case partNode:
+		err = p.parseNode(&r)
+	case partEntry:
+		err = p.parseEntry(&r)
+	case partGroup:
+		err = p.parseGroup(&r)
+	case partConsumer:
+		err = p.parseConsumer(&r)
+	case partPending:
+		err = p.parsePending(&r)
+	}
+	if r.bad {
+		return fmt.Errorf("invalid piece of a stream, of kind %d", part[0])
+	}
+	p.previous = part[0]
+	return err
+}
+
+// mayFollow reports whether a piece of one kind may come after a piece of another.
+func mayFollow(previous, kind byte) bool {
+	switch kind {
+	case partStream:
+		return previous == 0
+	case partNode, partEntry:
+		return previous != 0 && previous < partGroup
+	case partGroup:
+		return previous != 0
+	case partConsumer:
+		return previous >= partGroup
+	case partPending:
+		return previous >= partConsumer
+	}
+	return false
+}
+
+func (p *parser) finish() error {
+	if p.previous == 0 {
+		return errors.New("a stream without a beginning")
+	}
+	return nil
+}
+
+func (p *parser) parseNode(r *reader) error {
+	n := node{first: r.id(), last: r.id(), total: r.count(math.MaxUint32), size: r.count(math.MaxInt64 / 2)}
+	n.n, _ = pack.Seq(r.b).Count() // 0 if the names are invalid
+	p.data = r.b
+	return p.order.nextNode(n)
+}
+
+func (p *parser) parseEntry(r *reader) error {
+	id := r.id()
+	if p.data = r.b; !decodable(p.data, p.order.node.n) {
+		return errors.New("invalid entry of a stream")
+	}
+	if p.last.Less(id) {
+		return errAboveLast
+	}
+	return p.order.nextEntry(id)
+}
+
+// decodable reports whether an entry's data is valid in a node with this many fields.
+func decodable(data []byte, names int) bool {
+	head, at := binary.Uvarint(data)
+	if at <= 0 || at > 1 && data[at-1] == 0 { // not the shortest encoding
+		return false
+	}
+	items, ok := pack.Seq(data[at:]).Count()
+	pairs := head >> 1
+	if head&sameNames != 0 {
+		return ok && pairs == uint64(items) && items == names
+	}
+	return ok && pairs > 0 && pairs <= uint64(items) && 2*pairs == uint64(items)
+}
+
+func (p *parser) parseGroup(r *reader) error {
+	p.delivered, p.read = r.id(), r.int() // read can be any number: it wraps around, as in Redis
+	if p.previous >= partGroup && bytes.Compare(p.groupName, r.b) >= 0 {
+		return errors.New("groups of a stream out of order")
+	}
+	p.groupName = bigcopy.Append(p.groupName[:0], r.b)
+	return nil
+}
+
+func (p *parser) parseConsumer(r *reader) error {
+	p.seen, p.active = r.int(), r.int()
+	if p.previous >= partConsumer && bytes.Compare(p.consumerName, r.b) >= 0 {
+		return errors.New("consumers of a stream out of order")
+	}
+	p.consumerName = bigcopy.Append(p.consumerName[:0], r.b)
+	return nil
+}
+
+func (p *parser) parsePending(r *reader) error {
+	before := p.pending.ID
+	p.pending = Pending{ID: r.id(), Time: r.int(), Count: r.int()}
+	r.bad = r.bad || len(r.b) > 0
+	if p.previous == partPending && !before.Less(p.pending.ID) {
+		return errors.New("pending entries of a stream out of order")
+	}
+	return nil
+}
+
+// reader reads numbers. bad says that one was invalid.
+type reader struct {
+	b   []byte
+	bad bool
+}
+
+func (r *reader) uint() uint64 {
+	v, n := binary.Uvarint(r.b)
+	return take(r, v, n)
+}
+
+func (r *reader) int() int64 {
+	v, n := binary.Varint(r.b)
+	return take(r, v, n)
+}
+
+func take[T uint64 | int64](r *reader, v T, n int) T {
+	if n <= 0 {
+		r.bad, r.b = true, nil
+		return 0
+	}
+	r.b = r.b[n:]
+	return v
+}
+
+// count reads a number that is at most limit.
+func (r *reader) count(limit uint64) int {
+	v := r.uint()
+	r.bad = r.bad || v > limit
+	return int(v)
+}
+
+func (r *reader) id() ID { return ID{r.uint(), r.uint()} }

@@ -1,0 +1,93 @@
+package stream
+
+import (
+	"encoding/binary"
+
+	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
+
+// The first byte of a snapshot's piece says what it is. The stream comes first. Then
+// comes each node, followed by its entries. Then comes each group, followed by its
+// consumers, and each consumer is followed by its pending entries.
+const (
+	partStream   = 1
+	partNode     = 2
+	partEntry    = 3
+	partGroup    = 4
+	partConsumer = 5
+	partPending  = 6
+)
+
+// Parts calls fn with the pieces of the snapshot form, until fn returns an error, which
+// Parts returns.
+func (s *Stream) Parts(fn func(part []byte) error) error {
+	b := appendID(appendID([]byte{partStream}, s.last), s.maxDeleted)
+	err := fn(binary.AppendUvarint(b, s.added))
+	at := 0
+	node := func(n node) bool {
+		if err == nil {
+			err = fn(n.part(b[:0]))
+		}
+		if err == nil {
+			err = s.entryParts(at, n.live, fn)
+		}
+		at += n.live
+		return err == nil
+	}
+	s.nodes.AscendAt(0, func(pos uint64, r dict.Record[dict.None]) bool { return node(readNode(pos, r)) })
+	if err == nil && s.tail.n > 0 {
+		node(s.tail)
+	}
+	s.EachGroup(func(name []byte, g *Group) {
+		if err == nil {
+			err = g.parts(name, fn)
+		}
+	})
+	return err
+}
+
+func (n *node) part(b []byte) []byte {
+	b = appendID(appendID(append(b, partNode), n.first), n.last)
+	b = binary.AppendUvarint(b, uint64(n.total))
+	b = binary.AppendUvarint(b, uint64(n.size))
+	return bigcopy.Append(b, n.names)
+}
+
+// entryParts is Parts for n entries from this rank on.
+func (s *Stream) entryParts(rank, n int, fn func(part []byte) error) (err error) {
+	if n == 0 {
+		return nil
+	}
+	var b []byte
+	s.entries.AscendAt(rank, func(pos uint64, r dict.Record[dict.None]) bool {
+		b = bigcopy.Append(appendID(append(b[:0], partEntry), idAt(pos, r.Key)), r.Data)
+		err = fn(b)
+		n--
+		return err == nil && n > 0
+	})
+	return err
+}
+
+func (g *Group) parts(name []byte, fn func(part []byte) error) error {
+	b := appendID([]byte{partGroup}, g.last)
+	b = binary.AppendVarint(b, g.read)
+	err := fn(bigcopy.Append(b, name))
+	g.EachConsumer(func(c *Consumer) bool {
+		if err == nil {
+			b = binary.AppendVarint(append(b[:0], partConsumer), c.Seen)
+			b = binary.AppendVarint(b, c.Active)
+			err = fn(bigcopy.Append(b, c.name))
+		}
+		if err == nil {
+			g.AscendOf(c, ID{}, func(p Pending) bool {
+				b = appendID(append(b[:0], partPending), p.ID)
+				b = binary.AppendVarint(b, p.Time)
+				err = fn(binary.AppendVarint(b, p.Count))
+				return err == nil
+			})
+		}
+		return err == nil
+	})
+	return err
+}

@@ -1,0 +1,191 @@
+package stream
+
+import (
+	"cmp"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/pack"
+	"github.com/raftkv/raftkv/tests/tier"
+)
+
+// sample is a stream with everything in it.
+func sample() *Stream {
+	s := New(&dict.Kit{})
+	limits := Limits{Entries: 3}
+	for i := range uint64(10) {
+		s.Append(ID{i + 1, i * 300}, asBytes([]string{"f", "v", "g", "w"}), limits)
+	}
+	s.Append(ID{99, 0}, asBytes([]string{"other", "v"}), limits)
+	s.Delete(ID{2, 300})
+	s.Trim(Trim{MaxLen: 8})
+	for _, name := range []string{"g", "h"} {
+		s.Create([]byte(name), ID{3, 0}, 2)
+		e, _ := s.Edit([]byte(name))
+		for _, name := range []string{"alice", "bob"} {
+			c := e.Create([]byte(name), 7)
+			e.Assign(Pending{ID: ID{uint64(len(name)), 0}, Time: 8, Count: 1}, c)
+		}
+	}
+	return s
+}
+
+// FuzzLoader loads arbitrary bytes. The result must be an error or a valid stream.
+func FuzzLoader(f *testing.F) {
+	list := func(s *Stream) []byte {
+		var all pack.Seq
+		_ = s.Parts(func(part []byte) error { all = all.Append(part); return nil })
+		return all
+	}
+	f.Add(list(sample()))
+	f.Add(list(New(&dict.Kit{})))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		parts := pack.Seq(data)
+		if _, ok := parts.Count(); !ok {
+			return
+		}
+		kit := &dict.Kit{}
+		l := NewLoader(kit)
+		for at := 0; at < len(parts); {
+			var part []byte
+			part, at = parts.Next(at)
+			if l.Add(part) != nil {
+				return
+			}
+		}
+		s, err := l.Done()
+		if err != nil {
+			return
+		}
+		reload(t, s, kit)
+		if bytes := counted(s); s.Size() != EmptySize+bytes {
+			t.Fatalf("%d bytes, counted are %d", s.Size(), EmptySize+bytes)
+		}
+		n := 0
+		s.Ascend(ID{}, func(e Entry) bool {
+			if got, ok := s.Get(e.ID); !ok || !sameEntries([]modelEntry{read(got)}, []modelEntry{read(e)}) {
+				t.Fatalf("Get(%v) = %v, want %v", e.ID, got, e)
+			}
+			n++
+			return true
+		})
+		if n != s.Len() {
+			t.Fatalf("%d entries of %d", n, s.Len())
+		}
+		// It must still be usable.
+		if next, ok := s.Last().Next(); ok {
+			s.Append(next, asBytes([]string{"f", "v"}), Limits{Entries: 2})
+		}
+		s.EachGroup(func(name []byte, _ *Group) {
+			e, _ := s.Clone().Edit(name)
+			e.EachConsumer(func(c *Consumer) bool {
+				e.Remove(c)
+				return false
+			})
+		})
+		s.Trim(Trim{MaxLen: 1})
+		if s.Len() > 1 {
+			t.Fatalf("%d entries after a Trim to one", s.Len())
+		}
+	})
+}
+
+// What is not a stream's form is refused.
+func TestLoaderRefuses(t *testing.T) {
+	good := pieces(t, sample())
+	load := func(list []string) error {
+		l, v := NewLoader(&dict.Kit{}), NewValidator(dict.Hasher{})
+		var rejected, invalid error
+		for _, part := range list {
+			if rejected == nil {
+				rejected = l.Add([]byte(part))
+			}
+			if invalid == nil {
+				invalid = v.Add([]byte(part))
+			}
+		}
+		_, err := l.Done()
+		if err, invalid = cmp.Or(rejected, err), cmp.Or(invalid, v.Done()); (err == nil) != (invalid == nil) {
+			t.Errorf("the Loader returns %v, the Validator %v", err, invalid)
+		}
+		return err
+	}
+	if err := load(good); err != nil {
+		t.Fatal(err)
+	}
+	lastNode := 0 // it may begin where an empty node does
+	for i := range good {
+		if good[i][0] == partNode {
+			lastNode = i
+		}
+	}
+	if n := len(good); load(append(slices.Clone(good), good[n-3])) == nil {
+		t.Errorf("an entry that is pending for two consumers (%q) is taken", good[n-3])
+	}
+	for i := range good {
+		if err := load(slices.Insert(slices.Clone(good), i, good[i])); err == nil && i != lastNode {
+			t.Errorf("piece %d twice (%q) is taken", i, good[i])
+		}
+		if err := load(slices.Insert(slices.Clone(good), i, "")); err == nil {
+			t.Errorf("an empty piece before %d is taken", i)
+		}
+	}
+	if err := load(good[1:]); err == nil {
+		t.Error("a stream without a beginning is taken")
+	}
+}
+
+// TestPartsReadOverflow: a group's count of entries may overflow, as in Redis. A snapshot
+// with such a group must be readable.
+func TestPartsReadOverflow(t *testing.T) {
+	s := New(&dict.Kit{})
+	s.Create([]byte("g"), ID{}, math.MaxInt64)
+	e, _ := s.Edit([]byte("g"))
+	s.added = 1
+	e.Deliver(ID{1, 0})
+	if e.Read() != math.MinInt64 {
+		t.Fatalf("read %d, want the lowest number", e.Read())
+	}
+	l := NewLoader(&dict.Kit{})
+	if err := s.Parts(l.Add); err != nil {
+		t.Fatal(err)
+	}
+	loaded, err := l.Done()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if g, ok := loaded.Group([]byte("g")); !ok || g.Read() != math.MinInt64 {
+		t.Errorf("the group is %v, %v", g, ok)
+	}
+}
+
+// TestIDsThatComeBack adds, deletes and trims a few IDs, and sets the last ID back. A stream that is
+// reloaded after each step must stay the same as one that is not.
+func TestIDsThatComeBack(t *testing.T) {
+	ids := []ID{{0, 1}, {1, math.MaxUint64}, {2, 0}, MaxID}
+	kit, r := &dict.Kit{}, rand.New(rand.NewPCG(1, 2))
+	for range tier.Size(500, 50_000) {
+		plain, reloaded := New(kit), New(kit)
+		for range 30 {
+			step, id, limits := r.IntN(4), ids[r.IntN(len(ids))], Limits{Entries: 1 + r.IntN(3)}
+			for _, s := range []*Stream{plain, reloaded} {
+				switch {
+				case step < 2 && s.Top().Less(id):
+					s.SetLast(s.Top())
+					s.Append(id, asBytes([]string{"f", "v"}), limits)
+				case step == 2:
+					s.Delete(id)
+				case step == 3:
+					s.Trim(Trim{ByID: true, MinID: id})
+				}
+			}
+			reloaded = reload(t, reloaded, kit)
+			if !slices.Equal(pieces(t, plain), pieces(t, reloaded)) || plain.Size() != reloaded.Size() {
+				t.Fatalf("got %q of %d bytes, want %q of %d", pieces(t, reloaded), reloaded.Size(), pieces(t, plain), plain.Size())
+			}
+		}
+	}
+}

@@ -1,0 +1,205 @@
+package zset
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/pack"
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
+
+// The kinds of a sorted set in a snapshot.
+const (
+	kindSmall = 1
+	kindLarge = 2
+)
+
+// Parts calls fn with the pieces of the snapshot form, until fn returns an error, which
+// Parts returns. The first piece is the kind. Then come the members with their scores, in
+// order: a small set has one piece for all of them, a large one a piece for each.
+func (s *Set) Parts(fn func(part []byte) error) error {
+	if s.byMember == nil {
+		if err := fn([]byte{kindSmall}); err != nil {
+			return err
+		}
+		return fn(s.small)
+	}
+	err := fn([]byte{kindLarge})
+	var part pack.Seq
+	s.Each(func(member []byte, score float64) bool {
+		if err == nil {
+			data := encode(score)
+			part = part[:0].Append(member, data[:])
+			err = fn(part)
+		}
+		return err == nil
+	})
+	return err
+}
+
+// Loader makes a sorted set from the pieces of Parts. They may come from anywhere.
+type Loader struct {
+	parser
+	s *Set
+}
+
+// NewLoader returns a Loader.
+func NewLoader(kit *dict.Kit) *Loader { return &Loader{parser{hasher: kit.Hasher}, New(kit)} }
+
+// Add takes the next piece. It does not keep it.
+func (l *Loader) Add(part []byte) error {
+	first := l.kind == 0
+	member, score, err := l.parse(part)
+	switch {
+	case err != nil:
+		return err
+	case first && l.kind == kindLarge:
+		l.s.byMember, l.s.byScore = dict.New[dict.None](), dict.New[dict.None]()
+	case l.kind == kindLarge:
+		return l.s.load(member, score)
+	case !first:
+		l.s.small, l.s.n = bytes.Clone(part), l.members
+	}
+	return nil
+}
+
+// Done returns the sorted set.
+func (l *Loader) Done() (*Set, error) {
+	if err := l.finish(); err != nil {
+		return nil, err
+	}
+	return l.s, nil
+}
+
+// load is put for new members that come in order.
+func (s *Set) load(member []byte, score float64) error {
+	c, pos, data := &s.kit.Cursor, s.kit.Position(member), encode(score)
+	if c.Seek(s.byMember, pos, member, nil) {
+		return errTwice
+	}
+	c.Put(member, nil, data[:], nil)
+	s.bytes += memberCost(len(member))
+	s.putScore(member, score)
+	return nil
+}
+
+// Validator runs a Loader's checks on one sorted set after another, without building them.
+type Validator struct {
+	parser
+	seen dict.Duplicates
+}
+
+// NewValidator returns a Validator.
+func NewValidator(hasher dict.Hasher) *Validator { return &Validator{parser: parser{hasher: hasher}} }
+
+// Add checks the next piece.
+func (v *Validator) Add(part []byte) error {
+	isMember := v.kind == kindLarge
+	member, _, err := v.parse(part)
+	if err == nil && isMember {
+		v.seen.Add(v.hasher.Hash(member))
+	}
+	return err
+}
+
+// Done ends a sorted set.
+func (v *Validator) Done() error {
+	err := v.finish()
+	v.parser = parser{hasher: v.hasher}
+	if v.seen.Done() {
+		return errTwice
+	}
+	return err
+}
+
+var errTwice = errors.New("sorted set with the same member twice")
+
+// parser decodes and checks the pieces of one sorted set.
+//
+// It accepts NaN as a score, because a geo search stored such a distance below cluster version 8.
+// NaN compares with nothing, so a small set that ever held it can be in any order.
+type parser struct {
+	hasher  dict.Hasher
+	kind    byte // 0 before the first piece
+	members int
+
+	last      []byte // the previous member of a large set
+	lastOrder uint64 // and the order of its score
+}
+
+// parse checks the next piece. If that is a member of a large set, it returns the member.
+func (p *parser) parse(part []byte) (member []byte, score float64, err error) {
+	switch p.kind {
+	case 0:
+		if len(part) != 1 || part[0] != kindSmall && part[0] != kindLarge {
+			return nil, 0, fmt.Errorf("sorted set of kind %.16x", part)
+		}
+		p.kind = part[0]
+		return nil, 0, nil
+	case kindSmall:
+		return nil, 0, p.small(part)
+	}
+	return p.member(part)
+}
+
+func (p *parser) finish() error {
+	if p.members == 0 {
+		return errors.New("sorted set without members")
+	}
+	return nil
+}
+
+func (p *parser) member(part pack.Seq) (member []byte, score float64, err error) {
+	if n, ok := part.Count(); !ok || n != 2 {
+		return nil, 0, errors.New("invalid member of a sorted set")
+	}
+	if member, score, _, err = pair(part, 0); err != nil {
+		return nil, 0, err
+	}
+	pos := order(score)
+	if p.members > 0 && (pos < p.lastOrder || pos == p.lastOrder && bytes.Compare(member, p.last) <= 0) {
+		return nil, 0, errors.New("sorted set that is not sorted")
+	}
+	p.last, p.lastOrder = bigcopy.Append(p.last[:0], member), pos
+	p.members++
+	return member, score, nil
+}
+
+// small checks the piece that holds all members of a small set.
+func (p *parser) small(part pack.Seq) error {
+	if p.members > 0 {
+		return errors.New("small sorted set in two pieces")
+	}
+	n, ok := part.Count()
+	if !ok || n%2 != 0 {
+		return errors.New("invalid small sorted set")
+	}
+	p.members = n / 2
+	for at := 0; at < len(part); {
+		_, score, next, err := pair(part, at)
+		if err != nil {
+			return err
+		}
+		if score == 0 && math.Signbit(score) {
+			return errors.New("small sorted set with a negative zero") // see smallScore
+		}
+		at = next
+	}
+	if !part.Distinct(p.members, 2, p.hasher.Hash) {
+		return errTwice
+	}
+	return nil
+}
+
+// pair reads a member and its score.
+func pair(seq pack.Seq, at int) (member []byte, score float64, next int, err error) {
+	member, next = seq.Next(at)
+	data, next := seq.Next(next)
+	if len(data) != scoreSize {
+		return nil, 0, 0, fmt.Errorf("score of %d bytes", len(data))
+	}
+	return member, decode(data), next, nil
+}

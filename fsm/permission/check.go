@@ -1,0 +1,146 @@
+package permission
+
+import (
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm/glob"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// usualKeys is how many keys a command line may have before Check allocates memory.
+const usualKeys = 16
+
+// Check decides whether the user may run a command line. One selector must allow all of it. If
+// there are several reasons to refuse it, Check returns the same one as
+// acl.c:ACLCheckAllUserCommandPerm.
+func (r *Rights) Check(decl *spec.Command, args [][]byte) Denial {
+	if r == nil {
+		return Denial{}
+	}
+	if decl.Inner != nil {
+		return r.checkPrefixed(decl, args)
+	}
+	var room [usualKeys]spec.KeyPos
+	keys, sound := room[:0], true
+	if decl.HasKeys() {
+		keys, sound = spec.Keys(keys, decl, args)
+	}
+	worst := Denial{Reason: DeniedCommand}
+	for i := range r.Selectors {
+		d := r.Selectors[i].check(decl, args, keys, sound)
+		if d.Reason == Allowed {
+			return d
+		}
+		if d.Reason > worst.Reason || d.Reason == worst.Reason && d.Arg > worst.Arg {
+			worst = d
+		}
+	}
+	return worst
+}
+
+// checkPrefixed is Check for a call with prefixes. Each of them must be allowed as a command, and
+// what follows them as if it stood alone.
+func (r *Rights) checkPrefixed(decl *spec.Command, args [][]byte) Denial {
+	skip := 0
+	for ; decl.Inner != nil; decl = decl.Inner {
+		prefix, words := decl.Prefix, args[skip:]
+		skip += prefix.Words
+		if prefix.Flags&spec.NoAuth == 0 && !slices.ContainsFunc(r.Selectors, func(s Selector) bool { return s.Commands.allow(prefix, words) }) {
+			return Denial{DeniedCommand, skip}
+		}
+	}
+	d := r.Check(decl, args[skip:])
+	if d.Reason != Allowed && d.Reason != DeniedCommand {
+		d.Arg += skip
+	}
+	return d
+}
+
+// check works like acl.c:ACLSelectorCheckCmd (7.0). sound says whether the keys could be
+// determined. It takes no struct, or keys would escape to the heap.
+func (s *Selector) check(decl *spec.Command, args [][]byte, keys []spec.KeyPos, sound bool) Denial {
+	if decl.Flags&spec.NoAuth == 0 && !s.Commands.allow(decl, args) {
+		return Denial{Reason: DeniedCommand}
+	}
+	if !s.AllKeys {
+		for _, k := range keys {
+			if !s.allowsKey(args[k.Pos], needed(k.Flags)) {
+				return Denial{DeniedKey, k.Pos}
+			}
+		}
+		if !sound { // then only users with all keys may run the command
+			return Denial{DeniedKey, len(args) - 1}
+		}
+	}
+	if !s.AllChannels {
+		if at, ok := s.channelDenied(decl, args); ok {
+			return Denial{DeniedChannel, at}
+		}
+	}
+	if decl.CallPattern != nil && !s.readsAll() {
+		if at := decl.CallPattern(args); at > 0 {
+			return Denial{DeniedPattern, at}
+		}
+	}
+	return Denial{}
+}
+
+// readsAll works like acl.c:ACLSelectorHasUnrestrictedKeyAccess (7.0), for reading.
+func (s *Selector) readsAll() bool {
+	return s.AllKeys || slices.ContainsFunc(s.Keys, func(p KeyPattern) bool { return p.Text == "*" && p.May&Reading != 0 })
+}
+
+// needed returns the access that a key's flags require. A command that only checks
+// whether the key exists needs none.
+func needed(f spec.KeyFlags) (need Access) {
+	if f&spec.Access != 0 {
+		need |= Reading
+	}
+	if f&(spec.Insert|spec.Delete|spec.Update) != 0 {
+		need |= Writing
+	}
+	return need
+}
+
+func (s *Selector) allowsKey(key []byte, need Access) bool {
+	for i := range s.Keys {
+		if p := &s.Keys[i]; p.May&need == need && glob.Match(p.Text, key) {
+			return true
+		}
+	}
+	return false
+}
+
+// channels returns which arguments of a command are channels. If they are patterns, the
+// user's rules must contain exactly the same patterns.
+func channels(decl *spec.Command, args [][]byte) (first, last int, patterns bool) {
+	switch decl.Name {
+	case "PUBLISH", "SPUBLISH":
+		return 1, 1, false
+	case "SUBSCRIBE", "SSUBSCRIBE":
+		return 1, len(args) - 1, false
+	case "PSUBSCRIBE":
+		return 1, len(args) - 1, true
+	}
+	return 1, 0, false
+}
+
+func (s *Selector) channelDenied(decl *spec.Command, args [][]byte) (at int, denied bool) {
+	if decl.Container != "" {
+		return 0, false
+	}
+	first, last, patterns := channels(decl, args)
+	for at := first; at <= last; at++ {
+		if !s.AllowsChannel(args[at], patterns) {
+			return at, true
+		}
+	}
+	return 0, false
+}
+
+// AllowsChannel reports whether commands may use a channel, or a pattern of channels.
+func (s *Selector) AllowsChannel(name []byte, pattern bool) bool {
+	return s.AllChannels || slices.ContainsFunc(s.Channels, func(p string) bool {
+		return pattern && p == string(name) || !pattern && glob.Match(p, name)
+	})
+}

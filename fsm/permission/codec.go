@@ -1,0 +1,139 @@
+package permission
+
+import "encoding/binary"
+
+// The bits of a selector's first byte.
+const (
+	allButListed = 1 << iota
+	allKeys
+	allChannels
+)
+
+// Encode returns the rights in the form for log entries. That of nil is empty.
+func (r *Rights) Encode() []byte {
+	if r == nil {
+		return nil
+	}
+	b := appendText(nil, r.User)
+	for i := range r.Selectors {
+		b = r.Selectors[i].encode(b)
+	}
+	return b
+}
+
+func (s *Selector) encode(b []byte) []byte {
+	bits := byte(0)
+	if s.Commands.Except {
+		bits |= allButListed
+	}
+	if s.AllKeys {
+		bits |= allKeys
+	}
+	if s.AllChannels {
+		bits |= allChannels
+	}
+	b = binary.AppendUvarint(append(b, bits), uint64(len(s.Commands.List)))
+	for _, id := range s.Commands.List {
+		b = binary.BigEndian.AppendUint32(b, id)
+	}
+	b = binary.AppendUvarint(b, uint64(len(s.Commands.FirstArgs)))
+	for _, f := range s.Commands.FirstArgs {
+		b = appendText(binary.BigEndian.AppendUint32(b, f.Command), f.Arg)
+	}
+	b = binary.AppendUvarint(b, uint64(len(s.Keys)))
+	for _, p := range s.Keys {
+		b = appendText(append(b, byte(p.May)), p.Text)
+	}
+	b = binary.AppendUvarint(b, uint64(len(s.Channels)))
+	for _, c := range s.Channels {
+		b = appendText(b, c)
+	}
+	return b
+}
+
+func appendText(b []byte, text string) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
+}
+
+// Decode is the reverse of Encode. The result shares no memory with b. Rights that are broken
+// may do nothing, which is the same on every node.
+func Decode(b []byte) *Rights {
+	if len(b) == 0 {
+		return nil
+	}
+	d := decoder{rest: b}
+	r := &Rights{User: d.text()}
+	for len(d.rest) > 0 {
+		r.Selectors = append(r.Selectors, d.selector())
+	}
+	if d.broken {
+		return &Rights{}
+	}
+	return r
+}
+
+// decoder reads what is left. Once something is broken, nothing is left.
+type decoder struct {
+	rest   []byte
+	broken bool
+}
+
+func (d *decoder) fail() {
+	d.rest, d.broken = nil, true
+}
+
+func (d *decoder) byte() byte {
+	if len(d.rest) == 0 {
+		d.fail()
+		return 0
+	}
+	b := d.rest[0]
+	d.rest = d.rest[1:]
+	return b
+}
+
+// count reads a number of bytes or things, of which each takes a byte at least.
+func (d *decoder) count() int {
+	n, size := binary.Uvarint(d.rest)
+	if size <= 0 || n > uint64(len(d.rest)-size) {
+		d.fail()
+		return 0
+	}
+	d.rest = d.rest[size:]
+	return int(n)
+}
+
+func (d *decoder) text() string {
+	n := d.count()
+	text := string(d.rest[:n])
+	d.rest = d.rest[n:]
+	return text
+}
+
+func (d *decoder) command() uint32 {
+	if len(d.rest) < 4 {
+		d.fail()
+		return 0
+	}
+	id := binary.BigEndian.Uint32(d.rest)
+	d.rest = d.rest[4:]
+	return id
+}
+
+func (d *decoder) selector() (s Selector) {
+	bits := d.byte()
+	s.Commands.Except, s.AllKeys, s.AllChannels = bits&allButListed != 0, bits&allKeys != 0, bits&allChannels != 0
+	s.Commands.List = list(d, (*decoder).command)
+	s.Commands.FirstArgs = list(d, func(d *decoder) FirstArg { return FirstArg{Command: d.command(), Arg: d.text()} })
+	s.Keys = list(d, func(d *decoder) KeyPattern { return KeyPattern{May: Access(d.byte()), Text: d.text()} })
+	s.Channels = list(d, (*decoder).text)
+	return s
+}
+
+// list reads a number of things. They are few, but for a broken form, which ends early.
+func list[T any](d *decoder, one func(*decoder) T) (all []T) {
+	for n := d.count(); n > 0 && !d.broken; n-- {
+		all = append(all, one(d))
+	}
+	return all
+}
