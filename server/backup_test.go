@@ -11,7 +11,7 @@ import (
 	"github.com/raftkv/raftkv/server/commands"
 )
 
-// occupy takes all turns for RDB files.
+// occupy takes every RDB transfer slot.
 func occupy(t *testing.T, s *backup.Source) (release func()) {
 	t.Helper()
 	for range backup.MostAtOnce {

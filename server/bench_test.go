@@ -15,8 +15,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// instant is a Replicator that answers at once, so that a benchmark measures only the
-// session.
+// instant is a Replicator that completes immediately, so benchmarks measure only the session.
 type instant struct {
 	*fake
 	reply []byte

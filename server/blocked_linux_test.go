@@ -5,10 +5,9 @@ import (
 	"testing"
 )
 
-// TestClientThatHasLeftMuchInput: the server notices that a client has left although it does not
-// read all that it has sent. Otherwise the client would take an element. Only Linux reports
-// the end of a connection before everything was read.
-func TestClientThatHasLeftMuchInput(t *testing.T) {
+// The server must detect a disconnect even with unread input pending, or the departed client would
+// consume an element. Only Linux reports the hangup before all input is read.
+func TestDisconnectWithUnreadInput(t *testing.T) {
 	s := newTestServer(t)
 	c, other := s.dial(), s.dial()
 	other.roundTrip("PING\r\n", "+PONG\r\n")

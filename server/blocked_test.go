@@ -16,7 +16,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// id asks for the connection's number.
+// id returns the connection's client ID.
 func (c *client) id() string {
 	c.t.Helper()
 	c.send("CLIENT ID\r\n")
@@ -26,7 +26,7 @@ func (c *client) id() string {
 	return all[len(all)-1]
 }
 
-// blocks sends something, and waits until the client is blocked.
+// blocks sends raw and waits until the client is blocked.
 func (s *testServer) blocks(c *client, raw string) {
 	s.t.Helper()
 	before := s.waiting()
@@ -43,8 +43,7 @@ func (s *testServer) waiting() (n int) {
 	return n
 }
 
-// TestBlockedClient: what came before the command is answered at once, and what follows it
-// only after its reply.
+// Commands before a blocking command are answered immediately; later ones wait for its reply.
 func TestBlockedClient(t *testing.T) {
 	s := newTestServer(t)
 	c, other := s.dial(), s.dial()
@@ -77,7 +76,7 @@ func TestBlockedClientTimesOut(t *testing.T) {
 	c.expect("+OK\r\n+QUEUED\r\n*1\r\n*-1\r\n")
 }
 
-// TestTimeoutNeedsLeadership: a node that no longer leads cannot know that nothing came.
+// A deposed leader cannot know that no element arrived.
 func TestTimeoutNeedsLeadership(t *testing.T) { simulate(t, testTimeoutNeedsLeadership) }
 
 func testTimeoutNeedsLeadership(t *testing.T) {
@@ -88,20 +87,19 @@ func testTimeoutNeedsLeadership(t *testing.T) {
 	c.expectEOF()
 }
 
-// TestTimeoutOfSlowLog: what came in time is not kept from a client because the log was slower
-// than its timeout.
+// An element that arrived in time is delivered even if the log is slower than the timeout.
 func TestTimeoutOfSlowLog(t *testing.T) { simulate(t, testTimeoutOfSlowLog) }
 
 func testTimeoutOfSlowLog(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
 	s.blocks(c, "BLPOP k 0.05\r\nLLEN k\r\n")
-	s.fake.hear("RPUSH k a b") // serves nobody
+	s.fake.applyAsFollower("RPUSH k a b") // wakes no client
 	c.expect("*2\r\n$1\r\nk\r\n$1\r\na\r\n:1\r\n")
 }
 
-// TestTimeoutHidesNoWrongType: a key that has another type from the start is an error, also if the
-// log is slower than the timeout. One that gets another type during the wait is none.
+// A wrong type at the start is an error even if the log is slower than the timeout. A type change
+// during the wait is not.
 func TestTimeoutHidesNoWrongType(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
@@ -137,9 +135,8 @@ func TestClientUnblock(t *testing.T) {
 	other.roundTrip("LLEN k\r\n", ":1\r\n")
 }
 
-// TestClientThatHasLeftTakesNothing: an element that comes after the end of a blocked client
-// stays where it is.
-func TestClientThatHasLeftTakesNothing(t *testing.T) {
+// An element pushed after a blocked client disconnects stays in the list.
+func TestDisconnectedClientConsumesNothing(t *testing.T) {
 	s := newTestServer(t)
 	other := s.dial()
 	for name, leave := range map[string]func(c *client, id string){
@@ -161,8 +158,7 @@ func TestClientThatHasLeftTakesNothing(t *testing.T) {
 	}
 }
 
-// TestBlockedClientWithoutReplies: CLIENT REPLY concerns what a command takes as it does other
-// replies.
+// CLIENT REPLY also suppresses the reply of a blocking command.
 func TestBlockedClientWithoutReplies(t *testing.T) {
 	s := newTestServer(t)
 	c, other := s.dial(), s.dial()
@@ -179,10 +175,10 @@ func TestBlockedClientWithoutReplies(t *testing.T) {
 	other.roundTrip("LLEN k\r\n", ":0\r\n")
 }
 
-// TestBlockedClientIsTold: messages do not wait for the command's reply.
-func TestBlockedClientIsTold(t *testing.T) { simulate(t, testBlockedClientIsTold) }
+// Push messages do not wait for the blocking command's reply.
+func TestBlockedClientReceivesPushes(t *testing.T) { simulate(t, testBlockedClientReceivesPushes) }
 
-func testBlockedClientIsTold(t *testing.T) {
+func testBlockedClientReceivesPushes(t *testing.T) {
 	s := newTestServer(t)
 	c, other := s.dial(), s.dial()
 	c.send("HELLO 3\r\nCLIENT TRACKING ON\r\nGET x\r\n")
@@ -194,8 +190,8 @@ func testBlockedClientIsTold(t *testing.T) {
 	c.expect("*2\r\n$1\r\nk\r\n$1\r\na\r\n")
 }
 
-// TestBlockedClientIsNotified: the notification of a command before the blocking one does not
-// wait for that one's reply, and neither do the messages after it.
+// Notifications for earlier commands, and later messages, do not wait for the blocking command's
+// reply.
 func TestBlockedClientIsNotified(t *testing.T) {
 	class, _ := fsm.ParseClasses("El")
 	s := newTestServer(t, func(o *Options) { o.Notify = class })
@@ -212,9 +208,8 @@ func TestBlockedClientIsNotified(t *testing.T) {
 	}
 }
 
-// TestShutdownSendsBlockedClientsAway: the client gets no error, so that it connects again and asks the next
-// node.
-func TestShutdownSendsBlockedClientsAway(t *testing.T) {
+// The connection closes without an error, so the client reconnects to another node.
+func TestShutdownDisconnectsBlockedClients(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
 	s.blocks(c, "BLPOP k 0\r\n")
@@ -226,7 +221,7 @@ func TestShutdownSendsBlockedClientsAway(t *testing.T) {
 	c.expectEOF()
 }
 
-// TestBlockedClientsAreShown: the time of the wait counts neither in SLOWLOG nor in INFO.
+// Time spent blocked counts in neither SLOWLOG nor INFO.
 func TestBlockedClientsAreShown(t *testing.T) {
 	var now atomic.Int64
 	s := newTestServer(t, func(o *Options) { o.Now = func() time.Time { return time.Unix(1700000000+now.Load(), 0) } })
@@ -255,8 +250,7 @@ func TestBlockedClientsAreShown(t *testing.T) {
 	other.readUntil("cmdstat_blpop:calls=2,usec=0,")
 }
 
-// TestBlockedUserLosesPermission: Redis refuses the command when its key gets something. Here
-// it is refused at once.
+// Redis rejects the command when its key becomes ready; RaftKV rejects it immediately.
 func TestBlockedUserLosesPermission(t *testing.T) {
 	s := newTestServer(t)
 	c, other := s.dial(), s.dial()
@@ -278,8 +272,8 @@ func TestBlockedUserLosesPermission(t *testing.T) {
 	c.expectEOF()
 }
 
-// TestBlockedClientAndNewLeader: a client that waits is sent away without an error, and one
-// that comes to a follower is told who leads.
+// A blocked client is disconnected without an error, and a new client of the follower is
+// redirected.
 func TestBlockedClientAndNewLeader(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
@@ -292,7 +286,7 @@ func TestBlockedClientAndNewLeader(t *testing.T) {
 	s.dial().roundTrip("BLPOP k -1\r\n", "-CLUSTERDOWN The cluster has no leader\r\n")
 }
 
-// TestUnknownOutcomeOfWait: the client may have taken something, so it must learn that.
+// The command may have consumed an element, so the client must learn that the outcome is unknown.
 func TestUnknownOutcomeOfWait(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
@@ -304,9 +298,8 @@ func TestUnknownOutcomeOfWait(t *testing.T) {
 	c.readUntil("\r\n$2\r\nhi\r\n")
 }
 
-// TestMuchInputBehindWait: what a client sends while it waits is kept up to a limit, and the
-// rest stays on its way.
-func TestMuchInputBehindWait(t *testing.T) {
+// Input from a blocked client is buffered up to a limit; the rest stays in the socket.
+func TestInputLimitWhileBlocked(t *testing.T) {
 	s := newTestServer(t)
 	c, other := s.dial(), s.dial()
 	s.blocks(c, "BLPOP k 0\r\n")
@@ -325,8 +318,7 @@ func TestMuchInputBehindWait(t *testing.T) {
 	c.expect(strings.Repeat(fmt.Sprintf("$%d\r\n%s\r\n", len(text), text), n))
 }
 
-// TestBlockedClientKeepsNoMemory: a command that waits keeps no room for what it may add, or
-// other clients' writes would be refused near maxmemory.
+// A blocked command holds no memory reservation, which would fail other writes near maxmemory.
 func TestBlockedClientKeepsNoMemory(t *testing.T) {
 	s := newTestServer(t)
 	c, other := s.dial(), s.dial()
@@ -342,8 +334,7 @@ func TestBlockedClientKeepsNoMemory(t *testing.T) {
 	}
 }
 
-// TestBlockedClientHasSmallStack: the stack that ran the command is kept for the wait only if the
-// pipeline goes on.
+// A blocked client keeps its large stack only if more pipelined commands follow.
 func TestBlockedClientHasSmallStack(t *testing.T) {
 	const clients = 200
 	s := newTestServer(t)
@@ -357,7 +348,7 @@ func TestBlockedClientHasSmallStack(t *testing.T) {
 		return int(after.StackInuse-before.StackInuse) / clients
 	}
 	stack("BLPOP nothing 0\r\n")
-	runtime.GC() // sets the size of new stacks to what the present ones use
+	runtime.GC() // resets the initial stack size to the current average
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	if last, within := stack("BLPOP nothing 0\r\n"), stack("BLPOP nothing 0\r\nPING\r\n"); last > within*3/4 {
 		t.Errorf("a blocked client has a stack of %d bytes, and of %d within a pipeline", last, within)

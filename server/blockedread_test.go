@@ -7,14 +7,13 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// TestXReadWaitsOnFollower: after READONLY a follower answers from its own state as soon as
-// it has an entry.
+// After READONLY, a follower serves a blocked XREAD from its own state.
 func TestXReadWaitsOnFollower(t *testing.T) { simulate(t, testXReadWaitsOnFollower) }
 
 func testXReadWaitsOnFollower(t *testing.T) {
 	s := newTestServer(t)
 	s.fake.set(func(f *fake) { f.leader, f.self = node2, false })
-	s.fake.hear("XADD k 1-1 f old")
+	s.fake.applyAsFollower("XADD k 1-1 f old")
 	entryOf := func(key, id, value string) string {
 		return "*1\r\n*2\r\n$1\r\n" + key + "\r\n*1\r\n*2\r\n$3\r\n" + id + "\r\n*2\r\n$1\r\nf\r\n$3\r\n" + value + "\r\n"
 	}
@@ -24,9 +23,9 @@ func testXReadWaitsOnFollower(t *testing.T) {
 	c.roundTrip("XREAD BLOCK 0 STREAMS k 0\r\n", entryOf("k", "1-1", "old"))
 	s.blocks(c, "ECHO hi\r\nXREAD BLOCK 0 STREAMS k l $ 5\r\nECHO after\r\n")
 	c.expect("$2\r\nhi\r\n")
-	s.fake.hear("XADD other 7-1 f new")
-	s.fake.hear("XADD l 3-1 f new") // not after 5
-	s.fake.hear("XADD k 2-1 f new")
+	s.fake.applyAsFollower("XADD other 7-1 f new")
+	s.fake.applyAsFollower("XADD l 3-1 f new") // ID is not above 5
+	s.fake.applyAsFollower("XADD k 2-1 f new")
 	c.expect(entryOf("k", "2-1", "new") + "$5\r\nafter\r\n")
 
 	c.roundTrip("XREAD BLOCK 20 STREAMS k $\r\n", "*-1\r\n")
@@ -35,11 +34,11 @@ func testXReadWaitsOnFollower(t *testing.T) {
 	other.roundTrip("CLIENT UNBLOCK "+id+" ERROR\r\n", ":1\r\n")
 	c.expect("-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n")
 	s.blocks(c, "XREAD BLOCK 50 STREAMS k $\r\n")
-	s.fake.set(func(f *fake) { f.barrierErr = api.ErrNoLeader }) // something may have come that is not here
+	s.fake.set(func(f *fake) { f.barrierErr = api.ErrNoLeader }) // this node may have missed an entry
 	c.expectEOF()
 }
 
-// TestManyReadersWait: they are all served, and none is forgotten that comes meanwhile.
+// All blocked readers are served, including those that arrive concurrently.
 func TestManyReadersWait(t *testing.T) {
 	s := newTestServer(t)
 	s.fake.set(func(f *fake) { f.leader, f.self = node2, false })
@@ -49,7 +48,7 @@ func TestManyReadersWait(t *testing.T) {
 		c.send("READONLY\r\nXREAD BLOCK 0 STREAMS k 0\r\n")
 		all = append(all, c)
 		if len(all) == 25 {
-			s.fake.hear("XADD k 1-1 f v")
+			s.fake.applyAsFollower("XADD k 1-1 f v")
 		}
 	}
 	for _, c := range all {

@@ -16,7 +16,7 @@ import (
 	"github.com/raftkv/raftkv/server/httpapi"
 )
 
-// feedServer is a server with its HTTP side.
+// feedServer is a test server with an HTTP listener.
 type feedServer struct {
 	*testServer
 	http *httpapi.Server
@@ -37,9 +37,9 @@ func newFeedServer(t *testing.T) *feedServer {
 	return s
 }
 
-// run sends commands and skips their replies.
+// run sends commands and discards the replies.
 func (s *feedServer) run(lines ...string) {
-	for _, line := range lines { // each in a log entry of its own
+	for _, line := range lines { // one log entry each
 		s.c.send(line + "\r\nECHO over\r\n")
 		s.c.readUntil("over\r\n")
 	}
@@ -86,7 +86,7 @@ func (f *feed) next() (e feedEvent) {
 	return e
 }
 
-// change skips marks of progress.
+// change returns the next event that is not a progress marker.
 func (f *feed) change() feedEvent {
 	f.t.Helper()
 	for {
@@ -96,7 +96,8 @@ func (f *feed) change() feedEvent {
 	}
 }
 
-// gets wants these changes next, each as its database, keys and command, with + if there is more.
+// gets expects the given changes, each written as database, keys and command, with "+" if the step
+// continues.
 func (f *feed) gets(changes ...string) (last feedEvent) {
 	f.t.Helper()
 	for _, want := range changes {
@@ -109,7 +110,7 @@ func (f *feed) gets(changes ...string) (last feedEvent) {
 	return last
 }
 
-func TestFeedTellsEffects(t *testing.T) {
+func TestFeedReportsEffects(t *testing.T) {
 	s := newFeedServer(t)
 	s.run("SET before v")
 	f := s.open("")
@@ -129,8 +130,8 @@ func TestFeedTellsEffects(t *testing.T) {
 	s.open("from=0").gets("0 [before] [SET before v]")
 }
 
-// TestFeedFiltersAndSteps: a step ends at the first event without more, whatever is left out, and
-// wherever the reader goes on.
+// A step ends at the first event without "more", regardless of filters and of where the reader
+// resumes.
 func TestFeedFiltersAndSteps(t *testing.T) { simulate(t, testFeedFiltersAndSteps) }
 
 func testFeedFiltersAndSteps(t *testing.T) {
@@ -211,7 +212,7 @@ func TestFeedRefusals(t *testing.T) {
 	refused("", 503, "64 readers")
 }
 
-// TestFeedEndsAtAGap: the state is replaced, as by a snapshot from the leader.
+// The feed ends when the state is replaced, as by a snapshot from the leader.
 func TestFeedEndsAtAGap(t *testing.T) { simulate(t, testFeedEndsAtAGap) }
 
 func testFeedEndsAtAGap(t *testing.T) {
@@ -223,25 +224,25 @@ func testFeedEndsAtAGap(t *testing.T) {
 	}
 }
 
-func TestFeedCutsSlowReader(t *testing.T) { simulate(t, testFeedCutsSlowReader) }
+func TestFeedDisconnectsSlowReader(t *testing.T) { simulate(t, testFeedDisconnectsSlowReader) }
 
-func testFeedCutsSlowReader(t *testing.T) {
+func testFeedDisconnectsSlowReader(t *testing.T) {
 	s := newFeedServer(t)
 	s.run("CONFIG SET repl-backlog-size 1mb client-output-buffer-limit 'replica 0 1mb 0'")
 	s.open("")
-	for range 16 { // more than sockets hold
+	for range 16 { // overflow the socket buffers
 		s.run(setCommand("k", strings.Repeat("x", 2<<20)))
 	}
 	until(t, "the reader's end", func() bool { n := s.Exports().Counts(); return n.Readers == 0 && n.Slow == 1 })
 }
 
-func TestFeedFollowsRights(t *testing.T) { simulate(t, testFeedFollowsRights) }
+func TestFeedEnforcesACL(t *testing.T) { simulate(t, testFeedEnforcesACL) }
 
-func testFeedFollowsRights(t *testing.T) {
+func testFeedEnforcesACL(t *testing.T) {
 	s := newFeedServer(t)
 	s.run("ACL SETUSER u on >pw %R~mine* %W~other* +@read", "ACL SETUSER v on >pw ~* +get", "ACL SETUSER w on >pw ~* +dump")
 	if f := s.open("", "Authorization", "Bearer v:pw"); f.StatusCode != 403 {
-		t.Errorf("without the right: %s", f.Status)
+		t.Errorf("without permission: %s", f.Status)
 	}
 	u, w := s.open("", "Authorization", "Bearer u:pw"), s.open("", "Authorization", "Bearer w:pw")
 	s.run("SET other secret", "SET mine v", "MSET mine 1 other secret", "COPY other mine2",
@@ -249,7 +250,7 @@ func testFeedFollowsRights(t *testing.T) {
 	u.gets("0 [mine] [SET mine v]", "0 [mine] []", "0 [mine2] []", "0 [] [FLUSHDB]")
 	s.run("ACL SETUSER u -dump", "SET mine later", "ACL SETUSER w resetpass >new")
 	if e := u.change(); e.Status != 403 {
-		t.Errorf("after the right has gone: %+v", e)
+		t.Errorf("after revocation: %+v", e)
 	}
 	e := w.change()
 	for e.Event == "change" {

@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Texts recorded from redis-server 7.0.15, those of SETINFO from 7.2's source.
+// Replies were recorded from redis-server 7.0.15; those of SETINFO come from the 7.2 source.
 func TestClient(t *testing.T) {
 	c := newTestServer(t).dial()
 	for _, tt := range []struct{ in, want string }{
@@ -35,7 +35,7 @@ func TestClient(t *testing.T) {
 		{"CLIENT KILL ID 0", "-ERR client-id should be greater than 0\r\n"},
 		{"CLIENT KILL ID x", "-ERR client-id should be greater than 0\r\n"},
 		{"CLIENT KILL ID 99", ":0\r\n"},
-		{"CLIENT KILL ID 1", ":0\r\n"}, // itself, which SKIPME spares
+		{"CLIENT KILL ID 1", ":0\r\n"}, // SKIPME excludes the caller
 		{"CLIENT KILL ID 1 SKIPME", "-ERR syntax error\r\n"},
 		{"CLIENT KILL foo bar", "-ERR syntax error\r\n"},
 		{"CLIENT KILL TYPE foo", "-ERR Unknown client type 'foo'\r\n"},
@@ -115,20 +115,20 @@ func TestClientKill(t *testing.T) {
 	}
 	v := victim()
 	c.roundTrip("CLIENT KILL "+v.conn.LocalAddr().String()+"\r\n", "+OK\r\n")
-	v.expectCut()
+	v.expectDisconnect()
 	v = victim()
 	c.roundTrip(fmt.Sprintf("CLIENT KILL ADDR %s LADDR %s USER default TYPE normal\r\n", v.conn.LocalAddr(), s.addr), ":1\r\n")
-	v.expectCut()
+	v.expectDisconnect()
 	v = victim()
 	c.roundTrip("CLIENT KILL TYPE normal\r\n", ":1\r\n")
-	v.expectCut()
+	v.expectDisconnect()
 	c.send("CLIENT KILL TYPE normal SKIPME no\r\n")
 	c.expect(":1\r\n")
 	c.expectEOF()
 }
 
-// expectCut expects the connection to end, cleanly or not.
-func (c *client) expectCut() {
+// expectDisconnect expects the connection to be closed or reset.
+func (c *client) expectDisconnect() {
 	c.t.Helper()
 	if n, err := c.conn.Read(make([]byte, 10)); err == nil {
 		c.t.Fatalf("%d bytes instead of the end", n)
@@ -152,7 +152,7 @@ func TestClientReply(t *testing.T) {
 	}
 }
 
-// A client that has quit is gone, even if it keeps its side of the connection open.
+// A client is removed after QUIT even if it keeps its end open.
 func TestClientThatHasQuit(t *testing.T) {
 	s := newTestServer(t)
 	c, other := s.dial(), s.dial()

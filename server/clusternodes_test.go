@@ -63,8 +63,7 @@ func TestClusterNodes(t *testing.T) {
 	check("leader dead", at1+"myself,slave "+two+" 0 0 0 connected", at2+"master,fail? - 0 0 0 disconnected 0-16383")
 }
 
-// TestClusterSlots: SLOTS shows the leader and the nodes that are alive. If there is no
-// leader, it fails and does not show another node in its place. SHARDS shows what is
+// SLOTS lists the leader and the live nodes, and fails without a leader. SHARDS reports whatever is
 // known.
 func TestClusterSlots(t *testing.T) { simulate(t, testClusterSlots) }
 
@@ -80,7 +79,7 @@ func testClusterSlots(t *testing.T) {
 	s.fake.set(func(f *fake) { f.leader, f.self, f.gone = node2, false, "" })
 	c.roundTrip("CLUSTER SLOTS\r\n", slots(slotsNode("6380", "node2"), slotsNode("6379", "node1")))
 
-	// Without a leader, it waits for the next one.
+	// Without a leader, SLOTS waits for the election.
 	s.fake.set(func(f *fake) { f.leader, f.gone = system.Member{}, "node2" })
 	other := s.dial()
 	other.send("CLUSTER SLOTS\r\n")
@@ -88,7 +87,7 @@ func testClusterSlots(t *testing.T) {
 	s.fake.set(func(f *fake) { f.leader, f.self = node1, true })
 	other.expect(slots(slotsNode("6379", "node1")))
 
-	// If there is none in time, it fails, so that the client asks another node.
+	// On timeout it fails, so that the client asks another node.
 	s.fake.set(func(f *fake) { f.leader, f.self = system.Member{}, false })
 	c.roundTrip("CLUSTER SLOTS\r\n", "-CLUSTERDOWN The cluster has no leader\r\n")
 	c.roundTrip("MULTI\r\nCLUSTER SLOTS\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*1\r\n-CLUSTERDOWN The cluster has no leader\r\n")
@@ -97,7 +96,6 @@ func testClusterSlots(t *testing.T) {
 	}
 }
 
-// TestKeysInSlotIsLinearizable: on a follower too.
 func TestKeysInSlotIsLinearizable(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
@@ -122,7 +120,7 @@ func TestNodesOfNoMember(t *testing.T) {
 	}
 }
 
-func TestClusterShows(t *testing.T) {
+func TestClusterSubcommands(t *testing.T) {
 	s := newTestServer(t)
 	one, two := nodeName("node1"), nodeName("node2")
 	c := s.dial()
@@ -158,7 +156,7 @@ func TestClusterShows(t *testing.T) {
 	}
 }
 
-// nodeName returns a node's id for clients of a Redis cluster.
+// nodeName returns a node's Redis Cluster ID.
 func nodeName(id string) string { return sha("raftkv node " + id) }
 
 func sha(text string) string {

@@ -11,14 +11,14 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// docs are what COMMAND DOCS says of the past and the future of a command.
+// docs holds a command's history and deprecation from COMMAND DOCS.
 type docs struct {
 	flags      string
 	deprecated string
 	history    []string // versions
 }
 
-// docsOf reads a reply of COMMAND DOCS in RESP2, with its subcommands.
+// docsOf parses a RESP2 reply of COMMAND DOCS, including subcommands.
 func docsOf(t *testing.T, raw []byte) map[string]docs {
 	t.Helper()
 	reply, err := resp.Parse(raw)
@@ -56,8 +56,7 @@ func docsOf(t *testing.T, raw []byte) map[string]docs {
 	return all
 }
 
-// TestHistoryIsRedis compares which versions changed a command, and since when it is
-// deprecated, with a real server.
+// TestHistoryIsRedis compares command history and deprecation with a real server.
 func TestHistoryIsRedis(t *testing.T) {
 	raw, err := realredis.Followed.Run(t).Client(t).Do(words("COMMAND DOCS"))
 	if err != nil {
@@ -72,7 +71,7 @@ func TestHistoryIsRedis(t *testing.T) {
 			continue
 		}
 		compared++
-		want.history = slices.DeleteFunc(want.history, func(version string) bool { return strings.HasPrefix(version, "8.") }) // Valkey's own
+		want.history = slices.DeleteFunc(want.history, func(version string) bool { return strings.HasPrefix(version, "8.") }) // Valkey only
 		if got.flags != want.flags || got.deprecated != want.deprecated || !slices.Equal(got.history, want.history) {
 			t.Errorf("%s: got %+v, want %+v", name, got, want)
 		}

@@ -21,7 +21,7 @@ func commandExceptions(t *testing.T) golden.Exceptions {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, table, ok := strings.Cut(string(design), "| COMMAND INFO of | differs from Redis 7.0.15, for |\n|---|---|\n")
+	_, table, ok := strings.Cut(string(design), "| COMMAND INFO of | why it differs from Redis 7.0.15 |\n|---|---|\n")
 	if !ok {
 		t.Fatal("DESIGN.md has no table of COMMAND INFO")
 	}
@@ -62,7 +62,7 @@ func TestCommandInfoIsRedis(t *testing.T) {
 	}
 }
 
-// TestIDs: the rights of users name commands by their IDs, so each has one of its own.
+// ACLs refer to commands by ID, so IDs must be unique.
 func TestIDs(t *testing.T) {
 	names := map[uint32]string{}
 	note := func(c *spec.Command) {
@@ -115,8 +115,8 @@ func TestCommand(t *testing.T) {
 	}
 }
 
-// TestWholeReplies: the replies that are kept are right in both protocols.
-func TestWholeReplies(t *testing.T) {
+// The cached replies are correct in both protocols.
+func TestCachedCommandReplies(t *testing.T) {
 	s := newTestServer(t)
 	names := ""
 	for _, c := range s.Commands() {
@@ -127,7 +127,7 @@ func TestWholeReplies(t *testing.T) {
 		answer := func(line string) string {
 			const mark = "$4\r\nmark\r\n"
 			c.send(line + "\r\nECHO mark\r\n")
-			_ = c.conn.SetReadDeadline(time.Now().Add(time.Minute)) // it is much
+			_ = c.conn.SetReadDeadline(time.Now().Add(time.Minute)) // the reply is large
 			var got []byte
 			for part := make([]byte, 64<<10); !bytes.HasSuffix(got, []byte(mark)); {
 				n, err := c.conn.Read(part)
@@ -144,7 +144,6 @@ func TestWholeReplies(t *testing.T) {
 	}
 }
 
-// TestHelp: a container's HELP lists its subcommands, and RAFT.HELP lists the RAFT commands.
 func TestHelp(t *testing.T) {
 	s := newTestServer(t)
 	for _, c := range s.Commands() {
@@ -154,7 +153,7 @@ func TestHelp(t *testing.T) {
 		help := localDo(t, s, c.Name, "HELP")
 		for _, sub := range c.Subcommands {
 			if !strings.Contains(help, "+"+sub.Name) {
-				t.Errorf("%s HELP does not tell of %s: %s", c.Name, sub.Name, help)
+				t.Errorf("%s HELP does not mention %s: %s", c.Name, sub.Name, help)
 			}
 		}
 	}

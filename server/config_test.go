@@ -62,8 +62,8 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-// What programs and their frameworks set in a Redis when they start.
-func TestConfigKeepsWhatHasNoEffect(t *testing.T) {
+// Settings that applications and frameworks commonly set at startup are accepted.
+func TestConfigAcceptsInertSettings(t *testing.T) {
 	var log bytes.Buffer
 	s := newTestServer(t, func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 	c := s.dial()
@@ -92,8 +92,8 @@ func TestConfigKeepsWhatHasNoEffect(t *testing.T) {
 	}
 }
 
-// A value that would promise what does not hold is refused, with the reason.
-func TestConfigRefusesFalsePromises(t *testing.T) {
+// A value whose guarantee RaftKV cannot provide is rejected with a reason.
+func TestConfigRejectsUnsupportedValues(t *testing.T) {
 	c := newTestServer(t).dial()
 	for _, tt := range []struct{ name, value, why string }{
 		{"min-replicas-to-write", "1", "a write waits for a majority of the nodes, here for 0 besides the leader"},
@@ -123,7 +123,7 @@ func TestConfigSetTakesEffect(t *testing.T) {
 	s.dial().roundTrip("PING\r\n", "+PONG\r\n")
 }
 
-// The levels have Redis's names; ours are understood, too.
+// Both Redis's level names and ours are accepted.
 func TestConfigLogLevel(t *testing.T) {
 	level := new(slog.LevelVar)
 	c := newTestServer(t, func(o *Options) { o.LogLevel = level }).dial()

@@ -12,11 +12,11 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// ownValues are settings whose value or error is the machine's or the node's own.
+// ownValues are settings whose value or error depends on the machine or node.
 var ownValues = []string{"bind", "port", "locale-collate", "notify-keyspace-events"}
 
-// TestConfigKnowsRedisSettings: every setting of Redis exists here. If Redis can set one to
-// its default, so can we. Values that Redis refuses are refused with its words.
+// Every Redis setting exists, accepts its default if Redis does, and rejects invalid values with
+// Redis's error.
 func TestConfigKnowsRedisSettings(t *testing.T) {
 	s := newTestServer(t, func(o *Options) { o.LogLevel = new(slog.LevelVar) })
 	for _, ref := range []*realredis.Reference{realredis.Former, realredis.Followed} {
@@ -50,7 +50,7 @@ func TestConfigKnowsRedisSettings(t *testing.T) {
 				if want, got := ask("CONFIG", "SET", name, value), localDo(t, s, "CONFIG", "SET", name, value); got != want {
 					t.Errorf("CONFIG SET %s %q: got %q, want %q", name, value, got, want)
 				}
-				// Valkey has other limits than Redis 7.2, and we have more levels of the log.
+				// Valkey's limits differ from Redis 7.2's, and we have additional log levels.
 				if ref != realredis.Former || name == "loglevel" || strings.HasPrefix(name, "tls-") || strings.HasPrefix(name, "cluster-announce-") {
 					continue
 				}
@@ -64,7 +64,7 @@ func TestConfigKnowsRedisSettings(t *testing.T) {
 	}
 }
 
-// settingsOf reads the reply of CONFIG GET.
+// settingsOf parses a CONFIG GET reply.
 func settingsOf(t *testing.T, reply string) map[string]string {
 	t.Helper()
 	v, err := resp.Parse([]byte(reply))

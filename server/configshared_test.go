@@ -7,9 +7,9 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// TestChangedMeanwhileLeader: a node may become leader while another one logs its
-// client's change. It must still wait until it has applied the change itself.
-func TestChangedMeanwhileLeader(t *testing.T) {
+// A node that becomes leader while its forwarded change commits must still wait to apply the
+// change.
+func TestElectedDuringConfigChange(t *testing.T) {
 	for _, line := range [][]string{
 		{"CONFIG", "SET", "hash-max-listpack-entries", "7"}, {"CONFIG", "SET", "requirepass", "x"}, {"ACL", "SETUSER", "bob", "on"},
 	} {
@@ -20,7 +20,7 @@ func TestChangedMeanwhileLeader(t *testing.T) {
 		}
 		here.fake.set(func(f *fake) {
 			if f.followers == 0 {
-				t.Errorf("%v: nobody waited for the change", line)
+				t.Errorf("%v: did not wait for the change", line)
 			}
 		})
 		if got := localDo(t, leader, line...); got != "+OK\r\n" {
@@ -34,9 +34,8 @@ func TestChangedMeanwhileLeader(t *testing.T) {
 	}
 }
 
-// TestFollowerShowsSetting: if a client asks a follower for one of the cluster's settings
-// by name, it gets the acknowledged value. If no leader answers, it gets the value that
-// the follower has.
+// A follower returns the latest acknowledged value of a cluster-wide setting, or its local value if
+// no leader responds.
 func TestFollowerShowsSetting(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()

@@ -138,14 +138,13 @@ func TestRequirePass(t *testing.T) {
 		c.expect(tt.want)
 	}
 	c := s.dial()
-	// The limits for clients without a password end right after AUTH, within the same
-	// packet.
+	// The limits for unauthenticated clients are lifted right after AUTH, even within one packet.
 	c.send("AUTH secret\r\nPING a b c d e f g h i j k\r\nECHO " + strings.Repeat("x", 20000) + "\r\n")
 	c.expect("+OK\r\n-ERR wrong number of arguments for 'ping' command\r\n$20000\r\n" + strings.Repeat("x", 20000) + "\r\n")
 	c.roundTrip("AUTH wrong\r\nPING\r\n", wrongpass+"+PONG\r\n")
 	c.send("RESET\r\nPING\r\n")
 	c.expect("+RESET\r\n" + noauth)
-	// A HELLO with a mistake changes nothing.
+	// An invalid HELLO changes nothing.
 	for _, tt := range []struct{ in, want string }{
 		{"HELLO 3 SETNAME x", "-" + string(errHelloNoAuth) + "\r\n+OK\r\n$-1\r\n"},
 		{"HELLO 3 AUTH default wrong SETNAME x", wrongpass + "+OK\r\n$-1\r\n"},
@@ -165,7 +164,7 @@ func TestRequirePass(t *testing.T) {
 	c.expectEOF()
 }
 
-// If one client breaks the protocol, others do not notice.
+// A protocol error does not affect other clients.
 func TestMalformedInput(t *testing.T) {
 	s := newTestServer(t)
 	other := s.dial()
@@ -217,7 +216,7 @@ func testIdleTimeout(t *testing.T) {
 	s.dial().expectEOF()
 }
 
-// A client that waits for messages is not idle, as in Redis, until it has unsubscribed.
+// As in Redis, a subscriber is exempt from the idle timeout.
 func TestListenersAreNotIdle(t *testing.T) { simulate(t, testListenersAreNotIdle) }
 
 func testListenersAreNotIdle(t *testing.T) {
@@ -248,17 +247,17 @@ func testSlowIsNotIdle(t *testing.T) {
 	const command = "*1\r\n$4\r\nPING\r\n"
 	for i := range command {
 		c.send(command[i : i+1])
-		<-time.After(120 * time.Millisecond) // 14 of them are longer than the timeout
+		<-time.After(120 * time.Millisecond) // 14 pauses exceed the timeout
 	}
 	c.expect("+PONG\r\n")
 	c.expectEOF()
 }
 
-// CONFIG SET timeout also applies to clients that are already idle. A client that waits
-// for a command is not idle, but the server still notices when it leaves.
-func TestTimeoutOfTheIdle(t *testing.T) { simulate(t, testTimeoutOfTheIdle) }
+// CONFIG SET timeout applies to clients that are already idle. A blocked client is not idle, but
+// its disconnect is still detected.
+func TestTimeoutAppliesToIdleClients(t *testing.T) { simulate(t, testTimeoutAppliesToIdleClients) }
 
-func testTimeoutOfTheIdle(t *testing.T) {
+func testTimeoutAppliesToIdleClients(t *testing.T) {
 	s := newTestServer(t)
 	idle, waiting, admin := s.dial(), s.dial(), s.dial()
 	idle.roundTrip("PING\r\n", "+PONG\r\n")

@@ -37,8 +37,7 @@ func TestCounts(t *testing.T) {
 	}
 }
 
-// TestMaxValue: SET accepts values of up to MaxValue bytes and not one byte more, both
-// over HTTP and from a Redis client.
+// SET accepts exactly MaxValue bytes, over both HTTP and RESP.
 func TestMaxValue(t *testing.T) {
 	s := newTestServer(t, func(o *Options) { o.Settings.MaxCommand.Whole = 4096 })
 	local, c := s.NewLocal(), s.dial()

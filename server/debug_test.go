@@ -15,7 +15,7 @@ func TestDebugIsGated(t *testing.T) {
 	for setting, allowed := range map[string]bool{"": false, "no": false, "local": true, "yes": true} {
 		s := newTestServer(t, func(o *Options) { o.DebugCommand = setting })
 		denied := "-" + string(errDebugDenied) + "\r\n"
-		c := s.dial() // from this machine
+		c := s.dial() // loopback
 		for line, want := range map[string]string{"DEBUG SLEEP 0": "+OK\r\n", "debug object k": "-ERR no such key\r\n"} {
 			if !allowed {
 				want = denied
@@ -23,7 +23,7 @@ func TestDebugIsGated(t *testing.T) {
 			c.roundTrip(line+"\r\n", want)
 		}
 		if got := localDo(t, s, "DEBUG", "DIGEST"); (got == denied) == (setting == "yes") {
-			t.Errorf("%q, from who knows where: %q", setting, got)
+			t.Errorf("%q, from an unknown address: %q", setting, got)
 		}
 		want := "*2\r\n$20\r\nenable-debug-command\r\n"
 		if got := localDo(t, s, "CONFIG", "GET", "enable-debug-command"); !strings.HasPrefix(got, want) || !strings.Contains(got, setting) {
@@ -35,7 +35,6 @@ func TestDebugIsGated(t *testing.T) {
 	c.roundTrip("MULTI\r\nDEBUG DIGEST\r\nEXEC\r\n", "+OK\r\n-"+string(errDebugDenied)+"\r\n-EXECABORT Transaction discarded because of previous errors.\r\n")
 }
 
-// TestDebugProtocol3 tests the replies that only RESP3 clients get.
 func TestDebugProtocol3(t *testing.T) {
 	s := newTestServer(t, allowDebug)
 	s.dial().roundTrip("HELLO 3\r\nDEBUG PROTOCOL attrib\r\nDEBUG PROTOCOL push\r\nDEBUG PROTOCOL bignum\r\n", hello3+
@@ -44,7 +43,7 @@ func TestDebugProtocol3(t *testing.T) {
 		"(1234567999999999999999999999999999999\r\n")
 }
 
-// TestDebugSleep: no client is served during a DEBUG SLEEP.
+// No client is served during DEBUG SLEEP.
 func TestDebugSleep(t *testing.T) { simulate(t, testDebugSleep) }
 
 func testDebugSleep(t *testing.T) {
@@ -61,11 +60,11 @@ func testDebugSleep(t *testing.T) {
 	}
 	sleeper.expect("+OK\r\n")
 	if s.shared.Nap.Lasts() {
-		t.Error("it sleeps still")
+		t.Error("still sleeping")
 	}
 }
 
-// TestDebugSleepEnds: a DEBUG SLEEP ends when the server stops.
+// Shutdown interrupts DEBUG SLEEP.
 func TestDebugSleepEnds(t *testing.T) {
 	s := newTestServer(t, allowDebug)
 	s.dial().send("DEBUG SLEEP 1e9\r\n")
@@ -93,8 +92,7 @@ func TestDebugPopulate(t *testing.T) {
 	c.roundTrip("DEBUG POPULATE 3000 other\r\n", "-MOVED 0 127.0.0.1:6380\r\n")
 }
 
-// TestDebugReload: the new state equals the old one. It replaces the old one only if
-// nothing was applied in between.
+// The reloaded state equals the old state, and replaces it only if nothing was applied in between.
 func TestDebugReload(t *testing.T) {
 	s := newTestServer(t, allowDebug)
 	c := s.dial()
@@ -103,7 +101,7 @@ func TestDebugReload(t *testing.T) {
 	c.roundTrip("DEBUG RELOAD\r\nGET a\r\nSET a 2\r\nGET a\r\n", "+OK\r\n$1\r\n1\r\n+OK\r\n$1\r\n2\r\n")
 	c.roundTrip("SET a 1\r\n", "+OK\r\n")
 	if s.shared.Machine.Digest() == before {
-		t.Error("two writes left no trace") // versions and the position are part of it
+		t.Error("two writes left no trace") // the digest covers versions and the log position
 	}
 	c.roundTrip("DEBUG RELOAD NOSAVE\r\n", "-"+string(errReloadNothing)+"\r\n")
 	snap := s.shared.Machine.Snapshot()
@@ -137,16 +135,15 @@ func TestDebugCrash(t *testing.T) {
 	s := newTestServer(t, allowDebug, func(o *Options) { o.Crash = func(h string) { how = h } })
 	localDo(t, s, "DEBUG", "panic")
 	if how != "PANIC" {
-		t.Errorf("the process was told %q", how)
+		t.Errorf("Crash called with %q", how)
 	}
 	if got := localDo(t, s, "DEBUG", "PANIC", "x"); !strings.HasPrefix(got, "-ERR unknown subcommand or wrong number") {
 		t.Error(got)
 	}
 }
 
-// TestDebugParts: each part of DEBUG that is not available says why, in any form of the
-// call.
-func TestDebugParts(t *testing.T) {
+// Every unsupported DEBUG subcommand gives a reason, whatever its arguments.
+func TestDebugUnsupported(t *testing.T) {
 	s := newTestServer(t, allowDebug)
 	for _, line := range []string{"DEBUG LOADAOF", "DEBUG MALLCTL x", "DEBUG CLUSTERLINK KILL ALL x", "DEBUG REPLYBUFFER RESIZING 0"} {
 		if got := localDo(t, s, strings.Fields(line)...); !strings.HasPrefix(got, "-ERR "+strings.Join(strings.Fields(line)[:2], " ")+" is not available: ") {
@@ -164,7 +161,7 @@ func TestDebugParts(t *testing.T) {
 	}
 }
 
-// TestMemoryHelp: MEMORY HELP lists the session's subcommands and the Machine's.
+// MEMORY HELP lists both session and data subcommands.
 func TestMemoryHelp(t *testing.T) {
 	s := newTestServer(t)
 	help := localDo(t, s, "MEMORY", "HELP")
@@ -179,7 +176,6 @@ func TestMemoryHelp(t *testing.T) {
 	s.dial().roundTrip("MEMORY USAGE k\r\nMEMORY PURGE\r\nMEMORY USAGE k\r\n", "$-1\r\n+OK\r\n$-1\r\n")
 }
 
-// TestMemoryStats: the numbers are consistent.
 func TestMemoryStats(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()

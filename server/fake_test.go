@@ -24,18 +24,18 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// fake is a Replicator in memory with a real Machine. It is the log of one node, and
-// tests set its role and answers.
+// fake is an in-memory, single-node Replicator over a real Machine. Tests control its role and its
+// responses.
 type fake struct {
 	machine    *fsm.Machine
 	queue      chan []api.Proposal
 	work       sync.WaitGroup
-	forward    *Server // the leader's, for Forward
-	own        *Server // the one that this is the fake of: Forward's where no other is
+	forward    *Server // the leader, target of Forward
+	own        *Server // the server using this fake; target of Forward if forward is nil
 	waiters    waiters
 	local      atomic.Pointer[api.Local]
 	snapshotAt atomic.Int64
-	// snapshotLimited says that the last Snapshot had a deadline.
+	// snapshotLimited records whether the last Snapshot had a deadline.
 	snapshotLimited atomic.Bool
 
 	mu         sync.Mutex
@@ -43,19 +43,19 @@ type fake struct {
 	now        int64                                   // guarded by mu: the leader's clock
 	leader     system.Member                           // guarded by mu; zero: none known
 	self       bool                                    // guarded by mu
-	refuse     func(i int, p *api.Proposal) error      // guarded by mu: refuses this one and all behind it
+	refuse     func(i int, p *api.Proposal) error      // guarded by mu: rejects a proposal and all later ones
 	steps      int64                                   // guarded by mu: the budget of an entry; 0 for a large one
-	gate       chan struct{}                           // guarded by mu: where not nil, entries wait for it
+	gate       chan struct{}                           // guarded by mu: if non-nil, entries wait on it
 	sizes      [][]int                                 // guarded by mu: for each Submit, the number of commands of each proposal
 	barriers   int                                     // guarded by mu
 	followers  int                                     // guarded by mu: FollowerBarriers
 	ticks      int                                     // guarded by mu
-	age        time.Duration                           // guarded by mu: of the state, for Freshness
+	age        time.Duration                           // guarded by mu: staleness reported by Freshness
 	barrierErr error                                   // guarded by mu
 	holders    int                                     // guarded by mu: how many other members have the log up to stored
 	stored     uint64                                  // guarded by mu
-	gone       string                                  // guarded by mu: the id of a member that is dead
-	ahead      uint64                                  // entries without commands that node2 holds; 0: it does not say how far it is
+	gone       string                                  // guarded by mu: ID of a dead member
+	ahead      uint64                                  // empty entries that node2 is ahead by; 0 if it reports no index
 	admin      func(what string, args ...string) error // guarded by mu
 }
 
@@ -371,8 +371,8 @@ func (s *testServer) dial() *client {
 	return &client{t: s.t, conn: conn}
 }
 
-// meet is dial for a server that does not listen.
-func (s *testServer) meet() *client {
+// dialPipe is dial for a server that does not listen.
+func (s *testServer) dialPipe() *client {
 	here, there := net.Pipe()
 	ended := make(chan struct{})
 	s.shared.Serve(there, func() { close(ended) })
@@ -440,7 +440,7 @@ func until(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(waitLimit(t)); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatal("waited in vain for " + what)
+			t.Fatal("timed out waiting for " + what)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// The fake's members have only their main ports, and nothing signals or refers.
+// The fake has no additional ports, change notifications or referrals.
 
 func (f *fake) Ports(string) api.Ports                                { return api.Ports{} }
 func (f *fake) Changed() <-chan struct{}                              { return nil }

@@ -14,14 +14,14 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// forwarding returns a server that follows node2 and forwards. Its fake logs what has Forward.
+// forwarding returns a forwarding follower of node2. Its fake applies proposals marked Forward.
 func forwarding(t *testing.T) *testServer {
 	s := newTestServer(t, func(o *Options) { o.Face = session.Standalone })
 	s.fake.set(func(f *fake) { f.leader, f.self = node2, false })
 	return s
 }
 
-// refuseOnce refuses the next proposal that begins with a command, and calls then under the lock.
+// refuseOnce rejects the next proposal that starts with command, and calls then with the lock held.
 func (f *fake) refuseOnce(command string, err error, then func()) {
 	f.set(func(f *fake) {
 		f.refuse = func(_ int, p *api.Proposal) error {
@@ -35,7 +35,7 @@ func (f *fake) refuseOnce(command string, err error, then func()) {
 	})
 }
 
-// Only what was not done is proposed again, in its order.
+// Only unapplied commands are resubmitted, in order.
 func TestResubmit(t *testing.T) {
 	for name, tt := range map[string]struct {
 		err   error
@@ -118,14 +118,14 @@ func withSlowBarrier(t *testing.T) (*testServer, *slowBarrier) {
 	return &testServer{Server: s, fake: b.fake, t: t}, b
 }
 
-// The leader knows users that this node gets only with the barrier.
+// This node learns the leader's ACL changes only through the barrier.
 func TestPermissionsAreCheckedAgain(t *testing.T) { simulate(t, testPermissionsAreCheckedAgain) }
 
 func testPermissionsAreCheckedAgain(t *testing.T) {
 	for _, command := range []string{"LPOP l", "BLPOP l 0"} {
 		s, slow := withSlowBarrier(t)
 		word, _, _ := strings.Cut(command, " ")
-		admin, c := s.meet(), s.meet()
+		admin, c := s.dialPipe(), s.dialPipe()
 		admin.roundTrip(inline("RPUSH l a", "ACL SETUSER u on >p +@all ~*"), ":1\r\n+OK\r\n")
 		c.roundTrip("AUTH u p\r\n", "+OK\r\n")
 		s.fake.set(func(f *fake) { f.self = false })
@@ -136,7 +136,7 @@ func testPermissionsAreCheckedAgain(t *testing.T) {
 		admin.roundTrip("ACL SETUSER u -"+word+"\r\n", "+OK\r\n")
 		slow.release()
 		c.expect("-NOPERM")
-		if slow.waits.Load() > 1 { // it could be served before it is taken back
+		if slow.waits.Load() > 1 { // it could be served before it is canceled
 			t.Error("it has waited again")
 		}
 		admin.roundTrip("LLEN l\r\n", ":1\r\n")
@@ -167,7 +167,7 @@ func testRewait(t *testing.T) {
 	other.roundTrip("LLEN l\r\n", ":1\r\n")
 }
 
-// A read that waits at the leader goes on here when this node follows.
+// A blocked read continues on this node after it steps down.
 func TestRewaitOfARead(t *testing.T) { simulate(t, testRewaitOfARead) }
 
 func testRewaitOfARead(t *testing.T) {
@@ -185,7 +185,7 @@ func testRewaitOfARead(t *testing.T) {
 	c.expect("*1\r\n*2\r\n$1\r\ns\r\n*1\r\n*2\r\n$3\r\n1-0\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n")
 }
 
-// An older program that leads can neither log a follower's writes nor count who has them.
+// A leader running an older version supports neither forwarded writes nor WAIT from followers.
 func TestForwardingInAnOlderCluster(t *testing.T) {
 	s := forwarding(t)
 	older := api.Content{System: true, Commands: []api.Command{system.ClusterInit("uuid"), system.ClusterVersion(feature.Forwarding - 1)}}

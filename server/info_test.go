@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/server/commands"
 )
 
-// infoFields reads INFO's reply as clients do: lines end with CRLF.
+// infoFields parses an INFO reply, splitting on CRLF as clients do.
 func infoFields(t *testing.T, s *testServer, sections ...string) map[string]string {
 	t.Helper()
 	v, err := resp.Parse([]byte(localDo(t, s, append([]string{"INFO"}, sections...)...)))
@@ -24,7 +24,7 @@ func infoFields(t *testing.T, s *testServer, sections ...string) map[string]stri
 		}
 		if name, value, ok := strings.Cut(line, ":"); ok {
 			if _, twice := fields[name]; twice {
-				t.Errorf("%s stands there twice", name)
+				t.Errorf("%s appears twice", name)
 			}
 			fields[name] = value
 		}
@@ -126,8 +126,7 @@ func TestResetstat(t *testing.T) {
 	}
 }
 
-// TestUsage: the statistics count the commands and their failures, in pipelines, in
-// transactions and alone.
+// Calls and failures are counted in pipelines, in transactions and for single commands.
 func TestUsage(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
@@ -169,7 +168,7 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-// TestUsageOnFollower: a follower answers the commands of one proposal one by one.
+// A follower replies to each command of a proposal separately.
 func TestUsageOnFollower(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
@@ -184,7 +183,7 @@ func TestUsageOnFollower(t *testing.T) {
 	}
 }
 
-// TestMayHoldError: a value that looks like an error does not count as one.
+// A value that looks like an error reply is not counted as an error.
 func TestMayHoldError(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()

@@ -11,8 +11,7 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// notInInfo are the fields of the real servers' INFO that ours lacks, by the reason. A name
-// with a star stands for all that begin so.
+// notInInfo lists the INFO fields of real servers that we omit, by reason. A star is a wildcard.
 var notInInfo = map[string][]string{
 	"it describes Redis's own build and event loop": {
 		"redis_git_dirty", "redis_build_id", "monotonic_clock", "multiplexing_api", "atomicvar_api", "gcc_version",
@@ -37,11 +36,11 @@ var notInInfo = map[string][]string{
 	"Valkey's own": {"server_name", "valkey_version", "availability_zone", "watching_clients", "total_watched_keys"},
 }
 
-// TestInfoHasRedisFields compares the names of fields with those of real servers.
+// TestInfoHasRedisFields compares INFO field names with real servers.
 func TestInfoHasRedisFields(t *testing.T) {
 	s := newTestServer(t)
 	s.dial().roundTrip("SET k v\r\n", "+OK\r\n")
-	infoFields(t, s) // so that cmdstat_info is there
+	infoFields(t, s) // make cmdstat_info appear
 	ours := infoFields(t, s, "everything")
 	used := make(map[string]bool)
 	leftOut := func(name string) bool {
@@ -74,7 +73,8 @@ func TestInfoHasRedisFields(t *testing.T) {
 	}
 }
 
-// matches compares a name with a pattern that may have stars at its ends and one in between.
+// matches reports whether name matches pattern, which may have a star at each end and one in the
+// middle.
 func matches(pattern, name string) bool {
 	parts := strings.Split(pattern, "*")
 	if len(parts) == 1 {
@@ -86,7 +86,7 @@ func matches(pattern, name string) bool {
 	return strings.Contains(name, parts[len(parts)/2])
 }
 
-// realInfo returns the names of the fields of a real server, after a SET.
+// realInfo returns a real server's INFO field names after a SET.
 func realInfo(t *testing.T, ref *realredis.Reference) (names []string) {
 	t.Helper()
 	c := ref.Run(t).Client(t)

@@ -9,8 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// TestInfoOfLogAndSnapshots: what the node tells about itself stands in INFO, with Redis's -1
-// for what never was.
+// INFO reports the node's log and snapshot status, with -1 for events that never happened.
 func TestInfoOfLogAndSnapshots(t *testing.T) {
 	s := newTestServer(t)
 	s.dial().roundTrip("SET k v\r\nSET k v\r\n", "+OK\r\n+OK\r\n")

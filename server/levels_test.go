@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestLevels: which reads of a follower need the leader, and what the client is told of them.
+// TestLevels checks which follower reads contact the leader, and the level reported for each.
 func TestLevels(t *testing.T) {
 	const ok, null = "+OK\r\n", "$-1\r\n"
 	for _, tt := range []struct {
@@ -45,7 +45,7 @@ func TestLevels(t *testing.T) {
 	}
 }
 
-// Only the leader can let a key expire, and a local read does not ask it.
+// Only the leader can expire a key, and a local read does not contact the leader.
 func TestLocalReadOfAKeyThatIsDue(t *testing.T) {
 	for _, active := range []string{"1", "0"} {
 		s := newTestServer(t, allowDebug)

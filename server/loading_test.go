@@ -11,7 +11,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// changedUsers is a node that loads, and whose leader has other users.
+// changedUsers is a loading node whose leader has a different ACL.
 type changedUsers struct{ asked func() }
 
 func (changedUsers) Loading() bool         { return true }
@@ -21,8 +21,8 @@ func (l changedUsers) LeadersUsers() (uint64, bool) {
 	return 1, true
 }
 
-// The password was removed while the node was down. So it is in protected mode, and must learn that
-// before it lets in another machine.
+// The password was removed while the node was down. The node must learn that it is in protected
+// mode before admitting a remote client.
 func TestProtectedModeWhileLoading(t *testing.T) {
 	f := newFake(t)
 	s := New(Options{NodeID: node1.ID, RequirePass: "secret"}, f, f.machine)
@@ -32,28 +32,28 @@ func TestProtectedModeWhileLoading(t *testing.T) {
 		s.shared.Users.Settle()
 	})})
 	if !s.Denies("192.0.2.1:1") {
-		t.Error("it is let in")
+		t.Error("remote client was admitted")
 	}
 	if err := s.Shutdown(t.Context()); err != nil {
 		t.Error(err)
 	}
 }
 
-// slowLoader loads until it is told to end, and hears of no leader.
+// slowLoader keeps loading until released and never finds a leader.
 type slowLoader struct {
-	ended  atomic.Bool
-	looked func() // is called after each look
+	ended   atomic.Bool
+	onCheck func() // called after each Loading call
 }
 
 func (*slowLoader) Scout(context.Context)        {}
 func (*slowLoader) LeadersUsers() (uint64, bool) { return 0, false }
 func (l *slowLoader) Loading() bool {
-	defer l.looked()
+	defer l.onCheck()
 	return !l.ended.Load()
 }
 
-// A client that gets LOADING sends its whole pipeline again. So nothing of it may be done, also
-// if it arrives in parts and the state is there for the second.
+// A client resends its whole pipeline after LOADING, so none of it may run, even if loading ends
+// between two parts.
 func TestLoadingRefusesAPipelineToItsEnd(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
@@ -64,7 +64,7 @@ func TestLoadingRefusesAPipelineToItsEnd(t *testing.T) {
 	var waited atomic.Bool
 	sent, markSent := context.WithCancel(t.Context())
 	defer markSent()
-	l.looked = func() { // the first look after the wait is the last that finds it loading
+	l.onCheck = func() { // loading ends after the first check that follows the wait
 		if s.shared.Clients.All()[0].Blocked() {
 			waited.Store(true)
 			<-sent.Done() // the wait must not time out before the second part is sent
@@ -73,7 +73,7 @@ func TestLoadingRefusesAPipelineToItsEnd(t *testing.T) {
 		}
 	}
 	s.ServeWhile(l)
-	s.shared.Started = s.shared.Started.Add(-time.Minute) // it waits no longer for the users
+	s.shared.Started = s.shared.Started.Add(-time.Minute) // skip the startup wait for users
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -25,7 +25,7 @@ func TestMaxMemory(t *testing.T) {
 	reader.expect("+OK\r\n+QUEUED\r\n")
 	other := s.dial()
 	other.roundTrip("CONFIG SET maxmemory 1\r\n", "+OK\r\n")
-	c.send("EXEC\r\n") // what was queued before
+	c.send("EXEC\r\n") // runs the commands queued earlier
 	c.expect("-EXECABORT Transaction discarded because of: OOM command not allowed when used memory > 'maxmemory'.\r\n")
 	reader.send("EXEC\r\n")
 	reader.expect("*1\r\n$1\r\nb\r\n")
@@ -50,7 +50,7 @@ func TestMaxMemory(t *testing.T) {
 		{"MULTI", "+OK\r\n"},
 		{"DISCARD", "+OK\r\n"},
 		{"DEL a", ":1\r\n"},
-		{"SET x y", "+OK\r\n"}, // there is room again
+		{"SET x y", "+OK\r\n"}, // below the limit again
 		{"SET x y", oom},
 		{"CONFIG SET maxmemory 0", "+OK\r\n"},
 		{"SET x y", "+OK\r\n"},
@@ -100,13 +100,13 @@ func TestMaxMemoryCountsCopies(t *testing.T) {
 	}
 }
 
-// However many clients write at once, and however much is on its way, the keyspace
-// exceeds the limit by the growth of one command at most.
+// The keyspace exceeds the limit by at most one command's growth, however many writes are in
+// flight.
 func TestMaxMemoryUnderLoad(t *testing.T) {
 	const limit, size, clients = 4_000_000, 50_000, 120
 	s := newTestServer(t, func(o *Options) { o.Settings.MaxMemory.Store(limit) })
 	gate := make(chan struct{})
-	s.fake.set(func(f *fake) { f.gate = gate }) // nothing is done until more have asked than fit
+	s.fake.set(func(f *fake) { f.gate = gate }) // hold all writes until more are pending than fit
 	value := strings.Repeat("v", size)
 	var work sync.WaitGroup
 	refused := make([]int, clients)
@@ -142,7 +142,7 @@ func TestMaxMemoryUnderLoad(t *testing.T) {
 	}
 }
 
-// If another node leads, that node decides: a write is redirected, not refused.
+// Only the leader enforces maxmemory; a follower redirects the write.
 func TestMaxMemoryIsTheLeaders(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
@@ -155,7 +155,7 @@ func TestMaxMemoryIsTheLeaders(t *testing.T) {
 }
 
 // A write that failed, or whose outcome is unknown, returns its reservation.
-func TestMaxMemoryGivesBack(t *testing.T) {
+func TestMaxMemoryReleasesReservations(t *testing.T) {
 	s := newTestServer(t, func(o *Options) { o.Settings.MaxMemory.Store(1 << 20) })
 	c := s.dial()
 	s.fake.set(func(f *fake) { f.refuse = func(int, *api.Proposal) error { return api.ErrUnknownOutcome } })
@@ -164,8 +164,8 @@ func TestMaxMemoryGivesBack(t *testing.T) {
 	until(t, "the reservation", func() bool { return s.shared.Reserved() == 0 })
 }
 
-// Where keys may be evicted, writes go through at the limit. If only keys that expire may go,
-// and there are none, they are refused. Replies as from redis-server 7.0.15.
+// With an eviction policy, writes succeed at the limit, unless the policy is volatile and no key
+// has a TTL. Replies match redis-server 7.0.15.
 func TestMaxMemoryEvicts(t *testing.T) { simulate(t, testMaxMemoryEvicts) }
 
 func testMaxMemoryEvicts(t *testing.T) {

@@ -18,8 +18,7 @@ func memoryFields(t *testing.T, s *testServer) map[string]float64 {
 	return numbers
 }
 
-// TestInfoMemory: the numbers in INFO memory are consistent, and grow and shrink with the
-// stored data.
+// The values in INFO memory are consistent and track the stored data.
 func TestInfoMemory(t *testing.T) {
 	s := newTestServer(t)
 	before := memoryFields(t, s)
@@ -40,8 +39,7 @@ func TestInfoMemory(t *testing.T) {
 	if sum := m["used_memory_dataset"] + m["used_memory_overhead"]; sum != m["used_memory"] {
 		t.Errorf("dataset and overhead are %.0f, used_memory %.0f", sum, m["used_memory"])
 	}
-	// More garbage of earlier tests may have been collected since the start than data was
-	// stored.
+	// The GC may have freed more garbage from earlier tests than this test stored.
 	loaded := m["used_memory"] > m["used_memory_startup"]
 	if p := m["used_memory_dataset_perc"]; p > 100 || loaded && p <= 0 {
 		t.Errorf("the dataset is %.2f %% of what is used", p)

@@ -9,8 +9,7 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// TestMonitor: commands of a pipeline are shown in order, those of HTTP too, and those that
-// another node has to run are not.
+// MONITOR shows pipelined and HTTP commands in order, and omits redirected commands.
 func TestMonitor(t *testing.T) {
 	s := newTestServer(t, func(o *Options) { o.Now = func() time.Time { return time.Unix(1700000000, 12000) } })
 	m, c := s.dial(), s.dial()
@@ -29,7 +28,7 @@ func TestMonitor(t *testing.T) {
 	show("http", `"GET" "k"`)
 	localDo(t, s, "SET", "long", strings.Repeat("x", 1<<20), "yz")
 	show("http", fmt.Sprintf(`"SET" "long" "%s"... (7 more bytes) ... (1 more arguments)`, strings.Repeat("x", 1<<20-7)))
-	c.send("BLPOP q 0\r\n") // as in Redis, before it waits
+	c.send("BLPOP q 0\r\n") // shown before it blocks, as in Redis
 	show(c.conn.LocalAddr().String(), `"BLPOP" "q" "0"`)
 	localDo(t, s, "RPUSH", "q", "x")
 	c.expect("*2\r\n$1\r\nq\r\n$1\r\nx\r\n")
@@ -39,7 +38,7 @@ func TestMonitor(t *testing.T) {
 	show(c.conn.LocalAddr().String(), `"ECHO" "x"`)
 }
 
-// TestMonitorThatDoesNotRead is cut and holds nobody up.
+// A monitor that does not read is disconnected and delays no other client.
 func TestMonitorThatDoesNotRead(t *testing.T) {
 	limits := settings.DefaultOutputLimits
 	limits.PubSub = settings.OutputLimit{Hard: 1 << 20}

@@ -49,19 +49,19 @@ func TestOutputLimits(t *testing.T) {
 	}
 }
 
-// notebook collects a server's log.
-type notebook struct {
+// logBuffer collects a server's log.
+type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (n *notebook) Write(b []byte) (int, error) {
+func (n *logBuffer) Write(b []byte) (int, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.text.Write(b)
 }
 
-func (n *notebook) String() string {
+func (n *logBuffer) String() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.text.String()
@@ -70,7 +70,7 @@ func (n *notebook) String() string {
 // A reply above the hard limit closes the client's connection, as in Redis. The log gets
 // Redis's line, which includes the client's line from CLIENT LIST.
 func TestHardLimitOfReplies(t *testing.T) {
-	var log notebook
+	var log logBuffer
 	s := newTestServer(t, func(o *Options) {
 		o.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		o.Settings.Output.Store(&settings.OutputLimits{Normal: settings.OutputLimit{Hard: 100_000}})
@@ -92,8 +92,8 @@ func TestHardLimitOfReplies(t *testing.T) {
 	}
 }
 
-// If a client does not read, the server does not read from it either. What it sends stays
-// in the system's buffers, so the server holds little for it. CLIENT LIST shows how much.
+// The server stops reading from a client that does not read its replies, so it buffers little for
+// that client. CLIENT LIST shows the amount.
 func TestUnreadPipelineHoldsLittle(t *testing.T) {
 	t.Parallel()
 	s := newTestServer(t)
@@ -109,10 +109,10 @@ func TestUnreadPipelineHoldsLittle(t *testing.T) {
 		n, err := stuck.conn.Write(pipeline)
 		sent += n
 		if err != nil {
-			break // it does not take any more
+			break // the send buffer is full
 		}
 		if sent > 64<<20 {
-			t.Fatal("the server reads on though nobody reads its replies")
+			t.Fatal("the server keeps reading although its replies are not read")
 		}
 	}
 	until(t, "unsent replies", func() bool {
@@ -136,7 +136,7 @@ func TestUnreadPipelineHoldsLittle(t *testing.T) {
 // A command that exceeds client-query-buffer-limit closes the client's connection. That
 // also holds for a command that is too large for the log and is dropped while it arrives.
 func TestQueryLimit(t *testing.T) {
-	var log notebook
+	var log logBuffer
 	s := newTestServer(t, func(o *Options) {
 		o.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		o.Settings.MaxQuery.Store(2 << 20)
@@ -145,7 +145,7 @@ func TestQueryLimit(t *testing.T) {
 	c := s.dial()
 	c.roundTrip("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1048576\r\n"+value+"\r\n", "+OK\r\n")
 	c.roundTrip("STRLEN k\r\n", ":1048576\r\n")
-	for _, announced := range []string{"$4000000\r\n", "$400000000\r\n"} { // the second would be dropped as it comes
+	for _, announced := range []string{"$4000000\r\n", "$400000000\r\n"} { // the second is discarded while it arrives
 		c := s.dial()
 		c.send("*3\r\n$3\r\nSET\r\n$6\r\nsecret\r\n" + announced)
 		go func() {

@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/server/users"
 )
 
-// TestPauseAll: all commands of all clients wait, but not CLIENT UNPAUSE. A client that leaves
-// meanwhile is gone, and its command is not run.
+// Every command except CLIENT UNPAUSE waits. The command of a client that disconnects during the
+// pause does not run.
 func TestPauseAll(t *testing.T) {
 	s := newTestServer(t)
 	a, b, leaves := s.dial(), s.dial(), s.dial()
@@ -29,7 +29,7 @@ func TestPauseAll(t *testing.T) {
 			return n == want
 		}
 	}
-	until(t, "three that wait", paused(3)) // a's second command, too
+	until(t, "three that wait", paused(3)) // includes a's second command
 	leaves.conn.Close()
 	until(t, "two that wait", paused(2))
 	s.dial().roundTrip("CLIENT UNPAUSE\r\n", "+OK\r\n")
@@ -39,8 +39,7 @@ func TestPauseAll(t *testing.T) {
 	}
 }
 
-// TestPauseConcernsThisNode: HTTP waits, too, until its request ends. What another node has to
-// run is redirected at once, and what other nodes send is run.
+// A pause also holds HTTP requests, but not redirects or commands forwarded by other nodes.
 func TestPauseConcernsThisNode(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()

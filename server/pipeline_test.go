@@ -22,7 +22,7 @@ func TestPipelines(t *testing.T) {
 		name     string
 		in       []string
 		want     string
-		sizes    string // of the proposals of each Submit
+		sizes    string // proposal sizes per Submit
 		barriers int
 	}{
 		{"a write", []string{"SET a 1"}, "+OK\r\n", "[[1]]", 0},
@@ -84,7 +84,7 @@ func TestLargePipelineIsDivided(t *testing.T) {
 	}
 }
 
-// The number of collected reads is limited, and so is the size of their replies.
+// Both the number of batched reads and the size of their replies are limited.
 func TestManyReads(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
@@ -142,14 +142,14 @@ func TestRefusals(t *testing.T) {
 			c.roundTrip(inline(tt.in...), tt.want)
 			c.roundTrip("SET c 1\r\nGET c\r\n", "+OK\r\n$1\r\n1\r\n")
 			if got := localDo(t, s, "GET", "a"); strings.Contains(got, "2") {
-				t.Errorf("a command behind a refused one was done: %q", got)
+				t.Errorf("a command after a rejected one was applied: %q", got)
 			}
 		})
 	}
 }
 
-// After an unknown outcome, the log may still hold the arguments. So their memory is
-// never written to again.
+// After an unknown outcome the log may still reference the arguments, so their buffer is never
+// reused.
 func TestUnknownOutcomeKeepsItsMemory(t *testing.T) {
 	s := newTestServer(t)
 	var kept [][]byte
@@ -221,7 +221,7 @@ func TestPanic(t *testing.T) {
 		Run:     func(*session.Session, [][]byte, *resp.Writer) error { panic("planted") },
 	}))
 	s.shared.Users.Settle()
-	other, c := s.meet(), s.meet()
+	other, c := s.dialPipe(), s.dialPipe()
 	c.send("SET a 1\r\nPANIC\r\nPING\r\n")
 	c.expect("+OK\r\n-" + string(errPanic) + "\r\n")
 	c.expectEOF()
@@ -251,7 +251,7 @@ func TestSlowReader(t *testing.T) {
 	until(t, "the end of the slow one", func() bool { return s.shared.Clients.Len() == 0 })
 }
 
-// A command that is running when the server stops is ended, and its client gets an error.
+// Shutdown interrupts a running command, and its client gets an error.
 func TestShutdownWhileBusy(t *testing.T) {
 	s := newTestServer(t)
 	gate := make(chan struct{})
@@ -259,7 +259,7 @@ func TestShutdownWhileBusy(t *testing.T) {
 	c := s.dial()
 	c.send("SET a 1\r\n")
 	until(t, "the command", func() bool { return s.shared.Stats.Commands.Load() == 1 })
-	c.send("SET a 2\r\n") // it has arrived, so it is answered, too
+	c.send("SET a 2\r\n") // already received, so it gets a reply too
 	ended := make(chan error)
 	go func() { ended <- s.Shutdown(context.Background()) }()
 	until(t, "the shutdown", func() bool { return s.shared.Stopping.Err() != nil })
@@ -286,7 +286,7 @@ func TestSegmentsAreCounted(t *testing.T) {
 	}
 }
 
-// TestResetAnswersAgain: RESET ends CLIENT REPLY OFF before its own reply, as Redis does.
+// RESET cancels CLIENT REPLY OFF before its own reply, as in Redis.
 func TestResetAnswersAgain(t *testing.T) {
 	c := newTestServer(t).dial()
 	c.roundTrip("CLIENT REPLY OFF\r\nPING\r\nRESET\r\nPING\r\n", "+RESET\r\n+PONG\r\n")

@@ -12,26 +12,26 @@ import (
 	"time"
 )
 
-// foreign is a listener whose clients seem to come from another machine.
-type foreign struct{ net.Listener }
+// remoteListener makes its clients appear to come from another machine.
+type remoteListener struct{ net.Listener }
 
-type foreignConn struct{ net.Conn }
+type remoteConn struct{ net.Conn }
 
-func (l foreign) Accept() (net.Conn, error) {
+func (l remoteListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
-	return foreignConn{c}, err
+	return remoteConn{c}, err
 }
 
-func (foreignConn) RemoteAddr() net.Addr {
+func (remoteConn) RemoteAddr() net.Addr {
 	return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 7), Port: 4711}
 }
 
-// dialForeign connects so that the server sees a client on another machine.
-func dialForeign(t *testing.T, s *testServer) func() *client {
+// dialRemote returns a dialer whose clients appear to come from another machine.
+func dialRemote(t *testing.T, s *testServer) func() *client {
 	t.Helper()
 	ln := listen(t)
 	ended := make(chan error, 1)
-	go func() { ended <- s.Serve(foreign{ln}) }()
+	go func() { ended <- s.Serve(remoteListener{ln}) }()
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), waitLimit(t))
 		defer cancel()
@@ -41,13 +41,13 @@ func dialForeign(t *testing.T, s *testServer) func() *client {
 	return func() *client { return (&testServer{addr: ln.Addr().String(), t: t}).dial() }
 }
 
-// TestProtectedMode: the text is recorded from redis-server 7.0.15.
+// The error text was recorded from redis-server 7.0.15.
 func TestProtectedMode(t *testing.T) { simulate(t, testProtectedMode) }
 
 func testProtectedMode(t *testing.T) {
 	const denied = "-DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the default user. In this mode connections are only accepted from the loopback interface. If you want to connect from external computers to Redis you may adopt one of the following solutions: 1) Just disable protected mode sending the command 'CONFIG SET protected-mode no' from the loopback interface by connecting to Redis from the same host the server is running, however MAKE SURE Redis is not publicly accessible from internet if you do so. Use CONFIG REWRITE to make this change permanent. 2) Alternatively you can just disable the protected mode by editing the Redis configuration file, and setting the protected mode option to 'no', and then restarting the server. 3) If you started the server manually just for testing, restart it with the '--protected-mode no' option. 4) Setup a an authentication password for the default user. NOTE: You only need to do one of the above things in order for the server to start accepting connections from the outside.\r\n"
 	s := newTestServer(t, func(o *Options) { o.RequirePass = "secret" })
-	dial := dialForeign(t, s)
+	dial := dialRemote(t, s)
 	admin := s.dial()
 	admin.roundTrip("AUTH secret\r\n", "+OK\r\n")
 	before := dial()
@@ -58,7 +58,7 @@ func testProtectedMode(t *testing.T) {
 	refused.expect(denied)
 	refused.expectEOF()
 	s.dial().roundTrip("PING\r\n", "+PONG\r\n")
-	before.roundTrip("PING\r\n", "+PONG\r\n") // as in Redis: it is asked once
+	before.roundTrip("PING\r\n", "+PONG\r\n") // checked only on connect, as in Redis
 	if _, _, rejected := s.Connections(); rejected != 1 {
 		t.Errorf("%d rejected, want 1", rejected)
 	}
@@ -83,28 +83,28 @@ func TestDenies(t *testing.T) {
 	}
 }
 
-// logged collects the log.
-type logged struct {
+// logCounter counts occurrences of text in the log.
+type logCounter struct {
 	mu   sync.Mutex
 	text bytes.Buffer // guarded by mu
 }
 
-func (l *logged) Write(b []byte) (int, error) {
+func (l *logCounter) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.Write(b)
 }
 
-func (l *logged) count(what string) int {
+func (l *logCounter) count(what string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.Count(l.text.String(), what)
 }
 
-// TestCrossProtocol: an HTTP request ends its connection before any command in its body
-// runs. Commands before it in the pipeline are done.
+// An HTTP request closes the connection before any command in its body runs. Earlier pipelined
+// commands still run.
 func TestCrossProtocol(t *testing.T) {
-	var out logged
+	var out logCounter
 	now := time.Unix(1_700_000_000, 0)
 	var mu sync.Mutex
 	s := newTestServer(t, func(o *Options) {
@@ -142,7 +142,7 @@ func TestCrossProtocol(t *testing.T) {
 	}
 }
 
-// TestCrossProtocolUnauthenticated: the connection ends without a request for a password.
+// The connection closes without a NOAUTH reply.
 func TestCrossProtocolUnauthenticated(t *testing.T) {
 	s := newTestServer(t, func(o *Options) { o.RequirePass = "secret" })
 	c := s.dial()

@@ -13,15 +13,15 @@ import (
 	"github.com/raftkv/raftkv/server/export"
 )
 
-// replica speaks to a server as a Redis does that follows it.
+// replica emulates a Redis replica.
 type replica struct {
 	*client
 	in     *bufio.Reader
 	id     string
-	offset int // of the last byte that it has read
+	offset int // offset of the last byte read
 }
 
-// psync returns a replica and the first line of the answer.
+// psync returns a replica and the first line of the PSYNC reply.
 func (s *testServer) psync(c *client, options, id string, offset int) (*replica, string) {
 	s.t.Helper()
 	r := &replica{client: c, in: bufio.NewReader(c.conn), id: id, offset: offset}
@@ -30,7 +30,7 @@ func (s *testServer) psync(c *client, options, id string, offset int) (*replica,
 	return r, r.line()
 }
 
-// follow returns a replica that has read its file.
+// follow returns a replica that has finished its full sync.
 func (s *testServer) follow(c *client) *replica {
 	s.t.Helper()
 	r, answer := s.psync(c, "", "?", -2)
@@ -82,7 +82,7 @@ func (r *replica) command() string {
 	return strings.Join(words, " ")
 }
 
-// gets wants these commands next, apart from PINGs.
+// gets expects the given commands next, ignoring PINGs.
 func (r *replica) gets(commands ...string) {
 	r.t.Helper()
 	for _, want := range commands {
@@ -107,8 +107,7 @@ func setCommand(key, value string) string {
 	return fmt.Sprintf("*3\r\n$3\r\nSET\r\n$%d\r\n%s\r\n$%d\r\n%s\r\n", len(key), key, len(value), value)
 }
 
-// TestPsyncContinues: from every offset that the replica can have, with the same bytes; from any
-// other with a full copy.
+// A partial resync from any valid offset yields the same bytes; any other offset gets a full sync.
 func TestPsyncContinues(t *testing.T) { simulate(t, testPsyncContinues) }
 
 func testPsyncContinues(t *testing.T) {
@@ -159,10 +158,10 @@ func testPsyncContinues(t *testing.T) {
 	}
 }
 
-// TestPsyncWaitsBehindTheMark: changes follow a marked file only after an acknowledgement.
-func TestPsyncWaitsBehindTheMark(t *testing.T) { simulate(t, testPsyncWaitsBehindTheMark) }
+// After an EOF-marked file, the stream starts only once the replica acknowledges.
+func TestPsyncWaitsForAck(t *testing.T) { simulate(t, testPsyncWaitsForAck) }
 
-func testPsyncWaitsBehindTheMark(t *testing.T) {
+func testPsyncWaitsForAck(t *testing.T) {
 	s := newTestServer(t)
 	r, _ := s.psync(s.dial(), "capa eof", "?", -2)
 	s.dial().roundTrip("SET k v\r\n", "+OK\r\n")
@@ -201,7 +200,7 @@ func TestSyncReplica(t *testing.T) {
 	r.gets("SELECT 0", "SET k v")
 }
 
-// TestWaitExport: only what a replica has acknowledged counts, and INFO and ROLE show the same.
+// Only acknowledged offsets count, and INFO and ROLE agree with them.
 func TestWaitExport(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
@@ -222,24 +221,25 @@ func TestWaitExport(t *testing.T) {
 	c.readUntil("flags=S ")
 }
 
-// TestWaitExportSeesAnEarlyAcknowledgement: one that comes before the node has noted the file's end.
+// An ACK may arrive before the node has recorded the end of the transfer.
 func TestWaitExportSeesAnEarlyAcknowledgement(t *testing.T) {
 	s := newTestServer(t)
 	c, other := s.dial(), s.dial()
 	c.roundTrip("SET k v\r\n", "+OK\r\n")
-	r, _ := s.psync(s.meet(), "", "?", 1) // the file waits until it is read
+	r, _ := s.psync(s.dialPipe(), "", "?", 1) // the transfer blocks until it is read
 	r.ack()
 	until(t, "the acknowledgement", func() bool { return s.Exports().Replicas()[0].Index > 0 })
 	c.send("RAFT.WAITEXPORT 1 0\r\n")
-	for range 100 { // by then it usually waits
+	for range 100 { // give the wait time to start
 		other.roundTrip("PING\r\n", "+PONG\r\n")
 	}
 	r.sizedFile()
 	c.expect(":1\r\n")
 }
 
-// TestReplicaIsCut: by a node that cannot vouch for its data, for its speed, and for its rights.
-func TestReplicaIsCut(t *testing.T) {
+// A replica is disconnected if the node may be stale, if the replica is too slow, or if it loses
+// permission.
+func TestReplicaIsDisconnected(t *testing.T) {
 	megabyte := setCommand("k", strings.Repeat("x", 1<<20))
 	for name, cause := range map[string]func(*testServer, *client){
 		"cut off":  func(s *testServer, _ *client) { s.fake.set(func(f *fake) { f.barrierErr = api.ErrNoLeader }) },
@@ -254,11 +254,11 @@ func TestReplicaIsCut(t *testing.T) {
 			s := newTestServer(t)
 			c := s.dial()
 			c.roundTrip("CONFIG SET repl-backlog-size 1mb client-output-buffer-limit 'replica 4mb 0 0'\r\n", "+OK\r\n")
-			r := s.follow(s.meet()) // which reads no more
+			r := s.follow(s.dialPipe()) // stops reading here
 			cause(s, c)
 			s.awaitReplicas(0)
 			if slow := s.Exports().Counts().Slow == 1; slow != strings.HasSuffix(name, "limit") {
-				t.Errorf("cut for its speed: %v", slow)
+				t.Errorf("disconnected as too slow: %v", slow)
 			}
 			s.fake.set(func(f *fake) { f.barrierErr = nil })
 			want := map[string]string{"cut off": "+CONTINUE", "diverged": "+FULLRESYNC", "rights": "-NOPERM"}[name]
@@ -302,7 +302,7 @@ func TestPsyncRefusals(t *testing.T) {
 	c.markedFile()
 }
 
-// TestSyncHasUsers: for a client that may list them. A replica gets none.
+// The RDB file includes users only for clients that may run ACL LIST, and never for replicas.
 func TestSyncHasUsers(t *testing.T) {
 	s := newTestServer(t)
 	s.dial().roundTrip("ACL SETUSER copier on nopass +sync +replconf\r\n", "+OK\r\n")

@@ -8,13 +8,12 @@ import (
 	"testing"
 )
 
-// answer is a reply or message of pub/sub in RESP2: words as bulk strings, a number last. In
-// RESP3 its first byte differs.
+// answer encodes a subscription confirmation in RESP2. RESP3 differs only in the first byte.
 func answer(kind, name string, count int) string {
 	return "*3\r\n" + bulk(kind) + bulk(name) + fmt.Sprintf(":%d\r\n", count)
 }
 
-// message is what a listener gets, in RESP2.
+// message encodes a pub/sub message in RESP2.
 func message(words ...string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "*%d\r\n", len(words))
@@ -24,7 +23,7 @@ func message(words ...string) string {
 	return b.String()
 }
 
-// push has RESP3's form of answers and messages.
+// push converts confirmations and messages to RESP3.
 func push(messages ...string) string {
 	for i, m := range messages {
 		messages[i] = ">" + m[1:]
@@ -34,8 +33,8 @@ func push(messages ...string) string {
 
 const onlyThese = "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context\r\n"
 
-// What clients get, as recorded from redis-server 7.0.15 and valkey-server 8.0. Each step ends
-// when the client has got all that it should.
+// Replies were recorded from redis-server 7.0.15 and valkey-server 8.0. Each step waits for all its
+// expected output.
 func TestPubSub(t *testing.T) {
 	type step struct{ who, send, want string }
 	for _, tt := range []struct {
@@ -138,7 +137,7 @@ func TestPubSub(t *testing.T) {
 	}
 }
 
-// A client whose user may no longer hear what it has subscribed to is cut, as in Redis.
+// As in Redis, a subscriber is disconnected when its user loses access to a subscribed channel.
 func TestPubSubPermissions(t *testing.T) {
 	s := newTestServer(t)
 	admin := s.dial()
@@ -152,19 +151,19 @@ func TestPubSubPermissions(t *testing.T) {
 	const denied = "-NOPERM No permissions to access a channel\r\n"
 	both := listener("SUBSCRIBE x\r\nSUBSCRIBE x y\r\nPSUBSCRIBE px\r\nPSUBSCRIBE p*", answer("subscribe", "x", 1)+denied+denied+answer("psubscribe", "p*", 2))
 	one := listener("SUBSCRIBE x", answer("subscribe", "x", 1))
-	admin.roundTrip("ACL SETUSER u -subscribe resetchannels &p* (&x +get)\r\n", "+OK\r\n") // nothing is lost
+	admin.roundTrip("ACL SETUSER u -subscribe resetchannels &p* (&x +get)\r\n", "+OK\r\n") // the subscriptions are still allowed
 	admin.roundTrip("ACL SETUSER u clearselectors resetchannels &x &y\r\n", "+OK\r\n")
-	both.expectCut()
+	both.expectDisconnect()
 	one.send("PING\r\n")
 	one.expect("*2\r\n" + bulk("pong") + bulk(""))
 	admin.roundTrip("PUBLISH x 1\r\n", ":1\r\n")
 	one.expect(message("message", "x", "1"))
 	admin.roundTrip("ACL DELUSER u\r\n", ":1\r\n")
-	one.expectCut()
+	one.expectDisconnect()
 	until(t, "the end of the subscriptions", func() bool { return s.shared.PubSub.Clients() == 0 })
 }
 
-// A subscriber that is cut no longer counts, even before its goroutine has noticed.
+// A killed subscriber stops counting immediately, before its goroutine exits.
 func TestKilledSubscriber(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
@@ -176,7 +175,7 @@ func TestKilledSubscriber(t *testing.T) {
 	}
 }
 
-// CLIENT LIST and INFO tell who listens.
+// CLIENT LIST and INFO report subscribers.
 func TestPubSubClients(t *testing.T) {
 	s := newTestServer(t)
 	a, b := s.dial(), s.dial()
@@ -197,7 +196,7 @@ func TestPubSubClients(t *testing.T) {
 	}
 }
 
-// A RESP2 client learns what it must forget through another connection, which listens.
+// A RESP2 client receives invalidations through another, subscribed connection.
 func TestTrackingThroughPubSub(t *testing.T) {
 	s := newTestServer(t)
 	messages, caching, other := s.dial(), s.dial(), s.dial()
@@ -209,8 +208,7 @@ func TestTrackingThroughPubSub(t *testing.T) {
 	messages.expect("*3\r\n" + bulk("message") + bulk("__redis__:invalidate") + "*1\r\n" + bulk("k"))
 }
 
-// A message of a transaction is sent in its place among the writes, and not at all if the
-// transaction does not run.
+// A message in a transaction is ordered with the writes, and is not sent if the transaction aborts.
 func TestPublishInTransaction(t *testing.T) {
 	s := newTestServer(t)
 	listener, a, b := s.dial(), s.dial(), s.dial()
@@ -228,8 +226,7 @@ func TestPublishInTransaction(t *testing.T) {
 	listener.expect(message("message", "x", "4"))
 }
 
-// Messages and writes of several clients have the same order: the last message tells the value
-// that a key has.
+// Messages and writes share one order across clients, so the last message matches the key's value.
 func TestPublishedOrderIsThatOfWrites(t *testing.T) {
 	s := newTestServer(t)
 	listener := s.dial()
@@ -257,8 +254,7 @@ func TestPublishedOrderIsThatOfWrites(t *testing.T) {
 	s.dial().roundTrip("GET k\r\n", bulk(last))
 }
 
-// A subscriber that does not read is cut at its limit. The others get everything, and nobody
-// waits for it.
+// A subscriber that does not read is disconnected at its limit, without delaying other clients.
 func TestSlowSubscriber(t *testing.T) {
 	s := newTestServer(t)
 	slow, quick, publisher := s.dial(), s.dial(), s.dial()
@@ -269,20 +265,20 @@ func TestSlowSubscriber(t *testing.T) {
 	}
 	payload := strings.Repeat("x", 50_000)
 	one := message("message", "x", payload)
-	for range 400 { // more than sockets hold
+	for range 400 { // overflow the socket buffers
 		publisher.send("PUBLISH x " + payload + "\r\n")
 		publisher.readUntil("\r\n")
 		quick.expect(one)
 	}
 	until(t, "the end of the slow client", func() bool { return s.shared.PubSub.Clients() == 1 })
 	if n := s.shared.Stats.OutputCuts.Load(); n != 1 {
-		t.Errorf("%d clients were cut", n)
+		t.Errorf("%d clients were disconnected", n)
 	}
 	publisher.roundTrip("PUBLISH x 1\r\n", ":1\r\n")
 }
 
-// The messages of a pipeline go out together, and each command gets its own reply. A message
-// that the user may not send keeps back no other.
+// Pipelined messages are sent as a batch, with one reply each. A denied message does not hold back
+// the others.
 func TestPublishInPipeline(t *testing.T) {
 	s := newTestServer(t)
 	listener, admin, c := s.dial(), s.dial(), s.dial()

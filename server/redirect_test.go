@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/server/users"
 )
 
-// follower makes the server follow node2, which is another server.
+// follower returns a follower and the second server that is its leader.
 func follower(t *testing.T) (here, leader *testServer) {
 	t.Helper()
 	here, leader = newTestServer(t), newTestServer(t, func(o *Options) { o.NodeID = "node2" })
@@ -75,8 +75,7 @@ func TestOnFollower(t *testing.T) {
 	}
 }
 
-// TestForwardNeedsABarrier: if a follower does not know whether it has all changes of
-// users, it forwards nothing, even if it could.
+// A follower forwards nothing unless it can confirm that its ACL is current.
 func TestForwardNeedsABarrier(t *testing.T) {
 	here, leader := follower(t)
 	here.fake.set(func(f *fake) { f.barrierErr = api.ErrNoLeader })
@@ -107,8 +106,8 @@ func TestWithoutLeader(t *testing.T) {
 	}
 }
 
-// A node believes that it leads, and learns from the log or the barrier that it does not.
-func TestLeadershipLostOnTheWay(t *testing.T) {
+// The node learns of its lost leadership from a proposal or a barrier.
+func TestLeadershipLostInFlight(t *testing.T) {
 	const moved = "-MOVED 12182 127.0.0.1:6380\r\n"
 	for _, tt := range []struct {
 		in   []string
@@ -132,7 +131,7 @@ func TestLeadershipLostOnTheWay(t *testing.T) {
 	}
 }
 
-// lostLeader is a node whose barrier already knows about a change that Leader does not know.
+// lostLeader is a node whose barrier detects a leader change that Leader does not report yet.
 type lostLeader struct{ *fake }
 
 func (l lostLeader) ReadBarrier(context.Context) (int64, error) {
@@ -183,19 +182,19 @@ func TestRunForwarded(t *testing.T) {
 		t.Errorf("%q, %v", got, err)
 	}
 	if _, err := do(leader, "EXEC broken"); err == nil {
-		t.Error("a broken transaction was taken")
+		t.Error("accepted a malformed transaction")
 	}
 	if got := localDo(t, leader, "DBSIZE"); got != ":0\r\n" {
 		t.Errorf("it ran in the wrong database: %q", got)
 	}
-	// A command is forwarded only once: if the receiving node does not lead, it answers
-	// with the leader.
+	// A command is forwarded at most once: a receiver that does not lead returns the leader's
+	// address.
 	var other *api.NotLeaderError
 	if _, err := do(here, "FLUSHALL"); !errors.As(err, &other) {
 		t.Errorf("got %v", err)
 	}
 	if _, err := here.RunForwarded(ctx, api.Caller{DB: 99}, [][]byte{[]byte("FLUSHALL")}); err == nil {
-		t.Error("took a database that there is not")
+		t.Error("accepted a nonexistent database")
 	}
 }
 
@@ -235,8 +234,8 @@ func TestWatchOutlastsTheChangeOfLeader(t *testing.T) {
 	}
 }
 
-// TestForwardWithoutBarrier: if a follower cannot check that its client still has the
-// permission, the command is not done, even though the leader would do it.
+// If a follower cannot recheck the client's permissions, the command fails even though the leader
+// would accept it.
 func TestForwardWithoutBarrier(t *testing.T) {
 	here, leader := follower(t)
 	here.fake.set(func(f *fake) { f.barrierErr = api.ErrNoLeader })

@@ -61,7 +61,7 @@ func TestShutdownCommand(t *testing.T) {
 	c.roundTrip("SHUTDOWN SAVE\r\n", "-ERR Errors trying to SHUTDOWN. Check logs.\r\n")
 	select {
 	case <-stopped:
-		t.Error("stopped all the same")
+		t.Error("server stopped unexpectedly")
 	default:
 	}
 	for _, line := range []string{"SHUTDOWN SAVE FORCE", "SHUTDOWN", "shutdown nosave now force"} {

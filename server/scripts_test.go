@@ -11,8 +11,8 @@ import (
 	"github.com/raftkv/raftkv/server/acl"
 )
 
-// The commands of a script are shown and counted as in Redis: an error counts once, also if the
-// script hands it on.
+// Script commands are monitored and counted as in Redis. An error counts once, even if the script
+// returns it.
 func TestScriptIsCounted(t *testing.T) {
 	s := newTestServer(t, func(o *Options) { o.Now = func() time.Time { return time.Unix(1700000000, 12000) } })
 	s.shared.Slowlog.Slower.Store(0)
@@ -59,7 +59,7 @@ func TestScriptIsCounted(t *testing.T) {
 	}
 }
 
-// After READONLY a follower runs a script that only reads, also one that is new to the cluster.
+// After READONLY a follower runs read-only scripts, including scripts new to the cluster.
 func TestScriptOnFollower(t *testing.T) {
 	here, _ := follower(t)
 	c := here.dial()
@@ -73,9 +73,9 @@ func TestScriptOnFollower(t *testing.T) {
 
 const noKeyInScript = "-ERR ACL failure in script: No permissions to access a key"
 
-// A script may do what its caller may do, on a follower and within MULTI, too. ACL LOG tells what it
-// was refused.
-func TestScriptRights(t *testing.T) {
+// A script has its caller's permissions, also on a follower and inside MULTI. Denials appear in ACL
+// LOG.
+func TestScriptPermissions(t *testing.T) {
 	const (
 		user = "ACL SETUSER u on nopass +@all -flushall ~a*"
 		set  = `EVAL "return redis.call('SET', ARGV[1], 1)" 0 `
@@ -96,7 +96,7 @@ func TestScriptRights(t *testing.T) {
 	if len(log) != 2 || log[0].Reason != acl.DeniedCommand || log[0].Object != "flushall" || log[0].Context != "lua" || log[1].Object != "b" {
 		t.Errorf("ACL LOG: %+v", log)
 	}
-	// A queued AUTH decides for what comes after it.
+	// A queued AUTH applies to the commands after it.
 	other := s.dial()
 	other.send(inline("MULTI", set+"b", "AUTH u x", set+"b", "EXEC"))
 	other.expect(ok + strings.Repeat("+QUEUED\r\n", 3) + "*3\r\n" + ok + ok)
@@ -135,7 +135,7 @@ func TestScriptPublishes(t *testing.T) {
 	listener.expect("*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$5\r\nhello\r\n")
 }
 
-// redis.log writes to the node's log, by its level, and not without end.
+// redis.log writes to the node's log at the given level, and is rate limited.
 func TestScriptLogs(t *testing.T) { simulate(t, testScriptLogs) }
 
 func testScriptLogs(t *testing.T) {

@@ -40,9 +40,10 @@ func (c *client) markedFile() string {
 	return file
 }
 
-// stall returns a client whose download has begun. It has no buffer, so the server waits for it.
+// stall returns a client with a download in progress. Its connection is unbuffered, so the server
+// blocks on it.
 func (s *testServer) stall() *client {
-	c := s.meet()
+	c := s.dialPipe()
 	c.send(askForRDB)
 	c.expect("+OK\r\n$EOF:")
 	return c
@@ -80,8 +81,8 @@ func (f laterFake) FollowerBarrier(context.Context) (int64, error) {
 	return f.machine.Now() + 1000, nil
 }
 
-// TestSyncLeavesOutExpired: a key whose time is over by the leader's clock is not in the file,
-// although no entry of the log has said so yet.
+// A key that has expired by the leader's clock is omitted from the file, even before the log
+// records that time.
 func TestSyncLeavesOutExpired(t *testing.T) { simulate(t, testSyncLeavesOutExpired) }
 
 func testSyncLeavesOutExpired(t *testing.T) {
@@ -90,7 +91,7 @@ func testSyncLeavesOutExpired(t *testing.T) {
 	c.roundTrip("SET fleeting v PX 10\r\n", "+OK\r\n")
 	later := New(Options{NodeID: "node1", Settings: settings.New(), Logger: slog.New(slog.DiscardHandler)}, laterFake{s.fake}, s.fake.machine)
 	t.Cleanup(func() { _ = later.Shutdown(context.Background()) })
-	c = (&testServer{Server: later, t: t}).meet()
+	c = (&testServer{Server: later, t: t}).dialPipe()
 	c.send(askForRDB)
 	c.expect("+OK\r\n$EOF:")
 	if file := c.markedFile(); strings.Contains(file, "fleeting") {
@@ -120,15 +121,15 @@ func TestSyncRefusals(t *testing.T) {
 	}
 	s.fake.set(func(f *fake) { f.barrierErr = api.ErrNoLeader })
 	c := s.dial()
-	for range 3 { // more than may run at once: a refusal keeps no place
+	for range 3 { // exceeds the concurrency limit, so a leaked slot would show
 		c.send("SYNC\r\n")
 		c.expect("-CLUSTERDOWN ")
 		c.readUntil("\r\n")
 	}
 }
 
-// TestSyncSlowReaders: they hold up nobody, only two run at once, and each one that leaves or is
-// killed makes room.
+// Slow downloads delay no other client. Only two run at once, and a disconnect or kill frees a
+// slot.
 func TestSyncSlowReaders(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
@@ -156,7 +157,7 @@ func TestSyncSlowReaders(t *testing.T) {
 	}
 }
 
-// TestSyncEndsAtShutdown: a node that stops does not wait for a download.
+// Shutdown does not wait for a download.
 func TestSyncEndsAtShutdown(t *testing.T) {
 	s := newTestServer(t)
 	c := s.stall()

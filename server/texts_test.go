@@ -1,6 +1,6 @@
 package server
 
-// Texts for clients and the log. Most of them are exactly Redis's.
+// Expected replies and log messages. Most match Redis exactly.
 const (
 	errNoKeyPerm = "NOPERM No permissions to access a key"
 	changedRules = "NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. " +

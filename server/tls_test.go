@@ -16,9 +16,8 @@ import (
 	"github.com/raftkv/raftkv/server/certs"
 )
 
-// secretly makes a server also listen with TLS, and returns the address and the client's
-// configuration.
-func secretly(t *testing.T, s *testServer) (addr string, config *tls.Config) {
+// listenTLS adds a TLS listener to s and returns its address and a client configuration.
+func listenTLS(t *testing.T, s *testServer) (addr string, config *tls.Config) {
 	t.Helper()
 	dir := t.TempDir()
 	if _, err := certs.Make(certs.Order{Dir: dir, Nodes: []string{"node1"}, Hosts: []string{"127.0.0.1"}, Days: 1}); err != nil {
@@ -39,7 +38,7 @@ func secretly(t *testing.T, s *testServer) (addr string, config *tls.Config) {
 		ended <- s.Serve(certs.NewPort(ln.(*net.TCPListener), store.Clients(), certs.RESPWords, log))
 	}()
 	t.Cleanup(func() {
-		ln.Close() // or Shutdown has done so already
+		ln.Close() // Shutdown may have closed it already
 		<-ended
 	})
 	text, err := os.ReadFile(file("ca.crt"))
@@ -65,7 +64,7 @@ func dialTLS(t *testing.T, addr string, config *tls.Config) *client {
 
 func TestClientsWithTLS(t *testing.T) {
 	s := newTestServer(t)
-	addr, config := secretly(t, s)
+	addr, config := listenTLS(t, s)
 	c := dialTLS(t, addr, config)
 	c.roundTrip("PING\r\n", "+PONG\r\n")
 	big := strings.Repeat("x", 1<<20)
@@ -79,19 +78,19 @@ func TestClientsWithTLS(t *testing.T) {
 	if err != nil || strings.Contains(info, "fd=-1 ") {
 		t.Errorf("CLIENT INFO: %q, %v; want its descriptor", info, err)
 	}
-	// A killed client is gone at once.
+	// CLIENT KILL closes the connection immediately.
 	victim := dialTLS(t, addr, config)
 	victim.roundTrip("CLIENT ID\r\n", ":2\r\n")
 	s.dial().roundTrip("CLIENT KILL ID 2\r\n", ":1\r\n")
 	if _, err := victim.conn.Read(make([]byte, 1)); err == nil {
-		t.Error("a killed client reads on")
+		t.Error("a killed client can still read")
 	}
 }
 
-// TestPlaintextEndsATLSSession: plaintext in a TLS connection never runs a command.
+// Plaintext on a TLS port never runs a command.
 func TestPlaintextEndsATLSSession(t *testing.T) {
 	s := newTestServer(t)
-	addr, _ := secretly(t, s)
+	addr, _ := listenTLS(t, s)
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
@@ -102,7 +101,7 @@ func TestPlaintextEndsATLSSession(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := io.ReadAll(conn); err != nil || string(got) != certs.RESPWords.UseTLS {
-		t.Errorf("it was told %q, %v", got, err)
+		t.Errorf("got %q, %v", got, err)
 	}
 	s.dial().roundTrip("EXISTS k\r\n", ":0\r\n")
 }

@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// TestTLSClientsAreTurnedAway: refused clients get Redis's error, and the next ones are
-// accepted meanwhile. The server gives a refused client one second for its handshake.
-func TestTLSClientsAreTurnedAway(t *testing.T) {
+// Rejected clients get Redis's error and one second for the handshake, without delaying other
+// clients.
+func TestTLSClientsAreRejected(t *testing.T) {
 	s := newTestServer(t, func(o *Options) { o.Settings.MaxClients.Store(1) })
-	addr, config := secretly(t, s)
+	addr, config := listenTLS(t, s)
 	first := dialTLS(t, addr, config)
 	first.roundTrip("PING\r\n", "+PONG\r\n")
 	silent := make([]*client, 3)
@@ -22,19 +22,18 @@ func TestTLSClientsAreTurnedAway(t *testing.T) {
 	}
 	got, err := io.ReadAll(dialTLS(t, addr, config).conn)
 	if err != nil || string(got) != "-ERR max number of clients reached\r\n" {
-		t.Errorf("it was told %q, %v", got, err)
+		t.Errorf("got %q, %v", got, err)
 	}
 	first.roundTrip("PING\r\n", "+PONG\r\n")
 }
 
-// TestShutdownWaitsForNoHandshake: Shutdown does not wait for a client that has connected
-// but sends nothing.
+// Shutdown does not wait for a client that never starts its handshake.
 func TestShutdownWaitsForNoHandshake(t *testing.T) {
 	s := newTestServer(t)
-	addr, config := secretly(t, s)
+	addr, config := listenTLS(t, s)
 	dialTLS(t, addr, config)
 	c := dialTLS(t, addr, config)
-	c.roundTrip("PING\r\n", "+PONG\r\n") // so the one before was accepted, too
+	c.roundTrip("PING\r\n", "+PONG\r\n") // so the earlier connection was accepted too
 	// The limit is less than the handshake timeout.
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()

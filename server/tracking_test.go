@@ -11,7 +11,7 @@ import (
 	"github.com/raftkv/raftkv/server/tracking"
 )
 
-// invalidate is the message that a client in RESP3 gets for keys.
+// invalidate encodes a RESP3 invalidation message.
 func invalidate(keys ...string) string {
 	var b strings.Builder
 	b.WriteString(">2\r\n" + bulk("invalidate"))
@@ -25,7 +25,7 @@ func invalidate(keys ...string) string {
 	return b.String()
 }
 
-// tracker is a client in RESP3 that tracks.
+// tracker returns a RESP3 client with tracking enabled.
 func (s *testServer) tracker(options string) *client {
 	s.t.Helper()
 	c := s.dial()
@@ -35,8 +35,8 @@ func (s *testServer) tracker(options string) *client {
 	return c
 }
 
-// What a client is told, and where among its replies, as recorded from redis-server 7.0.15 and
-// valkey-server 8.0. Each step ends when the client has got all that it should.
+// Invalidations and their order among replies were recorded from redis-server 7.0.15 and
+// valkey-server 8.0. Each step waits for all its expected output.
 func TestTracking(t *testing.T) {
 	type step struct{ who, send, want string }
 	tests := []struct {
@@ -74,7 +74,7 @@ func TestTracking(t *testing.T) {
 		t.Run(tt.name, simulated(func(t *testing.T) {
 			s := newTestServer(t)
 			clients := map[string]*client{"a": s.tracker(tt.options), "b": s.dial()}
-			clients["b"].roundTrip("SET first 1\r\n", "+OK\r\n") // founds the cluster
+			clients["b"].roundTrip("SET first 1\r\n", "+OK\r\n") // bootstraps the cluster
 			if strings.HasPrefix(tt.options, "BCAST NOLOOP") {
 				clients["a"].expect(invalidate("first"))
 			}
@@ -88,10 +88,10 @@ func TestTracking(t *testing.T) {
 	}
 }
 
-// A node that can't know what changes has its clients forget everything, once, and soon enough.
-func TestTrackingOutOfTouch(t *testing.T) { simulate(t, testTrackingOutOfTouch) }
+// A node that may be missing changes flushes its clients' caches once, within the staleness bound.
+func TestTrackingOnStaleNode(t *testing.T) { simulate(t, testTrackingOnStaleNode) }
 
-func testTrackingOutOfTouch(t *testing.T) {
+func testTrackingOnStaleNode(t *testing.T) {
 	s := newTestServer(t)
 	a, b := s.tracker(""), s.dial()
 	b.roundTrip("SET k 1\r\n", "+OK\r\n")
@@ -115,7 +115,8 @@ func testTrackingOutOfTouch(t *testing.T) {
 	a.expect(invalidate())
 }
 
-// Another connection can be told in a client's place. Once that is gone, the client learns it.
+// Invalidations can be redirected to another connection. The client is notified when that
+// connection closes.
 func TestTrackingRedirected(t *testing.T) { simulate(t, testTrackingRedirected) }
 
 func testTrackingRedirected(t *testing.T) {
@@ -137,7 +138,7 @@ func testTrackingRedirected(t *testing.T) {
 	a.expect(">2\r\n" + bulk("tracking-redir-broken") + fmt.Sprintf(":%d\r\n", id))
 }
 
-// Beyond tracking-table-max-keys keys are forgotten, and their clients told.
+// Keys beyond tracking-table-max-keys are evicted and invalidated.
 func TestTrackingTableIsLimited(t *testing.T) { simulate(t, testTrackingTableIsLimited) }
 
 func testTrackingTableIsLimited(t *testing.T) {
@@ -153,8 +154,7 @@ func testTrackingTableIsLimited(t *testing.T) {
 	}
 }
 
-// A client that tracks and never reads is cut at the limit for messages. Others are served
-// meanwhile.
+// A tracking client that never reads is disconnected at the output limit, without delaying others.
 func TestTrackingWithoutReading(t *testing.T) { simulate(t, testTrackingWithoutReading) }
 
 func testTrackingWithoutReading(t *testing.T) {
@@ -164,7 +164,7 @@ func testTrackingWithoutReading(t *testing.T) {
 	s.tracker("BCAST")
 	a := s.tracker("BCAST PREFIX k")
 	set := "*3\r\n" + bulk("SET") + bulk(strings.Repeat("x", 64<<10)) + bulk("1")
-	for range 1000 { // some megabytes are in the sockets' buffers
+	for range 1000 { // the socket buffers hold a few megabytes
 		b.roundTrip(set, "+OK\r\n")
 		if s.shared.Clients.Len() == 2 {
 			break
@@ -175,7 +175,7 @@ func testTrackingWithoutReading(t *testing.T) {
 	a.expect(invalidate("k"))
 }
 
-// A follower cannot know what a script has read that the leader ran for it.
+// A follower cannot know which keys a forwarded script read.
 func TestTrackingOfForwardedScript(t *testing.T) { simulate(t, testTrackingOfForwardedScript) }
 
 func testTrackingOfForwardedScript(t *testing.T) {

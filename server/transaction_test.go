@@ -108,12 +108,12 @@ func TestTransactionTooLarge(t *testing.T) {
 	value := strings.Repeat("x", 900)
 	s.dial().roundTrip(inline("MULTI", "SET a "+value, "SET b "+value, "SET c "+value, "EXEC"),
 		"+OK\r\n+QUEUED\r\n+QUEUED\r\n-ERR command exceeds the maximum size of 2000 bytes\r\n-EXECABORT Transaction discarded because of previous errors.\r\n")
-	one := strings.Repeat(value, 3) // the command alone is
+	one := strings.Repeat(value, 3) // too large even on its own
 	s.dial().roundTrip(inline("MULTI", "SET a 1")+fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$%d\r\n%s\r\n", len(one), one)+inline("EXEC", "GET a"),
 		"+OK\r\n+QUEUED\r\n-ERR command exceeds the maximum size of 2000 bytes\r\n-EXECABORT Transaction discarded because of previous errors.\r\n$-1\r\n")
 }
 
-// If another client writes between WATCH and EXEC, the transaction is not done.
+// A write by another client between WATCH and EXEC aborts the transaction.
 func TestWatchAgainstAnother(t *testing.T) {
 	s := newTestServer(t)
 	a, b := s.dial(), s.dial()
@@ -131,7 +131,7 @@ func TestWatchAgainstAnother(t *testing.T) {
 
 // A key that has expired by the leader's clock is watched as an absent one, even if it
 // has not expired by the logged clock yet.
-func TestWatchOfWhatIsDue(t *testing.T) {
+func TestWatchExpiredKey(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
 	c.roundTrip(inline("SET k v PX 20"), "+OK\r\n")

@@ -49,7 +49,7 @@ func localDo(t *testing.T, s *testServer, words ...string) string {
 // server tries again.
 func TestAcceptErrors(t *testing.T) {
 	f := newFake(t)
-	var log notebook
+	var log logBuffer
 	s := New(Options{NodeID: "node1", Logger: slog.New(slog.NewTextHandler(&log, nil))}, f, f.machine)
 	ln := &brokenListener{fail: 3, closed: make(chan struct{})}
 	ended := make(chan error)
@@ -69,7 +69,7 @@ func TestAcceptErrors(t *testing.T) {
 	}
 }
 
-// brokenListener fails some accepts, and then waits until it is closed.
+// brokenListener fails a number of Accept calls, then blocks until closed.
 type brokenListener struct {
 	fail   int
 	count  atomic.Int32
@@ -94,7 +94,7 @@ func (l *brokenListener) Close() error {
 	return nil
 }
 
-func TestBlockNoticesWhoLeaves(t *testing.T) {
+func TestBlockDetectsDisconnect(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
 	c.send("WAIT 5 0\r\n")
@@ -106,7 +106,7 @@ func TestBlockNoticesWhoLeaves(t *testing.T) {
 	until(t, "its end", func() bool { return s.shared.Clients.Len() == 0 })
 }
 
-// Commands that arrive while another one waits run after it.
+// Commands that arrive during a blocking command run after it.
 func TestBlockKeepsInput(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()

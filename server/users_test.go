@@ -31,8 +31,8 @@ const (
 	ok    = "+OK\r\n"
 )
 
-// lets says whether HTTP accepts a user.
-func (s *Server) lets(user, password string) bool {
+// accepts reports whether HTTP authentication succeeds.
+func (s *Server) accepts(user, password string) bool {
 	_, ok := s.Authenticate("192.0.2.1:1", system.Login{User: user, Password: password})
 	return ok
 }
@@ -41,8 +41,7 @@ func noCommand(user, name string) string {
 	return "-NOPERM User " + user + " has no permissions to run the '" + name + "' command\r\n"
 }
 
-// TestPipelineOfTwoUsers: commands before AUTH run as the first user, commands after it
-// as the second.
+// Commands before AUTH run as the first user, and commands after it as the second.
 func TestPipelineOfTwoUsers(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
@@ -51,8 +50,7 @@ func TestPipelineOfTwoUsers(t *testing.T) {
 		ok+ok+noKey+"$1\r\n1\r\n"+ok+ok+noKey+"$1\r\n2\r\n"+hello2+noKey+"$1\r\n1\r\n+RESET\r\n$1\r\n2\r\n")
 }
 
-// TestDeleteUser: all connections of the deleted user are closed, but the client that
-// deletes it still gets the reply.
+// Deleting a user closes its connections, but the deleting client still gets its reply.
 func TestDeleteUser(t *testing.T) {
 	s := newTestServer(t)
 	admin, idle, busy, self := s.dial(), s.dial(), s.dial(), s.dial()
@@ -68,7 +66,7 @@ func TestDeleteUser(t *testing.T) {
 		c.expectEOF()
 	}
 	admin.roundTrip(inline("GET k", "AUTH gone x", "ACL USERS"), "$1\r\nv\r\n-"+string(resp.ErrWrongPass)+"\r\n*1\r\n$7\r\ndefault\r\n")
-	// A user that is made again under the same name is another one, however fast it happens.
+	// A user recreated under the same name is a different user, however quickly that happens.
 	old := s.dial()
 	admin.roundTrip(inline("ACL SETUSER gone on nopass +@all"), ok)
 	old.roundTrip("AUTH gone x\r\n", ok)
@@ -76,9 +74,8 @@ func TestDeleteUser(t *testing.T) {
 	old.expectEOF()
 }
 
-// TestUserMadeMeanwhile: a client stays connected if its user was made just after the
-// server looked at the users.
-func TestUserMadeMeanwhile(t *testing.T) {
+// A client stays connected if its user was created just after the server loaded the user table.
+func TestUserCreatedConcurrently(t *testing.T) {
 	s := newTestServer(t)
 	before := s.shared.Users.Table()
 	c := s.dial()
@@ -101,7 +98,7 @@ func TestKillUser(t *testing.T) {
 	two.expectEOF()
 }
 
-// TestUsersOnFollower: a change made on a follower goes to the leader.
+// A follower forwards ACL changes to the leader.
 func TestUsersOnFollower(t *testing.T) {
 	here, leader := follower(t)
 	c := here.dial()
@@ -112,7 +109,7 @@ func TestUsersOnFollower(t *testing.T) {
 	d := leader.dial()
 	d.send(inline("AUTH u pw", "GET k", "DEL k"))
 	d.expect(ok + "$-1\r\n" + noCommand("u", "del"))
-	// Only changes of users may be sent like this.
+	// Other internal commands must not be accepted this way.
 	for _, words := range [][]string{{"CLUSTER-INIT", "x"}, {"MEMBER-LEFT", "node1"}, {"USERS-SET", "1"}, {"USERS-SET", "1", "x"}, {"ACL", "LIST"}} {
 		var args [][]byte
 		for _, w := range words {
@@ -124,27 +121,26 @@ func TestUsersOnFollower(t *testing.T) {
 	}
 }
 
-// lonely is a follower that loses its leader right after the leader has done what it
-// asked for.
-type lonely struct{ *fake }
+// isolatedAfterForward is a follower that loses its leader right after a successful Forward.
+type isolatedAfterForward struct{ *fake }
 
-func (l lonely) Forward(ctx context.Context, c api.Caller, args [][]byte) ([]byte, error) {
+func (l isolatedAfterForward) Forward(ctx context.Context, c api.Caller, args [][]byte) ([]byte, error) {
 	defer l.set(func(f *fake) { f.barrierErr = api.ErrNoLeader })
 	return l.fake.Forward(ctx, c, args)
 }
 
-// TestChangeNotSeenHere: if the leader has made a change and the follower cannot catch
-// up, the follower must not say that the change was not made.
+// If the change committed but the follower cannot catch up, the follower must not report that it
+// failed.
 func TestChangeNotSeenHere(t *testing.T) {
 	here, leader := follower(t)
-	here.shared.Replicator = lonely{here.fake}
+	here.shared.Replicator = isolatedAfterForward{here.fake}
 	here.dial().roundTrip("ACL SETUSER u on >pw\r\n", "-"+string(resp.ErrUnknown)+"\r\n")
-	if !leader.lets("u", "pw") {
-		t.Error("the leader has not done it")
+	if !leader.accepts("u", "pw") {
+		t.Error("the leader did not apply the change")
 	}
 }
 
-// behind is a follower that learns of a change of users only through a barrier.
+// behind is a follower that learns of ACL changes only through a barrier.
 type behind struct {
 	*fake
 	learn func()
@@ -155,8 +151,7 @@ func (b behind) FollowerBarrier(ctx context.Context) (int64, error) {
 	return b.fake.FollowerBarrier(ctx)
 }
 
-// TestFollowerBehind: if the leader has taken a permission from a user, a follower that
-// does not know it yet must not grant it.
+// A lagging follower must not honor a permission that the leader has revoked.
 func TestFollowerBehind(t *testing.T) {
 	for _, tt := range []struct {
 		name, rules, in, want string
@@ -173,7 +168,7 @@ func TestFollowerBehind(t *testing.T) {
 		{"the password", "-config|set", "CONFIG SET requirepass evil", noCommand("u", "config|set")},
 		{"a change of members", "-raft.leave", "RAFT.LEAVE node1", noCommand("u", "raft.leave")},
 		{"a token", "-raft.token|create", "RAFT.TOKEN CREATE", noCommand("u", "raft.token|create")},
-		{"the user", "", "GET k", ""}, // cut, with or without NOAUTH before
+		{"the user", "", "GET k", ""}, // disconnected, possibly after NOAUTH
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			here, leader := follower(t)
@@ -235,18 +230,17 @@ func TestFollowerBehind(t *testing.T) {
 	}
 }
 
-// fresh is a node that has just become leader: it gets earlier acknowledged changes only
-// through a barrier.
-type fresh struct {
+// freshLeader is a new leader that applies earlier acknowledged changes only during a barrier.
+type freshLeader struct {
 	*fake
 	settled *atomic.Bool
 	err     *atomic.Pointer[error]
 	learn   func()
 }
 
-func (f fresh) Settled() bool { return f.settled.Load() }
+func (f freshLeader) Settled() bool { return f.settled.Load() }
 
-func (f fresh) ReadBarrier(ctx context.Context) (int64, error) {
+func (f freshLeader) ReadBarrier(ctx context.Context) (int64, error) {
 	if err := f.err.Load(); err != nil {
 		return 0, *err
 	}
@@ -256,15 +250,15 @@ func (f fresh) ReadBarrier(ctx context.Context) (int64, error) {
 	return f.fake.ReadBarrier(ctx)
 }
 
-// FollowerBarrier is a ReadBarrier where the node leads.
-func (f fresh) FollowerBarrier(ctx context.Context) (int64, error) { return f.ReadBarrier(ctx) }
+// FollowerBarrier equals ReadBarrier on the leader.
+func (f freshLeader) FollowerBarrier(ctx context.Context) (int64, error) { return f.ReadBarrier(ctx) }
 
-// newLeader is such a node. It does not know yet that a user may no longer run GET, DEL
-// and DEBUG.
-func newLeader(t *testing.T) (*testServer, fresh) {
+// newLeader returns a freshLeader that has not yet applied the revocation of GET, DEL and DEBUG
+// from a user.
+func newLeader(t *testing.T) (*testServer, freshLeader) {
 	t.Helper()
 	s := newTestServer(t, allowDebug)
-	rep := fresh{fake: s.fake, settled: new(atomic.Bool), err: new(atomic.Pointer[error])}
+	rep := freshLeader{fake: s.fake, settled: new(atomic.Bool), err: new(atomic.Pointer[error])}
 	rep.settled.Store(true)
 	s.dial().roundTrip(inline("ACL SETUSER u on nopass +@all ~*"), ok)
 	at := s.shared.Users.Revision()
@@ -287,8 +281,7 @@ func newLeader(t *testing.T) (*testServer, fresh) {
 	return s, rep
 }
 
-// TestNewLeaderPopulates: DEBUG POPULATE writes nothing for a user who may no longer run
-// DEBUG.
+// DEBUG POPULATE writes nothing for a user who has lost DEBUG.
 func TestNewLeaderPopulates(t *testing.T) {
 	s, rep := newLeader(t)
 	c := s.dial()
@@ -297,9 +290,8 @@ func TestNewLeaderPopulates(t *testing.T) {
 	c.roundTrip(inline("DEBUG POPULATE 1 b", "EXISTS a:0 b:0"), noCommand("u", "debug")+":1\r\n")
 }
 
-// TestNewLeader: the last leader has taken permissions from a user. A new leader that has
-// not applied that yet must not run the user's writes, or the commands that go to the log
-// with them.
+// A new leader that has not yet applied a revocation must not run the user's writes, or the
+// commands batched with them.
 func TestNewLeader(t *testing.T) {
 	s, rep := newLeader(t)
 	c := s.dial()
@@ -324,8 +316,8 @@ func TestNewLeader(t *testing.T) {
 	}
 }
 
-// TestUsersTogether: no change is lost if many are made at the same time.
-func TestUsersTogether(t *testing.T) {
+// Concurrent ACL changes are not lost.
+func TestConcurrentUserChanges(t *testing.T) {
 	s := newTestServer(t)
 	const clients, each = 4, 10
 	var work sync.WaitGroup
@@ -344,8 +336,7 @@ func TestUsersTogether(t *testing.T) {
 	}
 }
 
-// TestRestartedNode: until a restarted node has caught up with the log, it uses the users
-// from when it stopped, and never older ones.
+// Until it catches up, a restarted node uses the ACL it had at shutdown, never an older one.
 func TestRestartedNode(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.json")
 	first := newTestServer(t, func(o *Options) { o.UsersFile = path })
@@ -365,32 +356,31 @@ func TestRestartedNode(t *testing.T) {
 	f.own = s.Server
 	s.shared.Started = s.shared.Started.Add(-time.Hour)
 	if s.Open() || s.Denies("192.0.2.7:1") {
-		t.Error("without the log anybody is let in")
+		t.Error("unauthenticated client admitted before log replay")
 	}
-	if !s.lets("u", "pw") || s.lets("u", "other") {
+	if !s.accepts("u", "pw") || s.accepts("u", "other") {
 		t.Error("u is not known")
 	}
-	s.shared.Users.Learn(&system.Users{Revision: 1}) // of the log that is replayed
+	s.shared.Users.Learn(&system.Users{Revision: 1}) // from log replay
 	if s.Open() {
-		t.Error("what was once is in force again")
+		t.Error("log replay restored an outdated ACL")
 	}
 	s.shared.Users.Learn(&system.Users{Revision: 3, List: []system.User{{Name: "v", Rules: "on\nnopass", Born: 3}}})
-	if s.lets("u", "pw") || !s.lets("v", "") {
-		t.Error("what is newer is not in force")
+	if s.accepts("u", "pw") || !s.accepts("v", "") {
+		t.Error("newer ACL was not applied")
 	}
-	// A client that was let in early must give a password as soon as the node knows that
-	// there is one.
-	early := s.meet()
+	// A client admitted early must authenticate as soon as the node learns of a password.
+	early := s.dialPipe()
 	early.roundTrip("ACL WHOAMI\r\n", "$7\r\ndefault\r\n")
 	s.shared.Users.Learn(&system.Users{Revision: 4, List: []system.User{{Name: "default", Rules: "on\n+@all", Born: 4}}})
-	early.roundTrip("ACL WHOAMI\r\n", "$7\r\ndefault\r\n") // before anything is known for certain
+	early.roundTrip("ACL WHOAMI\r\n", "$7\r\ndefault\r\n") // before the ACL is confirmed
 	s.shared.Users.Settle()
 	early.send("PING\r\n")
 	early.expect("-" + string(resp.ErrNoAuth) + "\r\n")
 }
 
-// TestUnreadableUsers: if a node cannot read its users file, it lets nobody in until it
-// has caught up, whatever is in an old snapshot. Then it writes the file again.
+// A node that cannot read its users file admits no client until it has caught up, whatever an old
+// snapshot says. Then it rewrites the file.
 func TestUnreadableUsers(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.json")
 	if err := os.WriteFile(path, []byte("{"), 0o600); err != nil {
@@ -404,16 +394,16 @@ func TestUnreadableUsers(t *testing.T) {
 	}
 	s.shared.Started = s.shared.Started.Add(-time.Hour)
 	s.shared.Users.Learn(&system.Users{Revision: 1, List: []system.User{{Name: "default", Rules: "on\nnopass\n+@all", Born: 1}}})
-	c := (&testServer{Server: s, fake: f, t: t}).meet()
+	c := (&testServer{Server: s, fake: f, t: t}).dialPipe()
 	c.send("PING\r\n")
 	c.expect("-" + string(resp.ErrNoAuth) + "\r\n")
-	if s.Open() || s.lets("default", "") || s.lets("default", "flag") {
-		t.Error("somebody is let in")
+	if s.Open() || s.accepts("default", "") || s.accepts("default", "flag") {
+		t.Error("a client was admitted")
 	}
 	s.shared.Users.Settle()
 	c.roundTrip("PING\r\n", "+PONG\r\n")
 	if !s.Open() {
-		t.Error("what the cluster has is not in force")
+		t.Error("the cluster's ACL was not applied")
 	}
 	s.shared.Users.Keep(s.shared.Users.Table())
 	if kept, err := os.ReadFile(path); err != nil || !bytes.Contains(kept, []byte(`"Revision":1`)) {
@@ -421,7 +411,7 @@ func TestUnreadableUsers(t *testing.T) {
 	}
 }
 
-// TestPasswordOfFlag: the flag's password counts as long as the log has none.
+// The password flag applies until the log sets a password.
 func TestPasswordOfFlag(t *testing.T) {
 	var log bytes.Buffer
 	s := newTestServer(t, func(o *Options) {
@@ -431,7 +421,7 @@ func TestPasswordOfFlag(t *testing.T) {
 	c := s.dial()
 	c.send("PING\r\nAUTH flag\r\nACL SETUSER default -flushall\r\n")
 	c.expect("-" + string(resp.ErrNoAuth) + "\r\n" + ok + ok)
-	s.dial().roundTrip("AUTH flag\r\nFLUSHALL\r\n", ok+noCommand("default", "flushall")) // taken along into the log
+	s.dial().roundTrip("AUTH flag\r\nFLUSHALL\r\n", ok+noCommand("default", "flushall")) // the flag's password was copied into the log
 	c.roundTrip("CONFIG SET requirepass other timeout 0\r\n", ok)
 	d := s.dial()
 	d.send("AUTH flag\r\nAUTH other\r\n")
@@ -466,9 +456,8 @@ func TestLocalUser(t *testing.T) {
 	}
 }
 
-// TestTokenOfEither: an HTTP token can be read in two ways. ACL LOG must not get any part
-// of it that could be secret.
-func TestTokenOfEither(t *testing.T) {
+// An HTTP token has two interpretations. ACL LOG must not record any part that could be secret.
+func TestAmbiguousToken(t *testing.T) {
 	s := newTestServer(t)
 	s.dial().roundTrip(inline("ACL SETUSER u on >x", "ACL SETUSER default >pa:ss"), ok+ok)
 	try := func(user, password string) string {
@@ -476,7 +465,7 @@ func TestTokenOfEither(t *testing.T) {
 		return who
 	}
 	if try("u", "x") != "u" || try("pa", "ss") != users.Default || s.shared.Users.Log.Latest(1) != nil {
-		t.Errorf("right ones are refused, or logged: %v", s.shared.Users.Log.Latest(9))
+		t.Errorf("valid credentials were rejected or logged: %v", s.shared.Users.Log.Latest(9))
 	}
 	for _, tt := range []struct{ user, password, logged string }{{"u", "y", "u"}, {"pa", "sss", users.Default}} {
 		if who := try(tt.user, tt.password); who != "" {
@@ -488,9 +477,9 @@ func TestTokenOfEither(t *testing.T) {
 	}
 }
 
-// TestSecretsAreNowhere sends secrets in every possible way, and searches for them
-// everywhere that can be read.
-func TestSecretsAreNowhere(t *testing.T) {
+// TestSecretsAreNotLeaked sends secrets in every possible way and searches all readable output for
+// them.
+func TestSecretsAreNotLeaked(t *testing.T) {
 	var log syncBuffer
 	path := filepath.Join(t.TempDir(), "users.json")
 	s := newTestServer(t, func(o *Options) {
@@ -515,7 +504,7 @@ func TestSecretsAreNowhere(t *testing.T) {
 		"MIGRATE h 1 k 0 1 AUTH s3cret-migrate", "MIGRATE h 1 k 0 1 COPY AUTH2 u s3cret-migrate KEYS k",
 		"MULTI\r\nAUTH bob s3cret-bob\r\nACL SETUSER bob >s3cret-multi\r\nEXEC")
 	s.Authenticate("192.0.2.1:1", system.Login{User: "bob", Password: "s3cret-http"})
-	// As a token that may be either, mistyped.
+	// A mistyped, ambiguous token.
 	s.Authenticate("192.0.2.1:1", system.Login{User: "s3cret-to", Password: "ken"}, system.Login{User: "default", Password: "s3cret-to:ken"})
 	var seen strings.Builder
 	for _, words := range []string{"INFO all", "INFO everything", "CONFIG GET *", "SLOWLOG GET -1", "CLIENT LIST", "ACL LIST", "ACL LOG 1000", "ACL GETUSER bob", "ACL GETUSER default",

@@ -8,7 +8,7 @@ func TestWait(t *testing.T) {
 	s := newTestServer(t)
 	c, other := s.dial(), s.dial()
 	s.fake.set(func(f *fake) { f.holders, f.stored = 2, 0 })
-	c.roundTrip("WAIT 1 0\r\n", ":2\r\n") // it has written nothing
+	c.roundTrip("WAIT 1 0\r\n", ":2\r\n") // no writes yet
 	c.send("SET k v\r\nWAIT 1 20\r\nWAITAOF 1 1 20\r\nWAIT 0 0\r\nMULTI\r\nWAIT 1 0\r\nWAITAOF 0 2 0\r\nEXEC\r\n")
 	c.expect("+OK\r\n:0\r\n*2\r\n:1\r\n:0\r\n:0\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:0\r\n*2\r\n:1\r\n:0\r\n")
 	other.roundTrip("WAIT 1 0\r\n", ":2\r\n")
@@ -20,7 +20,7 @@ func TestWait(t *testing.T) {
 	c.expect("*2\r\n:1\r\n:3\r\n")
 }
 
-// TestWaitArguments: the texts are Redis 7.2's.
+// Error texts match Redis 7.2.
 func TestWaitArguments(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()

@@ -15,19 +15,19 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// waiters are the blocked commands of a fake. After each entry it runs them again, the
-// longest waiting first, until none finds anything.
+// waiters holds a fake's blocked commands. After each entry they are retried, oldest first, until
+// none makes progress.
 type waiters struct {
 	mu   sync.Mutex
 	list []*waiter // guarded by mu
 
-	stalled atomic.Bool // none of them is run, as if the entry before took very long
+	stalled atomic.Bool // suspends retries, simulating a slow entry
 }
 
 type waiter struct {
-	p     api.Proposal
-	runs  bool // guarded by waiters.mu: an entry with it is under way
-	taken bool // guarded by waiters.mu: it was taken back meanwhile
+	p        api.Proposal
+	running  bool // guarded by waiters.mu: a retry is in flight
+	canceled bool // guarded by waiters.mu: canceled during the retry
 }
 
 func (f *fake) Wait(p api.Proposal) (takeBack func()) {
@@ -38,8 +38,8 @@ func (f *fake) Wait(p api.Proposal) (takeBack func()) {
 	f.queue <- nil
 	return func() {
 		f.waiters.mu.Lock()
-		if w.runs {
-			w.taken = true
+		if w.running {
+			w.canceled = true
 			f.waiters.mu.Unlock()
 			return
 		}
@@ -54,7 +54,7 @@ func (f *fake) Wait(p api.Proposal) (takeBack func()) {
 	}
 }
 
-// serve runs the waiting commands until none is served any more.
+// serve retries the blocked commands until none makes progress.
 func (f *fake) serve() {
 	for again := !f.waiters.stalled.Load(); again; {
 		again = false
@@ -67,11 +67,11 @@ func (f *fake) serve() {
 	}
 }
 
-// try runs a waiting command, and says whether it took something.
+// try retries a blocked command and reports whether it was served.
 func (f *fake) try(w *waiter) (served bool) {
 	f.waiters.mu.Lock()
 	i := slices.Index(f.waiters.list, w)
-	w.runs = i >= 0
+	w.running = i >= 0
 	f.waiters.mu.Unlock()
 	if i < 0 {
 		return false
@@ -83,8 +83,8 @@ func (f *fake) try(w *waiter) (served bool) {
 	f.entry([]api.Proposal{p})
 	nothing := err == nil && (bytes.HasPrefix(reply, []byte("*-1")) || bytes.HasPrefix(reply, []byte("$-1")) || bytes.HasPrefix(reply, []byte("_")))
 	f.waiters.mu.Lock()
-	w.runs = false
-	if nothing && !w.taken {
+	w.running = false
+	if nothing && !w.canceled {
 		f.waiters.mu.Unlock()
 		return false
 	}
@@ -98,7 +98,7 @@ func (f *fake) try(w *waiter) (served bool) {
 	return !nothing && err == nil
 }
 
-// AwaitHolders asks again and again: tests change the fake without telling.
+// AwaitHolders polls, because tests change the fake without notification.
 func (f *fake) AwaitHolders(index uint64, want int, tell func()) (stop func()) {
 	done := make(chan struct{})
 	go func() {
@@ -117,8 +117,8 @@ func (f *fake) AwaitHolders(index uint64, want int, tell func()) (stop func()) {
 	return sync.OnceFunc(func() { close(done) })
 }
 
-// hear applies a command as a follower does.
-func (f *fake) hear(line string) {
+// applyAsFollower applies a command without waking blocked clients.
+func (f *fake) applyAsFollower(line string) {
 	var args [][]byte
 	for _, word := range strings.Fields(line) {
 		args = append(args, []byte(word))

@@ -30,37 +30,37 @@ func declACL() command {
 			run: run, Turn: early,
 		}
 	}
-	anybody := func(c command) command {
+	nonAdmin := func(c command) command {
 		c.Flags = aboutClient
 		return c
 	}
-	logged := func(c command) command { // by Raft
-		c.run, c.Early, c.Cost = forAll(c.run), false, "O(N), where N is the number of rules or users"
+	logged := func(c command) command { // replicated through the Raft log
+		c.run, c.Early, c.Cost = clusterWide(c.run), false, "O(N), where N is the number of rules or users"
 		return c
 	}
 	setuser := logged(sub("SETUSER", "username [rule [rule ...]]", "Creates or changes a user on all nodes.", cmdACLSetuser))
 	setuser.Foresee = foreseeSetuser
-	dryrun := sub("DRYRUN", "username command [arg [arg ...]]", "Says whether a user may run a command, without running it.", cmdACLDryrun)
+	dryrun := sub("DRYRUN", "username command [arg [arg ...]]", "Checks whether a user may run a command, without running it.", cmdACLDryrun)
 	dryrun.Since = "7.0.0"
 	return command{
 		Command: spec.Command{
 			Name: "ACL", Group: spec.Server, Since: "6.0.0", Cost: "Depends on subcommand.",
-			Summary: "A container for commands about users and what they may do.",
+			Summary: "A container for access control commands.",
 		},
 		sub: []command{
-			anybody(sub("CAT", "[categoryname]", "Returns the categories of commands, or the commands of one.", cmdACLCat)),
+			nonAdmin(sub("CAT", "[categoryname]", "Lists the ACL categories, or the commands in a category.", cmdACLCat)),
 			logged(sub("DELUSER", "username [username ...]", "Deletes users on all nodes and closes their connections.", cmdACLDeluser)),
 			dryrun,
-			anybody(sub("GENPASS", "[bits]", "Returns a random password of 256 bits, or of the given number of bits.", cmdACLGenpass)),
+			nonAdmin(sub("GENPASS", "[bits]", "Returns a random password of 256 bits, or of the given number of bits.", cmdACLGenpass)),
 			sub("GETUSER", "username", "Returns the rules of a user.", cmdACLGetuser),
 			helpCommand("ACL", spec.Server, spec.Loading|spec.Stale, "6.0.0"),
-			sub("LIST", "", "Returns the users with their rules, in the words of ACL SETUSER.", cmdACLList),
-			unavailable(sub("LOAD", "", "users are in the Raft log, on all nodes, and in no file.", cmdACLFile)),
-			sub("LOG", "[count | RESET]", "Returns the latest refusals of this node, or clears them.", cmdACLLog),
-			unavailable(sub("SAVE", "", "users are in the Raft log, on all nodes, and in no file.", cmdACLFile)),
+			sub("LIST", "", "Lists the users and their rules in ACL SETUSER syntax.", cmdACLList),
+			unavailable(sub("LOAD", "", "users are replicated through the Raft log, not stored in an ACL file.", cmdACLFile)),
+			sub("LOG", "[count | RESET]", "Lists or clears this node's recent ACL denials.", cmdACLLog),
+			unavailable(sub("SAVE", "", "users are replicated through the Raft log, not stored in an ACL file.", cmdACLFile)),
 			setuser,
 			sub("USERS", "", "Returns the names of the users.", cmdACLUsers),
-			anybody(sub("WHOAMI", "", "Returns the name of this connection's user.", cmdACLWhoami)),
+			nonAdmin(sub("WHOAMI", "", "Returns the name of this connection's user.", cmdACLWhoami)),
 		},
 	}
 }
@@ -113,7 +113,7 @@ func cmdACLDeluser(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// countNames counts each name once.
+// countNames returns the number of distinct user names in changes.
 func countNames(changes []system.UserChange) int {
 	seen := make(map[string]bool)
 	for _, c := range changes {
@@ -136,7 +136,7 @@ func cmdACLDryrun(s caller, args [][]byte, w *resp.Writer) error {
 		return resp.WrongArity(decl.FullName())
 	}
 	switch d := a.Check(decl, line); d.Reason {
-	case acl.Allowed, acl.DeniedPattern: // Redis looks at such options when the command runs
+	case acl.Allowed, acl.DeniedPattern: // Redis checks pattern options only at execution time
 		w.OK()
 	case acl.DeniedCommand:
 		w.BulkString("User " + a.Name + " has no permissions to run the '" + decl.FullName() + "' command")
@@ -147,7 +147,7 @@ func cmdACLDryrun(s caller, args [][]byte, w *resp.Writer) error {
 }
 
 func cmdACLGenpass(_ caller, args [][]byte, w *resp.Writer) error {
-	const most = 4096
+	const maxBits = 4096
 	bits := int64(256)
 	if len(args) > 3 {
 		return resp.SubcommandSyntax(args[0], args[1])
@@ -158,8 +158,8 @@ func cmdACLGenpass(_ caller, args [][]byte, w *resp.Writer) error {
 			return resp.ErrNotInteger
 		}
 	}
-	if bits <= 0 || bits > most {
-		return resp.Error("ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to " + strconv.Itoa(most))
+	if bits <= 0 || bits > maxBits {
+		return resp.Error("ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to " + strconv.Itoa(maxBits))
 	}
 	digits := (bits + 3) / 4
 	random := make([]byte, (digits+1)/2)
@@ -213,7 +213,8 @@ func cmdACLList(s caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// cmdACLFile is LOAD and SAVE. The error begins like Redis's, whose advice would be wrong here.
+// cmdACLFile rejects ACL LOAD and ACL SAVE. The error starts like Redis's but omits its advice,
+// which does not apply here.
 func cmdACLFile(caller, [][]byte, *resp.Writer) error {
 	return resp.Error("ERR This Redis instance is not configured to use an ACL file. Users made with ACL SETUSER are in the Raft log: all nodes have them, and they survive restarts.")
 }
@@ -259,11 +260,7 @@ func cmdACLLog(s caller, args [][]byte, w *resp.Writer) error {
 }
 
 func cmdACLSetuser(s caller, args [][]byte, w *resp.Writer) error {
-	if err := s.setUser(string(args[2]), texts(args[3:])); err != nil {
-		return err
-	}
-	w.OK()
-	return nil
+	return ok(w, s.setUser(string(args[2]), texts(args[3:])))
 }
 
 func texts(args [][]byte) []string {
@@ -274,7 +271,7 @@ func texts(args [][]byte) []string {
 	return list
 }
 
-// setUser makes or changes a user on all nodes.
+// setUser creates or modifies a user on all nodes.
 func (s caller) setUser(name string, rules []string) error {
 	if err := acl.CheckName(name); err != nil {
 		return resp.Error("ERR " + err.Error())
@@ -284,7 +281,7 @@ func (s caller) setUser(name string, rules []string) error {
 		if a := t.Get(name); a != nil {
 			user = a.User
 		}
-		_, stored, err := modify(s.Session, user, rules)
+		_, stored, err := applyRules(s.Session, user, rules)
 		if err != nil {
 			return nil, resp.Error("ERR " + err.Error())
 		}
@@ -292,9 +289,10 @@ func (s caller) setUser(name string, rules []string) error {
 	})
 }
 
-// modify returns a user after the rules of ACL SETUSER, and what the log keeps of it.
-func modify(s *session.Session, user *acl.User, rules []string) (next *acl.User, stored []string, err error) {
-	version := cmp.Or(s.Machine.Version(), feature.Newest) // a node without a cluster founds one at the newest
+// applyRules applies ACL SETUSER rules to user. It returns the resulting user and the rules to
+// store in the log.
+func applyRules(s *session.Session, user *acl.User, rules []string) (next *acl.User, stored []string, err error) {
+	version := cmp.Or(s.Machine.Version(), feature.Newest) // an uninitialized node will bootstrap at the newest version
 	if next, err = user.Modify(rules); err == nil {
 		err = next.CheckFor(version)
 	}
@@ -310,12 +308,12 @@ func modify(s *session.Session, user *acl.User, rules []string) (next *acl.User,
 	return next, next.Stored(), nil
 }
 
-// foreseeSetuser says what a queued ACL SETUSER will make of the account that runs it.
+// foreseeSetuser predicts the effect of a queued ACL SETUSER on the account that runs it.
 func foreseeSetuser(s *session.Session, by *users.Account, args [][]byte) (f session.Foreseen) {
 	if string(args[2]) != by.Name {
 		return f
 	}
-	if user, _, err := modify(s, by.User, texts(args[3:])); err == nil {
+	if user, _, err := applyRules(s, by.User, texts(args[3:])); err == nil {
 		f.Account = by.With(user)
 	}
 	return f
@@ -331,24 +329,24 @@ func cmdACLWhoami(s caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// aclLogLength is acllog-max-len.
+// aclLogLength adapts the ACL log to the acllog-max-len setting.
 type aclLogLength struct{ log *acl.Log }
 
 func (l aclLogLength) Load() int64   { return int64(l.log.Max()) }
 func (l aclLogLength) Store(n int64) { l.log.SetMax(int(n)) }
 
-// tries is how often a change of users is tried if other changes come first.
-const tries = 16
+// maxUserAttempts limits the retries of a user change that conflicts with concurrent changes.
+const maxUserAttempts = 16
 
-// changeUsers changes users through the log. edit makes the changes from the current users;
-// if there are none, nothing is logged. It returns once this node has applied the change.
+// changeUsers replicates the changes that edit derives from the current user table, if any. It
+// returns once this node has applied them.
 func (s caller) changeUsers(edit func(t *users.Table) ([]system.UserChange, error)) error {
 	return s.Spare(func() error { return s.tryUsers(edit) })
 }
 
 func (s caller) tryUsers(edit func(t *users.Table) ([]system.UserChange, error)) error {
-	for range tries {
-		// A follower may be behind, but a client must see its own earlier change.
+	for range maxUserAttempts {
+		// A follower may lag, but a client must see its own earlier changes.
 		if _, self, _ := s.Replicator.Leader(); !self {
 			if _, err := s.Replicator.FollowerBarrier(s.Context()); err != nil {
 				return err
@@ -359,14 +357,14 @@ func (s caller) tryUsers(edit func(t *users.Table) ([]system.UserChange, error))
 		if err != nil || len(changes) == 0 {
 			return err
 		}
-		err = s.log(system.UsersSet(t.Revision(), changes...))
+		err = s.replicate(system.UsersSet(t.Revision(), changes...))
 		switch {
 		case err == nil:
-			// The revision after t's is this change. This node may have become leader meanwhile
-			// without having applied it yet.
+			// This change is the revision after t's. If this node became leader in the meantime, it
+			// may not have applied the change yet.
 			if s.Users.Revision() <= t.Revision() {
 				if _, err := s.Replicator.FollowerBarrier(s.Context()); err != nil {
-					return api.ErrUnknownOutcome // it is done, but not here yet
+					return api.ErrUnknownOutcome // committed, but not applied here yet
 				}
 			}
 			return nil

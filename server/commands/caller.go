@@ -10,18 +10,18 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// caller is the client that runs a command. Through its session a handler reaches what all
-// sessions share; srv is what only commands need.
+// caller is the client running a command. Session gives access to the state shared by all sessions,
+// srv to the state that only commands use.
 type caller struct {
 	*session.Session
 	srv *Server
 }
 
-// raftTimeout bounds a change of the cluster: a node that joins must catch up first.
+// raftTimeout bounds a cluster operation. It is long because a joining node must catch up first.
 const raftTimeout = 2 * time.Minute
 
-// await runs do, which may take long, and notices meanwhile if the client leaves. do goes on
-// in that case.
+// await runs a slow operation while watching for the client to disconnect. A disconnect does not
+// cancel the operation.
 func (s caller) await(do func(ctx context.Context) error) (err error) {
 	s.Block(func(context.Context) {
 		ctx, cancel := context.WithTimeout(s.Cut, raftTimeout)
@@ -31,18 +31,14 @@ func (s caller) await(do func(ctx context.Context) error) (err error) {
 	return err
 }
 
-// change runs do like await and answers OK.
-func (s caller) change(w *resp.Writer, do func(ctx context.Context) error) error {
-	if err := s.await(do); err != nil {
-		return err
-	}
-	w.OK()
-	return nil
+// awaitOK is like await but replies OK on success.
+func (s caller) awaitOK(w *resp.Writer, do func(ctx context.Context) error) error {
+	return ok(w, s.await(do))
 }
 
-// forAll is run for a command that concerns more than this node: the client's permission is
-// checked against the newest users first.
-func forAll(run handler) handler {
+// clusterWide wraps the handler of a command that affects other nodes. It first rechecks the
+// client's permissions against the latest ACL.
+func clusterWide(run handler) handler {
 	return func(s caller, args [][]byte, w *resp.Writer) error {
 		if err := s.PermittedStill(args); err != nil {
 			return err
@@ -51,8 +47,8 @@ func forAll(run handler) handler {
 	}
 }
 
-// log sends a change of users or settings to the log, through the leader.
-func (s caller) log(change api.Command) error {
+// replicate commits a change of users or settings through the leader.
+func (s caller) replicate(change api.Command) error {
 	reply, err := s.Replicator.Forward(s.Context(), api.Caller{Proto: 2}, change.Args)
 	if err != nil {
 		return err
@@ -64,7 +60,7 @@ func (s caller) log(change api.Command) error {
 	return v.Err()
 }
 
-// ok answers OK, unless there is an error.
+// ok replies OK if err is nil, and returns err.
 func ok(w *resp.Writer, err error) error {
 	if err == nil {
 		w.OK()
@@ -72,12 +68,13 @@ func ok(w *resp.Writer, err error) error {
 	return err
 }
 
-// helpCommand is a container's HELP. It lists the subcommands with their summaries.
+// helpCommand declares a container's HELP subcommand, which lists the subcommands and their
+// summaries.
 func helpCommand(container string, group spec.Group, flags spec.Flags, since string) command {
 	return command{
 		Command: spec.Command{
 			Name: "HELP", Group: group, Flags: flags, Since: since, Cost: "O(1)",
-			Summary: "Describes the subcommands.",
+			Summary: "Lists the subcommands.",
 		},
 		run: func(s caller, _ [][]byte, w *resp.Writer) error {
 			c, _ := s.Catalog.Named([]byte(container))
@@ -88,7 +85,7 @@ func helpCommand(container string, group spec.Group, flags spec.Flags, since str
 	}
 }
 
-func onOrOff(word []byte) (bool, error) {
+func parseOnOff(word []byte) (bool, error) {
 	switch spec.Upper(word) {
 	case "ON":
 		return true, nil

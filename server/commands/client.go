@@ -47,46 +47,46 @@ func declClient() command {
 	list.Tips = info.Tips
 	list.Cost = kill.Cost
 	tracking := sub("TRACKING", trackingSyntax, "6.0.0",
-		"Has this connection told when a key changes that it has read, so that the client can keep values.", cmdClientTracking)
-	tracking.Early = false // what was read before is not remembered
+		"Enables or disables invalidation messages for client-side caching.", cmdClientTracking)
+	tracking.Early = false // earlier reads in the pipeline must not be tracked
 	capa := sub("CAPA", "capability [capability ...]", "8.0.0",
-		"Says what the client supports. After CAPA redirect a follower answers REDIRECT, as in Valkey.", cmdClientCapa)
-	capa.Early = false // what is before it is still forwarded, or gets MOVED
-	unblock := admin(sub("UNBLOCK", "client-id [TIMEOUT | ERROR]", "5.0.0", "Ends another connection's blocking command.", cmdClientUnblock))
-	unblock.Early = false // a push before it in the pipeline may end the wait, too
+		"Declares client capabilities. After CAPA redirect, a follower replies REDIRECT, as in Valkey.", cmdClientCapa)
+	capa.Early = false // earlier commands are still forwarded or get MOVED
+	unblock := admin(sub("UNBLOCK", "client-id [TIMEOUT | ERROR]", "5.0.0", "Unblocks a client that is waiting in a blocking command.", cmdClientUnblock))
+	unblock.Early = false // an earlier push in the pipeline may end the wait first
 	pause := admin(sub("PAUSE", "timeout [WRITE | ALL]", "3.0.0",
-		"Makes this node's clients wait with their writes, or with all commands, for so many milliseconds.", cmdClientPause))
+		"Suspends writes, or all commands, from this node's clients for the given milliseconds.", cmdClientPause))
 	pause.Differs = true
 	return command{
 		Command: spec.Command{
 			Name: "CLIENT", Group: spec.Connection, Since: "2.4.0", Cost: "Depends on subcommand.",
-			Summary: "A container for commands about connections.",
+			Summary: "A container for client connection commands.",
 		},
 		sub: []command{
-			sub("CACHING", "<YES | NO>", "6.0.0", "Says whether the client keeps what the next command reads.", cmdClientCaching),
+			sub("CACHING", "<YES | NO>", "6.0.0", "Controls whether the keys read by the next command are tracked.", cmdClientCaching),
 			capa,
 			sub("GETNAME", "", "2.6.9", "Returns this connection's name.", cmdClientGetname),
-			sub("GETREDIR", "", "6.0.0", "Returns the number of the connection that is told of changes in place of this one.", cmdClientGetredir),
+			sub("GETREDIR", "", "6.0.0", "Returns the ID of the client that receives this connection's invalidation messages.", cmdClientGetredir),
 			helpCommand("CLIENT", spec.Connection, spec.Loading|spec.Stale, "5.0.0"),
-			sub("ID", "", "5.0.0", "Returns this connection's number.", cmdClientID),
+			sub("ID", "", "5.0.0", "Returns this connection's client ID.", cmdClientID),
 			info,
 			kill,
 			list,
-			admin(sub("NO-EVICT", "<ON | OFF>", "7.0.0", "Protects this connection from eviction. No connection is ever evicted here.", cmdClientNoEvict)),
-			sub("NO-TOUCH", "<ON | OFF>", "7.2.0", "Keeps this connection's commands from counting as uses of their keys, which eviction and OBJECT IDLETIME go by.", cmdClientNoTouch),
+			admin(sub("NO-EVICT", "<ON | OFF>", "7.0.0", "Exempts this connection from client eviction. RaftKV never evicts clients.", cmdClientNoEvict)),
+			sub("NO-TOUCH", "<ON | OFF>", "7.2.0", "Controls whether this connection's commands update the key access statistics used by eviction and OBJECT IDLETIME.", cmdClientNoTouch),
 			pause,
-			sub("REPLY", "<ON | OFF | SKIP>", "3.2.0", "Says whether the server answers this connection.", cmdClientReply),
-			sub("SETINFO", "<LIB-NAME libname | LIB-VER libver>", "7.2.0", "Names the client's library, or its version.", cmdClientSetinfo),
-			sub("SETNAME", "connection-name", "2.6.9", "Names this connection.", cmdClientSetname),
+			sub("REPLY", "<ON | OFF | SKIP>", "3.2.0", "Controls whether the server replies to this connection's commands.", cmdClientReply),
+			sub("SETINFO", "<LIB-NAME libname | LIB-VER libver>", "7.2.0", "Sets the client library's name or version.", cmdClientSetinfo),
+			sub("SETNAME", "connection-name", "2.6.9", "Sets this connection's name.", cmdClientSetname),
 			tracking,
-			sub("TRACKINGINFO", "", "6.2.0", "Describes what this connection is told of changes.", cmdClientTrackinginfo),
+			sub("TRACKINGINFO", "", "6.2.0", "Returns this connection's client-side caching settings.", cmdClientTrackinginfo),
 			unblock,
-			admin(sub("UNPAUSE", "", "6.2.0", "Ends CLIENT PAUSE.", cmdClientUnpause)),
+			admin(sub("UNPAUSE", "", "6.2.0", "Resumes clients suspended by CLIENT PAUSE.", cmdClientUnpause)),
 		},
 	}
 }
 
-// cmdClientCapa takes any word, as Valkey does.
+// cmdClientCapa accepts unknown capabilities, as Valkey does.
 func cmdClientCapa(s caller, args [][]byte, w *resp.Writer) error {
 	for _, capability := range args[2:] {
 		if spec.Upper(capability) == "REDIRECT" {
@@ -154,7 +154,7 @@ func cmdClientList(s caller, args [][]byte, w *resp.Writer) error {
 		if err != nil {
 			return err
 		}
-		list = slices.DeleteFunc(list, func(one *session.Session) bool { return kindOf(one) != kind })
+		list = slices.DeleteFunc(list, func(c *session.Session) bool { return kindOf(c) != kind })
 	case len(args) > 3 && spec.Upper(args[2]) == "ID":
 		list = nil
 		for _, a := range args[3:] {
@@ -162,23 +162,23 @@ func cmdClientList(s caller, args [][]byte, w *resp.Writer) error {
 			if !ok {
 				return errClientID
 			}
-			if one, ok := s.Clients.Get(id); ok {
-				list = append(list, one)
+			if c, ok := s.Clients.Get(id); ok {
+				list = append(list, c)
 			}
 		}
 	default:
 		return resp.ErrSyntax
 	}
 	var b strings.Builder
-	for _, one := range list {
-		b.WriteString(one.Describe())
+	for _, c := range list {
+		b.WriteString(c.Describe())
 	}
 	w.Verbatim("txt", b.String())
 	return nil
 }
 
-// clientType reads a TYPE. Followers are no clients here: there is no master, and a replica is a
-// Redis that follows this node.
+// clientType parses a TYPE argument. Raft peers are not clients, so MASTER matches nothing and
+// REPLICA matches only Redis servers that replicate from this node.
 func clientType(word []byte) (kind string, err error) {
 	switch kind = spec.Upper(word); kind {
 	case "NORMAL", "MASTER", "REPLICA", "PUBSUB":
@@ -189,7 +189,7 @@ func clientType(word []byte) (kind string, err error) {
 	return "", resp.Error("ERR Unknown client type '" + string(word) + "'")
 }
 
-// kindOf is the TYPE of a connection.
+// kindOf returns the client type of a connection.
 func kindOf(s *session.Session) string {
 	if s.IsReplica() {
 		return "REPLICA"
@@ -200,17 +200,18 @@ func kindOf(s *session.Session) string {
 	return "NORMAL"
 }
 
-// killFilter says which connections CLIENT KILL closes: those that match all fields.
+// killFilter selects the connections that CLIENT KILL closes. All fields must match; a zero field
+// matches any connection.
 type killFilter struct {
-	id          int64          // 0: any
-	kind        string         // "": any
-	addr, local string         // "": any
-	user        *users.Account // nil: any
-	age         time.Duration  // at least
+	id          int64
+	kind        string
+	addr, local string
+	user        *users.Account
+	age         time.Duration // minimum age
 	skipMe      bool
 }
 
-func (f *killFilter) fits(s *session.Session, me caller) bool {
+func (f *killFilter) matches(s *session.Session, me caller) bool {
 	switch {
 	case f.skipMe && s == me.Session,
 		f.id != 0 && f.id != s.ID(), f.kind != "" && f.kind != kindOf(s),
@@ -227,8 +228,7 @@ const (
 	errMaxAgeZero resp.Error = "ERR maxage should be greater than 0"
 )
 
-// option sets one of CLIENT KILL's filters.
-func (f *killFilter) option(t *users.Table, name, value []byte) (err error) {
+func (f *killFilter) set(t *users.Table, name, value []byte) (err error) {
 	switch spec.Upper(name) {
 	case "ID":
 		id, ok := decimal.ParseInt(value)
@@ -247,7 +247,7 @@ func (f *killFilter) option(t *users.Table, name, value []byte) (err error) {
 			return resp.Error("ERR No such user '" + string(value) + "'")
 		}
 	case "SKIPME":
-		f.skipMe, err = saysYes(value)
+		f.skipMe, err = parseYesNo(value)
 	case "MAXAGE":
 		seconds, ok := decimal.ParseInt(value)
 		switch {
@@ -263,7 +263,7 @@ func (f *killFilter) option(t *users.Table, name, value []byte) (err error) {
 	return err
 }
 
-func saysYes(word []byte) (bool, error) {
+func parseYesNo(word []byte) (bool, error) {
 	switch spec.Upper(word) {
 	case "YES":
 		return true, nil
@@ -286,7 +286,7 @@ func cmdClientKill(s caller, args [][]byte, w *resp.Writer) error {
 		if i+1 == len(args) {
 			return resp.ErrSyntax
 		}
-		if err := f.option(s.Users.Table(), args[i], args[i+1]); err != nil {
+		if err := f.set(s.Users.Table(), args[i], args[i+1]); err != nil {
 			return err
 		}
 	}
@@ -294,24 +294,25 @@ func cmdClientKill(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// killAll closes the connections that match. The caller's own is closed after its reply.
+// killAll closes the matching connections and returns their number. The caller's connection closes
+// after its reply.
 func (s caller) killAll(f *killFilter) (n int) {
-	for _, one := range s.Clients.All() {
-		if !f.fits(one, s) {
+	for _, c := range s.Clients.All() {
+		if !f.matches(c, s) {
 			continue
 		}
 		n++
-		if one == s.Session {
+		if c == s.Session {
 			s.Quit()
 		} else {
-			one.Kill()
+			c.Kill()
 		}
 	}
 	return n
 }
 
 func cmdClientNoEvict(s caller, args [][]byte, w *resp.Writer) error {
-	on, err := onOrOff(args[2])
+	on, err := parseOnOff(args[2])
 	if err != nil {
 		return err
 	}
@@ -321,7 +322,7 @@ func cmdClientNoEvict(s caller, args [][]byte, w *resp.Writer) error {
 }
 
 func cmdClientNoTouch(s caller, args [][]byte, w *resp.Writer) error {
-	on, err := onOrOff(args[2])
+	on, err := parseOnOff(args[2])
 	if err != nil {
 		return err
 	}
@@ -330,8 +331,8 @@ func cmdClientNoTouch(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// cmdClientReply is answered only if it switches replies on. Within EXEC they stay on: its
-// array must have a reply for each command.
+// cmdClientReply replies only to ON. OFF and SKIP are rejected inside EXEC, whose array needs a
+// reply for every command.
 func cmdClientReply(s caller, args [][]byte, w *resp.Writer) error {
 	mode := spec.Upper(args[2])
 	if s.InExec() && (mode == "OFF" || mode == "SKIP") {

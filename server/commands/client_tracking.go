@@ -7,22 +7,22 @@ import (
 	"github.com/raftkv/raftkv/server/tracking"
 )
 
-// Client-side caching: the handlers of CLIENT that say what a client keeps. Texts and the order
-// of the checks are Redis's (redis/src/networking.c:clientCommand).
+// This file implements the CLIENT subcommands for client-side caching. Error texts and the order of
+// checks follow redis/src/networking.c:clientCommand.
 
 const trackingSyntax = "<ON | OFF> [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]"
 
 const (
-	errRedirectTwice  resp.Error = "ERR A client can only redirect to a single other client"
-	errRedirectNobody resp.Error = "ERR The client ID you want redirect to does not exist"
-	errPrefixAlone    resp.Error = "ERR PREFIX option requires BCAST mode to be enabled"
-	errSwitchBcast    resp.Error = "ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a different mode."
-	errBcastWithOpt   resp.Error = "ERR OPTIN and OPTOUT are not compatible with BCAST"
-	errOptBoth        resp.Error = "ERR You can't specify both OPTIN mode and OPTOUT mode"
-	errSwitchOpt      resp.Error = "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode."
-	errCachingMode    resp.Error = "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"
-	errCachingYes     resp.Error = "ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."
-	errCachingNo      resp.Error = "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."
+	errRedirectTwice   resp.Error = "ERR A client can only redirect to a single other client"
+	errRedirectUnknown resp.Error = "ERR The client ID you want redirect to does not exist"
+	errPrefixAlone     resp.Error = "ERR PREFIX option requires BCAST mode to be enabled"
+	errSwitchBcast     resp.Error = "ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a different mode."
+	errBcastWithOpt    resp.Error = "ERR OPTIN and OPTOUT are not compatible with BCAST"
+	errOptBoth         resp.Error = "ERR You can't specify both OPTIN mode and OPTOUT mode"
+	errSwitchOpt       resp.Error = "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode."
+	errCachingMode     resp.Error = "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"
+	errCachingYes      resp.Error = "ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."
+	errCachingNo       resp.Error = "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."
 )
 
 func cmdClientTracking(s caller, args [][]byte, w *resp.Writer) error {
@@ -32,7 +32,7 @@ func cmdClientTracking(s caller, args [][]byte, w *resp.Writer) error {
 	}
 	switch spec.Upper(args[2]) {
 	case "ON":
-		if err := fits(s, &m); err != nil {
+		if err := checkTrackingMode(s, &m); err != nil {
 			return err
 		}
 		s.Track(m)
@@ -45,7 +45,7 @@ func cmdClientTracking(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// trackingMode reads the options of CLIENT TRACKING.
+// trackingMode parses the options of CLIENT TRACKING.
 func trackingMode(s caller, options [][]byte) (m tracking.Mode, err error) {
 	for i := 0; i < len(options); i++ {
 		switch word, more := spec.Upper(options[i]), i+1 < len(options); {
@@ -59,7 +59,7 @@ func trackingMode(s caller, options [][]byte) (m tracking.Mode, err error) {
 				return m, resp.ErrNotInteger
 			}
 			if _, ok := s.Clients.Get(id); !ok {
-				return m, errRedirectNobody
+				return m, errRedirectUnknown
 			}
 			m.Redirect = id
 		case word == "PREFIX" && more:
@@ -80,8 +80,9 @@ func trackingMode(s caller, options [][]byte) (m tracking.Mode, err error) {
 	return m, nil
 }
 
-// fits says what of a mode does not go together, or not with the one that is on.
-func fits(s caller, m *tracking.Mode) error {
+// checkTrackingMode rejects options that conflict with each other or with the client's current
+// mode.
+func checkTrackingMode(s caller, m *tracking.Mode) error {
 	old, on := s.TrackingMode()
 	switch {
 	case !m.Broadcast && len(m.Prefixes) > 0:
@@ -134,7 +135,8 @@ func cmdClientGetredir(s caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// redirection is the number that stands for who is told: -1 where nobody is, 0 for the client.
+// redirection returns the ID of the client that receives invalidations: 0 if there is no
+// redirection, -1 if tracking is off.
 func redirection(m tracking.Mode, on bool) int64 {
 	if !on {
 		return -1
@@ -166,9 +168,6 @@ func cmdClientTrackinginfo(s caller, _ [][]byte, w *resp.Writer) error {
 	w.BulkString("redirect")
 	w.Int(redirection(m, on))
 	w.BulkString("prefixes")
-	w.Array(len(m.Prefixes))
-	for _, p := range m.Prefixes {
-		w.BulkString(p)
-	}
+	writeStrings(w, m.Prefixes)
 	return nil
 }

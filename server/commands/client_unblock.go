@@ -6,8 +6,8 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// cmdClientUnblock looks at the reason before the number, as Redis does. A client that was
-// being served at this moment may get its element although the answer is 1.
+// cmdClientUnblock validates the reason before the ID, as Redis does. A client being served
+// concurrently may still get its element even though the reply is 1.
 func cmdClientUnblock(s caller, args [][]byte, w *resp.Writer) error {
 	fails := false
 	if len(args) > 4 {
@@ -26,7 +26,7 @@ func cmdClientUnblock(s caller, args [][]byte, w *resp.Writer) error {
 	if !ok {
 		return resp.ErrNotInteger
 	}
-	one, ok := s.Clients.Get(id)
-	w.Int(int64(bit(ok && one.Unblock(fails))))
+	c, ok := s.Clients.Get(id)
+	w.Int(int64(bit(ok && c.Unblock(fails))))
 	return nil
 }

@@ -13,32 +13,32 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// clusterCommands show the nodes as a Redis cluster with one shard that owns all slots. The
-// leader is its master, the others are its replicas.
+// clusterCommands present the nodes as a Redis Cluster with a single shard that owns all slots. The
+// leader is the master and the other nodes are its replicas.
 func clusterCommands() []command {
 	return []command{declCluster()}
 }
 
 func declCluster() command {
-	sub := append(clusterShows(), clusterNever()...)
+	sub := append(clusterSupported(), clusterUnsupported()...)
 	return command{
 		Command: spec.Command{
 			Name: "CLUSTER", Differs: true, Group: spec.Cluster, Since: "3.0.0", Cost: "Depends on subcommand.",
-			Summary: "A container for commands about the cluster.",
+			Summary: "A container for Redis Cluster commands.",
 		},
 		sub: append(sub, helpCommand("CLUSTER", spec.Cluster, spec.Loading|spec.Stale, "5.0.0")),
 	}
 }
 
-// clusterShows are the subcommands that are available.
-func clusterShows() []command {
-	return append([]command{declClusterInfo, declClusterKeyslot, declClusterMyID, declClusterSlots}, clusterNodeShows()...)
+// clusterSupported returns the CLUSTER subcommands that are implemented.
+func clusterSupported() []command {
+	return append([]command{declClusterInfo, declClusterKeyslot, declClusterMyID, declClusterSlots}, clusterNodeCommands()...)
 }
 
-// errNoCluster is how clients learn that they talk to a single Redis.
+// errNoCluster is the error by which clients detect a standalone Redis.
 const errNoCluster resp.Error = "ERR This instance has cluster support disabled"
 
-// inCluster is run for a command that only the cluster face has.
+// inCluster wraps the handler of a command that exists only in cluster mode.
 func inCluster(run handler) handler {
 	return func(s caller, args [][]byte, w *resp.Writer) error {
 		if s.Port().Face != session.Cluster {
@@ -49,7 +49,7 @@ func inCluster(run handler) handler {
 	}
 }
 
-// nodeName is a node's id in the form that cluster clients expect: 40 hex digits.
+// nodeName converts a node ID to the 40 hex digits that cluster clients expect.
 func nodeName(id string) string {
 	sum := sha1.Sum([]byte("raftkv node " + id))
 	return hex.EncodeToString(sum[:])
@@ -63,7 +63,7 @@ var declClusterInfo = command{
 	run: cmdClusterInfo,
 }
 
-// cmdClusterInfo ends lines with CRLF: ioredis splits there.
+// cmdClusterInfo ends lines with CRLF because ioredis splits on it.
 func cmdClusterInfo(s caller, _ [][]byte, w *resp.Writer) error {
 	t := s.topology()
 	state, failed := "ok", 0
@@ -107,7 +107,7 @@ func cmdClusterKeyslot(_ caller, args [][]byte, w *resp.Writer) error {
 var declClusterMyID = command{
 	Command: spec.Command{
 		Name: "MYID", Group: spec.Cluster, Flags: spec.Stale, Since: "3.0.0", Cost: "O(1)",
-		Summary: "Returns this node's id, in the form of a Redis cluster.",
+		Summary: "Returns this node's ID in Redis Cluster format.",
 	},
 	run: cmdClusterMyID, Turn: early,
 }
@@ -126,12 +126,13 @@ var declClusterSlots = command{
 	run: cmdClusterSlots,
 }
 
-// cmdClusterSlots fails if no leader is known. After an error every cluster client asks
-// another node and keeps what it knew. An answer without the leader would replace that.
-// Replicas are left out as soon as they are missed. So are those that look like a single Redis:
-// clients ask any node of the list for the next one.
+// cmdClusterSlots fails if no leader is known. On an error, cluster clients keep their slot map and
+// ask another node, whereas a leaderless reply would overwrite the map.
+//
+// Unresponsive replicas are omitted. So are replicas in standalone mode, because clients refresh
+// the map from any listed node.
 func cmdClusterSlots(s caller, _ [][]byte, w *resp.Writer) error {
-	t := s.settled()
+	t := s.awaitTopology()
 	switch {
 	case t.known && !t.reachable && s.Port().Outside:
 		return session.ErrNoOutside

@@ -15,8 +15,8 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// clusterNodeShows are the subcommands about single nodes and slots.
-func clusterNodeShows() []command {
+// clusterNodeCommands returns the CLUSTER subcommands that describe nodes and slots.
+func clusterNodeCommands() []command {
 	sub := func(name, syntax, since, summary string, run handler) command {
 		return command{
 			Command: spec.Command{
@@ -37,9 +37,9 @@ func clusterNodeShows() []command {
 	}
 	slaves := replicas("SLAVES", "3.0.0")
 	slaves.Deprecated = "5.0.0; `CLUSTER REPLICAS`"
-	count := sub("COUNTKEYSINSLOT", "slot", "3.0.0", "Returns how many keys this node has in a slot.", cmdClusterCountkeysinslot)
+	count := sub("COUNTKEYSINSLOT", "slot", "3.0.0", "Returns the number of keys in a hash slot.", cmdClusterCountkeysinslot)
 	count.Cost = "O(log(N)), where N is the number of keys"
-	keys := varying(sub("GETKEYSINSLOT", "slot count", "3.0.0", "Returns keys that this node has in a slot.", cmdClusterGetkeysinslot))
+	keys := varying(sub("GETKEYSINSLOT", "slot count", "3.0.0", "Returns key names in a hash slot.", cmdClusterGetkeysinslot))
 	keys.Cost = "O(N), where N is the number of keys asked for"
 	reports := varying(sub("COUNT-FAILURE-REPORTS", "node-id", "3.0.0",
 		"Returns 0 for a node of the cluster: nodes exchange no failure reports, because Raft elects the leader.", cmdClusterReports))
@@ -47,25 +47,24 @@ func clusterNodeShows() []command {
 	return []command{
 		reports, count, keys,
 		varying(sub("LINKS", "", "7.0.0", "Returns no links: there is no Redis cluster bus, because the nodes use Raft.", cmdClusterLinks)),
-		sub("MYSHARDID", "", "7.2.0", "Returns the id of the one shard.", cmdClusterMyshardid),
+		sub("MYSHARDID", "", "7.2.0", "Returns the ID of the only shard.", cmdClusterMyshardid),
 		varying(sub("NODES", "", "3.0.0", "Describes the nodes, one per line.", cmdClusterNodes)),
 		replicas("REPLICAS", "5.0.0"),
-		varying(sub("SHARDS", "", "7.0.0", "Describes the one shard, its slots and its nodes.", cmdClusterShards)),
+		varying(sub("SHARDS", "", "7.0.0", "Describes the only shard, with its slots and nodes.", cmdClusterShards)),
 		slaves,
 	}
 }
 
-// clusterName is the cluster's id as 40 hex digits. It is the same on every node, and serves
-// as the id of the shard and of the replication.
+// clusterName returns the cluster ID as 40 hex digits. It is the same on every node and serves as
+// both shard ID and replication ID.
 func (s caller) clusterName() string {
 	sum := sha1.Sum([]byte("raftkv cluster " + s.Machine.ClusterID()))
 	return hex.EncodeToString(sum[:])
 }
 
-// nodeLine is a node's line in CLUSTER NODES, without the line's end: eight fields, and for
-// the master its slots. A node that does not answer is "fail" if there is a leader, and so a
-// majority, and "fail?" if there is none.
-// Source: redis/src/cluster.c:clusterGenNodeDescription.
+// nodeLine formats a line of CLUSTER NODES, without the newline: eight fields, plus the slots for
+// the master. An unresponsive node is flagged "fail" if there is a leader (and hence a quorum), and
+// "fail?" otherwise. See redis/src/cluster.c:clusterGenNodeDescription.
 func (s caller) nodeLine(m *api.MemberStatus, t *topology) string {
 	host, port := s.Endpoint(m.Member)
 	_, bus := session.HostPort(m.Raft)
@@ -121,10 +120,10 @@ func cmdClusterReplicas(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// cmdClusterShards asks the other nodes for their log indexes. If no master is known, the
-// shard has no slots. Source: redis/src/cluster.c:addNodeDetailsToShardReply.
+// cmdClusterShards queries the other nodes for their log indexes. The shard has no slots while no
+// master is known. See redis/src/cluster.c:addNodeDetailsToShardReply.
 func cmdClusterShards(s caller, _ [][]byte, w *resp.Writer) error {
-	t := s.settled()
+	t := s.awaitTopology()
 	ctx, cancel := context.WithTimeout(s.Context(), roleTimeout)
 	defer cancel()
 	applied := s.Machine.Applied().Index
@@ -211,9 +210,9 @@ const (
 	errSlotOrCount resp.Error = "ERR Invalid slot or number of keys"
 )
 
-// slotBarrier makes the read of a slot linearizable, on any node.
+// slotBarrier makes a following read of a slot linearizable on any node.
 func (s caller) slotBarrier() error {
-	for range 3 { // once is enough, unless leadership changes
+	for range 3 { // retried only if leadership changes
 		now, err := s.Replicator.FollowerBarrier(s.Context())
 		if err != nil {
 			return err
@@ -229,7 +228,7 @@ func (s caller) slotBarrier() error {
 	return api.ErrOverloaded
 }
 
-// cmdClusterCountkeysinslot counts in database 0, the only one that a Redis cluster has.
+// cmdClusterCountkeysinslot counts keys in database 0, the only database in Redis Cluster.
 func cmdClusterCountkeysinslot(s caller, args [][]byte, w *resp.Writer) error {
 	slot, ok := decimal.ParseInt(args[2])
 	switch {

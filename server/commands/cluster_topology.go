@@ -12,20 +12,19 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// topology is what clients are told about the cluster. Making it never waits for another
-// node.
+// topology is the cluster layout reported to a client. It is built from local state only.
 type topology struct {
-	// master is the leader, or the last known one during an election. This node is it only
-	// while it leads: a node that is cut off must not attract clients. Zero if there is none.
+	// master is the leader, or the last known leader during an election; zero if there is none. A
+	// node names itself only while it leads, so that a partitioned node does not attract clients.
 	master    api.MemberStatus
-	known     bool // master leads at the moment, as far as this node knows
-	reachable bool // master has an address for this client
-	// others are the other members with an address for this client, learners included. Those that
-	// answer come first.
+	known     bool // master is the current leader, as far as this node knows
+	reachable bool // master has an address this client can use
+	// others are the remaining members, including learners, that have an address this client can
+	// use. Responsive members come first.
 	others []api.MemberStatus
 }
 
-// lastLeader is the last known leader, to show during an election.
+// lastLeader is the last known leader, reported during an election.
 type lastLeader struct{ atomic.Pointer[system.Member] }
 
 func (s caller) topology() topology {
@@ -59,17 +58,16 @@ func (s caller) topology() topology {
 	return t
 }
 
-// servable says whether there is a leader with an address for this client.
+// servable reports whether there is a leader that this client can reach.
 func (t *topology) servable() bool { return t.known && t.reachable }
 
-// electionWait bounds how long a client that asks for the leader waits for the end of an
-// election, which takes less than a second on a LAN. Most clients have a longer timeout;
-// ioredis, with one second, asks the next node.
+// electionWait bounds how long a topology query waits for an election, which takes under a second
+// on a LAN. Most clients time out later; ioredis gives up after one second and asks the next node.
 const electionWait = 1500 * time.Millisecond
 
-// settled waits for a leader, up to electionWait, and returns the topology. A client that is
-// told about a dead leader may go on using it for long: go-redis keeps the slots for 60 s.
-func (s caller) settled() topology {
+// awaitTopology waits up to electionWait for a leader and returns the topology. Reporting a dead
+// leader is costly: go-redis caches the slot map for 60s.
+func (s caller) awaitTopology() topology {
 	t := s.topology()
 	if t.servable() || s.InExec() {
 		return t
@@ -77,7 +75,7 @@ func (s caller) settled() topology {
 	s.Block(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, electionWait)
 		defer cancel()
-		again := time.NewTicker(leaderlessPause)
+		again := time.NewTicker(leaderlessPollInterval)
 		defer again.Stop()
 		for !t.servable() {
 			select {
@@ -92,8 +90,8 @@ func (s caller) settled() topology {
 	return t
 }
 
-// nodes are the master, the other members, and always this node: clients look for the line
-// that says "myself", and lettuce fails without exactly one.
+// nodes returns the master, the other members and always this node, because lettuce fails unless
+// exactly one line is flagged "myself".
 func (s caller) nodes(t *topology) []api.MemberStatus {
 	var all []api.MemberStatus
 	if t.reachable || t.master.ID != "" && !s.Port().Outside {

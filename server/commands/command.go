@@ -11,19 +11,18 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// about holds the longest replies of COMMAND.
-type about struct {
-	info, docs [2]kept // all of COMMAND and of COMMAND DOCS, in RESP2 and RESP3
+// commandReplies caches the full replies of COMMAND and COMMAND DOCS.
+type commandReplies struct {
+	info, docs [2]cachedReply // RESP2, RESP3
 }
 
-// kept is a long reply that never changes and that many clients ask for when they connect. It
-// is made once, when it is first needed.
-type kept struct {
+// cachedReply is a large constant reply, built on first use. Many clients request these on connect.
+type cachedReply struct {
 	once  sync.Once
 	reply []byte
 }
 
-func (k *kept) write(w *resp.Writer, do func(w *resp.Writer)) {
+func (k *cachedReply) write(w *resp.Writer, do func(w *resp.Writer)) {
 	k.once.Do(func() {
 		own := resp.NewWriter(w.Proto(), nil)
 		do(own)
@@ -34,7 +33,7 @@ func (k *kept) write(w *resp.Writer, do func(w *resp.Writer)) {
 
 func commandCommands() []command { return []command{declCommand()} }
 
-// aboutCommands are the flags of COMMAND and all its subcommands.
+// aboutCommands are the flags of COMMAND and its subcommands.
 const aboutCommands = spec.Loading | spec.Stale
 
 func declCommand() command {
@@ -73,19 +72,19 @@ func declCommand() command {
 	return all
 }
 
-// cmdCommandInfo is COMMAND, and COMMAND INFO.
+// cmdCommandInfo implements COMMAND and COMMAND INFO.
 func cmdCommandInfo(s caller, args [][]byte, w *resp.Writer) error {
 	c := s.Catalog
 	if len(args) <= 2 {
-		s.srv.about.info[w.Proto()-2].write(w, func(w *resp.Writer) { writeInfo(w, c.All) })
+		s.srv.replies.info[w.Proto()-2].write(w, func(w *resp.Writer) { writeInfo(w, c.All) })
 		return nil
 	}
 	w.Array(len(args) - 2)
 	for _, name := range args[2:] {
-		if one, ok := c.Named(name); ok {
-			spec.WriteInfo(w, one)
+		if cmd, ok := c.Named(name); ok {
+			spec.WriteInfo(w, cmd)
 		} else {
-			w.Null() // as Redis does, although NullArray would be expected
+			w.Null() // not NullArray, to match Redis
 		}
 	}
 	return nil
@@ -110,12 +109,12 @@ func cmdCommandDocs(s caller, args [][]byte, w *resp.Writer) error {
 		for i := range c.All {
 			list = append(list, &c.All[i])
 		}
-		s.srv.about.docs[w.Proto()-2].write(w, func(w *resp.Writer) { writeDocs(w, list) })
+		s.srv.replies.docs[w.Proto()-2].write(w, func(w *resp.Writer) { writeDocs(w, list) })
 		return nil
 	}
 	for _, name := range args[2:] {
-		if one, ok := c.Named(name); ok {
-			list = append(list, one)
+		if cmd, ok := c.Named(name); ok {
+			list = append(list, cmd)
 		}
 	}
 	writeDocs(w, list)
@@ -124,9 +123,9 @@ func cmdCommandDocs(s caller, args [][]byte, w *resp.Writer) error {
 
 func writeDocs(w *resp.Writer, list []*spec.Command) {
 	w.Map(len(list))
-	for _, one := range list {
-		w.BulkString(one.FullName())
-		spec.WriteDocs(w, one)
+	for _, cmd := range list {
+		w.BulkString(cmd.FullName())
+		spec.WriteDocs(w, cmd)
 	}
 }
 
@@ -137,18 +136,18 @@ const (
 	errCommandArgs    resp.Error = "ERR Invalid arguments specified for command"
 )
 
-// keysOf finds the keys of a command line.
+// keysOf returns the key positions in a command line.
 func keysOf(c *session.Catalog, line [][]byte) ([]spec.KeyPos, error) {
-	one, ok := c.Called(line)
+	cmd, ok := c.Called(line)
 	switch {
 	case !ok:
 		return nil, errNoSuchCommand
-	case !one.HasKeys():
+	case !cmd.HasKeys():
 		return nil, errNoKeyArguments
-	case !one.Accepts(len(line)):
+	case !cmd.Accepts(len(line)):
 		return nil, errCommandArity
 	}
-	keys, ok := spec.Keys(nil, one, line)
+	keys, ok := spec.Keys(nil, cmd, line)
 	if !ok {
 		return nil, errCommandArgs
 	}
@@ -201,14 +200,11 @@ func cmdCommandList(s caller, args [][]byte, w *resp.Writer) error {
 			take(&all[i].Subcommands[j])
 		}
 	}
-	w.Array(len(names))
-	for _, name := range names {
-		w.BulkString(name)
-	}
+	writeStrings(w, names)
 	return nil
 }
 
-// listFilter reads COMMAND LIST's options.
+// listFilter parses the options of COMMAND LIST.
 func listFilter(options [][]byte) (keep func(*spec.Command) bool, err error) {
 	if len(options) == 0 {
 		return func(*spec.Command) bool { return true }, nil
@@ -218,7 +214,7 @@ func listFilter(options [][]byte) (keep func(*spec.Command) bool, err error) {
 	}
 	value := strings.ToLower(string(options[2]))
 	switch spec.Upper(options[1]) {
-	case "MODULE": // there are none
+	case "MODULE": // there are no modules
 		return func(*spec.Command) bool { return false }, nil
 	case "ACLCAT":
 		category, ok := spec.CategoryByName(value)

@@ -1,6 +1,6 @@
-// Package commands has the commands that a server answers itself, without the keyspace:
-// those about the connection, the node and the cluster. Each is declared directly above
-// its handler, and each file begins with the list of its commands.
+// Package commands implements the commands that do not touch the keyspace: those about the
+// connection, the node and the cluster. Each command is declared directly above its handler, and
+// each file starts with the list of its commands.
 package commands
 
 import (
@@ -11,47 +11,46 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// RedisVersion is the version of Redis that the server claims to be. It steers clients:
-// below 8 they use CLUSTER SLOTS.
+// RedisVersion is the Redis version reported to clients. It is below 8 so that clients use CLUSTER
+// SLOTS.
 const RedisVersion = "7.2.4"
 
-// handler runs a command. It writes the reply to w, or returns an error; then nothing that
-// it wrote is kept. args[0] is the command's name. The number of arguments is right. They are
-// valid only during the call: copy what has to stay.
+// A handler executes a command and writes the reply to w. If it returns an error, anything it wrote
+// is discarded. args[0] is the command name, and the arity has been checked. The handler must not
+// retain args.
 type handler func(s caller, args [][]byte, w *resp.Writer) error
 
-// command is a session command with its handler.
+// command is the declaration of a session command and its handler.
 type command struct {
 	spec.Command
 	session.Turn
 	run handler
-	// sub are the subcommands of a container, which has no run of its own unless it can be
-	// called alone.
+	// sub lists a container's subcommands. A container has a handler only if it can be called
+	// without a subcommand.
 	sub []command
 }
 
-// early is the Turn of commands that need not wait for the data commands before them.
+// early marks commands that need not wait for earlier data commands in the pipeline.
 var early = session.Turn{Early: true}
 
-// all joins the lists; each file of commands has one.
+// all concatenates the per-file command lists.
 func all() []command {
 	return slices.Concat(
 		connectionCommands(), transactionCommands(), clientCommands(), aclCommands(), commandCommands(),
 		nodeCommands(), waitCommands(), levelCommands(), infoCommands(), configCommands(), memoryCommands(), slowlogCommands(), latencyCommands(), monitorCommands(), lolwutCommands(), saveCommands(), debugCommands(),
-		clusterCommands(), sentinelCommands(), raftCommands(), pubsubCommands(), neverCommands(),
+		clusterCommands(), sentinelCommands(), raftCommands(), pubsubCommands(), unsupportedCommands(),
 		syncCommands(),
 	)
 }
 
-// Commands returns all session commands, as the sessions run them.
+// Commands returns all session commands, bound to srv.
 func (srv *Server) Commands() []session.Command { return srv.bind(all()) }
 
-// bind gives the handlers the server.
 func (srv *Server) bind(list []command) []session.Command {
 	bound := make([]session.Command, len(list))
 	for i, c := range list {
 		bound[i] = session.Command{Command: c.Command, Turn: c.Turn, Sub: srv.bind(c.sub)}
-		if c.Group == spec.Cluster && c.run != nil && c.Name != "READONLY" && c.Name != "READWRITE" { // Valkey has those two without a cluster
+		if c.Group == spec.Cluster && c.run != nil && c.Name != "READONLY" && c.Name != "READWRITE" { // Valkey allows both outside cluster mode
 			c.run = inCluster(c.run)
 		}
 		if c.run != nil {

@@ -16,7 +16,6 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// TestDeclarations checks what the compiler cannot.
 func TestDeclarations(t *testing.T) {
 	for _, c := range all() {
 		if len(c.sub) == 0 && c.run == nil {
@@ -25,7 +24,7 @@ func TestDeclarations(t *testing.T) {
 		if c.Summary == "" || c.Since == "" || c.Group == "" || c.Cost == "" {
 			t.Errorf("%s is not fully declared", c.Name)
 		}
-		if c.Kind != spec.Session && c.Name != "MIGRATE" && c.Name != "LOLWUT" { // which Redis counts among them
+		if c.Kind != spec.Session && c.Name != "MIGRATE" && c.Name != "LOLWUT" { // Redis classifies these two as data commands
 			t.Errorf("%s is a data command", c.Name)
 		}
 		for _, sub := range c.sub {
@@ -42,7 +41,7 @@ func TestParameters(t *testing.T) {
 	}
 }
 
-// TestReloadFails: the snapshot is released, but only after nobody writes it any more.
+// A failed reload releases its snapshot, but only after the writer has finished.
 func TestReloadFails(t *testing.T) {
 	m := fsm.New()
 	var p entry.Proposal

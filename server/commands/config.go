@@ -30,7 +30,7 @@ func declConfig() command {
 			run: run, Turn: early,
 		}
 	}
-	set := sub("SET", "parameter value [parameter value ...]", "Changes settings, all or none: those of this node until it stops, those of the cluster for good.", cmdConfigSet)
+	set := sub("SET", "parameter value [parameter value ...]", "Changes settings atomically. Node settings last until restart; cluster-wide settings are persistent.", cmdConfigSet)
 	set.Differs = true
 	set.Early = false // requirepass goes through the log
 	set.Tips = []string{"request_policy:all_nodes", "response_policy:all_succeeded"}
@@ -41,56 +41,55 @@ func declConfig() command {
 	return command{
 		Command: spec.Command{
 			Name: "CONFIG", Group: spec.Server, Since: "2.0.0", Cost: "Depends on subcommand.",
-			Summary: "A container for commands about this node's settings.",
+			Summary: "A container for configuration commands.",
 		},
 		sub: []command{
 			get,
 			helpCommand("CONFIG", spec.Server, spec.Loading|spec.Stale, "5.0.0"),
-			sub("RESETSTAT", "", "Sets INFO's counters to zero.", cmdConfigResetstat),
+			sub("RESETSTAT", "", "Resets the statistics reported by INFO.", cmdConfigResetstat),
 			rewrite,
 			set,
 		},
 	}
 }
 
-// parameter is one setting of CONFIG. One that has only get cannot be changed.
+// parameter is a CONFIG setting. It is read-only if only get is set.
 type parameter struct {
 	name string
 	get  func(s caller) string
-	// check reads a new value and returns what puts it into effect.
+	// check validates a new value and returns a function that applies it on this node.
 	check func(s caller, value string) (apply func(), err error)
-	// replicate, instead of check, changes the setting on all nodes at once.
+	// replicate is an alternative to check that changes the setting on all nodes.
 	replicate func(s caller, value string) error
-	// share, instead of check, reads a new value of a setting that the whole cluster has in
-	// common.
+	// share is an alternative to check that parses a new value for a cluster-wide setting.
 	share func(value string) (system.Value, error)
 }
 
-// number is a whole number that may change while the server runs.
-func number(name string, least, most int64, field func(s caller) settingField) parameter {
+// number declares a mutable integer setting.
+func number(name string, lo, hi int64, field func(s caller) settingField) parameter {
 	return parameter{
 		name: name,
 		get:  func(s caller) string { return strconv.FormatInt(field(s).Load(), 10) },
 		check: func(s caller, value string) (func(), error) {
-			n, err := settings.Number(value, least, most)
+			n, err := settings.Number(value, lo, hi)
 			return func() { field(s).Store(n) }, err
 		},
 	}
 }
 
-// size is a number of bytes that may change while the server runs.
-func size(name string, least int64, field func(s caller) settingField) parameter {
+// size declares a mutable setting measured in bytes.
+func size(name string, lo int64, field func(s caller) settingField) parameter {
 	return parameter{
 		name: name,
 		get:  func(s caller) string { return strconv.FormatInt(field(s).Load(), 10) },
 		check: func(s caller, value string) (func(), error) {
-			n, err := settings.Size(value, least, math.MaxInt64)
+			n, err := settings.Size(value, lo, math.MaxInt64)
 			return func() { field(s).Store(n) }, err
 		},
 	}
 }
 
-// yesOrNo is a setting that may be switched on and off while the server runs.
+// yesOrNo declares a mutable boolean setting.
 func yesOrNo(name string, field func(s caller) *atomic.Bool) parameter {
 	return parameter{
 		name: name,
@@ -102,20 +101,20 @@ func yesOrNo(name string, field func(s caller) *atomic.Bool) parameter {
 	}
 }
 
-// settingField is a number that any goroutine may read and write.
+// settingField is an integer that is safe for concurrent use.
 type settingField interface {
 	Load() int64
 	Store(n int64)
 }
 
-// fixed is a setting that Redis does not change while it runs either.
+// fixed declares a setting that is immutable in Redis too.
 func fixed(name, value string) parameter {
 	return parameter{name: name, get: func(caller) string { return value }}
 }
 
-// atStart is a setting that Redis can change while it runs, but a node here cannot. Setting it
-// to the value that it has is allowed.
-func atStart(name, flag string, get func(s caller) string) parameter {
+// startupOnly declares a setting that is mutable in Redis but needs a restart here. Setting it to
+// its current value succeeds.
+func startupOnly(name, flag string, get func(s caller) string) parameter {
 	return parameter{name: name, get: get, check: func(s caller, given string) (func(), error) {
 		if !strings.EqualFold(given, get(s)) {
 			return nil, fmt.Errorf("it cannot be changed while the node runs: start the node with %s", flag)
@@ -124,12 +123,12 @@ func atStart(name, flag string, get func(s caller) string) parameter {
 	}}
 }
 
-// parameters are all settings, ordered by name. Names, units and limits are Redis's. Those
-// without a meaning here are in settings.Inerts.
+// parameters lists all settings, sorted by name. Names, units and limits follow Redis. Settings
+// that have no effect here come from settings.Inerts.
 var parameters = allParameters(
 	[]parameter{
 		number("acllog-max-len", 0, math.MaxInt64, func(s caller) settingField { return aclLogLength{s.Users.Log} }),
-		atStart("bind", "--resp-addr", caller.bind),
+		startupOnly("bind", "--resp-addr", caller.bind),
 		{name: "client-output-buffer-limit", get: func(s caller) string { return s.Settings.Output.Load().String() }, check: checkOutputLimits},
 		size("client-query-buffer-limit", 1<<20, func(s caller) settingField { return &s.Settings.MaxQuery }),
 		{name: "cluster-enabled", get: func(s caller) string { return yesNo(s.Port().Face == session.Cluster) }},
@@ -148,12 +147,12 @@ var parameters = allParameters(
 		number("lfu-decay-time", 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.LFUDecay }),
 		number("lfu-log-factor", 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.LFUFactor }),
 		{name: "loglevel", get: getLogLevel, check: checkLogLevel},
-		{name: "maxclients", get: getMaxClients, check: checkMaxClients},
+		{name: "maxclients", get: maxClientsSetting.get, check: checkMaxClients},
 		size("maxmemory", 0, func(s caller) settingField { return &s.Settings.MaxMemory }),
 		number("maxmemory-samples", 1, math.MaxInt32, func(s caller) settingField { return &s.Settings.Samples }),
 		minReplicas("min-replicas-to-write"),
 		minReplicas("min-slaves-to-write"),
-		atStart("port", "--resp-addr", func(s caller) string { return s.portOf(false) }),
+		startupOnly("port", "--resp-addr", func(s caller) string { return s.portOf(false) }),
 		yesOrNo("protected-mode", func(s caller) *atomic.Bool { return &s.Settings.Protected }),
 		{name: "proto-max-bulk-len", get: maxBulkSetting.get, check: checkMaxBulk},
 		{name: "requirepass", get: getPassword, replicate: setPassword},
@@ -161,18 +160,18 @@ var parameters = allParameters(
 		number("slowlog-max-len", 0, math.MaxInt64, func(s caller) settingField { return &s.Slowlog.Keep }),
 		number("tcp-keepalive", 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.KeepAlive }),
 		{name: "timeout", get: timeoutSetting.get, check: checkTimeout},
-		atStart("tls-auth-clients", "--tls-auth-clients", func(s caller) string { return s.tls().AuthClients }),
-		atStart("tls-ca-cert-file", "--tls-ca-cert-file", func(s caller) string { return s.tls().CACertFile }),
-		atStart("tls-cert-file", "--tls-cert-file", func(s caller) string { return s.tls().CertFile }),
-		atStart("tls-cluster", "--tls-cert-file", func(s caller) string { return yesNo(s.srv.TLS != nil) }),
-		atStart("tls-key-file", "--tls-key-file", func(s caller) string { return s.tls().KeyFile }),
-		atStart("tls-port", "--tls-cert-file", func(s caller) string { return s.portOf(true) }),
-		atStart("tls-replication", "--tls-cert-file", func(s caller) string { return yesNo(s.srv.TLS != nil) }),
+		startupOnly("tls-auth-clients", "--tls-auth-clients", func(s caller) string { return s.tls().AuthClients }),
+		startupOnly("tls-ca-cert-file", "--tls-ca-cert-file", func(s caller) string { return s.tls().CACertFile }),
+		startupOnly("tls-cert-file", "--tls-cert-file", func(s caller) string { return s.tls().CertFile }),
+		startupOnly("tls-cluster", "--tls-cert-file", func(s caller) string { return yesNo(s.srv.TLS != nil) }),
+		startupOnly("tls-key-file", "--tls-key-file", func(s caller) string { return s.tls().KeyFile }),
+		startupOnly("tls-port", "--tls-cert-file", func(s caller) string { return s.portOf(true) }),
+		startupOnly("tls-replication", "--tls-cert-file", func(s caller) string { return yesNo(s.srv.TLS != nil) }),
 		number("tracking-table-max-keys", 0, math.MaxInt64, func(s caller) settingField { return &s.Settings.TrackedKeys }),
 	},
 	immutable(), inert(), shared(), exportParameters())
 
-// immutable are the settings that always have the same value.
+// immutable returns the settings with constant values.
 func immutable() (all []parameter) {
 	for name, value := range map[string]string{
 		"aclfile": "", "always-show-logo": "no", "aof-rewrite-cpulist": "", "aof_rewrite_cpulist": "", "appenddirname": "appendonlydir",
@@ -188,7 +187,7 @@ func immutable() (all []parameter) {
 	return all
 }
 
-// tls returns the TLS settings. Without TLS they are what Redis shows then.
+// tls returns the TLS settings, or Redis's defaults if TLS is off.
 func (s caller) tls() TLSSettings {
 	if s.srv.TLS == nil {
 		return TLSSettings{AuthClients: "yes"}
@@ -196,7 +195,7 @@ func (s caller) tls() TLSSettings {
 	return *s.srv.TLS
 }
 
-// portOf is the port with or without TLS. A node has only one of them; the other is 0.
+// portOf returns the TLS or the plaintext port. A node has only one of the two; the other is "0".
 func (s caller) portOf(secure bool) string {
 	if secure != (s.srv.TLS != nil) {
 		return "0"
@@ -204,19 +203,19 @@ func (s caller) portOf(secure bool) string {
 	return strconv.Itoa(s.srv.Listening().Port)
 }
 
-// bind is the address of the first listener, in Redis's form.
+// bind returns the address of the first listener in Redis's notation.
 func (s caller) bind() string {
 	switch ip := s.srv.Listening().IP; {
 	case ip == nil:
 		return ""
-	case ip.IsUnspecified() && ip.To4() == nil: // Go listens for both families then
+	case ip.IsUnspecified() && ip.To4() == nil: // Go listens on both address families
 		return "* -::*"
 	default:
 		return ip.String()
 	}
 }
 
-// getPassword says only whether the default user has a password: the log has just its hash.
+// getPassword reveals only whether the default user has a password; the log stores just its hash.
 func getPassword(s caller) string {
 	if len(s.Users.Table().Default().Passwords()) == 0 {
 		return ""
@@ -224,8 +223,8 @@ func getPassword(s caller) string {
 	return "(hidden)"
 }
 
-// setPassword changes the default user's password in the whole cluster. Clients that gave the
-// old one stay connected, as in Redis.
+// setPassword changes the default user's password cluster-wide. As in Redis, authenticated clients
+// stay connected.
 func setPassword(s caller, value string) error {
 	rules := []string{"resetpass", "nopass"}
 	if value != "" {
@@ -264,8 +263,8 @@ func cmdConfigGet(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// cmdConfigSet checks all values before it changes anything. Changes that go through the log
-// come first, so that nothing is changed here if they are refused.
+// cmdConfigSet validates all values before applying any. Replicated changes go first, so that local
+// settings are untouched if replication fails.
 func cmdConfigSet(s caller, args [][]byte, w *resp.Writer) error {
 	pairs := args[2:]
 	if len(pairs)%2 != 0 {
@@ -289,21 +288,21 @@ func cmdConfigSet(s caller, args [][]byte, w *resp.Writer) error {
 			return resp.Error("ERR CONFIG SET failed (possibly related to argument '" + p.name + "') - " + err.Error())
 		}
 	}
-	if err := c.everywhere(s, args); err != nil {
+	if err := c.replicate(s, args); err != nil {
 		return err
 	}
-	for _, change := range c.here {
+	for _, change := range c.local {
 		change()
 	}
 	w.OK()
 	return nil
 }
 
-// configChange is what a CONFIG SET changes.
+// configChange collects the validated changes of a CONFIG SET.
 type configChange struct {
-	here       []func()             // on this node
-	shared     []system.Value       // in the cluster
-	replicated []func(caller) error // on all nodes
+	local      []func()             // settings of this node
+	shared     []system.Value       // cluster-wide settings
+	replicated []func(caller) error // other replicated changes, such as requirepass
 }
 
 func (c *configChange) add(s caller, p *parameter, value string) error {
@@ -311,12 +310,12 @@ func (c *configChange) add(s caller, p *parameter, value string) error {
 	case p.replicate != nil:
 		c.replicated = append(c.replicated, func(s caller) error { return p.replicate(s, value) })
 	case p.share != nil:
-		v, err := p.share(value) // under two names, the last one counts, as in Redis
+		v, err := p.share(value) // if set under both its names, the last value wins, as in Redis
 		c.shared = append(c.shared, v)
 		return err
 	case p.check != nil:
 		change, err := p.check(s, value)
-		c.here = append(c.here, change)
+		c.local = append(c.local, change)
 		return err
 	default:
 		return settings.Error("can't set immutable config")
@@ -324,8 +323,8 @@ func (c *configChange) add(s caller, p *parameter, value string) error {
 	return nil
 }
 
-// everywhere makes the changes that concern all nodes.
-func (c *configChange) everywhere(s caller, args [][]byte) error {
+// replicate commits the changes that affect all nodes.
+func (c *configChange) replicate(s caller, args [][]byte) error {
 	if len(c.replicated)+len(c.shared) == 0 {
 		return nil
 	}

@@ -10,14 +10,14 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// allParameters puts lists of parameters together, ordered by name.
+// allParameters concatenates lists and sorts the result by name.
 func allParameters(lists ...[]parameter) []parameter {
 	all := slices.Concat(lists...)
 	slices.SortFunc(all, func(a, b parameter) int { return strings.Compare(a.name, b.name) })
 	return all
 }
 
-// inert are the settings without a meaning here, under both of their names.
+// inert returns the settings that have no effect here, including their aliases.
 func inert() (all []parameter) {
 	for i := range settings.Inerts {
 		p := &settings.Inerts[i]
@@ -35,20 +35,20 @@ func inertAs(name string, p *settings.Inert) parameter {
 		get:  func(s caller) string { return s.Settings.Kept.Get(p) },
 		check: func(s caller, value string) (func(), error) {
 			shown, err := p.Read(value)
-			return func() { s.keep(p, shown) }, err
+			return func() { s.storeInert(p, shown) }, err
 		},
 	}
 }
 
-// keep notes a value that has no effect, and says so once.
-func (s caller) keep(p *settings.Inert, shown string) {
+// storeInert records the value of a no-op setting and logs once that it has no effect.
+func (s caller) storeInert(p *settings.Inert, shown string) {
 	if s.Settings.Kept.Set(p, shown) {
 		p.Tell(s.Log)
 	}
 }
 
-// minReplicas is how many other nodes must have a write before it is acknowledged. A majority
-// always has it; more cannot be promised.
+// minReplicas declares the number of other nodes that must store a write before it is acknowledged.
+// Only values that a quorum already guarantees are accepted.
 func minReplicas(name string) parameter {
 	p := number(name, 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.MinReplicas })
 	plain := p.check
@@ -71,7 +71,7 @@ func minReplicas(name string) parameter {
 	return p
 }
 
-// protected refuses to change a setting that Redis changes only if its own settings allow it.
+// protected rejects a change, as Redis does unless enable-protected-configs is set.
 func protected(caller, string) (func(), error) {
 	return nil, settings.Error("can't set protected config")
 }

@@ -10,14 +10,15 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// The plain forms of settings whose check does more.
+// Base declarations of the settings that need extra validation.
 var (
 	maxClientsSetting = number("maxclients", 1, math.MaxUint32, func(s caller) settingField { return &s.Settings.MaxClients })
 	maxBulkSetting    = size("proto-max-bulk-len", 1<<20, func(s caller) settingField { return &s.Settings.MaxBulk })
 	timeoutSetting    = number("timeout", 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.Timeout })
 )
 
-// checkMaxBulk accepts what Redis accepts, but sets 512 MB at most: no value is longer here.
+// checkMaxBulk accepts the same values as Redis but clamps them to 512 MB, the largest value
+// supported.
 func checkMaxBulk(s caller, value string) (func(), error) {
 	apply, err := maxBulkSetting.check(s, value)
 	if err != nil {
@@ -29,9 +30,7 @@ func checkMaxBulk(s caller, value string) (func(), error) {
 	}, nil
 }
 
-func getMaxClients(s caller) string { return maxClientsSetting.get(s) }
-
-// checkMaxClients refuses a number of clients for which there are not enough descriptors.
+// checkMaxClients rejects a limit that exceeds the available file descriptors.
 func checkMaxClients(s caller, value string) (func(), error) {
 	apply, err := maxClientsSetting.check(s, value)
 	if err != nil || s.srv.RoomFor == nil {
@@ -44,7 +43,7 @@ func checkMaxClients(s caller, value string) (func(), error) {
 	return apply, nil
 }
 
-// checkTimeout makes the new timeout count for clients that are idle already.
+// checkTimeout also applies the new timeout to clients that are already idle.
 func checkTimeout(s caller, value string) (func(), error) {
 	apply, err := timeoutSetting.check(s, value)
 	if err != nil {
@@ -52,8 +51,8 @@ func checkTimeout(s caller, value string) (func(), error) {
 	}
 	return func() {
 		apply()
-		for _, one := range s.Clients.All() {
-			one.Wake() // it checks how long it has been idle
+		for _, c := range s.Clients.All() {
+			c.Wake() // recheck the idle time
 		}
 	}, nil
 }
@@ -66,7 +65,7 @@ func checkOutputLimits(s caller, value string) (func(), error) {
 	return func() { s.Settings.Output.Store(&limits) }, nil
 }
 
-// getLogLevel returns Redis's word for the level, or ours if Redis has none.
+// getLogLevel returns Redis's name for the log level, or ours if Redis has none.
 func getLogLevel(s caller) string {
 	if s.srv.LogLevel == nil {
 		return settings.LogLevelName(slog.LevelInfo)

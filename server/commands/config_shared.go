@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// shared are the settings of the cluster, under both of their names.
+// shared returns the cluster-wide settings, including their aliases.
 func shared() (all []parameter) {
 	for _, setting := range system.Settings() {
 		if setting.Hidden {
@@ -27,22 +27,22 @@ func shared() (all []parameter) {
 	return all
 }
 
-// sharedAs is a setting that all nodes have in common.
+// sharedAs declares a cluster-wide setting under the given name.
 func sharedAs(name string, setting system.Setting) parameter {
-	form := sharedForms[setting.Name]
+	form := sharedCodecs[setting.Name]
 	if form.parse == nil {
-		form = numberForm(setting)
+		form = numberCodec(setting)
 	}
 	return parameter{
 		name: name,
 		get: func(s caller) string {
-			switch setting.Name { // of these, a node has its own until the cluster has one
+			switch setting.Name { // these use a node-local value until the cluster sets one
 			case system.MaxMemoryPolicy:
 				return s.Evictor.Policy()
 			case system.NotifyKeyspaceEvents:
 				return s.Machine.Notifies().String()
 			}
-			return form.show(s.Machine.Setting(setting.Name))
+			return form.format(s.Machine.Setting(setting.Name))
 		},
 		share: func(value string) (system.Value, error) {
 			n, err := form.parse(value)
@@ -51,20 +51,20 @@ func sharedAs(name string, setting system.Setting) parameter {
 	}
 }
 
-// sharedForm says how clients write the number that a setting has in the log.
-type sharedForm struct {
-	parse func(value string) (int64, error)
-	show  func(n int64) string
+// sharedCodec converts between a setting's text and the integer stored in the log.
+type sharedCodec struct {
+	parse  func(value string) (int64, error)
+	format func(n int64) string
 }
 
-// sharedForms are the forms of settings that are no numbers for clients.
-var sharedForms = map[string]sharedForm{
+// sharedCodecs has the codecs of the non-numeric settings.
+var sharedCodecs = map[string]sharedCodec{
 	system.MaxMemoryPolicy: {
 		parse: func(value string) (int64, error) {
 			word, err := settings.OneOf(value, system.Policies)
 			return int64(slices.Index(system.Policies, word)), err
 		},
-		show: func(n int64) string { return system.Policies[n] },
+		format: func(n int64) string { return system.Policies[n] },
 	},
 	system.NotifyKeyspaceEvents: {
 		parse: func(value string) (int64, error) {
@@ -74,23 +74,23 @@ var sharedForms = map[string]sharedForm{
 			}
 			return int64(classes), nil
 		},
-		show: func(n int64) string { return fsm.Class(n).String() },
+		format: func(n int64) string { return fsm.Class(n).String() },
 	},
 }
 
-func numberForm(setting system.Setting) sharedForm {
+func numberCodec(setting system.Setting) sharedCodec {
 	parse := settings.Number
 	if setting.Bytes {
 		parse = settings.Size
 	}
-	return sharedForm{
-		parse: func(value string) (int64, error) { return parse(value, setting.Least, setting.Most) },
-		show:  func(n int64) string { return strconv.FormatInt(n, 10) },
+	return sharedCodec{
+		parse:  func(value string) (int64, error) { return parse(value, setting.Least, setting.Most) },
+		format: func(n int64) string { return strconv.FormatInt(n, 10) },
 	}
 }
 
-// namesShared says whether a CONFIG GET names a setting of the cluster. Patterns do not count,
-// so that CONFIG GET * is answered at once, even without a leader.
+// namesShared reports whether a CONFIG GET names a cluster-wide setting. Patterns are ignored so
+// that CONFIG GET * returns immediately, even without a leader.
 func namesShared(args [][]byte) bool {
 	return slices.ContainsFunc(args[2:], func(name []byte) bool {
 		p, ok := findParameter(name)
@@ -98,40 +98,39 @@ func namesShared(args [][]byte) bool {
 	})
 }
 
-// catchUpWait is how long CONFIG GET waits for the newest values.
-const catchUpWait = time.Second
+// catchUpTimeout bounds how long CONFIG GET waits for the latest values.
+const catchUpTimeout = time.Second
 
-// catchUp waits until this node has applied what other nodes may have acknowledged. If that
-// takes long, or if there is no leader, the client gets the values that this node has.
+// catchUp waits until this node has applied all acknowledged changes. On timeout or without a
+// leader it gives up, and the client gets the local values.
 func (s caller) catchUp() {
 	s.Block(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, catchUpWait)
+		ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 		defer cancel()
 		if _, err := s.Replicator.FollowerBarrier(ctx); err != nil {
-			s.Log.Debug("CONFIG GET tells what this node has", "error", err)
+			s.Log.Debug("CONFIG GET cannot catch up; returning local values", "error", err)
 		}
 	})
 }
 
-// changeSettings changes the cluster's settings through the log. It returns once this
-// node has the change.
+// changeSettings replicates cluster-wide settings. It returns once this node has applied them.
 func (s caller) changeSettings(values []system.Value) error {
 	values = slices.DeleteFunc(values, func(v system.Value) bool {
-		return s.Machine.Admits(system.SettingsSet(v).Args) != nil && s.Machine.Setting(v.Name) == v.N // it cannot be anything else yet
+		return s.Machine.Admits(system.SettingsSet(v).Args) != nil && s.Machine.Setting(v.Name) == v.N // no-op that the cluster version does not support yet
 	})
 	if len(values) == 0 {
 		return nil
 	}
-	if err := s.log(system.SettingsSet(values...)); err != nil {
+	if err := s.replicate(system.SettingsSet(values...)); err != nil {
 		return err
 	}
-	// This node may have become leader meanwhile without having applied the change yet.
+	// If this node became leader in the meantime, it may not have applied the change yet.
 	for _, v := range values {
 		if s.Machine.Setting(v.Name) == v.N {
 			continue
 		}
 		if _, err := s.Replicator.FollowerBarrier(s.Context()); err != nil {
-			return api.ErrUnknownOutcome // it is done, but not here yet
+			return api.ErrUnknownOutcome // committed, but not applied here yet
 		}
 		break
 	}

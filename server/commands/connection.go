@@ -18,13 +18,13 @@ func connectionCommands() []command {
 	}
 }
 
-// handshake are the flags of commands that a client may send before it has authenticated.
+// handshake is the flag set of commands allowed before authentication.
 const handshake = spec.NoScript | spec.Loading | spec.Stale | spec.Fast | spec.NoAuth | spec.AllowBusy
 
 var declAsking = command{
 	Command: spec.Command{
 		Name: "ASKING", Group: spec.Cluster, Categories: spec.CatConnection, Flags: spec.Fast, Since: "3.0.0", Cost: "O(1)",
-		Summary: "Says that the next command follows an ASK redirection. It has no effect: slots never migrate here.",
+		Summary: "Signals that the next command follows an ASK redirect. It has no effect, because slots never migrate.",
 	},
 	run: replyOK, Turn: early,
 }
@@ -40,7 +40,7 @@ var declAuth = command{
 		Flags: handshake, Since: "1.0.0", Cost: "O(1)",
 		Summary: "Authenticates the connection.",
 	},
-	run: cmdAuth, Turn: session.Turn{Foresee: foreseeAuth}, // not early: what is before it is another user's
+	run: cmdAuth, Turn: session.Turn{Foresee: foreseeAuth}, // not early: preceding commands run as the previous user
 }
 
 func cmdAuth(s caller, args [][]byte, w *resp.Writer) error {
@@ -94,11 +94,11 @@ var declHello = command{
 	Command: spec.Command{
 		Name: "HELLO", Syntax: "[protover [AUTH username password] [SETNAME clientname]]",
 		Group: spec.Connection, Flags: handshake, Since: "6.0.0", Cost: "O(1)",
-		Summary: "Chooses the protocol, and may also authenticate and name the client.",
+		Summary: "Selects the protocol version, and optionally authenticates and names the client.",
 	},
 	run: cmdHello, Turn: session.Turn{
 		Early:   true,
-		Late:    func(args [][]byte) bool { return len(args) > 3 }, // it may authenticate
+		Late:    func(args [][]byte) bool { return len(args) > 3 }, // may contain AUTH
 		Foresee: foreseeHello,
 	},
 }
@@ -111,11 +111,11 @@ const (
 
 func cmdHello(s caller, args [][]byte, w *resp.Writer) error {
 	h, err := parseHello(s.Session, args)
-	if h.stranger != nil && s.LatestUsers() {
+	if h.failedUser != nil && s.LatestUsers() {
 		h, err = parseHello(s.Session, args)
 	}
-	if h.stranger != nil {
-		return s.WrongPassword(h.stranger, args[0])
+	if h.failedUser != nil {
+		return s.WrongPassword(h.failedUser, args[0])
 	}
 	if err != nil {
 		return err
@@ -133,17 +133,17 @@ func cmdHello(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// hello is what a HELLO asks for.
+// hello is a parsed HELLO request.
 type hello struct {
-	proto    int            // 0: none
-	account  *users.Account // whose password was given; nil: none was
-	stranger []byte         // the user whose password was wrong; nil: none
-	named    bool
-	name     []byte
+	proto      int            // 0 if not given
+	account    *users.Account // the authenticated account; nil without AUTH
+	failedUser []byte         // the user name, if authentication failed
+	named      bool
+	name       []byte
 }
 
-// parseHello reads a HELLO, and checks the password after all options, as Redis does. It
-// changes nothing.
+// parseHello parses a HELLO without side effects. Like Redis, it checks the password after all
+// options.
 func parseHello(s *session.Session, args [][]byte) (h hello, err error) {
 	if len(args) > 1 {
 		n, ok := decimal.ParseInt(args[1])
@@ -155,7 +155,7 @@ func parseHello(s *session.Session, args [][]byte) (h hello, err error) {
 		}
 		h.proto = int(n)
 	}
-	var login [][]byte // the user and the password
+	var login [][]byte // user and password
 	for i := 2; i < len(args); i++ {
 		more := len(args) - 1 - i
 		switch option := strings.ToUpper(string(args[i])); {
@@ -175,7 +175,7 @@ func parseHello(s *session.Session, args [][]byte) (h hello, err error) {
 	if login != nil {
 		a, ok := s.Users.Login(login[0], login[1])
 		if !ok {
-			h.stranger = login[0]
+			h.failedUser = login[0]
 			return h, resp.ErrWrongPass
 		}
 		h.account = a
@@ -194,8 +194,8 @@ func foreseeHello(s *session.Session, _ *users.Account, args [][]byte) session.F
 	return session.Foreseen{Proto: h.proto, Account: h.account}
 }
 
-// writeHello writes exactly Redis's seven pairs: some clients fail on others. A Sentinel has no
-// role.
+// writeHello writes exactly the seven fields that Redis does, because some clients reject others.
+// Sentinel mode omits the role.
 func (s caller) writeHello(w *resp.Writer) {
 	role := "replica"
 	if _, self, ok := s.Replicator.Leader(); ok && self || s.PosesAsMaster() {
@@ -221,7 +221,7 @@ func (s caller) writeHello(w *resp.Writer) {
 	w.Array(0)
 }
 
-// validName says whether a client may have that name: printable characters without blanks.
+// validName reports whether name consists of printable ASCII characters other than space.
 func validName(name []byte) bool {
 	for _, c := range name {
 		if c < '!' || c > '~' {
@@ -241,7 +241,7 @@ var declPing = command{
 }
 
 func cmdPing(s caller, args [][]byte, w *resp.Writer) error {
-	if len(args) < 3 && s.Subscribed() && s.Proto() == 2 { // it looks like a message
+	if len(args) < 3 && s.Subscribed() && s.Proto() == 2 { // formatted like a pub/sub message
 		w.Array(2)
 		w.BulkString("pong")
 		w.Bulk(bytes.Join(args[1:], nil))
@@ -289,7 +289,7 @@ func cmdReadonly(s caller, _ [][]byte, w *resp.Writer) error {
 var declReadwrite = command{
 	Command: spec.Command{
 		Name: "READWRITE", Group: spec.Cluster, Categories: spec.CatConnection, Flags: spec.Loading | spec.Stale | spec.Fast, Since: "3.0.0", Cost: "O(1)",
-		Summary: "Ends READONLY.",
+		Summary: "Turns off READONLY for this connection.",
 	},
 	run: cmdReadwrite,
 }
@@ -337,10 +337,10 @@ func foreseeSelect(_ *session.Session, _ *users.Account, args [][]byte) session.
 	return session.Foreseen{Selects: err == nil, DB: db}
 }
 
-// errIntRange is Redis's error for an integer of more than 32 bits.
+// errIntRange is Redis's error for an integer that overflows 32 bits.
 const errIntRange resp.Error = "ERR value is out of range, value must between -2147483648 and 2147483647"
 
-// parseDB reads a database's number.
+// parseDB parses a database index.
 func parseDB(text []byte) (int, error) {
 	n, ok := decimal.ParseInt(text)
 	switch {

@@ -4,5 +4,5 @@ package commands
 
 import "time"
 
-// cpuTime is not told by this system.
+// cpuTime returns zero: CPU time is not available on this platform.
 func cpuTime() (system, user time.Duration) { return 0, 0 }

@@ -18,67 +18,67 @@ var declDebug = command{
 	Command: spec.Command{
 		Name: "DEBUG", Differs: true, Arity: -2, Group: spec.Server, Flags: spec.Admin | spec.NoScript | spec.Loading | spec.Stale,
 		Since: "1.0.0", Cost: "Depends on the subcommand.",
-		Summary: "A container for commands that look inside the server or help with tests. The flag --enable-debug-command allows them; DEBUG HELP lists them.",
+		Summary: "A container for debugging and testing commands. Requires --enable-debug-command; DEBUG HELP lists the subcommands.",
 	},
 	run: cmdDebug,
-	// A part that looks at keys is a data command.
+	// Subcommands that inspect keys are data commands.
 	Turn: session.Turn{Data: func(args [][]byte) bool {
 		if len(args) < 2 {
 			return false
 		}
-		d, ok := debuggings.Get(args[1])
+		d, ok := debugSubcommands.Get(args[1])
 		return ok && d.run == nil
 	}},
 }
 
-// debugging is a part of DEBUG. For COMMAND and ACL, DEBUG is one command, as in Redis.
-type debugging struct {
+// debugSubcommand is a subcommand of DEBUG. As in Redis, COMMAND and ACL treat DEBUG as a single
+// command.
+type debugSubcommand struct {
 	spec.Command
-	// run is nil for a part that looks at keys: that is a data command (fsm/commands/debug.go).
+	// run is nil for subcommands that inspect keys; see fsm/commands/debug.go.
 	run func(s caller, args [][]byte, w *resp.Writer) error
 }
 
-// debuggings are all parts: those here, those that look at keys, and those of Redis that are
-// not available and say why.
-var debuggings = newDebuggings()
+// debugSubcommands includes the data commands and the unsupported subcommands.
+var debugSubcommands = newDebugSubcommands()
 
-func newDebuggings() *spec.Table[debugging] {
-	list := []debugging{
-		debugPart("CHANGE-REPL-ID", "", debugNever("the cluster's id never changes")),
-		debugPart("CLIENT-EVICTION", "", debugClientEviction, "Not available: no client is ever closed for lack of memory."),
-		debugPart("DIGEST", "", nil, "Outputs a digest of all data, the same as Redis's for the same data."),
-		debugPart("DIGEST-VALUE", "[key [key ...]]", nil, "Outputs the digests of the values of keys."),
-		debugPart("ERROR", "message", debugError, "Replies with an error of that text."),
-		debugPart("HTSTATS", "dbid", nil, "Shows how many keys a database has, and how many of them expire."),
-		debugPart("HTSTATS-KEY", "key", nil, "Shows how many members a large hash, set or sorted set has."),
-		debugPart("JMAP", "", debugHeap, "Shows the objects in Go's heap, by size."),
-		debugPart("LOG", "message", debugLog, "Writes a message to this node's log."),
-		debugPart("OBJECT", "key", nil, "Shows how a value is stored, and how long it is in an RDB file."),
-		debugPart("POPULATE", "count [prefix] [size]", debugPopulate, "Creates string keys named key:<num>, or with another prefix, through the log. Existing keys stay unchanged."),
-		debugPart("PROTOCOL", "type", debugProtocol, "Replies with a value of a type: string, integer, double, bignum, null, array, set, map, attrib, push, verbatim, true, false."),
-		debugPart("RELOAD", "[option ...]", debugReload, "Writes a snapshot of this node's state, reloads the state from it, and checks that nothing was lost."),
-		debugPart("SDSLEN", "key", nil, "Shows how much memory a string and its key take."),
-		debugPart("SET-ACTIVE-EXPIRE", "<0 | 1>", debugActiveExpire, "With 0, expired keys stay in memory in the whole cluster, but clients do not see them; with 1, they are removed again."),
-		debugPart("SLEEP", "seconds", debugSleep, "Stops serving clients on this node for that long. It stays a member of the cluster meanwhile."),
-		debugPart("STRINGMATCH-TEST", "", debugMatch, "Matches random patterns, to check that none crashes the server."),
-		debugPart("STRUCTSIZE", "", debugStructSize, "Shows the word size of this machine."),
+func newDebugSubcommands() *spec.Table[debugSubcommand] {
+	list := []debugSubcommand{
+		debugSub("CHANGE-REPL-ID", "", debugUnavailable("the cluster's id never changes")),
+		debugSub("CLIENT-EVICTION", "", debugClientEviction, "Not available: clients are never evicted."),
+		debugSub("DIGEST", "", nil, "Outputs a digest of all data, the same as Redis's for the same data."),
+		debugSub("DIGEST-VALUE", "[key [key ...]]", nil, "Outputs the digests of the values of keys."),
+		debugSub("ERROR", "message", debugError, "Replies with the given error."),
+		debugSub("HTSTATS", "dbid", nil, "Shows how many keys a database has, and how many of them expire."),
+		debugSub("HTSTATS-KEY", "key", nil, "Shows how many members a large hash, set or sorted set has."),
+		debugSub("JMAP", "", debugHeap, "Shows the objects in Go's heap, by size."),
+		debugSub("LOG", "message", debugLog, "Writes a message to this node's log."),
+		debugSub("OBJECT", "key", nil, "Shows how a value is stored, and how long it is in an RDB file."),
+		debugSub("POPULATE", "count [prefix] [size]", debugPopulate, "Creates string keys named key:<num>, or with another prefix, through the log. Existing keys stay unchanged."),
+		debugSub("PROTOCOL", "type", debugProtocol, "Replies with a value of a type: string, integer, double, bignum, null, array, set, map, attrib, push, verbatim, true, false."),
+		debugSub("RELOAD", "[option ...]", debugReload, "Writes a snapshot of this node's state, reloads the state from it, and checks that nothing was lost."),
+		debugSub("SDSLEN", "key", nil, "Shows how much memory a string and its key take."),
+		debugSub("SET-ACTIVE-EXPIRE", "<0 | 1>", debugActiveExpire, "With 0, expired keys stay in memory in the whole cluster, but clients do not see them; with 1, they are removed again."),
+		debugSub("SLEEP", "seconds", debugSleep, "Stalls this node's clients for the given time. Raft keeps running."),
+		debugSub("STRINGMATCH-TEST", "", debugMatch, "Matches random patterns, to check that none crashes the server."),
+		debugSub("STRUCTSIZE", "", debugStructSize, "Shows the word size of this machine."),
 	}
 	for _, how := range []struct{ name, summary string }{
-		{"ASSERT", "Ends this node at once with a failed assertion."},
-		{"OOM", "Ends this node at once, as if it had run out of memory."},
-		{"PANIC", "Ends this node at once with a panic."},
-		{"SEGFAULT", "Ends this node at once with a segmentation fault."},
+		{"ASSERT", "Crashes this node with a failed assertion."},
+		{"OOM", "Crashes this node as if it had run out of memory."},
+		{"PANIC", "Crashes this node with a panic."},
+		{"SEGFAULT", "Crashes this node with a segmentation fault."},
 	} {
-		list = append(list, debugPart(how.name, "", debugCrash, how.summary))
+		list = append(list, debugSub(how.name, "", debugCrash, how.summary))
 	}
-	for _, gone := range debugLeftOut {
-		list = append(list, debugPart(gone.name, gone.syntax, debugNever(gone.why)))
+	for _, gone := range debugUnsupported {
+		list = append(list, debugSub(gone.name, gone.syntax, debugUnavailable(gone.why)))
 	}
-	return spec.NewTable(list, func(d *debugging) *spec.Command { return &d.Command })
+	return spec.NewTable(list, func(d *debugSubcommand) *spec.Command { return &d.Command })
 }
 
-// debugLeftOut are the parts of Redis 7.2's DEBUG that have no counterpart here.
-var debugLeftOut = []struct{ name, syntax, why string }{
+// debugUnsupported lists the DEBUG subcommands of Redis 7.2 that have no counterpart here.
+var debugUnsupported = []struct{ name, syntax, why string }{
 	{"AOF-FLUSH-SLEEP", "microsec", "there is no append-only file; nothing is acknowledged before it is on disk"},
 	{"CLUSTERLINK", "KILL <TO | FROM | ALL> node-id", "nodes use Raft, not Redis's cluster bus"},
 	{"CONFIG-REWRITE-FORCE-ALL", "", "the configuration file is never written"},
@@ -101,16 +101,16 @@ var debugLeftOut = []struct{ name, syntax, why string }{
 	{"ZIPLIST", "key", "values are not kept in ziplists; DUMP shows the form that Redis has"},
 }
 
-func debugPart(name, syntax string, run handler, summary ...string) debugging {
-	d := debugging{Command: spec.Command{Name: name, Syntax: syntax, Container: "DEBUG", Group: spec.Server}, run: run}
+func debugSub(name, syntax string, run handler, summary ...string) debugSubcommand {
+	d := debugSubcommand{Command: spec.Command{Name: name, Syntax: syntax, Container: "DEBUG", Group: spec.Server}, run: run}
 	if len(summary) > 0 {
 		d.Summary = summary[0]
 	}
 	return d
 }
 
-// debugNever answers for a part that is not available.
-func debugNever(why string) handler {
+// debugUnavailable returns a handler that rejects a subcommand with the given reason.
+func debugUnavailable(why string) handler {
 	return func(_ caller, args [][]byte, _ *resp.Writer) error {
 		return resp.Error("ERR DEBUG " + spec.Upper(args[1]) + " is not available: " + why)
 	}
@@ -121,17 +121,17 @@ func cmdDebug(s caller, args [][]byte, w *resp.Writer) error {
 		debugHelp(w)
 		return nil
 	}
-	d, ok := debuggings.Get(args[1])
+	d, ok := debugSubcommands.Get(args[1])
 	if !ok || !d.Accepts(len(args)) || d.run == nil {
 		return resp.SubcommandSyntax(args[0], args[1])
 	}
 	return d.run(s, args, w)
 }
 
-// debugHelp lists the parts that do something.
+// debugHelp lists the supported subcommands.
 func debugHelp(w *resp.Writer) {
 	help := spec.Command{Name: "DEBUG"}
-	for _, d := range debuggings.All() {
+	for _, d := range debugSubcommands.All() {
 		if d.Summary != "" {
 			help.Subcommands = append(help.Subcommands, d.Command)
 		}
@@ -139,7 +139,7 @@ func debugHelp(w *resp.Writer) {
 	spec.WriteHelp(w, &help)
 }
 
-// debugClientEviction answers as Redis does without maxmemory-clients.
+// debugClientEviction replies as Redis does when maxmemory-clients is unset.
 func debugClientEviction(caller, [][]byte, *resp.Writer) error {
 	return resp.Error("ERR maxmemory-clients is disabled.")
 }
@@ -152,7 +152,7 @@ func debugLog(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// debugProtocol writes the values that Redis's own tests of clients expect.
+// debugProtocol replies with the fixed values that Redis client test suites expect.
 func debugProtocol(_ caller, args [][]byte, w *resp.Writer) error {
 	three := func(each func(i int64)) {
 		for i := range int64(3) {
@@ -202,7 +202,7 @@ func debugProtocol(_ caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// debugAttribute writes an attribute, which RESP2 does not have, and what it is of.
+// debugAttribute writes an attribute (RESP3 only) followed by the reply it annotates.
 func debugAttribute(w *resp.Writer) {
 	if w.Proto() == 3 {
 		w.Attribute(1)
@@ -214,13 +214,13 @@ func debugAttribute(w *resp.Writer) {
 	w.BulkString("Some real reply following the attribute")
 }
 
-// debugStructSize has only the first field of Redis's line: the others are about its structs.
+// debugStructSize returns only the first field of Redis's reply; the rest describe C structs.
 func debugStructSize(_ caller, _ [][]byte, w *resp.Writer) error {
 	w.BulkString(fmt.Sprintf("bits:%d ", strconv.IntSize))
 	return nil
 }
 
-// debugMatch matches random patterns; one that panics ends the connection with an error.
+// debugMatch fuzzes the glob matcher. A panic closes the connection with an error.
 func debugMatch(_ caller, _ [][]byte, w *resp.Writer) error {
 	word := func() string {
 		const letters = `ab*?[]^-\c`
@@ -237,8 +237,8 @@ func debugMatch(_ caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// debugActiveExpire changes a setting of the cluster, because all nodes must remove the same
-// keys. As in Redis, a word that is not a number is 0.
+// debugActiveExpire changes a cluster-wide setting, because all nodes must remove the same keys. As
+// in Redis, a non-numeric argument counts as 0.
 func debugActiveExpire(s caller, args [][]byte, w *resp.Writer) error {
 	if err := s.PermittedStill(args); err != nil {
 		return err
@@ -247,20 +247,16 @@ func debugActiveExpire(s caller, args [][]byte, w *resp.Writer) error {
 	if leadingNumber(args[2]) != 0 {
 		on.N = 1
 	}
-	if err := s.changeSettings([]system.Value{on}); err != nil {
-		return err
-	}
-	w.OK()
-	return nil
+	return ok(w, s.changeSettings([]system.Value{on}))
 }
 
-// debugCrash ends the process at once, to test what happens afterwards.
+// debugCrash terminates the process immediately, for crash-recovery tests.
 func debugCrash(s caller, args [][]byte, _ *resp.Writer) error {
 	if s.srv.Crash == nil {
 		return resp.Error("ERR a command cannot end this process")
 	}
 	how := spec.Upper(args[1])
-	s.Log.Error("a command ends this node", "command", "DEBUG "+how, "client", s.Addr())
+	s.Log.Error("crashing on request", "command", "DEBUG "+how, "client", s.Addr())
 	s.srv.Crash(how)
 	return resp.Error("ERR the node did not end")
 }

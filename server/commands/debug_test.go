@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// TestLeadingNumbers: numbers are read as in C.
+// Numbers are parsed as in C.
 func TestLeadingNumbers(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"1": time.Second, "\t\n 1": time.Second, "1" + strings.Repeat("x", 1<<20): time.Second, "0.25x": 250 * time.Millisecond, "x": 0, "": 0, "-1": 0, "nan": 0, " 2": 2 * time.Second,
@@ -19,7 +19,7 @@ func TestLeadingNumbers(t *testing.T) {
 		}
 	}
 	if leadingSeconds([]byte("inf")) < time.Hour {
-		t.Error("for ever is not long")
+		t.Error("infinite duration was not clamped to a large value")
 	}
 	for text, want := range map[string]int64{"1": 1, "-1": -1, "0": 0, "1x": 1, "x": 0, "": 0, " 7": 7, "-": 0} {
 		if got := leadingNumber([]byte(text)); got != want {
@@ -28,13 +28,12 @@ func TestLeadingNumbers(t *testing.T) {
 	}
 }
 
-// TestDebugHelp: HELP lists the parts that are available. All others answer why they are
-// not.
+// HELP lists the supported subcommands; all others fail with a reason.
 func TestDebugHelp(t *testing.T) {
 	w := resp.NewWriter(2, nil)
 	debugHelp(w)
 	help := string(w.Bytes())
-	for _, d := range debuggings.All() {
+	for _, d := range debugSubcommands.All() {
 		if listed := strings.Contains(help, "+"+d.Name+" ") || strings.Contains(help, "+"+d.Name+"\r\n"); listed != (d.Summary != "") {
 			t.Errorf("%s: in HELP %v", d.Name, listed)
 		}

@@ -15,12 +15,13 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// What an operator sees and sets of the Redis servers that follow this node.
+// This file has the commands, settings and INFO fields for Redis servers that replicate from this
+// node.
 
 var declRaftWaitExport = command{
 	Command: spec.Command{
 		Name: "RAFT.WAITEXPORT", Syntax: "numreplicas timeout", Group: spec.RaftGroup, Flags: raftFlags, Since: "7.2.0", Cost: "O(1)",
-		Summary: "Waits until that many Redis servers that follow this node have every write acknowledged before, and returns how many have.",
+		Summary: "Waits until numreplicas Redis replicas of this node have all previously acknowledged writes, and returns how many do.",
 	},
 	run: cmdRaftWaitExport,
 }
@@ -71,22 +72,23 @@ func checkExportTarget(s caller, value string) (func(), error) {
 	return func() { s.Settings.ExportTarget.Store(&name) }, err
 }
 
-// exports has lines of their own, because clients send reads to what INFO calls a slave.
+// exports reports Redis replicas in separate fields, because clients send reads to anything INFO
+// lists as a slave.
 func (r *report) exports() {
 	x := r.srv.Exports
 	replicas, counts := x.Replicas(), x.Counts()
 	r.field("connected_exports", len(replicas))
-	for i, one := range replicas {
+	for i, replica := range replicas {
 		state := "send_bulk"
-		if one.Online {
+		if replica.Online {
 			state = "online"
 		}
 		r.field(fmt.Sprintf("export%d", i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=%d,unread=%d,target=%s,dropped_expiry=%d",
-			one.Host, one.Port, state, one.Index, seconds(one.Silence), one.Unread, one.Target, one.Dropped))
+			replica.Host, replica.Port, state, replica.Index, seconds(replica.Silence), replica.Unread, replica.Target, replica.Dropped))
 	}
 	r.field("export_sync_full", counts.Full)
 	r.field("export_sync_partial_ok", counts.Continued)
-	if err := x.Refusal(); err != nil { // clients take a value with an equal sign for a list of fields
+	if err := x.Refusal(); err != nil { // clients parse a value containing '=' as a field list
 		r.field("export_refused", strings.ReplaceAll(err.Error(), "=", `\x3d`))
 	}
 	r.field("changes_readers", counts.Readers)

@@ -32,8 +32,8 @@ var declInfo = command{
 	run: cmdInfo,
 }
 
-// infoSections are the sections in the order in which they are written. To add a field, add a
-// line to the method of its section.
+// infoSections lists the INFO sections in output order. To add a field, add a line to its section's
+// method.
 var infoSections = []infoSection{
 	{"server", "Server", (*report).server},
 	{"clients", "Clients", (*report).clients},
@@ -42,7 +42,7 @@ var infoSections = []infoSection{
 	{"stats", "Stats", (*report).stats},
 	{"replication", "Replication", (*report).replication},
 	{"cpu", "CPU", (*report).cpu},
-	{"modules", "Modules", func(*report) {}}, // there are none
+	{"modules", "Modules", func(*report) {}}, // there are no modules
 	{"commandstats", "Commandstats", (*report).commandstats},
 	{"errorstats", "Errorstats", (*report).errorstats},
 	{"latencystats", "Latencystats", (*report).latencystats},
@@ -51,7 +51,7 @@ var infoSections = []infoSection{
 	{"raft", "Raft", (*report).raft},
 }
 
-// sentinelSections are those of the sentinel face.
+// sentinelSections lists the INFO sections in sentinel mode.
 var sentinelSections = []infoSection{
 	{"server", "Server", (*report).server},
 	{"clients", "Clients", (*report).clients},
@@ -65,8 +65,8 @@ type infoSection struct {
 	write       func(r *report)
 }
 
-// cmdInfo ends lines with CRLF: ioredis and lettuce split there. Fields that this server does
-// not measure are left out.
+// cmdInfo ends lines with CRLF because ioredis and lettuce split on it. Fields that this server
+// does not measure are omitted.
 func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
 	asked := make(map[string]bool)
 	for _, a := range args[1:] {
@@ -87,7 +87,7 @@ func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
 		if !wanted && !asked[section.name] {
 			continue
 		}
-		if section.name == "keyspace" && !r.dataStats().ok { // an empty section would mean no keys
+		if section.name == "keyspace" && !r.dataStats().ok { // an empty section would imply there are no keys
 			continue
 		}
 		if r.b.Len() > 0 {
@@ -100,15 +100,15 @@ func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// report is a reply of INFO while it is being made.
+// report builds an INFO reply.
 type report struct {
 	caller
-	b     strings.Builder
-	known *api.Status
-	data  *dataStats
+	b            strings.Builder
+	cachedStatus *api.Status
+	data         *dataStats
 }
 
-// dataStats are the figures that need the Machine's lock.
+// dataStats holds the statistics that require the Machine's lock.
 type dataStats struct {
 	fsm.Stats
 	scripts fsm.ScriptStats
@@ -117,19 +117,19 @@ type dataStats struct {
 
 func (r *report) field(name string, value any) { fmt.Fprintf(&r.b, "%s:%v\r\n", name, value) }
 
-// status asks the other nodes, once, and not for long: many clients send INFO when they
-// connect.
+// status queries the other nodes once per report. The timeout is short because many clients send
+// INFO on connect.
 func (r *report) status() *api.Status {
-	if r.known == nil {
+	if r.cachedStatus == nil {
 		ctx, cancel := context.WithTimeout(r.Context(), roleTimeout)
 		defer cancel()
 		status := r.srv.Cluster.Status(ctx)
-		r.known = &status
+		r.cachedStatus = &status
 	}
-	return r.known
+	return r.cachedStatus
 }
 
-// dataStats reads the Machine's figures, once.
+// dataStats loads the Machine's statistics once per report.
 func (r *report) dataStats() *dataStats {
 	if r.data == nil {
 		m, cluster := r.Machine, r.srv.Cluster
@@ -141,7 +141,7 @@ func (r *report) dataStats() *dataStats {
 	return r.data
 }
 
-// dataField writes a field that comes from dataStats, unless those are unavailable.
+// dataField writes a field derived from dataStats, if available.
 func (r *report) dataField(name string, value any) {
 	if r.dataStats().ok {
 		r.field(name, value)
@@ -151,18 +151,14 @@ func (r *report) dataField(name string, value any) {
 func (r *report) server() {
 	now := r.Now()
 	up := int64(now.Sub(r.Started) / time.Second)
-	commit := r.srv.Commit
-	if commit == "" {
-		commit = "00000000"
-	}
 	_, port := session.HostPort(r.Local())
 	executable, _ := os.Executable()
 	r.field("redis_version", RedisVersion)
-	r.field("redis_git_sha1", commit)
+	r.field("redis_git_sha1", cmp.Or(r.srv.Commit, "00000000"))
 	r.field("redis_mode", r.Port().Face)
 	r.field("raftkv_version", r.srv.Version)
 	r.field("os", runtime.GOOS+" "+runtime.GOARCH)
-	r.field("arch_bits", 32<<(^uint(0)>>63))
+	r.field("arch_bits", strconv.IntSize)
 	r.field("go_version", runtime.Version())
 	r.field("process_id", os.Getpid())
 	r.field("process_supervised", "no")
@@ -186,9 +182,9 @@ func (r *report) clients() {
 		input, output = max(input, b.Query), max(output, b.Replies+b.Messages)
 	}
 	r.field("connected_clients", len(all))
-	r.field("cluster_connections", 0) // clients' ports carry no traffic between nodes
+	r.field("cluster_connections", 0) // nodes do not talk over client ports
 	r.field("maxclients", r.Settings.MaxClients.Load())
-	r.field("client_recent_max_input_buffer", input) // at this moment
+	r.field("client_recent_max_input_buffer", input) // current value, not a recent peak
 	r.field("client_recent_max_output_buffer", output)
 	r.field("blocked_clients", blocked)
 	r.field("tracking_clients", r.Tracking.Stats().Clients)
@@ -205,10 +201,10 @@ func (r *report) persistence() {
 		status = "err"
 	}
 	if saves.Writing < 0 && r.srv.saver.running.Load() {
-		saves.Writing = 0 // it is about to begin
+		saves.Writing = 0 // about to start
 	}
 	loading := r.Loading()
-	redirects := loading && r.Redirects() // ioredis sends nothing while loading is 1
+	redirects := loading && r.Redirects() // ioredis sends no commands while loading is 1
 	r.field("loading", bit(loading && !redirects))
 	r.field("async_loading", bit(redirects))
 	r.field("rdb_changes_since_last_save", saves.Changes)
@@ -229,10 +225,10 @@ func (r *report) persistence() {
 	r.backups()
 }
 
-// noTime is what Redis shows for a time that it does not have.
+// noTime is Redis's placeholder for an unknown time.
 const noTime = -1
 
-// seconds shows a duration; a negative one means that there is none.
+// seconds converts d to whole seconds, or to noTime if d is negative.
 func seconds(d time.Duration) int64 {
 	if d < 0 {
 		return noTime
@@ -258,7 +254,7 @@ func (r *report) stats() {
 	syncs := r.srv.Cluster.Local().Syncs
 	r.field("sync_full", syncs.Full)
 	r.field("sync_partial_ok", syncs.Partial)
-	r.field("sync_partial_err", 0) // a follower asks for nothing that could be refused
+	r.field("sync_partial_err", 0) // followers never request a partial sync
 	r.dataField("expired_keys", n.Expired)
 	r.dataField("expired_keys_stored", due)
 	r.dataField("evicted_keys", n.Evicted)
@@ -330,8 +326,8 @@ func (r *report) replication() {
 	r.field("master_replid2", strings.Repeat("0", 40))
 	r.field("master_repl_offset", applied)
 	r.field("second_repl_offset", -1)
-	// The log is the backlog. Like all offsets here, its sizes are numbers of entries. It
-	// holds as much as is needed, so its size is what it has.
+	// The Raft log is the backlog. Offsets and sizes count entries, and the log has no fixed
+	// capacity, so size equals length.
 	history := uint64(0)
 	if local.FirstIndex > 0 && local.FirstIndex <= applied {
 		history = applied - local.FirstIndex + 1
@@ -343,7 +339,7 @@ func (r *report) replication() {
 	r.exports()
 }
 
-// replicas lists the nodes that answer. None is shown ahead of the master, as in Redis.
+// replicas lists the reachable followers. As in Redis, no offset is ahead of the master's.
 func (r *report) replicas(applied uint64) {
 	var online []api.MemberStatus
 	for _, m := range r.status().Nodes {
@@ -367,8 +363,8 @@ func (r *report) cpu() {
 	r.field("used_cpu_user_children", "0.000000")
 }
 
-// commandstats has how long commands took. What the commands of a pipeline wait for together
-// is divided among them.
+// commandstats reports call counts and durations. A wait shared by pipelined commands is split
+// among them.
 func (r *report) commandstats() {
 	for _, u := range r.Stats.Usage() {
 		micros := u.Nanos / 1000
@@ -377,7 +373,7 @@ func (r *report) commandstats() {
 	}
 }
 
-// latencystats has percentiles that are at most 6 % too high.
+// latencystats reports percentiles, overestimated by at most 6%.
 func (r *report) latencystats() {
 	percentiles := strings.Fields(*r.Settings.Percentiles.Load())
 	if !r.Settings.LatencyTracking.Load() || len(percentiles) == 0 {
@@ -413,8 +409,7 @@ func (r *report) keyspace() {
 	}
 }
 
-// knownVersions is the newest cluster version that each member's program knows, ? if it did
-// not say.
+// knownVersions formats the newest cluster version that each member supports, or "?" if unknown.
 func knownVersions(nodes []api.MemberStatus) string {
 	var all []string
 	for i := range nodes {
@@ -444,13 +439,9 @@ func (r *report) raft() {
 	r.field("raft_slow_entry_ms", status.Slow.Running.Milliseconds())
 	r.field("raft_slow_entries", status.Slow.Total)
 	r.field("raft_nodes", len(status.Nodes))
-	verdict := status.Audit.Verdict
-	if verdict == "" {
-		verdict = "none"
-	}
 	r.field("raft_last_audit_index", status.Audit.Index)
 	r.field("raft_last_audit_time", status.Audit.Time)
-	r.field("raft_last_audit_verdict", verdict)
+	r.field("raft_last_audit_verdict", cmp.Or(status.Audit.Verdict, "none"))
 	r.field("raft_last_read_level", r.LastReading().Kind)
 	r.field("raft_last_read_age_ms", r.LastReading().Milliseconds())
 }

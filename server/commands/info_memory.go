@@ -11,27 +11,23 @@ import (
 	"time"
 )
 
-// memory tells how much memory this process uses. All figures are measured, by Go's runtime,
-// by the system or by the keyspace.
+// memory writes INFO memory. Every value is measured by the Go runtime, the OS or the keyspace.
 //
-//	used_memory           objects in Go's heap, with the garbage since the last collection:
-//	                      it rises until the next one
-//	used_memory_dataset   keys and values; the same on every node of the cluster
-//	used_memory_overhead  the rest of used_memory: connections, the newest log entries,
-//	                      garbage
-//	maxmemory             the limit of used_memory_dataset
+//	used_memory           Go heap objects, including uncollected garbage
+//	used_memory_dataset   keys and values; identical on every node
+//	used_memory_overhead  the rest of used_memory: connections, recent log entries, garbage
+//	maxmemory             the limit on used_memory_dataset
 //	used_memory_startup   used_memory before any data was loaded
-//	used_memory_rss       physical memory of the process, with its binary, stacks and mapped
-//	                      files
-//	allocator_allocated   used_memory
-//	allocator_active      and the gaps between objects
-//	allocator_resident    and the free memory that the heap has not returned to the system
+//	used_memory_rss       resident set size, including the binary, stacks and mapped files
+//	allocator_allocated   same as used_memory
+//	allocator_active      allocator_allocated plus heap fragmentation
+//	allocator_resident    allocator_active plus free heap not yet returned to the OS
 //
-// Ratios and differences are made of these, as in Redis. If the system does not tell,
-// used_memory_rss comes from the runtime, and total_system_memory is left out.
+// Ratios and differences are derived as in Redis. Without /proc, used_memory_rss comes from the
+// runtime and total_system_memory is omitted.
 func (r *report) memory() {
 	m := measureMemory()
-	peak := r.srv.memory.remember(m.used)
+	peak := r.srv.memory.observe(m.used)
 	data := uint64(max(r.Machine.Bytes(), 0))
 	overhead, startup := m.used-min(data, m.used), min(r.srv.memory.startup, m.used)
 	r.size("used_memory", m.used)
@@ -65,8 +61,8 @@ func (r *report) memory() {
 	r.field("lazyfree_pending_objects", 0)
 }
 
-// scripts tells about the known scripts and functions, which are the same on every node. Their
-// interpreter keeps nothing between two runs that is worth counting.
+// scripts reports the cached scripts and functions, which are identical on every node. The
+// interpreter retains no significant memory between runs.
 func (r *report) scripts() {
 	if !r.dataStats().ok {
 		return
@@ -81,13 +77,13 @@ func (r *report) scripts() {
 	r.size("used_memory_scripts", uint64(n.Bytes+n.LibraryBytes))
 }
 
-// size writes a number of bytes, and again in the form for humans.
+// size writes a byte count and its _human variant.
 func (r *report) size(name string, n uint64) {
 	r.field(name, n)
 	r.field(name+"_human", human(n))
 }
 
-// ratio writes the ratio of two numbers of bytes and their difference.
+// ratio writes the ratio and the difference of two byte counts.
 func (r *report) ratio(name string, n, of uint64) {
 	r.field(name+"_ratio", fmt.Sprintf("%.2f", float64(n)/float64(max(of, 1))))
 	r.field(name+"_bytes", int64(n)-int64(of))
@@ -97,24 +93,24 @@ func percentOf(n, of uint64) string {
 	return fmt.Sprintf("%.2f%%", 100*float64(n)/float64(max(of, 1)))
 }
 
-// memoryPause is the time between two measurements for the peak.
-const memoryPause = 250 * time.Millisecond
+// memorySampleInterval is how often memory use is sampled for the peak.
+const memorySampleInterval = 250 * time.Millisecond
 
-// peak is the most memory that was ever in use.
+// peak tracks the high-water mark of used memory.
 type peak struct {
-	startup uint64 // what was before any data was loaded
-	most    atomic.Uint64
+	startup uint64 // used memory before any data was loaded
+	max     atomic.Uint64
 }
 
-// Watch measures the memory in use until ctx ends, so that INFO knows its peak.
+// Watch samples memory use for INFO's peak until ctx is done.
 func (srv *Server) Watch(ctx context.Context) {
-	for srv.pause(ctx, memoryPause); ctx.Err() == nil; srv.pause(ctx, memoryPause) {
-		srv.memory.remember(usedMemory())
+	for srv.sleep(ctx, memorySampleInterval); ctx.Err() == nil; srv.sleep(ctx, memorySampleInterval) {
+		srv.memory.observe(usedMemory())
 	}
 }
 
-// pause waits for d at most, or until ctx ends.
-func (srv *Server) pause(ctx context.Context, d time.Duration) {
+// sleep waits for at most d, or until ctx is done.
+func (srv *Server) sleep(ctx context.Context, d time.Duration) {
 	if srv.Await != nil {
 		srv.Await(ctx, d)
 		return
@@ -125,29 +121,29 @@ func (srv *Server) pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// remember notes how much memory is in use, and returns the most that ever was.
-func (p *peak) remember(used uint64) (most uint64) {
+// observe records a sample and returns the peak.
+func (p *peak) observe(used uint64) (highest uint64) {
 	for {
-		most = p.most.Load()
-		if used <= most {
-			return most
+		highest = p.max.Load()
+		if used <= highest {
+			return highest
 		}
-		if p.most.CompareAndSwap(most, used) {
+		if p.max.CompareAndSwap(highest, used) {
 			return used
 		}
 	}
 }
 
-// memory is what a process holds, in bytes.
+// memory is the memory use of the process, in bytes.
 type memory struct {
-	used    uint64 // objects, with those that wait to be collected
-	active  uint64 // and the gaps between them
-	heap    uint64 // and free memory that was not returned to the system
-	rss     uint64 // of the whole process
-	machine uint64 // what the machine has; 0 if that is not known
+	used    uint64 // heap objects, including garbage
+	active  uint64 // used plus fragmentation
+	heap    uint64 // active plus free heap not returned to the OS
+	rss     uint64 // resident set size
+	machine uint64 // total system memory; 0 if unknown
 }
 
-// usedMemory is memory.used.
+// usedMemory measures only memory.used.
 func usedMemory() uint64 {
 	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(sample)
@@ -168,15 +164,16 @@ func measureMemory() (m memory) {
 	m.active = m.used + n(1)
 	m.heap = m.active + n(2)
 	m.rss = n(3) - n(4)
-	if resident, ok := residentOf("/proc/self/statm"); ok {
+	if resident, ok := readRSS("/proc/self/statm"); ok {
 		m.rss = resident
 	}
-	m.machine = totalOf("/proc/meminfo")
+	m.machine = readMemTotal("/proc/meminfo")
 	return m
 }
 
-// residentOf reads the second number of Linux's /proc/PID/statm, which counts pages.
-func residentOf(path string) (size uint64, ok bool) {
+// readRSS returns the resident set size from Linux's /proc/PID/statm, whose second field counts
+// pages.
+func readRSS(path string) (size uint64, ok bool) {
 	text, err := os.ReadFile(path)
 	fields := bytes.Fields(text)
 	if err != nil || len(fields) < 2 {
@@ -186,8 +183,8 @@ func residentOf(path string) (size uint64, ok bool) {
 	return pages * uint64(os.Getpagesize()), err == nil
 }
 
-// totalOf reads the first line of Linux's /proc/meminfo, as in "MemTotal: 16384 kB".
-func totalOf(path string) uint64 {
+// readMemTotal parses the first line of Linux's /proc/meminfo, such as "MemTotal: 16384 kB".
+func readMemTotal(path string) uint64 {
 	text, err := os.ReadFile(path)
 	fields := bytes.Fields(text)
 	if err != nil || len(fields) < 3 || string(fields[0]) != "MemTotal:" {
@@ -197,7 +194,7 @@ func totalOf(path string) uint64 {
 	return kib << 10
 }
 
-// human writes a size as Redis does. Source: redis/src/server.c:bytesToHuman.
+// human formats a size exactly like redis/src/server.c:bytesToHuman.
 func human(n uint64) string {
 	if n < 1024 {
 		return fmt.Sprintf("%dB", n)

@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// TestResidentMemory: used_memory_rss includes memory that Go's runtime does not know,
-// such as the pages of a mapped file, as long as they are in memory.
+// used_memory_rss includes resident memory outside the Go runtime, such as mapped files.
 func TestResidentMemory(t *testing.T) {
 	const size, near = 256 << 20, 64 << 20
 	mapped, err := syscall.Mmap(-1, 0, size, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)

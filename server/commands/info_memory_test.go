@@ -7,29 +7,28 @@ import (
 	"testing"
 )
 
-// TestForeignProc: files in another format are ignored.
-func TestForeignProc(t *testing.T) {
+func TestMalformedProcFiles(t *testing.T) {
 	for _, text := range []string{"", "1", "1 x 2", "MemTotal:", "MemTotal: x kB", "MemFree: 1 kB", "MemFree: 1 2"} {
 		path := filepath.Join(t.TempDir(), "file")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if n, ok := residentOf(path); ok && !strings.HasPrefix(text, "MemFree") {
+		if n, ok := readRSS(path); ok && !strings.HasPrefix(text, "MemFree") {
 			t.Errorf("%q: %d bytes resident", text, n)
 		}
-		if n := totalOf(path); n != 0 {
+		if n := readMemTotal(path); n != 0 {
 			t.Errorf("%q: %d bytes in total", text, n)
 		}
 	}
-	if _, ok := residentOf(filepath.Join(t.TempDir(), "none")); ok {
-		t.Error("a file that is not there has a number")
+	if _, ok := readRSS(filepath.Join(t.TempDir(), "none")); ok {
+		t.Error("got a size from a missing file")
 	}
 }
 
 func TestPeakMemory(t *testing.T) {
 	var p peak
-	p.remember(1 << 50)
-	if got := p.remember(5); got != 1<<50 {
+	p.observe(1 << 50)
+	if got := p.observe(5); got != 1<<50 {
 		t.Errorf("got %d", got)
 	}
 }

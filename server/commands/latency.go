@@ -26,26 +26,26 @@ func declLatency() command {
 	histogram := sub("HISTOGRAM", "[command [command ...]]", "7.0.0",
 		"Returns how many calls of each command took at most 1, 2, 4 ... microseconds.", cmdLatencyHistogram)
 	histogram.Cost = "O(N), where N is the number of commands"
-	reset := sub("RESET", "[event [event ...]]", "2.8.13", "Forgets what took too long.", cmdLatencyReset)
+	reset := sub("RESET", "[event [event ...]]", "2.8.13", "Clears the latency samples of the given events, or of all events.", cmdLatencyReset)
 	reset.Tips = []string{"request_policy:all_nodes", "response_policy:agg_sum"}
 	return command{
 		Command: spec.Command{
 			Name: "LATENCY", Group: spec.Server, Since: "2.8.13", Cost: "Depends on subcommand.",
-			Summary: "A container for commands about what took too long.",
+			Summary: "A container for latency diagnostics commands.",
 		},
 		sub: []command{
-			sub("DOCTOR", "", "2.8.13", "Says in words what took too long, and what may help.", cmdLatencyDoctor),
-			sub("GRAPH", "event", "2.8.13", "Draws how long an event took when it took too long.", cmdLatencyGraph),
+			sub("DOCTOR", "", "2.8.13", "Returns a human-readable latency report with advice.", cmdLatencyDoctor),
+			sub("GRAPH", "event", "2.8.13", "Returns an ASCII graph of an event's latency spikes.", cmdLatencyGraph),
 			helpCommand("LATENCY", spec.Server, spec.Loading|spec.Stale, "2.8.13"),
 			histogram,
-			sub("HISTORY", "event", "2.8.13", "Returns when an event took too long, and how long.", cmdLatencyHistory),
-			sub("LATEST", "", "2.8.13", "Returns of each event when it last took too long, how long, and the longest time.", cmdLatencyLatest),
+			sub("HISTORY", "event", "2.8.13", "Returns the time and duration of an event's latency spikes.", cmdLatencyHistory),
+			sub("LATEST", "", "2.8.13", "Returns the latest and the longest latency spike of each event.", cmdLatencyLatest),
 			reset,
 		},
 	}
 }
 
-// event returns what is known of the event that a client names.
+// event looks up a latency event by name.
 func (s caller) event(name []byte) (latency.Event, error) {
 	e, ok := s.Latency.Event(string(name))
 	if !ok {
@@ -66,10 +66,10 @@ func cmdLatencyGraph(s caller, args [][]byte, w *resp.Writer) error {
 func cmdLatencyHistory(s caller, args [][]byte, w *resp.Writer) error {
 	e, _ := s.Latency.Event(string(args[2]))
 	w.Array(len(e.Spikes))
-	for _, one := range e.Spikes {
+	for _, spike := range e.Spikes {
 		w.Array(2)
-		w.Int(one.At)
-		w.Int(one.Took)
+		w.Int(spike.At)
+		w.Int(spike.Took)
 	}
 	return nil
 }
@@ -89,16 +89,12 @@ func cmdLatencyLatest(s caller, _ [][]byte, w *resp.Writer) error {
 }
 
 func cmdLatencyReset(s caller, args [][]byte, w *resp.Writer) error {
-	var names []string
-	for _, a := range args[2:] {
-		names = append(names, string(a))
-	}
-	w.Int(int64(s.Latency.Reset(names...)))
+	w.Int(int64(s.Latency.Reset(texts(args[2:])...)))
 	return nil
 }
 
-// cmdLatencyHistogram leaves out what was not called, and unknown names. A container stands for
-// its subcommands.
+// cmdLatencyHistogram omits unknown and never-called commands. A container name selects all its
+// subcommands.
 func cmdLatencyHistogram(s caller, args [][]byte, w *resp.Writer) error {
 	var shown []stats.Usage
 	if s.Settings.LatencyTracking.Load() {
@@ -128,7 +124,7 @@ func cmdLatencyHistogram(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// advice says what may help where an event takes too long.
+// advice is what LATENCY DOCTOR recommends for each event.
 var advice = map[string]string{
 	latency.Command: "SLOWLOG GET names the slow commands. Those that read or delete a large value are faster with several small ones.",
 	latency.FastCommand: "These commands have little to do themselves, so they waited: for the log, for a slow command before them, or for the processor. " +
@@ -150,11 +146,11 @@ func cmdLatencyDoctor(s caller, _ [][]byte, w *resp.Writer) error {
 	for i := range all {
 		e := &all[i]
 		n, sum, off := int64(len(e.Spikes)), int64(0), int64(0)
-		for _, one := range e.Spikes {
-			sum += one.Took
+		for _, spike := range e.Spikes {
+			sum += spike.Took
 		}
-		for _, one := range e.Spikes {
-			off += max(one.Took-sum/n, sum/n-one.Took)
+		for _, spike := range e.Spikes {
+			off += max(spike.Took-sum/n, sum/n-spike.Took)
 		}
 		fmt.Fprintf(&b, "%d. %s: %d latency spikes (average %dms, mean deviation %dms, period %.2f sec). Worst all time event %dms.\n",
 			i+1, e.Name, n, sum/n, off/n, float64(max(1, now-e.Spikes[0].At))/float64(n), e.Worst)

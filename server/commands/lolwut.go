@@ -15,13 +15,13 @@ func lolwutCommands() []command { return []command{declLolwut} }
 var declLolwut = command{
 	Command: spec.Command{
 		Name: "LOLWUT", Syntax: "[VERSION version]", Arity: -1, Kind: spec.Read, Group: spec.Server, Flags: spec.Fast, Since: "5.0.0", Cost: "O(1)",
-		Summary: "Draws the raft that your data is on, and tells the version.",
+		Summary: "Draws the raft that your data is on, and prints the version.",
 	},
 	run: cmdLolwut, Turn: early,
 }
 
-// cmdLolwut has one drawing, number 1. As in Redis, there is only the version's line for a
-// number that has none, and other arguments are for a drawing to use.
+// cmdLolwut draws version 1. As in Redis, other versions print only the version line, and extra
+// arguments are ignored.
 func cmdLolwut(s caller, args [][]byte, w *resp.Writer) error {
 	drawing := int64(1)
 	if len(args) > 2 && spec.Upper(args[1]) == "VERSION" {
@@ -40,7 +40,7 @@ func cmdLolwut(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// drawRaft draws a log for each member, hollow if it does not answer. The leader has the flag.
+// drawRaft draws one log per member, hollow if the member is down. The leader carries the flag.
 func drawRaft(b *strings.Builder, members []api.MemberStatus) {
 	lines := []struct{ leader, alive, gone string }{
 		{"  |>  ", "      ", "      "},

@@ -12,7 +12,7 @@ import (
 
 func memoryCommands() []command { return []command{declMemory()} }
 
-// declMemory has the subcommands about the process. USAGE is a data command.
+// declMemory declares the process-level MEMORY subcommands. MEMORY USAGE is a data command.
 func declMemory() command {
 	sub := func(name, summary string, run handler, tips ...string) command {
 		return command{
@@ -24,7 +24,7 @@ func declMemory() command {
 	return command{
 		Command: spec.Command{
 			Name: "MEMORY", Group: spec.Server, Since: "4.0.0", Cost: "Depends on the subcommand.",
-			Summary: "A container for commands about memory.",
+			Summary: "A container for memory diagnostics commands.",
 		},
 		sub: []command{
 			sub("DOCTOR", "Reports anything unusual about this node's memory.", cmdMemoryDoctor, changing, all, "response_policy:special"),
@@ -36,47 +36,47 @@ func declMemory() command {
 	}
 }
 
-// clientBytes is how much memory all clients take.
+// clientBytes returns the total size of all client buffers.
 func (s caller) clientBytes() (n int) {
-	for _, one := range s.Clients.All() {
-		n += one.Buffers().Total()
+	for _, c := range s.Clients.All() {
+		n += c.Buffers().Total()
 	}
 	return n
 }
 
-// figures are the pairs of MEMORY STATS.
-type figures struct {
+// memoryStats accumulates the fields of MEMORY STATS.
+type memoryStats struct {
 	names []string
 	write []func(w *resp.Writer)
 }
 
-func (f *figures) count(name string, n int64) {
+func (f *memoryStats) count(name string, n int64) {
 	f.names, f.write = append(f.names, name), append(f.write, func(w *resp.Writer) { w.Int(n) })
 }
 
-func (f *figures) ratio(name string, part, of float64) {
+func (f *memoryStats) ratio(name string, part, of float64) {
 	if of == 0 {
 		of = 1
 	}
 	f.names, f.write = append(f.names, name), append(f.write, func(w *resp.Writer) { w.Double(part / of) })
 }
 
-// apart adds the ratio of two numbers of bytes and their difference.
-func (f *figures) apart(ratio, bytes string, n, of uint64) {
+// ratioAndDiff adds the ratio and the difference of two byte counts.
+func (f *memoryStats) ratioAndDiff(ratio, bytes string, n, of uint64) {
 	f.ratio(ratio, float64(n), float64(of))
 	f.count(bytes, int64(n)-int64(of))
 }
 
-// cmdMemoryStats has the figures of INFO memory, which info_memory.go explains, under Redis's
-// names for them. The overhead of each database is left out: it is not measured.
+// cmdMemoryStats reports the values of INFO memory (see report.memory) under Redis's names.
+// Per-database overhead is not measured and is omitted.
 func cmdMemoryStats(s caller, _ [][]byte, w *resp.Writer) error {
 	m, stats := measureMemory(), s.Machine.Stats()
-	peak, startup := s.srv.memory.remember(m.used), min(s.srv.memory.startup, m.used)
+	peak, startup := s.srv.memory.observe(m.used), min(s.srv.memory.startup, m.used)
 	data, keys := uint64(max(stats.Bytes, 0)), 0
 	for _, db := range stats.Databases {
 		keys += db.Keys
 	}
-	var f figures
+	var f memoryStats
 	f.count("peak.allocated", int64(peak))
 	f.count("total.allocated", int64(m.used))
 	f.count("startup.allocated", int64(startup))
@@ -97,10 +97,10 @@ func cmdMemoryStats(s caller, _ [][]byte, w *resp.Writer) error {
 	f.count("allocator.allocated", int64(m.used))
 	f.count("allocator.active", int64(m.active))
 	f.count("allocator.resident", int64(m.heap))
-	f.apart("allocator-fragmentation.ratio", "allocator-fragmentation.bytes", m.active, m.used)
-	f.apart("allocator-rss.ratio", "allocator-rss.bytes", m.heap, m.active)
-	f.apart("rss-overhead.ratio", "rss-overhead.bytes", m.rss, m.heap)
-	f.apart("fragmentation", "fragmentation.bytes", m.rss, m.used)
+	f.ratioAndDiff("allocator-fragmentation.ratio", "allocator-fragmentation.bytes", m.active, m.used)
+	f.ratioAndDiff("allocator-rss.ratio", "allocator-rss.bytes", m.heap, m.active)
+	f.ratioAndDiff("rss-overhead.ratio", "rss-overhead.bytes", m.rss, m.heap)
+	f.ratioAndDiff("fragmentation", "fragmentation.bytes", m.rss, m.used)
 	w.Map(len(f.names))
 	for i, name := range f.names {
 		w.BulkString(name)
@@ -109,26 +109,25 @@ func cmdMemoryStats(s caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// What MEMORY DOCTOR finds remarkable, in bytes and ratios.
+// Thresholds of MEMORY DOCTOR, in bytes or as ratios.
 const (
-	doctorLeast    = 5 << 20
+	doctorMinUsed  = 5 << 20
 	doctorPeak     = 1.5
 	doctorRSS      = 1.4
-	doctorOverhead = 10 << 20 // below it, ratios of what the process takes say little
+	doctorOverhead = 10 << 20 // ratios are noise for smaller differences
 	doctorClient   = 200 << 10
 )
 
-// cmdMemoryDoctor checks the peak, the memory outside the heap, gaps in the heap, and the
-// memory of clients.
+// cmdMemoryDoctor checks the peak, off-heap memory, heap fragmentation and client buffers.
 func cmdMemoryDoctor(s caller, _ [][]byte, w *resp.Writer) error {
 	m := measureMemory()
-	w.Verbatim("txt", diagnose(m, s.srv.memory.remember(m.used), s.clientBytes()/max(s.Clients.Len(), 1)))
+	w.Verbatim("txt", diagnose(m, s.srv.memory.observe(m.used), s.clientBytes()/max(s.Clients.Len(), 1)))
 	return nil
 }
 
-// diagnose says what is remarkable. client is the average memory of a client.
+// diagnose returns the report of MEMORY DOCTOR. client is the average buffer size per client.
 func diagnose(m memory, peak uint64, client int) string {
-	if m.used < doctorLeast {
+	if m.used < doctorMinUsed {
 		return "There is almost nothing in memory, so there is nothing to report.\n"
 	}
 	beyond := func(n, of uint64, ratio float64) bool {
@@ -178,7 +177,7 @@ func cmdMemoryMallocStats(_ caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// debugHeap is DEBUG JMAP: the live and dead objects of each size class.
+// debugHeap implements DEBUG JMAP: object counts per size class, including garbage.
 func debugHeap(_ caller, _ [][]byte, w *resp.Writer) error {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)

@@ -13,10 +13,9 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// TestNothingIsForgotten helps you add a command. It reports a declaration that is not in
-// a list, and a list that is not in all.
-func TestNothingIsForgotten(t *testing.T) {
-	declared := map[string]string{} // name → what to do about it
+// TestEveryCommandIsListed reports declarations missing from a list, and lists missing from all.
+func TestEveryCommandIsListed(t *testing.T) {
+	declared := map[string]string{} // name → suggested fix
 	used := map[string]bool{}
 	paths, _ := filepath.Glob("*.go")
 	for _, path := range paths {
@@ -27,7 +26,7 @@ func TestNothingIsForgotten(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		names := map[*ast.Ident]bool{} // where a name is declared, not used
+		names := map[*ast.Ident]bool{} // declaring occurrences
 		note := func(id *ast.Ident, advice string) {
 			names[id] = true
 			declared[id.Name] = path + ": " + id.Name + " " + advice
@@ -62,8 +61,7 @@ func TestNothingIsForgotten(t *testing.T) {
 	}
 }
 
-// TestEveryCommandIsTested: each command and subcommand is called by a script in
-// tests/scripts, or by a test of the server.
+// Every command and subcommand must be called by a script in tests/scripts or by a server test.
 func TestEveryCommandIsTested(t *testing.T) {
 	var tests strings.Builder
 	read := func(root, suffix string) {
@@ -83,7 +81,7 @@ func TestEveryCommandIsTested(t *testing.T) {
 	read("..", "_test.go")
 	calls := strings.ToUpper(strings.ReplaceAll(tests.String(), `", "`, " "))
 	check := func(c spec.Command, line string) {
-		// One test covers all commands that are not available, and another one covers HELP.
+		// Unavailable commands and HELP are covered by generic tests.
 		if !c.Unavailable && c.Name != "HELP" && !hasWords(calls, line) {
 			t.Errorf("nothing tests %s: write a script in tests/scripts, or a test in server", line)
 		}
@@ -96,7 +94,7 @@ func TestEveryCommandIsTested(t *testing.T) {
 	}
 }
 
-// hasWords says whether text has the words, but not as parts of longer words.
+// hasWords reports whether text contains words at word boundaries.
 func hasWords(text, words string) bool {
 	inWord := func(c byte) bool { return 'A' <= c && c <= 'Z' || c == '.' || c == '-' }
 	for from := 0; ; from++ {
@@ -111,7 +109,7 @@ func hasWords(text, words string) bool {
 	}
 }
 
-// TestNotAvailable: each command that is not available on purpose says why.
+// Every deliberately unsupported command gives a reason.
 func TestNotAvailable(t *testing.T) {
 	check := func(c command, words ...string) {
 		if !c.Unavailable || c.run == nil {

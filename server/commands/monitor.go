@@ -10,14 +10,14 @@ func monitorCommands() []command { return []command{declMonitor} }
 var declMonitor = command{
 	Command: spec.Command{
 		Name: "MONITOR", Differs: true, Group: spec.Server, Flags: spec.Admin | spec.NoScript | spec.Loading | spec.Stale, Since: "1.0.0", Cost: "O(1)",
-		Summary: "Shows this connection every command that clients of this node run, until RESET.",
+		Summary: "Streams every command run by this node's clients, until RESET.",
 	},
 	run: cmdMonitor,
 }
 
 const errMonitorInMulti resp.Error = "ERR MONITOR isn't allowed for DENY BLOCKING client"
 
-// cmdMonitor answers only the first time, as in Redis.
+// cmdMonitor does not reply if the client is already monitoring, as in Redis.
 func cmdMonitor(s caller, _ [][]byte, w *resp.Writer) error {
 	if s.ID() == 0 || s.InExec() {
 		return errMonitorInMulti

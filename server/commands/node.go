@@ -19,12 +19,12 @@ var declRole = command{
 	Command: spec.Command{
 		Name: "ROLE", Group: spec.Server, Flags: spec.NoScript | spec.Loading | spec.Stale | spec.Fast,
 		Categories: spec.CatAdmin | spec.CatDangerous, Since: "2.8.12", Cost: "O(1)",
-		Summary: "Returns whether this node leads, and which other nodes there are.",
+		Summary: "Returns this node's replication role, and its master or replicas.",
 	},
 	run: cmdRole,
 }
 
-// cmdRole answers as a Redis with replicas does. Offsets are log indexes.
+// cmdRole replies like a replicated Redis, with log indexes as offsets.
 func cmdRole(s caller, _ [][]byte, w *resp.Writer) error {
 	applied := s.Machine.Applied().Index
 	leader, self, known := s.Replicator.Leader()
@@ -55,11 +55,11 @@ func cmdRole(s caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// roleTimeout bounds how long ROLE waits for the followers' positions; sentinel
-// clients ask for it before every connection.
+// roleTimeout bounds the wait for follower offsets. It is short because Sentinel clients send ROLE
+// on every connect.
 const roleTimeout = 100 * time.Millisecond
 
-// followers are those that are alive, as Redis lists them.
+// followers returns the live followers that this client can reach.
 func (s caller) followers() (others []api.MemberStatus) {
 	ctx, cancel := context.WithTimeout(s.Context(), roleTimeout)
 	defer cancel()
@@ -84,8 +84,8 @@ func (s caller) writeMasterRole(w *resp.Writer, applied uint64, others []api.Mem
 		w.BulkString(strconv.Itoa(port))
 		w.BulkString(strconv.FormatUint(min(m.MatchIndex, applied), 10))
 	}
-	for _, one := range exports {
-		writeStrings(w, []string{one.Host, strconv.Itoa(one.Port), strconv.FormatUint(min(one.Index, applied), 10)})
+	for _, replica := range exports {
+		writeStrings(w, []string{replica.Host, strconv.Itoa(replica.Port), strconv.FormatUint(min(replica.Index, applied), 10)})
 	}
 }
 

@@ -25,19 +25,19 @@ func pubsubCommands() []command {
 		return command{Command: subscription(name, "["+syntax+"]", summary), run: unsubscribe(k)}
 	}
 	return []command{
-		begin("PSUBSCRIBE", patterns, "Has this connection get the messages to all channels that match a pattern.", pubsub.Pattern),
+		begin("PSUBSCRIBE", patterns, "Subscribes to channels that match the given patterns.", pubsub.Pattern),
 		declPublish,
 		declPubsub(),
-		end("PUNSUBSCRIBE", patterns, "Ends PSUBSCRIBE for some patterns, or for all.", pubsub.Pattern),
+		end("PUNSUBSCRIBE", patterns, "Unsubscribes from the given patterns, or from all.", pubsub.Pattern),
 		declSpublish,
-		begin("SSUBSCRIBE", shards, "Has this connection get the messages to shard channels.", pubsub.Shard),
-		begin("SUBSCRIBE", channels, "Has this connection get the messages to channels.", pubsub.Channel),
-		end("SUNSUBSCRIBE", shards, "Ends SSUBSCRIBE for some channels, or for all.", pubsub.Shard),
-		end("UNSUBSCRIBE", channels, "Ends SUBSCRIBE for some channels, or for all.", pubsub.Channel),
+		begin("SSUBSCRIBE", shards, "Subscribes to shard channels.", pubsub.Shard),
+		begin("SUBSCRIBE", channels, "Subscribes to channels.", pubsub.Channel),
+		end("SUNSUBSCRIBE", shards, "Unsubscribes from the given shard channels, or from all.", pubsub.Shard),
+		end("UNSUBSCRIBE", channels, "Unsubscribes from the given channels, or from all.", pubsub.Channel),
 	}
 }
 
-// subscription declares a command that begins or ends subscriptions.
+// subscription declares a subscribe or unsubscribe command.
 func subscription(name, syntax, summary string) spec.Command {
 	c := spec.Command{
 		Name: name, Syntax: syntax, Group: spec.PubSubGroup, Flags: spec.PubSub | spec.NoScript | spec.Loading | spec.Stale,
@@ -49,18 +49,18 @@ func subscription(name, syntax, summary string) spec.Command {
 	return c
 }
 
-// mostSubscriptions is how many of one kind a connection may have.
-const mostSubscriptions = 1 << 20
+// maxSubscriptions limits the subscriptions of each kind per connection.
+const maxSubscriptions = 1 << 20
 
 const errSubscriptions resp.Error = "ERR this connection has too many subscriptions"
 
 func subscribe(k pubsub.Kind) handler {
 	return func(s caller, args [][]byte, w *resp.Writer) error {
-		// As in Redis, a transaction may have SUBSCRIBE, although that has a reply for each name.
+		// Redis allows SUBSCRIBE in a transaction, even though it replies once per channel.
 		if s.ID() == 0 || s.InExec() && k == pubsub.Shard {
 			return resp.Error("ERR " + spec.Upper(args[0]) + " isn't allowed for a DENY BLOCKING client")
 		}
-		if s.Subscriptions(k)+len(args)-1 > mostSubscriptions {
+		if s.Subscriptions(k)+len(args)-1 > maxSubscriptions {
 			return errSubscriptions
 		}
 		for _, name := range args[1:] {
@@ -92,8 +92,8 @@ func unsubscribe(k pubsub.Kind) handler {
 	}
 }
 
-// confirm writes the message that answers for one name, with how many subscriptions the client
-// has now.
+// confirm writes the confirmation for one channel or pattern, with the client's new subscription
+// count.
 func (s caller) confirm(w *resp.Writer, k pubsub.Kind, command, name []byte) {
 	w.Push(3)
 	w.BulkString(strings.ToLower(string(command)))
@@ -114,7 +114,7 @@ var declPublish = command{
 	Command: spec.Command{
 		Name: "PUBLISH", Differs: true, Syntax: "channel message", Group: spec.PubSubGroup, Flags: spec.PubSub | spec.Loading | spec.Stale | spec.Fast,
 		Since: "2.0.0", Cost: "O(N+M), where N is the number of clients that get the message and M that of all patterns",
-		Summary: "Sends a message to all who listen to a channel, on any node. Returns how many of them listen on this node.",
+		Summary: "Sends a message to a channel's subscribers on all nodes. Returns the number of subscribers on this node.",
 	},
 	run: publish(false), Turn: session.Turn{Between: post(false)},
 }
@@ -123,7 +123,7 @@ var declSpublish = command{
 	Command: spec.Command{
 		Name: "SPUBLISH", Syntax: "shardchannel message", Group: spec.PubSubGroup, Flags: declPublish.Flags,
 		Keys: spec.OneKey(spec.NotKey), Since: "7.0.0", Cost: "O(N), where N is the number of clients that get the message",
-		Summary: "Does the same for a shard channel.",
+		Summary: "Like PUBLISH, for a shard channel.",
 	},
 	run: publish(true), Turn: session.Turn{Between: post(true)},
 }
@@ -140,8 +140,8 @@ func publish(shard bool) handler {
 	}
 }
 
-// post publishes within a transaction that writes, so that messages and writes of all clients
-// have one order. Others may not have the message yet when the client gets its reply.
+// post publishes from a writing transaction, so that messages and writes share one order across
+// clients. The reply may be sent before subscribers receive the message.
 func post(shard bool) func(s *session.Session, args [][]byte) []byte {
 	return func(s *session.Session, args [][]byte) []byte {
 		m := api.Message{Shard: shard, Channel: args[1], Payload: args[2], Client: s.ID()}
@@ -170,12 +170,12 @@ func declPubsub() command {
 			Summary: "A container for commands that describe the subscriptions of this node's clients.",
 		},
 		sub: []command{
-			sub("CHANNELS", "[pattern]", "2.8.0", "Lists the channels that somebody listens to.", active(pubsub.Channel)),
+			sub("CHANNELS", "[pattern]", "2.8.0", "Lists the channels that have subscribers.", active(pubsub.Channel)),
 			help,
-			sub("NUMPAT", "", "2.8.0", "Returns how many patterns somebody listens to.", cmdPubsubNumpat),
-			sub("NUMSUB", "[channel [channel ...]]", "2.8.0", "Returns how many clients listen to each of the channels.", listeners(pubsub.Channel)),
-			sub("SHARDCHANNELS", "[pattern]", "7.0.0", "Lists the shard channels that somebody listens to.", active(pubsub.Shard)),
-			sub("SHARDNUMSUB", "[shardchannel [shardchannel ...]]", "7.0.0", "Returns how many clients listen to each of the shard channels.", listeners(pubsub.Shard)),
+			sub("NUMPAT", "", "2.8.0", "Returns the number of distinct subscribed patterns.", cmdPubsubNumpat),
+			sub("NUMSUB", "[channel [channel ...]]", "2.8.0", "Returns the number of subscribers of each channel.", numSubscribers(pubsub.Channel)),
+			sub("SHARDCHANNELS", "[pattern]", "7.0.0", "Lists the shard channels that have subscribers.", active(pubsub.Shard)),
+			sub("SHARDNUMSUB", "[shardchannel [shardchannel ...]]", "7.0.0", "Returns the number of subscribers of each shard channel.", numSubscribers(pubsub.Shard)),
 		},
 	}
 }
@@ -190,10 +190,7 @@ func active(k pubsub.Kind) handler {
 			pattern := string(args[2])
 			names = slices.DeleteFunc(names, func(name string) bool { return !glob.Match(pattern, name) })
 		}
-		w.Array(len(names))
-		for _, name := range names {
-			w.BulkString(name)
-		}
+		writeStrings(w, names)
 		return nil
 	}
 }
@@ -203,7 +200,7 @@ func cmdPubsubNumpat(s caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-func listeners(k pubsub.Kind) handler {
+func numSubscribers(k pubsub.Kind) handler {
 	return func(s caller, args [][]byte, w *resp.Writer) error {
 		w.Array(2 * (len(args) - 2))
 		for _, name := range args[2:] {

@@ -11,14 +11,14 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// statusTimeout bounds how long RAFT.STATUS waits for the other nodes' answers.
+// statusTimeout bounds how long RAFT.STATUS waits for the other nodes.
 const statusTimeout = 500 * time.Millisecond
 
 func raftCommands() []command {
 	return []command{declRaftAudit, declRaftBackup, declRaftHelp, declRaftJoin, declRaftLeave, declRaftRebuild, declRaftSnapshot, declRaftStatus, declRaftToken(), declRaftTransfer, declRaftWaitExport}
 }
 
-// raftFlags are those of commands that change the cluster.
+// raftFlags are the flags of commands that change the cluster.
 const raftFlags = spec.Admin | spec.NoScript | spec.Stale | spec.NoMulti
 
 var declRaftHelp = command{
@@ -47,9 +47,9 @@ var declRaftJoin = command{
 	Command: spec.Command{
 		Name: "RAFT.JOIN", Syntax: "node-id raft-address [LEARNER | FORCE]", Group: spec.RaftGroup, Flags: raftFlags,
 		Since: "7.2.0", Cost: "O(N), where N is the size of the data",
-		Summary: "Adds a node: first as a learner, and as a voter once it has caught up. With LEARNER it stays a learner. With FORCE it gets its vote even if that leaves no reachable quorum.",
+		Summary: "Adds a node: first as a learner, and as a voter once it has caught up. With LEARNER it stays a learner. With FORCE it is promoted even if that leaves no reachable quorum.",
 	},
-	run: forAll(cmdRaftJoin),
+	run: clusterWide(cmdRaftJoin),
 }
 
 func cmdRaftJoin(s caller, args [][]byte, w *resp.Writer) error {
@@ -66,15 +66,15 @@ func cmdRaftJoin(s caller, args [][]byte, w *resp.Writer) error {
 	if _, port := session.HostPort(r.Raft); port <= 0 || port > 65535 {
 		return resp.Error("ERR '" + r.Raft + "' is not a Raft address; use host:port")
 	}
-	return s.change(w, func(ctx context.Context) error { return s.srv.Cluster.Join(ctx, r) })
+	return s.awaitOK(w, func(ctx context.Context) error { return s.srv.Cluster.Join(ctx, r) })
 }
 
 var declRaftLeave = command{
 	Command: spec.Command{
 		Name: "RAFT.LEAVE", Syntax: "[node-id [FORCE]]", Group: spec.RaftGroup, Flags: raftFlags, Since: "7.2.0", Cost: "O(1)",
-		Summary: "Removes a node from the cluster; without an id, this one. It is refused if no reachable quorum would remain, unless FORCE is given.",
+		Summary: "Removes a node from the cluster; by default, this node. Fails if no reachable quorum would remain, unless FORCE is given.",
 	},
-	run: forAll(cmdRaftLeave),
+	run: clusterWide(cmdRaftLeave),
 }
 
 func cmdRaftLeave(s caller, args [][]byte, w *resp.Writer) error {
@@ -86,10 +86,10 @@ func cmdRaftLeave(s caller, args [][]byte, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	return s.change(w, func(ctx context.Context) error { return leave(ctx, id) })
+	return s.awaitOK(w, func(ctx context.Context) error { return leave(ctx, id) })
 }
 
-// optionalID is the node that a command names, "" for none.
+// optionalID returns the node ID argument, or "" if there is none.
 func optionalID(args [][]byte) (string, error) {
 	switch {
 	case len(args) == 1:
@@ -106,21 +106,21 @@ var declRaftSnapshot = command{
 	Command: spec.Command{
 		Name: "RAFT.SNAPSHOT", Group: spec.RaftGroup, Flags: raftFlags, Since: "7.2.0",
 		Cost:    "O(N), where N is the size of the data",
-		Summary: "Writes a snapshot of this node's state and shortens its log.",
+		Summary: "Writes a snapshot of this node's state and compacts its log.",
 	},
 	run: cmdRaftSnapshot,
 }
 
 func cmdRaftSnapshot(s caller, _ [][]byte, w *resp.Writer) error {
-	return s.change(w, s.srv.Cluster.Snapshot)
+	return s.awaitOK(w, s.srv.Cluster.Snapshot)
 }
 
 var declRaftTransfer = command{
 	Command: spec.Command{
 		Name: "RAFT.TRANSFER", Syntax: "[node-id]", Group: spec.RaftGroup, Flags: raftFlags, Since: "7.2.0", Cost: "O(1)",
-		Summary: "Hands leadership to a node; without an id, to the most up-to-date voter.",
+		Summary: "Transfers leadership to a node; by default, to the most up-to-date voter.",
 	},
-	run: forAll(cmdRaftTransfer),
+	run: clusterWide(cmdRaftTransfer),
 }
 
 func cmdRaftTransfer(s caller, args [][]byte, w *resp.Writer) error {
@@ -128,14 +128,14 @@ func cmdRaftTransfer(s caller, args [][]byte, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	return s.change(w, func(ctx context.Context) error { return s.srv.Cluster.Transfer(ctx, id) })
+	return s.awaitOK(w, func(ctx context.Context) error { return s.srv.Cluster.Transfer(ctx, id) })
 }
 
 var declRaftStatus = command{
 	Command: spec.Command{
 		Name: "RAFT.STATUS", Group: spec.RaftGroup, Flags: spec.Admin | spec.NoScript | spec.Stale, Since: "7.2.0",
 		Cost: "O(N), where N is the number of nodes", Tips: []string{"nondeterministic_output"},
-		Summary: "Returns what this node knows about the cluster. It also works without a majority.",
+		Summary: "Returns this node's view of the cluster. Works without a quorum.",
 	},
 	run: cmdRaftStatus,
 }
@@ -177,7 +177,8 @@ func cmdRaftStatus(s caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// writeNodeStatus writes one node's map; what an unreachable one could not tell is null.
+// writeNodeStatus writes one node's status. Fields that an unreachable node could not report are
+// null.
 func writeNodeStatus(w *resp.Writer, n *api.MemberStatus) {
 	w.Map(12)
 	for _, pair := range [][2]string{
@@ -186,7 +187,7 @@ func writeNodeStatus(w *resp.Writer, n *api.MemberStatus) {
 		w.BulkString(pair[0])
 		w.BulkString(pair[1])
 	}
-	tell := func(name string, known bool, value int64) {
+	optional := func(name string, known bool, value int64) {
 		w.BulkString(name)
 		if known {
 			w.Int(value)
@@ -194,10 +195,10 @@ func writeNodeStatus(w *resp.Writer, n *api.MemberStatus) {
 			w.Null()
 		}
 	}
-	tell("match-index", n.Reachable, int64(n.MatchIndex))
-	tell("lag", n.Reachable, int64(n.Lag))
-	tell("last-contact-ms", n.Reachable, n.LastContactMS)
-	tell("known-version", n.Reachable && n.Knows > 0, int64(n.Knows))
+	optional("match-index", n.Reachable, int64(n.MatchIndex))
+	optional("lag", n.Reachable, int64(n.Lag))
+	optional("last-contact-ms", n.Reachable, n.LastContactMS)
+	optional("known-version", n.Reachable && n.Knows > 0, int64(n.Knows))
 	w.BulkString("voter")
 	w.BulkString(yesNo(n.Voter))
 	w.BulkString("alive")

@@ -55,7 +55,7 @@ var declRaftRebuild = command{
 	Command: spec.Command{
 		Name: "RAFT.REBUILD", Syntax: "[node-id]", Group: spec.RaftGroup, Flags: raftFlags, Since: "7.2.0",
 		Cost:    "O(N), where N is the size of the data",
-		Summary: "Replaces a node's state with the leader's; without an id, this node's. After that the node serves again.",
+		Summary: "Replaces a node's state with the leader's; by default, this node's. The node then resumes serving.",
 	},
 	run: cmdRaftRebuild,
 }
@@ -65,5 +65,5 @@ func cmdRaftRebuild(s caller, args [][]byte, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	return s.change(w, func(ctx context.Context) error { return s.srv.Cluster.Rebuild(ctx, id) })
+	return s.awaitOK(w, func(ctx context.Context) error { return s.srv.Cluster.Rebuild(ctx, id) })
 }

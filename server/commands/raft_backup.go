@@ -17,15 +17,15 @@ var declRaftBackup = command{
 	Command: spec.Command{
 		Name: "RAFT.BACKUP", Syntax: "[FOR target] [DROP-FIELD-EXPIRY]", Group: spec.RaftGroup, Since: "7.2.0",
 		Flags: spec.Admin | spec.NoScript | spec.NoAsyncLoading | spec.NoMulti, Cost: "O(N), where N is the size of the data",
-		Summary: "Sends a line about a backup and then the file, and closes the connection. It is for raftkv backup.",
+		Summary: "Sends a summary line and an RDB backup, then closes the connection. Used by raftkv backup.",
 	},
-	run: forAll(cmdRaftBackup),
+	run: clusterWide(cmdRaftBackup),
 }
 
 const errBackupConnection resp.Error = "ERR a backup needs a connection of Redis's protocol; over HTTP, use GET /backup"
 
-// cmdRaftBackup needs the right to SYNC too: rules that keep a user from all keys name that
-// command. The file needs no frame, because it ends with its checksum.
+// cmdRaftBackup also requires permission to run SYNC, because that is the command ACL rules deny to
+// prevent a full dump. The file needs no framing since it ends with a checksum.
 func cmdRaftBackup(s caller, args [][]byte, _ *resp.Writer) error {
 	o, err := backupOptions(args[1:])
 	if err != nil {
@@ -60,14 +60,14 @@ func cmdRaftBackup(s caller, args [][]byte, _ *resp.Writer) error {
 }
 
 func backupOptions(args [][]byte) (o backup.Options, err error) {
-	const longestTarget = 64
+	const maxTargetLen = 64
 	for i := 0; i < len(args); i++ {
 		switch word := spec.Upper(args[i]); {
 		case word == "DROP-FIELD-EXPIRY":
 			o.DropFieldExpiry = true
 		case word == "FOR" && i+1 < len(args):
 			i++
-			if o.For, err = fsm.ParseRDBTarget(string(args[i][:min(len(args[i]), longestTarget)])); err != nil {
+			if o.For, err = fsm.ParseRDBTarget(string(args[i][:min(len(args[i]), maxTargetLen)])); err != nil {
 				return o, resp.Error("ERR " + err.Error())
 			}
 		default:

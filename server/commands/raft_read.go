@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// The levels of reading.
+// levelCommands returns the commands that select a read consistency level.
 
 func levelCommands() []command { return []command{declRaftLevel, declRaftRead} }
 
@@ -18,7 +18,7 @@ var declRaftLevel = command{
 	Command: spec.Command{
 		Name: "RAFT.LEVEL", Syntax: "[LINEARIZABLE | BOUNDED milliseconds | LOCAL]", Group: spec.Connection,
 		Flags: spec.NoScript | spec.NoMulti | spec.Loading | spec.Stale | spec.Fast, Since: "7.2.0", Cost: "O(1)",
-		Summary: "Sets how old the data may be that this connection reads, or tells that and how old its last read was.",
+		Summary: "Sets this connection's read consistency level, or returns the level and the staleness of the last read.",
 	},
 	run: cmdRaftLevel,
 }
@@ -53,7 +53,7 @@ var declRaftRead = command{
 	Command: spec.Command{
 		Name: "RAFT.READ", Syntax: "<LINEARIZABLE | BOUNDED milliseconds | LOCAL> command [arg [arg ...]]", Group: spec.Connection,
 		Flags: spec.NoScript | spec.NoMulti | spec.SkipMonitor | spec.SkipSlowlog | spec.Stale, Since: "7.2.0", Cost: "That of the command",
-		Summary: "Runs one command that reads, and says how old its data may be.",
+		Summary: "Runs one read command at the given consistency level.",
 	},
 	Turn: session.Turn{Deferred: true},
 	run:  cmdRaftRead,
@@ -70,7 +70,7 @@ func cmdRaftRead(s caller, args [][]byte, _ *resp.Writer) error {
 	return s.ReadAt(level, rest)
 }
 
-// parseLevel reads the level that args begin with.
+// parseLevel parses the consistency level at the start of args.
 func parseLevel(args [][]byte) (l api.Level, rest [][]byte, err error) {
 	switch word := string(args[0]); {
 	case strings.EqualFold(word, "linearizable"):

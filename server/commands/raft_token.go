@@ -11,9 +11,7 @@ import (
 )
 
 const (
-	// tokenTTL is how long a join token lasts by default.
-	tokenTTL = time.Hour
-	// maxTokenTTL is the longest that can be asked for.
+	tokenTTL    = time.Hour // default
 	maxTokenTTL = 30 * 24 * time.Hour
 )
 
@@ -35,10 +33,10 @@ func declRaftToken() command {
 			Summary: "A container for commands about join tokens.",
 		},
 		sub: []command{
-			sub("CREATE", "[seconds]", "Creates a join token, which lets one node join. From then on, --join needs a token. It is valid for an hour, or for that many seconds.", forAll(cmdTokenCreate)),
+			sub("CREATE", "[seconds]", "Creates a join token, which lets one node join. From then on, --join needs a token. It is valid for an hour, or for that many seconds.", clusterWide(cmdTokenCreate)),
 			helpCommand("RAFT.TOKEN", spec.RaftGroup, spec.Stale, "7.2.0"),
-			sub("LIST", "", "Lists the unused join tokens: the beginning of each token's hash, and the Unix time at which it expires.", cmdTokenList),
-			sub("OFF", "", "Deletes all join tokens. From then on, --join needs none.", forAll(cmdTokenOff)),
+			sub("LIST", "", "Lists the unused join tokens: each token's hash prefix and its expiry in Unix time.", cmdTokenList),
+			sub("OFF", "", "Deletes all join tokens. From then on, --join needs none.", clusterWide(cmdTokenOff)),
 		},
 	}
 }
@@ -93,5 +91,5 @@ func cmdTokenList(s caller, _ [][]byte, w *resp.Writer) error {
 }
 
 func cmdTokenOff(s caller, _ [][]byte, w *resp.Writer) error {
-	return s.change(w, s.srv.Cluster.DropTokens)
+	return s.awaitOK(w, s.srv.Cluster.DropTokens)
 }

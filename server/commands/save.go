@@ -16,20 +16,20 @@ import (
 // DumpFile is the RDB file that SAVE and BGSAVE write into the data directory.
 const DumpFile = "dump.rdb"
 
-// saver is the state of SAVE and BGSAVE: one at a time.
+// saver serializes SAVE and BGSAVE and records their outcome.
 type saver struct {
 	running atomic.Bool
-	failed  atomic.Bool  // the last one
-	at      atomic.Int64 // lastSave when the last one began; or when it ended, if it succeeded
+	failed  atomic.Bool  // the last save failed
+	at      atomic.Int64 // end of the last save if it succeeded, else lastSave at its start
 }
 
 func saveCommands() []command { return []command{declBgsave, declLastsave, declSave, declShutdown} }
 
 const errSaving resp.Error = "ERR Background save already in progress"
 
-// lastSave is when the last snapshot or DumpFile was finished, or when this node started if there
-// was none: the log has everything since then. Scripts copy the file as soon as this changes, so no
-// snapshot counts while the file is awaited.
+// lastSave returns when the last snapshot or DumpFile was completed, or the node's start time if
+// there was none. Backup scripts copy DumpFile as soon as this value changes, so snapshots are
+// ignored while the file is pending.
 func (s caller) lastSave() int64 {
 	saver := &s.srv.saver
 	snapshot, at := s.srv.Cluster.LastSnapshot(), saver.at.Load()
@@ -39,7 +39,8 @@ func (s caller) lastSave() int64 {
 	return cmp.Or(max(snapshot, at), s.Started.Unix())
 }
 
-// beginSave returns false if a save is running. Otherwise save or saveFile must follow.
+// beginSave returns false if a save is already running. Otherwise the caller must call save or
+// saveFile.
 func (s caller) beginSave() bool {
 	last := s.lastSave()
 	if s.srv.saver.running.Load() {
@@ -52,8 +53,8 @@ func (s caller) beginSave() bool {
 // save writes a snapshot.
 func (srv *Server) save(ctx context.Context) error { return srv.saver.end(srv.Cluster.Snapshot(ctx)) }
 
-// saveFile writes a snapshot, which may free room on the disk, and then DumpFile. That takes as long
-// as it takes, but does not hold up a node that stops.
+// saveFile writes a snapshot, which may free disk space, and then DumpFile. It has no timeout but
+// is canceled by shutdown.
 func (srv *Server) saveFile(sh *session.Shared) error {
 	err := srv.Cluster.Snapshot(sh.Cut)
 	if err != nil || srv.DataDir == "" {
@@ -72,7 +73,7 @@ func (s *saver) end(err error) error {
 	return err
 }
 
-// backups is the part of INFO persistence about backups.
+// backups writes the backup fields of INFO persistence.
 func (r *report) backups() {
 	if r.srv.DataDir != "" {
 		r.field("rdb_file", filepath.Join(r.srv.DataDir, DumpFile))
@@ -95,7 +96,7 @@ var declBgsave = command{
 	Command: spec.Command{
 		Name: "BGSAVE", Differs: true, Syntax: "[SCHEDULE]", Group: spec.Server, Since: "1.0.0", Cost: "O(1)",
 		Flags:   spec.Admin | spec.NoScript | spec.NoAsyncLoading,
-		Summary: "Does what SAVE does, in the background.",
+		Summary: "Like SAVE, but runs in the background.",
 	},
 	run: cmdBgsave,
 }
@@ -138,7 +139,7 @@ var declSave = command{
 	Command: spec.Command{
 		Name: "SAVE", Differs: true, Group: spec.Server, Since: "1.0.0", Cost: "O(N), where N is the size of the data",
 		Flags:   spec.Admin | spec.NoScript | spec.NoAsyncLoading | spec.NoMulti,
-		Summary: "Writes a snapshot, shortens this node's log, and writes the backup dump.rdb into its data directory. Other clients are served meanwhile.",
+		Summary: "Writes a snapshot, compacts this node's log, and writes the backup dump.rdb into its data directory. Other clients are served meanwhile.",
 	},
 	run: cmdSave,
 }
@@ -147,7 +148,7 @@ func cmdSave(s caller, _ [][]byte, w *resp.Writer) error {
 	if !s.beginSave() {
 		return errSaving
 	}
-	return s.change(w, func(context.Context) error { return s.srv.saveFile(s.Shared) })
+	return s.awaitOK(w, func(context.Context) error { return s.srv.saveFile(s.Shared) })
 }
 
 var declShutdown = command{
@@ -155,7 +156,7 @@ var declShutdown = command{
 		Name: "SHUTDOWN", Differs: true, Syntax: "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]", Group: spec.Server, Since: "1.0.0",
 		Flags:   spec.Admin | spec.NoScript | spec.Loading | spec.Stale | spec.NoMulti | spec.AllowBusy,
 		Cost:    "O(N) with SAVE, where N is the size of the data",
-		Summary: "Stops this node cleanly. No acknowledged write is lost: they are all in the log.",
+		Summary: "Shuts this node down gracefully. No acknowledged write is lost.",
 	},
 	run: cmdShutdown,
 }
@@ -166,8 +167,8 @@ const (
 	errCannotStop resp.Error = "ERR SHUTDOWN is not available: this server cannot end its process"
 )
 
-// shutdownOptions reads SHUTDOWN's options. NOW changes nothing: a node never waits for a
-// follower that lags. FORCE makes it end even if SAVE fails.
+// shutdownOptions parses the options of SHUTDOWN. NOW has no effect, because a node never waits for
+// lagging followers. FORCE exits even if SAVE fails.
 func shutdownOptions(args [][]byte) (save, force, abort bool, err error) {
 	seen := make(map[string]bool)
 	for _, a := range args {
@@ -184,8 +185,7 @@ func shutdownOptions(args [][]byte) (save, force, abort bool, err error) {
 	return seen["SAVE"], seen["FORCE"], seen["ABORT"], nil
 }
 
-// cmdShutdown does not answer if it succeeds: the connection ends. A shutdown that has begun
-// cannot be aborted.
+// cmdShutdown closes the connection without a reply on success. A shutdown cannot be aborted.
 func cmdShutdown(s caller, args [][]byte, _ *resp.Writer) error {
 	save, force, abort, err := shutdownOptions(args[1:])
 	switch {
@@ -202,7 +202,7 @@ func cmdShutdown(s caller, args [][]byte, _ *resp.Writer) error {
 		}
 		err := s.await(s.srv.save)
 		if err != nil {
-			s.Log.Error("the snapshot before SHUTDOWN failed", "error", err)
+			s.Log.Error("cannot write snapshot before SHUTDOWN", "error", err)
 			if !force {
 				return errShutdown
 			}

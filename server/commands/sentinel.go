@@ -11,11 +11,11 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// sentinelCommands show the nodes as one master with its replicas, and each node as a Sentinel
-// that watches them. Source: redis/src/sentinel.c:sentinelCommand.
+// sentinelCommands present the cluster as one master with replicas, and every node as a Sentinel
+// monitoring them. See redis/src/sentinel.c:sentinelCommand.
 func sentinelCommands() []command { return []command{declSentinel()} }
 
-// DefaultSentinelName is the master's name in most examples of clients.
+// DefaultSentinelName is the master name used in most client documentation.
 const DefaultSentinelName = "mymaster"
 
 const sentinelGroup spec.Group = "sentinel"
@@ -39,30 +39,30 @@ func declSentinel() command {
 		}
 	}
 	const name = "master-name"
-	slaves := sub("SLAVES", name, "2.8.0", "Describes the nodes that do not lead.", named(cmdSentinelReplicas))
+	slaves := sub("SLAVES", name, "2.8.0", "Describes the followers.", withMasterName(cmdSentinelReplicas))
 	slaves.Deprecated = "5.0.0; `SENTINEL REPLICAS`"
 	return command{
 		Command: spec.Command{
 			Name: "SENTINEL", Differs: true, Group: sentinelGroup, Since: "2.8.4", Cost: "Depends on subcommand.",
-			Summary: "A container for the questions that clients ask a Redis Sentinel.",
+			Summary: "A container for Redis Sentinel commands.",
 		},
 		sub: []command{
-			sub("CKQUORUM", name, "2.8.4", "Says whether enough voters answer to elect a leader.", named(cmdSentinelCkquorum)),
-			sub("FAILOVER", name, "2.8.4", "Hands leadership to the most up-to-date voter.", forAll(named(cmdSentinelFailover))),
+			sub("CKQUORUM", name, "2.8.4", "Checks whether enough voters are reachable to elect a leader.", withMasterName(cmdSentinelCkquorum)),
+			sub("FAILOVER", name, "2.8.4", "Transfers leadership to the most up-to-date voter.", clusterWide(withMasterName(cmdSentinelFailover))),
 			sub("GET-MASTER-ADDR-BY-NAME", name, "2.8.4", "Returns the leader's host and port.", cmdSentinelAddress),
 			helpCommand("SENTINEL", sentinelGroup, spec.Loading|spec.Stale, "6.2.0"),
-			sub("MASTER", name, "2.8.4", "Describes the leader.", named(cmdSentinelMaster)),
+			sub("MASTER", name, "2.8.4", "Describes the leader.", withMasterName(cmdSentinelMaster)),
 			sub("MASTERS", "", "2.8.4", "Describes the leader, in a list of one.", cmdSentinelMasters),
-			sub("MYID", "", "6.2.0", "Returns this node's id, in the form of a Sentinel.", cmdClusterMyID),
-			sub("REPLICAS", name, "5.0.0", slaves.Summary, named(cmdSentinelReplicas)),
-			sub("SENTINELS", name, "2.8.4", "Describes the other nodes that answer SENTINEL.", named(cmdSentinelSentinels)),
+			sub("MYID", "", "6.2.0", "Returns this node's ID in Sentinel format.", cmdClusterMyID),
+			sub("REPLICAS", name, "5.0.0", slaves.Summary, withMasterName(cmdSentinelReplicas)),
+			sub("SENTINELS", name, "2.8.4", "Describes the other nodes that answer SENTINEL.", withMasterName(cmdSentinelSentinels)),
 			slaves,
 		},
 	}
 }
 
-// named is run for a subcommand whose argument must be the master's name.
-func named(run handler) handler {
+// withMasterName wraps a handler whose first argument must be the master name.
+func withMasterName(run handler) handler {
 	return func(s caller, args [][]byte, w *resp.Writer) error {
 		if string(args[2]) != s.srv.SentinelName {
 			return errNoSuchMaster
@@ -71,7 +71,7 @@ func named(run handler) handler {
 	}
 }
 
-// refer tells the living ones among some nodes to expect the client.
+// refer notifies the live nodes among nodes that this client is about to connect.
 func (s caller) refer(as api.Referral, nodes ...api.MemberStatus) {
 	var ids []string
 	for i := range nodes {
@@ -84,32 +84,33 @@ func (s caller) refer(as api.Referral, nodes ...api.MemberStatus) {
 	}
 }
 
-// cmdSentinelAddress answers null without a leader. Every client asks another Sentinel then,
-// while some give up after an error.
+// cmdSentinelAddress replies null without a leader. All clients then try another Sentinel, whereas
+// some give up after an error.
 func cmdSentinelAddress(s caller, args [][]byte, w *resp.Writer) error {
 	if string(args[2]) != s.srv.SentinelName {
 		w.NullArray()
 		return nil
 	}
 	s.letFollowersAnswer()
-	t := s.settled()
+	t := s.awaitTopology()
 	if !t.servable() {
 		w.NullArray()
 		return nil
 	}
 	s.refer(api.AsMaster, t.master)
-	host, port := s.watched(&t.master)
+	host, port := s.dataAddr(&t.master)
 	w.Array(2)
 	w.BulkString(host)
 	w.BulkString(strconv.Itoa(port))
 	return nil
 }
 
-// headStart is how much later than a follower the leader answers a connection's first question.
+// headStart is how long the leader delays its first Sentinel reply on a connection.
 const headStart = 30 * time.Millisecond
 
-// letFollowersAnswer keeps the leader from becoming a client's Sentinel. go-redis asks all at once
-// and stays with the first that answers. If that one dies with the master, it dials it for 3.5 s.
+// letFollowersAnswer keeps clients from choosing the leader as their Sentinel. go-redis queries all
+// Sentinels at once and sticks with the fastest; if that node dies as the master, go-redis redials
+// it for 3.5s.
 func (s caller) letFollowersAnswer() {
 	if _, leads, _ := s.Replicator.Leader(); !leads || s.UsedSentinel() || s.InExec() || len(s.sentinels()) == 0 {
 		return
@@ -132,7 +133,7 @@ func cmdSentinelCkquorum(s caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// voters returns how many voters answer, and how many are a majority.
+// voters returns the number of responsive voters and the quorum size.
 func (s caller) voters() (usable, quorum int) {
 	all := 0
 	for _, m := range s.Replicator.Members() {
@@ -142,16 +143,16 @@ func (s caller) voters() (usable, quorum int) {
 	return usable, all/2 + 1
 }
 
-// cmdSentinelFailover answers when the other node leads; a Sentinel answers when it begins.
+// cmdSentinelFailover replies when the transfer completes; a real Sentinel replies when it starts.
 func cmdSentinelFailover(s caller, _ [][]byte, w *resp.Writer) error {
 	if usable, _ := s.voters(); usable < 2 {
 		return errNoGoodSlave
 	}
-	return s.change(w, func(ctx context.Context) error { return s.srv.Cluster.Transfer(ctx, "") })
+	return s.awaitOK(w, func(ctx context.Context) error { return s.srv.Cluster.Transfer(ctx, "") })
 }
 
 func cmdSentinelMaster(s caller, _ [][]byte, w *resp.Writer) error {
-	t := s.settled()
+	t := s.awaitTopology()
 	if !t.reachable {
 		return api.ErrNoLeader
 	}
@@ -159,9 +160,9 @@ func cmdSentinelMaster(s caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// cmdSentinelMasters never fails: redis-py would not ask another Sentinel.
+// cmdSentinelMasters never fails, because redis-py would not try another Sentinel after an error.
 func cmdSentinelMasters(s caller, _ [][]byte, w *resp.Writer) error {
-	t := s.settled()
+	t := s.awaitTopology()
 	w.Array(bit(t.reachable))
 	if t.reachable {
 		s.writeMaster(w, &t)
@@ -177,7 +178,7 @@ func (s caller) writeMaster(w *resp.Writer, t *topology) {
 }
 
 func cmdSentinelReplicas(s caller, _ [][]byte, w *resp.Writer) error {
-	t := s.settled()
+	t := s.awaitTopology()
 	s.refer(api.AsReplica, t.others...)
 	w.Array(len(t.others))
 	for i := range t.others {
@@ -195,10 +196,10 @@ func cmdSentinelSentinels(s caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// sentinels are the other members that the client can ask.
+// sentinels returns the other members that this client can use as Sentinels.
 func (s caller) sentinels() (others []api.MemberStatus) {
 	for _, m := range s.Replicator.Members() {
-		if _, port := s.asked(&m); m.ID != s.NodeID && !m.Older && port != 0 {
+		if _, port := s.sentinelAddr(&m); m.ID != s.NodeID && !m.Older && port != 0 {
 			others = append(others, m)
 		}
 	}

@@ -11,15 +11,15 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// A connection to another node may come back without a signal. So while something is missing,
-// the node also looks by itself: this often without a leader, and without another member.
+// A peer connection can recover without a change notification, so the node also polls while there
+// is no leader or a member is down.
 const (
-	leaderlessPause = 20 * time.Millisecond
-	missingPause    = 250 * time.Millisecond
+	leaderlessPollInterval = 20 * time.Millisecond
+	downPollInterval       = 250 * time.Millisecond
 )
 
-// TellEvents sends Sentinel's events to this node's subscribers until the server stops. It sleeps
-// while leader and members stay the same.
+// PublishSentinelEvents publishes Sentinel events to local subscribers until the server stops. It
+// is idle while the leader and membership are stable.
 func (srv *Server) TellEvents(sh *session.Shared) {
 	var inside, outside view
 	for {
@@ -42,9 +42,9 @@ func (srv *Server) TellEvents(sh *session.Shared) {
 		var again <-chan time.Time
 		switch {
 		case !known:
-			again = time.After(leaderlessPause)
+			again = time.After(leaderlessPollInterval)
 		case slices.ContainsFunc(members, func(m api.MemberStatus) bool { return down(&m) }):
-			again = time.After(missingPause)
+			again = time.After(downPollInterval)
 		}
 		select {
 		case <-changed:
@@ -55,31 +55,31 @@ func (srv *Server) TellEvents(sh *session.Shared) {
 	}
 }
 
-// view is the cluster as the subscribers inside, or those outside, were last told.
+// view is the cluster state last announced to internal or to external subscribers.
 type view struct {
-	master   seen // the last leader; zero before the first
-	replicas []seen
+	master   viewMember // the latest leader; zero until one is known
+	replicas []viewMember
 }
 
-// seen is a member in a view.
-type seen struct {
+// viewMember is a member as it appears in a view.
+type viewMember struct {
 	id, host string
 	port     int
 	down     bool
 }
 
-// next returns the view of the members as they are now. leader is empty during an election; the
-// last one stays master then.
+// next returns the view of the current members. During an election leader is empty, and the
+// previous leader remains master.
 func (v *view) next(members []api.MemberStatus, leader string, outside bool) view {
-	var all []seen
+	var all []viewMember
 	for i := range members {
-		if host, port := watchedAt(&members[i], outside); port != 0 {
-			all = append(all, seen{members[i].ID, host, port, down(&members[i])})
+		if host, port := dataEndpoint(&members[i], outside); port != 0 {
+			all = append(all, viewMember{members[i].ID, host, port, down(&members[i])})
 		}
 	}
 	next := view{master: v.master}
-	next.master.down = true // unless it is still a member
-	if slices.ContainsFunc(all, func(m seen) bool { return m.id == leader }) {
+	next.master.down = true // overwritten below if it is still a member
+	if slices.ContainsFunc(all, func(m viewMember) bool { return m.id == leader }) {
 		next.master.id = leader
 	}
 	for _, m := range all {
@@ -92,28 +92,28 @@ func (v *view) next(members []api.MemberStatus, leader string, outside bool) vie
 	return next
 }
 
-// event is a message of a Sentinel. Source: redis/src/sentinel.c:sentinelEvent.
+// event is a Sentinel pub/sub message. See redis/src/sentinel.c:sentinelEvent.
 type event struct{ channel, message string }
 
-// eventsUntil returns what has happened between two views. As with a Sentinel, all replicas are
-// new after a change of master. One that has left the cluster is down for good.
+// eventsUntil returns the events that lead from v to next. Like Sentinel, it announces all replicas
+// again after a failover. A removed member is reported as down.
 func (v *view) eventsUntil(next *view, name string) (events []event) {
 	from, to := v.master, next.master
 	if to.id == "" {
 		return nil
 	}
-	if from.id == "" { // a subscriber may have come from another node, and know any master
+	if from.id == "" { // a subscriber coming from another node may have any master cached
 		from = to
 		from.down = false
 	}
-	master := func(m seen) string { return fmt.Sprintf("%s %s %d", name, m.host, m.port) }
-	replica := func(channel string, m seen) {
+	master := func(m viewMember) string { return fmt.Sprintf("%s %s %d", name, m.host, m.port) }
+	replica := func(channel string, m viewMember) {
 		events = append(events, event{channel, fmt.Sprintf("slave %s %s %d @ %s", net.JoinHostPort(m.host, strconv.Itoa(m.port)), m.host, m.port, master(to))})
 	}
 	before := v.replicas
 	switch {
 	case v.master.id == "" || !from.sameAddress(to):
-		if !from.down && slices.ContainsFunc(next.replicas, func(m seen) bool { return m.id == from.id && m.down }) {
+		if !from.down && slices.ContainsFunc(next.replicas, func(m viewMember) bool { return m.id == from.id && m.down }) {
 			events = append(events, event{"+sdown", "master " + master(from)})
 		}
 		events = append(events, event{"+switch-master", fmt.Sprintf("%s %s %d", master(from), to.host, to.port)})
@@ -138,7 +138,9 @@ func (v *view) eventsUntil(next *view, name string) (events []event) {
 	return events
 }
 
-func (m seen) sameAddress(other seen) bool { return m.host == other.host && m.port == other.port }
+func (m viewMember) sameAddress(other viewMember) bool {
+	return m.host == other.host && m.port == other.port
+}
 
 func sdown(down bool) string {
 	if down {

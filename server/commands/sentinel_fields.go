@@ -11,10 +11,10 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// What a Sentinel says about an instance, with its fields in its order.
-// Source: redis/src/sentinel.c:addReplySentinelRedisInstance.
+// This file describes instances with the same fields, in the same order, as
+// redis/src/sentinel.c:addReplySentinelRedisInstance.
 
-// fields are names and values in turns. A Sentinel sends numbers as text, too.
+// fields alternates names and values. Like Sentinel, write sends numbers as strings.
 type fields []any
 
 func (f fields) write(w *resp.Writer) {
@@ -24,26 +24,26 @@ func (f fields) write(w *resp.Writer) {
 	}
 }
 
-// down says whether clients should keep away from a member.
+// down reports whether clients should avoid a member.
 func down(m *api.MemberStatus) bool { return !m.Alive || m.Missed }
 
-// watchedAt is where Sentinel clients inside or outside send their commands for a member: to its
-// forwarding address, if it has one.
-func watchedAt(m *api.MemberStatus, outside bool) (host string, port int) {
+// dataEndpoint returns the address to which internal or external Sentinel clients send data
+// commands for m. It prefers the forwarding address.
+func dataEndpoint(m *api.MemberStatus, outside bool) (host string, port int) {
 	return session.Port{Face: session.Standalone, Outside: outside}.Endpoint(m.Member, m.Ports)
 }
 
-// watched is watchedAt for this client.
-func (s caller) watched(m *api.MemberStatus) (host string, port int) {
+// dataAddr returns the dataEndpoint of m for this client.
+func (s caller) dataAddr(m *api.MemberStatus) (host string, port int) {
 	return s.EndpointAt(session.Standalone, m.Member)
 }
 
-// asked is where the client can ask a member for SENTINEL.
-func (s caller) asked(m *api.MemberStatus) (host string, port int) {
+// sentinelAddr returns the address at which this client can send SENTINEL to m.
+func (s caller) sentinelAddr(m *api.MemberStatus) (host string, port int) {
 	return s.EndpointAt(session.Sentinel, m.Member)
 }
 
-// instance is what a master, a replica and a Sentinel have in common.
+// instance holds the fields common to masters, replicas and Sentinels.
 type instance struct {
 	*api.MemberStatus
 	name, kind, host string
@@ -55,7 +55,7 @@ func (in instance) fields() fields {
 	flags, silence := in.kind, in.Heard.Ago.Milliseconds()
 	var since fields
 	switch {
-	case in.down && in.kind == "master": // there is no leader, which is not only this node's opinion
+	case in.down && in.kind == "master": // a missing leader is objectively down
 		flags, since = "s_down,o_down,master,disconnected", fields{"s-down-time", silence, "o-down-time", silence}
 	case in.down:
 		flags, since = "s_down,"+in.kind+",disconnected", fields{"s-down-time", silence}
@@ -67,7 +67,8 @@ func (in instance) fields() fields {
 	return append(append(f, since...), "down-after-milliseconds", api.AnswerWait.Milliseconds())
 }
 
-// roleFields are those of master and replicas. All have had their role since the leader changed.
+// roleFields returns the fields of masters and replicas. Every role dates from the last leader
+// change.
 func (s caller) roleFields(in instance) fields {
 	since := s.Started
 	if at := s.srv.switched.Load(); at != nil {
@@ -77,11 +78,11 @@ func (s caller) roleFields(in instance) fields {
 		"role-reported", in.kind, "role-reported-time", s.Now().Sub(since).Milliseconds())
 }
 
-// failoverTimeout is Sentinel's default. Here nothing limits how long nodes try to elect a leader.
+// failoverTimeout is Sentinel's default. It is only reported; elections have no time limit.
 const failoverTimeout = 3 * time.Minute
 
 func (s caller) masterFields(t *topology) fields {
-	host, port := s.watched(&t.master)
+	host, port := s.dataAddr(&t.master)
 	_, quorum := s.voters()
 	return append(s.roleFields(instance{&t.master, s.srv.SentinelName, "master", host, port, !t.known}),
 		"config-epoch", s.Machine.Applied().Term, "num-slaves", len(t.others), "num-other-sentinels", len(s.sentinels()),
@@ -89,10 +90,10 @@ func (s caller) masterFields(t *topology) fields {
 }
 
 func (s caller) replicaFields(m *api.MemberStatus, t *topology) fields {
-	host, port := s.watched(m)
+	host, port := s.dataAddr(m)
 	masterHost, masterPort := "?", 0
 	if t.reachable {
-		masterHost, masterPort = s.watched(&t.master)
+		masterHost, masterPort = s.dataAddr(&t.master)
 	}
 	link, linkDown := "ok", int64(0)
 	if !t.known || down(m) {
@@ -100,17 +101,17 @@ func (s caller) replicaFields(m *api.MemberStatus, t *topology) fields {
 	}
 	return append(s.roleFields(instance{m, net.JoinHostPort(host, strconv.Itoa(port)), "slave", host, port, down(m)}),
 		"master-link-down-time", linkDown, "master-link-status", link, "master-host", masterHost, "master-port", masterPort,
-		"slave-priority", 100*bit(m.Voter), // 0 is for a replica that never becomes master
+		"slave-priority", 100*bit(m.Voter), // 0 means never promoted
 		"slave-repl-offset", m.Heard.Index, "replica-announced", 1)
 }
 
 func (s caller) sentinelFields(m *api.MemberStatus) fields {
-	host, port := s.asked(m)
+	host, port := s.sentinelAddr(m)
 	return append(instance{m, nodeName(m.ID), "sentinel", host, port, down(m)}.fields(),
 		"last-hello-message", m.Heard.Ago.Milliseconds(), "voted-leader", "?", "voted-leader-epoch", 0)
 }
 
-// sentinel is the section of INFO that only a Sentinel has.
+// sentinel writes the Sentinel section of INFO.
 func (r *report) sentinel() {
 	t := r.topology()
 	r.field("sentinel_masters", 1)
@@ -123,7 +124,7 @@ func (r *report) sentinel() {
 	if t.known {
 		status = "ok"
 	}
-	host, port := r.watched(&t.master)
+	host, port := r.dataAddr(&t.master)
 	r.field("master0", fmt.Sprintf("name=%s,status=%s,address=%s:%d,slaves=%d,sentinels=%d",
 		r.srv.SentinelName, status, host, port, len(t.others), len(r.sentinels())+1))
 }

@@ -17,28 +17,28 @@ import (
 	"github.com/raftkv/raftkv/server/export"
 )
 
-// Server is the state that only commands need. The exported fields must not change once it is
-// in use.
+// Server holds the state used only by session commands. Its exported fields must not change after
+// first use.
 type Server struct {
 	Process
 	Cluster Cluster
 	Exports *export.Exports
-	// Listening is the address of the first listener; zero if that is not TCP.
+	// Listening returns the address of the first listener, or zero if it is not TCP.
 	Listening func() net.TCPAddr
-	// Background runs fn in the background; the server waits for it before it ends. It
-	// returns false if the server is stopping already.
+	// Background runs fn in a goroutine that shutdown waits for. It returns false if the server is
+	// already stopping.
 	Background func(fn func()) bool
 
-	runID    string // 40 hex digits, new at each start
-	about    about
+	runID    string // 40 random hex digits per process
+	replies  commandReplies
 	leader   lastLeader
-	switched atomic.Pointer[time.Time] // when the leader last changed; nil: there was none yet
+	switched atomic.Pointer[time.Time] // time of the last leader change; nil before the first
 	saver    saver
 	memory   peak
-	loading  sync.Mutex // held by DEBUG RELOAD
+	reloadMu sync.Mutex // held by DEBUG RELOAD
 }
 
-// New returns a Server that lacks Exports, Listening and Background.
+// New returns a Server. The caller must set Exports, Listening and Background.
 func New(p Process, c Cluster) *Server {
 	if p.Wall == nil {
 		p.Wall = time.Now
@@ -51,87 +51,86 @@ func New(p Process, c Cluster) *Server {
 	return srv
 }
 
-// Process is what commands know of the process, and may do to it.
+// Process describes the running process and provides hooks to control it.
 type Process struct {
-	// Version, Commit and ConfigFile are shown by INFO.
+	// Version, Commit and ConfigFile are reported by INFO.
 	Version, Commit, ConfigFile string
-	// DataDir is shown by CONFIG GET, and SAVE writes its file there; empty: it writes none.
+	// DataDir is where SAVE writes DumpFile. If it is empty, no file is written.
 	DataDir string
-	// Backups makes the RDB files; server.New fills in one that does not rest.
+	// Backups produces RDB files. server.New defaults it to an unthrottled source.
 	Backups *backup.Source
-	// Schedule is that of the backups; nil without one.
+	// Schedule is the backup schedule, or nil.
 	Schedule *backup.Schedule
-	// SentinelName is what SENTINEL calls the master; empty: DefaultSentinelName.
+	// SentinelName is the master name for SENTINEL. It defaults to DefaultSentinelName.
 	SentinelName string
-	// TLS is shown by CONFIG GET; nil without TLS.
+	// TLS is reported by CONFIG GET. It is nil if TLS is off.
 	TLS *TLSSettings
-	// RoomFor, if set, makes room for that many clients, in descriptors, and returns
-	// for how many there is: for CONFIG SET maxclients.
+	// RoomFor, if set, tries to raise the file descriptor limit for CONFIG SET maxclients, and
+	// returns how many clients fit.
 	RoomFor func(clients int64) int64
-	// Crash ends the process at once, for DEBUG PANIC and the like, whose name it gets;
-	// nil: they are refused.
+	// Crash terminates the process immediately on behalf of the named DEBUG subcommand. If nil,
+	// those subcommands are rejected.
 	Crash func(how string)
-	// Stop asks the process to end, for SHUTDOWN; nil: SHUTDOWN is refused.
+	// Stop starts a graceful shutdown. If nil, SHUTDOWN is rejected.
 	Stop func()
-	// Await waits for d at most, or until ctx ends. Regular work waits with it, so that the
-	// process wakes once for all of it; nil: a timer of its own.
+	// Await waits for at most d, or until ctx is done. Periodic tasks share it to coalesce wakeups.
+	// If nil, a plain timer is used.
 	Await func(ctx context.Context, d time.Duration)
-	// LogLevel is the log's level, for CONFIG SET loglevel; nil: it cannot be changed.
+	// LogLevel is changed by CONFIG SET loglevel. If nil, the level is fixed.
 	LogLevel *slog.LevelVar
-	Wall     func() time.Time // the clock that clients see; nil: time.Now
+	Wall     func() time.Time // clock reported to clients; defaults to time.Now
 }
 
-// TLSSettings are the paths of files. AuthClients is yes, no or optional.
+// TLSSettings holds the TLS file paths. AuthClients is "yes", "no" or "optional".
 type TLSSettings struct{ CertFile, KeyFile, CACertFile, AuthClients string }
 
-// Cluster is what commands ask the other nodes, and how they change the membership.
+// Cluster provides cluster status and administration. Unless noted otherwise, its methods work on
+// any node.
 type Cluster interface {
-	// Status is the full local answer; it asks the other nodes for their indexes
-	// and gives up on each by ctx.
+	// Status returns this node's view of the cluster. It queries the other nodes for their indexes
+	// until ctx is done.
 	Status(ctx context.Context) api.Status
-	// Join, Leave and Transfer change the membership or the leader; on any node.
-	// They return *api.RefusedError with the reason if the request cannot be
-	// granted. Leave with id "" removes this node, Transfer with id "" picks the
-	// most up-to-date voter. ForceLeave is Leave even if no quorum remains.
+	// Join, Leave and Transfer change the membership or the leader, and return *api.RefusedError if
+	// the request is rejected. With an empty id, Leave removes this node and Transfer picks the
+	// most up-to-date voter. ForceLeave is like Leave but proceeds even if no quorum would remain.
 	Join(ctx context.Context, r api.JoinRequest) error
 	Leave(ctx context.Context, id string) error
 	ForceLeave(ctx context.Context, id string) error
 	Transfer(ctx context.Context, id string) error
-	// CreateToken makes a join token that lets one node in, within ttl; from then on a
-	// node that asks by itself needs one. Tokens tells which wait to be used, and whether
-	// one is needed; DropTokens drops all, and nobody needs one. On any node.
+	// CreateToken creates a single-use join token valid for ttl, and from then on nodes need a
+	// token to join on their own. Tokens returns the unused tokens and whether one is required.
+	// DropTokens deletes all tokens and lifts the requirement.
 	CreateToken(ctx context.Context, ttl time.Duration) (token string, err error)
 	Tokens(ctx context.Context) (open []system.Token, required bool, err error)
 	DropTokens(ctx context.Context) error
-	// Snapshot writes a snapshot of this node's state now and cuts its log.
+	// Snapshot snapshots this node's state and compacts its log.
 	Snapshot(ctx context.Context) error
-	// Audit compares the states of all members at one log index; on any node. A node
-	// whose state differs serves no more.
+	// Audit compares the state of all members at one log index. A diverged node stops serving.
 	Audit(ctx context.Context) (api.AuditReport, error)
-	// Rebuild replaces a node's state by the leader's, this one's with id ""; on any
-	// node. It returns once the node serves again, or a *api.RefusedError.
+	// Rebuild replaces a node's state with the leader's; an empty id means this node. It returns
+	// once the node is serving again, or with *api.RefusedError.
 	Rebuild(ctx context.Context, id string) error
-	// LastSnapshot is when the last one was finished, Unix seconds; 0 for never.
+	// LastSnapshot returns the Unix time of the last completed snapshot, or 0.
 	LastSnapshot() int64
-	// Holders returns, on the leader, how many other members have the log up to an index on
-	// their disks. AwaitHolders calls tell once that many have it, or once this node no
-	// longer leads; tell must not wait. Both are local: the followers' answers tell.
+	// Holders returns how many other members have synced the log up to index. AwaitHolders calls
+	// done, which must not block, once want members have or this node loses leadership. Both work
+	// only on the leader and send no messages.
 	Holders(index uint64) (int, error)
-	AwaitHolders(index uint64, want int, tell func()) (stop func())
-	// AskHolders is Holders on any node. The leader answers once there are that many, or after a
-	// while.
+	AwaitHolders(index uint64, want int, done func()) (stop func())
+	// AskHolders is like Holders but works on any node. The leader replies once want members have
+	// the index, or after a timeout.
 	AskHolders(ctx context.Context, index uint64, want int) (int, error)
-	// Local is what this node knows about itself; it asks nobody.
+	// Local returns this node's own status without contacting peers.
 	Local() api.Local
-	// SlowEntry reports whether this node is stuck in a log entry. It never waits.
+	// SlowEntry returns the log entry that is stalling this node, if any. It never blocks.
 	SlowEntry() api.SlowEntry
-	// Ports returns a member's further addresses for clients, as far as it has told them.
+	// Ports returns the additional client addresses that a member has advertised.
 	Ports(id string) api.Ports
-	// Changed returns a channel that is closed when the leader or the members may have
-	// changed, or which of them answer.
+	// Changed returns a channel that is closed when the leader, the membership or a member's
+	// liveness may have changed.
 	Changed() <-chan struct{}
-	// Refer tells members that SENTINEL names them to a client on a host, and returns when
-	// they know, or after a moment. Referred is what this node was told just now.
+	// Refer notifies members that SENTINEL is directing a client on host to them, and waits briefly
+	// for their acknowledgment. Referred returns the recent referral of host to this node, if any.
 	Refer(ctx context.Context, ids []string, host string, as api.Referral)
 	Referred(host string) api.Referral
 }

@@ -21,14 +21,14 @@ func declSlowlog() command {
 	return command{
 		Command: spec.Command{
 			Name: "SLOWLOG", Group: spec.Server, Since: "2.2.12", Cost: "Depends on subcommand.",
-			Summary: "A container for commands about the log of slow commands.",
+			Summary: "A container for slow log commands.",
 		},
 		sub: []command{
 			sub("GET", "[count]", "Returns the newest entries: id, time, microseconds, command, client's address and name.",
 				[]string{"nondeterministic_output"}, cmdSlowlogGet),
 			helpCommand("SLOWLOG", spec.Server, spec.Loading|spec.Stale, "6.2.0"),
 			sub("LEN", "", "Returns the number of entries.", []string{"response_policy:agg_sum", "nondeterministic_output"}, cmdSlowlogLen),
-			sub("RESET", "", "Forgets the entries.", []string{"response_policy:all_succeeded"}, cmdSlowlogReset),
+			sub("RESET", "", "Clears the slow log.", []string{"response_policy:all_succeeded"}, cmdSlowlogReset),
 		},
 	}
 }
@@ -58,10 +58,7 @@ func cmdSlowlogGet(s caller, args [][]byte, w *resp.Writer) error {
 		w.Int(e.ID)
 		w.Int(e.At)
 		w.Int(e.Took)
-		w.Array(len(e.Args))
-		for _, a := range e.Args {
-			w.BulkString(a)
-		}
+		writeStrings(w, e.Args)
 		w.BulkString(e.Addr)
 		w.BulkString(e.Name)
 	}
@@ -106,9 +103,9 @@ func declModule() command {
 		sub: []command{
 			helpCommand("MODULE", spec.Server, spec.Loading|spec.Stale, "5.0.0"),
 			list,
-			never(load("LOAD", "path [arg [arg ...]]", "4.0.0", 0), insteadModules),
-			never(load("LOADEX", "path [CONFIG name value [name value ...]] [ARGS args [args ...]]", "7.0.0", -3), insteadModules),
-			never(load("UNLOAD", "name", "4.0.0", 0), insteadModules),
+			unsupported(load("LOAD", "path [arg [arg ...]]", "4.0.0", 0), insteadModules),
+			unsupported(load("LOADEX", "path [CONFIG name value [name value ...]] [ARGS args [args ...]]", "7.0.0", -3), insteadModules),
+			unsupported(load("UNLOAD", "name", "4.0.0", 0), insteadModules),
 		},
 	}
 }

@@ -16,51 +16,51 @@ import (
 	"github.com/raftkv/raftkv/server/export"
 )
 
-// The commands of Redis's replication, by which redis-cli fetches an RDB file and a Redis follows
-// this node; server/export does the rest. Sources: valkey/src/valkey-cli.c:getRDB,
+// This file implements the Redis replication commands, used by redis-cli --rdb and by Redis
+// replicas of this node; server/export does the streaming. See valkey/src/valkey-cli.c:getRDB and
 // valkey/src/replication.c:replconfCommand and syncWithPrimary.
 
 func syncCommands() []command {
-	h := &handshakes{wishes: make(map[int64]wish)}
+	h := &handshakes{confs: make(map[int64]replconf)}
 	return []command{declPsync(h), declReplconf(h), declSync(h)}
 }
 
-// handshakes is what REPLCONF leaves for SYNC and PSYNC.
+// handshakes stores REPLCONF options for the SYNC or PSYNC that follows.
 type handshakes struct {
-	mu     sync.Mutex
-	wishes map[int64]wish // guarded by mu: by the ids of the clients that have sent REPLCONF
+	mu    sync.Mutex
+	confs map[int64]replconf // guarded by mu; keyed by client ID
 }
 
-// wish is what a client has said with REPLCONF.
-type wish struct {
+// replconf holds the options a client has set with REPLCONF.
+type replconf struct {
 	export.Wish
 	filtered bool
 }
 
-// wishOf returns a client's wish. said is false if it has never sent REPLCONF.
-func (h *handshakes) wishOf(s caller) (w wish, said bool) {
+// get returns the client's options, and whether it has ever sent REPLCONF.
+func (h *handshakes) get(s caller) (w replconf, sent bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if w, said = h.wishes[s.ID()]; !said {
+	if w, sent = h.confs[s.ID()]; !sent {
 		w.Content = fsm.RDBAll
 		w.Host, _, _ = net.SplitHostPort(s.Addr())
 	}
-	return w, said
+	return w, sent
 }
 
-// note keeps a client's wish until its connection ends.
-func (h *handshakes) note(s caller, w wish) {
+// put stores the client's options until it disconnects.
+func (h *handshakes) put(s caller, w replconf) {
 	id := s.ID()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if _, said := h.wishes[id]; !said {
+	if _, sent := h.confs[id]; !sent {
 		context.AfterFunc(s.Context(), func() {
 			h.mu.Lock()
 			defer h.mu.Unlock()
-			delete(h.wishes, id)
+			delete(h.confs, id)
 		})
 	}
-	h.wishes[id] = w
+	h.confs[id] = w
 }
 
 const (
@@ -78,7 +78,7 @@ func declReplconf(h *handshakes) command {
 		Command: spec.Command{
 			Name: "REPLCONF", Arity: -1, Group: spec.Server, Since: "3.0.0", Cost: "O(1)",
 			Flags:   spec.Admin | spec.NoScript | spec.Loading | spec.Stale | spec.AllowBusy,
-			Summary: "Says who a replica is, and how SYNC or PSYNC sends its RDB file.",
+			Summary: "Configures a replica connection before SYNC or PSYNC.",
 		},
 		run: h.cmdReplconf,
 	}
@@ -91,26 +91,25 @@ func (h *handshakes) cmdReplconf(s caller, args [][]byte, w *resp.Writer) error 
 	case s.ID() == 0:
 		return errSyncConnection
 	}
-	wish, _ := h.wishOf(s)
-	h.note(s, wish) // a replica goes on after an error, and SYNC must still know it
+	conf, _ := h.get(s)
+	h.put(s, conf) // replicas continue after an error, and SYNC must still recognize them
 	for i := 1; i < len(args); i += 2 {
 		if option := spec.Upper(args[i]); option == "ACK" || option == "GETACK" {
-			if s.InExec() { // whose reply has an element for each command
+			if s.InExec() { // EXEC needs a reply for every command
 				w.OK()
 			}
-			return nil // Redis never answers those
+			return nil // Redis never replies to these
 		}
-		if err := wish.set(args[i], args[i+1]); err != nil {
+		if err := conf.set(args[i], args[i+1]); err != nil {
 			return err
 		}
 	}
-	h.note(s, wish)
+	h.put(s, conf)
 	w.OK()
 	return nil
 }
 
-// set takes an option of REPLCONF.
-func (w *wish) set(option, value []byte) error {
+func (w *replconf) set(option, value []byte) error {
 	const shown = 128
 	n, isNumber := decimal.ParseInt(value)
 	switch spec.Upper(option) {
@@ -154,10 +153,10 @@ func (w *wish) set(option, value []byte) error {
 	return nil
 }
 
-// isHost refuses what would break a line of INFO.
+// isHost reports whether name is safe to embed in an INFO line.
 func isHost(name string) bool {
-	const longest = 255
-	return len(name) <= longest && !strings.ContainsFunc(name, func(r rune) bool { return r < '!' || r > '~' || r == ',' || r == '=' })
+	const maxLen = 255
+	return len(name) <= maxLen && !strings.ContainsFunc(name, func(r rune) bool { return r < '!' || r > '~' || r == ',' || r == '=' })
 }
 
 const syncFlags = spec.Admin | spec.NoScript | spec.NoAsyncLoading | spec.NoMulti
@@ -173,8 +172,8 @@ func declPsync(h *handshakes) command {
 	}
 }
 
-// cmdPsync refuses with NOMASTERLINK. After that word a Redis asks again a second later; after
-// any other it forgets its position and tries SYNC.
+// cmdPsync reports errors as NOMASTERLINK, which makes Redis retry after a second. On any other
+// error Redis discards its offset and falls back to SYNC.
 func (h *handshakes) cmdPsync(s caller, args [][]byte, _ *resp.Writer) error {
 	offset, ok := decimal.ParseInt(args[2])
 	switch {
@@ -183,12 +182,12 @@ func (h *handshakes) cmdPsync(s caller, args [][]byte, _ *resp.Writer) error {
 	case !ok:
 		return resp.ErrNotInteger
 	}
-	wish, _ := h.wishOf(s)
-	client, err := s.exportClient(wish, "PSYNC", "?", "-1")
+	conf, _ := h.get(s)
+	client, err := s.exportClient(conf, "PSYNC", "?", "-1")
 	if err != nil {
 		return err
 	}
-	return refusal("NOMASTERLINK", s.Replicate(s.srv.Exports.NewReplica(client, &export.Position{ID: string(args[1]), Offset: offset})))
+	return replyError("NOMASTERLINK", s.Replicate(s.srv.Exports.NewReplica(client, &export.Position{ID: string(args[1]), Offset: offset})))
 }
 
 func declSync(h *handshakes) command {
@@ -197,37 +196,37 @@ func declSync(h *handshakes) command {
 			Name: "SYNC", Group: spec.Server, Since: "1.0.0", Cost: "O(N), where N is the size of the data", Flags: syncFlags,
 			Summary: "Sends all data as an RDB file, for redis-cli --rdb. A replica then gets each change.",
 		},
-		run: forAll(h.cmdSync),
+		run: clusterWide(h.cmdSync),
 	}
 }
 
-// cmdSync knows a replica by its REPLCONF without rdb-only. A SYNC without any REPLCONF gets
-// only the file: redis-cli --cluster backup sends that.
+// cmdSync treats the client as a replica if it sent REPLCONF without rdb-only. A bare SYNC, as sent
+// by redis-cli --cluster backup, gets only the RDB file.
 func (h *handshakes) cmdSync(s caller, _ [][]byte, _ *resp.Writer) error {
-	wish, said := h.wishOf(s)
-	client, err := s.exportClient(wish, "SYNC")
+	conf, sent := h.get(s)
+	client, err := s.exportClient(conf, "SYNC")
 	if err != nil {
 		return err
 	}
-	if said && !wish.RDBOnly {
-		return refusal("ERR", s.Replicate(s.srv.Exports.NewReplica(client, nil)))
+	if sent && !conf.RDBOnly {
+		return replyError("ERR", s.Replicate(s.srv.Exports.NewReplica(client, nil)))
 	}
 	err = s.Download(func(ctx context.Context, w io.Writer) error {
 		return s.srv.Exports.SendFile(ctx, w, client, func(snap *fsm.Snapshot) []fsm.AuxField {
-			if wish.filtered {
+			if conf.filtered {
 				return nil
 			}
 			return snap.Extras(s.mayRun("ACL", "LIST") == nil).Aux()
 		})
 	})
 	if errors.Is(err, export.ErrFiles) || errors.Is(err, fsm.ErrFieldExpiry) {
-		return refusal("ERR", err)
+		return replyError("ERR", err)
 	}
 	return err
 }
 
-// exportClient describes the client, which has sent that command, to server/export.
-func (s caller) exportClient(w wish, command ...string) (*export.Client, error) {
+// exportClient returns the export.Client for a caller that sent command.
+func (s caller) exportClient(w replconf, command ...string) (*export.Client, error) {
 	switch {
 	case s.ID() == 0:
 		return nil, errSyncConnection
@@ -240,7 +239,7 @@ func (s caller) exportClient(w wish, command ...string) (*export.Client, error) 
 	}, nil
 }
 
-// mayRun asks the newest users of this node. Any goroutine may call it.
+// mayRun checks a command against this node's latest ACL. It is safe for concurrent use.
 func (s caller) mayRun(words ...string) error {
 	args := make([][]byte, len(words))
 	for i, word := range words {
@@ -249,8 +248,8 @@ func (s caller) mayRun(words ...string) error {
 	return s.Permits(s.Client.Account().Name, args)
 }
 
-// refusal makes a reply of an error.
-func refusal(word string, err error) error {
+// replyError converts err to a RESP error with the given code, unless it already is a RESP error.
+func replyError(word string, err error) error {
 	var reply resp.Error
 	if err == nil || errors.As(err, &reply) {
 		return err

@@ -16,7 +16,7 @@ var declDiscard = command{
 	Command: spec.Command{
 		Name: "DISCARD", Group: spec.Transactions, Flags: transactionFlags, Since: "2.0.0",
 		Cost:    "O(N), where N is the number of queued commands",
-		Summary: "Drops the queued commands of a transaction and the watched keys.",
+		Summary: "Discards a transaction and unwatches all keys.",
 	},
 	run: cmdDiscard, Turn: session.Turn{Early: true, Immediate: true, EndsMulti: true},
 }
@@ -48,7 +48,7 @@ func cmdMulti(s caller, _ [][]byte, w *resp.Writer) error { return ok(w, s.Multi
 var declUnwatch = command{
 	Command: spec.Command{
 		Name: "UNWATCH", Group: spec.Transactions, Flags: transactionFlags, Since: "2.2.0", Cost: "O(1)",
-		Summary: "Forgets the watched keys.",
+		Summary: "Unwatches all keys.",
 	},
 	run: cmdUnwatch, Turn: early,
 }
@@ -63,7 +63,7 @@ var declWatch = command{
 	Command: spec.Command{
 		Name: "WATCH", Differs: true, Syntax: "key [key ...]", Group: spec.Transactions, Flags: transactionFlags,
 		Keys: spec.AllKeys(spec.RO), Since: "2.2.0", Cost: "O(1) for every key",
-		Summary: "Makes the next EXEC do nothing if one of the keys changes before it.",
+		Summary: "Watches keys, so that the next EXEC aborts if any of them changes.",
 	},
 	run: cmdWatch, Turn: session.Turn{Immediate: true},
 }

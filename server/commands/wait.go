@@ -11,8 +11,8 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// Every acknowledged write is on the disks of a majority of the voters already. WAIT and
-// WAITAOF wait for more.
+// Every acknowledged write is already durable on a quorum. WAIT and WAITAOF can wait for more nodes
+// than that.
 
 func waitCommands() []command { return []command{declWait, declWaitAOF} }
 
@@ -21,7 +21,7 @@ var declWait = command{
 		Name: "WAIT", Syntax: "numreplicas timeout", Group: spec.Generic, Flags: spec.NoScript,
 		Categories: spec.CatConnection, NoGroupCategory: true,
 		Tips: []string{"request_policy:all_shards", "response_policy:agg_min"}, Since: "3.0.0", Cost: "O(1)",
-		Summary: "Waits until that many other nodes have this connection's last write on disk, and returns how many have.",
+		Summary: "Waits until numreplicas other nodes have this connection's last write on disk, and returns how many do.",
 	},
 	run: cmdWait,
 }
@@ -45,7 +45,7 @@ const (
 )
 
 func cmdWait(s caller, args [][]byte, w *resp.Writer) error {
-	if s.follows() {
+	if s.mustRedirect() {
 		return errWaitOnFollower
 	}
 	want, ok := decimal.ParseInt(args[1])
@@ -56,8 +56,8 @@ func cmdWait(s caller, args [][]byte, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	n, answers, err := s.awaitHolders(want, timeout)
-	if answers {
+	n, reply, err := s.awaitHolders(want, timeout)
+	if reply {
 		w.Int(int64(n))
 	}
 	return err
@@ -79,11 +79,11 @@ func cmdWaitAOF(s caller, args [][]byte, w *resp.Writer) error {
 	switch {
 	case err != nil:
 		return err
-	case s.follows():
+	case s.mustRedirect():
 		return errWaitAOFFollower
 	}
-	n, answers, err := s.awaitHolders(want, timeout)
-	if answers {
+	n, reply, err := s.awaitHolders(want, timeout)
+	if reply {
 		w.Array(2)
 		w.Int(1)
 		w.Int(int64(n))
@@ -91,14 +91,14 @@ func cmdWaitAOF(s caller, args [][]byte, w *resp.Writer) error {
 	return err
 }
 
-// follows says whether another node leads, and the client should ask that one.
-func (s caller) follows() bool {
+// mustRedirect reports whether another node leads and this client's commands are not forwarded to
+// it.
+func (s caller) mustRedirect() bool {
 	_, self, known := s.Replicator.Leader()
 	return known && !self && !s.Relays()
 }
 
-// waitTimeout reads a timeout in milliseconds. As in Redis, the end of the wait must be a
-// 64-bit time.
+// waitTimeout parses a timeout in milliseconds. As in Redis, the deadline must fit in 64 bits.
 func (s caller) waitTimeout(arg []byte) (time.Duration, error) {
 	ms, ok := decimal.ParseInt(arg)
 	switch {
@@ -112,10 +112,10 @@ func (s caller) waitTimeout(arg []byte) (time.Duration, error) {
 	return session.Patience(ms), nil
 }
 
-// awaitHolders waits until that many other nodes have the connection's last write on disk, and
-// returns how many have. Within EXEC it does not wait. If another node leads by then, answers
-// is false and the connection is closed, as that of every blocked client.
-func (s caller) awaitHolders(want int64, timeout time.Duration) (n int, answers bool, err error) {
+// awaitHolders waits until want other nodes have synced the connection's last write, and returns
+// their number. Inside EXEC it does not wait. If leadership is lost, reply is false and the
+// connection is closed, like that of any blocked client.
+func (s caller) awaitHolders(want int64, timeout time.Duration) (n int, reply bool, err error) {
 	index := s.LastWrite()
 	if s.Relays() {
 		return s.askHolders(index, int(min(want, math.MaxInt32)), timeout)
@@ -138,8 +138,8 @@ func (s caller) awaitHolders(want int64, timeout time.Duration) (n int, answers 
 	return n, true, nil
 }
 
-// askHolders is awaitHolders on any node, and through changes of the leader.
-func (s caller) askHolders(index uint64, want int, timeout time.Duration) (n int, answers bool, err error) {
+// askHolders is like awaitHolders but works on any node and survives leader changes.
+func (s caller) askHolders(index uint64, want int, timeout time.Duration) (n int, reply bool, err error) {
 	if n, err = s.srv.Cluster.AskHolders(s.Context(), index, 0); err != nil || n >= want || s.InExec() {
 		return n, err == nil, err
 	}

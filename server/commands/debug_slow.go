@@ -18,10 +18,10 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// The parts of DEBUG that take long: SLEEP, RELOAD and POPULATE.
+// This file implements the slow DEBUG subcommands: SLEEP, RELOAD and POPULATE.
 
-// debugSleep keeps all clients of this node waiting. Raft goes on, so a leader stays leader:
-// use RAFT.TRANSFER to get another one.
+// debugSleep stalls all clients of this node. Raft keeps running, so a leader stays leader; use
+// RAFT.TRANSFER to force a failover.
 func debugSleep(s caller, args [][]byte, w *resp.Writer) error {
 	if d := leadingSeconds(args[2]); d > 0 {
 		s.Nap.For(d)
@@ -31,22 +31,21 @@ func debugSleep(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// leadingSeconds reads the number at the beginning of a text as C's strtod does; 0 if there
-// is none.
+// leadingSeconds parses a numeric prefix like C's strtod. It returns 0 if there is none.
 func leadingSeconds(text []byte) time.Duration {
-	const longest = 400 // enough for every double; each beginning of the text is tried
+	const maxLen = 400 // fits any double, and bounds the quadratic loop below
 	text = bytes.TrimLeft(text, " \t\n\v\f\r")
-	text = text[:min(len(text), longest)]
+	text = text[:min(len(text), maxLen)]
 	if i := bytes.IndexByte(text, '_'); i >= 0 {
-		text = text[:i] // only Go allows it among digits
+		text = text[:i] // Go allows underscores between digits; C does not
 	}
 	f, n := 0.0, len(text)
-	for ; n > 0; n-- { // the longest beginning that is a number
+	for ; n > 0; n-- { // find the longest valid prefix
 		var err error
 		if f, err = strconv.ParseFloat(string(text[:n]), 64); err == nil {
 			break
 		}
-		if f, err = strconv.ParseFloat(string(text[:n])+"p0", 64); err == nil { // hexadecimal: Go wants an exponent
+		if f, err = strconv.ParseFloat(string(text[:n])+"p0", 64); err == nil { // Go requires an exponent in hex floats
 			break
 		}
 	}
@@ -56,28 +55,27 @@ func leadingSeconds(text []byte) time.Duration {
 	return time.Duration(min(max(f, 0)*float64(time.Second), math.MaxInt64/2))
 }
 
-// leadingNumber reads the number at the beginning of a text as C's atoi does.
+// leadingNumber parses a numeric prefix like C's atoi.
 func leadingNumber(text []byte) int64 {
 	digits := strings.TrimLeft(string(text), " ")
 	end := 0
 	for end < len(digits) && ('0' <= digits[end] && digits[end] <= '9' || end == 0 && (digits[0] == '-' || digits[0] == '+')) {
 		end++
 	}
-	n, _ := strconv.ParseInt(digits[:end], 10, 64) // the nearest one if it is too large
+	n, _ := strconv.ParseInt(digits[:end], 10, 64) // clamps on overflow
 	return n
 }
 
-// The errors of DEBUG RELOAD.
 const (
 	errReloadOption    resp.Error = "ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options."
-	errReloadNothing   resp.Error = "ERR DEBUG RELOAD takes no options here: it always replaces the whole state, or there would be data that is not in the log"
-	errReloadMoved     resp.Error = "ERR this node's state kept changing while it was reloaded: try again when there are fewer writes"
-	errReloadOtherwise            = "the state read back from the snapshot differs from this node's: nothing was replaced; RAFT.AUDIT compares this node's with the others'"
+	errReloadNoOptions resp.Error = "ERR DEBUG RELOAD takes no options here: it always replaces the whole state, or there would be data that is not in the log"
+	errReloadRaced     resp.Error = "ERR this node's state kept changing while it was reloaded: try again when there are fewer writes"
+	errReloadMismatch             = "the state read back from the snapshot differs from this node's: nothing was replaced; RAFT.AUDIT compares this node's with the others'"
 )
 
-// debugReload replaces this node's state by what its own snapshot gives. It also checks that
-// the new state gives the same snapshot again. Other clients are served meanwhile, so it has
-// to try again if anything was applied. Neither the log nor another node is involved.
+// debugReload replaces this node's state with a restored snapshot of itself, after checking that
+// the restored state yields the same snapshot. Other clients keep running, so it retries if an
+// entry was applied in the meantime. The log and the other nodes are not involved.
 func debugReload(s caller, args [][]byte, w *resp.Writer) error {
 	for _, option := range args[2:] {
 		switch spec.Upper(option) {
@@ -87,7 +85,7 @@ func debugReload(s caller, args [][]byte, w *resp.Writer) error {
 		}
 	}
 	if len(args) > 2 {
-		return errReloadNothing
+		return errReloadNoOptions
 	}
 	const tries = 5
 	for range tries {
@@ -97,19 +95,20 @@ func debugReload(s caller, args [][]byte, w *resp.Writer) error {
 			return resp.Error("ERR " + strings.ReplaceAll(err.Error(), "\n", " "))
 		}
 		if done {
-			s.Log.Info("the state was replaced by its own snapshot", "command", "DEBUG RELOAD")
+			s.Log.Info("reloaded state from snapshot", "command", "DEBUG RELOAD")
 			w.OK()
 			return nil
 		}
 	}
-	return errReloadMoved
+	return errReloadRaced
 }
 
-// reload returns false if the state has changed meanwhile. restore is Machine.Restore. Only
-// one runs at a time: each has a second copy of the whole state in memory.
+// reload makes one attempt and returns false if the state changed concurrently. restore is
+// Machine.Restore except in tests. Reloads are serialized because each holds a second copy of the
+// state in memory.
 func (s caller) reload(restore func(*fsm.Machine, io.Reader) error) (done bool, err error) {
-	s.srv.loading.Lock()
-	defer s.srv.loading.Unlock()
+	s.srv.reloadMu.Lock()
+	defer s.srv.reloadMu.Unlock()
 	snap := s.Machine.Snapshot()
 	defer snap.Release()
 	out, in := io.Pipe()
@@ -118,38 +117,38 @@ func (s caller) reload(restore func(*fsm.Machine, io.Reader) error) (done bool, 
 	go func() {
 		defer close(written)
 		_, err := snap.WriteTo(io.MultiWriter(in, sum))
-		in.CloseWithError(err) // nil: the end
+		in.CloseWithError(err) // nil means EOF
 	}()
 	defer func() {
-		_ = out.Close() // ends the writing
-		<-written       // a released snapshot must not be written
+		_ = out.Close() // unblock the writer
+		<-written       // the writer must finish before the snapshot is released
 	}()
 	fresh := fsm.New()
 	if err := restore(fresh, out); err != nil {
 		return false, err
 	}
-	if _, err := io.Copy(io.Discard, out); err != nil { // until the sum is complete
+	if _, err := io.Copy(io.Discard, out); err != nil { // drain the pipe to complete the checksum
 		return false, err
 	}
 	if fresh.Digest() != [sha256.Size]byte(sum.Sum(nil)) {
-		return false, errors.New(errReloadOtherwise)
+		return false, errors.New(errReloadMismatch)
 	}
 	return s.Machine.BecomeAt(fresh, snap.Position()), nil
 }
 
 const errPopulateQueued resp.Error = "ERR DEBUG POPULATE is not available inside a transaction: it writes separate log entries, which the transaction would not see"
 
-// debugPopulate creates keys by commands that go through the log like any other. So maxmemory
-// holds, and no entry is too large.
+// debugPopulate creates keys with ordinary logged commands, so maxmemory and the entry size limit
+// apply.
 func debugPopulate(s caller, args [][]byte, w *resp.Writer) error {
-	if s.InExec() { // the data commands of the transaction have run already
+	if s.InExec() { // the transaction's data commands have already run
 		return errPopulateQueued
 	}
-	// The permission for its writes is not checked again later.
+	// The generated writes skip the permission check.
 	if err := s.PermittedStill(args); err != nil {
 		return err
 	}
-	p := population{s: s, prefix: "key"}
+	p := populator{s: s, prefix: "key"}
 	var ok bool
 	if p.count, ok = decimal.ParseInt(args[2]); !ok || p.count < 0 {
 		return resp.ErrNotPositive
@@ -162,7 +161,7 @@ func debugPopulate(s caller, args [][]byte, w *resp.Writer) error {
 			return resp.ErrNotPositive
 		}
 	}
-	if limit := s.Settings.MaxCommand.Load(); p.size > limit-1024-int64(len(p.prefix)) { // their sum could overflow
+	if limit := s.Settings.MaxCommand.Load(); p.size > limit-1024-int64(len(p.prefix)) { // subtract to avoid overflow
 		return session.TooLarge(limit)
 	}
 	var err error
@@ -174,17 +173,17 @@ func debugPopulate(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// population are the keys that DEBUG POPULATE creates.
-type population struct {
+// populator creates the keys of a DEBUG POPULATE.
+type populator struct {
 	s           caller
 	prefix      string
 	count, size int64
 }
 
-// create creates the keys that do not exist yet, some at a time.
-func (p *population) create(ctx context.Context) error {
-	const some, bytesAtOnce = 1000, 1 << 20
-	step := max(1, min(some, bytesAtOnce/(p.size+1)))
+// create adds the missing keys in batches.
+func (p *populator) create(ctx context.Context) error {
+	const batchKeys, batchBytes = 1000, 1 << 20
+	step := max(1, min(batchKeys, batchBytes/(p.size+1)))
 	for from := int64(0); from < p.count; from += step {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -197,7 +196,7 @@ func (p *population) create(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if at := bytes.IndexByte(reply, '-'); at >= 0 { // all others are integers
+		if at := bytes.IndexByte(reply, '-'); at >= 0 { // successful replies are integers
 			line, _, _ := bytes.Cut(reply[at+1:], []byte("\r\n"))
 			return resp.Error(line)
 		}
@@ -205,10 +204,10 @@ func (p *population) create(ctx context.Context) error {
 	return nil
 }
 
-func (p *population) key(i int64) []byte { return strconv.AppendInt([]byte(p.prefix+":"), i, 10) }
+func (p *populator) key(i int64) []byte { return strconv.AppendInt([]byte(p.prefix+":"), i, 10) }
 
-// value is "value:<num>", cut or filled with zeros if a size was given.
-func (p *population) value(i int64) []byte {
+// value returns "value:<num>", truncated or zero-padded to size if a size was given.
+func (p *populator) value(i int64) []byte {
 	v := strconv.AppendInt([]byte("value:"), i, 10)
 	if p.size == 0 {
 		return v

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// TestSlowOneIsNamed: of a pipeline and of a transaction, only the slow command is in SLOWLOG,
-// LATENCY and commandstats.
-func TestSlowOneIsNamed(t *testing.T) {
+// Only the slow command of a pipeline or transaction is reported as slow by SLOWLOG, LATENCY and
+// commandstats.
+func TestSlowCommandAttribution(t *testing.T) {
 	s := newTestServer(t, func(o *Options) { o.Now = func() time.Time { return time.Unix(1700000000, 0) } })
 	at := int64(0)
 	s.shared.Machine.Time(func() int64 { // each command that is timed takes 50 ms

@@ -10,9 +10,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// TestRulesOfAnOldCluster: while a node may run an older program, rules that this program
-// does not know are not stored, because it would take all commands from that user. From
-// cluster version 4 on, all rules of Redis 7.2 are accepted, and kept as they were given.
+// Before cluster version 4, rules unknown to older binaries are rejected, because those binaries
+// would deny the user all commands. From version 4 on, all Redis 7.2 rules are accepted and stored
+// verbatim.
 func TestRulesOfAnOldCluster(t *testing.T) {
 	s := newTestServer(t)
 	log := func(c api.Command) {

@@ -16,8 +16,9 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// stage is node1 of three, with a port of each kind. Tests say who leads and who answers.
-type stage struct {
+// clusterFixture is node1 of three, with one port of each kind. Tests control leadership and
+// liveness.
+type clusterFixture struct {
 	*fake
 	server *Server
 	t      *testing.T
@@ -25,7 +26,7 @@ type stage struct {
 	lock     sync.Mutex
 	members  []api.MemberStatus      // guarded by lock
 	changed  chan struct{}           // guarded by lock
-	looks    int                     // guarded by lock: calls of Changed
+	polls    int                     // guarded by lock: calls of Changed
 	referred map[string]api.Referral // guarded by lock, by member
 }
 
@@ -36,10 +37,10 @@ var (
 	outsidePort  = session.Port{Outside: true}
 )
 
-// newStage lets node2 lead. Member n has the ports 637n, 737n to forward, 2637n as a Sentinel,
-// and 900n outside.
-func newStage(t *testing.T) *stage {
-	s := &stage{fake: newFake(t), t: t, changed: make(chan struct{}), referred: map[string]api.Referral{}}
+// newClusterFixture makes node2 the leader. Member n listens on 637n, 737n (forwarding), 2637n
+// (Sentinel) and 900n (external).
+func newClusterFixture(t *testing.T) *clusterFixture {
+	s := &clusterFixture{fake: newFake(t), t: t, changed: make(chan struct{}), referred: map[string]api.Referral{}}
 	for n := 1; n <= 3; n++ {
 		at := func(prefix string) string { return fmt.Sprint(prefix, n) }
 		s.members = append(s.members, api.MemberStatus{
@@ -56,13 +57,13 @@ func newStage(t *testing.T) *stage {
 	return s
 }
 
-func (s *stage) Members() []api.MemberStatus {
+func (s *clusterFixture) Members() []api.MemberStatus {
 	s.lock.Lock()
 	defer s.lock.Unlock()
 	return slices.Clone(s.members)
 }
 
-func (s *stage) Ports(id string) api.Ports {
+func (s *clusterFixture) Ports(id string) api.Ports {
 	for _, m := range s.Members() {
 		if m.ID == id {
 			return m.Ports
@@ -71,14 +72,14 @@ func (s *stage) Ports(id string) api.Ports {
 	return api.Ports{}
 }
 
-func (s *stage) Changed() <-chan struct{} {
+func (s *clusterFixture) Changed() <-chan struct{} {
 	s.lock.Lock()
 	defer s.lock.Unlock()
-	s.looks++
+	s.polls++
 	return s.changed
 }
 
-func (s *stage) Refer(_ context.Context, ids []string, _ string, as api.Referral) {
+func (s *clusterFixture) Refer(_ context.Context, ids []string, _ string, as api.Referral) {
 	s.lock.Lock()
 	defer s.lock.Unlock()
 	for _, id := range ids {
@@ -86,33 +87,33 @@ func (s *stage) Refer(_ context.Context, ids []string, _ string, as api.Referral
 	}
 }
 
-func (s *stage) Referred(string) api.Referral {
+func (s *clusterFixture) Referred(string) api.Referral {
 	s.lock.Lock()
 	defer s.lock.Unlock()
 	return s.referred["node1"]
 }
 
-// change edits the members, and waits until the server has told its subscribers.
-func (s *stage) change(edit func(ms []api.MemberStatus)) {
-	for i := range 2 { // it begins the second look when it has finished the first
+// change edits the members and waits until the server has published the events.
+func (s *clusterFixture) change(edit func(ms []api.MemberStatus)) {
+	for i := range 2 { // the second poll starts only after the first is done
 		s.lock.Lock()
 		if i == 0 {
 			edit(s.members)
 		}
-		looks := s.looks
+		looks := s.polls
 		close(s.changed)
 		s.changed = make(chan struct{})
 		s.lock.Unlock()
 		until(s.t, "a look at the members", func() bool {
 			s.lock.Lock()
 			defer s.lock.Unlock()
-			return s.looks > looks
+			return s.polls > looks
 		})
 	}
 }
 
-// elect lets member n lead; 0 means none.
-func (s *stage) elect(n int) {
+// elect makes member n the leader; 0 means no leader.
+func (s *clusterFixture) elect(n int) {
 	var leader system.Member
 	if n > 0 {
 		leader = s.Members()[n-1].Member
@@ -121,14 +122,14 @@ func (s *stage) elect(n int) {
 	s.change(func([]api.MemberStatus) {})
 }
 
-func (s *stage) dial(p session.Port) *client {
+func (s *clusterFixture) dial(p session.Port) *client {
 	s.t.Helper()
 	ln := listen(s.t)
 	go func() { _ = s.server.ServeAt(p, ln) }()
 	return (&testServer{addr: ln.Addr().String(), t: s.t}).dial()
 }
 
-// words sends a command and returns the lines of its reply without RESP's headers, joined by blanks.
+// words sends a command and returns the reply's lines, without RESP headers, joined by spaces.
 func (c *client) words(line string) string {
 	c.t.Helper()
 	c.seen.Reset()
@@ -143,7 +144,7 @@ func (c *client) words(line string) string {
 	return strings.Join(all, " ")
 }
 
-func (c *client) says(line string, parts ...string) {
+func (c *client) expectContains(line string, parts ...string) {
 	c.t.Helper()
 	got := c.words(line)
 	for _, part := range parts {
@@ -153,100 +154,100 @@ func (c *client) says(line string, parts ...string) {
 	}
 }
 
-// last is the newest session.
-func (s *stage) last() *session.Session {
+// last returns the newest session.
+func (s *clusterFixture) last() *session.Session {
 	all := s.server.shared.Clients.All()
 	return all[len(all)-1]
 }
 
-func TestFacesOfAFollower(t *testing.T) {
-	s := newStage(t)
+func TestFollowerListenerModes(t *testing.T) {
+	s := newClusterFixture(t)
 	c := s.dial(mainPort)
-	c.says("INFO", "redis_mode:cluster", "cluster_enabled:1", "role:slave", "master_port:6372")
-	c.says("HELLO", "mode cluster role replica")
-	c.says("CONFIG GET cluster-enabled", "yes")
-	c.says("GET foo", "-MOVED 12182 10.0.0.1:6372")
+	c.expectContains("INFO", "redis_mode:cluster", "cluster_enabled:1", "role:slave", "master_port:6372")
+	c.expectContains("HELLO", "mode cluster role replica")
+	c.expectContains("CONFIG GET cluster-enabled", "yes")
+	c.expectContains("GET foo", "-MOVED 12182 10.0.0.1:6372")
 
 	c = s.dial(forwardPort)
-	c.says("INFO", "redis_mode:standalone", "cluster_enabled:0", "role:master connected_slaves:0", "!master_host")
-	c.says("HELLO", "mode standalone role master")
-	c.says("ROLE", "master")
-	c.says("CONFIG GET cluster-enabled", "no")
+	c.expectContains("INFO", "redis_mode:standalone", "cluster_enabled:0", "role:master connected_slaves:0", "!master_host")
+	c.expectContains("HELLO", "mode standalone role master")
+	c.expectContains("ROLE", "master")
+	c.expectContains("CONFIG GET cluster-enabled", "no")
 	for _, line := range []string{"CLUSTER SLOTS", "CLUSTER INFO", "CLUSTER HELP", "CLUSTER MEET a 1", "ASKING"} {
 		c.roundTrip(inline(line), "-ERR This instance has cluster support disabled\r\n")
 	}
 	c.roundTrip(inline("SELECT 15", "READONLY", "READWRITE"), "+OK\r\n+OK\r\n+OK\r\n")
 
 	c = s.dial(sentinelPort)
-	c.says("INFO", "redis_mode:sentinel", "master0:name=mymaster,status=ok,address=10.0.0.1:7372,slaves=2,sentinels=3", "!role:", "!# Keyspace")
-	c.says("HELLO", "mode sentinel modules")
-	c.says("ROLE", "sentinel mymaster")
-	c.says("GET x", "-ERR unknown command 'GET', with args beginning with: 'x'")
+	c.expectContains("INFO", "redis_mode:sentinel", "master0:name=mymaster,status=ok,address=10.0.0.1:7372,slaves=2,sentinels=3", "!role:", "!# Keyspace")
+	c.expectContains("HELLO", "mode sentinel modules")
+	c.expectContains("ROLE", "sentinel mymaster")
+	c.expectContains("GET x", "-ERR unknown command 'GET', with args beginning with: 'x'")
 }
 
-func TestOutside(t *testing.T) {
-	s := newStage(t)
+func TestExternalAddresses(t *testing.T) {
+	s := newClusterFixture(t)
 	c := s.dial(outsidePort)
 	for line, want := range map[string]string{
 		"GET foo": "-MOVED 12182 db.example:9002", "CLUSTER SLOTS": "db.example :9002", "CLUSTER SHARDS": ":9003 ip db.example",
 		"CLUSTER NODES": "db.example:9001@", "ROLE": "slave db.example :9002", "INFO replication": "master_host:db.example master_port:9002",
 		"SENTINEL MASTERS": "ip db.example port 9002", "SENTINEL REPLICAS mymaster": "name db.example:9003", "SENTINEL SENTINELS mymaster": "port 9003",
 	} {
-		c.says(line, want, "!10.0.0.1")
+		c.expectContains(line, want, "!10.0.0.1")
 	}
-	c.says("CLIENT CAPA redirect\r\nGET foo", "-REDIRECT db.example:9002")
+	c.expectContains("CLIENT CAPA redirect\r\nGET foo", "-REDIRECT db.example:9002")
 	s.change(func(ms []api.MemberStatus) { ms[2].Ports = api.Ports{} })
-	c.says("CLUSTER NODES", "!6373", "!:0@0 slave")
+	c.expectContains("CLUSTER NODES", "!6373", "!:0@0 slave")
 	s.elect(3)
-	c.says("GET foo", string(session.ErrNoOutside))
+	c.expectContains("GET foo", string(session.ErrNoOutside))
 }
 
 func TestCapaRedirect(t *testing.T) {
 	for port, to := range map[session.Port]string{mainPort: "10.0.0.1:6372", forwardPort: "10.0.0.1:7372"} {
-		s := newStage(t)
+		s := newClusterFixture(t)
 		redirect := "-REDIRECT " + to + "\r\n"
 		c := s.dial(port)
 		c.roundTrip(inline("CLIENT CAPA other REDIRECT", "GET a", "SET a 1"), "+OK\r\n"+redirect+redirect)
 		c.roundTrip(inline("BLPOP a 0"), redirect)
 		c.roundTrip(inline("MULTI", "SET a 1", "EXEC"), "+OK\r\n"+redirect+"-EXECABORT Transaction discarded because of previous errors.\r\n")
 		c.roundTrip(inline("READONLY", "GET a", "RESET", "GET a"), "+OK\r\n$-1\r\n+RESET\r\n"+redirect)
-		c.says("ROLE", "slave")
+		c.expectContains("ROLE", "slave")
 		s.elect(1)
 		c.send(inline("MULTI", "SET a 1"))
 		c.expect("+OK\r\n+QUEUED\r\n")
 		s.elect(2)
 		c.roundTrip(inline("EXEC"), redirect)
 	}
-	newStage(t).dial(mainPort).says("CLIENT CAPA other\r\nGET foo\r\nCLIENT CAPA redirect", "-MOVED")
+	newClusterFixture(t).dial(mainPort).expectContains("CLIENT CAPA other\r\nGET foo\r\nCLIENT CAPA redirect", "-MOVED")
 }
 
 func TestShorterLists(t *testing.T) {
-	s := newStage(t)
+	s := newClusterFixture(t)
 	s.elect(1)
 	c := s.dial(mainPort)
-	c.says("CLUSTER SLOTS", ":6371", ":6372", ":6373")
+	c.expectContains("CLUSTER SLOTS", ":6371", ":6372", ":6373")
 	s.change(func(ms []api.MemberStatus) { ms[1].Missed = true })
-	c.says("CLUSTER SLOTS", ":6371", "!:6372", ":6373")
+	c.expectContains("CLUSTER SLOTS", ":6371", "!:6372", ":6373")
 	if got := c.words("CLUSTER SHARDS"); strings.Index(got, ":6373") > strings.Index(got, ":6372") || !strings.HasSuffix(got, "health fail") {
 		t.Errorf("the missed node is not the last: %s", got)
 	}
 	s.change(func(ms []api.MemberStatus) { ms[2].Ports.Standalone = true })
-	c.says("CLUSTER SLOTS", "!:6373")
+	c.expectContains("CLUSTER SLOTS", "!:6373")
 	s.elect(3)
-	c.says("CLUSTER SLOTS", ":16383 10.0.0.1 :6373")
+	c.expectContains("CLUSTER SLOTS", ":16383 10.0.0.1 :6373")
 }
 
 func TestSentinelAnswers(t *testing.T) { simulate(t, testSentinelAnswers) }
 
 func testSentinelAnswers(t *testing.T) {
-	s := newStage(t)
+	s := newClusterFixture(t)
 	for _, port := range []session.Port{mainPort, forwardPort, sentinelPort} {
 		c := s.dial(port)
-		c.says("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "10.0.0.1 7372")
-		c.says("SENTINEL MASTER mymaster", "flags master ", "num-slaves 2 num-other-sentinels 2 quorum 2")
-		c.says("SENTINEL SLAVES mymaster", "name 10.0.0.1:7371", "name 10.0.0.1:7373", "master-link-status ok master-host 10.0.0.1 master-port 7372", "!s_down")
-		c.says("SENTINEL SENTINELS mymaster", "port 26372", "port 26373", "!port 26371")
-		c.says("SENTINEL CKQUORUM mymaster", "+OK 3 usable Sentinels.")
+		c.expectContains("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "10.0.0.1 7372")
+		c.expectContains("SENTINEL MASTER mymaster", "flags master ", "num-slaves 2 num-other-sentinels 2 quorum 2")
+		c.expectContains("SENTINEL SLAVES mymaster", "name 10.0.0.1:7371", "name 10.0.0.1:7373", "master-link-status ok master-host 10.0.0.1 master-port 7372", "!s_down")
+		c.expectContains("SENTINEL SENTINELS mymaster", "port 26372", "port 26373", "!port 26371")
+		c.expectContains("SENTINEL CKQUORUM mymaster", "+OK 3 usable Sentinels.")
 	}
 	c := s.dial(mainPort)
 	if id := c.words("SENTINEL MYID"); id != c.words("CLUSTER MYID") {
@@ -255,29 +256,29 @@ func testSentinelAnswers(t *testing.T) {
 	s.change(func(ms []api.MemberStatus) {
 		ms[1].Ports, ms[1].Older, ms[2].Alive, ms[2].Voter = api.Ports{}, true, false, false
 	})
-	c.says("SENTINEL MASTERS", "port 6372", "num-other-sentinels 1")
-	c.says("SENTINEL REPLICAS mymaster", "flags s_down,slave,disconnected", "s-down-time", "slave-priority 0")
+	c.expectContains("SENTINEL MASTERS", "port 6372", "num-other-sentinels 1")
+	c.expectContains("SENTINEL REPLICAS mymaster", "flags s_down,slave,disconnected", "s-down-time", "slave-priority 0")
 
 	s.change(func(ms []api.MemberStatus) { ms[1].Alive = false })
 	s.elect(0)
-	c.says("SENTINEL CKQUORUM mymaster", "-NOQUORUM 1 usable Sentinels.")
-	c.says("SENTINEL FAILOVER mymaster", "-CLUSTERDOWN")
-	c.says("SENTINEL MASTERS", "flags s_down,o_down,master")
-	c.says("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "*-1")
+	c.expectContains("SENTINEL CKQUORUM mymaster", "-NOQUORUM 1 usable Sentinels.")
+	c.expectContains("SENTINEL FAILOVER mymaster", "-CLUSTERDOWN")
+	c.expectContains("SENTINEL MASTERS", "flags s_down,o_down,master")
+	c.expectContains("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "*-1")
 	c.send(inline("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"))
 	until(t, "the client waits", s.last().Blocked)
 	s.elect(1)
 	c.expect("*2\r\n$8\r\n10.0.0.1\r\n$4\r\n7371\r\n")
-	c.says("SENTINEL FAILOVER mymaster", "-NOGOODSLAVE")
+	c.expectContains("SENTINEL FAILOVER mymaster", "-NOGOODSLAVE")
 }
 
 func TestLeaderIsTheLastSentinelToAnswer(t *testing.T) {
-	s := newStage(t)
+	s := newClusterFixture(t)
 	s.elect(1)
 	c := s.dial(sentinelPort)
 	c.words("PING")
 	start := time.Now()
-	c.says("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "7371")
+	c.expectContains("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "7371")
 	if took := time.Since(start); took < 30*time.Millisecond {
 		t.Errorf("it has answered after %s", took)
 	}
@@ -286,7 +287,7 @@ func TestLeaderIsTheLastSentinelToAnswer(t *testing.T) {
 func TestSentinelEvents(t *testing.T) { simulate(t, testSentinelEvents) }
 
 func testSentinelEvents(t *testing.T) {
-	s := newStage(t)
+	s := newClusterFixture(t)
 	listen := func(p session.Port, lines ...string) *client {
 		c := s.dial(p)
 		c.words("HELLO 3\r\n" + strings.Join(lines, "\r\n"))
@@ -315,7 +316,7 @@ func testSentinelEvents(t *testing.T) {
 	}
 	hears(named, "message", switched)
 	hears(outside, "message +switch-master mymaster db.example 9002 db.example 9003")
-	signed.says("PING", gone, "-sdown slave", "!+switch-master")
+	signed.expectContains("PING", gone, "-sdown slave", "!+switch-master")
 	hears(ordinary)
 
 	s.change(func([]api.MemberStatus) { s.members[1].ID, s.members[1].Ports.Forward = "node4", "10.0.0.1:7374" })
@@ -327,12 +328,12 @@ func testSentinelEvents(t *testing.T) {
 	hears(ordinary, "news x")
 }
 
-// A connection that SENTINEL has sent here is treated as Sentinel clients need it.
+// Connections referred by SENTINEL get the behavior that Sentinel clients need.
 func TestReferredClients(t *testing.T) {
-	s := newStage(t)
+	s := newClusterFixture(t)
 	s.dial(sentinelPort).words("SENTINEL REPLICAS mymaster")
-	s.dial(forwardPort).says("ROLE", "slave 10.0.0.1 :7372")
-	s.dial(mainPort).roundTrip(inline("GET foo"), "-MOVED 12182 10.0.0.1:6372\r\n") // that port was not named
+	s.dial(forwardPort).expectContains("ROLE", "slave 10.0.0.1 :7372")
+	s.dial(mainPort).roundTrip(inline("GET foo"), "-MOVED 12182 10.0.0.1:6372\r\n") // SENTINEL did not return this port
 	s.change(func(ms []api.MemberStatus) { ms[0].Ports.Forward = "" })
 	s.dial(mainPort).roundTrip(inline("GET foo", "SET foo 1"), "$-1\r\n-MOVED 12182 10.0.0.1:6372\r\n")
 
@@ -359,7 +360,7 @@ func TestReferredClients(t *testing.T) {
 }
 
 func TestSentinelInRulesWaitsForOlderMembers(t *testing.T) {
-	s := newStage(t)
+	s := newClusterFixture(t)
 	s.elect(1)
 	c := s.dial(mainPort)
 	log := func(change api.Command) {
@@ -371,12 +372,12 @@ func TestSentinelInRulesWaitsForOlderMembers(t *testing.T) {
 	}
 	log(system.ClusterInit("old"))
 	log(system.ClusterVersion(5))
-	c.says("ACL SETUSER u +@admin", "+OK")
+	c.expectContains("ACL SETUSER u +@admin", "+OK")
 	for _, rule := range []string{"+sentinel", "-SENTINEL|failover", "(+sentinel|masters)"} {
-		c.says("ACL SETUSER u "+rule, "cluster version 6")
+		c.expectContains("ACL SETUSER u "+rule, "cluster version 6")
 	}
 	log(system.ClusterVersion(6))
-	c.says("ACL SETUSER u reset +sentinel -sentinel|failover", "+OK")
-	c.says("ACL DRYRUN u sentinel masters", "+OK")
-	c.says("ACL DRYRUN u sentinel failover mymaster", "no permissions")
+	c.expectContains("ACL SETUSER u reset +sentinel -sentinel|failover", "+OK")
+	c.expectContains("ACL DRYRUN u sentinel masters", "+OK")
+	c.expectContains("ACL DRYRUN u sentinel failover mymaster", "no permissions")
 }

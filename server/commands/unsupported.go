@@ -5,15 +5,14 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// unavailable marks a command that only returns an error. Its summary must give the reason.
+// unavailable marks a command that always fails. Its summary must give the reason.
 func unavailable(c command) command {
 	c.Unavailable, c.Summary = true, "Not available: "+c.Summary
 	return c
 }
 
-// never declares a command that is left out on purpose, so that its error can say what to
-// use instead.
-func never(c spec.Command, instead string) command {
+// unsupported declares a deliberately omitted command, whose error suggests an alternative.
+func unsupported(c spec.Command, instead string) command {
 	c.Cost = "O(1)"
 	c.Summary = instead + "."
 	return unavailable(command{
@@ -38,8 +37,8 @@ const (
 	insteadReset     = "a node's identity never changes; use RAFT.LEAVE"
 )
 
-// neverCommands are those at the top level.
-func neverCommands() []command {
+// unsupportedCommands returns the omitted top-level commands.
+func unsupportedCommands() []command {
 	const (
 		replication = spec.Admin | spec.NoScript | spec.NoAsyncLoading
 		role        = replication | spec.Stale
@@ -60,16 +59,16 @@ func neverCommands() []command {
 		Syntax: `host port <key | ""> destination-db timeout [COPY] [REPLACE] [AUTH password | AUTH2 username password] [KEYS key [key ...]]`,
 	}
 	return []command{
-		never(server("BGREWRITEAOF", "", "1.0.0", replication), insteadLog),
-		never(failover, insteadFailover),
-		never(migrate, "keys stay in the cluster; copy them with a client"),
-		never(server("REPLICAOF", "host port", "5.0.0", role), insteadFollowing),
-		never(slaveof, insteadFollowing),
+		unsupported(server("BGREWRITEAOF", "", "1.0.0", replication), insteadLog),
+		unsupported(failover, insteadFailover),
+		unsupported(migrate, "keys stay in the cluster; copy them with a client"),
+		unsupported(server("REPLICAOF", "host port", "5.0.0", role), insteadFollowing),
+		unsupported(slaveof, insteadFollowing),
 	}
 }
 
-// clusterNever are subcommands of CLUSTER.
-func clusterNever() []command {
+// clusterUnsupported returns the omitted CLUSTER subcommands.
+func clusterUnsupported() []command {
 	const flags = spec.Admin | spec.Stale | spec.NoAsyncLoading
 	list := []struct{ name, syntax, since, instead string }{
 		{"ADDSLOTS", "slot [slot ...]", "3.0.0", insteadSlots},
@@ -98,7 +97,7 @@ func clusterNever() []command {
 		case "RESET":
 			c.Flags = spec.Admin | spec.Stale | spec.NoScript
 		}
-		commands[i] = never(c, e.instead)
+		commands[i] = unsupported(c, e.instead)
 	}
 	return commands
 }
