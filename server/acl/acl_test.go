@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cputime"
 )
 
-// decls is a small table with one command for everything that rules distinguish.
+// decls is a small command table that covers every case the rules distinguish.
 func decls() []spec.Command {
 	container := func(name string, subs ...spec.Command) spec.Command {
 		for i := range subs {
@@ -95,9 +95,8 @@ func check(t testing.TB, u *User, line string) Denial {
 	return u.Check(find(t, words), args)
 }
 
-// TestDescribe: rules are shown as in Redis 7.2. If a cluster below version 4 shows
-// something else, that is tested too. It is what Redis 7.0 shows, except for the order of
-// categories and single commands.
+// Rules are formatted as in Redis 7.2. Below cluster version 4 they match Redis 7.0, except for the
+// order of categories and commands.
 func TestDescribe(t *testing.T) {
 	const pw = "#30c952fab122c3f9759f02a6d95c3758b246b4fee239957b2d4fee46e26170c4"
 	for _, tt := range []struct{ in, want, former string }{
@@ -123,7 +122,7 @@ func TestDescribe(t *testing.T) {
 		{"+client -client|kill", "off sanitize-payload resetchannels -@all +client -client|kill", ""},
 		{"+@all -config +config|get", "off sanitize-payload resetchannels +@all -config +config|get", ""},
 		{"+@all -@admin +@read", "off sanitize-payload resetchannels +@all -@admin +@read", "off sanitize-payload resetchannels +@all -@admin"},
-		{"+@hash", "off sanitize-payload resetchannels -@all +@hash", ""}, // none in this table, but in a later one
+		{"+@hash", "off sanitize-payload resetchannels -@all +@hash", ""}, // empty here, but not in a later version
 		{"+@all -@hash", "off sanitize-payload resetchannels +@all -@hash", ""},
 		{"skip-sanitize-payload sanitize-payload skip-sanitize-payload", "off skip-sanitize-payload resetchannels -@all", ""},
 		{"on >pw ~k &c +get (+set) reset", "off sanitize-payload resetchannels -@all", ""},
@@ -135,7 +134,7 @@ func TestDescribe(t *testing.T) {
 		{"&a allchannels resetchannels &b &b", "off sanitize-payload resetchannels &b -@all", ""},
 		{`(~"a\x22b" +get)`, `off sanitize-payload resetchannels -@all ("~a\"b" resetchannels -@all +get)`, ""},
 		{"(~a) resetkeys (%R~x +get ~y))", "off sanitize-payload resetchannels -@all (~a resetchannels -@all) (%R~x ~y) resetchannels -@all +get)", ""},
-		// Rules that change nothing today are kept for later commands.
+		// No-op rules are kept for future commands.
 		{"+@scripting -@write", "off sanitize-payload resetchannels -@all +@scripting -@write", "off sanitize-payload resetchannels -@all +@scripting"},
 		{"+@string +@hash -@dangerous", "off sanitize-payload resetchannels -@all +@string +@hash -@dangerous", "off sanitize-payload resetchannels -@all +@string +@hash"},
 		{"+@read -@admin", "off sanitize-payload resetchannels -@all +@read -@admin", "off sanitize-payload resetchannels -@all +@read"},
@@ -204,7 +203,7 @@ func TestMistakes(t *testing.T) {
 		{[]string{"(+get"}, "Unmatched parenthesis in acl selector starting at '(+get'."},
 		{[]string{"+get", "(+set ~a", "~b"}, "Unmatched parenthesis in acl selector starting at '(+set ~a'."},
 		{[]string{"(+get", "(+set"}, "Unmatched parenthesis in acl selector starting at '(+set'."},
-		// Errors do not repeat anything that may be a password.
+		// Errors never echo a possible password.
 		{[]string{"<secret"}, modifier("<(redacted)", string(errNoSuchPass))},
 		{[]string{"#secret"}, modifier("#(redacted)", string(errHash))},
 		{[]string{"!secret"}, modifier("!(redacted)", string(errHash))},
@@ -228,7 +227,7 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
-// TestManyRules: rules are compared with each other, so their number is limited.
+// The number of rules is limited, because adding a rule takes linear time.
 func TestManyRules(t *testing.T) {
 	var words []string
 	for i := range maxRules + 1 {
@@ -265,7 +264,7 @@ func TestCheck(t *testing.T) {
 		{"+set %W~a", "SET a v GET", denied(DeniedKey, 1)},
 		{"+set %R~a", "SET a v", denied(DeniedKey, 1)},
 		{"+set %RW~a", "SET a v GET", ok},
-		{"+exists %W~a", "EXISTS a", ok}, // it is neither read nor written
+		{"+exists %W~a", "EXISTS a", ok}, // EXISTS neither reads nor writes the value
 		{"+exists %W~a", "EXISTS b", denied(DeniedKey, 1)},
 		{"+copy %R~a %W~b", "COPY a b", ok},
 		{"+copy %R~a %W~b", "COPY b a", denied(DeniedKey, 1)},
@@ -273,8 +272,8 @@ func TestCheck(t *testing.T) {
 		{"+eval ~a", "EVAL s 2 a b", denied(DeniedKey, 4)},
 		{"+eval ~a", "EVAL s 0 b", ok},
 		{"+zunion ~a", "ZUNION 2 a a", ok},
-		{"+zunion ~a", "ZUNION x a", denied(DeniedKey, 2)}, // nobody can tell the keys
-		{"+zunion allkeys", "ZUNION x a", ok},              // the command says what is wrong
+		{"+zunion ~a", "ZUNION x a", denied(DeniedKey, 2)}, // the keys cannot be determined
+		{"+zunion allkeys", "ZUNION x a", ok},              // the command reports the error itself
 		{"+flushall", "FLUSHALL", ok},
 		{"+select|0", "SELECT 0", ok},
 		{"+select|0", "SELECT 1", command},
@@ -314,14 +313,14 @@ func TestCheck(t *testing.T) {
 		}
 	}
 	if u := user(t, "(+@all ~* &*)"); !u.All() {
-		t.Error("a selector with everything is everything")
+		t.Error("an unrestricted selector must make the user unrestricted")
 	}
 	if u := user(t, "+@all", "~*", "&*", "-get"); u.All() {
-		t.Error("all but GET is not everything")
+		t.Error("a user without GET must be restricted")
 	}
 	unknown := &spec.Command{Name: "NEW", Group: spec.String}
 	if d := user(t, "+@all", "~*", "-get").Check(unknown, nil); d.Reason != DeniedCommand {
-		t.Error("what is in no table is allowed")
+		t.Error("a command missing from the table is allowed")
 	}
 }
 
@@ -336,18 +335,18 @@ func TestPasswords(t *testing.T) {
 		{"on >", "", false}, {"on >a <a", "a", false}, {"on", strings.Repeat("\x00", 32), false},
 	} {
 		u := user(t, strings.Fields(tt.rules)...)
-		want := tt.want || tt.rules == "on >" // the empty password is one
+		want := tt.want || tt.rules == "on >" // the empty string is a valid password
 		if got := u.Matches([]byte(tt.given)); got != want {
 			t.Errorf("%s: %q: %v", tt.rules, tt.given, got)
 		}
 	}
 	var nobody *User
 	if nobody.Matches(nil) || nobody.Matches([]byte("x")) {
-		t.Error("nobody has a password")
+		t.Error("a nil user matched a password")
 	}
 }
 
-// TestLoad: rules that an older program does not know allow nothing.
+// Unknown rules grant nothing.
 func TestLoad(t *testing.T) {
 	u, err := commands.Load("u", []string{"on", "#" + strings.Repeat("0", 64), "~*", "+newcmd", "+get", "(+newcmd ~*)"})
 	if err == nil || check(t, u, "GET a").Reason != Allowed || check(t, u, "SET a b").Reason != DeniedCommand || len(u.Selectors()) != 1 {
@@ -355,7 +354,7 @@ func TestLoad(t *testing.T) {
 	}
 	u, err = commands.Load("u", []string{"on", "~*", "&*", "+@all", "-newcmd"})
 	if err == nil || u.All() || check(t, u, "GET a").Reason != DeniedCommand {
-		t.Errorf("nobody knows what was taken away: %v: %s", err, u)
+		t.Errorf("an unknown denial must deny everything: %v: %s", err, u)
 	}
 }
 
@@ -386,7 +385,7 @@ func TestLog(t *testing.T) {
 	if e := l.Latest(1)[0]; e.ID != 0 || !e.Created.Equal(now) || !e.At.Equal(now.Add(2*time.Second)) {
 		t.Errorf("the first entry is %+v", e)
 	}
-	add("b", 62*time.Second) // too late
+	add("b", 62*time.Second) // outside the grouping window
 	if got := show(2); got != "b1@1m2s a2@2s " {
 		t.Errorf("late: %s", got)
 	}
@@ -406,7 +405,7 @@ func TestLog(t *testing.T) {
 	}
 }
 
-// FuzzRules: the rules that describe a user make the same user again.
+// FuzzRules checks that a user's rules recreate the same user.
 func FuzzRules(f *testing.F) {
 	for _, seed := range []string{
 		"on\n>pw\n+@read\n~a*\n%R~b*", "+@all\n-config\n+config|get\n(~\"a\\\"b\" +get|x)", "(+get\n~a)\n(%W~b))\n&c", "allkeys\nresetkeys\n%RW~'x'\n-@all\n+select|0",
@@ -443,7 +442,7 @@ func FuzzRules(f *testing.F) {
 
 var sink Denial
 
-// BenchmarkCheck measures the check before each command, for users with different rights.
+// BenchmarkCheck measures the per-command check for various permissions.
 func BenchmarkCheck(b *testing.B) {
 	args := [][]byte{[]byte("GET"), []byte("user:1234")}
 	get := find(b, []string{"GET"})
@@ -461,9 +460,8 @@ func BenchmarkCheck(b *testing.B) {
 	}
 }
 
-// TestRulesAreReadFast: a long list of rules must be read quickly, because all clients of
-// all nodes wait for it. It takes about 0.1 s, so the limit is safe on any machine. A
-// slow algorithm took a minute.
+// Parsing rules stalls every node, so it must be fast. It takes about 0.1s; a naive algorithm takes
+// a minute.
 func TestRulesAreReadFast(t *testing.T) {
 	words := []string{"on", "~*"}
 	for i := range maxRules / 2 {

@@ -7,13 +7,12 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// maxRules limits the command rules of a selector, because each new one is compared with
-// all others. Redis has only a tenth as many commands.
+// maxRules caps the command rules per selector, because adding a rule takes linear time. It is
+// about ten times the number of Redis commands.
 const maxRules = 4096
 
-// addCommands applies +x or -x. It keeps the rule even if it changes nothing, because it
-// may affect commands of a later version. Older rules about x, or about a subcommand of
-// x, have no effect any more and are removed. Source:
+// addCommands applies a +x or -x rule, replacing earlier rules for x and its subcommands. A rule
+// with no effect is kept, because it may affect commands added in later versions. See
 // redis/src/acl.c:ACLUpdateCommandRules (7.2).
 func (s *selector) addCommands(c *Commands, op string) error {
 	rule, err := c.canonical(op)
@@ -30,7 +29,7 @@ func (s *selector) addCommands(c *Commands, op string) error {
 	return nil
 }
 
-// replaceRule appends a new rule and removes those that it replaces.
+// replaceRule returns a copy of rules with rule appended and the rules it supersedes removed.
 func replaceRule(rules []string, rule string) []string {
 	target, below := rule[1:], rule[1:]+"|"
 	rest := slices.DeleteFunc(slices.Clone(rules), func(old string) bool {
@@ -39,8 +38,8 @@ func replaceRule(rules []string, rule string) []string {
 	return append(rest, rule)
 }
 
-// lower converts ASCII letters to lower case, byte by byte like Redis. A first argument
-// need not be text.
+// lower lowercases ASCII letters bytewise, like Redis. A first-argument rule need not be valid
+// UTF-8.
 func lower(text string) string {
 	b := []byte(text)
 	for i, c := range b {
@@ -51,7 +50,7 @@ func lower(text string) string {
 	return string(b)
 }
 
-// canonical checks a command rule and returns it in canonical form, which is lower case.
+// canonical validates a command rule and returns it in lower case.
 func (c *Commands) canonical(op string) (string, error) {
 	rule := lower(op)
 	name := rule[1:]

@@ -1,8 +1,7 @@
-// Package acl implements the rules of Redis's access control lists. It turns the words of
-// ACL SETUSER into a User and a User back into rules, and decides whether a user may run a
-// command line. It also keeps the log of refusals. It knows the declarations of commands,
-// but no connections, no replication and no clock. Other packages authenticate clients and
-// store the users.
+// Package acl implements Redis access control lists. It converts between ACL SETUSER rules and
+// Users, checks commands against a user's permissions, and keeps the ACL LOG. It depends on command
+// declarations but not on connections, replication or the clock; other packages authenticate
+// clients and store users.
 package acl
 
 import (
@@ -13,16 +12,16 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// Commands is the table of the commands that rules can name. Its content never changes,
-// and any goroutine may use it.
+// Commands is the table of commands that rules can name. It is immutable and safe for concurrent
+// use.
 type Commands struct {
 	list    []known
-	byName  map[string]int  // full name, "get" or "config|set" → index in list
-	ordered []int           // the indexes in list, in the order of names
-	later   map[string]bool // full names of Redis's commands that are not here yet; true for a container
+	byName  map[string]int  // full name ("get", "config|set") → index in list
+	ordered []int           // indexes in list, sorted by command ID
+	later   map[string]bool // unimplemented Redis commands by full name; true for containers
 }
 
-// known is a command or a subcommand.
+// commandInfo describes a command or subcommand.
 type known struct {
 	name       string
 	id         uint32 // spec.Command.ID
@@ -31,8 +30,8 @@ type known struct {
 	subs       []int // subcommands of a container
 }
 
-// NewCommands returns the table of these commands and their subcommands. The declarations
-// must be resolved (see spec.Command.Resolve).
+// NewCommands builds the table from list, including subcommands. The declarations must be resolved;
+// see spec.Command.Resolve.
 func NewCommands(list []spec.Command) *Commands {
 	c := &Commands{byName: make(map[string]int)}
 	for i := range list {
@@ -60,7 +59,7 @@ func NewCommands(list []spec.Command) *Commands {
 	return c
 }
 
-// exists reports whether there is a command with that full name, here or in Redis 7.2.
+// exists reports whether name is a command in RaftKV or Redis 7.2.
 func (c *Commands) exists(name string) bool {
 	_, here := c.byName[name]
 	_, later := c.later[name]
@@ -73,7 +72,7 @@ func (c *Commands) hasSubcommands(name string) bool {
 	return here && len(c.list[i].subs) > 0 || c.later[name]
 }
 
-// has reports whether a declaration is in the table.
+// has reports whether decl is in the table.
 func (c *Commands) has(decl *spec.Command) bool {
 	_, ok := slices.BinarySearchFunc(c.ordered, decl.ID, func(i int, id uint32) int { return cmp.Compare(c.list[i].id, id) })
 	return ok
@@ -98,7 +97,7 @@ func (c *Commands) In(category spec.Categories) []string {
 	return names
 }
 
-// each calls fn for the command and its subcommands.
+// each calls fn for command i and its subcommands.
 func (c *Commands) each(i int, fn func(i int)) {
 	fn(i)
 	for _, sub := range c.list[i].subs {
@@ -106,9 +105,9 @@ func (c *Commands) each(i int, fn func(i int)) {
 	}
 }
 
-// eachIn calls fn for the commands that a category rule affects: those in the category,
-// and all subcommands of a container in it, whatever their own categories are. Redis does
-// the same (acl.c:ACLSetSelectorCommandBitsForCategory, 7.0).
+// eachIn calls fn for each command in category. As in Redis 7.0
+// (acl.c:ACLSetSelectorCommandBitsForCategory), a container in the category brings in all its
+// subcommands, whatever their own categories.
 func (c *Commands) eachIn(category spec.Categories, fn func(i int)) {
 	for i := range c.list {
 		if c.list[i].categories&category != 0 {

@@ -7,14 +7,12 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// Below cluster version 4, some nodes may run an older program. If that one does not know
-// a name in a user's rules, it takes all commands from the user. So in such a cluster,
-// rules about unknown commands are refused, and rules that change nothing are left out.
+// Below cluster version 4, a node running an older binary denies a user all commands if a rule
+// names a command it does not know. In such a cluster, rules naming newer commands are rejected and
+// no-op rules are dropped.
 
-// addFormer is addCommands for such a cluster. It removes rules that the new one
-// replaces, and leaves out the new one if it changes nothing. It goes through all
-// remaining rules only if some were removed, because every node waits while it reads a
-// user's rules.
+// addLegacy is addCommands for clusters below version 4. It re-evaluates the remaining rules only
+// if the new rule superseded some, because rule parsing stalls every node.
 func (s *selector) addFormer(c *Commands, op string) error {
 	rule, err := c.canonical(op)
 	if err != nil {
@@ -42,22 +40,21 @@ func (s *selector) addFormer(c *Commands, op string) error {
 	if keep || !c.mayDrop(s.fromAll, rule) {
 		rest = append(rest, rule)
 	}
-	if len(rest) <= len(s.rules) { // some were removed
+	if len(rest) <= len(s.rules) { // some rules were superseded
 		rest = c.tidy(s.fromAll, rest)
 	}
 	s.rules, s.granted = rest, wanted
 	return nil
 }
 
-// tidy removes the rules that have no effect any more, after others were removed.
+// dropNoOps removes rules that lost their effect when other rules were removed.
 func (c *Commands) tidy(fromAll bool, rules []string) []string {
 	g := c.grant(fromAll, nil)
 	return slices.DeleteFunc(rules, func(rule string) bool { return !c.apply(&g, rule) && c.mayDrop(fromAll, rule) })
 }
 
-// mayDrop reports whether a rule that changes nothing may be left out. A rule about a
-// category must stay if a later version may add commands to it, unless the rule only
-// restores the initial state.
+// mayDrop reports whether a no-op rule can be dropped. A category rule must stay, since later
+// versions may add commands to the category, unless it only restores the initial state.
 func (c *Commands) mayDrop(fromAll bool, rule string) bool {
 	return rule[1] != '@' || (rule[0] == '+') == fromAll && !c.isEmpty(rule[2:])
 }
@@ -67,18 +64,18 @@ func (c *Commands) isEmpty(category string) bool {
 	return len(c.In(cat)) == 0
 }
 
-// recent are the commands that no program below cluster version 4 has. A container stands for
-// its subcommands, too.
+// addedInV4 lists the commands unknown to binaries below cluster version 4. A container covers its
+// subcommands.
 var recent = strings.Fields("client|caching client|getredir client|pause client|tracking client|trackinginfo client|unblock client|unpause " +
 	"eval eval_ro evalsha evalsha_ro fcall fcall_ro function latency lolwut monitor psubscribe publish pubsub punsubscribe spublish ssubscribe script subscribe sunsubscribe unsubscribe waitaof")
 
-// isRecent reports whether a canonical rule names one of them.
+// isAddedInV4 reports whether a canonical rule names a command in addedInV4.
 func isRecent(rule string) bool {
 	name, _, _ := strings.Cut(rule[1:], "|")
 	return slices.Contains(recent, name) || slices.Contains(recent, rule[1:])
 }
 
-// isLater reports whether a canonical rule names a command that does not exist here yet.
+// isUnimplemented reports whether a canonical rule names a Redis command that RaftKV lacks.
 func (c *Commands) isLater(rule string) bool {
 	if rule[1] == '@' {
 		return false
@@ -92,11 +89,10 @@ func (c *Commands) isLater(rule string) bool {
 	return !here && len(c.list[i].subs) > 0
 }
 
-// mend restores a rule that may have been left out of a stored user's selector. There
-// were no commands in @scripting then, so a -@write after +@scripting changed nothing,
-// and was left out. Without it, the user could change functions (FUNCTION FLUSH) once
-// those exist. Nobody knows whether it was given. So mend adds it if it does not take
-// away anything that the user may do today.
+// restoreWriteDenial re-adds a -@write rule that may have been dropped from a legacy selector.
+// @scripting was empty before version 4, so -@write after +@scripting was a no-op; without it, the
+// user could now run FUNCTION FLUSH. The original rules are lost, so -@write is added wherever it
+// denies no other command.
 func (s *selector) mend(c *Commands) {
 	if s.fromAll {
 		return
@@ -118,7 +114,7 @@ func (s *selector) mend(c *Commands) {
 	s.granted = c.grant(false, s.rules)
 }
 
-// writes reports whether a write command is allowed, not counting those in @scripting.
+// writes reports whether g allows any write command outside @scripting.
 func (c *Commands) writes(g *granted) bool {
 	for i := range c.list {
 		if c.list[i].categories&(spec.CatWrite|spec.CatScripting) == spec.CatWrite && g.has(i) {

@@ -9,14 +9,14 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// granted is the result of command rules, for one table of commands.
+// granted is the set of commands allowed by a list of rules, indexed like Commands.list.
 type granted struct {
-	allowed   []uint64         // a bit for each command of the table
-	every     bool             // fromAll, and no bit is missing
-	firstArgs map[int][]string // first arguments with which a command that is not allowed may run
+	allowed   []uint64         // bitmap with one bit per command
+	every     bool             // started from +@all, and nothing was denied
+	firstArgs map[int][]string // permitted first arguments of otherwise denied commands
 }
 
-// grant returns the result of canonical rules.
+// grant evaluates canonical rules.
 func (c *Commands) grant(fromAll bool, rules []string) granted {
 	g := granted{allowed: make([]uint64, (len(c.list)+63)/64)}
 	if fromAll {
@@ -31,7 +31,7 @@ func (c *Commands) grant(fromAll bool, rules []string) granted {
 	return g
 }
 
-// complete sets g.every.
+// updateEvery recomputes g.every.
 func (c *Commands) complete(g *granted, fromAll bool) {
 	g.every = fromAll
 	for i := range c.list {
@@ -39,17 +39,16 @@ func (c *Commands) complete(g *granted, fromAll bool) {
 	}
 }
 
-// clone returns a copy that can be changed.
 func (g *granted) clone() granted {
 	n := granted{allowed: slices.Clone(g.allowed), every: g.every, firstArgs: maps.Clone(g.firstArgs)}
 	for i, args := range n.firstArgs {
-		n.firstArgs[i] = slices.Clip(args) // so that appending copies them
+		n.firstArgs[i] = slices.Clip(args) // force a copy on append
 	}
 	return n
 }
 
-// apply applies a canonical rule, and reports whether that changes anything. A rule about
-// a command that does not exist yet changes nothing.
+// apply applies a canonical rule and reports whether g changed. A rule for an unimplemented command
+// is a no-op.
 func (c *Commands) apply(g *granted, rule string) (changes bool) {
 	put := func(i int) { changes = g.put(i, rule[0] == '+') || changes }
 	if category, ok := strings.CutPrefix(rule[1:], "@"); ok {
@@ -63,8 +62,8 @@ func (c *Commands) apply(g *granted, rule string) (changes bool) {
 	return changes
 }
 
-// ready returns the allowed commands in the form that checks need. It lists those that are
-// allowed or those that are not, whichever are fewer.
+// compile converts g to the form used by permission checks. It lists the allowed or the denied
+// commands, whichever are fewer.
 func (c *Commands) ready(g *granted) (set permission.Commands) {
 	have := 0
 	for i := range c.list {
@@ -86,7 +85,7 @@ func (c *Commands) ready(g *granted) (set permission.Commands) {
 
 func (g *granted) has(i int) bool { return i >= 0 && g.allowed[i/64]&(1<<(i%64)) != 0 }
 
-// put allows or denies a command, and reports whether that changes anything.
+// put allows or denies command i and reports whether g changed.
 func (g *granted) put(i int, on bool) (changes bool) {
 	changes = g.has(i) != on || len(g.firstArgs[i]) > 0
 	delete(g.firstArgs, i)
@@ -98,8 +97,8 @@ func (g *granted) put(i int, on bool) (changes bool) {
 	return changes
 }
 
-// allowFirstArg allows a command with a certain first argument, and reports whether that
-// changes anything. It changes nothing if the whole command is allowed.
+// allowFirstArg allows command i with the given first argument and reports whether g changed. It is
+// a no-op if the whole command is allowed.
 func (g *granted) allowFirstArg(i int, arg string) (changes bool) {
 	if g.has(i) || slices.ContainsFunc(g.firstArgs[i], func(have string) bool { return strings.EqualFold(have, arg) }) {
 		return false
@@ -112,13 +111,5 @@ func (g *granted) allowFirstArg(i int, arg string) (changes bool) {
 }
 
 func (g *granted) equal(o *granted) bool {
-	if g.every != o.every || !slices.Equal(g.allowed, o.allowed) || len(g.firstArgs) != len(o.firstArgs) {
-		return false
-	}
-	for i, args := range g.firstArgs {
-		if !slices.Equal(args, o.firstArgs[i]) {
-			return false
-		}
-	}
-	return true
+	return g.every == o.every && slices.Equal(g.allowed, o.allowed) && maps.EqualFunc(g.firstArgs, o.firstArgs, slices.Equal)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// later is a later version of the program, with two more of Redis's commands.
+// futureCommands is the table of a later version that implements two more Redis commands.
 func later() []spec.Command {
 	function := spec.Command{Name: "FUNCTION", Group: spec.Scripting, Subcommands: []spec.Command{
 		{Name: "FLUSH", Container: "FUNCTION", Group: spec.Scripting, Kind: spec.Write},
@@ -19,7 +19,7 @@ func later() []spec.Command {
 	return spec.NewTable(append(decls(), function, monitor), func(c *spec.Command) *spec.Command { return c }).All()
 }
 
-// may returns which of the new commands a user may run there.
+// allowedInFuture returns the new commands that rules allow in that version.
 func may(t *testing.T, rules []string) string {
 	t.Helper()
 	table := later()
@@ -40,8 +40,7 @@ func may(t *testing.T, rules []string) string {
 	return strings.Join(names, " ")
 }
 
-// TestRulesOutliveCommands: a rule has no effect while there is no command in its
-// category or with its name. It takes effect as soon as a program has one.
+// A rule for a missing command or an empty category takes effect once the command exists.
 func TestRulesOutliveCommands(t *testing.T) {
 	for _, tt := range []struct{ rules, want string }{
 		{"+@scripting", "function|flush function|list"},
@@ -62,16 +61,15 @@ func TestRulesOutliveCommands(t *testing.T) {
 		}
 	}
 	if u := user(t, "+@all", "-monitor", "~*", "&*"); !u.All() {
-		t.Error("all that is there is not everything")
+		t.Error("a user with all current commands must still be restricted")
 	}
 }
 
-// TestNamesOfRedis: rules may name exactly the commands of Redis 7.2. The errors are
-// Redis's.
+// Rules may name exactly the commands of Redis 7.2, and errors match Redis's.
 func TestNamesOfRedis(t *testing.T) {
 	for _, tt := range []struct {
 		rule string
-		want error // what Redis 7.2 says
+		want error // the error of Redis 7.2
 	}{
 		{"+eval_ro", nil}, {"-eval_ro", nil}, {"+eval_ro|x", nil}, {"-client|pause", nil}, {"+client|pause", nil}, {"+SCRIPT|Kill", nil}, {"-function", nil},
 		{"-eval_ro|x", errUnknown}, {"+script|x", errUnknown}, {"+script|", errSyntax}, {"+script|kill|x", errFirstArgOfSub}, {"+client|pause|x", errFirstArgOfSub},
@@ -91,12 +89,12 @@ func TestNamesOfRedis(t *testing.T) {
 	}
 }
 
-// TestFormerUsers: in users stored by an older program, -@write after +@scripting is
-// restored if it may have been left out.
+// For users stored by an older binary, -@write is restored after +@scripting if it may have been
+// dropped.
 func TestFormerUsers(t *testing.T) {
 	for _, tt := range []struct{ given, want string }{
 		{"+@scripting -@write", "-@all +@scripting -@write"},
-		{"+@scripting", "-@all +@scripting -@write"}, // nobody can tell
+		{"+@scripting", "-@all +@scripting -@write"}, // ambiguous
 		{"+get +@scripting -@write +set", "-@all +get +@scripting -@write +set"},
 		{"+set +@scripting", "-@all +set +@scripting"}, // -@write would have been kept
 		{"+set +@scripting -@string -@write +mget", "-@all +set +@scripting -@string +mget -@write"},

@@ -1,36 +1,37 @@
 package acl
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
 
-// Log keeps the latest refusals for ACL LOG. Any goroutine may use it.
+// Log holds the recent denials for ACL LOG. It is safe for concurrent use.
 type Log struct {
 	mu      sync.Mutex
-	entries []Entry // guarded by mu; the newest first
+	entries []Entry // guarded by mu; newest first
 	most    int     // guarded by mu
-	made    int64   // guarded by mu; entries since the start
+	made    int64   // guarded by mu
 	denied  Denials // guarded by mu
 }
 
-// Denials counts refusals by their Reason.
+// Denials counts denials by Reason.
 type Denials [DeniedPattern + 1]int64
 
-// Entry is one refusal, or several similar ones.
+// Entry is a denial, or a group of similar denials.
 type Entry struct {
 	Count   int64
 	Reason  Reason
-	Context string // "toplevel", "multi", "lua"
-	Object  string // the command, key or channel; for a wrong password, the command that had it
+	Context string // "toplevel", "multi" or "lua"
+	Object  string // the command, key or channel; for a failed login, the login command
 	User    string
-	ID      int64     // counted from 0 since the start
-	Created time.Time // when the first of them happened
-	At      time.Time // when the last of them happened
-	Client  string    // as CLIENT LIST has it, at the last of them
+	ID      int64     // sequential from 0
+	Created time.Time // time of the first denial
+	At      time.Time // time of the latest denial
+	Client  string    // CLIENT LIST line at the latest denial
 }
 
-// How entries are grouped and how many are kept. Source: redis/src/acl.c:addACLLogEntry.
+// Grouping and retention follow redis/src/acl.c:addACLLogEntry.
 const (
 	grouped    = 60 * time.Second
 	lookedAt   = 10
@@ -40,14 +41,14 @@ const (
 // NewLog returns a Log with Redis's default length.
 func NewLog() *Log { return &Log{most: defaultMax} }
 
-// Denied returns how many refusals there were since the start.
+// Denied returns the denial counts since startup.
 func (l *Log) Denied() Denials {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.denied
 }
 
-// Add records a refusal. It sets Count, ID and Created itself.
+// Add records a denial. It sets e.Count, e.ID and e.Created.
 func (l *Log) Add(e Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -66,13 +67,11 @@ func (l *Log) Add(e Entry) {
 	}
 	e.ID, e.Created = l.made, e.At
 	l.made++
-	l.entries = append(l.entries, Entry{})
-	copy(l.entries[1:], l.entries)
-	l.entries[0] = e
+	l.entries = slices.Insert(l.entries, 0, e)
 	l.trimLocked()
 }
 
-// trimLocked drops the oldest entries above the limit. The caller holds l.mu.
+// trimLocked drops the oldest entries beyond the limit.
 func (l *Log) trimLocked() {
 	if len(l.entries) > l.most {
 		clear(l.entries[l.most:])
@@ -80,14 +79,14 @@ func (l *Log) trimLocked() {
 	}
 }
 
-// Max returns how many entries are kept at most.
+// Max returns the maximum number of entries.
 func (l *Log) Max() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.most
 }
 
-// SetMax changes how many entries are kept at most.
+// SetMax sets the maximum number of entries.
 func (l *Log) SetMax(n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -95,7 +94,7 @@ func (l *Log) SetMax(n int) {
 	l.trimLocked()
 }
 
-// Latest returns up to n entries, the newest first.
+// Latest returns up to n entries, newest first.
 func (l *Log) Latest(n int) []Entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()

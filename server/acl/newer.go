@@ -5,18 +5,18 @@ import (
 	"strings"
 )
 
-// newer are the commands that a rule cannot name in older programs, with the first cluster version
-// at which all programs have them. A container stands for its subcommands, too.
+// minVersions maps a command to the cluster version from which every binary accepts rules naming
+// it. A container covers its subcommands.
 var newer = map[string]uint64{
 	"raft.fence": 6, "raft.level": 6, "raft.once": 6, "raft.read": 6, "raft.session": 6, "sentinel": 6,
 	"hgetdel": 7, "hgetex": 7, "hsetex": 7, "raft.backup": 7, "raft.import": 7, "raft.waitexport": 7,
 }
 
 const errNewer = "A rule can name this command once all nodes run a version of raftkv that knows cluster version %d: " +
-	"upgrade the nodes that know less in RAFT.STATUS" // ours
+	"upgrade the nodes that know less in RAFT.STATUS" // not a Redis error
 
-// CheckFor returns a *RuleError if the user has a rule that programs of this cluster version
-// cannot read.
+// CheckFor returns a *RuleError if the user has a rule that binaries at the given cluster version
+// cannot parse.
 func (u *User) CheckFor(version uint64) error {
 	for _, s := range u.selectors {
 		for _, rule := range s.rules {

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// fault says what is wrong with a rule, in Redis's words (acl.c:ACLSetUserStringError).
+// redisError is the reason a rule is invalid. The texts follow
+// redis/src/acl.c:ACLSetUserStringError.
 type fault string
 
 func (f fault) Error() string { return string(f) }
@@ -16,9 +17,9 @@ const (
 	errUnknown    fault = "Unknown command or category name in ACL"
 	errNoSuchPass fault = "The password you are trying to remove from the user does not exist"
 	errHash       fault = "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters"
-	errTooMany    fault = "Too many command rules" // ours
+	errTooMany    fault = "Too many command rules" // not a Redis error
 	errNotYet     fault = "A rule can name a command that is not here yet once all nodes run a version of raftkv that knows cluster version 4: " +
-		"upgrade the nodes that know less in RAFT.STATUS" // ours
+		"upgrade the nodes that know less in RAFT.STATUS" // not a Redis error
 	errFirstArgOfSub fault = "Allowing first-arg of a subcommand is not supported"
 	errAfterAllKeys  fault = "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. " +
 		"Try 'resetkeys' to start with an empty list of patterns"
@@ -26,9 +27,9 @@ const (
 		"Try 'resetchannels' to start with an empty list of channels"
 )
 
-// RuleError says which word of ACL SETUSER is wrong, and why. It does not contain passwords.
+// RuleError reports an invalid ACL SETUSER rule. It never contains a password.
 type RuleError struct {
-	Rule string // without secrets
+	Rule string // redacted
 	Err  error
 }
 
@@ -38,14 +39,14 @@ func (e *RuleError) Error() string {
 
 func (e *RuleError) Unwrap() error { return e.Err }
 
-// UnmatchedError says that a selector has no closing parenthesis.
+// UnmatchedError reports a selector without a closing parenthesis.
 type UnmatchedError struct{ Rule string }
 
 func (e *UnmatchedError) Error() string {
 	return "Unmatched parenthesis in acl selector starting at '" + e.Rule + "'."
 }
 
-// CheckName returns nil if a user may have that name.
+// CheckName returns an error if name is not a valid user name.
 func CheckName(name string) error {
 	if hasSpace(name) {
 		return fault("Usernames can't contain spaces or null characters")
@@ -53,12 +54,12 @@ func CheckName(name string) error {
 	return nil
 }
 
-// Modify applies the words of ACL SETUSER and returns the new user. If one of them is
-// wrong, it applies none, and returns a *RuleError or *UnmatchedError.
+// Modify returns a copy of u with the ACL SETUSER rules applied. If any rule is invalid, it returns
+// a *RuleError or *UnmatchedError.
 func (u *User) Modify(words []string) (*User, error) { return u.modify(words, false) }
 
-// ModifyFormer is Modify for a cluster below version 4. All programs in such a cluster
-// understand the Rules of the new user.
+// ModifyLegacy is Modify for clusters below version 4. Every binary in such a cluster can parse the
+// result's Rules.
 func (u *User) ModifyFormer(words []string) (*User, error) { return u.modify(words, true) }
 
 func (u *User) modify(words []string, former bool) (*User, error) {
@@ -76,14 +77,13 @@ func (u *User) modify(words []string, former bool) (*User, error) {
 	return next, nil
 }
 
-// conceal returns a rule as it may be shown. If it has a password, or something that may
-// be a password after the wrong sign, only the sign is shown.
+// redact hides anything in rule that could be a password, keeping only its prefix character.
 func conceal(rule string) string {
 	rule, _, _ = strings.Cut(rule, "\x00") // Redis prints it as a C string
 	if rule != "" && strings.IndexByte("<>#!", rule[0]) >= 0 {
 		return rule[:1] + "(redacted)"
 	}
-	if strings.HasPrefix(rule, "(") { // a valid selector has no passwords
+	if strings.HasPrefix(rule, "(") { // only an invalid selector can contain passwords
 		words := strings.Split(strings.TrimPrefix(rule, "("), " ")
 		for i, w := range words {
 			if w != "" && strings.IndexByte("<>#!", w[0]) >= 0 {
@@ -95,14 +95,14 @@ func conceal(rule string) string {
 	return rule
 }
 
-// join joins the words of a selector that was sent as several words.
-// Source: redis/src/acl.c:ACLMergeSelectorArguments.
+// join merges selectors that were sent as several arguments. See
+// redis/src/acl.c:ACLMergeSelectorArguments.
 func join(words []string) ([]string, error) {
 	rules := make([]string, 0, len(words))
 	open, begun := "", ""
 	for _, w := range words {
 		switch {
-		case strings.HasPrefix(w, "(") && !strings.HasSuffix(w, ")"): // drops a selector that is still open, as Redis does
+		case strings.HasPrefix(w, "(") && !strings.HasSuffix(w, ")"): // discards an unclosed selector, as Redis does
 			open, begun = w, w
 		case begun != "":
 			open += " " + w
@@ -119,8 +119,7 @@ func join(words []string) ([]string, error) {
 	return rules, nil
 }
 
-// set applies one rule. u must be a copy that nobody else uses.
-// Source: redis/src/acl.c:ACLSetUser (7.0).
+// set applies one rule to u, which must be a private copy. See redis/src/acl.c:ACLSetUser (7.0).
 func (u *User) set(rule string, former bool) error {
 	if rule == "" {
 		return nil
@@ -178,7 +177,7 @@ func (u *User) setPassword(rule string) error {
 	return nil
 }
 
-// parseHash reads a hash. Like Redis, it accepts only lower case.
+// parseHash parses a hex hash. Like Redis, it accepts only lower case.
 func parseHash(text string) (h Hash, ok bool) {
 	if len(text) != hex.EncodedLen(len(h)) || strings.ToLower(text) != text {
 		return h, false
@@ -187,8 +186,8 @@ func parseHash(text string) (h Hash, ok bool) {
 	return h, err == nil
 }
 
-// addSelector adds a selector; inner is the text in its parentheses. It refuses
-// unbalanced quotes. Redis would make an empty selector of them.
+// addSelector adds a selector, given the text between its parentheses. It rejects unbalanced
+// quotes, from which Redis would create an empty selector.
 func (u *User) addSelector(inner string, former bool) error {
 	words, ok := split(inner)
 	if !ok {
@@ -207,8 +206,8 @@ func (u *User) addSelector(inner string, former bool) error {
 	return nil
 }
 
-// split splits a line into words, which may be quoted: "a\x20\"b", 'a b'.
-// Source: redis/src/sds.c:sdssplitargs.
+// split splits text into optionally quoted words, such as "a\x20\"b" and 'a b'. See
+// redis/src/sds.c:sdssplitargs.
 func split(text string) (words []string, ok bool) {
 	for {
 		text = strings.TrimLeft(text, " \t\n\v\f\r\x00")
@@ -223,7 +222,7 @@ func split(text string) (words []string, ok bool) {
 	}
 }
 
-// splitWord returns the first word of a line, and the rest.
+// splitWord returns the first word of text and the remainder.
 func splitWord(text string) (word, rest string, ok bool) {
 	var b []byte
 	quote := byte(0)
@@ -252,8 +251,8 @@ func splitWord(text string) (word, rest string, ok bool) {
 	return string(b), "", quote == 0
 }
 
-// escaped decodes an escape sequence; text begins after the backslash. n is how many
-// bytes of text belong to the sequence. In single quotes only \' is special.
+// unescape decodes the escape sequence that follows a backslash and returns the number of bytes
+// consumed. Inside single quotes only \' is special.
 func escaped(text string, quote byte) (c byte, n int) {
 	if quote == '\'' {
 		if text[0] == '\'' {

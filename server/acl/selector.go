@@ -7,27 +7,26 @@ import (
 	"github.com/raftkv/raftkv/fsm/permission"
 )
 
-// selector is a set of commands, and the keys and channels that they may use. It never
-// changes after its User was made.
+// selector is a set of commands plus the keys and channels they may access. It is immutable once
+// its User is built.
 type selector struct {
 	allKeys     bool
 	allChannels bool
-	keys        []permission.KeyPattern // empty with allKeys
-	channels    []string                // empty with allChannels
+	keys        []permission.KeyPattern // empty if allKeys
+	channels    []string                // empty if allChannels
 
-	// If fromAll is true, the rules start with all commands, including those of later
-	// versions. Otherwise they start with none. rules are in canonical form, in the order
-	// in which they were given.
+	// rules are the canonical command rules, in order. They apply on top of +@all (which includes
+	// future commands) if fromAll is set, and on top of -@all otherwise.
 	fromAll bool
 	rules   []string
 	granted
 }
 
-// mayAll is the access to a key that ~pattern gives.
+// readWrite is the access granted by ~pattern.
 const mayAll = permission.Reading | permission.Writing
 
-// keyRule returns a pattern as a rule. After %RW~* other patterns may follow, but not
-// after ~*, which means allkeys.
+// keyRule formats a key pattern as a rule. It keeps %RW~* distinct from ~*, which means allkeys and
+// cannot be followed by more patterns.
 func keyRule(p permission.KeyPattern) string {
 	switch p.May {
 	case permission.Reading:
@@ -44,14 +43,14 @@ func keyRule(p permission.KeyPattern) string {
 func (s *selector) clone() *selector {
 	c := *s
 	c.keys, c.channels, c.rules = slices.Clone(s.keys), slices.Clone(s.channels), slices.Clone(s.rules)
-	return &c // granted need not be copied: it is always replaced, never changed
+	return &c // granted is copy-on-write
 }
 
 // unrestricted reports whether the selector allows everything.
 func (s *selector) unrestricted() bool { return s.every && s.allKeys && s.allChannels }
 
-// set applies one rule of a selector: for keys, channels or commands. former is for a
-// cluster below version 4. Source: redis/src/acl.c:ACLSetSelector (7.2).
+// set applies one key, channel or command rule. legacy selects the behavior below cluster version
+// 4. See redis/src/acl.c:ACLSetSelector (7.2).
 func (s *selector) set(c *Commands, op string, former bool) error {
 	switch lower := strings.ToLower(op); {
 	case lower == "allkeys" || lower == "~*":
@@ -80,7 +79,7 @@ func (s *selector) set(c *Commands, op string, former bool) error {
 	return nil
 }
 
-// ready returns the selector in the form that checks need.
+// compile converts s to the form used by permission checks.
 func (s *selector) ready(c *Commands) permission.Selector {
 	return permission.Selector{Commands: c.ready(&s.granted), AllKeys: s.allKeys, AllChannels: s.allChannels, Keys: s.keys, Channels: s.channels}
 }
@@ -96,7 +95,7 @@ func (s *selector) addKeys(op string) error {
 	}
 	may, text := mayAll, op[1:]
 	if op[0] == '%' {
-		letters, rest, _ := strings.Cut(text, "~") // without ~ it is the empty key, as in Redis
+		letters, rest, _ := strings.Cut(text, "~") // a missing ~ means the empty key, as in Redis
 		var ok bool
 		if may, ok = accessOf(letters); !ok {
 			return errSyntax
@@ -116,7 +115,7 @@ func (s *selector) addKeys(op string) error {
 	return nil
 }
 
-// accessOf reads the letters between % and ~.
+// accessOf parses the letters between % and ~.
 func accessOf(letters string) (may permission.Access, ok bool) {
 	for _, l := range strings.ToUpper(letters) {
 		one := permission.Access(0)
@@ -147,7 +146,7 @@ func (s *selector) addChannels(pattern string) error {
 	return nil
 }
 
-// describe returns rules from which set makes the same selector.
+// describe returns rules that recreate s.
 func (s *selector) describe() []string {
 	rules := s.describeKeys()
 	if s.allChannels {
@@ -188,5 +187,5 @@ func (s *selector) describeCommands() []string {
 	return append([]string{"-@all"}, s.rules...)
 }
 
-// hasSpace reports whether a word contains white space or a zero byte.
+// hasSpace reports whether text contains white space or a NUL.
 func hasSpace(text string) bool { return strings.ContainsAny(text, " \t\n\v\f\r\x00") }

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/hex"
@@ -11,19 +12,19 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// User is a user and what it may do. It never changes: Modify returns a new one.
+// User is an ACL user and its permissions. It is immutable; Modify returns a copy.
 type User struct {
 	Name string
 
 	commands  *Commands
 	on        bool
 	noPass    bool
-	unchecked bool // skip-sanitize-payload; it is stored and shown, but RESTORE always checks
+	unchecked bool // skip-sanitize-payload; stored and reported, but RESTORE always validates
 	passwords []Hash
-	selectors []*selector // the first one is the user's own; never empty
-	all       bool        // a selector allows everything
+	selectors []*selector // never empty; the first is the root selector
+	all       bool        // some selector is unrestricted
 	rights    permission.Rights
-	encoded   []byte // the rights in the form for log entries
+	encoded   []byte // compiled, encoded for log entries
 }
 
 // Hash is the SHA-256 of a password.
@@ -34,7 +35,7 @@ func HashOf(password []byte) Hash { return sha256.Sum256(password) }
 
 func (h Hash) String() string { return hex.EncodeToString(h[:]) }
 
-// NewUser returns the user that ACL SETUSER makes without rules. It may do nothing.
+// NewUser returns a disabled user without permissions, like ACL SETUSER without rules.
 func (c *Commands) NewUser(name string) *User {
 	s := &selector{granted: c.grant(false, nil)}
 	u := &User{Name: name, commands: c, selectors: []*selector{s}}
@@ -42,7 +43,7 @@ func (c *Commands) NewUser(name string) *User {
 	return u
 }
 
-// settle makes the ready form of the user's rules. Call it after they have changed.
+// compile rebuilds the derived fields. It must be called after the rules change.
 func (u *User) settle() {
 	u.all = slices.ContainsFunc(u.selectors, (*selector).unrestricted)
 	u.rights = permission.Rights{User: u.Name}
@@ -52,31 +53,30 @@ func (u *User) settle() {
 	u.encoded = u.Rights().Encode()
 }
 
-// DefaultUser returns the default user before any change. It may do everything, without a
-// password.
+// DefaultUser returns the initial default user: unrestricted and without a password.
 func (c *Commands) DefaultUser() *User { return c.everything("default") }
 
-// Everything returns a user without a name that may do everything.
+// Everything returns an unnamed, unrestricted user.
 func (c *Commands) Everything() *User { return c.everything("") }
 
 func (c *Commands) everything(name string) *User {
 	u, err := c.NewUser(name).Modify([]string{"+@all", "~*", "&*", "on", "nopass"})
 	if err != nil {
-		panic("acl: " + err.Error()) // cannot happen: these rules are valid
+		panic("acl: " + err.Error()) // unreachable: the rules are valid
 	}
 	return u
 }
 
-// asGiven is the first rule of users that were stored at cluster version 4 or later. It
-// means that no rule was left out.
+// asGiven is the first stored rule of users written at cluster version 4 or later. It marks that no
+// rule was dropped.
 const asGiven = "as-given"
 
-// Stored returns the rules in the form for Load.
+// Stored returns the rules in the form that Load accepts.
 func (u *User) Stored() []string { return append([]string{asGiven}, u.Rules()...) }
 
-// Load makes a user from the result of Stored, or of Rules in a cluster below version 4.
-// If this program does not know a rule, Load returns an error that names it, and a user
-// with the other rules. That user may never do more than was intended.
+// Load builds a user from the result of Stored, or of Rules below cluster version 4. If a rule is
+// unknown to this binary, Load returns an error naming it, along with a user that has at most the
+// intended permissions.
 func (c *Commands) Load(name string, rules []string) (*User, error) {
 	if len(rules) > 0 && rules[0] == asGiven {
 		return c.load(name, rules[1:])
@@ -99,9 +99,7 @@ func (c *Commands) load(name string, rules []string) (*User, error) {
 	for _, rule := range rules {
 		next, err := u.Modify([]string{rule})
 		if err != nil {
-			if first == nil {
-				first = err
-			}
+			first = cmp.Or(first, err)
 			next = u.without(rule)
 		}
 		u = next
@@ -109,8 +107,8 @@ func (c *Commands) load(name string, rules []string) (*User, error) {
 	return u, first
 }
 
-// without returns the user after an unknown rule. If the rule denies something, nobody
-// knows what, so the user may do nothing.
+// skipUnknown returns u after an unknown rule. An unknown denial could cover any command, so it
+// denies them all.
 func (u *User) without(rule string) *User {
 	if strings.HasPrefix(rule, "-") {
 		next := u.clone()
@@ -131,25 +129,24 @@ func (u *User) clone() *User {
 	return &c
 }
 
-// On reports whether clients can log in as this user.
+// On reports whether the user is enabled.
 func (u *User) On() bool { return u.on }
 
 // NoPass reports whether the user needs no password.
 func (u *User) NoPass() bool { return u.noPass }
 
-// Open reports whether clients can be this user without a password.
+// Open reports whether the user is enabled and needs no password.
 func (u *User) Open() bool { return u.on && u.noPass }
 
-// All reports whether the user may do everything, so that nothing needs to be checked.
+// All reports whether the user is unrestricted, so that checks can be skipped.
 func (u *User) All() bool { return u.all }
 
-// Hears reports whether the user may listen to a channel, or to a pattern of channels, with
-// any of its selectors.
+// CanSubscribe reports whether any selector allows subscribing to the channel or pattern.
 func (u *User) Hears(name string, pattern bool) bool {
 	return slices.ContainsFunc(u.rights.Selectors, func(s permission.Selector) bool { return s.AllowsChannel([]byte(name), pattern) })
 }
 
-// Flags returns the flags that ACL GETUSER shows.
+// Flags returns the flags reported by ACL GETUSER.
 func (u *User) Flags() []string {
 	flags := []string{"off"}
 	if u.on {
@@ -164,14 +161,13 @@ func (u *User) Flags() []string {
 	return append(flags, "sanitize-payload")
 }
 
-// Passwords returns the hashes of the user's passwords, in the order in which they were
-// added.
+// Passwords returns the password hashes in the order they were added.
 func (u *User) Passwords() []Hash { return u.passwords }
 
-// Described is a selector as text.
+// SelectorText is a selector formatted for ACL GETUSER.
 type Described struct{ Commands, Keys, Channels string }
 
-// Selectors returns the user's selectors as text. The first one is the user's own.
+// Selectors returns the user's selectors, starting with the root selector.
 func (u *User) Selectors() []Described {
 	list := make([]Described, 0, len(u.selectors))
 	for _, s := range u.selectors {
@@ -184,8 +180,8 @@ func (u *User) Selectors() []Described {
 	return list
 }
 
-// Rules returns the rules that turn a new user into this one. They are in canonical form,
-// so equal users have equal rules. No rule contains a line break.
+// Rules returns the rules that recreate u from a new user. They are canonical, so equal users have
+// equal rules, and contain no line breaks.
 func (u *User) Rules() []string {
 	rules := u.Flags()
 	for _, p := range u.passwords {
@@ -205,17 +201,16 @@ func (u *User) Rules() []string {
 	return rules
 }
 
-// String returns the user as ACL LIST shows it.
+// String returns the user's line in ACL LIST.
 func (u *User) String() string {
 	return "user " + u.Name + " " + strings.Join(u.Rules(), " ")
 }
 
-// nobody is compared with a password if there is no user with that name.
+// dummyHash is compared against when there is no real hash, to keep timing uniform.
 var nobody = Hash{}
 
-// Matches reports whether a password is valid for the user. u may be nil if there is no
-// user with that name. A wrong password, a wrong name and a disabled user take the same
-// time: one hash, and for each password of the user a comparison of all bytes.
+// Matches reports whether password is valid for u, which may be nil for an unknown user. A wrong
+// password, an unknown user and a disabled user all cost one hash plus constant-time comparisons.
 func (u *User) Matches(password []byte) bool {
 	given := HashOf(password)
 	if u == nil || len(u.passwords) == 0 {
@@ -229,13 +224,13 @@ func (u *User) Matches(password []byte) bool {
 	return (right == 1 || u.noPass) && u.on
 }
 
-// Reason says why something was refused.
+// Reason is the cause of a denial.
 type Reason = permission.Reason
 
-// Denial says why a command line is refused.
+// Denial describes why a command was denied.
 type Denial = permission.Denial
 
-// The reasons.
+// The Reason values.
 const (
 	Allowed       = permission.Allowed
 	DeniedCommand = permission.DeniedCommand
@@ -245,8 +240,8 @@ const (
 	DeniedPattern = permission.DeniedPattern
 )
 
-// Check decides whether the user may run a command line. Nobody who is restricted may run a
-// command that is not in the table.
+// Check checks whether the user may run a command. Restricted users may not run commands that are
+// missing from the table.
 func (u *User) Check(decl *spec.Command, args [][]byte) Denial {
 	if u.all {
 		return Denial{}
@@ -257,11 +252,11 @@ func (u *User) Check(decl *spec.Command, args [][]byte) Denial {
 	return u.rights.Check(decl, args)
 }
 
-// Encoded returns what the user may do in the form for log entries. The caller must not change
-// it.
+// Encoded returns the user's permissions encoded for a log entry. The caller must not modify the
+// result.
 func (u *User) Encoded() []byte { return u.encoded }
 
-// Rights returns what the user may do, or nil if that is everything.
+// Permissions returns the user's compiled permissions, or nil if the user is unrestricted.
 func (u *User) Rights() *permission.Rights {
 	if u.all {
 		return nil

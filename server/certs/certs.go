@@ -1,7 +1,6 @@
-// Package certs handles TLS. It loads certificates, and reloads them without a restart.
-// It decides which certificates a node accepts. It detects plaintext on a TLS port, and
-// TLS on a plaintext port. It also makes a CA and certificates to start with. It knows
-// no commands, and nothing of nodes but the id in a certificate.
+// Package certs manages TLS. It loads and hot-reloads certificates, verifies peer nodes, detects
+// clients that confuse TLS and plaintext ports, and generates a CA and certificates. All it knows
+// about a node is the ID in its certificate.
 package certs
 
 import (
@@ -19,31 +18,30 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/uring"
 )
 
-// Files are the paths of PEM files: a certificate (with its chain, if it has one),
-// its private key, and the certificates of the trusted CAs.
+// Files holds the paths of three PEM files: a certificate with its optional chain, its private key,
+// and the trusted CAs.
 type Files struct{ Cert, Key, CA string }
 
-// Auth says whether clients need a certificate. Its values are those of Redis's
-// tls-auth-clients.
+// Auth is the client certificate policy. Its values match Redis's tls-auth-clients.
 type Auth string
 
 const (
-	// AuthYes refuses clients without a certificate from the CA.
+	// AuthYes requires a certificate signed by the CA.
 	AuthYes Auth = "yes"
-	// AuthOptional accepts clients without a certificate, but not with a wrong one.
+	// AuthOptional verifies a certificate if the client presents one.
 	AuthOptional Auth = "optional"
-	// AuthNo does not ask for a certificate.
+	// AuthNo does not request a certificate.
 	AuthNo Auth = "no"
 )
 
 const (
-	// lookEvery is how often the files are checked for changes, while there are handshakes.
+	// reloadCheckInterval is the minimum time between checks for changed files.
 	lookEvery = time.Second
-	// expiresSoon is how long before a certificate expires the warnings begin.
+	// expiryWarning is how long before a certificate expires warnings start.
 	expiresSoon = 30 * 24 * time.Hour
 )
 
-// Store holds the current content of Files. Its methods may be called from any goroutine.
+// Store holds the certificates currently loaded from Files. It is safe for concurrent use.
 type Store struct {
 	files Files
 	auth  Auth
@@ -51,25 +49,25 @@ type Store struct {
 	now   func() time.Time
 
 	current atomic.Pointer[loaded]
-	pending atomic.Pointer[loaded] // changed files that the peers have not accepted yet; written under mu
-	changed chan struct{}          // wakes Watch when there are pending files
-	looked  atomic.Int64           // when the files were last checked, in Unix nanoseconds
+	pending atomic.Pointer[loaded] // awaiting verification with the peers; written under mu
+	changed chan struct{}          // wakes Watch
+	looked  atomic.Int64           // Unix nanoseconds
 
-	mu    sync.Mutex // held while the files are checked
-	seen  stamps     // guarded by mu; of the files that were read last, even if they could not be used
-	node  string     // guarded by mu; the node that the files must be valid for, or "" (see CheckNode)
-	peers *Peers     // guarded by mu; nil if changed files are used at once (see VerifyWith)
+	mu    sync.Mutex // held while checking the files
+	seen  stamps     // guarded by mu; as of the last read, even if it failed
+	node  string     // guarded by mu; set by CheckNode
+	peers *Peers     // guarded by mu; set by VerifyWith, else changes apply immediately
 }
 
-// loaded is the content of the files at one time.
+// bundle is one loaded version of the files.
 type loaded struct {
-	cert  *tls.Certificate // its Leaf is set
+	cert  *tls.Certificate // Leaf is set
 	roots *x509.CertPool   // nil without a CA
-	// clients is the TLS configuration of the Redis and HTTP ports.
+	// clients is the TLS configuration of the RESP and HTTP ports.
 	clients *tls.Config
 }
 
-// stamps show whether the files have changed.
+// fileStats is the metadata used to detect changes to the three files.
 type stamps [3]fs.FileInfo
 
 func (s stamps) same(o stamps) bool {
@@ -88,8 +86,7 @@ func (s stamps) same(o stamps) bool {
 	return true
 }
 
-// Open loads the files. An error is one line that names the file and says what is wrong
-// with it.
+// Open loads the files. Errors are single lines that name the offending file.
 func Open(files Files, auth Auth, log *slog.Logger) (*Store, error) {
 	s := &Store{files: files, auth: auth, log: log, now: time.Now, changed: make(chan struct{}, 1)}
 	s.seen = files.stat()
@@ -103,11 +100,8 @@ func Open(files Files, auth Auth, log *slog.Logger) (*Store, error) {
 	return s, nil
 }
 
-// Leaf is the certificate in use.
-func (s *Store) Leaf() *x509.Certificate { return s.get().cert.Leaf }
-
-// Reload reads the files again, changed or not. After an error, the certificates loaded
-// before stay in use. If the peers were the reason, Watch keeps trying.
+// Reload rereads the files unconditionally. On error the previous certificates stay in use; if the
+// peers rejected the new certificates, Watch keeps retrying.
 func (s *Store) Reload() error {
 	s.mu.Lock()
 	s.looked.Store(s.now().UnixNano())
@@ -128,8 +122,8 @@ func (s *Store) wakeWatch() {
 	}
 }
 
-// get returns the certificates in use. If the files were not checked for a while, it
-// checks them first. Handshakes call it, so an idle node does nothing.
+// get returns the current certificates, first checking the files if a check is due. Checks are
+// driven by handshakes, so an idle node does no work.
 func (s *Store) get() *loaded {
 	now, last := s.now().UnixNano(), s.looked.Load()
 	if now-last >= int64(lookEvery) && s.looked.CompareAndSwap(last, now) {
@@ -138,9 +132,8 @@ func (s *Store) get() *loaded {
 	return s.current.Load()
 }
 
-// look reads the files if they have changed. Files are replaced one after the other, so
-// they may not fit together yet. Then look keeps the old ones, and tries again after the
-// next change.
+// reloadIfChanged reloads the files if they have changed. Operators replace files one at a time, so
+// they may be inconsistent; the old certificates then stay in use until the next change.
 func (s *Store) look() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -150,12 +143,12 @@ func (s *Store) look() {
 	}
 	s.seen = now
 	if err := s.replaceLocked(); err != nil {
-		s.log.Warn("the changed certificate files cannot be used; the old certificates stay in use", "error", err)
+		s.log.Warn("cannot load changed certificate files; the old certificates stay in use", "error", err)
 	}
 	s.wakeWatch()
 }
 
-// replaceLocked loads the files. They become pending if the peers must accept them first.
+// replaceLocked loads the files, and leaves them pending if the peers must accept them first.
 func (s *Store) replaceLocked() error {
 	l, err := s.load()
 	if err == nil && s.node != "" {
@@ -183,13 +176,13 @@ func (s *Store) warnOfEnd(l *loaded) {
 	end := l.cert.Leaf.NotAfter
 	switch left := end.Sub(s.now()); {
 	case left < 0:
-		s.log.Error("the certificate has expired: clients and nodes that check it can no longer connect", "file", s.files.Cert, "expired", end.UTC().Format(time.RFC3339))
+		s.log.Error("certificate has expired; clients and peers that verify it cannot connect", "file", s.files.Cert, "expired", end.UTC().Format(time.RFC3339))
 	case left < expiresSoon:
 		s.log.Warn("the certificate expires soon", "file", s.files.Cert, "expires", end.UTC().Format(time.RFC3339))
 	}
 }
 
-// stat returns the state of the files, nil for one that it cannot read.
+// stat returns the metadata of the files, with nil for any it cannot stat.
 func (f Files) stat() (all stamps) {
 	for i, path := range []string{f.Cert, f.Key, f.CA} {
 		info, err := uring.Isolated(func() (os.FileInfo, error) { return os.Stat(path) })
@@ -200,7 +193,7 @@ func (f Files) stat() (all stamps) {
 	return all
 }
 
-// load reads the files and checks that they belong together.
+// load reads the files and checks that the key matches the certificate.
 func (s *Store) load() (*loaded, error) {
 	certText, err := s.readPEM(s.files.Cert)
 	if err != nil {
@@ -224,7 +217,7 @@ func (s *Store) load() (*loaded, error) {
 	return l, nil
 }
 
-// Clients is the TLS configuration for a Redis or HTTP port.
+// Clients returns the TLS configuration for a RESP or HTTP port.
 func (s *Store) Clients() *tls.Config {
 	return &tls.Config{
 		MinVersion:         tls.VersionTLS12,
@@ -240,16 +233,16 @@ func (s *Store) clientConfig(l *loaded) *tls.Config {
 	case AuthOptional:
 		c.ClientAuth, c.ClientCAs = tls.VerifyClientCertIfGiven, l.roots
 	}
-	// Nobody checks the certificate again when a session is resumed.
+	// A resumed session would skip certificate verification.
 	c.SessionTicketsDisabled = c.ClientAuth != tls.NoClientCert
 	return c
 }
 
-// config is what all TLS configurations have in common.
+// config returns the base of all TLS configurations.
 func (l *loaded) config() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{*l.cert},
-		// Small first records help web pages. Here they cost throughput.
+		// Small initial records help browsers but cost throughput here.
 		DynamicRecordSizingDisabled: true,
 	}
 }

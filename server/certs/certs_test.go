@@ -36,7 +36,7 @@ func TestClientsAreAskedForCertificates(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				// The client shows it even if the server does not list this CA.
+				// Present the certificate even if the server does not list its CA.
 				client.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 			}
 			_, atServer, atClient := meet(t, s.Clients(), client)
@@ -64,7 +64,7 @@ func TestCertificatesAreReloaded(t *testing.T) {
 	s := open(t, filesOf(dir, "node1"), AuthNo, log)
 	serial := func() string {
 		t.Helper()
-		s.looked.Store(0) // a second has passed
+		s.looked.Store(0) // force a check
 		state, _, err := meet(t, s.Clients(), trusting(t, dir))
 		if err != nil {
 			t.Fatal(err)
@@ -82,8 +82,7 @@ func TestCertificatesAreReloaded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// The files are replaced one after the other. Meanwhile they do not fit together, and the
-	// old ones stay in use.
+	// The old certificates stay in use while the files are inconsistent.
 	replace(fresh.Cert, s.files.Cert)
 	if got := serial(); got != first {
 		t.Fatal("a certificate without its key is in use")

@@ -5,8 +5,8 @@ import (
 	"log/slog"
 )
 
-// Dialing returns the TLS configuration of a client. Without a CA it trusts those of the machine,
-// and without a certificate it shows none.
+// ClientConfig returns the TLS configuration for dialing a server. Without a CA file it trusts the
+// system roots. The client certificate is optional.
 func Dialing(files Files, log *slog.Logger) (c *tls.Config, err error) {
 	s := &Store{files: files, log: log}
 	c = &tls.Config{MinVersion: tls.VersionTLS12}

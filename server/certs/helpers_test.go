@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// lines is a log that a test can read.
+// logBuffer is a log that a test can read.
 type lines struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
@@ -37,7 +37,7 @@ func (l *lines) String() string {
 
 func (l *lines) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
 
-// made makes a directory with a CA and certificates for two nodes and a client.
+// newCertDir returns a directory with a CA and certificates for two nodes and a client.
 func made(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "certs")
@@ -52,7 +52,7 @@ func mustMake(t *testing.T, o Order) {
 	}
 }
 
-// filesOf returns the files for a name in a directory filled by Make.
+// filesOf returns the files for name in a directory created by Generate.
 func filesOf(dir, name string) Files {
 	return Files{filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key"), filepath.Join(dir, "ca.crt")}
 }
@@ -88,8 +88,8 @@ func signed(t *testing.T, dir, name string, change func(*x509.Certificate)) File
 	return filesOf(dir, name)
 }
 
-// meet runs a handshake between two ends and returns the error of each. A byte goes each
-// way, because a TLS 1.3 client is done before the server has checked its certificate.
+// connect runs a handshake and returns each side's error. It sends a byte each way, because a TLS
+// 1.3 client finishes before the server has verified its certificate.
 func meet(t *testing.T, server, client *tls.Config) (state tls.ConnectionState, atServer, atClient error) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -127,7 +127,7 @@ func meet(t *testing.T, server, client *tls.Config) (state tls.ConnectionState, 
 	return state, <-done, atClient
 }
 
-// trusting is the configuration of a client that trusts the CA in dir.
+// trusting returns a client configuration that trusts the CA in dir.
 func trusting(t *testing.T, dir string, own ...Files) *tls.Config {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(dir, "ca.crt"))
@@ -145,3 +145,6 @@ func trusting(t *testing.T, dir string, own ...Files) *tls.Config {
 	}
 	return c
 }
+
+// Leaf returns the certificate in use.
+func (s *Store) Leaf() *x509.Certificate { return s.get().cert.Leaf }

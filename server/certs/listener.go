@@ -13,44 +13,48 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/resp/rawconn"
+
+	"golang.org/x/time/rate"
 )
 
 const (
-	// handshakeTime is how long a client may take for its handshake.
 	handshakeTime = 10 * time.Second
-	// refuseTime is how long a client that uses the wrong protocol has to read the refusal.
+	// rejectTimeout and maxDrainBytes bound the time and input spent on rejecting a client that
+	// uses the wrong protocol.
 	refuseTime  = 200 * time.Millisecond
 	refuseBytes = 64 << 10
-	// farewellTime is how long Close may take to send TLS's closing message.
+	// closeNotifyTimeout bounds how long Close waits to send close_notify.
 	farewellTime = 20 * time.Millisecond
-	// warnEvery is the time between two warnings of the same kind, so that clients cannot
-	// fill the log.
+	// warnInterval rate-limits each kind of warning, so that clients cannot flood the log.
 	warnEvery = time.Minute
 )
 
-// Words are a port's plaintext answers to clients that use the wrong protocol.
+// Rejections holds a port's plaintext replies to clients that use the wrong protocol.
 type Words struct {
-	Port string // the port's name in the log
-	// UseTLS answers plaintext on a TLS port, NoTLS answers TLS on a plaintext port.
+	Port string // port name for the log
+	// UseTLS is the reply to plaintext on a TLS port, NoTLS to TLS on a plaintext port.
 	UseTLS, NoTLS string
 }
 
-// Port is a listener for clients, with TLS or without.
+// Port is a client listener, with or without TLS.
 type Port struct {
 	*net.TCPListener
 	tls   *tls.Config // nil for plaintext
 	words Words
 	log   *slog.Logger
-	wrong sparing // limits warnings of clients that use the wrong protocol
-	cert  sparing // limits warnings of failed handshakes
+
+	protocolWarning, handshakeWarning rate.Sometimes
 }
 
-// NewPort makes a Port of a listener. It uses TLS unless config is nil.
+// NewPort wraps ln. The port uses TLS unless config is nil.
 func NewPort(ln *net.TCPListener, config *tls.Config, words Words, log *slog.Logger) *Port {
-	return &Port{TCPListener: ln, tls: config, words: words, log: log}
+	return &Port{
+		TCPListener: ln, tls: config, words: words, log: log,
+		protocolWarning: rate.Sometimes{Interval: warnEvery}, handshakeWarning: rate.Sometimes{Interval: warnEvery},
+	}
 }
 
-// Accept returns a connection at once. The first read or write does the TLS handshake.
+// Accept returns the next connection. The TLS handshake is deferred to its first read or write.
 func (p *Port) Accept() (net.Conn, error) {
 	c, err := p.AcceptTCP()
 	if err != nil {
@@ -62,11 +66,11 @@ func (p *Port) Accept() (net.Conn, error) {
 	return &Conn{Conn: tls.Server(rawconn.New(c), p.tls), tcp: c, port: p}, nil
 }
 
-// plainConn is a client's connection without TLS.
+// plainConn is a client connection without TLS.
 type plainConn struct {
 	*rawconn.Conn
 	port  *Port
-	heard bool // something was read; only the reader uses this field
+	heard bool // the first bytes were checked; used only by the reader
 }
 
 // Read implements net.Conn.
@@ -81,8 +85,8 @@ func (c *plainConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Vet refuses the client if its first bytes are those of a TLS handshake: its record type, then
-// major version 3. Who reads them from the socket, and not with Read, calls it.
+// Vet rejects the client if its first bytes are a TLS handshake record (type 0x16, major version
+// 3). Callers that read the socket directly, bypassing Read, must call Vet themselves.
 func (c *plainConn) Vet(first []byte) error {
 	c.heard = true
 	if bytes.HasPrefix(first, []byte{0x16, 0x03}) {
@@ -94,20 +98,21 @@ func (c *plainConn) Vet(first []byte) error {
 
 var errWrongLanguage = errors.New("TLS on a plaintext port, or plaintext on a TLS port")
 
-// Conn is a client's connection with TLS.
+// Conn is a client connection with TLS.
 type Conn struct {
 	*tls.Conn
 	tcp  *net.TCPConn
 	port *Port
 	once sync.Once
-	err  error // the handshake's; set within once
+	err  error // handshake result; set by once
 	done atomic.Bool
 }
 
-// TCP returns the TCP connection below TLS, for its socket options.
+// TCP returns the underlying connection, for setting socket options.
 func (c *Conn) TCP() *net.TCPConn { return c.tcp }
 
-// Shaken reports whether the handshake is done. Until then a write waits for the client.
+// Shaken reports whether the handshake has succeeded. Until then, writes block on the
+// client.
 func (c *Conn) Shaken() bool { return c.done.Load() }
 
 // Read implements net.Conn.
@@ -126,7 +131,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// CloseWrite closes this side's half of the connection.
+// CloseWrite shuts down the writing side of the connection.
 func (c *Conn) CloseWrite() error {
 	if c.Shaken() {
 		if err := c.Conn.CloseWrite(); err != nil {
@@ -136,16 +141,16 @@ func (c *Conn) CloseWrite() error {
 	return c.tcp.CloseWrite()
 }
 
-// Close implements net.Conn. TLS sends a closing message, which waits if the client does
-// not read. Close gives it little time, because its caller must not wait.
+// Close implements net.Conn. Sending close_notify blocks if the client is not reading, so Close
+// gives up after closeNotifyTimeout.
 func (c *Conn) Close() error {
 	late := time.AfterFunc(farewellTime, func() { c.tcp.Close() })
 	defer late.Stop()
 	return c.Conn.Close()
 }
 
-// shake does the handshake once. A timer limits it, because the connection's deadlines
-// belong to the callers of Read and Write.
+// handshake runs the TLS handshake once. It uses a timer because the connection's deadlines belong
+// to the callers of Read and Write.
 func (c *Conn) shake() error {
 	c.once.Do(func() {
 		late := time.AfterFunc(handshakeTime, func() { c.tcp.Close() })
@@ -159,24 +164,24 @@ func (c *Conn) shake() error {
 	return c.err
 }
 
-// explain logs why a handshake failed. It answers a client that uses plaintext.
+// handshakeFailed logs a failed handshake, and replies to a client that sent plaintext.
 func (p *Port) explain(c *Conn, err error) {
 	var header tls.RecordHeaderError
 	switch {
 	case errors.As(err, &header) && header.Conn != nil:
 		p.refuse(c.tcp, p.words.UseTLS, "a client uses plaintext on a TLS port")
 	case errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, syscall.ECONNRESET): // the client left
-	case p.cert.may():
-		p.log.Warn("a client's TLS handshake failed", "port", p.words.Port, "client", c.RemoteAddr().String(), "error", err)
+	default:
+		p.handshakeWarning.Do(func() {
+			p.log.Warn("a client's TLS handshake failed", "port", p.words.Port, "client", c.RemoteAddr().String(), "error", err)
+		})
 	}
 }
 
-// refuse answers in plaintext. Then it reads the rest of the client's input, because
-// closing a socket with unread input would lose the answer.
+// reject replies in plaintext and then drains the client's input, because closing a socket with
+// unread data could discard the reply.
 func (p *Port) refuse(c *net.TCPConn, answer, why string) {
-	if p.wrong.may() {
-		p.log.Warn(why, "port", p.words.Port, "client", c.RemoteAddr().String())
-	}
+	p.protocolWarning.Do(func() { p.log.Warn(why, "port", p.words.Port, "client", c.RemoteAddr().String()) })
 	_ = c.SetDeadline(time.Now().Add(refuseTime))
 	if _, err := c.Write([]byte(answer)); err != nil || c.CloseWrite() != nil {
 		return
@@ -184,22 +189,14 @@ func (p *Port) refuse(c *net.TCPConn, answer, why string) {
 	_, _ = io.CopyN(io.Discard, c, refuseBytes)
 }
 
-// sparing limits how often something is logged.
-type sparing struct{ last atomic.Int64 }
-
-func (s *sparing) may() bool {
-	now, last := time.Now().UnixNano(), s.last.Load()
-	return (last == 0 || now-last >= int64(warnEvery)) && s.last.CompareAndSwap(last, now)
-}
-
-// RESPWords are the answers of a port for Redis clients.
+// RESPRejections are the replies of a RESP port.
 var RESPWords = Words{
 	Port:   "resp",
 	UseTLS: "-ERR this port accepts only TLS; connect with TLS (redis-cli --tls)\r\n",
 	NoTLS:  "-ERR this port does not use TLS; connect without it, or start the node with --tls-cert-file\r\n",
 }
 
-// HTTPWords are the answers of a port for HTTP.
+// HTTPRejections are the replies of an HTTP port.
 var HTTPWords = Words{
 	Port:   "http",
 	UseTLS: httpRefusal("this port accepts only TLS: use https"),
@@ -207,8 +204,6 @@ var HTTPWords = Words{
 }
 
 func httpRefusal(why string) string {
-	var b bytes.Buffer
-	b.WriteString("HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n")
-	b.WriteString(`{"error":"` + why + `"}` + "\n")
-	return b.String()
+	return "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n" +
+		`{"error":"` + why + `"}` + "\n"
 }

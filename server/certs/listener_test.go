@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// echo is a port that sends back what it reads.
+// echo starts an echo server and returns its address.
 func echo(t *testing.T, config *tls.Config, log *lines) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// TestClosingDoesNotWait: closing a connection does not wait for a client that does not
-// read.
+// Close does not block on a client that is not reading.
 func TestClosingDoesNotWait(t *testing.T) {
 	dir := made(t)
 	s := open(t, filesOf(dir, "node1"), AuthNo, &lines{})
@@ -41,7 +40,7 @@ func TestClosingDoesNotWait(t *testing.T) {
 	select {
 	case err := <-stuck:
 		t.Fatalf("the client took everything: %v", err)
-	case <-time.After(100 * time.Millisecond): // the buffers are full by now; if not, the test is only easier to pass
+	case <-time.After(100 * time.Millisecond): // let the buffers fill; being early cannot fail the test
 	}
 	start := time.Now()
 	c.Close()

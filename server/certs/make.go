@@ -23,28 +23,28 @@ import (
 )
 
 const (
-	// caDays is how long a new CA is valid.
+	// caDays is the validity period of a new CA.
 	caDays = 3650
-	// backdate makes a certificate valid at once on machines whose clock is a little slow.
+	// backdate allows for clock skew between machines.
 	backdate = 5 * time.Minute
 	caName   = "ca"
 )
 
-// Order says what Make makes.
+// GenerateOptions specifies the certificates that Generate creates.
 type Order struct {
 	Dir string
-	// Nodes are node ids. Each gets a certificate that is valid for that node only.
+	// Nodes lists node IDs. Each gets a certificate valid only for that node.
 	Nodes []string
-	// Hosts are the names and IP addresses at which clients reach the nodes.
+	// Hosts lists the DNS names and IP addresses at which clients reach the nodes.
 	Hosts []string
-	// Clients are names. Each gets a certificate that is valid for clients only.
+	// Clients lists client names. Each gets a client-only certificate.
 	Clients []string
 	Days    int
 }
 
-// Make writes certificates and keys into a directory, as NAME.crt and NAME.key, and
-// returns the paths of the new files. If the directory has a CA (ca.crt and ca.key), that
-// one signs; otherwise Make makes one. If any of the files already exists, Make writes none.
+// Generate writes NAME.crt and NAME.key files to o.Dir and returns their paths. It signs with the
+// directory's CA (ca.crt and ca.key), creating the CA if necessary. It writes nothing if any output
+// file already exists.
 func Make(o Order) (paths []string, err error) {
 	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
 		return nil, err
@@ -84,13 +84,12 @@ func Make(o Order) (paths []string, err error) {
 	return w.flush()
 }
 
-// authority is a CA.
 type authority struct {
 	cert *x509.Certificate
 	key  crypto.Signer
 }
 
-// loadCA returns the CA in a directory, or nil if there is none.
+// loadCA returns the CA in dir, or nil if there is none.
 func loadCA(dir string) (*authority, error) {
 	certPath, keyPath := filepath.Join(dir, caName+".crt"), filepath.Join(dir, caName+".key")
 	certText, certErr := textfile.Read(certPath)
@@ -125,7 +124,7 @@ func loadCA(dir string) (*authority, error) {
 	return &authority{cert, signer}, nil
 }
 
-// writer collects files, so that none is written before all are made.
+// writer buffers files so that none is written until all are generated.
 type writer struct {
 	dir   string
 	files []file
@@ -155,7 +154,7 @@ func (w *writer) makeCA(now time.Time) (*authority, error) {
 	return &authority{cert, key}, w.add(caName, der, key)
 }
 
-// sign makes a key and its certificate.
+// sign generates a key and a certificate signed by ca.
 func (w *writer) sign(name string, t *x509.Certificate, ca *authority) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -189,7 +188,6 @@ func (w *writer) add(name string, der []byte, key *ecdsa.PrivateKey) error {
 	return nil
 }
 
-// flush writes the files.
 func (w *writer) flush() (paths []string, err error) {
 	for _, f := range w.files {
 		out, err := os.OpenFile(f.name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -205,12 +203,9 @@ func (w *writer) flush() (paths []string, err error) {
 	return paths, nil
 }
 
-// template is what all certificates have in common.
+// template returns the fields common to all certificates.
 func template(name string, now, end time.Time) *x509.Certificate {
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		panic(err) // crypto/rand never fails
-	}
+	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)) // never fails
 	return &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: name, Organization: []string{"RaftKV"}},
 		NotBefore: now.Add(-backdate), NotAfter: end,

@@ -10,14 +10,14 @@ import (
 	"strings"
 )
 
-// A certificate names its node by a URI: raftkv:node:ID.
+// A certificate identifies its node by the URI raftkv:node:ID.
 const (
 	nodeScheme = "raftkv"
 	nodeName   = "node:"
 )
 
-// NodeOf returns the id of the node that a certificate names, or "". Such a certificate
-// is valid for that node only, at any address.
+// NodeOf returns the node ID in c, or "". A certificate with a node ID is valid only for that node,
+// at any address.
 func NodeOf(c *x509.Certificate) string {
 	for _, u := range c.URIs {
 		if id, ok := strings.CutPrefix(u.Opaque, nodeName); ok && u.Scheme == nodeScheme {
@@ -29,9 +29,8 @@ func NodeOf(c *x509.Certificate) string {
 
 func nodeURI(id string) *url.URL { return &url.URL{Scheme: nodeScheme, Opaque: nodeName + id} }
 
-// CheckNode returns an error of one line if other nodes would refuse the certificate of
-// this node, whose id is given. So the operator sees the reason here, and not only in the
-// logs of the others. From then on, changed files must pass the same check.
+// CheckNode returns a single-line error if peers would reject this node's certificate, so that the
+// operator sees the cause locally. From then on, reloaded files must pass the same check.
 func (s *Store) CheckNode(id string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,7 +48,7 @@ func (s *Store) checkNode(l *loaded, id string) error {
 	return nil
 }
 
-// verifyOwn checks the certificate of own against the CAs of l.
+// verifyOwn verifies own's certificate against l's CAs.
 func (l *loaded) verifyOwn(own *loaded) error {
 	chain, err := x509.ParseCertificates(slices.Concat(own.cert.Certificate...))
 	if err != nil {
@@ -58,47 +57,47 @@ func (l *loaded) verifyOwn(own *loaded) error {
 	return l.verifyNode(chain, "")
 }
 
-// AcceptNode is the TLS configuration for connections from other nodes.
+// AcceptNode returns the TLS configuration for connections from peers.
 func (s *Store) AcceptNode() *tls.Config {
 	c := s.get().acceptConfig()
 	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		if l := s.pending.Load(); l != nil && slices.Contains(hello.SupportedProtos, pendingProto) {
 			return l.acceptConfig(), nil
 		}
-		return nil, nil // keeps c
+		return nil, nil // use c
 	}
 	return c
 }
 
 func (l *loaded) acceptConfig() *tls.Config {
 	c := l.nodeConfig("")
-	c.ClientAuth = tls.RequireAnyClientCert // verifyNode checks it
+	c.ClientAuth = tls.RequireAnyClientCert // verified by verifyNode
 	return c
 }
 
-// DialNode is the TLS configuration for a connection to the node at that host.
+// DialNode returns the TLS configuration for dialing the peer at host.
 func (s *Store) DialNode(host string) *tls.Config { return s.get().dialConfig(host) }
 
 func (l *loaded) dialConfig(host string) *tls.Config {
 	c := l.nodeConfig(host)
 	c.ServerName = host
-	c.InsecureSkipVerify = true // verifyNode checks the certificate instead
+	c.InsecureSkipVerify = true // verified by verifyNode
 	return c
 }
 
 func (l *loaded) nodeConfig(host string) *tls.Config {
 	c := l.config()
-	// Sessions are not resumed, so every connection shows a certificate. Also, no session
-	// ticket is sent after the handshake, where it would look like an answer.
+	// Without resumption every connection presents a certificate, and no session ticket arrives
+	// after the handshake to be mistaken for a response.
 	c.SessionTicketsDisabled = true
 	c.VerifyConnection = func(cs tls.ConnectionState) error { return l.verifyNode(cs.PeerCertificates, host) }
 	return c
 }
 
-// verifyNode returns nil if a chain belongs to a node of the CA. The first certificate is
-// the node's own. A node is both client and server, so its certificate must be valid for
-// both: a client's certificate must not give access to the log. If the certificate names a
-// node, the caller compares it with the id in the handshake. Otherwise it must have host.
+// verifyNode verifies a peer's certificate chain, leaf first. The leaf must allow both server and
+// client authentication, so that a client certificate cannot access the log. If the leaf has a node
+// ID, the caller must compare it with the ID in the transport handshake; otherwise the leaf must be
+// valid for host.
 func (l *loaded) verifyNode(chain []*x509.Certificate, host string) error {
 	if len(chain) == 0 {
 		return errors.New("no certificate")

@@ -19,7 +19,7 @@ func TestNodesCheckEachOther(t *testing.T) {
 	for _, c := range []struct {
 		name            string
 		acceptor, other Files
-		accepts, dials  bool // whether the other node gets in when it dials, and when it is dialled
+		accepts, dials  bool // whether inbound and outbound connections succeed
 	}{
 		{"another node", filesOf(dir, "node1"), filesOf(dir, "node2"), true, true},
 		{"of no name, at its host", filesOf(dir, "node1"), unnamed, true, true},
@@ -72,8 +72,8 @@ func TestCheckNode(t *testing.T) {
 	}
 }
 
-// Changed files must pass the same check as at the start. With another node's certificate, a
-// node would lose its connections to all others, one after the other.
+// Reloaded files must pass CheckNode too. With another node's certificate, a node would gradually
+// lose all its peer connections.
 func TestCheckNodeHoldsForFilesReadAgain(t *testing.T) {
 	dir, log := made(t), &lines{}
 	own, other := filesOf(dir, "node1"), filesOf(dir, "node2")
@@ -87,7 +87,7 @@ func TestCheckNodeHoldsForFilesReadAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s.looked.Store(0) // a second has passed
+	s.looked.Store(0) // force a check
 	if s.Leaf() != first || !strings.Contains(log.String(), `certificate of node \"node2\"`) {
 		t.Errorf("the certificate of %s is in use; the log says %q", NodeOf(s.Leaf()), log)
 	}

@@ -12,21 +12,21 @@ import (
 )
 
 var (
-	// begins matches where the parts of a PEM file begin.
+	// pemBegin matches the start of a PEM block.
 	begins = regexp.MustCompile(`(?m)^-----BEGIN `)
-	// indent matches the indent of text that was copied from an indented file.
+	// indent matches leading white space, as left by copying from an indented file.
 	indent = regexp.MustCompile(`(?m)^[ \t]+`)
 )
 
-// readPEM returns the text of a PEM file. It warns of damaged parts, because the standard
-// library skips those silently, and a CA would be missing without a word.
+// readPEM returns the normalized text of a PEM file. It warns about corrupt blocks, which
+// encoding/pem skips silently.
 func (s *Store) readPEM(path string) ([]byte, error) {
 	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("%s cannot be read: %w", path, err)
 	}
 	text = indent.ReplaceAll(text, nil)
-	// Files joined without a line break between them have two marks on one line.
+	// Files concatenated without a newline have two markers on one line.
 	text = bytes.ReplaceAll(text, []byte("----------BEGIN "), []byte("-----\n-----BEGIN "))
 	parts := begins.FindAllIndex(text, -1)
 	if len(parts) == 0 {
@@ -40,7 +40,7 @@ func (s *Store) readPEM(path string) ([]byte, error) {
 		line := 1 + bytes.Count(text[:at[0]], []byte("\n"))
 		switch block, _ := pem.Decode(text[at[0]:end]); {
 		case block == nil:
-			s.log.Warn("a part of a PEM file is damaged and is ignored; copy it again", "file", path, "line", line)
+			s.log.Warn("ignoring damaged PEM block; copy the file again", "file", path, "line", line)
 		case block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != "":
 			return nil, fmt.Errorf("%s, line %d: the private key is encrypted: decrypt it with openssl pkey -in %s -out FILE, and use FILE", path, line, path)
 		}
@@ -48,7 +48,6 @@ func (s *Store) readPEM(path string) ([]byte, error) {
 	return text, nil
 }
 
-// readRoots returns the CA certificates in a file.
 func (s *Store) readRoots(path string) (*x509.CertPool, error) {
 	text, err := s.readPEM(path)
 	if err != nil {

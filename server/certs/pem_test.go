@@ -11,7 +11,7 @@ import (
 	"unicode/utf16"
 )
 
-// Certificates and keys are often copied with editors and shells, and from other files.
+// Certificates and keys are often mangled by editors, shells and copy-paste.
 func TestFilesAsTheyAreSaved(t *testing.T) {
 	dir := made(t)
 	whole := filesOf(dir, "node1")

@@ -8,38 +8,40 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 const (
-	// retryEvery is the time between two attempts to verify pending certificates.
+	// retryInterval is the time between attempts to verify pending certificates.
 	retryEvery = 2 * time.Second
-	// pendingProto is the ALPN name with which a node asks a peer to use its pending certificates.
-	// A peer that has none, or runs an older release, ignores it.
+	// pendingProto is the ALPN protocol that asks a peer to use its pending certificates. Peers
+	// that have none, or run an older release, ignore it.
 	pendingProto = "raftkv-pending"
 )
 
-// Peers are the other members of a node's cluster.
+// Peers gives access to the other cluster members.
 type Peers struct {
-	// Host is the name or address at which they dial this node.
+	// Host is the name or address at which peers dial this node.
 	Host string
-	// Probe opens a new connection to each of them with the given configuration, and returns the
-	// results by node id.
+	// Probe opens a new connection to each peer with the given configuration, and returns the
+	// results by node ID.
 	Probe func(ctx context.Context, secure func(host string) *tls.Config) map[string]error
 }
 
-// VerifyWith keeps changed files pending from now on, until the peers accept them. The caller must
-// run Watch.
+// VerifyWith makes changed files stay pending until the peers accept them. The caller must run
+// Watch.
 func (s *Store) VerifyWith(p Peers) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.peers = &p
 }
 
-// Watch verifies pending certificates until ctx ends. It keeps trying, because the peers' files may
-// change too.
+// Watch verifies pending certificates until ctx is done. It retries after a failure, because the
+// peers' files may change too.
 func (s *Store) Watch(ctx context.Context) {
 	var retry <-chan time.Time
-	var warned sparing
+	warning := rate.Sometimes{Interval: warnEvery}
 	for {
 		select {
 		case <-s.changed:
@@ -51,15 +53,15 @@ func (s *Store) Watch(ctx context.Context) {
 		s.get() // the files may have changed again
 		if err := s.verifyPending(ctx); err != nil && ctx.Err() == nil {
 			retry = time.After(retryEvery)
-			if warned.may() {
-				s.log.Warn("the changed certificate files are not in use yet; do not restart this node with them", "error", err)
-			}
+			warning.Do(func() {
+				s.log.Warn("changed certificate files failed peer verification; do not restart this node with them", "error", err)
+			})
 		}
 	}
 }
 
-// verifyPending puts the pending certificates into use if the peers accept them. It does not hold
-// mu while it connects, because the peers may be connecting to this node for the same purpose.
+// verifyPending activates the pending certificates if the peers accept them. It releases mu while
+// dialing, because the peers may be probing this node at the same time.
 func (s *Store) verifyPending(ctx context.Context) error {
 	s.mu.Lock()
 	peers, old, next := s.peers, s.current.Load(), s.pending.Load()
@@ -78,7 +80,7 @@ func (s *Store) verifyPending(ctx context.Context) error {
 	return nil
 }
 
-// accept returns nil if replacing old by next costs no connection to a peer.
+// accept returns nil if switching from old to next loses connectivity to no peer.
 func (p *Peers) accept(ctx context.Context, old, next *loaded) error {
 	withNext := p.Probe(ctx, next.dialConfig)
 	if len(withNext) == 0 {
@@ -90,7 +92,7 @@ func (p *Peers) accept(ctx context.Context, old, next *loaded) error {
 	if errors.Join(slices.Collect(maps.Values(withNext))...) == nil {
 		return nil
 	}
-	// Peers that got a new CA at the same time are waiting for this node in turn.
+	// Peers that received a new CA at the same time may be waiting for this node.
 	withPending := p.Probe(ctx, func(host string) *tls.Config {
 		c := next.dialConfig(host)
 		c.NextProtos = []string{pendingProto}
@@ -105,9 +107,9 @@ func (p *Peers) accept(ctx context.Context, old, next *loaded) error {
 		case err == nil || probed && pendingErr == nil:
 			gains = gains || withOld[id] != nil
 		case withOld[id] == nil:
-			return fmt.Errorf("member %s cannot be reached with them: %w", id, err)
+			return fmt.Errorf("member %s cannot be reached with the new certificates: %w", id, err)
 		default:
-			unverified = fmt.Errorf("they change the CA, and member %s cannot confirm that it trusts it: %w", id, err)
+			unverified = fmt.Errorf("cannot verify that member %s trusts the new CA: %w", id, err)
 		}
 	}
 	if gains || replaces(old, next) {
@@ -116,14 +118,13 @@ func (p *Peers) accept(ctx context.Context, old, next *loaded) error {
 	return unverified
 }
 
-// replaces reports whether next is safe for a peer that cannot be asked. Such a peer presumably
-// trusts what old trusts and has a certificate of the same CA. If old has expired, there is nothing
-// to lose.
+// safeUnverified reports whether next is safe for an unreachable peer, assuming the peer shares
+// old's CA. If old has expired, there is nothing to lose.
 func replaces(old, next *loaded) bool {
 	return old.verifyOwn(old) != nil || old.verifyOwn(next) == nil && next.verifyOwn(old) == nil
 }
 
-// verifyHost returns nil if a peer that dials host would accept the name in the certificate.
+// verifyHost returns nil if a peer dialing host would accept the certificate's name.
 func (l *loaded) verifyHost(host string) error {
 	if NodeOf(l.cert.Leaf) != "" {
 		return nil

@@ -45,7 +45,7 @@ func (m *member) accept(secure func(string) *tls.Config) error {
 	return errors.Join(atServer, atClient)
 }
 
-// write replaces the member's files by a certificate and the CAs of some directories.
+// write replaces the member's files with a certificate and the CAs in caDirs.
 func (m *member) write(own Files, caDirs ...string) {
 	m.t.Helper()
 	sources := map[string][]string{m.files.Cert: {own.Cert}, m.files.Key: {own.Key}}
@@ -67,7 +67,7 @@ func (m *member) write(own Files, caDirs ...string) {
 	}
 }
 
-// reload checks that the files come into use, or are refused with an error that contains want.
+// reload expects the files to be accepted, or rejected with an error containing want.
 func (m *member) reload(want string) {
 	m.t.Helper()
 	before := m.current.Load()
@@ -101,13 +101,13 @@ func TestRotation(t *testing.T) {
 		b.write(filesOf(old, b.id), old, fresh)
 		b.reload("")
 		a.write(filesOf(fresh, a.id), fresh)
-		a.reload("member node2 cannot be reached with them")
+		a.reload("member node2 cannot be reached with the new certificates")
 		wantConnected(t, a, b)
 	})
 	t.Run("all files replaced on one node, then on the other", func(t *testing.T) {
 		a, b := pair(t, old)
 		a.write(filesOf(fresh, a.id), fresh)
-		a.reload("member node2 cannot be reached with them")
+		a.reload("member node2 cannot be reached with the new certificates")
 		wantConnected(t, a, b)
 		b.write(filesOf(fresh, b.id), fresh)
 		b.reload("")

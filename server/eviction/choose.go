@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// selection chooses the victims of one entry.
+// selection chooses the victims for one log entry.
 type selection struct {
 	*Evictor
 	keys    *fsm.Choices
@@ -17,11 +17,11 @@ type selection struct {
 	uses    *uses
 	now     time.Time
 	need    int64 // bytes to free
-	most    int   // victims
+	most    int
 	victims []fsm.Victim
 }
 
-// run chooses victims until they free enough. Expired keys that still take memory come first.
+// run chooses victims until they free enough memory, starting with expired keys.
 func (s *selection) run() {
 	if due, ok := s.machine.NextDue(); ok && due <= s.machine.Now() {
 		s.soonest(true)
@@ -38,7 +38,7 @@ func (s *selection) run() {
 
 func (s *selection) done() bool { return s.need <= 0 || len(s.victims) >= s.most }
 
-// take chooses a key, unless it is chosen already.
+// take adds a key to the victims unless it is already chosen.
 func (s *selection) take(c fsm.Choice) {
 	if s.chosen[c.Version] {
 		return
@@ -49,7 +49,8 @@ func (s *selection) take(c fsm.Choice) {
 	s.need -= c.Size
 }
 
-// soonest chooses the keys that expire first, or only those that have expired.
+// soonest chooses keys in expiry order. If expired is set, it takes only keys that have already
+// expired.
 func (s *selection) soonest(expired bool) {
 	for n := 16; !s.done() && n < 4*s.most; n *= 8 {
 		var found []fsm.Choice
@@ -61,19 +62,19 @@ func (s *selection) soonest(expired bool) {
 			})
 		}
 		slices.SortFunc(found, func(a, b fsm.Choice) int { return cmp.Compare(a.Expires, b.Expires) })
-		for _, c := range found[:min(n, len(found))] { // the order of later ones may be wrong
+		for _, c := range found[:min(n, len(found))] { // only the first n are globally ordered
 			if s.done() {
 				return
 			}
 			s.take(c)
 		}
 		if len(found) < n {
-			return // there are no more
+			return // no keys left
 		}
 	}
 }
 
-// random chooses any keys, from all databases by turns.
+// random chooses random keys, round-robin across databases.
 func (s *selection) random() {
 	for misses := 0; !s.done() && misses < mostMisses; {
 		misses++
@@ -92,15 +93,15 @@ func (s *selection) random() {
 	}
 }
 
-// mostMisses is how many samples in a row may bring nothing new: then nearly all is chosen.
+// maxMisses is the number of consecutive fruitless samples after which nearly all keys are assumed
+// chosen.
 const mostMisses = 100
 
-// mostSamples is how many keys are looked at for each victim, whatever maxmemory-samples says:
-// more would not choose better.
+// maxSamples caps maxmemory-samples; larger samples do not improve the choice.
 const mostSamples = 64
 
-// leastUsed chooses the keys that were used least, as Redis does: it looks at a few random
-// ones for each victim, and remembers the best of those that it did not choose.
+// leastUsed approximates LRU or LFU as Redis does: it samples a few keys per victim and keeps the
+// best candidates in a pool.
 func (s *selection) leastUsed() {
 	samples := int(min(s.settings.Samples.Load(), mostSamples))
 	for misses := 0; !s.done() && misses < mostMisses; {
@@ -127,7 +128,7 @@ func (s *selection) score(v fsm.Victim) uint64 {
 	return s.frequency().score(m, s.uses.ticks(s.now))
 }
 
-// best returns the best key of the pool that is still there and was not used since.
+// best pops the best pooled key that still exists and has not been accessed since it was sampled.
 func (s *selection) best() (fsm.Choice, bool) {
 	for {
 		v, score, ok := s.pool.pop()

@@ -1,6 +1,6 @@
-// Package eviction chooses the keys that a leader removes when maxmemory is reached, by the
-// cluster's maxmemory-policy, and remembers for that how this node's clients use the keys.
-// What it knows is this node's own and lost when it stops; the log only has what was chosen.
+// Package eviction chooses the keys that the leader evicts under maxmemory-policy, and tracks key
+// accesses for that purpose. Access statistics are node-local and not persisted; only the chosen
+// keys go into the log.
 package eviction
 
 import (
@@ -16,23 +16,23 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// Evictor is one node's. Plan must be called by one goroutine at a time, the other methods
-// by any.
+// Evictor is a node's eviction state. Calls to Plan must be serialized; all other methods are safe
+// for concurrent use.
 type Evictor struct {
 	machine  *fsm.Machine
 	settings *settings.Settings
 	now      func() time.Time
 	policy   atomic.Pointer[policy]
-	uses     atomic.Pointer[uses] // nil where the policy does not need it
+	uses     atomic.Pointer[uses] // nil unless the policy is LRU or LFU
 
-	// Only Plan uses these:
+	// The remaining fields are used only by Plan.
 	budget api.Budget // of the previous entry
 	growth forecast
 	pool   pool
-	chosen map[uint64]bool // the versions of the keys that are chosen already, or spared
+	chosen map[uint64]bool // versions of the keys already chosen or spared
 }
 
-// policy is a value of maxmemory-policy.
+// policy is a parsed maxmemory-policy.
 type policy struct {
 	name                                        string
 	evicts, volatile, recent, frequent, soonest bool
@@ -45,7 +45,7 @@ func parsePolicy(name string) *policy {
 	}
 }
 
-// New returns the Evictor of a Machine.
+// New returns an Evictor and registers it with m.
 func New(m *fsm.Machine, s *settings.Settings, now func() time.Time) *Evictor {
 	e := &Evictor{machine: m, settings: s, now: now, chosen: make(map[uint64]bool)}
 	m.OnSettings(e.learn)
@@ -53,8 +53,8 @@ func New(m *fsm.Machine, s *settings.Settings, now func() time.Time) *Evictor {
 	return e
 }
 
-// learn takes over the cluster's policy, or this node's own if the cluster has none. Nothing is
-// evicted while there are nodes that do not know how.
+// updatePolicy adopts the cluster's policy, falling back to this node's. Eviction is disabled until
+// the cluster version supports it.
 func (e *Evictor) learn(state *system.State) {
 	name := cmp.Or(e.settings.Policy, system.NoEviction)
 	if n, set := state.Chosen(system.MaxMemoryPolicy); set {
@@ -64,7 +64,7 @@ func (e *Evictor) learn(state *system.State) {
 		name = system.NoEviction
 	}
 	p := parsePolicy(name)
-	// An import that owns all keys would go on to change an evicted key, and so recreate a part of it.
+	// An exclusive import could later modify an evicted key and so recreate part of it.
 	p.evicts = p.evicts && state.Importing() == system.SharedImport
 	if old := e.policy.Swap(p); old != nil && *old == *p {
 		return
@@ -75,13 +75,13 @@ func (e *Evictor) learn(state *system.State) {
 	}
 }
 
-// Policy is the maxmemory-policy that counts.
+// Policy returns the effective maxmemory-policy.
 func (e *Evictor) Policy() string { return e.policy.Load().name }
 
-// Counts says whether uses matter at all.
+// TracksAccess reports whether the policy needs access statistics.
 func (e *Evictor) Counts() bool { return e.uses.Load() != nil }
 
-// Used notes that a client has used a key.
+// Used records an access to a key.
 func (e *Evictor) Used(db int, key []byte) {
 	if u := e.uses.Load(); u != nil {
 		u.note(db, key, e.now(), e.frequency())
@@ -92,8 +92,7 @@ func (e *Evictor) frequency() Frequency {
 	return Frequency{Factor: e.settings.LFUFactor.Load(), Decay: e.settings.LFUDecay.Load(), First: e.policy.Load().frequent}
 }
 
-// Idle returns for how many seconds a key was not used; ok is false unless the policy is an
-// LRU one.
+// Idle returns the seconds since a key was last accessed. ok is false unless the policy is LRU.
 func (e *Evictor) Idle(db int, key []byte) (seconds int64, ok bool) {
 	u := e.uses.Load()
 	if u == nil || e.policy.Load().frequent {
@@ -103,8 +102,7 @@ func (e *Evictor) Idle(db int, key []byte) (seconds int64, ok bool) {
 	return int64(time.Duration(m.idle(u.ticks(e.now()))) * tick / time.Second), true
 }
 
-// Frequency returns Redis's counter of a key's uses; ok is false unless the policy is an LFU
-// one.
+// Frequency returns a key's LFU counter. ok is false unless the policy is LFU.
 func (e *Evictor) Frequency(db int, key []byte) (n int64, ok bool) {
 	u := e.uses.Load()
 	if u == nil || !e.policy.Load().frequent {
@@ -114,14 +112,13 @@ func (e *Evictor) Frequency(db int, key []byte) (n int64, ok bool) {
 	return int64(e.frequency().now(m, u.ticks(e.now()))), true
 }
 
-// EvictsAny says whether any key may be evicted. Then there is always room for a write.
+// EvictsAny reports whether every key is evictable, in which case writes are always admitted.
 func (e *Evictor) EvictsAny() bool {
 	p := e.policy.Load()
 	return p.evicts && !p.volatile
 }
 
-// MakesRoom says whether a write may go through although maxmemory is reached: there are keys
-// that may be evicted.
+// CanEvict reports whether evictable keys exist, so that a write can be admitted at maxmemory.
 func (e *Evictor) MakesRoom() bool {
 	if p := e.policy.Load(); !p.volatile || !p.evicts {
 		return p.evicts
@@ -135,8 +132,7 @@ func (e *Evictor) MakesRoom() bool {
 	return found
 }
 
-// excess is by how many bytes the keyspace is above maxmemory, if the policy allows to do
-// something about it.
+// excess returns the bytes by which the keyspace exceeds maxmemory, or 0 if eviction is disabled.
 func (e *Evictor) excess() int64 {
 	limit := e.settings.MaxMemory.Load()
 	if limit == 0 || !e.policy.Load().evicts {
@@ -145,17 +141,17 @@ func (e *Evictor) excess() int64 {
 	return e.machine.Bytes() - limit
 }
 
-// Overfull says whether there are keys to evict.
+// NeedsEviction reports whether the keyspace exceeds maxmemory and has evictable keys.
 func (e *Evictor) Overfull() bool { return e.excess() > 0 && e.MakesRoom() }
 
-// grow keeps the table of uses large enough.
+// grow resizes the access table to fit the keyspace.
 func (e *Evictor) grow(u *uses, c *fsm.Choices) *uses {
 	keys := 0
 	for db := range fsm.Databases {
 		keys += c.Len(db, false)
 	}
 	next := u.grown(keys)
-	if next != u && !e.uses.CompareAndSwap(u, next) { // the policy has changed
+	if next != u && !e.uses.CompareAndSwap(u, next) { // the policy changed concurrently
 		return u
 	}
 	return next

@@ -16,7 +16,7 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// rig is a Machine whose log makes room before each entry, as a leader's does.
+// rig is a Machine that plans eviction before each entry, as a leader does.
 type rig struct {
 	t     testing.TB
 	m     *fsm.Machine
@@ -52,7 +52,7 @@ func (r *rig) system(c entry.Command) {
 	r.apply(entry.Budget{}, entry.Proposal{System: true, Commands: []entry.Command{c}})
 }
 
-// do logs a command with what is to be evicted, and notes that the key was used.
+// do applies a command with its planned eviction, and records the key access.
 func (r *rig) do(words ...string) {
 	args := make([][]byte, len(words))
 	for i, w := range words {
@@ -62,7 +62,7 @@ func (r *rig) do(words ...string) {
 	r.log(api.Content{Commands: []api.Command{{Args: args}}})
 }
 
-// log applies one entry. It returns where its budget ran out.
+// log applies one entry and returns where its budget ran out.
 func (r *rig) log(ps ...api.Content) entry.Cut {
 	budget, victims := r.e.Plan(ps)
 	if budget.Steps = 1 << 50; len(victims) > 0 {
@@ -88,7 +88,7 @@ func (r *rig) apply(budget entry.Budget, ps ...entry.Proposal) entry.Cut {
 	return cut
 }
 
-// has says whether a key exists.
+// has reports whether a key exists.
 func (r *rig) has(key string) bool {
 	w := resp.NewWriter(2, nil)
 	if err := r.m.Read(&api.Content{Commands: []api.Command{{Args: [][]byte{[]byte("EXISTS"), []byte(key)}, Read: true}}}, r.now.UnixMilli(), w); err != nil {
@@ -97,7 +97,7 @@ func (r *rig) has(key string) bool {
 	return string(w.Bytes()) == ":1\r\n"
 }
 
-// keys writes n keys of a few bytes. Every other one expires: key i after i hours.
+// keys writes n small keys. Every other key has a TTL: key i expires after i hours.
 func (r *rig) keys(n int) {
 	for i := range n {
 		if key := fmt.Sprint("k", i); i%2 == 0 {
@@ -109,7 +109,7 @@ func (r *rig) keys(n int) {
 	}
 }
 
-// left returns how many keys are left, of those that stay and of those that expire.
+// left returns the number of remaining keys without and with a TTL.
 func (r *rig) left(n int) (stay, expire int) {
 	for i := range n {
 		switch {
@@ -123,7 +123,7 @@ func (r *rig) left(n int) (stay, expire int) {
 	return stay, expire
 }
 
-// Each policy evicts the keys that it may, and no more than it must.
+// Each policy evicts only eligible keys, and no more than necessary.
 func TestPolicies(t *testing.T) {
 	const n = 200
 	for _, policy := range system.Policies {
@@ -163,7 +163,8 @@ func TestPolicies(t *testing.T) {
 	}
 }
 
-// A node has a policy of its own until the cluster has one, and once all nodes can evict.
+// A node's own policy applies once the cluster version supports eviction, until the cluster sets a
+// policy.
 func TestOwnPolicy(t *testing.T) {
 	r := &rig{t: t, m: fsm.New(), s: settings.New(), now: time.UnixMilli(1e12)}
 	r.s.Policy = "allkeys-random"
@@ -185,7 +186,7 @@ func TestOwnPolicy(t *testing.T) {
 	want("with none of the cluster", system.NoEviction)
 }
 
-// A large value makes many small keys go, in as many entries as that takes.
+// A large value evicts many small keys, over as many entries as needed.
 func TestRoomForLargeValue(t *testing.T) {
 	r := newRig(t, "allkeys-lru", 0)
 	const n = 3 * maxVictims
@@ -212,7 +213,7 @@ func newKeys(first, n int) (p api.Content) {
 	return p
 }
 
-// Under a steady load at the limit, entries bring enough candidates and defer nothing. Overwrites
+// Under steady load at the limit, entries carry enough candidates and defer nothing. Overwrites
 // evict nothing.
 func TestSteadyLoadIsNotDeferred(t *testing.T) {
 	r := newRig(t, "allkeys-lru", 100_000)
@@ -225,7 +226,7 @@ func TestSteadyLoadIsNotDeferred(t *testing.T) {
 	r.policy("allkeys-random")
 	r.log()
 	evicted := r.m.Stats().Evicted
-	r.s.MaxMemory.Store(r.m.Bytes() + 100*batch) // room for any of these keys that were evicted
+	r.s.MaxMemory.Store(r.m.Bytes() + 100*batch) // headroom to recreate any evicted keys
 	for range 3 {
 		r.log(newKeys((entries-1)*batch, batch))
 	}
@@ -253,7 +254,7 @@ func TestSourceOfCopiesStays(t *testing.T) {
 	}
 }
 
-// While the keyspace shrinks to a much lower maxmemory, writes go on.
+// Writes continue while the keyspace shrinks to a much lower maxmemory.
 func TestWritesContinueAfterMaxMemoryIsLowered(t *testing.T) {
 	r := newRig(t, "allkeys-random", 0)
 	const keys = 5 * maxVictims
@@ -270,7 +271,7 @@ func TestWritesContinueAfterMaxMemoryIsLowered(t *testing.T) {
 	}
 }
 
-// Keys that have expired, but were not removed yet, go before any that still exist.
+// Expired keys are removed before any live key is evicted.
 func TestExpiredGoFirst(t *testing.T) {
 	r := newRig(t, "allkeys-lru", 0)
 	r.do("SET", "old", "v")
@@ -278,7 +279,7 @@ func TestExpiredGoFirst(t *testing.T) {
 		r.do("SET", fmt.Sprint("k", i), "v", "PX", "1000")
 	}
 	r.now = r.now.Add(time.Minute)
-	r.log() // the clock's entry removes some
+	r.log() // advancing the clock removes some
 	r.s.MaxMemory.Store(r.m.Bytes() - 10000)
 	r.log()
 	if !r.has("old") || r.m.Stats().Evicted != 0 {
@@ -289,7 +290,7 @@ func TestExpiredGoFirst(t *testing.T) {
 	}
 }
 
-// Where there are only few keys, all of them are looked at, and the oldest one goes.
+// With few keys, sampling sees them all and the oldest is evicted.
 func TestOldestOfFew(t *testing.T) {
 	for range 20 {
 		r := newRig(t, "allkeys-lru", 0)
@@ -305,7 +306,7 @@ func TestOldestOfFew(t *testing.T) {
 	}
 }
 
-// What OBJECT IDLETIME and FREQ answer.
+// TestIdleAndFrequency checks the values behind OBJECT IDLETIME and OBJECT FREQ.
 func TestUses(t *testing.T) {
 	r := newRig(t, "allkeys-lru", 0)
 	r.do("SET", "a", "1")
@@ -318,7 +319,7 @@ func TestUses(t *testing.T) {
 		}
 	}
 	if _, ok := r.e.Frequency(0, []byte("a")); ok {
-		t.Error("an LRU policy knows how often")
+		t.Error("Frequency succeeded under an LRU policy")
 	}
 	r.policy("volatile-lfu")
 	for range 1000 {
@@ -328,7 +329,7 @@ func TestUses(t *testing.T) {
 	frequency := func(key string) int64 {
 		n, ok := r.e.Frequency(0, []byte(key))
 		if !ok {
-			t.Error("an LFU policy does not know how often")
+			t.Error("Frequency failed under an LFU policy")
 		}
 		return n
 	}
@@ -341,15 +342,15 @@ func TestUses(t *testing.T) {
 		t.Errorf("three minutes later the counter is %d, was %d", got, before)
 	}
 	if _, ok := r.e.Idle(0, []byte("a")); ok {
-		t.Error("an LFU policy knows when")
+		t.Error("Idle succeeded under an LFU policy")
 	}
 	r.policy(system.NoEviction)
 	if _, ok := r.e.Idle(0, []byte("a")); ok || r.e.Counts() {
-		t.Error("uses are counted where nobody needs them")
+		t.Error("accesses are tracked although the policy does not need them")
 	}
 }
 
-// Where few keys are popular, LRU and LFU keep those.
+// LRU and LFU retain the popular keys of a skewed workload.
 func TestHitRate(t *testing.T) {
 	rate := func(policy string) float64 {
 		r := newRig(t, policy, 200_000)
@@ -374,7 +375,7 @@ func TestHitRate(t *testing.T) {
 	}
 }
 
-// BenchmarkSet writes new keys, with and without a limit at which each makes another one go.
+// BenchmarkSet writes new keys, with and without an eviction per write.
 func BenchmarkSet(b *testing.B) {
 	for _, policy := range []string{system.NoEviction, "allkeys-random", "allkeys-lru", "volatile-lru"} {
 		b.Run(policy, func(b *testing.B) {

@@ -8,28 +8,28 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// These limit the keys that one entry evicts, because all clients wait while it does.
+// Limits on the keys evicted per entry, since eviction stalls all clients.
 const (
 	maxVictims        = 2048
-	victimsPerCommand = 2 // so that small keys make room for large ones
+	victimsPerCommand = 2 // lets many small keys make way for large keys
 )
 
 const (
-	// maxForecastShare limits the candidates for an entry's expected growth to maxmemory divided
-	// by it. Further down the list they would be worse choices than the keys the entry creates.
+	// The forecast growth is capped at maxmemory/maxForecastShare. Candidates beyond that would be
+	// worse victims than the keys the entry creates.
 	maxForecastShare = 16
-	// largeGrowthShare is the divisor of maxmemory from which an entry's growth is large. The next
-	// entry then spares the keys that it names, because the keyspace turns over too fast for LRU to
-	// tell them apart. Otherwise finding those keys would cost more than it saves.
+	// If an entry grows the keyspace by maxmemory/largeGrowthShare or more, turnover is too fast
+	// for LRU, so the next entry spares the keys it accesses. Below that, finding those keys costs
+	// more than it saves.
 	largeGrowthShare = 64
 )
 
-// Plan returns the memory budget of an entry with these proposals, and the keys to evict, best
-// first. The leader calls it for each entry, after it has applied the previous one.
+// Plan returns the memory budget for an entry with the given proposals, and the keys to evict, best
+// first. The leader calls it for each entry after applying the previous entry.
 //
-// The keys cover the excess over maxmemory and the entry's expected growth. The entry evicts only
-// as many as it needs, and defers its remaining commands if it runs out. Below feature.Budgets
-// it evicts all of them, so they cover only the excess.
+// The victims cover the excess over maxmemory plus the entry's expected growth. The entry evicts
+// only as many as it needs, and defers its remaining commands if it runs out. Below feature.Budgets
+// an entry evicts all its victims, so they cover only the excess.
 func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []fsm.Victim) {
 	limit, evicts := e.settings.MaxMemory.Load(), e.policy.Load().evicts
 	if limit == 0 {
@@ -62,8 +62,8 @@ func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []fsm.Victim) {
 	}
 	b = api.Budget{MaxMemory: limit, Threshold: limit, Evicts: evicts}
 	if len(victims) > 0 {
-		// After maxmemory is lowered, evicting down to it may take minutes. Writes go on meanwhile,
-		// and may use half of what each entry frees.
+		// After maxmemory is lowered, eviction may need minutes to catch up. Writes continue
+		// meanwhile and may use half of what each entry frees.
 		b.Threshold = max(limit, size-freed/2)
 		if e.budget.MaxMemory == limit && e.budget.Evicts {
 			b.Threshold = min(b.Threshold, e.budget.Threshold)
@@ -73,8 +73,8 @@ func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []fsm.Victim) {
 	return b, victims
 }
 
-// choose returns up to maxKeys keys that together take need bytes, and their size. It leaves out
-// the keys that the spared proposals name.
+// choose returns up to maxKeys victims that free need bytes, and their total size. It skips keys
+// named by the spared proposals.
 func (e *Evictor) choose(need int64, maxKeys int, spared []api.Content) (victims []fsm.Victim, size int64) {
 	u := e.uses.Load()
 	if need <= 0 && u == nil {
@@ -96,16 +96,16 @@ func (e *Evictor) choose(need int64, maxKeys int, spared []api.Content) (victims
 	return victims, size
 }
 
-// forecast predicts how much an entry's commands add to the keyspace. A prediction that is too low
-// defers commands to the next entry; one that is too high chooses keys in vain.
+// forecast predicts how much an entry grows the keyspace. An underestimate defers commands to the
+// next entry; an overestimate wastes selection work.
 type forecast struct {
 	total      int64 // fsm.Machine.BytesBeforeEviction before the previous entry
 	commands   int   // of the previous entry
-	last       int64 // the growth of the last entry that had commands
+	last       int64 // growth of the last non-empty entry
 	perCommand int64
 }
 
-// expect returns the predicted growth of the next entry. It follows a rise at once and a fall
+// expect returns the predicted growth of the next entry. The estimate rises immediately and decays
 // slowly.
 func (f *forecast) expect(total int64, commands int) int64 {
 	if f.commands > 0 {
@@ -113,6 +113,6 @@ func (f *forecast) expect(total int64, commands int) int64 {
 		f.perCommand = max(f.last/int64(f.commands), f.perCommand*3/4)
 	}
 	f.total, f.commands = total, commands
-	// The last command needs no room, because a command may exceed maxmemory.
+	// The last command is free, because a single command may exceed maxmemory.
 	return f.perCommand * int64(max(commands-1, 0)) * 5 / 4
 }

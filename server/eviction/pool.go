@@ -6,25 +6,24 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// pool has the best candidates so far, from the worst to the best. It goes on from one entry
-// to the next, so that a good candidate is not lost because another one was better.
+// pool holds the best eviction candidates seen so far, sorted from worst to best. It persists
+// across entries so that good candidates are not lost.
 type pool struct {
 	n    int
 	slot [16]candidate
 }
 
 type candidate struct {
-	victim fsm.Victim // its key is the pool's own copy
+	victim fsm.Victim // Key is owned by the pool
 	score  uint64
 }
 
-// offer takes a key into the pool if it is better than the worst one there, or if there is
-// room.
+// offer adds a key if the pool is not full or the key beats the worst candidate.
 func (p *pool) offer(v fsm.Victim, score uint64) {
 	if p.n == len(p.slot) && score <= p.slot[0].score {
 		return
 	}
-	at := 0 // how many are worse
+	at := 0 // number of worse candidates
 	for i := range p.n {
 		c := &p.slot[i]
 		if c.victim.DB == v.DB && bytes.Equal(c.victim.Key, v.Key) {
@@ -50,7 +49,7 @@ func (p *pool) offer(v fsm.Victim, score uint64) {
 	c.victim, c.score = v, score
 }
 
-// pop removes and returns the best one. Its key is valid until the next offer.
+// pop removes and returns the best candidate. Its key is valid until the next offer.
 func (p *pool) pop() (v fsm.Victim, score uint64, ok bool) {
 	if p.n == 0 {
 		return v, 0, false

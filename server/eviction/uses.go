@@ -8,27 +8,26 @@ import (
 	"time"
 )
 
-// uses remembers when keys were used last, and how often. It is a table of marks in rows. A
-// key's hash decides its row, and in the row its mark is found by another part of the hash.
-// If a row is full, the least used mark there makes way. There is room for at least twice as many keys
-// as there are, so that marks of keys that were removed stay for a while: one that comes back
-// soon finds its former uses.
+// accessTable is a lock-free, set-associative table of key access statistics. A key's hash selects
+// a row, and a tag from the same hash identifies its record in that row. A full row replaces its
+// least used record. Capacity is at least twice the key count, so a key that is deleted and soon
+// recreated keeps its history.
 type uses struct {
 	began time.Time
 	rows  []row
-	shift int // a hash's upper bits are the row
+	shift int // the top bits of the hash select the row
 }
 
-// row is a cache line.
+// row fills one cache line.
 type row [8]atomic.Uint64
 
 const (
 	leastRows = 1 << 9
-	tick      = 10 * time.Millisecond // the unit of time; 32 bits are more than a year
+	tick      = 10 * time.Millisecond // 32 bits of ticks span more than a year
 )
 
-// mark is what is known of a key: from the top, 24 bits of its hash, the tick of its last use,
-// and Redis's counter.
+// record packs a key's statistics, from the high bits down: a 24-bit hash tag, the 32-bit tick of
+// the last access, and the 8-bit LFU counter.
 type mark uint64
 
 const tagBits = 24
@@ -38,11 +37,11 @@ func (m mark) tag() uint64                     { return uint64(m) >> 40 }
 func (m mark) at() uint32                      { return uint32(m >> 8) }
 func (m mark) count() uint32                   { return uint32(m & 255) }
 
-// maxAhead is how many ticks a mark may be ahead of a caller's reading of the clock.
+// maxAhead is how many ticks a record may be ahead of a caller's clock reading.
 const maxAhead = uint32(time.Hour / tick)
 
-// idle returns the ticks from the last use until at. Callers read the clock before they read the
-// mark, so a concurrent use can be later than at; the key is then not idle at all.
+// idle returns the ticks between the last access and at. Callers read the clock before the record,
+// so a concurrent access may be later than at; idle then returns 0.
 func (m mark) idle(at uint32) uint32 {
 	if m.at()-at <= maxAhead {
 		return 0
@@ -56,14 +55,14 @@ func newUses(keys int, now time.Time) *uses {
 	return &uses{began: now, rows: make([]row, 1<<log), shift: 64 - log}
 }
 
-// grown returns a table with room for this many keys: the same one if it is large enough.
+// grown returns a table large enough for the given number of keys, which may be u itself.
 func (u *uses) grown(keys int) *uses {
 	if 2*keys <= len(u.rows)*len(row{}) {
 		return u
 	}
 	next := newUses(keys, u.began)
 	for i, each := 0, len(next.rows)/len(u.rows); i < len(next.rows); i++ {
-		for j := range next.rows[i] { // the marks that belong into its neighbours will make way
+		for j := range next.rows[i] { // records that belong to sibling rows age out
 			next.rows[i][j].Store(u.rows[i/each][j].Load())
 		}
 	}
@@ -72,10 +71,11 @@ func (u *uses) grown(keys int) *uses {
 
 var seed = maphash.MakeSeed()
 
-// find returns a key's row, its tag, and its mark with its place there, or -1.
+// find returns a key's row, tag, record and index in the row. The index is -1 if there is no
+// record.
 func (u *uses) find(db int, key []byte) (r *row, tag uint64, m mark, at int) {
 	h := maphash.Bytes(seed, key) ^ uint64(db)*0x9e3779b97f4a7c15
-	r, tag = &u.rows[h>>u.shift], h&(1<<tagBits-1)|1 // no mark is 0
+	r, tag = &u.rows[h>>u.shift], h&(1<<tagBits-1)|1 // a zero record means empty
 	for i := range r {
 		if m := mark(r[i].Load()); m.tag() == tag {
 			return r, tag, m, i
@@ -84,7 +84,7 @@ func (u *uses) find(db int, key []byte) (r *row, tag uint64, m mark, at int) {
 	return r, tag, 0, -1
 }
 
-// note counts a use. Of two at the same moment one may be lost.
+// touch records an access. Concurrent updates may be lost.
 func (u *uses) note(db int, key []byte, now time.Time, f Frequency) {
 	r, tag, m, i := u.find(db, key)
 	at := u.ticks(now)
@@ -94,12 +94,12 @@ func (u *uses) note(db int, key []byte, now time.Time, f Frequency) {
 	} else {
 		i = r.least(at, f)
 	}
-	if next := markOf(tag, at, count); next != m { // a write would take the row from the other processors
+	if next := markOf(tag, at, count); next != m { // avoid needless cache line invalidation
 		r[i].Store(uint64(next))
 	}
 }
 
-// least returns the place of the mark that says least.
+// leastUsed returns the index of the record to replace.
 func (r *row) least(at uint32, f Frequency) int {
 	best, worst := 0, uint64(0)
 	for i := range r {
@@ -116,17 +116,17 @@ func (r *row) least(at uint32, f Frequency) int {
 
 func (u *uses) ticks(now time.Time) uint32 { return uint32(now.Sub(u.began) / tick) }
 
-// Frequency says how uses are counted and compared. The counter is Redis's: it grows by
-// chance, the slower the larger it is (Factor is lfu-log-factor), and loses 1 in each Decay
-// minutes without a use. Source: redis/src/evict.c:LFULogIncr, LFUDecrAndReturn.
+// scorer updates and compares access statistics. It uses Redis's logarithmic LFU counter, which
+// grows probabilistically according to Factor (lfu-log-factor) and drops by 1 per Decay idle
+// minutes. See redis/src/evict.c:LFULogIncr and LFUDecrAndReturn.
 type Frequency struct {
 	Factor, Decay int64
-	First         bool // keys with a low counter are evicted first, otherwise those not used for long
+	First         bool // rank by counter first, then by idle time
 }
 
-const newKey = 5 // the counter of a key that was used once, so that it is not evicted at once
+const newKey = 5 // keeps new keys from being evicted immediately
 
-// now returns a counter as it is at a tick.
+// decayed returns m's counter as of tick at.
 func (f Frequency) now(m mark, at uint32) uint32 {
 	if f.Decay <= 0 {
 		return m.count()
@@ -135,7 +135,7 @@ func (f Frequency) now(m mark, at uint32) uint32 {
 	return uint32(max(0, int64(m.count())-minutes/f.Decay))
 }
 
-// more returns a counter after one more use.
+// increment returns counter n after one more access.
 func (f Frequency) more(n uint32) uint32 {
 	if n < 255 && rand.Float64()*(float64(max(0, int64(n)-newKey))*float64(f.Factor)+1) < 1 {
 		n++
@@ -143,7 +143,7 @@ func (f Frequency) more(n uint32) uint32 {
 	return n
 }
 
-// score returns how good it is to evict a key: the higher the better.
+// score ranks a key for eviction; the highest score is evicted first.
 func (f Frequency) score(m mark, at uint32) uint64 {
 	idle := uint64(m.idle(at))
 	if f.First {

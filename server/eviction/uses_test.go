@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// A client may use a key after the evictor has read the clock. That key is the most recently used
-// one, not the one that has been idle the longest.
+// A key accessed after the evictor read the clock must rank as most recently used, not least.
 func TestUseAfterTheClockWasRead(t *testing.T) {
 	for _, now := range []uint32{1000, math.MaxUint32} { // the tick counter wraps around
 		for _, f := range []Frequency{{Decay: 1}, {Decay: 1, First: true}} {

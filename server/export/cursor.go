@@ -10,21 +10,21 @@ import (
 	"github.com/raftkv/raftkv/fsm/backlog"
 )
 
-// Cursor says what a reader of the feed has had: all changes up to and including those of a log
-// entry, or up to one of them. Its text is CLUSTER.INDEX, or CLUSTER.INDEX.PLACE.FORM.
+// Cursor is a position in the change feed: just after a log entry, or just after one change within
+// an entry. Its text form is CLUSTER.INDEX or CLUSTER.INDEX.PLACE.FORM.
 type Cursor struct {
-	cluster string // the beginning of the cluster's id; empty for a bare index
+	cluster string // prefix of the cluster ID; empty for a bare index
 	index   uint64
 	place   uint32
-	form    uint64 // journal.Form, on which places depend; 0 if it has had the whole entry
+	form    uint64 // the backlog.Form that place refers to; 0 at the end of an entry
 }
 
-// clusterDigits of an id tell clusters apart.
+// clusterDigits is the length of the cluster ID prefix in a cursor.
 const clusterDigits = 8
 
 var errCursor = errors.New("it is neither a log index nor a cursor")
 
-// ParseCursor reads a cursor, or a log index.
+// ParseCursor parses a cursor or a bare log index.
 func ParseCursor(text string) (c Cursor, err error) {
 	parts := strings.SplitN(text, ".", 5)
 	if len(parts) > 1 {
@@ -53,10 +53,10 @@ func (c Cursor) String() string {
 	return fmt.Sprintf("%s.%d.%d.%d", c.cluster, c.index, c.place, c.form)
 }
 
-// Index is the log index of the entry.
+// Index returns the cursor's log index.
 func (c Cursor) Index() uint64 { return c.index }
 
-// entry returns the beginning of the first entry that the reader has not had as a whole.
+// entry returns the start of the first entry that the reader has not fully consumed.
 func (c Cursor) entry() backlog.Cursor {
 	if c.form == 0 {
 		return backlog.After(c.index)
@@ -64,20 +64,21 @@ func (c Cursor) entry() backlog.Cursor {
 	return backlog.Cursor{Index: c.index}
 }
 
-// covers says whether the reader has had a change of that entry or a later one.
+// covers reports whether the reader has already received the change at the given position, which
+// must not precede c.entry().
 func (c Cursor) covers(at backlog.Cursor) bool { return at.Index == c.index && at.Place <= c.place }
 
-// noCluster stands for the id while a new node has none. No change comes before the id.
+// noCluster is the placeholder ID of an uninitialized node. No change precedes the real ID.
 const noCluster = "new"
 
 func shortID(cluster string) string {
 	return cmp.Or(cluster[:min(len(cluster), clusterDigits)], noCluster)
 }
 
-// ErrForeign is wrapped by the errors about a cursor that means nothing here.
+// ErrInvalidCursor is wrapped by errors for cursors that this node cannot resume from.
 var ErrForeign = errors.New("this node cannot go on from there")
 
-// fits returns an error unless the cursor is one of this log, which has got to applied.
+// validate checks that c belongs to this cluster's log, which ends at applied.
 func (c Cursor) fits(cluster string, applied uint64) error {
 	switch {
 	case c.cluster != "" && c.cluster != noCluster && c.cluster != shortID(cluster):

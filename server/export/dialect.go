@@ -14,21 +14,21 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// dialect is what a replica understands. It is fixed for the life of a stream.
+// dialect describes what a replica understands. It is fixed for the life of a stream.
 type dialect struct {
 	target fsm.RDBTarget
-	drops  bool // fields may lose their expiry
+	drops  bool // hash field TTLs may be dropped
 }
 
-// oldestReplica is assumed of a replica about which nothing is known.
+// oldestReplica is the target assumed for an unidentified replica.
 const oldestReplica = "redis-7.0"
 
 const waysOut = "name a later server with export-target, or allow the loss with export-drop-field-expiry"
 
-// dialectOf goes by what a client has told, then by export-target, then by otherwise.
+// dialectOf picks the target from the client's handshake, then export-target, then fallback.
 func (x *Exports) dialectOf(told fsm.RDBTarget, otherwise string) dialect {
 	chosen := named(*x.settings.ExportTarget.Load())
-	if told == named("redis-8.0") && chosen == named("redis-8") { // every Redis 8 identifies itself in the same way
+	if told == named("redis-8.0") && chosen == named("redis-8") { // all Redis 8 releases send the same handshake
 		told = chosen
 	}
 	d := dialect{target: cmp.Or(told, chosen, named(otherwise))}
@@ -36,7 +36,7 @@ func (x *Exports) dialectOf(told fsm.RDBTarget, otherwise string) dialect {
 	return d
 }
 
-// CheckTarget returns a value of export-target as it is kept, or says what is allowed.
+// CheckTarget validates a value of export-target and returns it in canonical form.
 func CheckTarget(value string) (string, error) {
 	names := append([]string{settings.AutoTarget}, fsm.RDBTargetNames()...)
 	if value = strings.ToLower(value); !slices.Contains(names, value) {
@@ -45,14 +45,14 @@ func CheckTarget(value string) (string, error) {
 	return value, nil
 }
 
-// named returns the target with a name, or zero.
+// targetByName returns the named target, or zero.
 func named(name string) fsm.RDBTarget {
-	target, _ := fsm.ParseRDBTarget(name) // auto is none
+	target, _ := fsm.ParseRDBTarget(name) // "auto" yields zero
 	return target
 }
 
-// TellVersion takes REPLCONF version, which only Valkey sends, from 8.0 on. It returns false if
-// that is no version.
+// SetVersion handles REPLCONF version, which only Valkey 8.0 and later send. It returns false if
+// version is malformed.
 func (w *Wish) TellVersion(version string) bool {
 	parts := strings.Split(version, ".")
 	for _, part := range parts {
@@ -71,20 +71,20 @@ func (w *Wish) TellVersion(version string) bool {
 	return true
 }
 
-// TellCapability takes REPLCONF capa. What else a client can do is no error.
+// SetCapability handles REPLCONF capa. Unknown capabilities are ignored.
 func (w *Wish) TellCapability(name string) {
 	switch strings.ToLower(name) {
 	case "eof":
 		w.EOF = true
 	case "psync2":
 		w.Psync2 = true
-	case "rdb-channel-repl": // Redis 8 offers a second connection, which we do not take
+	case "rdb-channel-repl": // only Redis 8 offers this; we decline the second connection
 		w.Told = cmp.Or(w.Told, named("redis-8.0"))
 	}
 }
 
-// say returns a change's command as the replica takes it, or nil if it needs none. lost says that
-// fields lose their expiry. args is memory for the words.
+// translate returns the command to send for c, or nil if the replica needs none. lost reports that
+// hash field TTLs were dropped. args is scratch space.
 func (d dialect) say(c *backlog.Change, args [][]byte) (command []byte, lost bool, err error) {
 	switch string(nameOf(c.RESP)) {
 	case "HPEXPIREAT":
@@ -101,7 +101,7 @@ func (d dialect) say(c *backlog.Change, args [][]byte) (command []byte, lost boo
 	return c.RESP, false, nil
 }
 
-// nameOf returns the first word of a command in RESP.
+// nameOf returns the name of a RESP-encoded command.
 func nameOf(command []byte) []byte {
 	_, command, _ = bytes.Cut(command, []byte("\n"))
 	_, command, _ = bytes.Cut(command, []byte("\n"))
@@ -140,7 +140,7 @@ func writeCommand(w *resp.Writer, args [][]byte) {
 	}
 }
 
-// loses returns an error unless a change's fields may lose their expiry.
+// checkTTLLoss returns an error unless dropping hash field TTLs is allowed.
 func (d dialect) loses(c *backlog.Change) error {
 	if d.drops {
 		return nil

@@ -1,6 +1,6 @@
-// Package export takes a node's data out while it changes: to a Redis that follows the node as its
-// replica, and to the readers of the feed of changes. Both read the Machine's journal. The
-// package knows no connection and no HTTP; it writes to what it is given.
+// Package export streams a node's changes to Redis replicas and to readers of the change feed. Both
+// consume the Machine's backlog. The package writes to the io.Writer or Sink it is given, and knows
+// nothing about connections or HTTP.
 package export
 
 import (
@@ -18,46 +18,46 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// The limits of one node.
+// Per-node limits.
 const (
-	// MostFiles is how many RDB files it sends at once. For each, it keeps the old form of all
-	// data that changes meanwhile.
+	// MaxFiles limits concurrent RDB transfers. Each retains the old version of all data that
+	// changes while it runs.
 	MostFiles    = 2
 	MostReplicas = 16
 	MostReaders  = 64
 )
 
-// Cluster is what an export asks the other nodes; see session.Replicator.
+// Cluster is the part of session.Replicator that exports need.
 type Cluster interface {
 	FollowerBarrier(ctx context.Context) (now int64, err error)
 	Tick(ctx context.Context, now int64) error
 }
 
-// Exports are all replicas and readers of a node. Any goroutine may call any method.
+// Exports manages a node's replicas and feed readers. It is safe for concurrent use.
 type Exports struct {
 	machine  *fsm.Machine
 	cluster  Cluster
 	settings *settings.Settings
-	files    chan struct{} // has an element for each
+	files    chan struct{} // semaphore for RDB transfers
 
-	mu       sync.Mutex // guards all below, and what Replica and stream say so
+	mu       sync.Mutex // guards the fields below, and the marked fields of Replica and stream
 	replicas []*Replica
-	streams  []*stream     // those that can be continued, the oldest first
-	acked    chan struct{} // is closed and replaced when a replica may have confirmed more
+	streams  []*stream     // resumable streams, oldest first
+	acked    chan struct{} // closed and replaced when a replica may have confirmed more
 	refusal  refusal
 	counts   Counts
 }
 
-// Counts are figures of all exports. Except for Readers they count from the start.
+// Counts holds export statistics. All but Readers are cumulative.
 type Counts struct {
-	Full, Continued int64 // how replicas were served
-	Slow            int64 // replicas and readers that were cut for their speed
+	Full, Continued int64 // full and partial resyncs
+	Slow            int64 // replicas and readers disconnected as too slow
 	Readers         int64
-	Changes         int64 // that readers got
-	Gone            int64 // readers whose changes were no longer kept
+	Changes         int64 // sent to readers
+	Gone            int64 // readers that fell out of the backlog
 }
 
-// New returns Exports, and has the Machine keep its changes. Call it before the log is replayed.
+// New returns an Exports and enables m's backlog. It must be called before log replay.
 func New(m *fsm.Machine, c Cluster, s *settings.Settings) *Exports {
 	m.KeepChanges(s.Backlog.Load())
 	return &Exports{machine: m, cluster: c, settings: s, files: make(chan struct{}, MostFiles), acked: make(chan struct{})}
@@ -75,14 +75,14 @@ func (x *Exports) SetBacklog(size int64) {
 	}
 }
 
-// Counts returns the figures of this moment.
+// Counts returns the current statistics.
 func (x *Exports) Counts() Counts {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.counts
 }
 
-// Oldest returns the log index after which this node has all changes.
+// Oldest returns the log index after which all changes are retained.
 func (x *Exports) Oldest() uint64 {
 	if j := x.machine.Journal(); j != nil {
 		return j.Stats().Oldest.Index - 1
@@ -96,7 +96,7 @@ func (x *Exports) count(n *int64, by int64) {
 	*n += by
 }
 
-// Why an export is refused, or ends.
+// Errors that reject or end an export.
 var (
 	ErrOff     = errors.New("this node keeps no changes, because repl-backlog-size is 0")
 	ErrUnsure  = errors.New("this node cannot tell whether it is up to date")
@@ -107,13 +107,13 @@ var (
 )
 
 const (
-	// beat is how often an export makes sure that this node is up to date, and says so.
+	// heartbeatInterval is how often an export confirms that this node is up to date.
 	beat = time.Second
-	// barrierTime bounds that. Usually a barrier fails sooner, after the leader-wait.
+	// barrierTimeout bounds that confirmation. A barrier usually fails sooner, after leader-wait.
 	barrierTime = 15 * time.Second
 )
 
-// barrier returns once this node has every acknowledged write, with the leader's clock.
+// barrier waits until this node has applied all acknowledged writes, and returns the leader's time.
 func (x *Exports) barrier(ctx context.Context) (now int64, err error) {
 	limited, cancel := context.WithTimeout(ctx, barrierTime)
 	defer cancel()
@@ -130,12 +130,12 @@ func (x *Exports) barrier(ctx context.Context) (now int64, err error) {
 	return 0, ErrUnsure
 }
 
-// follower is a reader of the journal, and what watches over it.
+// tailer is a backlog reader with a watchdog.
 type follower struct {
 	*backlog.Reader
 	x     *Exports
 	woken chan struct{}
-	sure  chan struct{} // gets an element after each barrier
+	sure  chan struct{} // signaled after each successful barrier
 }
 
 func (x *Exports) newFollower() *follower {
@@ -159,7 +159,7 @@ func signal(c chan struct{}) {
 	}
 }
 
-// next is the Reader's Next with this package's errors.
+// next returns the next change, translating the backlog's errors.
 func (f *follower) next() (*backlog.Change, error) {
 	c, err := f.Next()
 	return c, reworded(err)
@@ -172,8 +172,8 @@ func reworded(err error) error {
 	return err
 }
 
-// watched runs send while another goroutine watches. When that finds a reason to stop, it ends
-// send's context and calls cut, which ends a write that waits. watched returns the first reason.
+// supervise runs send alongside the watchdog and returns the first error from either. When the
+// watchdog stops, it cancels send's context and calls interrupt to unblock a pending write.
 func (f *follower) watched(ctx context.Context, check func() error, cut func(), send func(context.Context) error) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	var watcher sync.WaitGroup
@@ -190,11 +190,11 @@ func (f *follower) watched(ctx context.Context, check func() error, cut func(), 
 	return err
 }
 
-// watch returns when the export must not go on.
+// watch returns when the export must end.
 func (f *follower) watch(ctx context.Context, check func() error) error {
 	ticker := time.NewTicker(beat)
 	defer ticker.Stop()
-	below := time.Now() // when the soft limit was last kept
+	below := time.Now() // last time the reader was below the soft limit
 	for {
 		select {
 		case <-ticker.C:
@@ -204,7 +204,7 @@ func (f *follower) watch(ctx context.Context, check func() error) error {
 		if _, err := f.x.barrier(ctx); err != nil {
 			return err
 		}
-		if err := cmp.Or(check(), reworded(f.Err())); err != nil { // a write that waits would not notice
+		if err := cmp.Or(check(), reworded(f.Err())); err != nil { // the sender may be blocked in a write
 			return err
 		}
 		patience, limited := f.x.settings.Output.Load().Replica.Patience(int(f.Unread()))

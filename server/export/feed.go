@@ -12,72 +12,73 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// Query says which changes a reader wants. An empty list lets all pass.
+// Query selects the changes for a reader. An empty list matches everything.
 type Query struct {
-	After    *Cursor // nil: now
+	After    *Cursor // nil starts at the current index
 	Prefixes [][]byte
-	Types    []string // as TYPE names them
+	Types    []string // as returned by TYPE
 	DBs      []int
-	// Rights returns what the reader's user may see now, or an error if that is nothing.
+	// Permissions returns the user's current permissions, or an error if the user may not read the
+	// feed.
 	Rights func() (Rights, error)
 }
 
-// Rights say what a user may read.
+// Permissions describes what a feed reader may see.
 type Rights struct {
 	Key func(key []byte) bool
-	// Command says whether that holds for all keys that a command names, also those that it only reads.
+	// Command reports whether the user may read every key in a command, including its source keys.
 	Command   func(args [][]byte) bool
 	Functions bool
 }
 
-// Change is one for a reader. It is valid during the call that gets it.
+// Change is a feed event. It is valid only during the call to Sink.Change.
 type Change struct {
 	Cursor      Cursor
 	Time        int64 // Unix milliseconds
 	DB          int
-	Keys        [][]byte // those that the user may read
+	Keys        [][]byte // only the keys that the user may read
 	Type, Cause string
-	More        bool     // further changes happened in the same step
-	Command     [][]byte // nil if it has a key that the user may not read
+	More        bool     // more changes follow in the same atomic step
+	Command     [][]byte // nil if it names a key that the user may not read
 }
 
-// Sink takes what a reader gets.
+// Sink receives a feed's events.
 type Sink interface {
 	Change(c *Change) error
-	// Progress says that the reader has had all that it wants up to a cursor. It never comes within
-	// a step. idle means that the cursor is the same as before.
+	// Progress reports that all matching changes up to c have been sent. It is never called in the
+	// middle of a step. idle means that c has not advanced.
 	Progress(c Cursor, idle bool) error
-	// Flush is called before the feed waits.
+	// Flush is called before the feed blocks.
 	Flush() error
-	// Cut ends a write that waits, soon. Another goroutine calls it.
+	// Interrupt makes a blocked write fail soon. It is called from another goroutine.
 	Cut()
 }
 
-// GoneError says that this node no longer has changes that a reader needs.
+// GoneError reports that the changes a reader needs have left the backlog.
 type GoneError struct {
-	Oldest Cursor // the earliest from which it can go on
+	Oldest Cursor // the earliest cursor that is still valid
 }
 
 func (e *GoneError) Error() string {
 	return fmt.Sprintf("this node no longer has the changes up to log index %d", e.Oldest.index)
 }
 
-// Feed is the changes for one reader.
+// Feed is one reader's stream of changes.
 type Feed struct {
 	Query
 	x    *Exports
 	from *follower
-	last Cursor // of the last thing that the reader got
+	last Cursor // of the last event sent
 
-	within bool // the last change of the journal is followed by more of its step
-	owes   bool // the reader was told of more, and the step has not ended yet
+	within bool // the last backlog change did not end its step
+	owes   bool // the reader has seen More and awaits the end of the step
 	rights Rights
-	change Change // for its memory
+	change Change // reused between events
 	words  [][]byte
 }
 
-// OpenFeed returns a Feed, which must be closed. It waits until this node has every change that
-// another one may have told of.
+// OpenFeed returns a Feed, which the caller must close. It first waits until this node has every
+// change that another node could have delivered.
 func (x *Exports) OpenFeed(ctx context.Context, q Query) (*Feed, error) {
 	j := x.machine.Journal()
 	if j == nil {
@@ -111,7 +112,7 @@ func (x *Exports) OpenFeed(ctx context.Context, q Query) (*Feed, error) {
 	return f, nil
 }
 
-// cursor returns the one after an entry.
+// cursor returns the cursor just after entry index.
 func (x *Exports) cursor(index uint64) Cursor {
 	return Cursor{cluster: shortID(x.machine.ClusterID()), index: index}
 }
@@ -125,17 +126,17 @@ func (x *Exports) explain(err error) error {
 	return &GoneError{x.cursor(gone.Oldest.Index - 1)}
 }
 
-// Close frees the reader's place.
+// Close releases the reader's slot.
 func (f *Feed) Close() {
 	f.from.Close()
 	f.x.count(&f.x.counts.Readers, -1)
 }
 
-// Run hands changes to a Sink until something ends that, and returns the reason. check is called
-// once a beat, from another goroutine.
+// Run sends changes to a Sink until it fails, and returns the cause. It calls check from another
+// goroutine on every heartbeat.
 func (f *Feed) Run(ctx context.Context, to Sink, check func() error) error {
 	return f.x.explain(f.from.watched(ctx, check, to.Cut, func(ctx context.Context) (err error) {
-		if f.last.form == 0 { // so even a reader that gets no change has a cursor
+		if f.last.form == 0 { // give the reader a cursor even if nothing changes
 			f.last = f.x.cursor(f.last.index)
 			err = to.Progress(f.last, false)
 		}
@@ -156,14 +157,14 @@ func (f *Feed) Run(ctx context.Context, to Sink, check func() error) error {
 	}))
 }
 
-// catchUp hands over all changes that the journal has. If the node has just made sure that it is up
-// to date, a mark follows them.
+// catchUp sends all changes in the backlog. If confirmed is set, a barrier has just succeeded and a
+// progress event follows.
 func (f *Feed) catchUp(ctx context.Context, to Sink, sure bool) error {
 	var shown int64
 	defer func() { f.x.count(&f.x.counts.Changes, shown) }()
 	for entry := uint64(0); ctx.Err() == nil; {
 		c, err := f.from.next()
-		if err == nil && (c == nil || c.Cursor.Index != entry) { // the rights are at least as new as the entry
+		if err == nil && (c == nil || c.Cursor.Index != entry) { // permissions must be at least as new as the entry
 			f.rights, err = f.Rights()
 		}
 		if err != nil {
@@ -185,7 +186,7 @@ func (f *Feed) catchUp(ctx context.Context, to Sink, sure bool) error {
 }
 
 func (f *Feed) rest(to Sink, sure bool) error {
-	f.change, f.words = Change{}, nil // they may point into a large change
+	f.change, f.words = Change{}, nil // do not pin a large change
 	if seen := f.from.Seen(); sure && seen >= f.last.index {
 		at := f.x.cursor(seen)
 		idle := at == f.last
@@ -197,7 +198,7 @@ func (f *Feed) rest(to Sink, sure bool) error {
 	return to.Flush()
 }
 
-// take hands over a change, if the reader wants it and may see it.
+// emit sends c if it matches the query and the user may see it.
 func (f *Feed) take(c *backlog.Change, to Sink) (shown bool, err error) {
 	f.within = (f.within || c.Begins) && !c.Ends
 	if f.last.covers(c.Cursor) {
@@ -211,13 +212,13 @@ func (f *Feed) take(c *backlog.Change, to Sink) (shown bool, err error) {
 	f.last = f.x.cursor(c.Cursor.Index)
 	f.last.place, f.last.form = c.Cursor.Place, backlog.Form
 	if f.owes = f.within; !shown {
-		return false, to.Progress(f.last, false) // the end of the step
+		return false, to.Progress(f.last, false) // marks the end of the step
 	}
 	f.change.Cursor = f.last
 	return true, to.Change(&f.change)
 }
 
-// show makes f.change of a change. It returns false if the reader does not get it.
+// filter builds f.change from c and reports whether the reader should get it.
 func (f *Feed) show(c *backlog.Change) bool {
 	keys := f.change.Keys[:0]
 	for _, key := range c.Keys {
@@ -226,7 +227,7 @@ func (f *Feed) show(c *backlog.Change) bool {
 		}
 	}
 	whole := len(keys) == len(c.Keys)
-	keys = slices.CompactFunc(keys, bytes.Equal) // MOVE changes one name in two databases
+	keys = slices.CompactFunc(keys, bytes.Equal) // MOVE lists the same key for both databases
 	f.change = Change{Time: c.Time, DB: c.DB, Keys: keys, Type: c.Type.String(), Cause: c.Cause.String(), More: f.within}
 	if len(c.Keys) > 0 && !f.wants(&f.change) {
 		return false
@@ -243,7 +244,7 @@ func (f *Feed) show(c *backlog.Change) bool {
 	return true
 }
 
-// destination returns the other database that MOVE or COPY writes to, or -1.
+// destination returns the target database of MOVE or COPY, or -1.
 func destination(args [][]byte) int {
 	var db []byte
 	switch string(args[0]) {
@@ -262,7 +263,7 @@ func destination(args [][]byte) int {
 	return -1
 }
 
-// wants looks at the type and the keys of a change. One of whole databases concerns every reader.
+// matches reports whether a change to keys passes the type and prefix filters.
 func (q *Query) wants(c *Change) bool {
 	if len(q.Types) > 0 && !slices.Contains(q.Types, c.Type) {
 		return false

@@ -11,40 +11,40 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// Wish is what a client has said with REPLCONF.
+// Handshake holds the options that a client has set with REPLCONF.
 type Wish struct {
-	EOF     bool // a mark may end the file, so its length need not come first
-	Psync2  bool // CONTINUE may have an id
-	RDBOnly bool // it expects no commands after the file
+	EOF     bool // accepts an EOF marker instead of a length prefix
+	Psync2  bool // accepts an ID in +CONTINUE
+	RDBOnly bool // wants no commands after the file
 	Content fsm.RDBContent
-	// Told is the server that it certainly is, or a later one; zero if it has not told.
+	// MinTarget is the oldest server version that the client can be; zero if unknown.
 	Told fsm.RDBTarget
-	Host string // where it listens
+	Host string // the replica's listening address
 	Port int
 }
 
-// Client is one that has sent SYNC or PSYNC.
+// Client is a connection that has sent SYNC or PSYNC.
 type Client struct {
 	Wish
 	Log *slog.Logger
-	// Permitted returns an error once its user may no longer run that command.
+	// Permitted returns an error once the user may no longer run that command.
 	Permitted func() error
-	// Cut closes its connection.
+	// Disconnect closes the connection.
 	Cut func()
 }
 
-// ErrFiles refuses a further RDB file.
+// ErrFiles is returned when MaxFiles transfers are in progress.
 var ErrFiles = fmt.Errorf("this node sends %d RDB files already; try again later, or ask another node", MostFiles)
 
-// SendFile sends the current state and nothing after it. aux returns further fields for the file.
-// Without export-target the file is for the oldest Redis that holds all of the data.
+// SendFile sends an RDB file of the current state, with the auxiliary fields returned by aux.
+// Unless export-target is set, the file targets the oldest Redis that can hold all the data.
 func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func(*fsm.Snapshot) []fsm.AuxField) error {
 	release, err := x.takeFile()
 	if err != nil {
 		return err
 	}
 	defer release()
-	// Afterwards the log says of all keys whose time is over that they have expired.
+	// Advance the logged clock so that expired keys are left out.
 	now, err := x.cluster.FollowerBarrier(ctx)
 	if due, some := x.machine.NextDue(); err == nil && some && due <= now {
 		err = x.cluster.Tick(ctx, now)
@@ -60,16 +60,16 @@ func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func
 		return err
 	}
 	if n := file.TimedHashes(); n > 0 && d.target == 0 {
-		c.Log.Warn("only Redis 7.4 and later can load this RDB file, because hashes have fields that expire", "hashes", n)
+		c.Log.Warn("only Redis 7.4 and later can load this RDB file, because it contains hash field TTLs", "hashes", n)
 	}
 	if n := file.EdgeStreams(); n > 0 && d.target.HasOldListpacks() {
-		c.Log.Warn("this RDB file does not suit Redis 8.8 or Valkey 9.1, which changed the encoding of a value in a stream; see export-target", "streams", n)
+		c.Log.Warn("RDB file is incompatible with Redis 8.8 and Valkey 9.1, which changed the encoding of stream values; see export-target", "streams", n)
 	}
 	return c.send(ctx, w, file, snap.Position().Index)
 }
 
-// ShareFiles makes exports count their files together with others: each holds an element of turns,
-// which has room for MostFiles. Call it before the first export.
+// ShareFiles replaces the RDB transfer semaphore with sem, which must have capacity MaxFiles, so
+// that other users count toward the limit. It must be called before the first export.
 func (x *Exports) ShareFiles(turns chan struct{}) { x.files = turns }
 
 func (x *Exports) takeFile() (release func(), err error) {
@@ -81,24 +81,24 @@ func (x *Exports) takeFile() (release func(), err error) {
 	}
 }
 
-// file makes the RDB file of a snapshot, and logs what is lost in it. It completes the options.
+// file prepares the RDB file for snap and logs any data loss.
 func (c *Client) file(snap *fsm.Snapshot, d dialect, o fsm.RDBOptions) (*fsm.RDB, error) {
 	o.Content, o.For, o.DropFieldExpiry = c.Content, d.target, d.drops
 	file, err := snap.RDB(o)
 	if errors.Is(err, fsm.ErrFieldExpiry) {
 		err = fmt.Errorf("%w; %s", err, waysOut)
-		c.Log.Warn("an export is refused", "error", err)
+		c.Log.Warn("export rejected", "error", err)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if lost := file.Dropped(); lost != nil {
-		c.Log.Warn("fields lose their expiry in an export", "hashes", lost.Hashes, "which", lost.Error())
+		c.Log.Warn("export drops hash field TTLs", "hashes", lost.Hashes, "which", lost.Error())
 	}
 	return file, nil
 }
 
-// send sends a file in the way that the client knows.
+// send transfers file with the framing that the client supports.
 func (c *Client) send(ctx context.Context, w io.Writer, file *fsm.RDB, index uint64) (err error) {
 	if c.EOF {
 		if !file.Omitted() {
@@ -110,9 +110,9 @@ func (c *Client) send(ctx context.Context, w io.Writer, file *fsm.RDB, index uin
 	}
 	log := c.Log.With("index", index, "keys", file.Keys())
 	if err != nil {
-		log.Warn("an RDB file was not sent to its end", "error", err)
+		log.Warn("RDB transfer failed", "error", err)
 		return err
 	}
-	log.Info("an RDB file was sent")
+	log.Info("RDB transfer complete")
 	return nil
 }

@@ -17,46 +17,45 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// Position is what PSYNC asks for: the id of a stream, and the offset of the first byte that the
-// replica lacks.
+// Position is the argument of PSYNC: a stream ID and the offset of the first missing byte.
 type Position struct {
 	ID     string
 	Offset int64
 }
 
-// Replica is one connection of a Redis that follows this node. It is a session.Replica.
+// Replica is the connection of a Redis replica. It implements session.Replica.
 type Replica struct {
 	*Client
 	x      *Exports
-	wanted *Position // nil after SYNC
+	wanted *Position // nil for SYNC
 	from   *follower
-	heard  atomic.Int64  // Unix milliseconds of when it last sent anything
-	asked  atomic.Uint64 // somebody waits until it confirms this log index; 0: nobody
-	first  chan struct{} // gets an element with its first acknowledgement
+	heard  atomic.Int64  // Unix milliseconds of the last input
+	asked  atomic.Uint64 // log index that Await needs acknowledged, or 0
+	first  chan struct{} // signaled on the first ACK
 	ended  chan struct{}
 
-	// Serve sets these under Exports.mu, which others need to read them.
+	// Written by Serve under Exports.mu; other goroutines must hold it to read.
 	stream *stream
-	online bool // the file is sent
+	online bool // the RDB file has been sent
 }
 
-// NewReplica returns a Replica that is yet to be served. wanted is nil for SYNC.
+// NewReplica returns a Replica ready to Serve. wanted is nil for SYNC.
 func (x *Exports) NewReplica(c *Client, wanted *Position) *Replica {
 	r := &Replica{Client: c, x: x, wanted: wanted, from: x.newFollower(), first: make(chan struct{}, 1), ended: make(chan struct{})}
 	r.Hear(nil)
 	return r
 }
 
-// silence is how long a replica may send nothing. It is Redis's default of repl-timeout.
+// replicaTimeout is how long a replica may be silent. It matches Redis's default repl-timeout.
 const silence = time.Minute
 
 var (
 	errReplicas = fmt.Errorf("this node has %d replicas already; ask another node", MostReplicas)
-	errSilent   = errors.New("the replica has been silent for a minute")
+	errSilent   = errors.New("replica timed out after a minute of silence")
 )
 
-// Serve sends the data and then its changes, until something ends that. It always returns an
-// error. If nothing was written, that is the reason for a refusal.
+// Serve syncs the replica and then streams changes. It always returns a non-nil error; if nothing
+// was written, the error is the reason for rejecting the replica.
 func (r *Replica) Serve(ctx context.Context, w io.Writer) error {
 	defer close(r.ended)
 	if r.x.machine.Journal() == nil {
@@ -88,7 +87,7 @@ func (r *Replica) Serve(ctx context.Context, w io.Writer) error {
 	return err
 }
 
-// Hear takes REPLCONF ACK offset.
+// Hear handles a command from the replica, normally REPLCONF ACK offset.
 func (r *Replica) Hear(args [][]byte) {
 	r.heard.Store(time.Now().UnixMilli())
 	if len(args) < 3 || spec.Upper(args[0]) != "REPLCONF" || spec.Upper(args[1]) != "ACK" {
@@ -103,7 +102,7 @@ func (r *Replica) Hear(args [][]byte) {
 	signal(r.first)
 }
 
-// replace ends the replica's former connection, if this node has not noticed its end yet.
+// closePrevious closes the replica's previous connection if it is still open.
 func (r *Replica) replace() {
 	var old *Replica
 	r.x.mu.Lock()
@@ -111,7 +110,7 @@ func (r *Replica) replace() {
 		old = s.served
 	}
 	r.x.mu.Unlock()
-	if old != nil && old.Host == r.Host && old.Port == r.Port { // a replica's own replicas know the id, too
+	if old != nil && old.Host == r.Host && old.Port == r.Port { // chained replicas know the same ID
 		old.Cut()
 		<-old.ended
 	}
@@ -136,10 +135,10 @@ func (r *Replica) enlist() bool {
 	return true
 }
 
-// opening writes what comes before the next change.
+// A syncFunc writes everything that precedes the live stream.
 type opening func(ctx context.Context, w io.Writer) error
 
-// resume takes up the stream that the replica asks for. It returns nil if that cannot be done.
+// partialSync resumes the requested stream, or returns nil if it cannot.
 func (r *Replica) resume(d dialect) opening {
 	r.x.mu.Lock()
 	defer r.x.mu.Unlock()
@@ -159,7 +158,7 @@ func (r *Replica) resume(d dialect) opening {
 	r.x.counts.Continued++
 	r.x.tellLocked()
 	return func(_ context.Context, w io.Writer) error {
-		r.Log.Info("a replica continues", "offset", r.wanted.Offset)
+		r.Log.Info("starting partial resync of replica", "offset", r.wanted.Offset)
 		reply := "+CONTINUE"
 		if r.Psync2 {
 			reply += " " + s.id
@@ -168,7 +167,7 @@ func (r *Replica) resume(d dialect) opening {
 	}
 }
 
-// start begins a new stream with an RDB file.
+// fullSync starts a new stream with an RDB file.
 func (r *Replica) start(d dialect) (opening, error) {
 	if err := r.x.refusedLately(d); err != nil {
 		return nil, err
@@ -191,7 +190,7 @@ func (r *Replica) start(d dialect) (opening, error) {
 		return nil, err
 	}
 	s := newStream(d, snap.Position().Index)
-	if s.torn = file.Omitted(); !s.torn { // otherwise the copy is complete only after the replay
+	if s.torn = file.Omitted(); !s.torn { // otherwise the copy is complete only after replay
 		s.tail.reach(firstOffset, snap.Position().Index)
 	}
 	if lost := file.Dropped(); lost != nil {
@@ -224,12 +223,12 @@ func (r *Replica) sendFile(ctx context.Context, w io.Writer, file *fsm.RDB) erro
 			return err
 		}
 	}
-	r.Log.Info("a replica gets a full copy", "target", r.stream.dialect.target.String())
+	r.Log.Info("starting full sync of replica", "target", r.stream.dialect.target.String())
 	return r.send(ctx, w, file, r.from.Seen())
 }
 
-// goOnline follows the file. A replica only finds the mark at the end of what it has read, so
-// nothing may follow the mark until the replica says that it has seen it.
+// goOnline completes a full sync. A replica detects the EOF marker only at the end of a read, so
+// nothing may be sent until the replica acknowledges the file.
 func (r *Replica) goOnline(ctx context.Context) error {
 	r.Hear(nil)
 	r.x.mu.Lock()
@@ -237,7 +236,7 @@ func (r *Replica) goOnline(ctx context.Context) error {
 	if r.wanted != nil {
 		r.x.keepLocked(r.stream)
 	}
-	r.x.tellLocked() // its first acknowledgement may have been quicker
+	r.x.tellLocked() // the first ACK may already have arrived
 	r.x.mu.Unlock()
 	if !r.EOF {
 		return nil
@@ -250,7 +249,7 @@ func (r *Replica) goOnline(ctx context.Context) error {
 	}
 }
 
-// keepLocked lets a stream be continued. The oldest one without a connection makes room.
+// keepLocked makes s resumable. At the limit, it evicts the oldest disconnected stream.
 func (x *Exports) keepLocked(s *stream) {
 	if i := slices.IndexFunc(x.streams, func(s *stream) bool { return s.served == nil }); i >= 0 && len(x.streams) >= MostReplicas {
 		x.streams = slices.Delete(x.streams, i, i+1)
@@ -259,14 +258,14 @@ func (x *Exports) keepLocked(s *stream) {
 }
 
 func (r *Replica) newSender(w io.Writer) *sender {
-	s := &sender{Replica: r, w: w, end: r.stream.tail.end} // only a sender moves the end
+	s := &sender{Replica: r, w: w, end: r.stream.tail.end} // only the sender advances tail.end
 	if r.wanted != nil {
 		s.keep = r.x.settings.Backlog.Load()
 	}
 	return s
 }
 
-// check is called once a beat. A replica that has sent SYNC acknowledges nothing.
+// check runs on every heartbeat. SYNC replicas never send ACKs, so they do not time out.
 func (r *Replica) check() error {
 	r.x.mu.Lock()
 	speaks := r.online && r.wanted != nil
@@ -279,13 +278,14 @@ func (r *Replica) check() error {
 
 func (r *Replica) logEnd(why error) {
 	if errors.Is(why, context.Canceled) {
-		r.Log.Info("a replica's connection has ended")
+		r.Log.Info("replica disconnected")
 	} else {
-		r.Log.Warn("a replica's connection is closed", "error", why)
+		r.Log.Warn("closing replica connection", "error", why)
 	}
 }
 
-// leave keeps the stream for the next connection, unless it cannot go on, or may be wrong.
+// leave unregisters the replica. Its stream stays resumable unless it is incomplete or may be
+// wrong.
 func (r *Replica) leave(why error) {
 	var gone *backlog.GoneError
 	x := r.x

@@ -9,19 +9,19 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// Status is what INFO and ROLE show of a replica.
+// Status describes a replica for INFO and ROLE.
 type Status struct {
 	Host, Target string
 	Port         int
-	Online       bool // its RDB file is sent
-	// Index is the log index up to which it has confirmed every change.
+	Online       bool // the RDB file has been sent
+	// Index is the log index up to which the replica has acknowledged all changes.
 	Index   uint64
 	Silence time.Duration
-	Unread  int64 // bytes of the journal that wait for it
-	Dropped int64 // how often a hash has lost expiry times
+	Unread  int64 // backlog bytes not yet sent
+	Dropped int64 // number of times a hash lost field TTLs
 }
 
-// Replicas describes the replicas, the oldest connection first.
+// Replicas returns the status of all replicas, oldest connection first.
 func (x *Exports) Replicas() (all []Status) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -36,8 +36,8 @@ func (x *Exports) Replicas() (all []Status) {
 	return all
 }
 
-// Await returns how many replicas have every change up to a log index, once there are that many
-// or ctx has ended.
+// Await waits until want replicas have acknowledged index or ctx is done, and returns how many
+// have.
 func (x *Exports) Await(ctx context.Context, index uint64, want int64) (have int64) {
 	var asked []*Replica
 	for {
@@ -48,7 +48,7 @@ func (x *Exports) Await(ctx context.Context, index uint64, want int64) (have int
 			case !r.online || r.wanted == nil:
 			case r.stream.tail.acked > 0 && r.stream.tail.confirmed >= index:
 				have++
-			case !slices.Contains(asked, r): // by itself it acknowledges only once a second
+			case !slices.Contains(asked, r): // request an ACK; replicas otherwise send one per second
 				asked = append(asked, r)
 				r.asked.Store(index)
 				r.from.wake()
@@ -72,7 +72,7 @@ func (x *Exports) tellLocked() {
 	x.acked = make(chan struct{})
 }
 
-// refusal is the last one for the expiry of fields.
+// rejection records the last replica rejected because of hash field TTLs.
 type refusal struct {
 	dialect dialect
 	err     error
@@ -80,12 +80,12 @@ type refusal struct {
 }
 
 const (
-	// refusalHolds spares the node a look at all keys each second, which is how often a replica asks.
+	// rejectionCacheTTL avoids scanning all keys each time the replica retries, once per second.
 	refusalHolds = 5 * time.Second
 	refusalShows = time.Minute
 )
 
-// Refusal returns why a replica was refused lately for the expiry of fields, or nil.
+// Rejection returns the error of a recent rejection caused by hash field TTLs, or nil.
 func (x *Exports) Refusal() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -104,7 +104,7 @@ func (x *Exports) refusedLately(d dialect) error {
 	return x.refusal.err
 }
 
-// noteRefusal is told how the making of a file has ended.
+// recordRejection updates the cached rejection with the result of preparing an RDB file.
 func (x *Exports) noteRefusal(d dialect, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -12,25 +12,25 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// stream is all that follows one RDB file, over any number of connections. Its id is random, so
-// id and offset name bytes that this process has sent, and nothing else.
+// stream is the replication stream that follows one RDB file, possibly across several connections.
+// Its ID is random, so an ID and offset identify bytes sent by this process only.
 type stream struct {
 	id      string
 	dialect dialect
 
 	// Guarded by Exports.mu:
 	tail    tail
-	served  *Replica // nil between connections
-	dropped int64    // how often a hash has lost expiry times
+	served  *Replica // nil while disconnected
+	dropped int64    // number of times a hash lost field TTLs
 
-	// These belong to the Replica that is served. They describe the end of the tail.
-	next    backlog.Cursor // of the first change that is not in the tail
-	db      int            // that the replica has selected; -1 at first
-	changed int64          // the offset at which the last change ends; PINGs may follow
-	torn    bool           // it lacks changes, so it cannot be continued
+	// Owned by the connected Replica; these describe the end of the tail.
+	next    backlog.Cursor // first change not in the tail
+	db      int            // selected database; initially -1
+	changed int64          // end offset of the last change; PINGs may follow
+	torn    bool           // changes are missing, so the stream cannot be resumed
 }
 
-// firstOffset is not 0, because RedisShake acknowledges no offset of 0, and would wait for ever.
+// firstOffset is 1 because RedisShake never acknowledges offset 0 and would hang.
 const firstOffset = 1
 
 func newStream(d dialect, index uint64) *stream {
@@ -47,7 +47,7 @@ const (
 	sayGetAck = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n"
 )
 
-// gathered is how many bytes are gathered for one write.
+// flushThreshold is the number of buffered bytes that triggers a write.
 const gathered = 64 << 10
 
 // sender writes a stream to one connection.
@@ -55,13 +55,13 @@ type sender struct {
 	*Replica
 	w      io.Writer
 	buf    []byte
-	pieces [][]byte // come before buf
-	end    int64    // the offset after pieces and buf
-	keep   int64    // how many bytes the tail may have
+	pieces [][]byte // output that precedes buf
+	end    int64    // offset after chunks and buf
+	keep   int64    // size limit of the tail
 	warned bool
 }
 
-// run sends changes until something ends the connection.
+// run sends changes until the connection ends.
 func (s *sender) run(ctx context.Context) error {
 	for {
 		if err := s.catchUp(); err != nil {
@@ -70,7 +70,7 @@ func (s *sender) run(ctx context.Context) error {
 		}
 		select {
 		case <-s.from.woken:
-		case <-s.from.sure: // so a replica only hears from a node that is up to date
+		case <-s.from.sure: // ping only while this node is known to be up to date
 			s.say(sayPing)
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -78,7 +78,7 @@ func (s *sender) run(ctx context.Context) error {
 	}
 }
 
-// catchUp sends all changes that the journal has.
+// catchUp sends all changes in the backlog.
 func (s *sender) catchUp() error {
 	var words [8][]byte
 	for {
@@ -112,7 +112,8 @@ func (s *sender) say(text string) {
 	s.end += int64(len(text))
 }
 
-// add gathers a change. If pieces has anything then, flush before the next one.
+// add buffers a change. If s.chunks is non-empty afterwards, it may alias c, and the caller must
+// flush before reading the next change.
 func (s *sender) add(c *backlog.Change, words [][]byte) error {
 	command, lost, err := s.stream.dialect.say(c, words)
 	if err != nil {
@@ -122,7 +123,7 @@ func (s *sender) add(c *backlog.Change, words [][]byte) error {
 		s.x.count(&s.stream.dropped, 1)
 		if !s.warned {
 			s.warned = true
-			s.Log.Warn("fields lose their expiry in an export; INFO replication counts further ones", "which", subjectOf(c))
+			s.Log.Warn("export drops hash field TTLs; further drops are counted in INFO replication", "which", subjectOf(c))
 		}
 	}
 	s.selectDB(c.DB)
@@ -132,7 +133,7 @@ func (s *sender) add(c *backlog.Change, words [][]byte) error {
 	if len(command) < gathered {
 		s.buf = append(s.buf, command...)
 	} else {
-		if int64(len(command)) <= s.keep { // else the tail drops it at once
+		if int64(len(command)) <= s.keep { // copy only if the tail will retain it
 			command = resp.AppendInSteps(nil, command)
 		}
 		s.cut()
@@ -154,7 +155,8 @@ func (s *sender) selectDB(db int) {
 	}
 }
 
-// replay sends the streams that a file has omitted. Until it has succeeded, the stream is torn.
+// replay sends, as commands, the stream keys omitted from file. The replication stream is torn
+// until it succeeds.
 func (s *sender) replay(file *fsm.RDB) error {
 	w := resp.NewWriter(2, nil)
 	err := file.Replay(func(db int, args [][]byte) error {
@@ -174,15 +176,15 @@ func (s *sender) replay(file *fsm.RDB) error {
 	return s.flush()
 }
 
-// cut makes a piece of buf.
+// seal moves buf to chunks.
 func (s *sender) cut() {
 	if len(s.buf) > 0 {
 		s.pieces, s.buf = append(s.pieces, bytes.Clone(s.buf)), s.buf[:0]
 	}
 }
 
-// flush puts what was gathered into the tail, and only then writes it: the replica may have
-// any part of a write that fails.
+// flush appends the buffered output to the tail before writing it, because the replica may receive
+// any prefix of a failed write.
 func (s *sender) flush() error {
 	s.cut()
 	s.x.mu.Lock()

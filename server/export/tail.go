@@ -2,35 +2,34 @@ package export
 
 import "slices"
 
-// tail is the end of a replica's stream: the bytes that it has not acknowledged yet. An offset
-// counts bytes as Redis does: it is that of the last byte that somebody has.
+// tail holds the bytes of a stream that the replica has not acknowledged. As in Redis, an offset
+// refers to the last byte received.
 type tail struct {
-	start  int64    // the offset before the first byte of chunks
-	end    int64    // the offset of the last byte
-	chunks [][]byte // never changed
-	marks  []mark   // ascending, all beyond acked
+	start  int64    // offset just before the first chunk
+	end    int64    // offset of the last byte
+	chunks [][]byte // immutable
+	marks  []mark   // ascending, all above acked
 	acked  int64
-	// confirmed is the log index up to which the replica has every change, by its own word.
+	// confirmed is the log index up to which the replica has acknowledged all changes.
 	confirmed uint64
 }
 
-// mark says that the stream up to an offset has all changes up to a log index.
+// mark records that the stream up to offset contains all changes up to index.
 type mark struct {
 	offset int64
 	index  uint64
 }
 
-// mostMarks bounds the marks of a replica that acknowledges nothing.
+// maxMarks bounds memory for a replica that never acknowledges.
 const mostMarks = 4096
 
-// add appends bytes, and keeps them.
+// add appends b without copying it.
 func (t *tail) add(b []byte) {
 	t.chunks = append(t.chunks, b)
 	t.end += int64(len(b))
 }
 
-// reach notes that the stream has all changes up to a log index, and that the last of them ends
-// at an offset.
+// addMark records that the changes up to index end at offset.
 func (t *tail) reach(offset int64, index uint64) {
 	last := len(t.marks) - 1
 	switch {
@@ -43,8 +42,8 @@ func (t *tail) reach(offset int64, index uint64) {
 	}
 }
 
-// ack notes that the replica has applied the stream up to an offset. It ignores what cannot be
-// true.
+// ack records that the replica has applied the stream up to offset. Out-of-range offsets are
+// ignored.
 func (t *tail) ack(offset int64) {
 	if offset < t.acked || offset > t.end {
 		return
@@ -56,7 +55,7 @@ func (t *tail) ack(offset int64) {
 	t.drop(offset)
 }
 
-// drop forgets the chunks that end at an offset or before.
+// drop discards the chunks that end at or before offset.
 func (t *tail) drop(offset int64) {
 	for len(t.chunks) > 0 && t.start+int64(len(t.chunks[0])) <= offset {
 		t.start += int64(len(t.chunks[0]))
@@ -64,14 +63,15 @@ func (t *tail) drop(offset int64) {
 	}
 }
 
-// shorten forgets the oldest chunks until at most size bytes are left.
+// trim discards the oldest chunks until at most size bytes remain.
 func (t *tail) shorten(size int64) {
 	for t.end-t.start > size {
 		t.drop(t.start + int64(len(t.chunks[0])))
 	}
 }
 
-// after returns the bytes that follow an offset. ok is false if they are not all here.
+// after acknowledges offset and returns the bytes that follow it. ok is false if they are not all
+// retained.
 func (t *tail) after(offset int64) (chunks [][]byte, ok bool) {
 	if offset < max(t.start, t.acked) || offset > t.end {
 		return nil, false

@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// The two ways in which Redis sends an RDB file.
+// This file implements Redis's two framings of an RDB transfer.
 
-// randomID returns 40 hex digits, as clients expect of a mark and of a replication id.
+// randomID returns 40 random hex digits, the format of EOF markers and replication IDs.
 func randomID() string {
 	var random [20]byte
 	_, _ = rand.Read(random[:]) // never fails
 	return hex.EncodeToString(random[:])
 }
 
-// sendMarked sends a file between two copies of a random mark.
+// sendMarked sends file between two copies of a random EOF marker.
 func sendMarked(w io.Writer, file io.WriterTo) error {
 	mark := randomID()
 	if _, err := io.WriteString(w, "$EOF:"+mark+"\r\n"); err != nil {
@@ -31,8 +31,8 @@ func sendMarked(w io.Writer, file io.WriterTo) error {
 	return err
 }
 
-// sendSized sends a file after its length. To learn that, it makes the file twice, which needs
-// neither memory nor room on the disk.
+// sendSized sends file with a length prefix. It encodes the file twice, first to measure it, so it
+// needs neither memory nor disk space.
 func sendSized(k *keepAlive, file io.WriterTo) error {
 	size, err := file.WriteTo(k)
 	if err != nil {
@@ -45,8 +45,8 @@ func sendSized(k *keepAlive, file io.WriterTo) error {
 	return err
 }
 
-// keepAlive drops what it is given. Meanwhile it sends the client a newline each second, as
-// Redis does while it makes the file.
+// keepAlive discards its input and sends the client a newline every second, as Redis does while
+// preparing an RDB file.
 type keepAlive struct {
 	ctx  context.Context
 	w    io.Writer

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// pieces is a file that comes in several writes.
+// chunkedFile is a file written in several chunks.
 type pieces []string
 
 func (p pieces) WriteTo(w io.Writer) (size int64, err error) {
@@ -19,8 +19,8 @@ func (p pieces) WriteTo(w io.Writer) (size int64, err error) {
 	return size, err
 }
 
-// TestKeepAlive: while the length is not known, a newline comes each second, and the count ends
-// when the client leaves.
+// While the file is being measured, a newline is sent every second, and a disconnect stops the
+// measurement.
 func TestKeepAlive(t *testing.T) {
 	var sent strings.Builder
 	var clock time.Time

@@ -12,8 +12,8 @@ import (
 	"github.com/raftkv/raftkv/server/backup"
 )
 
-// backup answers with an RDB file. Its length is not known before, so it comes in chunks; after a
-// failure the last chunk is missing, and the client knows.
+// backup handles GET /backup. The RDB file is sent with chunked encoding, so a client detects a
+// failure by the missing final chunk.
 func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	o, err := backupOptions(r.URL.RawQuery)
 	if err != nil {
@@ -41,7 +41,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 		h.Set("Backup-Dropped", strconv.QuoteToASCII(b.Dropped))
 	}
 	if b.Write(r.Context(), &download{w: w}, s.Logger.With("client", r.RemoteAddr, "user", userOf(r))) != nil {
-		panic(http.ErrAbortHandler) // which is how a handler breaks its response off
+		panic(http.ErrAbortHandler) // omit the final chunk
 	}
 }
 
@@ -78,8 +78,8 @@ func (s *Server) refuseBackup(w http.ResponseWriter, err error) {
 	}
 }
 
-// download gives a client writeTimeout for each muchData. The deadline for reading stays as it is:
-// its end would cancel the request.
+// download extends the write deadline after every progressBytes. It leaves the read deadline alone,
+// since its expiry would cancel the request.
 type download struct {
 	w    http.ResponseWriter
 	sent int
@@ -88,7 +88,7 @@ type download struct {
 func (d *download) Write(b []byte) (int, error) {
 	if d.sent += len(b); d.sent >= muchData {
 		d.sent = 0
-		_ = http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(writeTimeout)) // our connections all support it
+		_ = http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(writeTimeout)) // supported by all our connections
 	}
 	return d.w.Write(b)
 }

@@ -16,31 +16,31 @@ import (
 
 const (
 	octetStream = "application/octet-stream"
-	// jsonSlack is how many bytes a JSON body may have besides the value.
+	// jsonSlack is the allowance for the rest of a JSON body besides the value.
 	jsonSlack = 4096
-	// jsonGrowth is how many bytes JSON may need for one byte: \u0000.
+	// jsonGrowth is the worst-case JSON expansion of one byte: \u0000.
 	jsonGrowth = 6
-	// largestJSON is the longest JSON body that is parsed, because parsing takes several
-	// times as much memory. Longer values must be sent as raw bytes.
+	// maxJSONBytes limits JSON bodies, since parsing takes several times their size in memory.
+	// Larger values must be sent as raw bytes.
 	largestJSON = 100 << 20
 )
 
-// form is how the body of a PUT contains the value.
+// bodyFormat is how a PUT body encodes the value.
 type form int
 
 const (
 	asJSON  form = iota // {"value": …}
 	asBytes             // the body is the value
-	asSeen              // {"value": …} if the body is such an object; otherwise the body is the value
+	asSeen              // asJSON if the body is such an object, else asBytes
 )
 
-// formOf depends on the Content-Type. By default curl -d sends x-www-form-urlencoded, and
-// removes line breaks from files. So such a body is JSON, or a mistake. curl -T and most
-// libraries send no Content-Type at all.
+// formatOf derives the body format from Content-Type. curl -d sends x-www-form-urlencoded by
+// default and strips newlines from files, so such a body must be JSON. curl -T and most libraries
+// send no Content-Type.
 func formOf(r *http.Request) (form, error) {
 	kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if err != nil && !errors.Is(err, mime.ErrInvalidMediaParameter) {
-		kind = "" // a header that cannot be parsed is ignored
+		kind = "" // ignore a malformed header
 	}
 	switch {
 	case kind == "":
@@ -53,8 +53,8 @@ func formOf(r *http.Request) (form, error) {
 	return asBytes, nil
 }
 
-// readValue reads the value for key from the request's body. If it cannot, it writes the
-// response itself and returns false.
+// readValue reads the value for key from the request body. On failure it writes the error response
+// and returns false.
 func (s *Server) readValue(w http.ResponseWriter, r *http.Request, key string) (value []byte, ok bool) {
 	f, err := formOf(r)
 	if err == nil {
@@ -89,7 +89,7 @@ func (s *Server) readValue(w http.ResponseWriter, r *http.Request, key string) (
 	return nil, false
 }
 
-// codedBody refuses a compressed body.
+// checkEncoding rejects a compressed body.
 func codedBody(r *http.Request) error {
 	if c := r.Header.Get("Content-Encoding"); c != "" && !strings.EqualFold(c, "identity") {
 		return fmt.Errorf("Content-Encoding %s is not supported: send the body uncompressed", c)
@@ -97,22 +97,21 @@ func codedBody(r *http.Request) error {
 	return nil
 }
 
-// bodyless reports whether the client sent no body at all, not even an empty one.
+// bodyless reports whether the request has no body, as opposed to an empty body.
 func bodyless(r *http.Request) bool {
 	return r.Header.Get("Content-Length") == "" && len(r.TransferEncoding) == 0
 }
 
-// errLongJSON refuses a value that is too long for JSON.
 var errLongJSON = fmt.Errorf(`a JSON body can have at most %d bytes: send a longer value as raw bytes, with Content-Type %s`, largestJSON, octetStream)
 
-// looksLikeValue reports whether a long body begins like {"value": …}.
+// looksLikeValue reports whether body starts like {"value": …}.
 func looksLikeValue(body []byte) bool {
 	rest, is := bytes.CutPrefix(bytes.TrimLeft(body, " \t\r\n"), []byte("{"))
 	rest = bytes.TrimLeft(rest, " \t\r\n")
 	return is && (bytes.HasPrefix(rest, []byte(`"value"`)) || bytes.HasPrefix(rest, []byte(`"encoding"`)))
 }
 
-// parseValue returns the value in a body.
+// parseValue extracts the value from a body.
 func parseValue(f form, body []byte, bodyless bool) ([]byte, error) {
 	if f == asBytes && !bodyless {
 		return body, nil
@@ -136,7 +135,7 @@ func parseValue(f form, body []byte, bodyless bool) ([]byte, error) {
 	return fields.value()
 }
 
-// readBody reads at most bound bytes. If there are more, isTooLarge is true for its error.
+// readBody reads at most bound bytes. A longer body yields an error that satisfies isTooLarge.
 func readBody(w http.ResponseWriter, r *http.Request, bound int64) ([]byte, error) {
 	if r.ContentLength > bound {
 		return nil, &http.MaxBytesError{Limit: bound}
@@ -153,15 +152,14 @@ func readBody(w http.ResponseWriter, r *http.Request, bound int64) ([]byte, erro
 	return body, err
 }
 
-// readAll reads to the end. It never uses more than twice as much memory as it has read.
-// announced is the expected number of bytes, if it is known. readAll calls much after
-// each muchData bytes.
+// readAll is like io.ReadAll, but never allocates more than twice what it has read, whatever size
+// was announced. It calls progress after every progressBytes.
 func readAll(r io.Reader, announced int64, much func()) ([]byte, error) {
 	b := make([]byte, 0, 512)
 	for next := muchData; ; {
 		if len(b) == cap(b) {
 			room := 2 * cap(b)
-			if n := int(announced) + 1; n > len(b) { // one more, to find the end
+			if n := int(announced) + 1; n > len(b) { // one extra byte to detect EOF
 				room = min(room, n)
 			}
 			b = resp.AppendInSteps(make([]byte, 0, room), b)
@@ -180,18 +178,18 @@ func readAll(r io.Reader, announced int64, much func()) ([]byte, error) {
 	}
 }
 
-// muchData is how many bytes must be sent or received before a request's time limits
-// start again. A client that transfers less in two minutes is too slow.
+// progressBytes is the transfer volume after which a request's deadlines are extended. A client
+// that transfers less within readTimeout is too slow.
 const muchData = 16 << 20
 
-// goOn restarts the time limits of a request that makes progress.
+// extendDeadlines restarts the timeouts of a request that is making progress.
 func goOn(w http.ResponseWriter) {
 	c, now := http.NewResponseController(w), time.Now()
-	_ = c.SetReadDeadline(now.Add(readTimeout)) // our connections all support it
+	_ = c.SetReadDeadline(now.Add(readTimeout)) // supported by all our connections
 	_ = c.SetWriteDeadline(now.Add(writeTimeout))
 }
 
-// refuseBody answers a request whose body was refused.
+// writeBodyError responds to an error from reading the body.
 func refuseBody(w http.ResponseWriter, err error) {
 	var large *http.MaxBytesError
 	switch {
@@ -206,7 +204,6 @@ func refuseBody(w http.ResponseWriter, err error) {
 	}
 }
 
-// tooLarge answers a request whose value is too large.
 func tooLarge(w http.ResponseWriter, bound int64) {
 	writeError(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("the value is too large: at most %d bytes fit under this key", bound))
 }

@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// TestBodyWithoutType: curl -T and most libraries send no Content-Type. Then the body is
-// JSON if it is exactly the object that PUT accepts, and otherwise the value itself.
+// A body without a Content-Type is parsed as JSON only if it is exactly the object that PUT
+// accepts. Otherwise it is the raw value.
 func TestBodyWithoutType(t *testing.T) {
 	n := &node{}
 	url := start(t, n)
@@ -38,7 +38,7 @@ func TestBodyWithoutType(t *testing.T) {
 	}
 }
 
-// TestNoBody: a PUT without a body is refused, but an empty value is accepted.
+// A PUT without a body is rejected, but an empty value is accepted.
 func TestNoBody(t *testing.T) {
 	n := &node{}
 	url := start(t, n)
@@ -82,7 +82,7 @@ func TestJSONMistakes(t *testing.T) {
 	}
 }
 
-// TestConditions: requests with a condition, or with a compressed body, are refused.
+// Conditional requests and compressed bodies are rejected.
 func TestConditions(t *testing.T) {
 	n := &node{keys: map[string]string{"k": "old"}}
 	url := start(t, n)
@@ -118,7 +118,7 @@ func TestAccept(t *testing.T) {
 	}
 }
 
-// TestMethods: a wrong method gets 405 with Allow. HEAD gets the same headers as GET.
+// A wrong method gets 405 with Allow. HEAD gets the same headers as GET.
 func TestMethods(t *testing.T) {
 	value := strings.Repeat("x", 100000)
 	url := start(t, &node{keys: map[string]string{"k": value}})
@@ -148,8 +148,7 @@ func TestMethods(t *testing.T) {
 	expect(t, "HEAD", url+"/nowhere", "", 404, "")
 }
 
-// TestUnreadableRequests: requests that net/http refuses before a handler sees them get
-// JSON too.
+// Errors that net/http sends without calling a handler are JSON too.
 func TestUnreadableRequests(t *testing.T) {
 	url := start(t, &node{})
 	for _, tt := range []struct {
@@ -176,14 +175,13 @@ func TestUnreadableRequests(t *testing.T) {
 	}
 }
 
-// TestValueLikeARefusal: a value that looks like one of net/http's own refusals is
-// returned unchanged, on a new connection and on a used one.
+// A value that looks like a net/http error is returned unchanged, on new and reused connections.
 func TestValueLikeARefusal(t *testing.T) {
 	n := &node{keys: make(map[string]string)}
 	url := start(t, n)
 	refusal := "HTTP/1.1 400 Bad Request" + plainHeaders + "400 Bad Request"
-	// net/http's buffer of 4096 bytes ends somewhere after the response's headers. The
-	// rest of the value is then written separately.
+	// Align the value with the end of net/http's 4096-byte buffer, so that it starts a separate
+	// write.
 	for pad := 3800; pad < 4096; pad++ {
 		n.keys["k"] = strings.Repeat("x", pad) + refusal
 		if _, got := call(t, "GET", url+"/key/k", "", "Accept: application/octet-stream"); got != n.keys["k"] {
@@ -192,8 +190,8 @@ func TestValueLikeARefusal(t *testing.T) {
 	}
 }
 
-// FuzzBody: readValue never panics, whatever the body and its type are. For JSON it
-// returns the same value as encoding/json, and other bytes it returns unchanged.
+// FuzzBody checks that readValue never panics, agrees with encoding/json, and returns raw bodies
+// unchanged.
 func FuzzBody(f *testing.F) {
 	for _, seed := range []string{`{"value":"x"}`, `{"value":[1, 2],"encoding":null}`, `{"value":"/w==","encoding":"base64"}`,
 		`{"value":"\ud83d\ude00\\u"}`, `{"value":"\ud800"}`, `{"a":1,"a":2}`, "[1]", "", "\xff", `{"value":"\"}`, `{"value":nul}`} {

@@ -15,16 +15,16 @@ import (
 	"github.com/raftkv/raftkv/server/export"
 )
 
-// Feeds is where GET /changes gets its changes. *server.Server implements it.
+// Feeds opens change feeds for GET /changes. *server.Server implements it.
 type Feeds interface {
-	// OpenFeed is export's, with the rights of a user.
+	// OpenFeed opens a feed limited to user's permissions.
 	OpenFeed(ctx context.Context, user string, q export.Query) (*export.Feed, error)
 }
 
 const (
 	eventStream = "text/event-stream"
 	ndjson      = "application/x-ndjson"
-	// mostFilters is how often a parameter may be given.
+	// maxFilters limits how often a query parameter may be repeated.
 	mostFilters = 256
 	databases   = 16
 )
@@ -33,7 +33,7 @@ var valueTypes = []string{"string", "list", "set", "zset", "hash", "stream"}
 
 var errLogin = errors.New("the user's password is no longer valid")
 
-// changes answers GET /changes.
+// changes handles GET /changes.
 func (s *Server) changes(w http.ResponseWriter, r *http.Request) {
 	q, sse, err := queryOf(r)
 	if err != nil {
@@ -62,13 +62,13 @@ func (s *Server) changes(w http.ResponseWriter, r *http.Request) {
 	})))
 }
 
-// queryOf reads a request for changes. sse says that it wants server-sent events.
+// queryOf parses a feed request. sse reports whether the client wants server-sent events.
 func queryOf(r *http.Request) (q export.Query, sse bool, err error) {
 	values, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return q, false, fmt.Errorf("the query cannot be read: %w", err)
 	}
-	// A browser that connects again sends the old URL, and in this header how far it has got.
+	// A reconnecting browser repeats the original URL and sends its position in this header.
 	if id := r.Header.Get("Last-Event-ID"); id != "" {
 		values.Set("from", id)
 	}
@@ -118,7 +118,8 @@ func setParameter(q *export.Query, sse *bool, name, value string) error {
 	return nil
 }
 
-// endJSON says why a stream ends. Status is that with which it would have been refused.
+// endJSON is the final event of a stream. Status is the HTTP status that the same error would have
+// caused before the stream began.
 type endJSON struct {
 	Event  string `json:"event"`
 	Status int    `json:"status"`

@@ -13,16 +13,16 @@ import (
 	"github.com/raftkv/raftkv/server/export"
 )
 
-// A reader must take each part of a stream within stallTime, and its end within endTime.
+// A reader must accept each chunk within stallTimeout, and the final event within endTimeout.
 const (
 	stallTime = time.Minute
 	endTime   = time.Second
 	eventPart = 32 << 10
 )
 
-// events writes a feed as NDJSON or as server-sent events. It is an export.Sink.
+// events is an export.Sink that writes NDJSON or server-sent events.
 type events struct {
-	out *bufio.Writer // keeps its first error, so only an event's last write is checked
+	out *bufio.Writer // errors are sticky, so only an event's last write is checked
 	to  *pacedWriter
 	sse bool
 }
@@ -35,15 +35,15 @@ func beginEvents(w http.ResponseWriter, sse bool) *events {
 	h := w.Header()
 	h.Set("Content-Type", kind)
 	h.Set("Cache-Control", "no-store")
-	h.Set("Connection", "close") // its deadlines are no longer the server's
+	h.Set("Connection", "close") // the handler takes over the connection's deadlines
 	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("X-Accel-Buffering", "no") // else nginx holds events back
+	h.Set("X-Accel-Buffering", "no") // disable nginx buffering
 	to := &pacedWriter{w: w, control: http.NewResponseController(w)}
-	_ = to.control.SetReadDeadline(time.Time{}) // our connections all support it
+	_ = to.control.SetReadDeadline(time.Time{}) // supported by all our connections
 	return &events{out: bufio.NewWriterSize(to, eventPart), to: to, sse: sse}
 }
 
-// begin writes what comes before an event's JSON.
+// begin writes the fields common to all events.
 func (e *events) begin(name string, at export.Cursor) {
 	if e.sse {
 		fmt.Fprintf(e.out, "id: %s\nevent: %s\ndata: ", at, name)
@@ -51,7 +51,7 @@ func (e *events) begin(name string, at export.Cursor) {
 	fmt.Fprintf(e.out, `{"event":"%s","cursor":"%s","index":%d`, name, at, at.Index())
 }
 
-// finish ends an event after its last line.
+// finish writes the last line of an event and its terminator.
 func (e *events) finish(last string) error {
 	if e.sse {
 		last += "\n"
@@ -70,7 +70,7 @@ func (e *events) Change(c *export.Change) error {
 	return e.finish("}\n")
 }
 
-// words writes a list: as text if all of it is UTF-8, otherwise all of it as base64.
+// writeList writes a JSON array of strings. If any element is not UTF-8, all are base64-encoded.
 func (e *events) words(name, encoding string, list [][]byte) {
 	binary := slices.ContainsFunc(list, func(word []byte) bool { return !utf8.Valid(word) })
 	write := func(part []byte) bool {
@@ -117,24 +117,23 @@ func (e *events) Flush() error {
 
 func (e *events) Cut() { e.to.cut() }
 
-// end writes the last event, if the reader still takes it.
+// end writes the final event, best effort.
 func (e *events) end(why endJSON) {
 	if e.sse {
 		e.out.WriteString("event: end\ndata: ")
 	}
 	if e.finish(string(line(why))) == nil {
-		_ = e.Flush() // an error means that the reader is gone
+		_ = e.Flush() // the reader may be gone
 	}
 }
 
-// pacedWriter gives each part of an answer its own time limit, in place of the server's for the
-// whole.
+// deadlineWriter applies a deadline to each write instead of the whole response.
 type pacedWriter struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
 
 	mu     sync.Mutex
-	ending bool // guarded by mu: the deadline stays
+	ending bool // guarded by mu; the deadline is no longer extended
 }
 
 func (p *pacedWriter) Write(b []byte) (int, error) {

@@ -14,16 +14,14 @@ type healthJSON struct {
 	Status string `json:"status"`
 }
 
-// health says that the process answers. A node without a leader is healthy too, because a
-// restart would not help.
+// health handles /healthz. A node without a leader is healthy, because a restart would not help.
 func (s *Server) health(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, http.StatusOK, healthJSON{"ok"})
 }
 
-// ready says whether this node can answer a linearizable read now. For that it must reach
-// the leader, the leader must reach a majority, and this node must have applied all
-// earlier writes. With ?voter it must have a vote, too: a learner can answer reads, but does not
-// count towards a quorum.
+// ready handles /readyz. It succeeds if this node can serve a linearizable read: it reaches the
+// leader, the leader reaches a quorum, and all earlier writes are applied. With ?voter the node
+// must also be a voter, since a learner serves reads but does not count toward the quorum.
 func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
 	defer cancel()
@@ -42,8 +40,8 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, healthJSON{"ready"})
 }
 
-// safeToStop answers whether the cluster keeps its quorum if this node stops now. It has its own path
-// because older releases would ignore a parameter of /readyz and answer 200.
+// safeToStop reports whether the cluster keeps its quorum if this node stops. It is not a parameter
+// of /readyz because older releases would ignore the parameter and return 200.
 func (s *Server) safeToStop(w http.ResponseWriter, r *http.Request) {
 	var refused *api.RefusedError
 	switch err := s.Cluster.SafeToStop(r.Context()); {
@@ -56,8 +54,8 @@ func (s *Server) safeToStop(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// votes reports whether this node has a vote. Members would not do: it takes a node for a voter
-// that came back with an older copy of its data.
+// isVoter reports whether this node is a voter. It uses Status because Members still lists a node
+// as a voter after it restarts with an older copy of its data.
 func (s *Server) votes(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -65,8 +63,8 @@ func (s *Server) votes(ctx context.Context) bool {
 	return slices.ContainsFunc(status.Nodes, func(n api.MemberStatus) bool { return n.ID == status.NodeID && n.Voter })
 }
 
-// stuck describes the slow log entry that this node is applying, or returns "". It names no keys,
-// because /readyz needs no password.
+// stuck describes the slow log entry being applied, or returns "". It omits key names because
+// /readyz is unauthenticated.
 func (s *Server) stuck() string {
 	slow := s.Cluster.SlowEntry()
 	if slow.Index == 0 {
@@ -77,7 +75,7 @@ func (s *Server) stuck() string {
 
 const noLeaderKnown = "no leader is known: one is being elected, or a majority of the nodes cannot be reached"
 
-// missing says why a barrier failed.
+// notReadyReason explains a failed barrier.
 func (s *Server) missing(ctx context.Context, err error) string {
 	if errors.Is(err, api.ErrShutdown) {
 		return err.Error()

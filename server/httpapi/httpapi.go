@@ -1,6 +1,6 @@
-// Package httpapi is the HTTP side of a node: keys, membership, health and metrics. Its
-// commands run in the same way as those of Redis clients. It knows nothing of Raft, of Redis
-// connections, or of how keys are stored.
+// Package httpapi serves a node's HTTP API: keys, membership, backups, the change feed, health
+// checks and metrics. Key requests run as Redis commands. The package knows nothing about Raft,
+// RESP connections or storage.
 package httpapi
 
 import (
@@ -18,64 +18,60 @@ import (
 	"github.com/raftkv/raftkv/server/backup"
 )
 
-// Executor runs one command for a user and returns its reply. It is safe for concurrent use.
-// When ctx ends, a read is cancelled, but a write that has begun is not.
+// Executor runs a command on behalf of a user. It is safe for concurrent use. Canceling ctx aborts
+// a read, but not a write that has started.
 type Executor interface {
 	Do(ctx context.Context, user string, args ...[]byte) (resp.Value, error)
-	// DoAt is Do for a read at a level. It tells how that was done.
+	// DoAt runs a read at the given consistency level and reports how it was served.
 	DoAt(ctx context.Context, user string, level api.Level, args ...[]byte) (resp.Value, api.Reading, error)
 }
 
-// Cluster is what HTTP needs to know and do about other nodes; server.Replicator has it.
+// Cluster provides cluster status and membership changes. server.Replicator implements it.
 type Cluster interface {
-	// Leader returns the leader with its advertised addresses. self says whether it is
-	// this node.
+	// Leader returns the leader and its advertised addresses. self reports whether it is this node.
 	Leader() (m system.Member, self, ok bool)
-	// FollowerBarrier returns without error once this node can answer a read.
+	// FollowerBarrier waits until this node can serve a linearizable read.
 	FollowerBarrier(ctx context.Context) (now int64, err error)
 	Status(ctx context.Context) api.Status
-	// SlowEntry reports whether this node is stuck in a log entry. It never waits.
+	// SlowEntry returns the log entry that is stalling this node, if any. It never blocks.
 	SlowEntry() api.SlowEntry
-	// Members returns all members; cheap and local.
+	// Members returns all members, from local state.
 	Members() []api.MemberStatus
 	Join(ctx context.Context, r api.JoinRequest) error
 	Leave(ctx context.Context, id string) error
-	// ForceLeave is Leave even if no quorum remains.
+	// ForceLeave is like Leave but proceeds even if no quorum would remain.
 	ForceLeave(ctx context.Context, id string) error
-	// SafeToStop returns nil if the cluster keeps its quorum without this node. Otherwise it returns
-	// an *api.RefusedError, which is Final if there is no point in waiting.
+	// SafeToStop returns nil if the cluster keeps its quorum without this node. Otherwise it
+	// returns an *api.RefusedError, with Final set if waiting will not help.
 	SafeToStop(ctx context.Context) error
 }
 
-// Options are what a Server needs. Every field except Secure is required.
+// Options configures a Server. Every field except Secure is required.
 type Options struct {
 	Executor Executor
 	Cluster  Cluster
 	Backups  *backup.Source
-	// Metrics answers GET /metrics.
+	// Metrics handles GET /metrics.
 	Metrics http.Handler
-	// Denies reports whether protected mode refuses a client with that address, host:port.
+	// Denies reports whether protected mode rejects a client at host:port.
 	Denies func(client string) bool
-	// Users checks who a client is, and what each user may do.
-	Users Users
-	Feeds Feeds
-	// MaxValue returns the size in bytes of the largest value for a key of that many bytes.
+	Users  Users
+	Feeds  Feeds
+	// MaxValue returns the maximum value size for a key of the given length, in bytes.
 	MaxValue func(key int) int64
-	// CheckID and CheckAddress return one line that says why a node cannot have that id or
-	// address, or nil.
+	// CheckID and CheckAddress validate a node ID and a Raft address. Their errors are single
+	// lines.
 	CheckID, CheckAddress func(string) error
-	// Secure says that the listeners passed to Serve use TLS. Then those of the other
-	// nodes do so too.
+	// Secure means that the listeners use TLS, on this and all other nodes.
 	Secure bool
-	// MaxConnections limits the connections that are open at once.
+	// MaxConnections limits the number of open connections.
 	MaxConnections int
-	// MaxBodies limits the memory for the bodies of all requests, in bytes.
+	// MaxBodies limits the total size of request bodies in memory, in bytes.
 	MaxBodies int64
 	Logger    *slog.Logger
 }
 
-// How long a request may take. Some limits are long because a join waits until the new
-// node has caught up.
+// Request timeouts. Some are long because a join waits for the new node to catch up.
 const (
 	headerTimeout  = 10 * time.Second
 	readTimeout    = 2 * time.Minute
@@ -87,29 +83,28 @@ const (
 	readyTimeout   = 2 * time.Second
 )
 
-// headerBytes limits a request's first line, which contains the key, and its headers. The
-// library adds 4 KiB. With its default of a megabyte, ten thousand strangers could use
-// ten gigabytes.
+// maxHeaderBytes limits the request line, which contains the key, plus the headers; net/http adds 4
+// KiB. With the 1 MiB default, 10,000 unauthenticated clients could consume 10 GB.
 const headerBytes = 64 << 10
 
-// Server answers HTTP requests.
+// Server is the HTTP API server.
 type Server struct {
 	Options
 	http    http.Server
 	bodies  budget
 	handler http.Handler
 	routes  []route
-	// stopping ends with Shutdown, and with it the answers that never end by themselves.
+	// stopping is canceled by Shutdown, to end streaming responses.
 	stopping context.Context
 }
 
-// New returns a Server. It does not listen until Serve.
+// New returns a Server. Call Serve to accept requests.
 func New(o Options) *Server {
 	s := &Server{Options: o}
 	s.routes = s.makeRoutes()
 	s.bodies.most = o.MaxBodies
-	// A web page must not change anything on a node that runs on the visitor's machine.
-	// Browsers say which page a request comes from; other clients do not.
+	// Prevent CSRF against a node on the user's machine. Only browsers send origin headers, so
+	// other clients are unaffected.
 	protection := http.NewCrossOriginProtection()
 	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		writeError(w, http.StatusForbidden, "web pages from another origin may not change anything here")
@@ -124,7 +119,7 @@ func New(o Options) *Server {
 		MaxHeaderBytes:    headerBytes,
 		ConnContext:       noteConn,
 		ConnState:         noteState,
-		// OPTIONS * gets a 404 like all other unknown paths.
+		// OPTIONS * gets a 404 like any unknown path.
 		DisableGeneralOptionsHandler: true,
 		ErrorLog:                     slog.NewLogLogger(o.Logger.Handler(), slog.LevelDebug),
 	}
@@ -134,7 +129,7 @@ func New(o Options) *Server {
 	return s
 }
 
-// Serve answers requests on ln until Shutdown. Then it returns nil.
+// Serve serves requests on ln. It returns nil after Shutdown.
 func (s *Server) Serve(ln net.Listener) error {
 	if err := s.http.Serve(limit(ln, s.MaxConnections)); !errors.Is(err, http.ErrServerClosed) {
 		return err
@@ -142,8 +137,8 @@ func (s *Server) Serve(ln net.Listener) error {
 	return nil
 }
 
-// Shutdown accepts no more requests. It waits for the running ones until ctx ends, then
-// closes their connections.
+// Shutdown stops accepting requests and waits for those in flight. When ctx is done, it closes
+// their connections.
 func (s *Server) Shutdown(ctx context.Context) error {
 	err := s.http.Shutdown(ctx)
 	if err != nil {
@@ -161,8 +156,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.handler.ServeHTTP(w, r)
 }
 
-// refuseQuery refuses a request with query parameters, and then returns true. If they
-// were ignored, the request might do something else than the client meant.
+// rejectQuery rejects a request that has query parameters and reports whether it did. Ignoring them
+// could do something the client did not intend.
 func refuseQuery(w http.ResponseWriter, r *http.Request, hint string) bool {
 	if r.URL.RawQuery == "" && !r.URL.ForceQuery {
 		return false

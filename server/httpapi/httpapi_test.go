@@ -23,11 +23,11 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// node is a node in memory. It has a map of strings, and members that a test sets.
+// node is a fake node with an in-memory string map and configurable members.
 type node struct {
 	mu       sync.Mutex
 	keys     map[string]string
-	answer   func(args [][]byte) ([]byte, error) // if set, instead of the map
+	answer   func(args [][]byte) ([]byte, error) // if set, overrides the map
 	leader   system.Member
 	self     bool
 	known    bool
@@ -36,17 +36,17 @@ type node struct {
 	member   error
 	joined   api.JoinRequest
 	left     []string
-	password string // of the default user, who may do everything; empty for none
+	password string // of the unrestricted default user; empty for none
 	users    map[string]user
-	denied   func(client string) bool // nil denies nobody
+	denied   func(client string) bool // nil allows every client
 	maxValue int64
 
-	connections, bodies int // 0: many
+	connections, bodies int // limits; 0 means a high default
 
 	server *Server // set by start
 }
 
-// user is a user other than the default one.
+// user is a non-default user.
 type user struct {
 	password string
 	may      []string
@@ -149,7 +149,7 @@ func (n *node) Status(context.Context) api.Status {
 	}
 }
 
-// checked refuses texts that contain "bad".
+// checked returns an error if text contains bad.
 func checked(text, bad string) error {
 	if strings.Contains(text, bad) {
 		return fmt.Errorf("%q cannot be", text)
@@ -289,7 +289,7 @@ func TestRawBytes(t *testing.T) {
 	expect(t, "GET", url+"/key/none", "", 404, `{"error":"no such key","key":"none"}`, "Accept: application/octet-stream")
 }
 
-// TestKeys: the key is everything after /key/, percent-decoded once and otherwise unchanged.
+// The key is everything after /key/, percent-decoded once and not normalized.
 func TestKeys(t *testing.T) {
 	n := &node{}
 	url := start(t, n)
@@ -318,7 +318,7 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// rawRequest sends a request exactly as it is given. Go's client would clean the URL.
+// rawRequest sends a request verbatim; Go's client would clean the URL.
 func rawRequest(t *testing.T, url, request string) *http.Response {
 	t.Helper()
 	c, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))
@@ -338,7 +338,7 @@ func rawRequest(t *testing.T, url, request string) *http.Response {
 }
 
 func TestBadRequests(t *testing.T) {
-	n := &node{maxValue: 101} // 100 under a key of one byte
+	n := &node{maxValue: 101} // leaves 100 bytes with a one-byte key
 	url := start(t, n)
 	const isJSON, isForm = "application/json", "application/x-www-form-urlencoded"
 	large := strings.Repeat("x", 101)
@@ -387,8 +387,8 @@ func TestBadRequests(t *testing.T) {
 	}
 }
 
-// TestLargestValue: a value of exactly the largest size is accepted in every form,
-// however JSON encodes it. One byte more is refused.
+// A value of exactly the maximum size is accepted in every format, however JSON escapes it. One
+// more byte is rejected.
 func TestLargestValue(t *testing.T) {
 	const largest = 10000
 	n := &node{maxValue: largest + 1}
@@ -417,7 +417,7 @@ func TestLargestValue(t *testing.T) {
 	}
 }
 
-// TestChunkedBodyIsBounded: the limit also holds without a Content-Length.
+// The limit also applies without a Content-Length.
 func TestChunkedBodyIsBounded(t *testing.T) {
 	url := start(t, &node{maxValue: 100})
 	r, _ := http.NewRequest("PUT", url+"/key/k", io.MultiReader(strings.NewReader(strings.Repeat("x", 101))))
@@ -472,8 +472,8 @@ func TestNullOfRESP3(t *testing.T) {
 
 func moved([][]byte) ([]byte, error) { return []byte("-MOVED 12706 127.0.0.1:6380\r\n"), nil }
 
-// TestRedirect: a follower redirects to the same key on the leader. Go's client follows
-// with the same method and body.
+// A follower redirects to the same key on the leader, and Go's client follows with the same method
+// and body.
 func TestRedirect(t *testing.T) {
 	leader := &node{}
 	leaderURL := start(t, leader)
@@ -515,7 +515,7 @@ func TestRedirect(t *testing.T) {
 	expect(t, "GET", url+"/key/k", "", 503, `{"error":"the leader is changing; try again"}`)
 }
 
-// TestLeaderSinceThen: if a node has become the leader after it refused, it tries once more.
+// A node that becomes leader just after rejecting a command retries it.
 func TestLeaderSinceThen(t *testing.T) {
 	n := &node{known: true, self: true}
 	n.answer = func(args [][]byte) ([]byte, error) {
@@ -617,14 +617,14 @@ func TestHealth(t *testing.T) {
 	}
 	n.barrier, n.role = &api.NotLeaderError{Leader: system.Member{ID: "n2"}}, api.Diverged
 	expect(t, "GET", url+"/readyz", "", 503, `{"error":"not ready: this node's state differs from the others': repair it with RAFT.REBUILD"}`)
-	n.role = api.Removed // it knows the leader, and does not merely lag
+	n.role = api.Removed // the leader is known, and lag is not the cause
 	expect(t, "GET", url+"/readyz", "", 503, `{"error":"not ready: this node was removed from its cluster; stop it, and use a member"}`)
 	n.barrier = nil
 	expect(t, "GET", url+"/readyz", "", 200, `{"status":"ready"}`)
 	expect(t, "HEAD", url+"/readyz", "", 200, "")
 }
 
-// TestProtectedMode: clients that protected mode denies can use only the two probes.
+// Clients denied by protected mode can use only the probes.
 func TestProtectedMode(t *testing.T) {
 	var asked string
 	n := &node{denied: func(client string) bool { asked = client; return true }}
@@ -663,8 +663,7 @@ func TestPassword(t *testing.T) {
 	expect(t, "GET", url+"/metrics", "", 200, "metrics here")
 }
 
-// TestUsers: every path checks whether the user may run the Redis command for the same
-// action.
+// Every route checks the permission for its equivalent Redis command.
 func TestUsers(t *testing.T) {
 	n := &node{password: "s3cret", users: map[string]user{
 		"reader": {"pa:ss", []string{"GET"}}, "boss": {"b", []string{"RAFT.JOIN", "RAFT.LEAVE", "RAFT.STATUS", "INFO"}},
@@ -698,7 +697,7 @@ func TestUsers(t *testing.T) {
 	}
 }
 
-// TestBrowsersElsewhere: a web page from another origin cannot change anything.
+// Cross-origin requests cannot change anything.
 func TestBrowsersElsewhere(t *testing.T) {
 	n := &node{}
 	url := start(t, n)
@@ -709,7 +708,7 @@ func TestBrowsersElsewhere(t *testing.T) {
 	}
 }
 
-// TestConnectionLimit: a connection above the limit waits until another one is closed.
+// A connection above the limit waits for a free slot.
 func TestConnectionLimit(t *testing.T) {
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -755,7 +754,7 @@ func TestConnectionLimit(t *testing.T) {
 	}
 }
 
-// or is n, or another number where that is 0.
+// or returns n, or other if n is 0.
 func or(n, other int) int {
 	if n == 0 {
 		return other
@@ -763,8 +762,7 @@ func or(n, other int) int {
 	return n
 }
 
-// TestRoomComesLater: if all connections have a request when a new one comes, it gets the place of
-// the first that has none any more.
+// If all connections are active, a new connection displaces the first to become idle.
 func TestRoomComesLater(t *testing.T) {
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -810,8 +808,7 @@ func TestRoomComesLater(t *testing.T) {
 	}
 }
 
-// TestQuietConnectionsMakeRoom: connections without a request, new or used, do not keep
-// others out. Connections with a running request are not closed.
+// Idle connections, new or reused, do not lock others out. Active connections are not closed.
 func TestQuietConnectionsMakeRoom(t *testing.T) {
 	url := start(t, &node{connections: 3})
 	host := strings.TrimPrefix(url, "http://")
@@ -838,7 +835,7 @@ func TestQuietConnectionsMakeRoom(t *testing.T) {
 	if code := answer(busy); code != 100 {
 		t.Fatalf("status %d, want 100", code)
 	}
-	for range 50 { // some are new, and some have had an answer
+	for range 50 { // a mix of new and reused connections
 		c := dial()
 		io.WriteString(c, "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n")
 		if code := answer(c); code != 200 {
@@ -848,11 +845,11 @@ func TestQuietConnectionsMakeRoom(t *testing.T) {
 	}
 	io.WriteString(busy, "ab")
 	if code := answer(busy); code != 200 && code != 204 {
-		t.Errorf("the one with a request under way: status %d", code)
+		t.Errorf("active connection: status %d", code)
 	}
 }
 
-// TestHeadersAreBounded: a request whose headers or URL are too long is refused.
+// Oversized headers or URLs are rejected.
 func TestHeadersAreBounded(t *testing.T) {
 	url := start(t, &node{})
 	long := strings.Repeat("x", headerBytes+8192)
@@ -868,8 +865,7 @@ func TestHeadersAreBounded(t *testing.T) {
 	expect(t, "GET", url+"/key/"+strings.Repeat("k", headerBytes-1024), "", 404, `…`)
 }
 
-// TestBodiesShareMemory: the bodies of all requests share a limit. When a request is
-// done, others can use its part.
+// Request bodies share one memory budget, which is released when a request ends.
 func TestBodiesShareMemory(t *testing.T) {
 	n := &node{bodies: 100_000}
 	url := start(t, n)
@@ -891,7 +887,7 @@ func TestBodiesShareMemory(t *testing.T) {
 	if _, err := io.WriteString(more, half); err != nil {
 		t.Fatal(err)
 	}
-	// Before that, another body would use memory that the first one needs.
+	// Wait until the first body is counted, or the second could take its memory.
 	for deadline := time.Now().Add(time.Minute); n.server.bodies.used.Load() < 50_000; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("%d bytes are counted", n.server.bodies.used.Load())

@@ -9,17 +9,16 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// The header of a request that must be done only once, and the one that marks an answer as that of
-// an earlier request. Source of the first: draft-ietf-httpapi-idempotency-key-header.
+// idempotencyKey is the request header defined by draft-ietf-httpapi-idempotency-key-header.
+// replayed marks a response that repeats an earlier result.
 const (
 	idempotencyKey = "Idempotency-Key"
 	replayed       = "Idempotent-Replayed"
 )
 
-// longestIdempotencyKey is in characters.
 const longestIdempotencyKey = 255
 
-// refuseIdempotencyKey refuses a change whose key cannot be read, and then returns true.
+// rejectIdempotencyKey rejects a write with a malformed idempotency key and reports whether it did.
 func refuseIdempotencyKey(w http.ResponseWriter, r *http.Request) bool {
 	if _, ok := idempotencyKeyOf(r); ok {
 		return false
@@ -28,8 +27,8 @@ func refuseIdempotencyKey(w http.ResponseWriter, r *http.Request) bool {
 	return true
 }
 
-// idempotencyKeyOf returns the key of a change, or "" if it has none. The draft wants a string in
-// quotes (RFC 8941, 3.3.3). Many clients leave them out, which means the same key.
+// idempotencyKeyOf returns the idempotency key of a write, or "". The draft requires a quoted
+// string (RFC 8941, 3.3.3), but many clients omit the quotes; both forms denote the same key.
 func idempotencyKeyOf(r *http.Request) (key string, ok bool) {
 	values := r.Header.Values(idempotencyKey)
 	if len(values) == 0 || r.Method != http.MethodPut && r.Method != http.MethodDelete {
@@ -43,7 +42,8 @@ func idempotencyKeyOf(r *http.Request) (key string, ok bool) {
 	return key, ok && printable && key != "" && len(key) <= longestIdempotencyKey
 }
 
-// unquote reads a string behind its first quote. Nothing may follow the last.
+// unquote parses a quoted string whose opening quote has been removed. Nothing may follow the
+// closing quote.
 func unquote(text string) (string, bool) {
 	var b strings.Builder
 	for i := 0; i < len(text); i++ {
@@ -60,10 +60,10 @@ func unquote(text string) (string, bool) {
 	return "", false
 }
 
-// errNoIdempotency is for a cluster whose nodes do not all know idempotency keys.
+// errNoIdempotency means that the cluster version predates idempotency keys.
 var errNoIdempotency = errors.New(idempotencyKey + " needs all nodes to run a version of raftkv that knows cluster version 6; nothing was done")
 
-// execute runs a request's command, only once if the request has an idempotency key.
+// execute runs the request's command, at most once per idempotency key.
 func (s *Server) execute(ctx context.Context, w http.ResponseWriter, r *http.Request, args [][]byte) (resp.Value, error) {
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
 		return s.read(ctx, w, r, args)

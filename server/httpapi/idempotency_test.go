@@ -24,7 +24,7 @@ func TestFormsOfIdempotencyKeys(t *testing.T) {
 	}
 }
 
-// The key is never ignored: if it cannot be kept, the request is refused.
+// An idempotency key is never ignored: if it cannot be honored, the request fails.
 func TestIdempotencyKeyRefused(t *testing.T) {
 	for status, refusal := range map[int]resp.Error{
 		501: resp.UnknownCommand([][]byte{[]byte(resp.Idempotent)}), 503: resp.ErrTooManyIdempotencyKeys,

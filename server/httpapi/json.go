@@ -12,14 +12,14 @@ import (
 	"unicode/utf8"
 )
 
-// object has the fields of a JSON object, not decoded yet.
+// object holds the undecoded fields of a JSON object.
 type object map[string]json.RawMessage
 
-// parseObject reads exactly one JSON object. It may have only known fields, and each only
-// once. Its errors are complete sentences about the body.
+// parseObject parses exactly one JSON object, rejecting unknown and duplicate fields. Its errors
+// are suitable for the client.
 func parseObject(body []byte, known ...string) (object, error) {
 	if !utf8.Valid(body) {
-		return nil, errors.New("the body is not valid UTF-8") // encoding/json would silently replace those bytes
+		return nil, errors.New("the body is not valid UTF-8") // encoding/json would silently replace invalid bytes
 	}
 	var whole json.RawMessage
 	if err := json.Unmarshal(body, &whole); err != nil {
@@ -30,7 +30,7 @@ func parseObject(body []byte, known ...string) (object, error) {
 	}
 	fields := make(object)
 	d := json.NewDecoder(bytes.NewReader(whole))
-	_, err := d.Token() // the brace
+	_, err := d.Token() // opening brace
 	for err == nil && d.More() {
 		var name json.Token
 		var value json.RawMessage
@@ -55,7 +55,7 @@ func (o object) add(name string, value json.RawMessage, known []string) error {
 	return nil
 }
 
-// noJSON says why json.Unmarshal refused a body.
+// syntaxError converts an error from json.Unmarshal into a message for the client.
 func noJSON(body []byte, err error) error {
 	var syntax *json.SyntaxError
 	switch {
@@ -109,7 +109,7 @@ func (o object) text(name string) (string, error) {
 	return s, err
 }
 
-// truth returns a boolean field, or false if it is missing.
+// boolean returns a boolean field, or false if it is missing.
 func (o object) truth(name string) (bool, error) {
 	if !o.has(name) {
 		return false, nil
@@ -120,10 +120,10 @@ func (o object) truth(name string) (bool, error) {
 	return o[name][0] == 't', nil
 }
 
-// loneSurrogate reports whether a JSON string has half of a surrogate pair, like \ud800.
-// encoding/json would silently replace it by another character.
+// loneSurrogate reports whether a JSON string contains an unpaired surrogate such as \ud800, which
+// encoding/json would silently replace.
 func loneSurrogate(raw []byte) bool {
-	open := false // the first half of a pair has just been read
+	open := false // the previous escape was a high surrogate
 	for len(raw) > 0 {
 		high, low, n := false, false, 1
 		if raw[0] == '\\' {
@@ -142,8 +142,8 @@ func loneSurrogate(raw []byte) bool {
 	return false
 }
 
-// value returns the value in {"value": …}: the bytes of a string, or the compact JSON of
-// anything else. With "encoding":"base64" it decodes the string.
+// value returns the "value" field: a string's bytes, base64-decoded if "encoding" says so, or the
+// compact JSON of any other type.
 func (o object) value() ([]byte, error) {
 	raw, ok := o["value"]
 	if !ok {
@@ -177,21 +177,20 @@ func (o object) value() ([]byte, error) {
 	return value, nil
 }
 
-// writeJSON answers with v.
 func writeJSON(w http.ResponseWriter, status int, v any) {
 	writeBody(w, status, "application/json", line(v))
 }
 
-// line returns v as JSON, with a line break.
+// jsonLine encodes v as JSON, followed by a newline.
 func line(v any) []byte {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
-	_ = e.Encode(v) // never fails: v has only strings, numbers and lists of them
+	_ = e.Encode(v) // cannot fail for our response types
 	return b.Bytes()
 }
 
-// writeBody answers with these bytes. It sets Content-Length, also for HEAD.
+// writeBody writes a complete response. It sets Content-Length, also for HEAD.
 func writeBody(w http.ResponseWriter, status int, kind string, body []byte) {
 	h := w.Header()
 	h.Set("Content-Type", kind)
@@ -205,7 +204,7 @@ func writeBody(w http.ResponseWriter, status int, kind string, body []byte) {
 		body = body[muchData:]
 		goOn(w)
 	}
-	_, _ = w.Write(body) // an error means that the client is gone
+	_, _ = w.Write(body) // the client may be gone
 }
 
 func writeError(w http.ResponseWriter, status int, text string) {

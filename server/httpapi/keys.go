@@ -14,7 +14,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// key answers /key/{key}. key is percent-decoded, but otherwise unchanged.
+// key handles /key/{key}. key is percent-decoded but not otherwise normalized.
 func (s *Server) key(w http.ResponseWriter, r *http.Request, key string) {
 	if refuseQuery(w, r, "write a question mark in a key as %3F") || refuseConditions(w, r) || refuseIdempotencyKey(w, r) {
 		return
@@ -31,8 +31,8 @@ func (s *Server) key(w http.ResponseWriter, r *http.Request, key string) {
 	}
 }
 
-// refuseConditions refuses a change with a condition, or of a part of a value, and then
-// returns true. If these headers were ignored, the change might destroy data.
+// rejectConditions rejects conditional and partial writes, and reports whether it did. Ignoring
+// their headers could destroy data.
 func refuseConditions(w http.ResponseWriter, r *http.Request) bool {
 	if r.Method != http.MethodPut && r.Method != http.MethodDelete {
 		return false
@@ -46,7 +46,7 @@ func refuseConditions(w http.ResponseWriter, r *http.Request) bool {
 	return false
 }
 
-// keyName is a key in an answer: as text if it is UTF-8, otherwise as base64.
+// keyName is a key in a response: plain if it is valid UTF-8, base64 otherwise.
 type keyName struct {
 	Key         string `json:"key"`
 	KeyEncoding string `json:"key_encoding,omitempty"`
@@ -117,24 +117,23 @@ func (s *Server) deleteKey(w http.ResponseWriter, r *http.Request, key string) {
 	}{showKey(key), reply.Int != 0})
 }
 
-// do runs a command. If there is no reply to return, it writes the response itself, and
-// ok is false.
+// do runs a command. On an error or redirect it writes the response and returns false.
 func (s *Server) do(w http.ResponseWriter, r *http.Request, key string, args ...[]byte) (reply resp.Value, ok bool) {
 	ctx, cancel := context.WithTimeout(r.Context(), commandTimeout)
 	defer cancel()
-	// It tries twice, because this node may become the leader just after it has refused.
+	// Try twice: this node may become leader just after rejecting the command.
 	for range 2 {
 		reply, err := s.execute(ctx, w, r, args)
 		if err == nil {
 			err = reply.Err()
 		}
-		if reply.Elems != nil { // the commands used here have no such reply
+		if reply.Elems != nil { // GET, SET and DEL never return arrays
 			err = fmt.Errorf("reply of an unexpected kind: %q", reply.Kind)
 		}
 		if err == nil {
 			return reply, true
 		}
-		if exceeds(err) { // the limit was lowered meanwhile
+		if exceeds(err) { // the limit was lowered concurrently
 			tooLarge(w, s.MaxValue(len(key)))
 			return resp.Value{}, false
 		}
@@ -151,8 +150,8 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request, key string, args ...
 	return resp.Value{}, false
 }
 
-// acceptsRaw reports whether the client prefers raw bytes to JSON. If it likes both
-// equally, the first one counts.
+// acceptsRaw reports whether the client prefers raw bytes to JSON. Ties go to the type listed
+// first.
 func acceptsRaw(r *http.Request) bool {
 	best, raw := 0.0, false
 	for _, header := range r.Header.Values("Accept") {
@@ -173,8 +172,8 @@ func acceptsRaw(r *http.Request) bool {
 	return raw
 }
 
-// keyPath returns the path of a key, with everything escaped that could be misread.
-// Clients remove "." and ".." from a URL's path before they use it.
+// keyPath returns the URL path of a key. It also escapes "." and "..", which clients would
+// normalize away.
 func keyPath(key string) string {
 	if key == "." || key == ".." {
 		return "/key/" + strings.Repeat("%2E", len(key))

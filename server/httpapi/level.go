@@ -11,14 +11,14 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// A request says with the first header how old its data may be. The answer says with both how it was
-// read, and how old it is at most.
+// A request selects its consistency level with Read-Level. The response reports the level used and
+// an upper bound on staleness.
 const (
 	readLevel = "Read-Level"
 	readAge   = "Read-Age-Ms"
 )
 
-// levelOf returns the level that a request asks for; ok is false if it cannot be understood.
+// levelOf returns the requested consistency level. ok is false if the header is malformed.
 func levelOf(r *http.Request) (l api.Level, ok bool) {
 	word, number, bound := strings.Cut(strings.ToLower(strings.Join(r.Header.Values(readLevel), ",")), "=")
 	switch strings.TrimSpace(word) {
@@ -27,13 +27,13 @@ func levelOf(r *http.Request) (l api.Level, ok bool) {
 	case "local":
 		return api.Level{Kind: api.Unbounded}, !bound
 	case "bounded":
-		ms, err := strconv.ParseUint(strings.TrimSpace(number), 10, 43) // so that it fits a Duration
+		ms, err := strconv.ParseUint(strings.TrimSpace(number), 10, 43) // 43 bits of milliseconds fit in a Duration
 		return api.Level{Kind: api.Bounded, Bound: time.Duration(ms) * time.Millisecond}, err == nil
 	}
 	return l, false
 }
 
-// read runs a command that reads, at the request's level.
+// read runs a read command at the requested consistency level.
 func (s *Server) read(ctx context.Context, w http.ResponseWriter, r *http.Request, args [][]byte) (resp.Value, error) {
 	level, _ := levelOf(r)
 	reply, how, err := s.Executor.DoAt(ctx, userOf(r), level, args...)

@@ -10,10 +10,9 @@ import (
 	"sync/atomic"
 )
 
-// limit returns a listener with at most n open connections. A new one replaces the
-// connection that has been without a request for longest. If all of them have a request,
-// the new one waits, and so do later ones in the system's queue. So idle clients cannot
-// keep others out, and slow ones only until their timeout.
+// limit returns a listener with at most n open connections. At the limit, a new connection
+// displaces the longest-idle connection, or waits if all are active. Idle clients therefore cannot
+// lock others out, and slow clients only until they time out.
 func limit(ln net.Listener, n int) net.Listener {
 	return &limited{Listener: ln, slots: make(chan struct{}, n), closed: make(chan struct{})}
 }
@@ -25,8 +24,8 @@ type limited struct {
 	closed chan struct{}
 
 	mu     sync.Mutex
-	quiet  list.List // guarded by mu; *limitedConns without a request, the one that waits longest first
-	wanted bool      // guarded by mu; a new connection waits for the next one that has no request
+	quiet  list.List // guarded by mu; idle *limitedConns, oldest first
+	wanted bool      // guarded by mu; Accept is waiting for a connection to become idle
 }
 
 func (l *limited) Accept() (net.Conn, error) {
@@ -56,8 +55,8 @@ func (l *limited) Close() error {
 	return l.Listener.Close()
 }
 
-// shed closes the connection that has been without a request for longest. If all have one, it
-// is the first that has none any more (note).
+// shed closes the longest-idle connection. If none is idle, setState closes the next connection
+// that becomes idle.
 func (l *limited) shed() {
 	l.mu.Lock()
 	var c *limitedConn
@@ -73,7 +72,7 @@ func (l *limited) shed() {
 	}
 }
 
-// note records the state of a connection, and closes it if another one waits for its place.
+// setState records a connection's state, and closes an idle connection if Accept needs its slot.
 func (l *limited) note(c *limitedConn, state http.ConnState) {
 	l.mu.Lock()
 	l.removeLocked(c)
@@ -90,7 +89,6 @@ func (l *limited) note(c *limitedConn, state http.ConnState) {
 	}
 }
 
-// removeLocked removes a connection from the list. The caller holds l.mu.
 func (l *limited) removeLocked(c *limitedConn) {
 	if c.place != nil {
 		l.quiet.Remove(c.place)
@@ -102,10 +100,9 @@ type limitedConn struct {
 	answering
 	ln      *limited
 	release func()
-	place   *list.Element // guarded by ln.mu; its element in ln.quiet, or nil
+	place   *list.Element // guarded by ln.mu; element in ln.idle, or nil
 }
 
-// state gets the connection's state from http.Server.
 func (c *limitedConn) state(state http.ConnState) { c.ln.note(c, state) }
 
 func (c *limitedConn) Close() error {
@@ -113,17 +110,17 @@ func (c *limitedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// errBusy refuses a body for which there is no memory at the moment.
+// errBusy rejects a body that exceeds the memory budget.
 var errBusy = errors.New("too many large requests at once; nothing was done")
 
-// budget limits the memory for the bodies of all requests together.
+// budget limits the total memory used by request bodies.
 type budget struct {
 	most int64
 	used atomic.Int64
 }
 
-// of returns a request's body whose bytes are counted until release. Reading it fails
-// with errBusy if there are too many.
+// wrap returns a body whose bytes count against the budget until release. Read fails with errBusy
+// if the budget is exceeded.
 func (b *budget) of(body io.ReadCloser) *budgeted { return &budgeted{ReadCloser: body, budget: b} }
 
 type budgeted struct {

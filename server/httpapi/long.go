@@ -7,11 +7,11 @@ import (
 	"unicode/utf8"
 )
 
-// longValue is the length above which a value is converted to JSON in parts, so that it
-// is not in memory several times. It is a multiple of 3, for base64.
+// longValue is the size above which a value is JSON-encoded in chunks, to avoid copying it whole.
+// It is a multiple of 3 so that base64 chunks concatenate.
 const longValue = 768 << 10
 
-// writeLong answers with a key and its value as JSON, like writeJSON.
+// writeLong streams a key and its large value as JSON.
 func writeLong(w http.ResponseWriter, key keyName, value []byte) {
 	before := line(key)
 	before = append(before[:len(before)-len("}\n")], `,"value":"`...)
@@ -29,7 +29,7 @@ func writeLong(w http.ResponseWriter, key keyName, value []byte) {
 	h.Set("Content-Length", fmt.Sprint(size))
 	h.Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(http.StatusOK)
-	_, _ = w.Write(before) // an error means that the client is gone; the next write returns it again
+	_, _ = w.Write(before) // the next write reports any error
 	sent := 0
 	each(value, func(part []byte) bool {
 		if sent += len(part); sent >= muchData {
@@ -42,26 +42,25 @@ func writeLong(w http.ResponseWriter, key keyName, value []byte) {
 	_, _ = w.Write([]byte(after))
 }
 
-// eachText converts a text to the content of a JSON string, and calls fn with each part
-// until fn returns false.
+// eachText JSON-escapes value in chunks and calls fn for each, until fn returns false.
 func eachText(value []byte, fn func(part []byte) bool) {
-	for goes := true; goes && len(value) > 0; {
+	for more := true; more && len(value) > 0; {
 		n := min(len(value), longValue)
 		for n < len(value) && !utf8.RuneStart(value[n]) {
 			n--
 		}
 		quoted := line(string(value[:n]))
-		goes = fn(quoted[1 : len(quoted)-len("\"\n")])
+		more = fn(quoted[1 : len(quoted)-len("\"\n")])
 		value = value[n:]
 	}
 }
 
-// eachBase64 does the same for bytes that are not text.
+// eachBase64 is like eachText but encodes as base64.
 func eachBase64(value []byte, fn func(part []byte) bool) {
 	coded := make([]byte, 0, base64.StdEncoding.EncodedLen(longValue))
-	for goes := true; goes && len(value) > 0; {
+	for more := true; more && len(value) > 0; {
 		n := min(len(value), longValue)
-		goes = fn(base64.StdEncoding.AppendEncode(coded, value[:n]))
+		more = fn(base64.StdEncoding.AppendEncode(coded, value[:n]))
 		value = value[n:]
 	}
 }

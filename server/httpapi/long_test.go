@@ -47,8 +47,8 @@ func TestLongValues(t *testing.T) {
 	}
 }
 
-// If a body without a type is too long for JSON, it is the value itself, unless it looks
-// like JSON for PUT.
+// A body without a Content-Type that exceeds the JSON limit is the raw value, unless it looks like
+// PUT's JSON.
 func TestLongJSON(t *testing.T) {
 	for begin, want := range map[string]error{"x": nil, "": nil, " {\n \"value\" : \"": errLongJSON, `{"encoding":"`: errLongJSON, `{"name":"`: nil} {
 		body := append([]byte(begin), bytes.Repeat([]byte("\xff"), largestJSON)...)

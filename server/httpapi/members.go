@@ -12,12 +12,11 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// maxRequest limits the body of requests without a value.
+// maxRequest limits the body size of membership requests.
 const maxRequest = 64 << 10
 
-// join adds a node: {"node_id": "node2", "raft_address": "host:port"}. With "learner":
-// true it becomes a member without a vote. With "force": true it gets its vote even if that leaves
-// no quorum.
+// join handles POST /join with {"node_id": "node2", "raft_address": "host:port"}. "learner" adds a
+// non-voter; "force" promotes the node even if that leaves no reachable quorum.
 func (s *Server) join(w http.ResponseWriter, r *http.Request) {
 	const form = `{"node_id": …, "raft_address": …}`
 	fields, ok := readFields(w, r, form, "node_id", "raft_address", "learner", "force")
@@ -45,7 +44,7 @@ func (s *Server) join(w http.ResponseWriter, r *http.Request) {
 	}{in.ID, role})
 }
 
-// joinRequest checks what can be checked without other nodes.
+// joinRequest parses and locally validates a join request.
 func (s *Server) joinRequest(fields object) (in api.JoinRequest, err error) {
 	for _, f := range []struct {
 		name  string
@@ -71,8 +70,8 @@ func (s *Server) joinRequest(fields object) (in api.JoinRequest, err error) {
 	return in, err
 }
 
-// readFields reads the JSON object in a request about members. form shows what it looks
-// like. If readFields cannot read it, it writes the response itself and returns false.
+// readFields parses the JSON body of a membership request; form is an example body for error
+// messages. On failure it writes the error response and returns false.
 func readFields(w http.ResponseWriter, r *http.Request, form string, known ...string) (object, bool) {
 	if refuseQuery(w, r, "send everything in the body") {
 		return nil, false
@@ -82,7 +81,7 @@ func readFields(w http.ResponseWriter, r *http.Request, form string, known ...st
 		refuseBody(w, err)
 		return nil, false
 	}
-	// curl -d "$UNSET" sends an empty form, which must not remove the node that was asked.
+	// curl -d "$UNSET" sends an empty form, which must not remove this node.
 	isForm := strings.HasPrefix(r.Header.Get("Content-Type"), "application/x-www-form-urlencoded")
 	if len(body) == 0 && r.URL.Path == "/leave" && !isForm {
 		return nil, true
@@ -95,8 +94,8 @@ func readFields(w http.ResponseWriter, r *http.Request, form string, known ...st
 	return fields, true
 }
 
-// leave removes a node: {"node_id": "node2"}. Without a body it removes this one. With
-// "force": true it does so even if no quorum remains.
+// leave handles POST /leave with {"node_id": "node2"}. Without a body it removes this node. "force"
+// proceeds even if no quorum would remain.
 func (s *Server) leave(w http.ResponseWriter, r *http.Request) {
 	fields, ok := readFields(w, r, `{"node_id": …}`, "node_id", "force")
 	if !ok {
@@ -132,13 +131,13 @@ func (s *Server) leave(w http.ResponseWriter, r *http.Request) {
 	}{true})
 }
 
-// knows reports whether there is a member with that id, as far as this node knows.
+// isMember reports whether id is a member, according to local state.
 func (s *Server) knows(id string) bool {
 	return slices.ContainsFunc(s.Cluster.Members(), func(m api.MemberStatus) bool { return m.ID == id })
 }
 
-// refuseMember answers a failed change of members. Such a change is forwarded to the
-// leader. If the leader changes meanwhile, the client should try again.
+// writeMemberError responds to a failed membership change. Changes are forwarded to the leader, so
+// a redirect means that the leader changed and the client should retry.
 func (s *Server) refuseMember(w http.ResponseWriter, err error) {
 	if isMoved(err) {
 		noLeader(w, "the leader is changing; try again")
@@ -151,7 +150,7 @@ func (s *Server) refuseMember(w http.ResponseWriter, err error) {
 	s.refuse(w, err)
 }
 
-// memberJSON is a member in the answer of /status.
+// memberJSON is a member in the /status response.
 type memberJSON struct {
 	ID          string  `json:"id"`
 	Role        string  `json:"role"`
@@ -167,7 +166,7 @@ type memberJSON struct {
 	Problem     *string `json:"problem"`
 }
 
-// status returns what this node knows, even if it cannot reach a majority.
+// status handles GET /status. It works without a quorum.
 func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), statusTimeout)
 	defer cancel()

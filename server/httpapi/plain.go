@@ -11,44 +11,43 @@ import (
 	"sync/atomic"
 )
 
-// answering converts net/http's own refusals to JSON. If net/http cannot parse a request,
-// it answers in plain text and calls no handler.
+// jsonErrorConn rewrites as JSON the plain-text errors that net/http sends, without calling a
+// handler, for malformed requests.
 type answering struct {
 	net.Conn
-	// ours is set while a handler writes its answer. That is never changed, because a
-	// value may look like such a refusal.
+	// inHandler disables rewriting while a handler is responding, because a stored value could look
+	// like such an error.
 	ours atomic.Bool
 }
 
 type connKey struct{}
 
-// noteConn is the ConnContext of http.Server.
+// withConn is the http.Server's ConnContext hook.
 func noteConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// begin notes that a handler is answering.
+// enterHandler marks the request's connection as being in a handler.
 func begin(r *http.Request) {
-	if c, ok := r.Context().Value(connKey{}).(interface{ answers(bool) }); ok {
-		c.answers(true)
+	if c, ok := r.Context().Value(connKey{}).(interface{ setInHandler(bool) }); ok {
+		c.setInHandler(true)
 	}
 }
 
-// noteState is the ConnState of http.Server. When a connection becomes idle, its answer
-// is complete, and a new connection may replace it.
+// onConnState is the http.Server's ConnState hook. An idle connection has finished its response and
+// may be displaced.
 func noteState(c net.Conn, state http.ConnState) {
 	if c, ok := c.(interface{ state(http.ConnState) }); ok {
 		c.state(state)
 	}
-	if c, ok := c.(interface{ answers(bool) }); ok && state == http.StateIdle {
-		c.answers(false)
+	if c, ok := c.(interface{ setInHandler(bool) }); ok && state == http.StateIdle {
+		c.setInHandler(false)
 	}
 }
 
-func (a *answering) answers(ours bool) { a.ours.Store(ours) }
+func (a *answering) setInHandler(on bool) { a.ours.Store(on) }
 
-// plainHeaders are the headers of net/http's refusals.
-// Source: net/http/server.go, (*conn).serve.
+// plainHeaders are the headers of net/http's own errors. See (*conn).serve in net/http/server.go.
 const plainHeaders = "\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n"
 
 func (a *answering) Write(b []byte) (int, error) {
@@ -65,7 +64,8 @@ func (a *answering) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// refusal is the response for a status like "400 Bad Request: missing Host header".
+// jsonErrorResponse returns the full response for a status such as "400 Bad Request: missing Host
+// header".
 func refusal(status string) []byte {
 	status, detail, _ := strings.Cut(status, ": ")
 	text := "the request is not valid HTTP"
@@ -77,12 +77,12 @@ func refusal(status string) []byte {
 	case strings.HasPrefix(status, "400 "):
 		text += "; in a URL, write a percent sign as %25 and a space as %20"
 	}
-	body, _ := json.Marshal(errorJSON{text}) // a string always has a JSON form
+	body, _ := json.Marshal(errorJSON{text}) // cannot fail
 	return fmt.Appendf(nil, "HTTP/1.1 %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s\n", status, len(body)+1, body)
 }
 
-// CloseWrite lets net/http close its half first. So a refusal reaches the client before
-// the unread rest of the request resets the connection.
+// CloseWrite lets net/http half-close the connection, so that an error reaches the client before
+// unread input causes a reset.
 func (a *answering) CloseWrite() error {
 	if c, ok := a.Conn.(interface{ CloseWrite() error }); ok {
 		return c.CloseWrite()

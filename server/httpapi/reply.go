@@ -11,25 +11,22 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// isMoved reports whether the error sends the client to another node.
+// isMoved reports whether err redirects the client to another node.
 func isMoved(err error) bool {
 	var moved *api.NotLeaderError
-	if errors.As(err, &moved) {
-		return true
-	}
 	var e resp.Error
-	return errors.As(err, &e) && strings.HasPrefix(string(e), "MOVED ")
+	return errors.As(err, &moved) || errors.As(err, &e) && strings.HasPrefix(string(e), "MOVED ")
 }
 
-// exceeds reports whether the command was too large for the log.
+// isCommandTooLarge reports whether err means that the command was too large for the log.
 func exceeds(err error) bool {
 	var e resp.Error
 	return errors.Is(err, api.ErrTooLarge) ||
 		errors.As(err, &e) && (e == resp.ErrStringTooLong || strings.Contains(string(e), api.ErrTooLarge.Error()))
 }
 
-// redirect sends the client to the same key on the leader. Status 307 keeps the method
-// and the body, so curl -L works.
+// redirect sends the client to the same key on the leader. Status 307 preserves the method and
+// body, so curl -L works.
 func (s *Server) redirect(w http.ResponseWriter, leader system.Member, key string) {
 	if leader.HTTP == "" {
 		noLeader(w, "the leader is "+leader.ID+", but its HTTP address is not known yet; try again")
@@ -48,13 +45,13 @@ func (s *Server) redirect(w http.ResponseWriter, leader system.Member, key strin
 	}{"this node is not the leader; follow the redirect to " + leader.ID, leader.ID, to})
 }
 
-// noLeader answers that nothing was done, and that the client may try again.
+// unavailable responds with 503: the request had no effect and can be retried.
 func noLeader(w http.ResponseWriter, text string) {
 	w.Header().Set("Retry-After", "1")
 	writeError(w, http.StatusServiceUnavailable, text)
 }
 
-// refuse answers with an error that is not a redirect.
+// fail responds to any error other than a redirect.
 func (s *Server) refuse(w http.ResponseWriter, err error) {
 	var refused *api.RefusedError
 	var e resp.Error
@@ -76,12 +73,12 @@ func (s *Server) refuse(w http.ResponseWriter, err error) {
 	case errors.Is(err, api.ErrUnknownOutcome):
 		unknownOutcome(w, err.Error())
 	default:
-		s.Logger.Error("HTTP request", "error", err)
+		s.Logger.Error("HTTP request failed", "error", err)
 		writeError(w, http.StatusInternalServerError, err.Error())
 	}
 }
 
-// refuseReply maps a Redis error to a status.
+// failRedis maps a Redis error to an HTTP status.
 func (s *Server) refuseReply(w http.ResponseWriter, e resp.Error) {
 	word, _, _ := strings.Cut(string(e), " ")
 	switch {
@@ -98,12 +95,12 @@ func (s *Server) refuseReply(w http.ResponseWriter, e resp.Error) {
 	case word == "OOM":
 		writeError(w, http.StatusInsufficientStorage, string(e))
 	default:
-		s.Logger.Error("HTTP request", "error", e)
+		s.Logger.Error("HTTP request failed", "error", e)
 		writeError(w, http.StatusInternalServerError, string(e))
 	}
 }
 
-// unknownOutcome does not answer with 503, because that would mean that nothing was done.
+// unknownOutcome responds with 500, because 503 would promise that the request had no effect.
 func unknownOutcome(w http.ResponseWriter, text string) {
 	writeJSON(w, http.StatusInternalServerError, struct {
 		Error   string `json:"error"`

@@ -7,16 +7,15 @@ import (
 	"strings"
 )
 
-// route is one path and what answers it.
 type route struct {
 	path    string
 	methods []string
 	handle  http.HandlerFunc
-	// open means that everybody may ask: probes send no password.
+	// public routes need no authentication, because probes send no credentials.
 	open bool
 }
 
-// makeRoutes returns all paths except /key/{key}.
+// makeRoutes returns all routes except /key/{key}.
 func (s *Server) makeRoutes() []route {
 	read, change := []string{http.MethodGet, http.MethodHead}, []string{http.MethodPost}
 	return []route{
@@ -34,8 +33,8 @@ func (s *Server) makeRoutes() []route {
 
 func (s *Server) metrics(w http.ResponseWriter, r *http.Request) { s.Metrics.ServeHTTP(w, r) }
 
-// answer finds the handler. We do not use http.ServeMux, because it cleans the path, and a
-// key may be "a//b" or "..".
+// dispatch authenticates and routes a request. It avoids http.ServeMux, which would clean keys such
+// as "a//b" and "..".
 func (s *Server) answer(w http.ResponseWriter, r *http.Request) {
 	path := r.URL.Path
 	i := slices.IndexFunc(s.routes, func(to route) bool { return to.path == path })
@@ -65,7 +64,7 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request) {
 	s.routes[i].serve(w, r)
 }
 
-// serve calls the handler if the route takes the request's method.
+// serve calls the handler if the route allows the request's method.
 func (to *route) serve(w http.ResponseWriter, r *http.Request) {
 	if !slices.Contains(to.methods, r.Method) {
 		refuseMethod(w, r, to.methods...)
@@ -74,15 +73,11 @@ func (to *route) serve(w http.ResponseWriter, r *http.Request) {
 	to.handle(w, r)
 }
 
-// paths lists all paths for a client that asked for another one.
+// paths lists the valid paths for a 404 response.
 func (s *Server) paths() string {
-	text := "/key/{key}"
-	for i, to := range s.routes {
-		if i == len(s.routes)-1 {
-			text += " and " + to.path
-		} else {
-			text += ", " + to.path
-		}
+	text, last := "/key/{key}", len(s.routes)-1
+	for _, to := range s.routes[:last] {
+		text += ", " + to.path
 	}
-	return text
+	return text + " and " + s.routes[last].path
 }

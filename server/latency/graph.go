@@ -7,16 +7,16 @@ import (
 	"time"
 )
 
-// A graph has a column for each spike, and rows with three heights each.
+// A graph has one column per spike. Each row shows three height levels.
 const (
 	graphWidth = 80
 	graphRows  = 4
 	heights    = "_o#"
-	below      = '|' // under the top of a column
+	below      = '|' // fills a column below its top
 )
 
-// Graph draws an event's spikes as LATENCY GRAPH does. Under each column stands, from top to
-// bottom, how long ago the spike was.
+// Graph renders the spikes for LATENCY GRAPH. Each column is labeled vertically with the spike's
+// age.
 func (e *Event) Graph(now time.Time) string {
 	low, high := int64(math.MaxInt64), int64(0)
 	for _, s := range e.Spikes {
@@ -33,10 +33,9 @@ func (e *Event) Graph(now time.Time) string {
 	return b.String()
 }
 
-// graph is a drawing in the making.
 type graph struct {
 	strings.Builder
-	low, span int64 // the lowest column, and how much higher the highest is
+	low, span int64 // minimum and range of the durations
 	now       time.Time
 }
 
@@ -76,7 +75,7 @@ func (b *graph) columns(spikes []Spike) {
 	}
 }
 
-// ago says how long ago a time was, in the largest unit that fits.
+// ago formats the age of a Unix time in the largest unit that fits.
 func ago(at int64, now time.Time) string {
 	switch seconds := max(0, now.Unix()-at); {
 	case seconds < 60:

@@ -1,5 +1,4 @@
-// Package latency remembers what took too long, for the LATENCY command. It knows no sessions
-// and no disks: whoever measures an event tells it.
+// Package latency records latency spikes for the LATENCY command. Callers measure the events.
 package latency
 
 import (
@@ -11,39 +10,39 @@ import (
 	"time"
 )
 
-// The events. The names are Redis's.
+// Event names, as in Redis.
 const (
-	Command     = "command"          // a command that may take long by its nature
-	FastCommand = "fast-command"     // one that should not
-	DiskWrite   = "aof-fsync-always" // a write to this node's log, until it was on the disk
+	Command     = "command"          // a command without the fast flag
+	FastCommand = "fast-command"     // a command with the fast flag
+	DiskWrite   = "aof-fsync-always" // a write and sync of this node's log
 )
 
-// Monitor keeps the last spikes of each event. Its methods may be called from any goroutine.
+// Monitor keeps the recent spikes of each event. It is safe for concurrent use.
 type Monitor struct {
-	// Threshold is how many milliseconds an event must take to be kept; 0: none is.
+	// Threshold is the minimum duration of a spike in milliseconds; 0 disables recording.
 	Threshold atomic.Int64
 
 	mu     sync.Mutex
 	events map[string]*Event // guarded by mu
 }
 
-// Event is what is known of one kind of event.
+// Event is the spike history of one kind of event.
 type Event struct {
 	Name   string
-	Worst  int64   // milliseconds, since the start or the last Reset
-	Spikes []Spike // the oldest first, at least one
+	Worst  int64   // milliseconds, since startup or Reset
+	Spikes []Spike // oldest first; never empty
 }
 
-// Spike is the longest that an event took within a second.
+// Spike is the longest duration of an event within one second.
 type Spike struct {
 	At   int64 // Unix seconds
 	Took int64 // milliseconds
 }
 
-// mostSpikes is how many spikes of an event are kept, as in Redis.
+// maxSpikes is the history length per event, as in Redis.
 const mostSpikes = 160
 
-// Observe keeps an event if it took long enough. It costs next to nothing otherwise.
+// Observe records an event if it reaches the threshold. Otherwise it costs one atomic load.
 func (m *Monitor) Observe(event string, took time.Duration) {
 	if least := m.Threshold.Load(); least > 0 && took.Milliseconds() >= least {
 		m.add(event, Spike{time.Now().Unix(), took.Milliseconds()})
@@ -72,7 +71,7 @@ func (m *Monitor) add(event string, s Spike) {
 	e.Spikes = append(e.Spikes, s)
 }
 
-// Events returns all events of which there was a spike, ordered by name.
+// Events returns all events that have spikes, sorted by name.
 func (m *Monitor) Events() []Event {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -84,7 +83,7 @@ func (m *Monitor) Events() []Event {
 	return all
 }
 
-// Event returns what is known of an event. ok is false if nothing is.
+// Event returns the named event. ok is false if it has no spikes.
 func (m *Monitor) Event(name string) (e Event, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -97,8 +96,8 @@ func (m *Monitor) Event(name string) (e Event, ok bool) {
 
 func (e *Event) clone() Event { return Event{e.Name, e.Worst, slices.Clone(e.Spikes)} }
 
-// Reset forgets the events with these names, or all if there are none, and returns how many it
-// forgot.
+// Reset clears the named events, or all events if no name is given, and returns how many it
+// cleared.
 func (m *Monitor) Reset(names ...string) (n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// TestEventsAreKept: short ones are not, of several within a second the longest is, and only
-// the last 160 seconds are.
+// Only spikes above the threshold are kept: the longest per second, and the latest 160.
 func TestEventsAreKept(t *testing.T) {
 	var m Monitor
 	m.Observe(Command, time.Hour)
@@ -36,7 +35,7 @@ func TestEventsAreKept(t *testing.T) {
 	}
 }
 
-// TestGraph draws what Valkey 8.0 has drawn of these spikes.
+// The expected graph was recorded from Valkey 8.0.
 func TestGraph(t *testing.T) {
 	e := Event{Name: "command", Worst: 90, Spikes: []Spike{
 		{1798007041, 11}, {1798007042, 20}, {1798007043, 90}, {1798007044, 48}, {1798007045, 30},

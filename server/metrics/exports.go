@@ -2,34 +2,34 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Exports are figures of the Redis servers that follow a node, and of its feed of changes.
+// Exports holds the statistics of Redis replicas and the change feed.
 type Exports struct {
 	Replicas, Readers int64
-	Lag               uint64 // log entries that the slowest replica has not confirmed
+	Lag               uint64 // log entries not acknowledged by the slowest replica
 	JournalBytes      int64
-	OldestIndex       uint64 // the lowest from of the feed
-	// These count from the start.
+	OldestIndex       uint64 // the lowest valid "from" of the feed
+	// Cumulative counters.
 	Full, Continued, Slow, Changes, Gone int64
 }
 
 var (
-	descReplicas = desc("export_replicas", "Redis servers that follow this node.")
-	descLag      = desc("export_lag", "Log entries that the slowest of them has not confirmed.")
-	descSyncs    = desc("export_syncs_total", "Connections of such servers that got a full copy, or continued.", "kind")
-	descSlow     = desc("export_slow_total", "Such servers, and readers of the feed, that were cut because they left too much unread.")
-	descReaders  = desc("changes_readers", "Readers of the feed of changes.")
-	descChanges  = desc("changes_sent_total", "Changes that readers of the feed got.")
-	descGone     = desc("changes_gone_total", "Readers of the feed whose changes were no longer kept.")
-	descJournal  = desc("changes_bytes", "Memory that the kept changes take.")
-	descOldest   = desc("changes_oldest_index", "Log index after which all changes are kept.")
+	descReplicas = desc("export_replicas", "Redis replicas connected to this node.")
+	descLag      = desc("export_lag", "Log entries not yet acknowledged by the slowest Redis replica.")
+	descSyncs    = desc("export_syncs_total", "Full and partial resyncs of Redis replicas.", "kind")
+	descSlow     = desc("export_slow_total", "Redis replicas and feed readers disconnected for being too slow.")
+	descReaders  = desc("changes_readers", "Connected change feed readers.")
+	descChanges  = desc("changes_sent_total", "Changes sent to feed readers.")
+	descGone     = desc("changes_gone_total", "Feed readers whose position had left the backlog.")
+	descJournal  = desc("changes_bytes", "Memory used by the change backlog.")
+	descOldest   = desc("changes_oldest_index", "Log index after which all changes are retained.")
 )
 
-// WatchExports adds those figures. Call it once.
+// WatchExports registers the export metrics. It must be called at most once.
 func (r *Registry) WatchExports(src func() Exports) { r.registry.MustRegister(exportCollector(src)) }
 
 type exportCollector func() Exports
 
-// Describe implements prometheus.Collector, as collector does.
+// Describe implements prometheus.Collector. See collector.Describe.
 func (exportCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.

@@ -1,6 +1,6 @@
-// Package metrics provides a node's metrics for Prometheus. The node reports events by
-// calling a Registry's methods. Everything else comes from a Source, which is asked when
-// /metrics is read. The package knows neither server nor cluster.
+// Package metrics exposes a node's Prometheus metrics. Events are recorded through a Registry;
+// everything else is read from a Source at scrape time. The package depends on neither the server
+// nor the Raft implementation.
 package metrics
 
 import (
@@ -16,36 +16,38 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// Connections are counts of Redis clients.
+// Connections counts RESP client connections.
 type Connections struct {
 	Open               int64
-	Accepted, Rejected int64 // since the start
+	Accepted, Rejected int64 // cumulative
 }
 
-// Database is the content of one database.
+// Database holds the key counts of one database.
 type Database struct{ Keys, Expires int }
 
-// Source is asked when /metrics is read. Every function but Backups is required, and may be
-// called from any goroutine.
+// Source supplies values at scrape time. Every function except Backups is required, and all must be
+// safe for concurrent use.
 type Source struct {
 	Connections func() Connections
-	// Commands calls each for every command, with its name and how often it was run. The
-	// names come from declarations, never from clients, because each name is a new series.
+	// Commands calls each with every command's name and call count. Names must come from
+	// declarations, never from clients, to bound cardinality.
 	Commands func(each func(name string, calls int64))
-	// Databases are indexed by number. There are none while a slow log entry locks the keyspace.
+	// Databases returns the counts by database index, or nil while a slow log entry holds the
+	// keyspace lock.
 	Databases func() []Database
-	// Bytes is the memory that keys and values take.
+	// Bytes returns the memory used by keys and values.
 	Bytes func() int64
-	// Status returns what RAFT.STATUS shows. Nodes that do not answer within ctx count as
+	// Status returns the data of RAFT.STATUS. Nodes that do not respond before ctx is done count as
 	// unreachable.
 	Status func(ctx context.Context) api.Status
-	// LastSnapshot is when the last snapshot was finished, in Unix seconds; 0 means never.
+	// LastSnapshot returns the Unix time of the last completed snapshot, or 0.
 	LastSnapshot func() int64
 	// SnapshotUnloadable reports whether the latest snapshot failed validation.
 	SnapshotUnloadable func() bool
-	// Backups tells how the scheduled backups fare; see backup.Status. It is nil without a schedule.
+	// Backups returns the status of scheduled backups; see backup.Status. It is nil if there is no
+	// schedule.
 	Backups func() (last, failures int64)
-	// Version and Commit are the program's.
+	// Version and Commit identify the binary.
 	Version, Commit string
 }
 
@@ -56,15 +58,15 @@ type Registry struct {
 	batches  prometheus.Histogram
 }
 
-// scrapeTimeout bounds the wait for other nodes when /metrics is read.
+// scrapeTimeout bounds how long a scrape waits for other nodes.
 const scrapeTimeout = 500 * time.Millisecond
 
-// New returns a Registry that already has the metrics of the process and of Go's runtime.
+// New returns a Registry with the process and Go runtime collectors registered.
 func New() *Registry {
 	r := &Registry{
 		registry: prometheus.NewRegistry(),
 		writes: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "raftkv_write_seconds", Help: "Time until a majority had a write on disk; each write of a pipeline takes as long as the whole pipeline.",
+			Name: "raftkv_write_seconds", Help: "Time until a write was durable on a quorum; a pipelined write counts the whole pipeline's time.",
 			Buckets: prometheus.ExponentialBucketsRange(100e-6, 10, 21),
 		}),
 		batches: prometheus.NewHistogram(prometheus.HistogramOpts{
@@ -77,16 +79,16 @@ func New() *Registry {
 	return r
 }
 
-// Watch adds the metrics that come from src. Call it once.
+// Watch registers the metrics read from src. It must be called at most once.
 func (r *Registry) Watch(src Source) { r.registry.MustRegister(&collector{src}) }
 
-// Write records how long a write took.
+// Write records the latency of a write.
 func (r *Registry) Write(took time.Duration) { r.writes.Observe(took.Seconds()) }
 
-// Batch records how many proposals a log entry has.
+// Batch records the number of proposals in a log entry.
 func (r *Registry) Batch(proposals int) { r.batches.Observe(float64(proposals)) }
 
-// Handler answers GET /metrics.
+// Handler returns the handler for GET /metrics.
 func (r *Registry) Handler() http.Handler {
 	return promhttp.HandlerFor(r.registry, promhttp.HandlerOpts{
 		MaxRequestsInFlight: 4,
@@ -94,7 +96,7 @@ func (r *Registry) Handler() http.Handler {
 	})
 }
 
-// collector asks a Source when the metrics are read.
+// collector reads a Source at scrape time.
 type collector struct{ src Source }
 
 func desc(name, help string, labels ...string) *prometheus.Desc {
@@ -104,13 +106,13 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 var (
 	descInfo      = desc("info", "Identity of this node; always 1.", "node_id", "cluster_id", "version", "commit")
 	descOpen      = desc("connections", "Redis clients connected now.")
-	descAccepted  = desc("connections_accepted_total", "Connections of Redis clients accepted since the start.")
-	descRejected  = desc("connections_rejected_total", "Connections refused since the start because of maxclients.")
-	descCommands  = desc("commands_total", "Commands run for clients since the start.", "command")
+	descAccepted  = desc("connections_accepted_total", "Redis client connections accepted.")
+	descRejected  = desc("connections_rejected_total", "Connections rejected because of maxclients.")
+	descCommands  = desc("commands_total", "Client commands executed.", "command")
 	descKeys      = desc("keys", "Keys in a database.", "db")
 	descExpires   = desc("keys_expiring", "Keys in a database that have an expiry time.", "db")
-	descBytes     = desc("keys_bytes", "Memory that keys and values take.")
-	descRole      = desc("raft_role", "1 for the role that this node has now, 0 for the others.", "role")
+	descBytes     = desc("keys_bytes", "Memory used by keys and values.")
+	descRole      = desc("raft_role", "1 for this node's current role, 0 for the other roles.", "role")
 	descVersion   = desc("raft_cluster_version", "Cluster version, which decides how commands behave; it rises once all members support a newer one.")
 	descTerm      = desc("raft_term", "Current Raft term.")
 	descHasLeader = desc("raft_has_leader", "1 if this node knows a leader.")
@@ -118,23 +120,23 @@ var (
 	descApplied   = desc("raft_applied_index", "Last log index applied here.")
 	descLast      = desc("raft_last_log_index", "Last index of this node's log.")
 	descSnapIndex = desc("raft_snapshot_index", "Log index of the last snapshot.")
-	descSnapTime  = desc("raft_last_snapshot_timestamp_seconds", "When the last snapshot was finished; 0 means never.")
+	descSnapTime  = desc("raft_last_snapshot_timestamp_seconds", "Completion time of the last snapshot; 0 if there is none.")
 	descSnapBad   = desc("raft_snapshot_unloadable", "1 if this node's latest snapshot failed validation and was discarded; the log grows until one succeeds.")
-	descBackup    = desc("backup_last_success_timestamp_seconds", "When the newest scheduled backup began; 0 means that there is none. Only with --backup-to.")
-	descBackupBad = desc("backup_failures_total", "Tries of a scheduled backup that have failed on this node since the start.")
+	descBackup    = desc("backup_last_success_timestamp_seconds", "Start time of the latest successful scheduled backup; 0 if there is none. Requires --backup-to.")
+	descBackupBad = desc("backup_failures_total", "Failed scheduled backup attempts on this node.")
 	descDiverged  = desc("raft_diverged", "1 if an audit found that this node's state differs, until the node is rebuilt.")
-	descAuditTime = desc("raft_last_audit_timestamp_seconds", "When the last audit that this node knows of ended; 0 means never.")
-	descAuditBad  = desc("raft_audit_differing_nodes", "Nodes that differed in the last audit, or whose state it could not decide on.")
+	descAuditTime = desc("raft_last_audit_timestamp_seconds", "Completion time of the last audit known to this node; 0 if there is none.")
+	descAuditBad  = desc("raft_audit_differing_nodes", "Nodes whose state differed or was undecided in the last audit.")
 	descSlowIndex = desc("raft_slow_entry_index", "Log index of the entry that has been running for more than a second; 0 if there is none.")
-	descSlowTime  = desc("raft_slow_entry_seconds", "How long that entry has been running; 0 if there is none.")
+	descSlowTime  = desc("raft_slow_entry_seconds", "How long the current slow log entry has been running; 0 if there is none.")
 	descSlowCount = desc("raft_slow_entries_total", "Log entries that ran for more than a second, since the start.")
-	descPeerUp    = desc("raft_node_reachable", "1 if a member answered this node just now.", "id")
-	descPeerFault = desc("raft_node_problem", "1 if a member runs, but others cannot connect to it or its binary is too old.", "id")
-	descPeerLag   = desc("raft_node_lag", "Log entries that a member is behind; only for members that answer.", "id")
+	descPeerUp    = desc("raft_node_reachable", "1 if the member responded during this scrape.", "id")
+	descPeerFault = desc("raft_node_problem", "1 if the member is running but peers cannot connect to it or its binary is too old.", "id")
+	descPeerLag   = desc("raft_node_lag", "Log entries by which the member lags; reported only for reachable members.", "id")
 )
 
-// Describe implements prometheus.Collector. It describes nothing, so that metrics need no second
-// list: the registry checks them whenever they are collected.
+// Describe implements prometheus.Collector. Describing nothing makes this an unchecked collector,
+// which avoids a second list of metrics; the registry validates them on collection.
 func (c *collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.

@@ -95,7 +95,7 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// TestTwoRegistries: registries share nothing, so two nodes can run in one process.
+// Registries are independent, so two nodes can run in one process.
 func TestTwoRegistries(t *testing.T) {
 	a, b := New(), New()
 	a.Watch(source())

@@ -1,5 +1,5 @@
-// Package notify sends keyspace notifications: it makes messages of what the Machine tells, and
-// hands them to this node's subscribers. It knows no commands.
+// Package notify turns the Machine's keyspace events into pub/sub notifications for this node's
+// subscribers. It knows nothing about commands.
 package notify
 
 import (
@@ -10,61 +10,60 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// Sender makes and sends the messages. What the Machine tells must not wait for anybody, so it is
-// only noted. A goroutine that exists only while there is something sends it.
+// Sender queues notifications and delivers them from a goroutine that runs only while the queue is
+// non-empty, so that the Machine never blocks on a subscriber.
 type Sender struct {
-	// Listened says whether anybody has subscribed to anything.
+	// HasSubscribers reports whether any client has a subscription.
 	Listened func() bool
-	// Deliver hands a message to the subscribers of a channel. by is the client whose command
-	// caused it, or 0.
+	// Deliver sends a message to a channel's subscribers. by is the ID of the client that caused
+	// it, or 0.
 	Deliver func(channel, message []byte, by int64) (receivers int)
-	// Together calls deliver, and has the messages that it delivers to one client share a write.
+	// Coalesce calls deliver and combines the messages for each client into one write.
 	Together func(deliver func())
-	// Lost is called when notifications are dropped, because too many wait.
+	// Lost is called when notifications are dropped because the queue is full.
 	Lost func(n int)
 
 	mu      sync.Mutex
 	waiting batch // guarded by mu
-	sending bool  // guarded by mu: the goroutine exists
+	sending bool  // guarded by mu; the goroutine is running
 	lost    int   // guarded by mu
 
-	order sync.Mutex // held while messages are sent; taken before mu
-	spare batch      // guarded by order: memory for the next ones
-	text  []byte     // guarded by order: memory for a channel's name
-	word  []byte     // guarded by order: memory for an event
+	order sync.Mutex // serializes delivery; acquired before mu
+	spare batch      // guarded by sendMu; recycled queue
+	text  []byte     // guarded by sendMu
+	word  []byte     // guarded by sendMu
 }
 
-// batch is notifications with what they refer to.
+// batch is a queue of notifications.
 type batch struct {
 	list []note
-	keys []byte // those of the list, one behind the other
+	keys []byte // the keys of list, concatenated
 }
 
-// note is one notification. Its key is the next length bytes.
+// item is a queued notification. Its key is the next length bytes of batch.keys.
 type note struct {
-	classes fsm.Class // whether it is sent by key, by event, or both
+	classes fsm.Class // selects the keyspace channel, the keyevent channel or both
 	event   string
 	db      int
 	length  int
 	client  int64
 }
 
-// mostWaiting is how many bytes may wait to be sent. There are only so many if notifications
-// come faster than a core can hand them out.
+// maxQueuedBytes limits the queue. It fills only if notifications arrive faster than one core can
+// deliver them.
 const mostWaiting = 64 << 20
 
-// mostTogether is how many notifications are delivered before any is written. Published messages
-// wait for as long.
+// maxCoalesced limits the notifications per coalesced write, which also delays published messages.
 const mostTogether = 256
 
-// keptBytes is how much memory is kept for the next notifications.
+// maxSpareBytes limits the size of a recycled queue.
 const keptBytes = 256 << 10
 
 const noteBytes = 48
 
 func (b *batch) size() int { return len(b.keys) + noteBytes*len(b.list) }
 
-// Tell notes notifications. It never waits. classes says by which channels they go.
+// Enqueue queues notifications for the channels selected by classes. It never blocks.
 func (s *Sender) Tell(classes fsm.Class, told []fsm.Notification) {
 	if !s.Listened() {
 		return
@@ -91,8 +90,8 @@ func (s *Sender) run() {
 	}
 }
 
-// Send sends what has been noted. Whoever calls it before answering a subscriber has the
-// messages about earlier changes come before that answer. more is false if nothing waits.
+// Send delivers the queued notifications and reports whether there were any. Calling it before
+// replying to a subscriber orders earlier notifications before the reply.
 func (s *Sender) Send() (more bool) {
 	s.order.Lock()
 	defer s.order.Unlock()
@@ -120,7 +119,7 @@ func (s *Sender) Send() (more bool) {
 	return len(b.list) > 0
 }
 
-// send sends one notification. As in Redis, the message by key comes first.
+// send delivers one notification, keyspace channel first as in Redis.
 func (s *Sender) send(n *note, key []byte) {
 	s.word = append(s.word[:0], n.event...)
 	if n.classes&fsm.ByKey != 0 {
@@ -133,7 +132,7 @@ func (s *Sender) send(n *note, key []byte) {
 	}
 }
 
-// channel returns the beginning of a channel's name, in the memory for it.
+// channel writes a channel name prefix into channelBuf and returns it.
 func (s *Sender) channel(kind string, db int) []byte {
 	return append(strconv.AppendInt(append(s.text[:0], kind...), int64(db), 10), "__:"...)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// inbox is a subscriber to everything.
+// inbox records every delivered message.
 type inbox struct {
 	mu     sync.Mutex
 	got    []string
@@ -24,7 +24,7 @@ func (in *inbox) deliver(channel, message []byte, by int64) int {
 	return 1
 }
 
-// together notes how many messages a call delivers.
+// together records the number of messages in each burst.
 func (in *inbox) together(deliver func()) {
 	before := len(in.got)
 	deliver()
@@ -39,8 +39,8 @@ func told(events ...string) (all []fsm.Notification) {
 	return all
 }
 
-// All messages come, in order, however they are cut into calls. After Send, those from before it
-// have come.
+// All messages arrive in order, however they are split across calls, and Send flushes the earlier
+// messages.
 func TestSenderKeepsOrder(t *testing.T) {
 	var in inbox
 	listened := true
@@ -67,11 +67,12 @@ func TestSenderKeepsOrder(t *testing.T) {
 	listened = false
 	s.Tell(fsm.ByEvent, told("set x"))
 	if s.Send() || len(in.got) != len(want) {
-		t.Error("a message was made for nobody")
+		t.Error("a message was built without subscribers")
 	}
 }
 
-// The notifications of an entry share a write, but very many do not hold up other messages.
+// An entry's notifications share a write, but bursts are bounded so that other messages are not
+// delayed.
 func TestSenderDeliversInBursts(t *testing.T) {
 	var in inbox
 	s := Sender{Listened: func() bool { return true }, Deliver: in.deliver, Together: in.together}
@@ -82,7 +83,7 @@ func TestSenderDeliversInBursts(t *testing.T) {
 	}
 }
 
-// What waits for slow hands has a limit. What is dropped is counted.
+// The queue is bounded, and dropped notifications are counted.
 func TestSenderDropsWhatIsTooMuch(t *testing.T) {
 	hold := make(chan struct{})
 	lost, sent := 0, 0

@@ -5,10 +5,10 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Deliver hands a message to this node's clients that listen to its channel, or to a pattern
-// that matches it, and returns to how many; a client counts once for each. by is the client
-// of this node whose command caused it, which gets its reply first, or 0. Deliver never waits
-// for a client. All clients get all messages in the order of the calls.
+// Deliver sends a message to the local subscribers of channel and of matching patterns, and returns
+// the number of matching subscriptions. by is the ID of the local client that caused the message,
+// or 0; that client gets its command's reply first. Deliver never blocks on a client, and all
+// clients see messages in call order.
 func (t *Table) Deliver(channel, message []byte, by int64) (receivers int) {
 	if t.Clients() == 0 || isEvent(channel) {
 		return 0
@@ -24,8 +24,7 @@ func (t *Table) Deliver(channel, message []byte, by int64) (receivers int) {
 	return receivers
 }
 
-// DeliverShard does the same for a message to a shard channel. There are no patterns for
-// those.
+// DeliverShard is like Deliver for a shard channel, which patterns never match.
 func (t *Table) DeliverShard(channel, message []byte, by int64) (receivers int) {
 	if t.Clients() == 0 {
 		return 0
@@ -35,7 +34,7 @@ func (t *Table) DeliverShard(channel, message []byte, by int64) (receivers int) 
 	return t.sendLocked(t.topics[Shard][string(channel)], by, "smessage", channel, message)
 }
 
-// Receivers returns to how many clients of this node a message to a channel would go.
+// Receivers returns the count that Deliver or DeliverShard would return.
 func (t *Table) Receivers(shard bool, channel []byte) (n int) {
 	if t.Clients() == 0 {
 		return 0
@@ -59,11 +58,11 @@ func (t *Table) Receivers(shard bool, channel []byte) (n int) {
 	return n
 }
 
-// keptMemory is how much memory is kept for encoding the next message.
+// maxBufSize limits the size of the retained encoding buffer.
 const keptMemory = 64 << 10
 
-// sendLocked sends a message to those who listen to a topic, which may be nil. It is encoded
-// once: the forms of RESP2 and RESP3 differ in the first byte.
+// sendLocked sends a message to the subscribers of a topic, which may be nil. The message is
+// encoded once, since RESP2 and RESP3 differ only in the first byte.
 func (t *Table) sendLocked(to *topic, by int64, kind string, parts ...[]byte) int {
 	if to == nil {
 		return 0

@@ -2,8 +2,8 @@ package pubsub
 
 import "github.com/raftkv/raftkv/fsm/glob"
 
-// isEvent says whether Sentinel clients take a channel's messages for Sentinel's word. No client
-// can publish there: it could send the others to any address.
+// isEvent reports whether channel carries Sentinel events. Clients may not publish there, or they
+// could redirect other clients to any address.
 func isEvent(channel []byte) bool {
 	switch string(channel) {
 	case "+switch-master", "+slave", "+sdown", "-sdown", "+sentinel", "+reboot":
@@ -12,10 +12,9 @@ func isEvent(channel []byte) bool {
 	return false
 }
 
-// Announce hands one of Sentinel's events to the clients inside, or to those outside, that listen
-// to its channel. A pattern counts only if it asks for the sign with which the channel's name
-// begins, or if its client is known to use Sentinel. So a program that listens to * gets only what
-// programs publish.
+// Announce sends a Sentinel event to the internal or the external subscribers. A pattern matches
+// only if it spells out the channel's leading sign or its client is known to use Sentinel, so an
+// application subscribed to * sees only application messages.
 func (t *Table) Announce(channel, message string, outside bool) {
 	if t.Clients() == 0 {
 		return
@@ -38,7 +37,7 @@ func (t *Table) Announce(channel, message string, outside bool) {
 	}
 }
 
-// only returns a topic with some of the clients. o may be nil.
+// only returns a copy of o with the clients that satisfy keep. o may be nil.
 func (o *topic) only(keep func(*Client) bool) *topic {
 	if o == nil {
 		return nil
@@ -52,7 +51,7 @@ func (o *topic) only(keep func(*Client) bool) *topic {
 	return some
 }
 
-// ordinary returns the topic without the clients that get only events. o may be nil.
+// ordinary returns o without its OnlyEvents clients. o may be nil.
 func (o *topic) ordinary() *topic {
 	if o == nil || o.onlyEvents == 0 {
 		return o

@@ -1,5 +1,5 @@
-// Package pubsub knows which clients of this node listen to which channels and patterns, and
-// hands each message to them. It knows no commands and no other nodes.
+// Package pubsub tracks the subscriptions of this node's clients and delivers messages to them. It
+// knows nothing about commands or other nodes.
 package pubsub
 
 import (
@@ -9,10 +9,10 @@ import (
 	"sync/atomic"
 )
 
-// Kind is what a subscription names.
+// Kind is the type of a subscription.
 type Kind uint8
 
-// The kinds. Shard channels are names of their own: PUBLISH does not reach them.
+// The subscription kinds. Shard channels are a separate namespace that PUBLISH does not reach.
 const (
 	Channel Kind = iota
 	Pattern
@@ -20,67 +20,66 @@ const (
 	kinds
 )
 
-// Conn is what goes to a client. Any goroutine may use it.
+// Conn is the output side of a client connection. It must be safe for concurrent use.
 type Conn interface {
-	// Push sends a whole message, and never waits. It does not keep the message's memory.
+	// Push queues a complete message without blocking. It must not retain message.
 	Push(message []byte)
-	// FollowReply has the messages from now on follow the reply to the command that the
-	// connection is running, if it is running one.
+	// FollowReply holds further messages until the running command, if any, has replied.
 	FollowReply()
 }
 
-// Client is what one connection listens to. At first it listens to nothing.
+// Client holds one connection's subscriptions.
 type Client struct {
 	conn Conn
 	id   int64
-	// Proto is the RESP version of its messages, 2 or 3.
+	// Proto is the RESP version for messages: 2 or 3.
 	Proto atomic.Int32
-	// Outside says that it is told the addresses for another network, and OnlyEvents that it
-	// gets Sentinel's events and nothing else. Set them before it subscribes.
+	// Outside marks a client on an external port, and OnlyEvents a client that receives only
+	// Sentinel events. Both must be set before the first subscription.
 	Outside, OnlyEvents bool
-	// AllEvents says that each of its patterns may match Sentinel's events, see Announce.
+	// AllEvents lets any of the client's patterns match Sentinel events; see Announce.
 	AllEvents atomic.Bool
 	counts    [kinds]atomic.Int32
-	// names is guarded by the Table's mu. It has the client's place among those who listen
-	// to the same name.
+	// names maps each subscription to the client's index in topic.clients. It is guarded by
+	// Table.mu.
 	names [kinds]map[string]int
 }
 
-// Init sets the connection's number, and what goes to the client. Call it first.
+// Init sets the client's ID and connection. It must be called first.
 func (c *Client) Init(id int64, conn Conn) { c.id, c.conn = id, conn }
 
-// Count returns how many names of a kind the client listens to. Any goroutine may ask.
+// Count returns the number of subscriptions of kind k. It is safe for concurrent use.
 func (c *Client) Count(k Kind) int { return int(c.counts[k].Load()) }
 
-// Listens says whether the client listens to anything. Any goroutine may ask.
+// Subscribed reports whether the client has any subscription. It is safe for concurrent use.
 func (c *Client) Listens() bool {
 	return c.counts[Channel].Load()|c.counts[Pattern].Load()|c.counts[Shard].Load() != 0
 }
 
-// topic is a name and who listens to it.
+// topic is a channel or pattern and its subscribers.
 type topic struct {
 	name       string
 	clients    []*Client
-	place      int // of a pattern: where it stands in Table.patterns
-	onlyEvents int // how many of the clients are OnlyEvents
+	place      int // index in Table.patterns, for patterns
+	onlyEvents int // number of OnlyEvents clients
 }
 
-// Table is who listens to what on this node. The zero value is ready for use, from any
-// goroutine.
+// Table holds a node's subscriptions. The zero value is ready to use, and it is safe for concurrent
+// use.
 type Table struct {
-	clients atomic.Int64 // those that listen
+	clients atomic.Int64 // number of subscribed clients
 
 	mu       sync.Mutex
 	topics   [kinds]map[string]*topic // guarded by mu
-	patterns []*topic                 // guarded by mu: those of the kind Pattern, which each message is compared with
-	memory   []byte                   // guarded by mu: for encoding the next message
+	patterns []*topic                 // guarded by mu; scanned for each message
+	memory   []byte                   // guarded by mu; encoding buffer
 }
 
-// Clients returns how many clients listen. It costs nothing, so a caller may first ask
-// whether a message is worth making.
+// Clients returns the number of subscribed clients. It is lock-free, so callers can cheaply skip
+// building a message.
 func (t *Table) Clients() int { return int(t.clients.Load()) }
 
-// Subscribe has a client listen to a name. It changes nothing if the client does already.
+// Subscribe subscribes c to name. It is a no-op if c is already subscribed.
 func (t *Table) Subscribe(c *Client, k Kind, name []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -118,7 +117,7 @@ func (t *Table) addLocked(k Kind, name string) *topic {
 	return one
 }
 
-// Unsubscribe ends that. Afterwards the client gets no further message for the name.
+// Unsubscribe removes a subscription. No message for it is pushed after Unsubscribe returns.
 func (t *Table) Unsubscribe(c *Client, k Kind, name []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -159,7 +158,7 @@ func (t *Table) removeLocked(c *Client, k Kind, name string) {
 	}
 }
 
-// Leave ends all that a client listens to.
+// Leave removes all of c's subscriptions.
 func (t *Table) Leave(c *Client) {
 	if !c.Listens() {
 		return
@@ -173,28 +172,28 @@ func (t *Table) Leave(c *Client) {
 	}
 }
 
-// Names returns what a client listens to, ordered.
+// Names returns c's subscriptions of kind k, sorted.
 func (t *Table) Names(c *Client, k Kind) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Sorted(maps.Keys(c.names[k]))
 }
 
-// Active returns the names that somebody listens to, ordered.
+// Active returns the names that have subscribers, sorted.
 func (t *Table) Active(k Kind) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Sorted(maps.Keys(t.topics[k]))
 }
 
-// Size returns to how many names of a kind somebody listens.
+// Size returns the number of names of kind k that have subscribers.
 func (t *Table) Size(k Kind) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return len(t.topics[k])
 }
 
-// Listeners returns how many clients listen to a name.
+// Subscribers returns the number of clients subscribed to name.
 func (t *Table) Listeners(k Kind, name []byte) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// conn notes what it is sent.
+// conn records pushed messages.
 type conn struct {
 	id       int64
 	proto    int
@@ -23,7 +23,7 @@ type conn struct {
 func (c *conn) FollowReply()  { c.follows++ }
 func (c *conn) Push(m []byte) { c.got = append(c.got, string(m)) }
 
-// encoded is a message as a client gets it.
+// encoded returns a message in wire format.
 func encoded(proto int, words ...string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%c%d\r\n", " *>"[proto-1], len(words))
@@ -33,8 +33,7 @@ func encoded(proto int, words ...string) string {
 	return b.String()
 }
 
-// A long run of random subscriptions, their ends, and messages gives what a plain list of
-// pairs gives: who listens to what.
+// Random operations on a Table agree with a simple list model.
 func TestTableAgreesWithAList(t *testing.T) {
 	type pair struct {
 		client int
@@ -126,8 +125,8 @@ func TestTableAgreesWithAList(t *testing.T) {
 	}
 }
 
-// check compares all figures. listed returns the names of a kind that a client listens to;
-// client -1 means all, with a name for each client.
+// check compares the table with the model. listed returns a client's subscriptions of one kind, or
+// those of all clients if client is -1.
 func check(t *testing.T, table *Table, clients []*conn, listed func(k Kind, client int) []string) {
 	t.Helper()
 	listening := 0

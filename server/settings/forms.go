@@ -10,11 +10,11 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// form reads a setting's value as Redis does and returns it as CONFIG GET shows it. The
-// errors are Redis's.
+// A parser validates a setting's value and returns it as CONFIG GET reports it. Syntax and errors
+// follow Redis.
 type form func(value string) (shown string, err error)
 
-// YesNo reads a switch.
+// YesNo parses a boolean setting.
 func YesNo(value string) (yes bool, err error) {
 	yes = strings.EqualFold(value, "yes")
 	if !yes && !strings.EqualFold(value, "no") {
@@ -28,7 +28,7 @@ func yesNo(value string) (string, error) {
 	return strings.ToLower(value), err
 }
 
-// OneOf reads one of some words, in any letter case.
+// OneOf returns the element of words that equals value, ignoring case.
 func OneOf(value string, words []string) (string, error) {
 	i := slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, value) })
 	if i < 0 {
@@ -57,7 +57,7 @@ func size(least int64) form {
 	}
 }
 
-// sizeOrPercent reads a number of bytes, or a share of another setting.
+// sizeOrPercent parses a byte count or a percentage.
 func sizeOrPercent(value string) (string, error) {
 	if share, ok := strings.CutSuffix(value, "%"); ok && share != "" {
 		if n, ok := decimal.ParseInt([]byte(share)); ok && n > 100 {
@@ -73,7 +73,7 @@ func sizeOrPercent(value string) (string, error) {
 	return shown, err
 }
 
-// integer reads a number as C does: a plus sign and leading zeros are allowed, and nothing
+// integer parses a number like C: a plus sign and leading zeros are allowed, and the empty string
 // is 0.
 func integer(word string) (int64, bool) {
 	if word == "" {
@@ -83,7 +83,7 @@ func integer(word string) (int64, bool) {
 	return n, err == nil
 }
 
-// savePoints reads pairs of seconds and changes. Source: redis/src/config.c:setConfigSaveOption.
+// savePoints parses pairs of seconds and changes. See redis/src/config.c:setConfigSaveOption.
 func savePoints(value string) (string, error) {
 	if value == "" {
 		return "", nil
@@ -99,7 +99,7 @@ func savePoints(value string) (string, error) {
 	return strings.Join(words, " "), nil
 }
 
-// Percentiles reads numbers from 0 to 100, and returns them as CONFIG GET shows them.
+// Percentiles parses a list of numbers from 0 to 100 and returns it in canonical form.
 func Percentiles(value string) (string, error) {
 	if value == "" {
 		return "", nil
@@ -121,7 +121,7 @@ func Percentiles(value string) (string, error) {
 	return strings.Join(words, " "), nil
 }
 
-// oomScores reads the three values of oom-score-adj-values.
+// oomScores parses oom-score-adj-values.
 func oomScores(value string) (string, error) {
 	words := strings.Split(value, " ")
 	if len(words) != 3 {
@@ -137,7 +137,7 @@ func oomScores(value string) (string, error) {
 	return strings.Join(words, " "), nil
 }
 
-// shutdownWords are the values of shutdown-on-sigint and shutdown-on-sigterm.
+// shutdownWords are the flags of shutdown-on-sigint and shutdown-on-sigterm.
 var shutdownWords = []string{"default", "save", "nosave", "now", "force"}
 
 func onSignal(value string) (string, error) {

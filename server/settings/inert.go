@@ -2,24 +2,25 @@ package settings
 
 import (
 	"log/slog"
+	"slices"
 	"strconv"
 	"sync"
 )
 
-// Inert is a setting of Redis that decides nothing here, mostly because the part of Redis
-// that it is about does not exist. Programs and configuration files set it anyway. So a value
-// is checked as Redis checks it, kept, and shown by CONFIG GET. A value that promises more
-// than what holds is refused.
+// Inert is a Redis setting that has no effect here, usually because the feature does not exist.
+// Applications and configuration files set these anyway, so values are validated as in Redis,
+// stored, and reported by CONFIG GET. A value that implies a guarantee RaftKV does not provide is
+// rejected.
 type Inert struct {
 	Name, Alias string
-	Default     string // Redis's, unless that would be wrong here
-	Why         string // why it has no effect, or why some values are refused
-	Secret      bool   // CONFIG GET does not show what it was set to
+	Default     string // Redis's default, unless that would be misleading
+	Why         string // why it has no effect, or why some values are rejected
+	Secret      bool   // CONFIG GET hides the value
 	form        form
-	refuses     func(shown string) bool // nil: no value
+	refuses     func(shown string) bool // nil accepts every valid value
 }
 
-// Read checks a value and returns the form that CONFIG GET shows.
+// Parse validates a value and returns it as CONFIG GET reports it.
 func (p *Inert) Read(value string) (shown string, err error) {
 	shown, err = p.form(value)
 	if err == nil && p.refuses != nil && p.refuses(shown) {
@@ -28,28 +29,21 @@ func (p *Inert) Read(value string) (shown string, err error) {
 	return shown, err
 }
 
-// Tell says in the log that the setting has no effect.
+// LogIgnored logs that the setting has no effect.
 func (p *Inert) Tell(log *slog.Logger) {
 	about := []any{"setting", p.Name}
 	if p.Why != "" {
 		about = append(about, "because", p.Why)
 	}
-	log.Info("a setting of Redis has no effect here", about...)
+	log.Info("Redis setting has no effect", about...)
 }
 
-// allBut refuses every value except these.
+// allBut rejects every value except the given values.
 func allBut(values ...string) func(string) bool {
-	return func(shown string) bool {
-		for _, v := range values {
-			if shown == v {
-				return false
-			}
-		}
-		return true
-	}
+	return func(shown string) bool { return !slices.Contains(values, shown) }
 }
 
-// below refuses numbers below least.
+// below rejects numbers below lo.
 func below(least int64) func(string) bool {
 	return func(shown string) bool {
 		n, _ := strconv.ParseInt(shown, 10, 64)
@@ -57,13 +51,13 @@ func below(least int64) func(string) bool {
 	}
 }
 
-// Kept is what such settings were set to.
+// InertValues stores the values assigned to inert settings.
 type Kept struct {
 	mu     sync.Mutex
-	values map[string]string // by name
+	values map[string]string // guarded by mu; keyed by name
 }
 
-// Get returns what a setting was set to, or its default.
+// Get returns the value of p, or its default.
 func (k *Kept) Get(p *Inert) string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -77,19 +71,18 @@ func (k *Kept) Get(p *Inert) string {
 	return value
 }
 
-// Set keeps a value that Read returned. first says that it is the first one that differs
-// from the default, so that somebody should be told that it has no effect.
+// Set stores a value returned by Parse. It reports whether this is the first non-default value of
+// p, in which case the caller should call LogIgnored.
 func (k *Kept) Set(p *Inert, shown string) (first bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if _, before := k.values[p.Name]; !before && shown == p.Default {
-		return false
-	} else if k.values == nil {
-		k.values = make(map[string]string)
-	} else if before {
-		k.values[p.Name] = shown
+	_, set := k.values[p.Name]
+	if !set && shown == p.Default {
 		return false
 	}
+	if k.values == nil {
+		k.values = make(map[string]string)
+	}
 	k.values[p.Name] = shown
-	return true
+	return !set
 }

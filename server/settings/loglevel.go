@@ -5,14 +5,13 @@ import (
 	"strings"
 )
 
-// LevelVerbose is Redis's verbose, between debug and notice. Raft's messages about an election
-// have it.
+// LevelVerbose is Redis's verbose level, between debug and notice. Raft election messages use it.
 const LevelVerbose = slog.LevelInfo - 2
 
-// levelNothing is above all that is logged.
+// levelNothing disables logging.
 const levelNothing = slog.LevelError + 4
 
-// logLevels are Redis's words for the levels, and after them ours.
+// logLevels lists Redis's level names, followed by ours.
 var logLevels = []struct {
 	word  string
 	level slog.Level
@@ -21,7 +20,7 @@ var logLevels = []struct {
 	{"info", slog.LevelInfo}, {"warn", slog.LevelWarn}, {"error", slog.LevelError},
 }
 
-// ParseLogLevel reads a level's name, Redis's or ours.
+// ParseLogLevel parses a Redis or slog level name.
 func ParseLogLevel(word string) (slog.Level, bool) {
 	for _, l := range logLevels {
 		if strings.EqualFold(l.word, word) {
@@ -31,7 +30,7 @@ func ParseLogLevel(word string) (slog.Level, bool) {
 	return 0, false
 }
 
-// LogLevelName returns Redis's word for a level, or ours if Redis has none.
+// LogLevelName returns Redis's name for a level, or ours if Redis has none.
 func LogLevelName(at slog.Level) string {
 	for _, l := range logLevels {
 		if l.level == at {

@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// parseBytes reads a size with one of Redis's units. Source: redis/src/util.c:memtoull.
+// parseBytes parses a size with an optional Redis unit. See redis/src/util.c:memtoull.
 func parseBytes(text string) (int64, bool) {
 	text = strings.ToLower(text)
 	digits := len(text) - len(strings.TrimLeft(text, "0123456789"))
@@ -23,7 +23,7 @@ func parseBytes(text string) (int64, bool) {
 	return n * unit, true
 }
 
-// Number reads the value of a setting that is a whole number; the errors are Redis's.
+// Number parses an integer in the range [lo, hi]. Errors match Redis's.
 func Number(value string, least, most int64) (int64, error) {
 	n, ok := decimal.ParseInt([]byte(value))
 	if !ok {
@@ -32,8 +32,7 @@ func Number(value string, least, most int64) (int64, error) {
 	return within(n, least, most)
 }
 
-// Size reads the value of a setting that is a number of bytes, for which a unit may be
-// written; the errors are Redis's.
+// Size parses a byte count in the range [lo, hi], with an optional unit. Errors match Redis's.
 func Size(value string, least, most int64) (int64, error) {
 	n, ok := parseBytes(value)
 	if value == "" { // as in Redis

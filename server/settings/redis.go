@@ -5,7 +5,7 @@ import (
 	"strconv"
 )
 
-// Why settings have no effect, or why values are refused.
+// Reasons why a setting has no effect or a value is rejected.
 const (
 	allOnDisk  = "every write is on the disks of a majority before it is acknowledged"
 	noAOF      = "there is no append-only file"
@@ -18,7 +18,7 @@ const (
 	plainKeys  = "the file of a private key must be readable without a password"
 )
 
-// Inerts are all such settings, ordered by name.
+// Inerts lists the inert settings, sorted by name.
 var Inerts = []Inert{
 	{Name: "acl-pubsub-default", Default: "resetchannels", form: oneOf("allchannels", "resetchannels"), refuses: allBut("resetchannels"),
 		Why: "a new user has no channels here until ACL SETUSER gives some"},

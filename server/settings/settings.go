@@ -1,5 +1,5 @@
-// Package settings holds what CONFIG SET changes while a server runs, in Redis's
-// words and units. It knows no commands and nobody who goes by the settings.
+// Package settings holds the values that CONFIG SET changes at run time, with Redis's names and
+// units. It knows nothing about commands or about the code that uses the values.
 package settings
 
 import (
@@ -8,45 +8,46 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Settings are those of one node. Every field may be read and written from any goroutine.
+// Settings holds one node's settings. Unless noted, fields are safe for concurrent use.
 type Settings struct {
-	Protected  atomic.Bool // protected-mode: without a password only this machine's clients are served
+	Protected  atomic.Bool // protected-mode: without a password, serve only local clients
 	MaxClients atomic.Int64
-	Timeout    atomic.Int64 // seconds that a client may be idle; 0: for ever
-	KeepAlive  atomic.Int64 // seconds between TCP keepalives; 0: none
-	MaxBulk    atomic.Int64 // proto-max-bulk-len, bytes
-	MaxCommand CommandLimit // bytes of one command, and of one transaction
-	MaxMemory  atomic.Int64 // bytes of the keyspace beyond which it may not grow; 0: no limit
-	MaxQuery   atomic.Int64 // client-query-buffer-limit, bytes
+	Timeout    atomic.Int64 // client idle timeout in seconds; 0 disables it
+	KeepAlive  atomic.Int64 // TCP keepalive interval in seconds; 0 disables it
+	MaxBulk    atomic.Int64 // proto-max-bulk-len, in bytes
+	MaxCommand CommandLimit // size limit of a command or transaction
+	MaxMemory  atomic.Int64 // keyspace size limit in bytes; 0 means unlimited
+	MaxQuery   atomic.Int64 // client-query-buffer-limit, in bytes
 	Output     atomic.Pointer[OutputLimits]
-	// TrackedKeys is tracking-table-max-keys: how many keys are remembered for clients that
-	// are told of changes; 0: any number.
+	// TrackedKeys is tracking-table-max-keys, the limit on keys tracked for client-side caching; 0
+	// means unlimited.
 	TrackedKeys     atomic.Int64
-	LatencyTracking atomic.Bool // latency-tracking: INFO and LATENCY show how long commands take
-	// Percentiles is latency-tracking-info-percentiles: numbers with blanks between them.
+	LatencyTracking atomic.Bool // latency-tracking: report per-command latency in INFO and LATENCY
+	// Percentiles is latency-tracking-info-percentiles, a space-separated list.
 	Percentiles atomic.Pointer[string]
-	MinReplicas atomic.Int64 // min-replicas-to-write, never more than a majority demands
-	// How keys are chosen for eviction: maxmemory-samples, lfu-log-factor, and lfu-decay-time
-	// in minutes.
+	MinReplicas atomic.Int64 // min-replicas-to-write; never above what a quorum guarantees
+	// Eviction tuning: maxmemory-samples, lfu-log-factor and lfu-decay-time (minutes).
 	Samples, LFUFactor, LFUDecay atomic.Int64
-	Backlog                      atomic.Int64 // repl-backlog-size: bytes of the journal of changes; 0: none is kept
-	// ExportTarget is export-target: the name of the server for which RDB files and changes are written.
+	Backlog                      atomic.Int64 // repl-backlog-size, in bytes; 0 disables the backlog
+	// ExportTarget is export-target, the server version that RDB files and replication streams are
+	// written for.
 	ExportTarget    atomic.Pointer[string]
 	DropFieldExpiry atomic.Bool // export-drop-field-expiry
-	// Policy is the maxmemory-policy until the cluster has its own; "" is noeviction. It must
-	// not change while a server runs.
+	// Policy is the maxmemory-policy used until the cluster sets one; "" means noeviction. It must
+	// not change while the server runs.
 	Policy string
 
-	Kept Kept // what decides nothing here
+	Kept Kept // settings with no effect
 }
 
-// LargestBulk is the length of the longest value.
+// LargestBulk is the maximum length of a value.
 const LargestBulk = resp.MaxBulk
 
-// AutoTarget is the export-target that names no server.
+// AutoTarget is the export-target that detects the server version.
 const AutoTarget = "auto"
 
-// New returns Redis's defaults, a larger backlog, and for commands the limit that the log demands.
+// New returns Redis's defaults, except for a larger backlog and the command size limit imposed by
+// the log.
 func New() *Settings {
 	s := &Settings{}
 	s.Protected.Store(true)
@@ -70,15 +71,15 @@ func New() *Settings {
 	return s
 }
 
-// CommandLimit is the size that a command may have. It grows once the log takes large
-// commands in pieces. The exported fields must not change while it is in use.
+// CommandLimit is the maximum size of a command. It rises once the cluster can split large commands
+// into chunks. The exported fields must not change after first use.
 type CommandLimit struct {
-	Whole, InPieces int64                         // the limit before and after
-	TakesPieces     func() (now bool, stays bool) // whether the log does
-	grown           atomic.Bool                   // it does, and that stays
+	Whole, InPieces int64                         // the limit without and with chunking
+	TakesPieces     func() (now bool, stays bool) // reports whether chunking is enabled, and whether permanently
+	grown           atomic.Bool                   // caches that chunking is permanently enabled
 }
 
-// Load returns the limit of this moment, in bytes.
+// Load returns the current limit in bytes.
 func (l *CommandLimit) Load() int64 {
 	if l.grown.Load() {
 		return l.InPieces

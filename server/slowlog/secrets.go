@@ -7,11 +7,11 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// secretSettings are the settings whose values Redis never shows. Most do not exist here, but
-// tools that were written for Redis may set them.
+// secretSettings are the settings that Redis redacts. Most have no effect here, but Redis tools may
+// still set them.
 var secretSettings = []string{"REQUIREPASS", "MASTERAUTH", "MASTERUSER", "TLS-KEY-FILE-PASS", "TLS-CLIENT-KEY-FILE-PASS"}
 
-// HideSecrets replaces the passwords in a command, also if the command is malformed.
+// HideSecrets returns args with passwords redacted, even if the command is malformed.
 func HideSecrets(args [][]byte) [][]byte {
 	shown, copied := args, false
 	hide := func(from, to int) {
@@ -35,7 +35,7 @@ func HideSecrets(args [][]byte) [][]byte {
 	case name == "ACL" && len(args) > 2:
 		switch spec.Upper(args[1]) {
 		case "SETUSER":
-			hide(2, len(args)) // as Redis, which hides the name too
+			hide(2, len(args)) // Redis hides the user name too
 		case "DRYRUN":
 			return hideBehind(args, 3)
 		}
@@ -58,7 +58,7 @@ func HideSecrets(args [][]byte) [][]byte {
 	return shown
 }
 
-// hideBehind hides the passwords in a command line that begins at argument from.
+// hideNested redacts a command embedded in args at index from.
 func hideBehind(args [][]byte, from int) [][]byte {
 	if len(args) <= from {
 		return args

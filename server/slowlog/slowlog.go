@@ -1,5 +1,5 @@
-// Package slowlog keeps the last commands that took long, without the passwords in them. It
-// knows no sessions: they measure the commands.
+// Package slowlog keeps recent slow commands, with passwords redacted. Callers measure the
+// commands.
 package slowlog
 
 import (
@@ -10,24 +10,24 @@ import (
 	"time"
 )
 
-// Log is the slow log. Its methods may be called from any goroutine.
+// Log is the slow log. It is safe for concurrent use.
 type Log struct {
-	Slower atomic.Int64 // microseconds that a command must take; 0: all commands, negative: none
-	Keep   atomic.Int64 // entries
+	Slower atomic.Int64 // microseconds; 0 logs every command, negative logs none
+	Keep   atomic.Int64 // maximum number of entries
 
 	mu      sync.Mutex
-	next    int64   // guarded by mu: the next entry's id
-	entries []Entry // guarded by mu: the newest last
+	next    int64   // guarded by mu; the next ID
+	entries []Entry // guarded by mu; oldest first
 }
 
-// Entry is one command that took long.
+// Entry is a slow command.
 type Entry struct {
 	ID   int64
 	At   int64 // Unix seconds
 	Took int64 // microseconds
 	Args []string
-	Addr string // the client's address
-	Name string // and what it calls itself
+	Addr string // client address
+	Name string // client name
 }
 
 // New returns an empty log. Redis's defaults are 10,000 microseconds and 128 entries.
@@ -38,14 +38,13 @@ func New(slower, keep int64) *Log {
 	return l
 }
 
-// Slow says whether a command that took so long belongs in the log.
+// Slow reports whether took reaches the threshold.
 func (l *Log) Slow(took time.Duration) bool {
 	slower := l.Slower.Load()
 	return slower >= 0 && took.Microseconds() >= slower
 }
 
-// Add adds a command, shortened and without its secrets, and gives the entry its id. args are
-// not kept.
+// Add assigns e an ID and records it with a truncated, redacted copy of args.
 func (l *Log) Add(e Entry, args [][]byte) {
 	e.Args = shorten(HideSecrets(args))
 	l.mu.Lock()
@@ -53,12 +52,12 @@ func (l *Log) Add(e Entry, args [][]byte) {
 	e.ID = l.next
 	l.next++
 	l.entries = append(l.entries, e)
-	if extra := len(l.entries) - int(min(l.Keep.Load(), int64(len(l.entries)))); extra > 0 {
-		l.entries = slices.Delete(l.entries, 0, extra)
+	if extra := int64(len(l.entries)) - l.Keep.Load(); extra > 0 {
+		l.entries = slices.Delete(l.entries, 0, int(extra))
 	}
 }
 
-// Latest returns the entries, the newest first.
+// Latest returns the entries, newest first.
 func (l *Log) Latest() []Entry {
 	l.mu.Lock()
 	list := slices.Clone(l.entries)
@@ -74,21 +73,20 @@ func (l *Log) Len() int {
 	return len(l.entries)
 }
 
-// Reset forgets the entries.
+// Reset removes all entries.
 func (l *Log) Reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.entries = nil
 }
 
-// How much of a command an entry shows.
+// Truncation limits for a logged command.
 const (
 	slowArgs   = 32
 	slowArgLen = 128
 )
 
-// shorten copies what an entry shows of a command.
-// Source: redis/src/slowlog.c:slowlogCreateEntry.
+// truncate returns a truncated copy of args. See redis/src/slowlog.c:slowlogCreateEntry.
 func shorten(args [][]byte) []string {
 	shown := args[:min(len(args), slowArgs)]
 	list := make([]string, 0, len(shown))

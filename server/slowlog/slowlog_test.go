@@ -19,7 +19,7 @@ func TestHidesAndShortens(t *testing.T) {
 		"HELLO 3 AUTH u p SETNAME n":  "HELLO 3 AUTH (redacted) (redacted) SETNAME n",
 		"CONFIG SET timeout 1":        "CONFIG SET timeout 1",
 		"config set requirepass word": "config set requirepass (redacted)",
-		// Commands that are refused or repeated still contain secrets.
+		// Malformed commands may still contain secrets.
 		"HELLO 3 AUTH a p AUTH b q":              "HELLO 3 AUTH (redacted) (redacted) AUTH (redacted) (redacted)",
 		"HELLO 3 AUTH auth auth SETNAME n":       "HELLO 3 AUTH (redacted) (redacted) SETNAME n",
 		"HELLO AUTH u":                           "HELLO AUTH (redacted)",

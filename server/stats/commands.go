@@ -12,34 +12,34 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// Command counts the calls of one command or subcommand since the start.
+// Command holds the cumulative counters of one command or subcommand.
 type Command struct {
-	Write bool // it may change data
+	Write bool // the command may modify data
 
-	name      string    // as COMMAND has it: lower case, "client|list"
-	container string    // lower case; the command itself where it stands alone
-	took      histogram // the calls, by how long each took
+	name      string    // lower case, such as "client|list"
+	container string    // the top-level command's name
+	took      histogram // calls by duration
 	nanos     atomic.Int64
-	rejected  atomic.Int64 // refused before they ran
-	failed    atomic.Int64 // answered with an error
-	base      Usage        // guarded by commands.mu: what was counted at the last reset
+	rejected  atomic.Int64 // rejected before execution
+	failed    atomic.Int64 // replied with an error
+	base      Usage        // guarded by commands.mu; values at the last reset
 }
 
-// Ran counts n calls that took so long each.
+// Ran records n calls, each of duration took.
 func (c *Command) Ran(n int, took time.Duration) {
 	c.took[bucketOf(took)].Add(int64(n))
 	c.nanos.Add(int64(n) * int64(took))
 }
 
-// Failed counts a call that was answered with an error.
+// Failed counts a call that replied with an error.
 func (c *Command) Failed() { c.failed.Add(1) }
 
-// Rejected counts a call that was refused before it ran.
+// Rejected counts a call that was rejected before execution.
 func (c *Command) Rejected() { c.rejected.Add(1) }
 
-// Usage is what was counted of one command.
+// Usage is a snapshot of one command's counters.
 type Usage struct {
-	Name                           string // as COMMAND has it: lower case, "client|list"
+	Name                           string // lower case, such as "client|list"
 	Calls, Nanos, Rejected, Failed int64
 	Took                           Histogram
 }
@@ -53,7 +53,6 @@ func (c *Command) read() Usage {
 	return u
 }
 
-// less subtracts what was counted before.
 func (u *Usage) less(base *Usage) {
 	u.Calls, u.Nanos = u.Calls-base.Calls, u.Nanos-base.Nanos
 	u.Rejected, u.Failed = u.Rejected-base.Rejected, u.Failed-base.Failed
@@ -62,15 +61,15 @@ func (u *Usage) less(base *Usage) {
 	}
 }
 
-// commands are those that were called or refused at least once.
+// commands holds the counters of the commands seen so far.
 type commands struct {
-	byDecl sync.Map // *spec.Command → *Command: declarations never change, so each is looked up once
+	byDecl sync.Map // *spec.Command → *Command; a lock-free cache of byName
 
 	mu     sync.Mutex
 	byName map[string]*Command // guarded by mu
 }
 
-// Of returns the counters of a command that was found by its declaration.
+// Of returns the counters for a command declaration.
 func (s *Stats) Of(decl *spec.Command) *Command {
 	if c, ok := s.commands.byDecl.Load(decl); ok {
 		return c.(*Command)
@@ -95,7 +94,7 @@ func (l *commands) add(decl *spec.Command) *Command {
 	return c
 }
 
-// orderedLocked returns the commands by name. Call it with l.mu held.
+// sortedLocked returns the commands sorted by name.
 func (l *commands) orderedLocked() []*Command {
 	return slices.SortedFunc(maps.Values(l.byName), func(a, b *Command) int { return cmp.Compare(a.name, b.name) })
 }
@@ -108,8 +107,8 @@ func (l *commands) reset() {
 	}
 }
 
-// Usage returns what was counted of each command since the last Reset, ordered by name.
-// Those of which nothing was are left out.
+// Usage returns each command's counters since the last Reset, sorted by name. Unused commands are
+// omitted.
 func (s *Stats) Usage() []Usage {
 	l := &s.commands
 	l.mu.Lock()
@@ -125,8 +124,8 @@ func (s *Stats) Usage() []Usage {
 	return list
 }
 
-// Calls calls fn for each command that was ever run, with its lower-case name and how
-// often, since the start. Subcommands count for their container.
+// Calls calls fn with the lower-case name and cumulative call count of each command that has run.
+// Subcommands count toward their container.
 func (s *Stats) Calls(fn func(name string, calls int64)) {
 	l := &s.commands
 	l.mu.Lock()

@@ -6,18 +6,18 @@ import (
 	"time"
 )
 
-// A histogram has 16 buckets for each doubling of the time, so a bucket is at most 6 % wide.
-// Below 1 µs they are 64 ns wide; the last one has everything above 68 s.
+// A histogram has 16 buckets per doubling of the duration, so a bucket is at most 6% wide. Below
+// 1µs buckets are 64ns wide; the last bucket holds everything above 68s.
 const (
-	unit    = 6 // the shift from nanoseconds to 64 ns
+	unit    = 6 // converts nanoseconds to units of 64ns
 	longest = 1<<30 - 1
 	buckets = 16*25 + 32
 )
 
-// histogram counts calls by how long they took.
+// histogram counts calls by duration.
 type histogram [buckets]atomic.Int64
 
-// Histogram is a histogram at one moment.
+// Histogram is a snapshot of a latency histogram.
 type Histogram [buckets]int64
 
 func bucketOf(took time.Duration) int {
@@ -29,7 +29,7 @@ func bucketOf(took time.Duration) int {
 	return 16*e + int(n>>e)
 }
 
-// endOf is the first time that is too long for a bucket.
+// endOf returns the exclusive upper bound of a bucket.
 func endOf(bucket int) time.Duration {
 	if bucket < 32 {
 		return time.Duration(bucket+1) << unit
@@ -45,12 +45,11 @@ func (h *histogram) calls() (n int64) {
 	return n
 }
 
-// Step says how many calls took at most so many microseconds.
+// Step is the number of calls that took at most Micros microseconds.
 type Step struct{ Micros, Calls int64 }
 
-// Steps returns the distribution as LATENCY HISTOGRAM shows it: a step for each doubling of the
-// time from 1 µs on that brought more calls. The limits are those of Redis, which are a little
-// above powers of two.
+// Steps returns the cumulative distribution for LATENCY HISTOGRAM, with one step per non-empty
+// doubling from 1µs. The bounds match Redis's, which are slightly above powers of two.
 func (h *Histogram) Steps() (steps []Step) {
 	sum := int64(0)
 	for i := 0; i < buckets; i += 16 {
@@ -65,7 +64,7 @@ func (h *Histogram) Steps() (steps []Step) {
 	return steps
 }
 
-// Percentile returns the time within which p percent of the calls ended, at most 6 % too much.
+// Percentile returns the pth percentile, overestimated by at most 6%.
 func (h *Histogram) Percentile(p float64) time.Duration {
 	all, sum := int64(0), int64(0)
 	for _, n := range h {

@@ -1,6 +1,6 @@
-// Package stats counts what a server does: connections, commands, bytes and errors.
-// The counters never go back, because Prometheus reads them too; CONFIG RESETSTAT moves
-// what INFO subtracts from them.
+// Package stats counts a server's connections, commands, bytes and errors. The counters are
+// monotonic because Prometheus reads them too; CONFIG RESETSTAT only moves the baseline that INFO
+// subtracts.
 package stats
 
 import (
@@ -12,16 +12,15 @@ import (
 	"time"
 )
 
-// Stats are the counters of a server since its start. All methods may be called from
-// any goroutine.
+// Stats holds a server's cumulative counters. It is safe for concurrent use.
 type Stats struct {
 	Connections atomic.Int64 // accepted
-	Rejected    atomic.Int64 // refused because of maxclients or protected mode
+	Rejected    atomic.Int64 // by maxclients or protected mode
 	Commands    atomic.Int64
 	BytesIn     atomic.Int64
 	BytesOut    atomic.Int64
-	QueryCuts   atomic.Int64 // clients closed for client-query-buffer-limit
-	OutputCuts  atomic.Int64 // and for client-output-buffer-limit, or for not reading
+	QueryCuts   atomic.Int64 // disconnects for client-query-buffer-limit
+	OutputCuts  atomic.Int64 // disconnects for client-output-buffer-limit or a stalled reader
 	errors      atomic.Int64 // error replies
 
 	commands commands
@@ -29,22 +28,22 @@ type Stats struct {
 	rates    rates
 
 	mu   sync.Mutex
-	base Counts // guarded by mu: what was counted at the last Reset
+	base Counts // guarded by mu; values at the last Reset
 }
 
-// New returns the counters of a server that starts now.
+// New returns the counters of a server started at now.
 func New(now time.Time) *Stats {
 	s := &Stats{}
 	s.rates.at = now
 	return s
 }
 
-// Keyspace is what the keyspace has counted.
+// Keyspace holds the counters maintained by the state machine.
 type Keyspace struct {
 	Expired, Evicted, Hits, Misses uint64
 }
 
-// Counts are the counters at one moment.
+// Counts is a snapshot of the counters.
 type Counts struct {
 	Connections, Rejected, Commands, Errors, BytesIn, BytesOut int64
 	QueryCuts, OutputCuts                                      int64
@@ -60,7 +59,7 @@ func (s *Stats) now(k Keyspace) Counts {
 	}
 }
 
-// SinceReset returns what was counted since the last Reset.
+// SinceReset returns the counts since the last Reset.
 func (s *Stats) SinceReset(k Keyspace) Counts {
 	n := s.now(k)
 	s.mu.Lock()
@@ -74,7 +73,7 @@ func (s *Stats) SinceReset(k Keyspace) Counts {
 	}
 }
 
-// Reset is CONFIG RESETSTAT.
+// Reset implements CONFIG RESETSTAT.
 func (s *Stats) Reset(k Keyspace) {
 	now := s.now(k)
 	s.mu.Lock()
@@ -84,20 +83,19 @@ func (s *Stats) Reset(k Keyspace) {
 	s.words.reset()
 }
 
-// Error counts an error reply by its text.
+// Error counts an error reply under its code, the first word of text.
 func (s *Stats) Error(text string) {
 	s.errors.Add(1)
 	s.words.count(text)
 }
 
-// Errors returns the words that error replies have begun with since the last Reset,
-// ordered, and how often each did.
+// Errors returns the sorted error codes seen since the last Reset, and their counts.
 func (s *Stats) Errors() (words []string, counts []int64) { return s.words.all() }
 
-// mostWords bounds the kinds of errors that are told apart.
+// maxErrorCodes limits the number of distinct error codes.
 const mostWords = 128
 
-// words counts errors by their first word.
+// errorCodes counts errors by their first word.
 type words struct {
 	mu     sync.Mutex
 	counts map[string]int64 // guarded by mu
@@ -131,18 +129,18 @@ func (w *words) reset() {
 	w.counts = nil
 }
 
-// rates are the means since the last time somebody asked, at least rateSpan ago.
+// rates holds the averages over the last sampling window, which is at least minRateWindow long.
 type rates struct {
 	mu                   sync.Mutex
-	at                   time.Time // guarded by mu: when the following were counted
+	at                   time.Time // guarded by mu; time of the last sample
 	commands, read, sent int64     // guarded by mu
-	commandRate, in, out float64   // guarded by mu: a second
+	commandRate, in, out float64   // guarded by mu; per second
 }
 
 const rateSpan = 100 * time.Millisecond
 
-// Rates returns how many commands, bytes read and bytes written there were a second,
-// since the last time somebody asked.
+// Rates returns the commands, bytes read and bytes written per second since the previous sample. It
+// takes a new sample at most every 100ms.
 func (s *Stats) Rates(now time.Time) (commands, in, out float64) {
 	r := &s.rates
 	r.mu.Lock()

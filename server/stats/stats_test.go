@@ -21,7 +21,7 @@ func TestRates(t *testing.T) {
 	}
 }
 
-// TestReset: INFO's counters start again at zero, but those for Prometheus continue.
+// Reset zeroes INFO's counters but not Prometheus's.
 func TestReset(t *testing.T) {
 	s := New(time.Unix(100, 0))
 	s.Connections.Add(3)
@@ -39,8 +39,7 @@ func TestReset(t *testing.T) {
 	}
 }
 
-// TestHistogram: each time is in a bucket that ends at most 6 % above it, and the steps are
-// those of Redis.
+// Each bucket ends at most 6% above its durations, and the steps match Redis's.
 func TestHistogram(t *testing.T) {
 	for took := time.Microsecond; took < time.Minute; took += took / 7 {
 		i := bucketOf(took)

@@ -2,9 +2,9 @@ package stats
 
 import "time"
 
-// ReadUnlessStuck returns the result of read, which needs a lock that a slow log entry may hold for a
-// long time. It gives up, with ok false, once stuck reports true. An abandoned read ends in the
-// background when the lock is free; no read starts while stuck reports true, so they do not pile up.
+// ReadUnlessStuck returns the result of read, which may block on a lock held by a slow log entry.
+// It gives up and returns false once stuck reports true. An abandoned read finishes in the
+// background; none is started while stuck reports true, so they do not pile up.
 func ReadUnlessStuck[T any](stuck func() bool, read func() T) (value T, ok bool) {
 	const pollInterval = 50 * time.Millisecond
 	if stuck() {

@@ -1,6 +1,5 @@
-// Package textfile reads text files as editors, Windows and people write them: with a
-// byte-order mark, in UTF-16, with other line endings. Every file that a user writes for
-// the program is read here. The package does not know what the text means.
+// Package textfile reads user-written text files, tolerating byte-order marks, UTF-16 and any line
+// endings. It does not interpret the text.
 package textfile
 
 import (
@@ -16,8 +15,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/uring"
 )
 
-// Read reads a file and decodes it with Decode. Its errors are the system's, without the
-// path: the caller adds that.
+// Read reads a file and decodes it with Decode. Its errors omit the path, which the caller adds.
 func Read(path string) ([]byte, error) {
 	data, err := uring.Isolated(func() ([]byte, error) { return os.ReadFile(path) })
 	var onPath *fs.PathError
@@ -27,15 +25,14 @@ func Read(path string) ([]byte, error) {
 	return Decode(data), err
 }
 
-// The byte-order marks.
+// Byte-order marks.
 var (
 	mark8  = []byte("\xef\xbb\xbf")
 	mark16 = map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian}
 )
 
-// Decode converts text to UTF-8 with line feeds. It removes byte-order marks everywhere,
-// not only at the start, because a file may be made of several others. Data that is neither
-// UTF-8 nor UTF-16 stays as it is.
+// Decode converts text to UTF-8 with LF line endings. It removes byte-order marks anywhere in the
+// data, because files may have been concatenated. Other encodings are not converted.
 func Decode(data []byte) []byte {
 	if order := wide(data); order != nil {
 		units := make([]uint16, len(data)/2)
@@ -49,9 +46,8 @@ func Decode(data []byte) []byte {
 	return bytes.ReplaceAll(data, []byte("\r"), []byte("\n"))
 }
 
-// wide returns the byte order of UTF-16 text, and nil for other text. Without a mark it
-// looks at the first character. That is always ASCII in the files that the program reads,
-// so one of its two bytes is zero.
+// utf16Order returns the byte order of UTF-16 data, or nil for other data. Without a byte-order
+// mark it relies on the first character being ASCII, so that one of its two bytes is zero.
 func wide(data []byte) binary.ByteOrder {
 	if len(data) < 2 || len(data)%2 != 0 {
 		return nil
@@ -68,16 +64,15 @@ func wide(data []byte) binary.ByteOrder {
 	return nil
 }
 
-// unseen are characters that look like a space, or are invisible.
+// invisible describes the characters that are invisible or look like a space.
 var unseen = map[rune]string{
 	'\u00a0': "a no-break space", '\u202f': "a no-break space", '\u3000': "a wide space", '\u200b': "an invisible space",
 	'\u200c': "an invisible character", '\u200d': "an invisible character", '\u2060': "an invisible character", 0: "a zero byte",
 	'\ufffd': "a character that is not valid UTF-8",
 }
 
-// Stray finds the first character that breaks a parser but that nobody sees, or that is not
-// valid UTF-8. It returns the character's line and description, or "" if there is none. plain
-// is the text with spaces in place of all such characters.
+// FindInvisible returns the line and description of the first invisible or invalid character in
+// text; what is "" if there is none. plain is text with all such characters replaced by spaces.
 func Stray(text []byte) (line int, what string, plain []byte) {
 	at := 1
 	for _, r := range string(text) { // invalid UTF-8 appears as U+FFFD

@@ -9,7 +9,7 @@ import (
 	"unicode/utf16"
 )
 
-// in16 encodes text as UTF-16, as editors do that call it "Unicode".
+// in16 encodes text as UTF-16.
 func in16(text string, order binary.AppendByteOrder) string {
 	var out []byte
 	for _, u := range utf16.Encode([]rune(text)) {

@@ -6,27 +6,28 @@ import (
 	"strings"
 )
 
-// prefix is who is told of all keys that begin alike.
+// prefix is a broadcast-mode key prefix and its subscribers.
 type prefix struct {
 	name    string
 	clients []*Client
-	// keys are those that have changed since the last broadcast, each with the client that
-	// did it; 0 is none or several.
+	// keys maps each key changed since the last broadcast to the client that changed it, or to 0
+	// for none or several.
 	keys map[string]int64
 }
 
-// prefixes are all of them, by name.
+// prefixes indexes the subscribed prefixes.
 type prefixes struct {
 	named map[string]*prefix
-	// lengths counts the names of each length: a key is looked up once for each.
+	// lengths counts the prefixes of each length. A changed key costs one lookup per distinct
+	// length.
 	lengths map[int]int
-	changed []*prefix // those that have keys to tell
+	changed []*prefix // prefixes with pending keys
 }
 
-// Len is how many prefixes somebody is told of.
+// Len returns the number of subscribed prefixes.
 func (ps *prefixes) Len() int { return len(ps.named) }
 
-// forget forgets what has changed.
+// clearPending discards the keys awaiting broadcast.
 func (ps *prefixes) forget() {
 	for _, p := range ps.changed {
 		clear(p.keys)
@@ -35,7 +36,7 @@ func (ps *prefixes) forget() {
 	ps.changed = ps.changed[:0]
 }
 
-// subscribe has a client told of a prefix. Callers hold mu.
+// subscribe adds c to a prefix. The caller holds mu.
 func (t *Table) subscribe(c *Client, name string) {
 	ps := &t.prefixes
 	if ps.named == nil {
@@ -52,7 +53,7 @@ func (t *Table) subscribe(c *Client, name string) {
 	}
 }
 
-// unsubscribe ends it. Callers hold mu.
+// unsubscribe removes c from a prefix. The caller holds mu.
 func (t *Table) unsubscribe(c *Client, name string) {
 	ps := &t.prefixes
 	p := ps.named[name]
@@ -66,7 +67,7 @@ func (t *Table) unsubscribe(c *Client, name string) {
 	}
 }
 
-// gather notes a change for the next broadcast. Callers hold mu.
+// queueBroadcast records a changed key for the next broadcast. The caller holds mu.
 func (t *Table) gather(key []byte, by int64) {
 	for n := range t.prefixes.lengths {
 		if n > len(key) {
@@ -87,7 +88,7 @@ func (t *Table) gather(key []byte, by int64) {
 	}
 }
 
-// broadcast tells of what has gathered, in one message for each prefix. Callers hold mu.
+// broadcast sends the pending keys, in one message per prefix. The caller holds mu.
 func (t *Table) broadcast() {
 	changed := t.prefixes.changed
 	slices.SortFunc(changed, func(a, b *prefix) int { return strings.Compare(a.name, b.name) })
@@ -99,7 +100,7 @@ func (t *Table) broadcast() {
 
 func (t *Table) broadcastKeys(p *prefix) {
 	all := &payload{keys: slices.Sorted(maps.Keys(p.keys))}
-	own := make(map[int64]int) // how many keys each client has changed
+	own := make(map[int64]int) // number of changed keys per client
 	for _, by := range p.keys {
 		own[by]++
 	}

@@ -2,22 +2,22 @@ package tracking
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 )
 
-// A client may be told of a change before it has the reply that the change makes old: its
-// read may wait for a majority after the key was remembered. It would then keep the old value
-// for good. So what concerns a key that is being read is sent again after the reply.
+// An invalidation can overtake the reply it invalidates, because a read may wait for a quorum after
+// its key is tracked. The client would then cache the stale value forever. Invalidations for keys
+// being read are therefore sent again after the reply.
 
-// mostRepeated is how many bytes of messages are kept to follow a client's replies. A client that
-// is blocked may be reading for days. Beyond it one message says that all keys may have changed.
+// maxResendBytes limits the invalidations held for resending, since a blocked client may be reading
+// for days. Beyond it they collapse into a single flush.
 const mostRepeated = 4 << 20
 
-// Begin says that the client is about to run commands, and which keys they read that it may
-// keep. It comes before anything is read, and before the commands wait for anything. The keys
-// must stay as they are until Settle.
+// Begin starts tracking the keys that the client's next commands will read. It must be called
+// before the commands read or wait for anything. keys must not be modified until End.
 func (t *Table) Begin(c *Client, keys [][]byte) {
-	t.handle() // or the message about a change of the client's own could wait for the replies to come
+	t.handle() // else an invalidation for the client's own earlier write could be held until End
 	t.mu.Lock()
 	defer t.unlock()
 	if !c.on {
@@ -38,9 +38,9 @@ func (t *Table) Begin(c *Client, keys [][]byte) {
 	t.makeRoom()
 }
 
-// ScriptRead says that a script of the client has just read a key, which Begin could not know.
-// The caller holds the Machine's lock, so the read gets its place among the changes. It never
-// waits, and any goroutine may call it.
+// ScriptRead tracks a key read by the client's script, which Begin could not foresee. The caller
+// holds the Machine's lock, which orders the read among the changes. ScriptRead never blocks and is
+// safe for concurrent use.
 func (t *Table) ScriptRead(c *Client, key []byte) {
 	c.scripted.Store(true)
 	t.inbox.mu.Lock()
@@ -49,8 +49,8 @@ func (t *Table) ScriptRead(c *Client, key []byte) {
 	t.inbox.ring()
 }
 
-// scriptRead does for such a key what Begin does for others. c is nil if the client tracks no
-// more. Callers hold mu.
+// scriptRead is Begin for a key read by a script. c is nil if the client has stopped tracking. The
+// caller holds mu.
 func (t *Table) scriptRead(c *Client, key []byte) {
 	if c == nil {
 		return
@@ -64,8 +64,8 @@ func (t *Table) scriptRead(c *Client, key []byte) {
 	}
 }
 
-// Settle says that the client's replies are about to be written. Messages must be held back
-// from before this call until they are.
+// End completes Begin, just before the client's replies are written. The caller must hold back push
+// messages from before End until the replies are written.
 func (t *Table) Settle(c *Client) {
 	t.mu.Lock()
 	defer t.unlock()
@@ -77,12 +77,12 @@ func (t *Table) Settle(c *Client) {
 	c.busy, c.reading, c.again, c.repeats = false, c.reading[:0], nil, 0
 }
 
-// concerns says whether a message must follow the replies to what the client runs now.
+// mustResend reports whether p may invalidate a read that the client has in flight.
 func (c *Client) concerns(p *payload) bool {
-	if !c.busy || len(c.reading) == 0 && !c.scripted.Load() { // a full inbox drops what scripts have read
+	if !c.busy || len(c.reading) == 0 && !c.scripted.Load() { // script reads are lost if the inbox overflows
 		return false
 	}
-	const most = 1024 // comparisons: beyond it one message too many is cheaper
+	const most = 1024 // beyond this, a redundant message is cheaper
 	if p.all || len(p.keys)*len(c.reading) > most {
 		return true
 	}
@@ -94,25 +94,25 @@ func (c *Client) concerns(p *payload) bool {
 	return false
 }
 
-// remember notes that a client reads a key. Callers hold mu.
+// track records that c reads key. The caller holds mu.
 func (t *Table) remember(c *Client, key []byte) {
 	list := t.keys[string(key)]
-	at, found := slices.BinarySearchFunc(list, c.id, func(one *Client, id int64) int { return int(one.id - id) })
+	byID := func(c *Client, id int64) int { return cmp.Compare(c.id, id) }
+	at, found := slices.BinarySearchFunc(list, c.id, byID)
 	if found {
 		return
 	}
-	if len(list) == cap(list) && len(list) > 0 { // it is about to grow: perhaps some are gone
+	if len(list) == cap(list) && len(list) > 0 { // prune departed clients before growing
 		before := len(list)
 		list = slices.DeleteFunc(list, func(one *Client) bool { return !one.on })
 		t.items -= before - len(list)
-		at, _ = slices.BinarySearchFunc(list, c.id, func(one *Client, id int64) int { return int(one.id - id) })
+		at, _ = slices.BinarySearchFunc(list, c.id, byID)
 	}
 	t.keys[string(key)] = slices.Insert(list, at, c)
 	t.items++
 }
 
-// makeRoom forgets keys, any of them, while there are too many; their clients are told as if
-// they had changed. Callers hold mu.
+// evict invalidates arbitrary keys until the table is within MaxKeys. The caller holds mu.
 func (t *Table) makeRoom() {
 	most := t.MaxKeys()
 	if most <= 0 {

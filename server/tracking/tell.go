@@ -8,30 +8,30 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// inbox takes what the Machine tells. That must not wait for anybody, so it is only noted.
+// inbox queues the Machine's events, so that the Machine never blocks on a client.
 type inbox struct {
-	wake chan struct{} // has a value when there is something
+	wake chan struct{} // signaled when the queue is non-empty
 
 	mu    sync.Mutex
 	notes []note // guarded by mu
-	keys  []byte // guarded by mu: those of the notes, one behind the other
+	keys  []byte // guarded by mu; the events' keys, concatenated
 }
 
-// note is one event, or a key that a script has read.
+// event is a key change or a script read.
 type note struct {
-	length int   // of its key
-	all    bool  // it concerns all keys
+	length int   // length of the key
+	all    bool  // invalidates all keys
 	read   bool  // the key was read, not changed
-	client int64 // whose change or script it is
+	client int64 // the client that caused it
 }
 
-// mostWaiting is how many bytes of keys may wait. Beyond it all clients forget everything.
+// maxQueuedBytes limits the inbox. On overflow, all client caches are flushed.
 const mostWaiting = 64 << 20
 
-// keptBytes is how much memory for keys is kept for the next ones.
+// maxSpareBytes limits the size of recycled inbox buffers.
 const keptBytes = 256 << 10
 
-// tell notes events, under the Machine's lock.
+// add queues events. It is called with the Machine's lock held.
 func (in *inbox) tell(events []fsm.Event) {
 	in.mu.Lock()
 	for i := range events {
@@ -46,7 +46,7 @@ func (in *inbox) addLocked(n note, key []byte) {
 	if len(in.keys) > mostWaiting || len(in.notes) > mostWaiting/32 {
 		in.notes, in.keys, key, n.all = nil, nil, nil, true
 	}
-	if n.all && len(in.notes) > 0 && in.notes[len(in.notes)-1].all { // FLUSHALL tells of each database
+	if n.all && len(in.notes) > 0 && in.notes[len(in.notes)-1].all { // FLUSHALL reports each database separately
 		return
 	}
 	n.length = len(key)
@@ -54,7 +54,6 @@ func (in *inbox) addLocked(n note, key []byte) {
 	in.keys = append(in.keys, key...)
 }
 
-// ring says that there is something to take.
 func (in *inbox) ring() {
 	select {
 	case in.wake <- struct{}{}:
@@ -62,7 +61,7 @@ func (in *inbox) ring() {
 	}
 }
 
-// take returns what has come. What comes next gets the memory that it is given.
+// take returns the queued events and reuses the given buffers for the next events.
 func (in *inbox) take(notes []note, keys []byte) ([]note, []byte) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -71,7 +70,7 @@ func (in *inbox) take(notes []note, keys []byte) ([]note, []byte) {
 	return gotNotes, gotKeys
 }
 
-// deliver handles what the Machine tells until nobody tracks any more.
+// deliver drains the inbox until ctx is done.
 func (t *Table) deliver(ctx context.Context) {
 	for {
 		select {
@@ -83,7 +82,7 @@ func (t *Table) deliver(ctx context.Context) {
 	}
 }
 
-// handle tells the clients what has changed.
+// drain sends the invalidations for all queued events.
 func (t *Table) handle() {
 	t.order.Lock()
 	defer t.order.Unlock()
@@ -117,7 +116,7 @@ func (t *Table) handle() {
 	t.broadcast()
 }
 
-// unlock releases mu, and sends what has gathered meanwhile.
+// unlock releases mu and then pushes the messages queued while it was held.
 func (t *Table) unlock() {
 	out := t.outgoing
 	t.outgoing = nil
@@ -127,9 +126,9 @@ func (t *Table) unlock() {
 	}
 }
 
-// changed tells those who have read a key that it has changed, and forgets them. by is the
-// client that did it. One that does not want to hear of that stays remembered: it may have
-// read the key again since, in the same pipeline. Callers hold mu.
+// invalidate notifies the readers of key and stops tracking it for them. by is the client that
+// changed the key. With NOLOOP that client stays tracked, because it may have reread the key in the
+// same pipeline. The caller holds mu.
 func (t *Table) changed(key string, by int64) {
 	list := t.keys[key]
 	p := &payload{keys: []string{key}}
@@ -140,7 +139,7 @@ func (t *Table) changed(key string, by int64) {
 		case c.mode.NoLoop && c.id == by:
 			stay = append(stay, c)
 		default:
-			if c.mode.Redirect != 0 && c.concerns(p) { // the reply may have the new value
+			if c.mode.Redirect != 0 && c.concerns(p) { // the reply may carry the new value
 				stay = append(stay, c)
 			}
 			t.send(c, p, c.id == by)
@@ -154,7 +153,7 @@ func (t *Table) changed(key string, by int64) {
 	}
 }
 
-// forgetAll tells all clients that any key may have changed. Callers hold mu.
+// invalidateAll flushes the caches of all clients. The caller holds mu.
 func (t *Table) forgetAll(by int64) {
 	p := &payload{all: true}
 	for _, c := range t.clients {
@@ -165,15 +164,15 @@ func (t *Table) forgetAll(by int64) {
 	t.items, t.cached = 0, false
 }
 
-// Renew has a client forget all that it keeps.
+// Flush invalidates the client's entire cache.
 func (t *Table) Renew(c *Client) {
 	t.mu.Lock()
 	defer t.unlock()
 	t.send(c, &payload{all: true}, false)
 }
 
-// send tells a client, or the one that it names. Its own change it learns after the reply, as
-// in Redis. Callers hold mu.
+// send queues p for c or its redirect target. As in Redis, an invalidation for the client's own
+// change follows the reply. The caller holds mu.
 func (t *Table) send(c *Client, p *payload, own bool) {
 	to := c.conn
 	if r := c.mode.Redirect; r != 0 && r != c.id {
@@ -208,15 +207,15 @@ func (t *Table) send(c *Client, p *payload, own bool) {
 	}
 }
 
-// payload is what clients are told: keys, or that any may have changed.
+// payload is an invalidation of some keys or of all keys.
 type payload struct {
 	keys []string
 	all  bool
 
-	asPush, asPublication []byte // made when first needed
+	asPush, asPublication []byte // encoded lazily
 }
 
-// Channel is where a client that speaks RESP2 learns of changes.
+// Channel is the pub/sub channel that carries invalidations to RESP2 clients.
 const Channel = "__redis__:invalidate"
 
 func (p *payload) push() []byte {

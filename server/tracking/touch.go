@@ -5,26 +5,26 @@ import (
 	"time"
 )
 
-// A node that has lost touch with the majority does not see what changes. It can't know that
-// at once, so while clients may hold values it asks again and again whether it is up to date. A
-// check may take longer than the time until the next one: between distant nodes it does.
+// A partitioned node misses changes without noticing. So while clients may have cached values, the
+// node keeps confirming with read barriers that it is up to date. On slow links these checks
+// overlap.
 const (
 	checkEvery = 250 * time.Millisecond
-	// patience is how long ago the newest successful check may have begun. Whatever was
-	// acknowledged before it began is known here.
+	// staleTimeout is the maximum time since the start of the last successful check. All writes
+	// acknowledged before that start are applied here.
 	patience = 900 * time.Millisecond
 
-	// Oldest is how long after a change was acknowledged the node has sent a message about it,
-	// at the latest. The manual promises it to clients.
-	Oldest = patience + 100*time.Millisecond // the last for a machine that is busy
+	// MaxStaleness bounds the time from a write's acknowledgment to its invalidation. The manual
+	// guarantees this bound.
+	Oldest = patience + 100*time.Millisecond // slack for a busy machine
 )
 
-// keepInTouch has all clients forget everything where the node may not know what has changed.
+// watchStaleness flushes all client caches whenever this node may have missed changes.
 func (t *Table) keepInTouch(ctx context.Context) {
 	tick, late := time.NewTicker(checkEvery), time.NewTimer(patience)
 	defer tick.Stop()
 	defer late.Stop()
-	sure := time.Now() // what was acknowledged before is known here
+	sure := time.Now() // writes acknowledged before this time are applied here
 	checked := make(chan time.Time)
 	for {
 		select {
@@ -42,15 +42,14 @@ func (t *Table) keepInTouch(ctx context.Context) {
 			}
 		case <-late.C:
 			t.lostTouch()
-			late.Reset(checkEvery) // clients may have begun to read again
+			late.Reset(checkEvery) // clients may cache new values meanwhile
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// check tells when it began, once everything that was acknowledged before has been told to
-// clients.
+// check sends began to done once all writes acknowledged before it have been invalidated.
 func (t *Table) check(ctx context.Context, began time.Time, done chan<- time.Time) {
 	limited, cancel := context.WithDeadline(ctx, began.Add(patience))
 	defer cancel()
@@ -59,7 +58,7 @@ func (t *Table) check(ctx context.Context, began time.Time, done chan<- time.Tim
 	}
 	t.handle()
 	t.mu.Lock()
-	t.cached = t.cached || t.prefixes.Len() > 0 // a connection that is told of prefixes may have others read for it
+	t.cached = t.cached || t.prefixes.Len() > 0 // a broadcast client may cache values read on other connections
 	t.mu.Unlock()
 	select {
 	case done <- began:
@@ -67,7 +66,7 @@ func (t *Table) check(ctx context.Context, began time.Time, done chan<- time.Tim
 	}
 }
 
-// lostTouch has all clients forget what they may hold.
+// flushStale flushes all client caches, unless they are known to be empty.
 func (t *Table) lostTouch() {
 	t.order.Lock()
 	defer t.order.Unlock()
@@ -78,7 +77,7 @@ func (t *Table) lostTouch() {
 	}
 }
 
-// mayBeCached says whether any client may hold a value.
+// mayBeCached reports whether any client may have a cached value.
 func (t *Table) mayBeCached() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

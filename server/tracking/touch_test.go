@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// told returns what a connection was told since the last call.
+// received returns the invalidations that c has received since the last call.
 func (t *Table) told(c *conn) []string {
 	t.order.Lock()
 	defer t.order.Unlock()
@@ -22,9 +22,8 @@ func (t *Table) told(c *conn) []string {
 	return got
 }
 
-// A check takes long between distant nodes. Clients need not forget anything as long as it
-// succeeds. Once it fails, they do in time: the time runs from the beginning of the last check
-// that succeeded.
+// Slow checks cause no flush as long as they succeed. Once they fail, the flush comes within the
+// bound, measured from the start of the last successful check.
 func TestTouchBetweenDistantNodes(t *testing.T) {
 	for _, takes := range []time.Duration{0, 300 * time.Millisecond, 600 * time.Millisecond} {
 		t.Run(takes.String(), func(t *testing.T) {
@@ -58,7 +57,7 @@ func TestTouchBetweenDistantNodes(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				synctest.Wait()
 				if got := table.told(c); len(got) > 0 {
-					t.Fatalf("the client was told %q", got)
+					t.Fatalf("the client received %q", got)
 				}
 				cut.Store(true)
 				for len(table.told(c)) == 0 {
@@ -68,11 +67,11 @@ func TestTouchBetweenDistantNodes(t *testing.T) {
 				if after := time.Since(time.Unix(0, lastBegan.Load())); after > Oldest || after < patience {
 					t.Errorf("that took %v after the last check that succeeded began", after)
 				}
-				read() // perhaps a value from before
+				read() // may cache a stale value
 				time.Sleep(time.Second)
 				synctest.Wait()
 				if got := table.told(c); !slices.Equal(got, []string{"_"}) {
-					t.Errorf("after another read the client was told %q", got)
+					t.Errorf("after another read the client received %q", got)
 				}
 				table.Leave(client)
 			})
@@ -80,8 +79,8 @@ func TestTouchBetweenDistantNodes(t *testing.T) {
 	}
 }
 
-// What a client's own write has made old is told before its next commands run, not with their
-// replies: those may have to wait.
+// The invalidation for a client's own write is sent before its next commands run, since their
+// replies may be delayed.
 func TestOwnChangeComesBeforeTheNextReplies(t *testing.T) {
 	synctest.Test(t, testOwnChangeComesBeforeTheNextReplies)
 }
@@ -91,21 +90,20 @@ func testOwnChangeComesBeforeTheNextReplies(t *testing.T) {
 	c := &conn{id: 7}
 	client := table.Enable(nil, c, Mode{})
 	defer table.Leave(client)
-	for i := range 100 { // deliver may be faster
+	for i := range 100 { // races with deliver
 		key := fmt.Appendf(nil, "k%d", i)
 		table.Begin(client, [][]byte{key})
 		table.Settle(client)
 		tell([]fsm.Event{{Kind: fsm.Changed, Key: key, Client: 7}})
 		table.Begin(client, nil)
 		if got := table.told(c); !slices.Equal(got, []string{string(key)}) {
-			t.Errorf("when the next command begins, the client was told %q, want %q", got, key)
+			t.Errorf("when the next command begins, the client received %q, want %q", got, key)
 		}
 		table.Settle(client)
 	}
 }
 
-// Clients are told of the keys with their prefixes and no others. With NOLOOP they are not told
-// of their own changes.
+// Clients receive invalidations only for their prefixes, and with NOLOOP not for their own changes.
 func TestPrefixes(t *testing.T) { synctest.Test(t, testPrefixes) }
 
 func testPrefixes(t *testing.T) {
@@ -130,7 +128,7 @@ func testPrefixes(t *testing.T) {
 		t.Helper()
 		for i, c := range conns {
 			if got := table.told(c); !slices.Equal(got, each[i]) {
-				t.Errorf("%s: client %d was told %q, want %q", what, i+1, got, each[i])
+				t.Errorf("%s: client %d received %q, want %q", what, i+1, got, each[i])
 			}
 		}
 	}
@@ -147,6 +145,6 @@ func testPrefixes(t *testing.T) {
 		table.Leave(c)
 	}
 	if table.prefixes.Len()+len(table.prefixes.lengths) > 0 {
-		t.Error("prefixes are left though nobody is told of any")
+		t.Error("prefixes remain without subscribers")
 	}
 }

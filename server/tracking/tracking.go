@@ -1,8 +1,7 @@
-// Package tracking is what Redis calls server-assisted client-side caching: it remembers
-// which clients have read which keys, and tells them when one changes, so that they can
-// answer from their own memory until then. It knows no commands and no keyspace: reads are
-// announced to it, and changes come as the Machine's events. DESIGN.md of package server
-// tells in which order a client learns of them.
+// Package tracking implements Redis's server-assisted client-side caching. It records which clients
+// have read which keys, and sends invalidation messages when the keys change. It knows nothing
+// about commands or the keyspace: sessions report reads, and changes arrive as Machine events.
+// server/DESIGN.md describes how invalidations are ordered with replies.
 package tracking
 
 import (
@@ -15,61 +14,61 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// Conn is a client's connection. Any goroutine may use it.
+// Conn is a client connection. It must be safe for concurrent use.
 type Conn interface {
 	ID() int64
-	// Push sends a whole message, and never waits.
+	// Push queues a complete message without blocking.
 	Push(message []byte)
-	// PushProto is the RESP version of messages, 2 or 3.
+	// PushProto returns the RESP version for messages: 2 or 3.
 	PushProto() int
-	// Subscribed says whether the client takes messages in RESP2, too.
+	// Subscribed reports whether the client is in pub/sub mode and so accepts messages in RESP2.
 	Subscribed() bool
 }
 
-// Options are what a Table needs of the server.
+// Options holds the dependencies of a Table.
 type Options struct {
-	// Listen has a function told of all changes; see fsm.Machine.
+	// Listen registers a callback for all changes; see fsm.Machine.
 	Listen func(tell func([]fsm.Event)) (stop func())
-	// Find returns the connection with that id.
+	// Find returns the connection with the given client ID.
 	Find func(id int64) (Conn, bool)
-	// Barrier returns once everything acknowledged before the call is applied here.
+	// Barrier waits until this node has applied all previously acknowledged writes.
 	Barrier func(ctx context.Context) error
-	// MaxKeys is how many keys may be remembered; 0: any number.
+	// MaxKeys returns the limit on tracked keys; 0 means unlimited.
 	MaxKeys func() int64
 }
 
-// Mode is what CLIENT TRACKING ON asks for.
+// Mode holds the options of CLIENT TRACKING ON.
 type Mode struct {
-	Broadcast bool     // tell of all keys that begin with one of the prefixes, read or not
-	Prefixes  []string // ordered
-	OptIn     bool     // remember only the reads that CLIENT CACHING YES announces
-	OptOut    bool     // remember all but those that CLIENT CACHING NO announces
-	NoLoop    bool     // do not tell of the client's own changes
-	Redirect  int64    // the connection that is told; 0: the client's own
+	Broadcast bool     // invalidate every key matching Prefixes, read or not
+	Prefixes  []string // sorted
+	OptIn     bool     // track only reads after CLIENT CACHING YES
+	OptOut    bool     // track all reads except after CLIENT CACHING NO
+	NoLoop    bool     // skip the client's own changes
+	Redirect  int64    // ID of the client that gets the invalidations; 0 for this client
 }
 
-// Client is one client that tracks, or has. Only its connection's goroutine may call the
-// methods of Table that take it.
+// Client is a connection's tracking state. Unless noted, Table methods that take a Client must be
+// called from that connection's goroutine.
 type Client struct {
 	conn Conn
 	id   int64
-	// scripted says that a script of the client has read a key since Settle.
+	// scripted records that a script has read a key since the last End.
 	scripted atomic.Bool
 
-	// The rest is guarded by the Table's mu. The connection's goroutine, which alone turns
-	// tracking on and off, may read on and mode without it.
+	// The remaining fields are guarded by Table.mu. The connection's goroutine is the only writer
+	// of on and mode, and may read them without the lock.
 
 	on     bool
 	mode   Mode
-	broken bool // the connection that is to be told is gone
+	broken bool // the redirect target has disconnected
 
-	busy    bool     // between Begin and Settle
-	reading [][]byte // the keys that are being read then
-	again   [][]byte // messages that must follow the replies
-	repeats int      // their bytes
+	busy    bool     // between Begin and End
+	reading [][]byte // keys being read while busy
+	again   [][]byte // messages to send after the replies
+	repeats int      // total size of resend
 }
 
-// Mode returns what the client asked for; on is false where it does not track.
+// Mode returns the client's options and whether tracking is on. c may be nil.
 func (c *Client) Mode() (m Mode, on bool) {
 	if c == nil {
 		return Mode{}, false
@@ -77,40 +76,40 @@ func (c *Client) Mode() (m Mode, on bool) {
 	return c.mode, c.on
 }
 
-// Table is who tracks what on this node. It costs nothing while nobody does.
+// Table holds a node's tracking state. It costs nothing while no client is tracking.
 type Table struct {
 	Options
 	inbox inbox
 
-	order sync.Mutex // held while events are handled; taken before mu
-	notes []note     // guarded by order: memory for the next ones
-	bytes []byte     // guarded by order: and for their keys
+	order sync.Mutex // serializes event handling; acquired before mu
+	notes []note     // guarded by drainMu; recycled inbox buffer
+	bytes []byte     // guarded by drainMu; recycled inbox buffer
 
 	mu       sync.Mutex
-	clients  map[int64]*Client    // guarded by mu: those that track
-	keys     map[string][]*Client // guarded by mu: who has read each key, ordered by id
-	items    int                  // guarded by mu: the clients in keys, all told
+	clients  map[int64]*Client    // guarded by mu; clients with tracking on
+	keys     map[string][]*Client // guarded by mu; each key's readers, sorted by ID
+	items    int                  // guarded by mu; total number of readers in keys
 	prefixes prefixes             // guarded by mu
-	cached   bool                 // guarded by mu: something was read since all clients were last told to forget everything
-	outgoing []delivery           // guarded by mu: what is to be sent once mu is free
-	end      func()               // guarded by mu: ends what runs while somebody tracks
+	cached   bool                 // guarded by mu; a key was read since the last flush
+	outgoing []delivery           // guarded by mu; pushed by unlock
+	end      func()               // guarded by mu; undoes start
 }
 
-// delivery is a message on its way.
+// delivery is a message waiting to be pushed.
 type delivery struct {
 	to      Conn
 	message []byte
 }
 
-// New returns a Table that nobody uses yet.
+// New returns an empty Table.
 func New(o Options) *Table {
 	t := &Table{Options: o, clients: make(map[int64]*Client)}
 	t.inbox.wake = make(chan struct{}, 1)
 	return t
 }
 
-// Enable is CLIENT TRACKING ON, for a client that may track already, in a mode that fits the
-// one that it has; c is nil the first time.
+// Enable implements CLIENT TRACKING ON. c is nil the first time. If tracking is already on, mode
+// must be compatible with the current mode.
 func (t *Table) Enable(c *Client, conn Conn, mode Mode) *Client {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -127,7 +126,7 @@ func (t *Table) Enable(c *Client, conn Conn, mode Mode) *Client {
 		for _, p := range mode.Prefixes {
 			t.subscribe(c, p)
 		}
-		t.cached = true // other connections may read for this one
+		t.cached = true // the client may cache values read on other connections
 		mode.Prefixes = append(mode.Prefixes, c.mode.Prefixes...)
 		slices.Sort(mode.Prefixes)
 		mode.Prefixes = slices.Compact(mode.Prefixes)
@@ -137,8 +136,8 @@ func (t *Table) Enable(c *Client, conn Conn, mode Mode) *Client {
 	return c
 }
 
-// Disable is CLIENT TRACKING OFF. The keys that the client has read are forgotten one by one,
-// when they change.
+// Disable implements CLIENT TRACKING OFF. The client is removed from its keys lazily, as they
+// change.
 func (t *Table) Disable(c *Client) {
 	if _, on := c.Mode(); !on {
 		return
@@ -157,7 +156,7 @@ func (t *Table) Disable(c *Client) {
 	}
 }
 
-// Leave says that a client is gone.
+// Leave removes a disconnected client.
 func (t *Table) Leave(c *Client) {
 	if c == nil {
 		return
@@ -165,10 +164,10 @@ func (t *Table) Leave(c *Client) {
 	t.Disable(c)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c.conn = nil // keys may remember the client for long
+	c.conn = nil // t.keys may reference c for a long time
 }
 
-// begin starts what runs while somebody tracks. Callers hold mu.
+// start subscribes to changes and starts the background goroutines. The caller holds mu.
 func (t *Table) begin() {
 	ctx, cancel := context.WithCancel(context.Background())
 	stop := t.Listen(t.inbox.tell)
@@ -181,13 +180,13 @@ func (t *Table) begin() {
 	go t.keepInTouch(ctx)
 }
 
-// Info is what others are told of a client.
+// Info is a snapshot of a client's tracking state.
 type Info struct {
 	Mode
-	Broken bool // the connection that is to be told is gone
+	Broken bool // the redirect target has disconnected
 }
 
-// Info returns what CLIENT LIST tells of a connection; on is false where it does not track.
+// Info returns the tracking state of a connection, and whether tracking is on.
 func (t *Table) Info(id int64) (i Info, on bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -198,18 +197,18 @@ func (t *Table) Info(id int64) (i Info, on bool) {
 	return Info{c.mode, c.broken}, true
 }
 
-// Stats is what INFO tells.
+// Stats holds the tracking counters for INFO.
 type Stats struct{ Clients, Keys, Items, Prefixes int }
 
-// Stats returns how many clients track, and how much is remembered for them.
+// Stats returns the current counters.
 func (t *Table) Stats() Stats {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return Stats{len(t.clients), len(t.keys), t.items, t.prefixes.Len()}
 }
 
-// Overlap returns the first of the new prefixes that begins like another one, an existing one
-// if old is true.
+// Overlap finds the first added prefix p that overlaps another prefix. old reports whether other is
+// from existing.
 func Overlap(existing, added []string) (p, other string, old, found bool) {
 	alike := func(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 	for i, p := range added {

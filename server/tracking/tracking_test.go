@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// conn is a connection that notes what it is sent.
+// conn records pushed messages.
 type conn struct {
 	id  int64
 	got []string
@@ -24,7 +24,8 @@ func (c *conn) Push(m []byte) {
 	c.got = append(c.got, words[len(words)-1])
 }
 
-// newTable returns a table of a node that always has a majority, and what tells it of changes.
+// newTable returns a Table whose barriers always succeed, and a function that reports changes to
+// it.
 func newTable() (table *Table, tell func([]fsm.Event)) {
 	var listener func([]fsm.Event)
 	table = New(Options{
@@ -35,7 +36,7 @@ func newTable() (table *Table, tell func([]fsm.Event)) {
 	return table, func(events []fsm.Event) { listener(events) }
 }
 
-// What is to be told after the reply has a limit: a client may be blocked for days.
+// The resend queue is bounded, since a client may be blocked for days.
 func TestManyChangesWhileReading(t *testing.T) { synctest.Test(t, testManyChangesWhileReading) }
 
 func testManyChangesWhileReading(t *testing.T) {
@@ -59,12 +60,12 @@ func testManyChangesWhileReading(t *testing.T) {
 	c.got = nil
 	table.Settle(client)
 	if !slices.Contains(c.got, "_") {
-		t.Error("the client is not told to forget everything")
+		t.Error("the client's cache was not flushed")
 	}
 }
 
-// A change that comes while its key is being read is told twice: at once, for the value that the
-// client has, and after the reply, for the one that it is about to get.
+// A key that changes during a read is invalidated twice: immediately for the cached value, and
+// after the reply for the value in flight.
 func TestChangeWhileReading(t *testing.T) { synctest.Test(t, testChangeWhileReading) }
 
 func testChangeWhileReading(t *testing.T) {
@@ -78,7 +79,7 @@ func testChangeWhileReading(t *testing.T) {
 		client := table.Enable(nil, c, mode)
 		want := func(what string, keys ...string) {
 			t.Helper()
-			table.order.Lock() // deliver may be at work
+			table.order.Lock() // wait for deliver
 			defer table.order.Unlock()
 			if !slices.Equal(c.got, keys) {
 				t.Errorf("%+v: %s: got %q, want %q", mode, what, c.got, keys)
@@ -102,7 +103,7 @@ func testChangeWhileReading(t *testing.T) {
 		table.Disable(client)
 	}
 
-	// The reader of a client that has another one told may get the new value.
+	// With REDIRECT the key stays tracked, because the reply may carry the new value.
 	messages := &conn{id: 8}
 	table.Find = func(int64) (Conn, bool) { return messages, true }
 	client := table.Enable(nil, &conn{id: 7}, Mode{Redirect: 8})
@@ -114,11 +115,11 @@ func testChangeWhileReading(t *testing.T) {
 	table.order.Lock()
 	defer table.order.Unlock()
 	if !slices.Equal(messages.got, []string{"k", "k"}) {
-		t.Errorf("another connection is told %q, want k twice", messages.got)
+		t.Errorf("another connection received %q, want k twice", messages.got)
 	}
 }
 
-// What a script has read is told after the reply, too, even if the inbox had no room for it.
+// Keys read by a script are invalidated after the reply too, even if the inbox overflowed.
 func TestChangeAfterScriptHasRead(t *testing.T) { synctest.Test(t, testChangeAfterScriptHasRead) }
 
 func testChangeAfterScriptHasRead(t *testing.T) {
@@ -130,7 +131,7 @@ func testChangeAfterScriptHasRead(t *testing.T) {
 		c := &conn{id: 7}
 		client := table.Enable(nil, c, Mode{})
 		table.Begin(client, nil)
-		table.order.Lock() // nothing is handled meanwhile
+		table.order.Lock() // suspend event handling
 		table.ScriptRead(client, []byte("k"))
 		tell([]fsm.Event{{Kind: fsm.Changed, Key: []byte(tt.changed)}, {Kind: fsm.Changed, Key: []byte("other")}})
 		table.order.Unlock()
