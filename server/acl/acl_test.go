@@ -167,7 +167,7 @@ func splitOutside(line string) (words []string) {
 	return words
 }
 
-func TestMistakes(t *testing.T) {
+func TestInvalidRules(t *testing.T) {
 	modifier := func(rule, why string) string { return "Error in ACL SETUSER modifier '" + rule + "': " + why }
 	for _, tt := range []struct {
 		in   []string
@@ -307,7 +307,7 @@ func TestCheck(t *testing.T) {
 		if got := check(t, u, tt.line); got != tt.want {
 			t.Errorf("%s: %s: got %v, want %v", tt.rules, tt.line, got, tt.want)
 		}
-		u.rights = *permission.Decode(u.rights.Encode())
+		u.compiled = *permission.Decode(u.compiled.Encode())
 		if got := check(t, u, tt.line); got != tt.want {
 			t.Errorf("%s: %s: as in the log: got %v, want %v", tt.rules, tt.line, got, tt.want)
 		}

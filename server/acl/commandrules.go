@@ -24,7 +24,7 @@ func (s *selector) addCommands(c *Commands, op string) error {
 	}
 	s.granted = s.granted.clone()
 	c.apply(&s.granted, rule)
-	c.complete(&s.granted, s.fromAll)
+	c.updateEvery(&s.granted, s.fromAll)
 	s.rules = replaceRule(s.rules, rule)
 	return nil
 }

@@ -15,14 +15,14 @@ import (
 // Commands is the table of commands that rules can name. It is immutable and safe for concurrent
 // use.
 type Commands struct {
-	list    []known
-	byName  map[string]int  // full name ("get", "config|set") → index in list
-	ordered []int           // indexes in list, sorted by command ID
-	later   map[string]bool // unimplemented Redis commands by full name; true for containers
+	list          []commandInfo
+	byName        map[string]int  // full name ("get", "config|set") → index in list
+	ordered       []int           // indexes in list, sorted by command ID
+	unimplemented map[string]bool // unimplemented Redis commands by full name; true for containers
 }
 
 // commandInfo describes a command or subcommand.
-type known struct {
+type commandInfo struct {
 	name       string
 	id         uint32 // spec.Command.ID
 	categories spec.Categories
@@ -45,15 +45,15 @@ func NewCommands(list []spec.Command) *Commands {
 		c.ordered = append(c.ordered, i)
 	}
 	slices.SortFunc(c.ordered, func(a, b int) int { return cmp.Compare(c.list[a].id, c.list[b].id) })
-	c.later = make(map[string]bool)
+	c.unimplemented = make(map[string]bool)
 	for _, name := range spec.Redis72() {
 		container, _, isSub := strings.Cut(name, "|")
 		if _, here := c.byName[name]; here {
 			continue
 		}
-		c.later[name] = false
-		if _, ok := c.later[container]; ok && isSub {
-			c.later[container] = true
+		c.unimplemented[name] = false
+		if _, ok := c.unimplemented[container]; ok && isSub {
+			c.unimplemented[container] = true
 		}
 	}
 	return c
@@ -62,14 +62,14 @@ func NewCommands(list []spec.Command) *Commands {
 // exists reports whether name is a command in RaftKV or Redis 7.2.
 func (c *Commands) exists(name string) bool {
 	_, here := c.byName[name]
-	_, later := c.later[name]
+	_, later := c.unimplemented[name]
 	return here || later
 }
 
 // hasSubcommands reports whether an existing command is a container.
 func (c *Commands) hasSubcommands(name string) bool {
 	i, here := c.byName[name]
-	return here && len(c.list[i].subs) > 0 || c.later[name]
+	return here && len(c.list[i].subs) > 0 || c.unimplemented[name]
 }
 
 // has reports whether decl is in the table.
@@ -81,7 +81,7 @@ func (c *Commands) has(decl *spec.Command) bool {
 func (c *Commands) add(decl *spec.Command, parent int) int {
 	name := decl.FullName()
 	c.byName[name] = len(c.list)
-	c.list = append(c.list, known{name: name, id: decl.ID, categories: decl.ACL(), parent: parent})
+	c.list = append(c.list, commandInfo{name: name, id: decl.ID, categories: decl.ACL(), parent: parent})
 	return len(c.list) - 1
 }
 

@@ -27,12 +27,12 @@ func (c *Commands) grant(fromAll bool, rules []string) granted {
 	for _, rule := range rules {
 		c.apply(&g, rule)
 	}
-	c.complete(&g, fromAll)
+	c.updateEvery(&g, fromAll)
 	return g
 }
 
 // updateEvery recomputes g.every.
-func (c *Commands) complete(g *granted, fromAll bool) {
+func (c *Commands) updateEvery(g *granted, fromAll bool) {
 	g.every = fromAll
 	for i := range c.list {
 		g.every = g.every && g.has(i)
@@ -56,7 +56,7 @@ func (c *Commands) apply(g *granted, rule string) (changes bool) {
 		c.eachIn(cat, put)
 	} else if i, ok := c.byName[rule[1:]]; ok {
 		c.each(i, put)
-	} else if name, arg, _ := strings.Cut(rule[1:], "|"); !c.isLater(rule) {
+	} else if name, arg, _ := strings.Cut(rule[1:], "|"); !c.isUnimplemented(rule) {
 		changes = g.allowFirstArg(c.byName[name], arg)
 	}
 	return changes
@@ -64,7 +64,7 @@ func (c *Commands) apply(g *granted, rule string) (changes bool) {
 
 // compile converts g to the form used by permission checks. It lists the allowed or the denied
 // commands, whichever are fewer.
-func (c *Commands) ready(g *granted) (set permission.Commands) {
+func (c *Commands) compile(g *granted) (set permission.Commands) {
 	have := 0
 	for i := range c.list {
 		if g.has(i) {

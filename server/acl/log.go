@@ -10,8 +10,8 @@ import (
 type Log struct {
 	mu      sync.Mutex
 	entries []Entry // guarded by mu; newest first
-	most    int     // guarded by mu
-	made    int64   // guarded by mu
+	maxLen  int     // guarded by mu
+	nextID  int64   // guarded by mu
 	denied  Denials // guarded by mu
 }
 
@@ -33,13 +33,13 @@ type Entry struct {
 
 // Grouping and retention follow redis/src/acl.c:addACLLogEntry.
 const (
-	grouped    = 60 * time.Second
-	lookedAt   = 10
-	defaultMax = 128
+	groupWindow    = 60 * time.Second
+	groupScanLimit = 10
+	defaultMax     = 128
 )
 
 // NewLog returns a Log with Redis's default length.
-func NewLog() *Log { return &Log{most: defaultMax} }
+func NewLog() *Log { return &Log{maxLen: defaultMax} }
 
 // Denied returns the denial counts since startup.
 func (l *Log) Denied() Denials {
@@ -54,10 +54,10 @@ func (l *Log) Add(e Entry) {
 	defer l.mu.Unlock()
 	l.denied[e.Reason]++
 	e.Count = 1
-	for i := range min(lookedAt, len(l.entries)) {
+	for i := range min(groupScanLimit, len(l.entries)) {
 		old := &l.entries[i]
 		if old.Reason == e.Reason && old.Context == e.Context && old.Object == e.Object && old.User == e.User &&
-			e.At.Sub(old.At).Abs() <= grouped {
+			e.At.Sub(old.At).Abs() <= groupWindow {
 			e.Count += old.Count
 			e.ID, e.Created = old.ID, old.Created
 			copy(l.entries[1:i+1], l.entries[:i])
@@ -65,17 +65,17 @@ func (l *Log) Add(e Entry) {
 			return
 		}
 	}
-	e.ID, e.Created = l.made, e.At
-	l.made++
+	e.ID, e.Created = l.nextID, e.At
+	l.nextID++
 	l.entries = slices.Insert(l.entries, 0, e)
 	l.trimLocked()
 }
 
 // trimLocked drops the oldest entries beyond the limit.
 func (l *Log) trimLocked() {
-	if len(l.entries) > l.most {
-		clear(l.entries[l.most:])
-		l.entries = l.entries[:l.most]
+	if len(l.entries) > l.maxLen {
+		clear(l.entries[l.maxLen:])
+		l.entries = l.entries[:l.maxLen]
 	}
 }
 
@@ -83,14 +83,14 @@ func (l *Log) trimLocked() {
 func (l *Log) Max() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.most
+	return l.maxLen
 }
 
 // SetMax sets the maximum number of entries.
 func (l *Log) SetMax(n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.most = n
+	l.maxLen = n
 	l.trimLocked()
 }
 

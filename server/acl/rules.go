@@ -8,22 +8,22 @@ import (
 
 // redisError is the reason a rule is invalid. The texts follow
 // redis/src/acl.c:ACLSetUserStringError.
-type fault string
+type redisError string
 
-func (f fault) Error() string { return string(f) }
+func (f redisError) Error() string { return string(f) }
 
 const (
-	errSyntax     fault = "Syntax error"
-	errUnknown    fault = "Unknown command or category name in ACL"
-	errNoSuchPass fault = "The password you are trying to remove from the user does not exist"
-	errHash       fault = "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters"
-	errTooMany    fault = "Too many command rules" // not a Redis error
-	errNotYet     fault = "A rule can name a command that is not here yet once all nodes run a version of raftkv that knows cluster version 4: " +
+	errSyntax     redisError = "Syntax error"
+	errUnknown    redisError = "Unknown command or category name in ACL"
+	errNoSuchPass redisError = "The password you are trying to remove from the user does not exist"
+	errHash       redisError = "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters"
+	errTooMany    redisError = "Too many command rules" // not a Redis error
+	errNotYet     redisError = "A rule can name a command that is not here yet once all nodes run a version of raftkv that knows cluster version 4: " +
 		"upgrade the nodes that know less in RAFT.STATUS" // not a Redis error
-	errFirstArgOfSub fault = "Allowing first-arg of a subcommand is not supported"
-	errAfterAllKeys  fault = "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. " +
+	errFirstArgOfSub redisError = "Allowing first-arg of a subcommand is not supported"
+	errAfterAllKeys  redisError = "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. " +
 		"Try 'resetkeys' to start with an empty list of patterns"
-	errAfterAllChannels fault = "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not have any effect. " +
+	errAfterAllChannels redisError = "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not have any effect. " +
 		"Try 'resetchannels' to start with an empty list of channels"
 )
 
@@ -49,7 +49,7 @@ func (e *UnmatchedError) Error() string {
 // CheckName returns an error if name is not a valid user name.
 func CheckName(name string) error {
 	if hasSpace(name) {
-		return fault("Usernames can't contain spaces or null characters")
+		return redisError("Usernames can't contain spaces or null characters")
 	}
 	return nil
 }
@@ -62,23 +62,23 @@ func (u *User) Modify(words []string) (*User, error) { return u.modify(words, fa
 // result's Rules.
 func (u *User) ModifyFormer(words []string) (*User, error) { return u.modify(words, true) }
 
-func (u *User) modify(words []string, former bool) (*User, error) {
+func (u *User) modify(words []string, legacy bool) (*User, error) {
 	rules, err := join(words)
 	if err != nil {
 		return nil, err
 	}
 	next := u.clone()
 	for _, rule := range rules {
-		if err := next.set(rule, former); err != nil {
-			return nil, &RuleError{conceal(rule), err}
+		if err := next.set(rule, legacy); err != nil {
+			return nil, &RuleError{redact(rule), err}
 		}
 	}
-	next.settle()
+	next.compile()
 	return next, nil
 }
 
 // redact hides anything in rule that could be a password, keeping only its prefix character.
-func conceal(rule string) string {
+func redact(rule string) string {
 	rule, _, _ = strings.Cut(rule, "\x00") // Redis prints it as a C string
 	if rule != "" && strings.IndexByte("<>#!", rule[0]) >= 0 {
 		return rule[:1] + "(redacted)"
@@ -114,13 +114,13 @@ func join(words []string) ([]string, error) {
 		}
 	}
 	if begun != "" {
-		return nil, &UnmatchedError{conceal(begun)}
+		return nil, &UnmatchedError{redact(begun)}
 	}
 	return rules, nil
 }
 
 // set applies one rule to u, which must be a private copy. See redis/src/acl.c:ACLSetUser (7.0).
-func (u *User) set(rule string, former bool) error {
+func (u *User) set(rule string, legacy bool) error {
 	if rule == "" {
 		return nil
 	}
@@ -130,9 +130,9 @@ func (u *User) set(rule string, former bool) error {
 	case "off":
 		u.on = false
 	case "skip-sanitize-payload":
-		u.unchecked = true
+		u.skipSanitize = true
 	case "sanitize-payload":
-		u.unchecked = false
+		u.skipSanitize = false
 	case "nopass":
 		u.noPass, u.passwords = true, nil
 	case "resetpass":
@@ -141,15 +141,15 @@ func (u *User) set(rule string, former bool) error {
 		u.selectors = u.selectors[:1]
 	case "reset":
 		*u = *u.commands.NewUser(u.Name)
-		u.unchecked = false
+		u.skipSanitize = false
 	default:
 		switch {
 		case strings.IndexByte("><#!", rule[0]) >= 0:
 			return u.setPassword(rule)
 		case strings.HasPrefix(rule, "(") && strings.HasSuffix(rule, ")"):
-			return u.addSelector(rule[1:len(rule)-1], former)
+			return u.addSelector(rule[1:len(rule)-1], legacy)
 		}
-		return u.selectors[0].set(u.commands, rule, former)
+		return u.selectors[0].set(u.commands, rule, legacy)
 	}
 	return nil
 }
@@ -188,7 +188,7 @@ func parseHash(text string) (h Hash, ok bool) {
 
 // addSelector adds a selector, given the text between its parentheses. It rejects unbalanced
 // quotes, from which Redis would create an empty selector.
-func (u *User) addSelector(inner string, former bool) error {
+func (u *User) addSelector(inner string, legacy bool) error {
 	words, ok := split(inner)
 	if !ok {
 		return errSyntax
@@ -198,7 +198,7 @@ func (u *User) addSelector(inner string, former bool) error {
 		if w == "" {
 			return errSyntax
 		}
-		if err := s.set(u.commands, w, former); err != nil {
+		if err := s.set(u.commands, w, legacy); err != nil {
 			return err
 		}
 	}
@@ -241,7 +241,7 @@ func splitWord(text string) (word, rest string, ok bool) {
 			}
 			return string(b), text[i+1:], true
 		case c == '\\' && i+1 < len(text):
-			more, n := escaped(text[i+1:], quote)
+			more, n := unescape(text[i+1:], quote)
 			b = append(b, more)
 			i += n
 		default:
@@ -253,7 +253,7 @@ func splitWord(text string) (word, rest string, ok bool) {
 
 // unescape decodes the escape sequence that follows a backslash and returns the number of bytes
 // consumed. Inside single quotes only \' is special.
-func escaped(text string, quote byte) (c byte, n int) {
+func unescape(text string, quote byte) (c byte, n int) {
 	if quote == '\'' {
 		if text[0] == '\'' {
 			return '\'', 1

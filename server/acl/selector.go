@@ -23,7 +23,7 @@ type selector struct {
 }
 
 // readWrite is the access granted by ~pattern.
-const mayAll = permission.Reading | permission.Writing
+const readWrite = permission.Reading | permission.Writing
 
 // keyRule formats a key pattern as a rule. It keeps %RW~* distinct from ~*, which means allkeys and
 // cannot be followed by more patterns.
@@ -51,7 +51,7 @@ func (s *selector) unrestricted() bool { return s.every && s.allKeys && s.allCha
 
 // set applies one key, channel or command rule. legacy selects the behavior below cluster version
 // 4. See redis/src/acl.c:ACLSetSelector (7.2).
-func (s *selector) set(c *Commands, op string, former bool) error {
+func (s *selector) set(c *Commands, op string, legacy bool) error {
 	switch lower := strings.ToLower(op); {
 	case lower == "allkeys" || lower == "~*":
 		s.allKeys, s.keys = true, nil
@@ -69,8 +69,8 @@ func (s *selector) set(c *Commands, op string, former bool) error {
 		return s.addKeys(op)
 	case op[0] == '&':
 		return s.addChannels(op[1:])
-	case (op[0] == '+' || op[0] == '-') && former:
-		return s.addFormer(c, op)
+	case (op[0] == '+' || op[0] == '-') && legacy:
+		return s.addLegacy(c, op)
 	case op[0] == '+' || op[0] == '-':
 		return s.addCommands(c, op)
 	default:
@@ -80,8 +80,8 @@ func (s *selector) set(c *Commands, op string, former bool) error {
 }
 
 // compile converts s to the form used by permission checks.
-func (s *selector) ready(c *Commands) permission.Selector {
-	return permission.Selector{Commands: c.ready(&s.granted), AllKeys: s.allKeys, AllChannels: s.allChannels, Keys: s.keys, Channels: s.channels}
+func (s *selector) compile(c *Commands) permission.Selector {
+	return permission.Selector{Commands: c.compile(&s.granted), AllKeys: s.allKeys, AllChannels: s.allChannels, Keys: s.keys, Channels: s.channels}
 }
 
 func (s *selector) setAll(c *Commands, all bool) {
@@ -93,11 +93,11 @@ func (s *selector) addKeys(op string) error {
 	if s.allKeys {
 		return errAfterAllKeys
 	}
-	may, text := mayAll, op[1:]
+	access, text := readWrite, op[1:]
 	if op[0] == '%' {
 		letters, rest, _ := strings.Cut(text, "~") // a missing ~ means the empty key, as in Redis
 		var ok bool
-		if may, ok = accessOf(letters); !ok {
+		if access, ok = accessOf(letters); !ok {
 			return errSyntax
 		}
 		text = rest
@@ -107,30 +107,30 @@ func (s *selector) addKeys(op string) error {
 	}
 	for i := range s.keys {
 		if s.keys[i].Text == text {
-			s.keys[i].May |= may
+			s.keys[i].May |= access
 			return nil
 		}
 	}
-	s.keys = append(s.keys, permission.KeyPattern{Text: text, May: may})
+	s.keys = append(s.keys, permission.KeyPattern{Text: text, May: access})
 	return nil
 }
 
 // accessOf parses the letters between % and ~.
-func accessOf(letters string) (may permission.Access, ok bool) {
+func accessOf(letters string) (access permission.Access, ok bool) {
 	for _, l := range strings.ToUpper(letters) {
-		one := permission.Access(0)
+		bit := permission.Access(0)
 		switch l {
 		case 'R':
-			one = permission.Reading
+			bit = permission.Reading
 		case 'W':
-			one = permission.Writing
+			bit = permission.Writing
 		}
-		if one == 0 || may&one != 0 {
+		if bit == 0 || access&bit != 0 {
 			return 0, false
 		}
-		may |= one
+		access |= bit
 	}
-	return may, may != 0
+	return access, access != 0
 }
 
 func (s *selector) addChannels(pattern string) error {

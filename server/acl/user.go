@@ -16,15 +16,15 @@ import (
 type User struct {
 	Name string
 
-	commands  *Commands
-	on        bool
-	noPass    bool
-	unchecked bool // skip-sanitize-payload; stored and reported, but RESTORE always validates
-	passwords []Hash
-	selectors []*selector // never empty; the first is the root selector
-	all       bool        // some selector is unrestricted
-	rights    permission.Rights
-	encoded   []byte // compiled, encoded for log entries
+	commands     *Commands
+	on           bool
+	noPass       bool
+	skipSanitize bool // skip-sanitize-payload; stored and reported, but RESTORE always validates
+	passwords    []Hash
+	selectors    []*selector // never empty; the first is the root selector
+	all          bool        // some selector is unrestricted
+	compiled     permission.Rights
+	encoded      []byte // compiled, encoded for log entries
 }
 
 // Hash is the SHA-256 of a password.
@@ -39,16 +39,16 @@ func (h Hash) String() string { return hex.EncodeToString(h[:]) }
 func (c *Commands) NewUser(name string) *User {
 	s := &selector{granted: c.grant(false, nil)}
 	u := &User{Name: name, commands: c, selectors: []*selector{s}}
-	u.settle()
+	u.compile()
 	return u
 }
 
 // compile rebuilds the derived fields. It must be called after the rules change.
-func (u *User) settle() {
+func (u *User) compile() {
 	u.all = slices.ContainsFunc(u.selectors, (*selector).unrestricted)
-	u.rights = permission.Rights{User: u.Name}
+	u.compiled = permission.Rights{User: u.Name}
 	for _, s := range u.selectors {
-		u.rights.Selectors = append(u.rights.Selectors, s.ready(u.commands))
+		u.compiled.Selectors = append(u.compiled.Selectors, s.compile(u.commands))
 	}
 	u.encoded = u.Rights().Encode()
 }
@@ -84,9 +84,9 @@ func (c *Commands) Load(name string, rules []string) (*User, error) {
 	u, err := c.load(name, rules)
 	u = u.clone()
 	for _, s := range u.selectors {
-		s.mend(c)
+		s.restoreWriteDenial(c)
 	}
-	u.settle()
+	u.compile()
 	return u, err
 }
 
@@ -100,7 +100,7 @@ func (c *Commands) load(name string, rules []string) (*User, error) {
 		next, err := u.Modify([]string{rule})
 		if err != nil {
 			first = cmp.Or(first, err)
-			next = u.without(rule)
+			next = u.skipUnknown(rule)
 		}
 		u = next
 	}
@@ -109,11 +109,11 @@ func (c *Commands) load(name string, rules []string) (*User, error) {
 
 // skipUnknown returns u after an unknown rule. An unknown denial could cover any command, so it
 // denies them all.
-func (u *User) without(rule string) *User {
+func (u *User) skipUnknown(rule string) *User {
 	if strings.HasPrefix(rule, "-") {
 		next := u.clone()
 		next.selectors[0].setAll(u.commands, false)
-		next.settle()
+		next.compile()
 		return next
 	}
 	return u
@@ -143,7 +143,7 @@ func (u *User) All() bool { return u.all }
 
 // CanSubscribe reports whether any selector allows subscribing to the channel or pattern.
 func (u *User) Hears(name string, pattern bool) bool {
-	return slices.ContainsFunc(u.rights.Selectors, func(s permission.Selector) bool { return s.AllowsChannel([]byte(name), pattern) })
+	return slices.ContainsFunc(u.compiled.Selectors, func(s permission.Selector) bool { return s.AllowsChannel([]byte(name), pattern) })
 }
 
 // Flags returns the flags reported by ACL GETUSER.
@@ -155,7 +155,7 @@ func (u *User) Flags() []string {
 	if u.noPass {
 		flags = append(flags, "nopass")
 	}
-	if u.unchecked {
+	if u.skipSanitize {
 		return append(flags, "skip-sanitize-payload")
 	}
 	return append(flags, "sanitize-payload")
@@ -207,14 +207,14 @@ func (u *User) String() string {
 }
 
 // dummyHash is compared against when there is no real hash, to keep timing uniform.
-var nobody = Hash{}
+var dummyHash = Hash{}
 
 // Matches reports whether password is valid for u, which may be nil for an unknown user. A wrong
 // password, an unknown user and a disabled user all cost one hash plus constant-time comparisons.
 func (u *User) Matches(password []byte) bool {
 	given := HashOf(password)
 	if u == nil || len(u.passwords) == 0 {
-		subtle.ConstantTimeCompare(given[:], nobody[:])
+		subtle.ConstantTimeCompare(given[:], dummyHash[:])
 		return u != nil && u.Open()
 	}
 	right := 0
@@ -249,7 +249,7 @@ func (u *User) Check(decl *spec.Command, args [][]byte) Denial {
 	if decl.Flags&spec.NoAuth == 0 && !u.commands.has(decl) {
 		return Denial{Reason: DeniedCommand}
 	}
-	return u.rights.Check(decl, args)
+	return u.compiled.Check(decl, args)
 }
 
 // Encoded returns the user's permissions encoded for a log entry. The caller must not modify the
@@ -261,5 +261,5 @@ func (u *User) Rights() *permission.Rights {
 	if u.all {
 		return nil
 	}
-	return &u.rights
+	return &u.compiled
 }

@@ -36,9 +36,9 @@ const (
 
 const (
 	// reloadCheckInterval is the minimum time between checks for changed files.
-	lookEvery = time.Second
+	reloadCheckInterval = time.Second
 	// expiryWarning is how long before a certificate expires warnings start.
-	expiresSoon = 30 * 24 * time.Hour
+	expiryWarning = 30 * 24 * time.Hour
 )
 
 // Store holds the certificates currently loaded from Files. It is safe for concurrent use.
@@ -48,19 +48,19 @@ type Store struct {
 	log   *slog.Logger
 	now   func() time.Time
 
-	current atomic.Pointer[loaded]
-	pending atomic.Pointer[loaded] // awaiting verification with the peers; written under mu
-	changed chan struct{}          // wakes Watch
-	looked  atomic.Int64           // Unix nanoseconds
+	current   atomic.Pointer[bundle]
+	pending   atomic.Pointer[bundle] // awaiting verification with the peers; written under mu
+	changed   chan struct{}          // wakes Watch
+	lastCheck atomic.Int64           // Unix nanoseconds
 
 	mu    sync.Mutex // held while checking the files
-	seen  stamps     // guarded by mu; as of the last read, even if it failed
+	seen  fileStats  // guarded by mu; as of the last read, even if it failed
 	node  string     // guarded by mu; set by CheckNode
 	peers *Peers     // guarded by mu; set by VerifyWith, else changes apply immediately
 }
 
 // bundle is one loaded version of the files.
-type loaded struct {
+type bundle struct {
 	cert  *tls.Certificate // Leaf is set
 	roots *x509.CertPool   // nil without a CA
 	// clients is the TLS configuration of the RESP and HTTP ports.
@@ -68,9 +68,9 @@ type loaded struct {
 }
 
 // fileStats is the metadata used to detect changes to the three files.
-type stamps [3]fs.FileInfo
+type fileStats [3]fs.FileInfo
 
-func (s stamps) same(o stamps) bool {
+func (s fileStats) same(o fileStats) bool {
 	for i := range s {
 		a, b := s[i], o[i]
 		if a == nil || b == nil {
@@ -95,8 +95,8 @@ func Open(files Files, auth Auth, log *slog.Logger) (*Store, error) {
 		return nil, err
 	}
 	s.current.Store(l)
-	s.looked.Store(s.now().UnixNano())
-	s.warnOfEnd(l)
+	s.lastCheck.Store(s.now().UnixNano())
+	s.warnIfExpiring(l)
 	return s, nil
 }
 
@@ -104,7 +104,7 @@ func Open(files Files, auth Auth, log *slog.Logger) (*Store, error) {
 // peers rejected the new certificates, Watch keeps retrying.
 func (s *Store) Reload() error {
 	s.mu.Lock()
-	s.looked.Store(s.now().UnixNano())
+	s.lastCheck.Store(s.now().UnixNano())
 	s.seen = s.files.stat()
 	err := s.replaceLocked()
 	s.mu.Unlock()
@@ -124,17 +124,17 @@ func (s *Store) wakeWatch() {
 
 // get returns the current certificates, first checking the files if a check is due. Checks are
 // driven by handshakes, so an idle node does no work.
-func (s *Store) get() *loaded {
-	now, last := s.now().UnixNano(), s.looked.Load()
-	if now-last >= int64(lookEvery) && s.looked.CompareAndSwap(last, now) {
-		s.look()
+func (s *Store) get() *bundle {
+	now, last := s.now().UnixNano(), s.lastCheck.Load()
+	if now-last >= int64(reloadCheckInterval) && s.lastCheck.CompareAndSwap(last, now) {
+		s.reloadIfChanged()
 	}
 	return s.current.Load()
 }
 
 // reloadIfChanged reloads the files if they have changed. Operators replace files one at a time, so
 // they may be inconsistent; the old certificates then stay in use until the next change.
-func (s *Store) look() {
+func (s *Store) reloadIfChanged() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.files.stat()
@@ -165,25 +165,25 @@ func (s *Store) replaceLocked() error {
 	return err
 }
 
-func (s *Store) useLocked(l *loaded) {
+func (s *Store) useLocked(l *bundle) {
 	s.current.Store(l)
 	s.pending.Store(nil)
 	s.log.Info("certificates loaded", "file", s.files.Cert, "serial", l.cert.Leaf.SerialNumber.Text(16), "expires", l.cert.Leaf.NotAfter.UTC().Format(time.RFC3339))
-	s.warnOfEnd(l)
+	s.warnIfExpiring(l)
 }
 
-func (s *Store) warnOfEnd(l *loaded) {
+func (s *Store) warnIfExpiring(l *bundle) {
 	end := l.cert.Leaf.NotAfter
 	switch left := end.Sub(s.now()); {
 	case left < 0:
 		s.log.Error("certificate has expired; clients and peers that verify it cannot connect", "file", s.files.Cert, "expired", end.UTC().Format(time.RFC3339))
-	case left < expiresSoon:
+	case left < expiryWarning:
 		s.log.Warn("the certificate expires soon", "file", s.files.Cert, "expires", end.UTC().Format(time.RFC3339))
 	}
 }
 
 // stat returns the metadata of the files, with nil for any it cannot stat.
-func (f Files) stat() (all stamps) {
+func (f Files) stat() (all fileStats) {
 	for i, path := range []string{f.Cert, f.Key, f.CA} {
 		info, err := uring.Isolated(func() (os.FileInfo, error) { return os.Stat(path) })
 		if path != "" && err == nil {
@@ -194,7 +194,7 @@ func (f Files) stat() (all stamps) {
 }
 
 // load reads the files and checks that the key matches the certificate.
-func (s *Store) load() (*loaded, error) {
+func (s *Store) load() (*bundle, error) {
 	certText, err := s.readPEM(s.files.Cert)
 	if err != nil {
 		return nil, err
@@ -207,7 +207,7 @@ func (s *Store) load() (*loaded, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s and %s are not a certificate and its key: %w", s.files.Cert, s.files.Key, err)
 	}
-	l := &loaded{cert: &cert}
+	l := &bundle{cert: &cert}
 	if s.files.CA != "" {
 		if l.roots, err = s.readRoots(s.files.CA); err != nil {
 			return nil, err
@@ -225,7 +225,7 @@ func (s *Store) Clients() *tls.Config {
 	}
 }
 
-func (s *Store) clientConfig(l *loaded) *tls.Config {
+func (s *Store) clientConfig(l *bundle) *tls.Config {
 	c := l.config()
 	switch s.auth {
 	case AuthYes:
@@ -239,7 +239,7 @@ func (s *Store) clientConfig(l *loaded) *tls.Config {
 }
 
 // config returns the base of all TLS configurations.
-func (l *loaded) config() *tls.Config {
+func (l *bundle) config() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{*l.cert},
 		// Small initial records help browsers but cost throughput here.

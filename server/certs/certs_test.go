@@ -11,7 +11,7 @@ import (
 )
 
 func TestClientsAreAskedForCertificates(t *testing.T) {
-	dir, foreign := made(t), made(t)
+	dir, foreign := newCertDir(t), newCertDir(t)
 	expired := signed(t, dir, "late", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })
 	for _, c := range []struct {
 		name  string
@@ -29,7 +29,7 @@ func TestClientsAreAskedForCertificates(t *testing.T) {
 		{"an expired one", AuthYes, []Files{expired}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := open(t, filesOf(dir, "node1"), c.auth, &lines{})
+			s := open(t, filesOf(dir, "node1"), c.auth, &logBuffer{})
 			client := trusting(t, dir)
 			for _, f := range c.own {
 				pair, err := tls.LoadX509KeyPair(f.Cert, f.Key)
@@ -39,7 +39,7 @@ func TestClientsAreAskedForCertificates(t *testing.T) {
 				// Present the certificate even if the server does not list its CA.
 				client.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 			}
-			_, atServer, atClient := meet(t, s.Clients(), client)
+			_, atServer, atClient := connect(t, s.Clients(), client)
 			if (atServer == nil) != c.takes || (atClient == nil) != c.takes {
 				t.Errorf("server: %v, client: %v; want taken = %v", atServer, atClient, c.takes)
 			}
@@ -48,24 +48,24 @@ func TestClientsAreAskedForCertificates(t *testing.T) {
 }
 
 func TestOldVersionsOfTLSAreRefused(t *testing.T) {
-	dir := made(t)
-	s := open(t, filesOf(dir, "node1"), AuthNo, &lines{})
+	dir := newCertDir(t)
+	s := open(t, filesOf(dir, "node1"), AuthNo, &logBuffer{})
 	for version, takes := range map[uint16]bool{tls.VersionTLS10: false, tls.VersionTLS11: false, tls.VersionTLS12: true, tls.VersionTLS13: true} {
 		client := trusting(t, dir)
 		client.MinVersion, client.MaxVersion = version, version
-		if _, atServer, atClient := meet(t, s.Clients(), client); (atServer == nil) != takes || (atClient == nil) != takes {
+		if _, atServer, atClient := connect(t, s.Clients(), client); (atServer == nil) != takes || (atClient == nil) != takes {
 			t.Errorf("%s: server %v, client %v; want taken = %v", tls.VersionName(version), atServer, atClient, takes)
 		}
 	}
 }
 
 func TestCertificatesAreReloaded(t *testing.T) {
-	dir, log := made(t), &lines{}
+	dir, log := newCertDir(t), &logBuffer{}
 	s := open(t, filesOf(dir, "node1"), AuthNo, log)
 	serial := func() string {
 		t.Helper()
-		s.looked.Store(0) // force a check
-		state, _, err := meet(t, s.Clients(), trusting(t, dir))
+		s.lastCheck.Store(0) // force a check
+		state, _, err := connect(t, s.Clients(), trusting(t, dir))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -87,12 +87,12 @@ func TestCertificatesAreReloaded(t *testing.T) {
 	if got := serial(); got != first {
 		t.Fatal("a certificate without its key is in use")
 	}
-	if n := strings.Count(log.String(), "cannot be used"); n != 1 {
-		t.Errorf("%d warnings of files that do not fit, want 1:\n%s", n, log)
+	if n := strings.Count(log.String(), "cannot load changed"); n != 1 {
+		t.Errorf("%d warnings about mismatched files, want 1:\n%s", n, log)
 	}
 	serial()
-	if n := strings.Count(log.String(), "cannot be used"); n != 1 {
-		t.Errorf("%d warnings after another look, want 1", n)
+	if n := strings.Count(log.String(), "cannot load changed"); n != 1 {
+		t.Errorf("%d warnings after another check, want 1", n)
 	}
 	replace(fresh.Key, s.files.Key)
 	if got := serial(); got == first {
@@ -103,9 +103,9 @@ func TestCertificatesAreReloaded(t *testing.T) {
 	}
 }
 
-func TestReloadOnDemandSaysWhatIsWrong(t *testing.T) {
-	dir := made(t)
-	s := open(t, filesOf(dir, "node1"), AuthYes, &lines{})
+func TestReloadReportsErrors(t *testing.T) {
+	dir := newCertDir(t)
+	s := open(t, filesOf(dir, "node1"), AuthYes, &logBuffer{})
 	if err := s.Reload(); err != nil {
 		t.Fatal(err)
 	}
@@ -120,12 +120,12 @@ func TestReloadOnDemandSaysWhatIsWrong(t *testing.T) {
 	}
 }
 
-func TestACAThatIsReplacedCountsAtOnce(t *testing.T) {
-	dir, foreign := made(t), made(t)
-	s := open(t, filesOf(dir, "node1"), AuthYes, &lines{})
+func TestReplacedCATakesEffect(t *testing.T) {
+	dir, foreign := newCertDir(t), newCertDir(t)
+	s := open(t, filesOf(dir, "node1"), AuthYes, &logBuffer{})
 	client := trusting(t, dir, filesOf(dir, "client-app"))
 	client.ClientSessionCache = tls.NewLRUClientSessionCache(4)
-	if _, _, err := meet(t, s.Clients(), client); err != nil {
+	if _, _, err := connect(t, s.Clients(), client); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(filepath.Join(foreign, "ca.crt"))
@@ -138,13 +138,13 @@ func TestACAThatIsReplacedCountsAtOnce(t *testing.T) {
 	if err := s.Reload(); err != nil {
 		t.Fatal(err)
 	}
-	if state, atServer, _ := meet(t, s.Clients(), client); atServer == nil || state.DidResume {
+	if state, atServer, _ := connect(t, s.Clients(), client); atServer == nil || state.DidResume {
 		t.Errorf("a client of the former CA was taken (resumed: %v)", state.DidResume)
 	}
 }
 
-func TestFilesThatCannotBeUsedAreNamed(t *testing.T) {
-	dir := made(t)
+func TestErrorsNameTheFile(t *testing.T) {
+	dir := newCertDir(t)
 	good := filesOf(dir, "node1")
 	other := filesOf(dir, "node2")
 	for _, c := range []struct {
@@ -156,21 +156,21 @@ func TestFilesThatCannotBeUsedAreNamed(t *testing.T) {
 		{"another's key", "not a certificate and its key", Files{good.Cert, other.Key, good.CA}},
 		{"a key for a CA", "has no certificate", Files{good.Cert, good.Key, good.Key}},
 	} {
-		if _, err := Open(c.files, AuthNo, (&lines{}).logger()); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := Open(c.files, AuthNo, (&logBuffer{}).logger()); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want an error with %q", c.name, err, c.want)
 		}
 	}
 }
 
-func TestTheEndOfACertificateIsWarnedOf(t *testing.T) {
-	dir := made(t)
+func TestExpiryWarning(t *testing.T) {
+	dir := newCertDir(t)
 	soon := signed(t, dir, "soon", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(time.Hour) })
 	gone := signed(t, dir, "gone", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })
 	for name, c := range map[string]struct {
 		files Files
 		want  string
 	}{"far": {filesOf(dir, "node1"), ""}, "soon": {soon, "expires soon"}, "over": {gone, "has expired"}} {
-		log := &lines{}
+		log := &logBuffer{}
 		open(t, c.files, AuthNo, log)
 		if got := log.String(); c.want == "" && got != "" || !strings.Contains(got, c.want) {
 			t.Errorf("%s: the log says %q, want %q", name, got, c.want)

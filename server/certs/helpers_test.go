@@ -18,34 +18,34 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // logBuffer is a log that a test can read.
-type lines struct {
+type logBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
 }
 
-func (l *lines) Write(b []byte) (int, error) {
+func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.buf.Write(b)
 }
 
-func (l *lines) String() string {
+func (l *logBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.buf.String()
 }
 
-func (l *lines) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
+func (l *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
 
 // newCertDir returns a directory with a CA and certificates for two nodes and a client.
-func made(t *testing.T) string {
+func newCertDir(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "certs")
-	mustMake(t, Order{Dir: dir, Nodes: []string{"node1", "node2"}, Hosts: []string{"127.0.0.1", "localhost"}, Clients: []string{"app"}, Days: 90})
+	mustGenerate(t, Order{Dir: dir, Nodes: []string{"node1", "node2"}, Hosts: []string{"127.0.0.1", "localhost"}, Clients: []string{"app"}, Days: 90})
 	return dir
 }
 
-func mustMake(t *testing.T, o Order) {
+func mustGenerate(t *testing.T, o Order) {
 	t.Helper()
 	if _, err := Make(o); err != nil {
 		t.Fatal(err)
@@ -57,7 +57,7 @@ func filesOf(dir, name string) Files {
 	return Files{filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key"), filepath.Join(dir, "ca.crt")}
 }
 
-func open(t *testing.T, f Files, auth Auth, log *lines) *Store {
+func open(t *testing.T, f Files, auth Auth, log *logBuffer) *Store {
 	t.Helper()
 	s, err := Open(f, auth, log.logger())
 	if err != nil {
@@ -90,7 +90,7 @@ func signed(t *testing.T, dir, name string, change func(*x509.Certificate)) File
 
 // connect runs a handshake and returns each side's error. It sends a byte each way, because a TLS
 // 1.3 client finishes before the server has verified its certificate.
-func meet(t *testing.T, server, client *tls.Config) (state tls.ConnectionState, atServer, atClient error) {
+func connect(t *testing.T, server, client *tls.Config) (state tls.ConnectionState, atServer, atClient error) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

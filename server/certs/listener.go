@@ -18,15 +18,15 @@ import (
 )
 
 const (
-	handshakeTime = 10 * time.Second
+	handshakeTimeout = 10 * time.Second
 	// rejectTimeout and maxDrainBytes bound the time and input spent on rejecting a client that
 	// uses the wrong protocol.
-	refuseTime  = 200 * time.Millisecond
-	refuseBytes = 64 << 10
+	rejectTimeout = 200 * time.Millisecond
+	maxDrainBytes = 64 << 10
 	// closeNotifyTimeout bounds how long Close waits to send close_notify.
-	farewellTime = 20 * time.Millisecond
+	closeNotifyTimeout = 20 * time.Millisecond
 	// warnInterval rate-limits each kind of warning, so that clients cannot flood the log.
-	warnEvery = time.Minute
+	warnInterval = time.Minute
 )
 
 // Rejections holds a port's plaintext replies to clients that use the wrong protocol.
@@ -39,18 +39,18 @@ type Words struct {
 // Port is a client listener, with or without TLS.
 type Port struct {
 	*net.TCPListener
-	tls   *tls.Config // nil for plaintext
-	words Words
-	log   *slog.Logger
+	tls        *tls.Config // nil for plaintext
+	rejections Words
+	log        *slog.Logger
 
 	protocolWarning, handshakeWarning rate.Sometimes
 }
 
 // NewPort wraps ln. The port uses TLS unless config is nil.
-func NewPort(ln *net.TCPListener, config *tls.Config, words Words, log *slog.Logger) *Port {
+func NewPort(ln *net.TCPListener, config *tls.Config, rejections Words, log *slog.Logger) *Port {
 	return &Port{
-		TCPListener: ln, tls: config, words: words, log: log,
-		protocolWarning: rate.Sometimes{Interval: warnEvery}, handshakeWarning: rate.Sometimes{Interval: warnEvery},
+		TCPListener: ln, tls: config, rejections: rejections, log: log,
+		protocolWarning: rate.Sometimes{Interval: warnInterval}, handshakeWarning: rate.Sometimes{Interval: warnInterval},
 	}
 }
 
@@ -69,14 +69,14 @@ func (p *Port) Accept() (net.Conn, error) {
 // plainConn is a client connection without TLS.
 type plainConn struct {
 	*rawconn.Conn
-	port  *Port
-	heard bool // the first bytes were checked; used only by the reader
+	port   *Port
+	vetted bool // the first bytes were checked; used only by the reader
 }
 
 // Read implements net.Conn.
 func (c *plainConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if c.heard || n == 0 {
+	if c.vetted || n == 0 {
 		return n, err
 	}
 	if err := c.Vet(b[:n]); err != nil {
@@ -88,15 +88,15 @@ func (c *plainConn) Read(b []byte) (int, error) {
 // Vet rejects the client if its first bytes are a TLS handshake record (type 0x16, major version
 // 3). Callers that read the socket directly, bypassing Read, must call Vet themselves.
 func (c *plainConn) Vet(first []byte) error {
-	c.heard = true
+	c.vetted = true
 	if bytes.HasPrefix(first, []byte{0x16, 0x03}) {
-		c.port.refuse(c.TCPConn, c.port.words.NoTLS, "a client uses TLS on a port without TLS")
-		return errWrongLanguage
+		c.port.reject(c.TCPConn, c.port.rejections.NoTLS, "a client uses TLS on a port without TLS")
+		return errWrongProtocol
 	}
 	return nil
 }
 
-var errWrongLanguage = errors.New("TLS on a plaintext port, or plaintext on a TLS port")
+var errWrongProtocol = errors.New("TLS on a plaintext port, or plaintext on a TLS port")
 
 // Conn is a client connection with TLS.
 type Conn struct {
@@ -117,7 +117,7 @@ func (c *Conn) Shaken() bool { return c.done.Load() }
 
 // Read implements net.Conn.
 func (c *Conn) Read(b []byte) (int, error) {
-	if err := c.shake(); err != nil {
+	if err := c.handshake(); err != nil {
 		return 0, err
 	}
 	return c.Conn.Read(b)
@@ -125,7 +125,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *Conn) Write(b []byte) (int, error) {
-	if err := c.shake(); err != nil {
+	if err := c.handshake(); err != nil {
 		return 0, err
 	}
 	return c.Conn.Write(b)
@@ -144,49 +144,49 @@ func (c *Conn) CloseWrite() error {
 // Close implements net.Conn. Sending close_notify blocks if the client is not reading, so Close
 // gives up after closeNotifyTimeout.
 func (c *Conn) Close() error {
-	late := time.AfterFunc(farewellTime, func() { c.tcp.Close() })
-	defer late.Stop()
+	timer := time.AfterFunc(closeNotifyTimeout, func() { c.tcp.Close() })
+	defer timer.Stop()
 	return c.Conn.Close()
 }
 
 // handshake runs the TLS handshake once. It uses a timer because the connection's deadlines belong
 // to the callers of Read and Write.
-func (c *Conn) shake() error {
+func (c *Conn) handshake() error {
 	c.once.Do(func() {
-		late := time.AfterFunc(handshakeTime, func() { c.tcp.Close() })
-		defer late.Stop()
+		timer := time.AfterFunc(handshakeTimeout, func() { c.tcp.Close() })
+		defer timer.Stop()
 		c.err = c.Conn.Handshake()
 		c.done.Store(c.err == nil)
 		if c.err != nil {
-			c.port.explain(c, c.err)
+			c.port.handshakeFailed(c, c.err)
 		}
 	})
 	return c.err
 }
 
 // handshakeFailed logs a failed handshake, and replies to a client that sent plaintext.
-func (p *Port) explain(c *Conn, err error) {
+func (p *Port) handshakeFailed(c *Conn, err error) {
 	var header tls.RecordHeaderError
 	switch {
 	case errors.As(err, &header) && header.Conn != nil:
-		p.refuse(c.tcp, p.words.UseTLS, "a client uses plaintext on a TLS port")
+		p.reject(c.tcp, p.rejections.UseTLS, "a client uses plaintext on a TLS port")
 	case errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, syscall.ECONNRESET): // the client left
 	default:
 		p.handshakeWarning.Do(func() {
-			p.log.Warn("a client's TLS handshake failed", "port", p.words.Port, "client", c.RemoteAddr().String(), "error", err)
+			p.log.Warn("a client's TLS handshake failed", "port", p.rejections.Port, "client", c.RemoteAddr().String(), "error", err)
 		})
 	}
 }
 
 // reject replies in plaintext and then drains the client's input, because closing a socket with
 // unread data could discard the reply.
-func (p *Port) refuse(c *net.TCPConn, answer, why string) {
-	p.protocolWarning.Do(func() { p.log.Warn(why, "port", p.words.Port, "client", c.RemoteAddr().String()) })
-	_ = c.SetDeadline(time.Now().Add(refuseTime))
+func (p *Port) reject(c *net.TCPConn, answer, why string) {
+	p.protocolWarning.Do(func() { p.log.Warn(why, "port", p.rejections.Port, "client", c.RemoteAddr().String()) })
+	_ = c.SetDeadline(time.Now().Add(rejectTimeout))
 	if _, err := c.Write([]byte(answer)); err != nil || c.CloseWrite() != nil {
 		return
 	}
-	_, _ = io.CopyN(io.Discard, c, refuseBytes)
+	_, _ = io.CopyN(io.Discard, c, maxDrainBytes)
 }
 
 // RESPRejections are the replies of a RESP port.
@@ -199,11 +199,11 @@ var RESPWords = Words{
 // HTTPRejections are the replies of an HTTP port.
 var HTTPWords = Words{
 	Port:   "http",
-	UseTLS: httpRefusal("this port accepts only TLS: use https"),
-	NoTLS:  httpRefusal("this port does not use TLS: use http"),
+	UseTLS: httpRejection("this port accepts only TLS: use https"),
+	NoTLS:  httpRejection("this port does not use TLS: use http"),
 }
 
-func httpRefusal(why string) string {
+func httpRejection(why string) string {
 	return "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n" +
 		`{"error":"` + why + `"}` + "\n"
 }

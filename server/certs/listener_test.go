@@ -10,7 +10,7 @@ import (
 )
 
 // echo starts an echo server and returns its address.
-func echo(t *testing.T, config *tls.Config, log *lines) string {
+func echo(t *testing.T, config *tls.Config, log *logBuffer) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -49,12 +49,12 @@ func dial(t *testing.T, addr string) net.Conn {
 	return c
 }
 
-func TestPortsSpeak(t *testing.T) {
-	dir := made(t)
-	s := open(t, filesOf(dir, "node1"), AuthNo, &lines{})
-	secret := tls.Client(dial(t, echo(t, s.Clients(), &lines{})), trusting(t, dir))
+func TestPortEcho(t *testing.T) {
+	dir := newCertDir(t)
+	s := open(t, filesOf(dir, "node1"), AuthNo, &logBuffer{})
+	secret := tls.Client(dial(t, echo(t, s.Clients(), &logBuffer{})), trusting(t, dir))
 	defer secret.Close()
-	for name, c := range map[string]net.Conn{"TLS": secret, "plaintext": dial(t, echo(t, nil, &lines{}))} {
+	for name, c := range map[string]net.Conn{"TLS": secret, "plaintext": dial(t, echo(t, nil, &logBuffer{}))} {
 		for _, text := range []string{"*1\r\n$4\r\nPING\r\n", strings.Repeat("x", 1<<18), "\x16\x03"} {
 			go c.Write([]byte(text))
 			got := make([]byte, len(text))
@@ -65,9 +65,9 @@ func TestPortsSpeak(t *testing.T) {
 	}
 }
 
-func TestPlaintextOnATLSPortIsToldSo(t *testing.T) {
-	dir, log := made(t), &lines{}
-	s := open(t, filesOf(dir, "node1"), AuthNo, &lines{})
+func TestPlaintextOnTLSPort(t *testing.T) {
+	dir, log := newCertDir(t), &logBuffer{}
+	s := open(t, filesOf(dir, "node1"), AuthNo, &logBuffer{})
 	addr := echo(t, s.Clients(), log)
 	for _, text := range []string{"*1\r\n$4\r\nPING\r\n", "PING\r\n" + strings.Repeat("x", 4096), "GET / HTTP/1.1\r\nHost: x\r\n\r\n"} {
 		c := dial(t, addr)
@@ -84,8 +84,8 @@ func TestPlaintextOnATLSPortIsToldSo(t *testing.T) {
 	}
 }
 
-func TestTLSOnAPlaintextPortIsToldSo(t *testing.T) {
-	log := &lines{}
+func TestTLSOnPlaintextPort(t *testing.T) {
+	log := &logBuffer{}
 	c := dial(t, echo(t, nil, log))
 	err := tls.Client(c, &tls.Config{InsecureSkipVerify: true}).Handshake()
 	if err == nil || !strings.Contains(err.Error(), "does not look like a TLS handshake") {

@@ -11,13 +11,13 @@ import (
 
 // Close does not block on a client that is not reading.
 func TestClosingDoesNotWait(t *testing.T) {
-	dir := made(t)
-	s := open(t, filesOf(dir, "node1"), AuthNo, &lines{})
+	dir := newCertDir(t)
+	s := open(t, filesOf(dir, "node1"), AuthNo, &logBuffer{})
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := NewPort(ln.(*net.TCPListener), s.Clients(), RESPWords, (&lines{}).logger())
+	p := NewPort(ln.(*net.TCPListener), s.Clients(), RESPWords, (&logBuffer{}).logger())
 	defer p.Close()
 	client := tls.Client(dial(t, ln.Addr().String()), trusting(t, dir))
 	go client.Write([]byte("x"))

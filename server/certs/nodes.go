@@ -38,7 +38,7 @@ func (s *Store) CheckNode(id string) error {
 	return s.checkNode(s.current.Load(), id)
 }
 
-func (s *Store) checkNode(l *loaded, id string) error {
+func (s *Store) checkNode(l *bundle, id string) error {
 	if named := NodeOf(l.cert.Leaf); named != "" && named != id {
 		return fmt.Errorf("%s is the certificate of node %q, but this node is %q", s.files.Cert, named, id)
 	}
@@ -49,7 +49,7 @@ func (s *Store) checkNode(l *loaded, id string) error {
 }
 
 // verifyOwn verifies own's certificate against l's CAs.
-func (l *loaded) verifyOwn(own *loaded) error {
+func (l *bundle) verifyOwn(own *bundle) error {
 	chain, err := x509.ParseCertificates(slices.Concat(own.cert.Certificate...))
 	if err != nil {
 		return err
@@ -69,7 +69,7 @@ func (s *Store) AcceptNode() *tls.Config {
 	return c
 }
 
-func (l *loaded) acceptConfig() *tls.Config {
+func (l *bundle) acceptConfig() *tls.Config {
 	c := l.nodeConfig("")
 	c.ClientAuth = tls.RequireAnyClientCert // verified by verifyNode
 	return c
@@ -78,14 +78,14 @@ func (l *loaded) acceptConfig() *tls.Config {
 // DialNode returns the TLS configuration for dialing the peer at host.
 func (s *Store) DialNode(host string) *tls.Config { return s.get().dialConfig(host) }
 
-func (l *loaded) dialConfig(host string) *tls.Config {
+func (l *bundle) dialConfig(host string) *tls.Config {
 	c := l.nodeConfig(host)
 	c.ServerName = host
 	c.InsecureSkipVerify = true // verified by verifyNode
 	return c
 }
 
-func (l *loaded) nodeConfig(host string) *tls.Config {
+func (l *bundle) nodeConfig(host string) *tls.Config {
 	c := l.config()
 	// Without resumption every connection presents a certificate, and no session ticket arrives
 	// after the handshake to be mistaken for a response.
@@ -98,19 +98,19 @@ func (l *loaded) nodeConfig(host string) *tls.Config {
 // client authentication, so that a client certificate cannot access the log. If the leaf has a node
 // ID, the caller must compare it with the ID in the transport handshake; otherwise the leaf must be
 // valid for host.
-func (l *loaded) verifyNode(chain []*x509.Certificate, host string) error {
+func (l *bundle) verifyNode(chain []*x509.Certificate, host string) error {
 	if len(chain) == 0 {
 		return errors.New("no certificate")
 	}
 	if l.roots == nil {
 		return errors.New("there is no CA to check it against")
 	}
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		_, err := chain[0].Verify(x509.VerifyOptions{Roots: l.roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{usage}})
+		_, err := chain[0].Verify(x509.VerifyOptions{Roots: l.roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}})
 		var invalid x509.CertificateInvalidError
 		if errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage {
 			return errors.New("a node's certificate must be valid for both servers and clients (extended key usage)")

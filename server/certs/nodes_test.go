@@ -10,7 +10,7 @@ import (
 )
 
 func TestNodesCheckEachOther(t *testing.T) {
-	dir, foreign := made(t), made(t)
+	dir, foreign := newCertDir(t), newCertDir(t)
 	unnamed := signed(t, dir, "unnamed", func(*x509.Certificate) {})
 	elsewhere := signed(t, dir, "elsewhere", func(c *x509.Certificate) { c.IPAddresses = nil; c.DNSNames = []string{"db.example"} })
 	expired := signed(t, dir, "late", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })
@@ -31,12 +31,12 @@ func TestNodesCheckEachOther(t *testing.T) {
 		{"a mere server's", filesOf(dir, "node1"), server, false, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			us, them := open(t, c.acceptor, AuthNo, &lines{}), open(t, c.other, AuthNo, &lines{})
-			_, atServer, atClient := meet(t, us.AcceptNode(), them.DialNode("127.0.0.1"))
+			us, them := open(t, c.acceptor, AuthNo, &logBuffer{}), open(t, c.other, AuthNo, &logBuffer{})
+			_, atServer, atClient := connect(t, us.AcceptNode(), them.DialNode("127.0.0.1"))
 			if (atServer == nil) != c.accepts || (atClient == nil) != c.accepts {
 				t.Errorf("it dials: server %v, client %v; want accepted = %v", atServer, atClient, c.accepts)
 			}
-			if _, _, atClient := meet(t, them.AcceptNode(), us.DialNode("127.0.0.1")); (atClient == nil) != c.dials {
+			if _, _, atClient := connect(t, them.AcceptNode(), us.DialNode("127.0.0.1")); (atClient == nil) != c.dials {
 				t.Errorf("it is dialled: %v; want accepted = %v", atClient, c.dials)
 			}
 		})
@@ -44,15 +44,15 @@ func TestNodesCheckEachOther(t *testing.T) {
 }
 
 func TestANodeWithoutACertificateIsRefused(t *testing.T) {
-	dir := made(t)
-	s := open(t, filesOf(dir, "node1"), AuthNo, &lines{})
-	if _, atServer, atClient := meet(t, s.AcceptNode(), trusting(t, dir)); atServer == nil || atClient == nil {
+	dir := newCertDir(t)
+	s := open(t, filesOf(dir, "node1"), AuthNo, &logBuffer{})
+	if _, atServer, atClient := connect(t, s.AcceptNode(), trusting(t, dir)); atServer == nil || atClient == nil {
 		t.Errorf("server %v, client %v; want both refused", atServer, atClient)
 	}
 }
 
 func TestCheckNode(t *testing.T) {
-	dir, foreign := made(t), made(t)
+	dir, foreign := newCertDir(t), newCertDir(t)
 	strange := filesOf(foreign, "node1")
 	strange.CA = filesOf(dir, "node1").CA
 	for _, c := range []struct {
@@ -65,7 +65,7 @@ func TestCheckNode(t *testing.T) {
 		{"not of its CA", "node1", "unknown authority", strange},
 		{"without a CA", "node1", "no CA", Files{Cert: strange.Cert, Key: strange.Key}},
 	} {
-		err := open(t, c.files, AuthNo, &lines{}).CheckNode(c.id)
+		err := open(t, c.files, AuthNo, &logBuffer{}).CheckNode(c.id)
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
 		}
@@ -74,8 +74,8 @@ func TestCheckNode(t *testing.T) {
 
 // Reloaded files must pass CheckNode too. With another node's certificate, a node would gradually
 // lose all its peer connections.
-func TestCheckNodeHoldsForFilesReadAgain(t *testing.T) {
-	dir, log := made(t), &lines{}
+func TestCheckNodeAppliesToReloads(t *testing.T) {
+	dir, log := newCertDir(t), &logBuffer{}
 	own, other := filesOf(dir, "node1"), filesOf(dir, "node2")
 	s := open(t, own, AuthNo, log)
 	if err := s.CheckNode("node1"); err != nil {
@@ -87,7 +87,7 @@ func TestCheckNodeHoldsForFilesReadAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s.looked.Store(0) // force a check
+	s.lastCheck.Store(0) // force a check
 	if s.Leaf() != first || !strings.Contains(log.String(), `certificate of node \"node2\"`) {
 		t.Errorf("the certificate of %s is in use; the log says %q", NodeOf(s.Leaf()), log)
 	}
@@ -106,9 +106,9 @@ func TestCheckNodeHoldsForFilesReadAgain(t *testing.T) {
 }
 
 func TestNodeOf(t *testing.T) {
-	dir := made(t)
+	dir := newCertDir(t)
 	for name, want := range map[string]string{"node1": "node1", "client-app": ""} {
-		if got := NodeOf(open(t, filesOf(dir, name), AuthNo, &lines{}).Leaf()); got != want {
+		if got := NodeOf(open(t, filesOf(dir, name), AuthNo, &logBuffer{}).Leaf()); got != want {
 			t.Errorf("NodeOf(%s) = %q, want %q", name, got, want)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 var (
 	// pemBegin matches the start of a PEM block.
-	begins = regexp.MustCompile(`(?m)^-----BEGIN `)
+	pemBegin = regexp.MustCompile(`(?m)^-----BEGIN `)
 	// indent matches leading white space, as left by copying from an indented file.
 	indent = regexp.MustCompile(`(?m)^[ \t]+`)
 )
@@ -28,7 +28,7 @@ func (s *Store) readPEM(path string) ([]byte, error) {
 	text = indent.ReplaceAll(text, nil)
 	// Files concatenated without a newline have two markers on one line.
 	text = bytes.ReplaceAll(text, []byte("----------BEGIN "), []byte("-----\n-----BEGIN "))
-	parts := begins.FindAllIndex(text, -1)
+	parts := pemBegin.FindAllIndex(text, -1)
 	if len(parts) == 0 {
 		return nil, fmt.Errorf("%s is not a PEM file (-----BEGIN ...): convert it with openssl x509, or with openssl pkcs12 if it is a .pfx", path)
 	}

@@ -12,8 +12,8 @@ import (
 )
 
 // Certificates and keys are often mangled by editors, shells and copy-paste.
-func TestFilesAsTheyAreSaved(t *testing.T) {
-	dir := made(t)
+func TestFileEncodings(t *testing.T) {
+	dir := newCertDir(t)
 	whole := filesOf(dir, "node1")
 	for name, change := range map[string]func(string) string{
 		"mark": func(s string) string { return "\ufeff" + s }, "CRLF": func(s string) string { return strings.ReplaceAll(s, "\n", "\r\n") },
@@ -32,7 +32,7 @@ func TestFilesAsTheyAreSaved(t *testing.T) {
 		copyFile(t, whole.Cert, f.Cert, change)
 		copyFile(t, whole.Key, f.Key, change)
 		copyFile(t, whole.CA, f.CA, change)
-		log := &lines{}
+		log := &logBuffer{}
 		s, err := Open(f, AuthYes, log.logger())
 		if err == nil {
 			err = s.CheckNode("node1")
@@ -55,9 +55,9 @@ func copyFile(t *testing.T, from, to string, change func(string) string) {
 }
 
 // If the files of two CAs are joined without a line break between them, both are read.
-func TestCAsPutTogether(t *testing.T) {
-	dir, other := made(t), made(t)
-	f, log := filesOf(dir, "node1"), &lines{}
+func TestConcatenatedCAs(t *testing.T) {
+	dir, other := newCertDir(t), newCertDir(t)
+	f, log := filesOf(dir, "node1"), &logBuffer{}
 	text, err := os.ReadFile(filesOf(other, "node1").CA)
 	if err != nil {
 		t.Fatal(err)
@@ -82,8 +82,8 @@ func TestCAsPutTogether(t *testing.T) {
 
 func whole(dir string) Files { return filesOf(dir, "node1") }
 
-func TestWhatIsNoPEM(t *testing.T) {
-	dir := made(t)
+func TestInvalidPEM(t *testing.T) {
+	dir := newCertDir(t)
 	for want, change := range map[string]func(string) string{
 		"is not a PEM file": func(s string) string {
 			block, _ := pem.Decode([]byte(s))
@@ -96,7 +96,7 @@ func TestWhatIsNoPEM(t *testing.T) {
 		f := whole(dir)
 		f.Key = filepath.Join(t.TempDir(), "x.key")
 		copyFile(t, whole(dir).Key, f.Key, change)
-		if _, err := Open(f, AuthNo, (&lines{}).logger()); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Open(f, AuthNo, (&logBuffer{}).logger()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}

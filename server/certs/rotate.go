@@ -14,7 +14,7 @@ import (
 
 const (
 	// retryInterval is the time between attempts to verify pending certificates.
-	retryEvery = 2 * time.Second
+	retryInterval = 2 * time.Second
 	// pendingProto is the ALPN protocol that asks a peer to use its pending certificates. Peers
 	// that have none, or run an older release, ignore it.
 	pendingProto = "raftkv-pending"
@@ -41,7 +41,7 @@ func (s *Store) VerifyWith(p Peers) {
 // peers' files may change too.
 func (s *Store) Watch(ctx context.Context) {
 	var retry <-chan time.Time
-	warning := rate.Sometimes{Interval: warnEvery}
+	warning := rate.Sometimes{Interval: warnInterval}
 	for {
 		select {
 		case <-s.changed:
@@ -52,7 +52,7 @@ func (s *Store) Watch(ctx context.Context) {
 		retry = nil
 		s.get() // the files may have changed again
 		if err := s.verifyPending(ctx); err != nil && ctx.Err() == nil {
-			retry = time.After(retryEvery)
+			retry = time.After(retryInterval)
 			warning.Do(func() {
 				s.log.Warn("changed certificate files failed peer verification; do not restart this node with them", "error", err)
 			})
@@ -81,7 +81,7 @@ func (s *Store) verifyPending(ctx context.Context) error {
 }
 
 // accept returns nil if switching from old to next loses connectivity to no peer.
-func (p *Peers) accept(ctx context.Context, old, next *loaded) error {
+func (p *Peers) accept(ctx context.Context, old, next *bundle) error {
 	withNext := p.Probe(ctx, next.dialConfig)
 	if len(withNext) == 0 {
 		return nil
@@ -112,7 +112,7 @@ func (p *Peers) accept(ctx context.Context, old, next *loaded) error {
 			unverified = fmt.Errorf("cannot verify that member %s trusts the new CA: %w", id, err)
 		}
 	}
-	if gains || replaces(old, next) {
+	if gains || safeUnverified(old, next) {
 		return nil
 	}
 	return unverified
@@ -120,12 +120,12 @@ func (p *Peers) accept(ctx context.Context, old, next *loaded) error {
 
 // safeUnverified reports whether next is safe for an unreachable peer, assuming the peer shares
 // old's CA. If old has expired, there is nothing to lose.
-func replaces(old, next *loaded) bool {
+func safeUnverified(old, next *bundle) bool {
 	return old.verifyOwn(old) != nil || old.verifyOwn(next) == nil && next.verifyOwn(old) == nil
 }
 
 // verifyHost returns nil if a peer dialing host would accept the certificate's name.
-func (l *loaded) verifyHost(host string) error {
+func (l *bundle) verifyHost(host string) error {
 	if NodeOf(l.cert.Leaf) != "" {
 		return nil
 	}

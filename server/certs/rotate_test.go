@@ -26,7 +26,7 @@ func pair(t *testing.T, dir string) (a, b *member) {
 	for m, peer := range map[*member]*member{a: b, b: a} {
 		m.Store = &Store{files: filesOf(t.TempDir(), m.id)}
 		m.write(filesOf(dir, m.id), dir)
-		m.Store = open(t, m.files, AuthNo, &lines{})
+		m.Store = open(t, m.files, AuthNo, &logBuffer{})
 		if err := m.CheckNode(m.id); err != nil {
 			t.Fatal(err)
 		}
@@ -41,7 +41,7 @@ func (m *member) accept(secure func(string) *tls.Config) error {
 	if m.down {
 		return errors.New("connection refused")
 	}
-	_, atServer, atClient := meet(m.t, m.AcceptNode(), secure("127.0.0.1"))
+	_, atServer, atClient := connect(m.t, m.AcceptNode(), secure("127.0.0.1"))
 	return errors.Join(atServer, atClient)
 }
 
@@ -85,7 +85,7 @@ func wantConnected(t *testing.T, a, b *member) {
 }
 
 func TestRotation(t *testing.T) {
-	old, fresh := made(t), made(t)
+	old, fresh := newCertDir(t), newCertDir(t)
 	t.Run("in three steps", func(t *testing.T) {
 		a, b := pair(t, old)
 		for _, step := range [][]string{{old, old, fresh}, {fresh, old, fresh}, {fresh, fresh}} {
@@ -120,7 +120,7 @@ func TestRotation(t *testing.T) {
 		a, b := pair(t, old)
 		b.down = true
 		a.write(filesOf(fresh, a.id), fresh)
-		a.reload("member node2 cannot confirm")
+		a.reload("cannot verify that member node2 trusts")
 		a.write(signed(t, old, "renewed", func(*x509.Certificate) {}), old)
 		a.reload("")
 	})

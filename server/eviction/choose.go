@@ -12,13 +12,13 @@ import (
 // selection chooses the victims for one log entry.
 type selection struct {
 	*Evictor
-	keys    *fsm.Choices
-	policy  *policy
-	uses    *uses
-	now     time.Time
-	need    int64 // bytes to free
-	most    int
-	victims []fsm.Victim
+	keys       *fsm.Choices
+	policy     *policy
+	access     *accessTable
+	now        time.Time
+	need       int64 // bytes to free
+	maxVictims int
+	victims    []fsm.Victim
 }
 
 // run chooses victims until they free enough memory, starting with expired keys.
@@ -27,16 +27,16 @@ func (s *selection) run() {
 		s.soonest(true)
 	}
 	switch {
-	case s.policy.soonest:
+	case s.policy.ttl:
 		s.soonest(false)
-	case s.uses != nil:
+	case s.access != nil:
 		s.leastUsed()
 	default:
 		s.random()
 	}
 }
 
-func (s *selection) done() bool { return s.need <= 0 || len(s.victims) >= s.most }
+func (s *selection) done() bool { return s.need <= 0 || len(s.victims) >= s.maxVictims }
 
 // take adds a key to the victims unless it is already chosen.
 func (s *selection) take(c fsm.Choice) {
@@ -52,7 +52,7 @@ func (s *selection) take(c fsm.Choice) {
 // soonest chooses keys in expiry order. If expired is set, it takes only keys that have already
 // expired.
 func (s *selection) soonest(expired bool) {
-	for n := 16; !s.done() && n < 4*s.most; n *= 8 {
+	for n := 16; !s.done() && n < 4*s.maxVictims; n *= 8 {
 		var found []fsm.Choice
 		for db := range fsm.Databases {
 			s.keys.Soonest(db, n, func(c fsm.Choice) {
@@ -76,7 +76,7 @@ func (s *selection) soonest(expired bool) {
 
 // random chooses random keys, round-robin across databases.
 func (s *selection) random() {
-	for misses := 0; !s.done() && misses < mostMisses; {
+	for misses := 0; !s.done() && misses < maxMisses; {
 		misses++
 		for db := range fsm.Databases {
 			if s.done() {
@@ -95,16 +95,16 @@ func (s *selection) random() {
 
 // maxMisses is the number of consecutive fruitless samples after which nearly all keys are assumed
 // chosen.
-const mostMisses = 100
+const maxMisses = 100
 
 // maxSamples caps maxmemory-samples; larger samples do not improve the choice.
-const mostSamples = 64
+const maxSamples = 64
 
 // leastUsed approximates LRU or LFU as Redis does: it samples a few keys per victim and keeps the
 // best candidates in a pool.
 func (s *selection) leastUsed() {
-	samples := int(min(s.settings.Samples.Load(), mostSamples))
-	for misses := 0; !s.done() && misses < mostMisses; {
+	samples := int(min(s.settings.Samples.Load(), maxSamples))
+	for misses := 0; !s.done() && misses < maxMisses; {
 		for db := range fsm.Databases {
 			if s.keys.Len(db, s.policy.volatile) > 0 {
 				s.keys.Sample(db, samples, s.policy.volatile, func(c fsm.Choice) {
@@ -124,8 +124,8 @@ func (s *selection) leastUsed() {
 }
 
 func (s *selection) score(v fsm.Victim) uint64 {
-	_, _, m, _ := s.uses.find(v.DB, v.Key)
-	return s.frequency().score(m, s.uses.ticks(s.now))
+	_, _, m, _ := s.access.find(v.DB, v.Key)
+	return s.scorer().score(m, s.access.ticks(s.now))
 }
 
 // best pops the best pooled key that still exists and has not been accessed since it was sampled.

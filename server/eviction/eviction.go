@@ -23,7 +23,7 @@ type Evictor struct {
 	settings *settings.Settings
 	now      func() time.Time
 	policy   atomic.Pointer[policy]
-	uses     atomic.Pointer[uses] // nil unless the policy is LRU or LFU
+	access   atomic.Pointer[accessTable] // nil unless the policy is LRU or LFU
 
 	// The remaining fields are used only by Plan.
 	budget api.Budget // of the previous entry
@@ -34,28 +34,28 @@ type Evictor struct {
 
 // policy is a parsed maxmemory-policy.
 type policy struct {
-	name                                        string
-	evicts, volatile, recent, frequent, soonest bool
+	name                            string
+	evicts, volatile, lru, lfu, ttl bool
 }
 
 func parsePolicy(name string) *policy {
 	return &policy{
 		name: name, evicts: name != system.NoEviction, volatile: strings.HasPrefix(name, "volatile-"),
-		recent: strings.HasSuffix(name, "-lru"), frequent: strings.HasSuffix(name, "-lfu"), soonest: strings.HasSuffix(name, "-ttl"),
+		lru: strings.HasSuffix(name, "-lru"), lfu: strings.HasSuffix(name, "-lfu"), ttl: strings.HasSuffix(name, "-ttl"),
 	}
 }
 
 // New returns an Evictor and registers it with m.
 func New(m *fsm.Machine, s *settings.Settings, now func() time.Time) *Evictor {
 	e := &Evictor{machine: m, settings: s, now: now, chosen: make(map[uint64]bool)}
-	m.OnSettings(e.learn)
+	m.OnSettings(e.updatePolicy)
 	m.SetUses(e)
 	return e
 }
 
 // updatePolicy adopts the cluster's policy, falling back to this node's. Eviction is disabled until
 // the cluster version supports it.
-func (e *Evictor) learn(state *system.State) {
+func (e *Evictor) updatePolicy(state *system.State) {
 	name := cmp.Or(e.settings.Policy, system.NoEviction)
 	if n, set := state.Chosen(system.MaxMemoryPolicy); set {
 		name = system.Policies[n]
@@ -69,9 +69,9 @@ func (e *Evictor) learn(state *system.State) {
 	if old := e.policy.Swap(p); old != nil && *old == *p {
 		return
 	}
-	e.uses.Store(nil)
-	if p.recent || p.frequent {
-		e.uses.Store(newUses(0, e.now()))
+	e.access.Store(nil)
+	if p.lru || p.lfu {
+		e.access.Store(newAccessTable(0, e.now()))
 	}
 }
 
@@ -79,23 +79,23 @@ func (e *Evictor) learn(state *system.State) {
 func (e *Evictor) Policy() string { return e.policy.Load().name }
 
 // TracksAccess reports whether the policy needs access statistics.
-func (e *Evictor) Counts() bool { return e.uses.Load() != nil }
+func (e *Evictor) Counts() bool { return e.access.Load() != nil }
 
 // Used records an access to a key.
 func (e *Evictor) Used(db int, key []byte) {
-	if u := e.uses.Load(); u != nil {
-		u.note(db, key, e.now(), e.frequency())
+	if u := e.access.Load(); u != nil {
+		u.touch(db, key, e.now(), e.scorer())
 	}
 }
 
-func (e *Evictor) frequency() Frequency {
-	return Frequency{Factor: e.settings.LFUFactor.Load(), Decay: e.settings.LFUDecay.Load(), First: e.policy.Load().frequent}
+func (e *Evictor) scorer() scorer {
+	return scorer{Factor: e.settings.LFUFactor.Load(), Decay: e.settings.LFUDecay.Load(), LFU: e.policy.Load().lfu}
 }
 
 // Idle returns the seconds since a key was last accessed. ok is false unless the policy is LRU.
 func (e *Evictor) Idle(db int, key []byte) (seconds int64, ok bool) {
-	u := e.uses.Load()
-	if u == nil || e.policy.Load().frequent {
+	u := e.access.Load()
+	if u == nil || e.policy.Load().lfu {
 		return 0, false
 	}
 	_, _, m, _ := u.find(db, key)
@@ -104,12 +104,12 @@ func (e *Evictor) Idle(db int, key []byte) (seconds int64, ok bool) {
 
 // Frequency returns a key's LFU counter. ok is false unless the policy is LFU.
 func (e *Evictor) Frequency(db int, key []byte) (n int64, ok bool) {
-	u := e.uses.Load()
-	if u == nil || !e.policy.Load().frequent {
+	u := e.access.Load()
+	if u == nil || !e.policy.Load().lfu {
 		return 0, false
 	}
 	_, _, m, _ := u.find(db, key)
-	return int64(e.frequency().now(m, u.ticks(e.now()))), true
+	return int64(e.scorer().decayed(m, u.ticks(e.now()))), true
 }
 
 // EvictsAny reports whether every key is evictable, in which case writes are always admitted.
@@ -141,17 +141,17 @@ func (e *Evictor) excess() int64 {
 	return e.machine.Bytes() - limit
 }
 
-// NeedsEviction reports whether the keyspace exceeds maxmemory and has evictable keys.
+// Overfull reports whether the keyspace exceeds maxmemory and has evictable keys.
 func (e *Evictor) Overfull() bool { return e.excess() > 0 && e.MakesRoom() }
 
 // grow resizes the access table to fit the keyspace.
-func (e *Evictor) grow(u *uses, c *fsm.Choices) *uses {
+func (e *Evictor) grow(u *accessTable, c *fsm.Choices) *accessTable {
 	keys := 0
 	for db := range fsm.Databases {
 		keys += c.Len(db, false)
 	}
 	next := u.grown(keys)
-	if next != u && !e.uses.CompareAndSwap(u, next) { // the policy changed concurrently
+	if next != u && !e.access.CompareAndSwap(u, next) { // the policy changed concurrently
 		return u
 	}
 	return next

@@ -187,7 +187,7 @@ func TestOwnPolicy(t *testing.T) {
 }
 
 // A large value evicts many small keys, over as many entries as needed.
-func TestRoomForLargeValue(t *testing.T) {
+func TestEvictionForLargeValue(t *testing.T) {
 	r := newRig(t, "allkeys-lru", 0)
 	const n = 3 * maxVictims
 	for i := range n {
@@ -307,7 +307,7 @@ func TestOldestOfFew(t *testing.T) {
 }
 
 // TestIdleAndFrequency checks the values behind OBJECT IDLETIME and OBJECT FREQ.
-func TestUses(t *testing.T) {
+func TestIdleAndFrequency(t *testing.T) {
 	r := newRig(t, "allkeys-lru", 0)
 	r.do("SET", "a", "1")
 	r.now = r.now.Add(90 * time.Second)
@@ -333,7 +333,7 @@ func TestUses(t *testing.T) {
 		}
 		return n
 	}
-	if a, b := frequency("a"), frequency("b"); a < 10 || a > 40 || b != newKey {
+	if a, b := frequency("a"), frequency("b"); a < 10 || a > 40 || b != initialCounter {
 		t.Errorf("counters %d and %d after 1000 uses and one", a, b)
 	}
 	before := frequency("a")

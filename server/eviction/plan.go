@@ -76,7 +76,7 @@ func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []fsm.Victim) {
 // choose returns up to maxKeys victims that free need bytes, and their total size. It skips keys
 // named by the spared proposals.
 func (e *Evictor) choose(need int64, maxKeys int, spared []api.Content) (victims []fsm.Victim, size int64) {
-	u := e.uses.Load()
+	u := e.access.Load()
 	if need <= 0 && u == nil {
 		return nil, 0
 	}
@@ -86,7 +86,7 @@ func (e *Evictor) choose(need int64, maxKeys int, spared []api.Content) (victims
 		}
 		if need > 0 {
 			c.Draw = rand.Uint64
-			s := selection{Evictor: e, keys: c, policy: e.policy.Load(), uses: u, now: e.now(), need: need, most: maxKeys}
+			s := selection{Evictor: e, keys: c, policy: e.policy.Load(), access: u, now: e.now(), need: need, maxVictims: maxKeys}
 			clear(e.chosen)
 			c.Named(spared, func(key fsm.Choice) { e.chosen[key.Version] = true })
 			s.run()

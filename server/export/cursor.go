@@ -76,18 +76,18 @@ func shortID(cluster string) string {
 }
 
 // ErrInvalidCursor is wrapped by errors for cursors that this node cannot resume from.
-var ErrForeign = errors.New("this node cannot go on from there")
+var ErrInvalidCursor = errors.New("this node cannot go on from there")
 
 // validate checks that c belongs to this cluster's log, which ends at applied.
-func (c Cursor) fits(cluster string, applied uint64) error {
+func (c Cursor) validate(cluster string, applied uint64) error {
 	switch {
 	case c.cluster != "" && c.cluster != noCluster && c.cluster != shortID(cluster):
-		return fmt.Errorf("%w: the cursor is one of another cluster; a restored or recovered cluster is a new one", ErrForeign)
+		return fmt.Errorf("%w: the cursor is one of another cluster; a restored or recovered cluster is a new one", ErrInvalidCursor)
 	case c.form != 0 && c.form != backlog.Form:
 		return fmt.Errorf("%w: the cursor comes from a version of raftkv that counts the changes of an entry differently; "+
-			"ask a node with that version, or undo what you have of index %d and use from=%d", ErrForeign, c.index, c.index-1)
+			"ask a node with that version, or undo what you have of index %d and use from=%d", ErrInvalidCursor, c.index, c.index-1)
 	case c.index > applied:
-		return fmt.Errorf("%w: the log ends at index %d", ErrForeign, applied)
+		return fmt.Errorf("%w: the log ends at index %d", ErrInvalidCursor, applied)
 	}
 	return nil
 }

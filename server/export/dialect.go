@@ -16,23 +16,23 @@ import (
 
 // dialect describes what a replica understands. It is fixed for the life of a stream.
 type dialect struct {
-	target fsm.RDBTarget
-	drops  bool // hash field TTLs may be dropped
+	target   fsm.RDBTarget
+	dropTTLs bool // hash field TTLs may be dropped
 }
 
 // oldestReplica is the target assumed for an unidentified replica.
 const oldestReplica = "redis-7.0"
 
-const waysOut = "name a later server with export-target, or allow the loss with export-drop-field-expiry"
+const ttlLossHint = "name a later server with export-target, or allow the loss with export-drop-field-expiry"
 
 // dialectOf picks the target from the client's handshake, then export-target, then fallback.
-func (x *Exports) dialectOf(told fsm.RDBTarget, otherwise string) dialect {
-	chosen := named(*x.settings.ExportTarget.Load())
-	if told == named("redis-8.0") && chosen == named("redis-8") { // all Redis 8 releases send the same handshake
-		told = chosen
+func (x *Exports) dialectOf(announced fsm.RDBTarget, fallback string) dialect {
+	chosen := targetByName(*x.settings.ExportTarget.Load())
+	if announced == targetByName("redis-8.0") && chosen == targetByName("redis-8") { // all Redis 8 releases send the same handshake
+		announced = chosen
 	}
-	d := dialect{target: cmp.Or(told, chosen, named(otherwise))}
-	d.drops = !d.target.HoldsFieldExpiry() && x.settings.DropFieldExpiry.Load()
+	d := dialect{target: cmp.Or(announced, chosen, targetByName(fallback))}
+	d.dropTTLs = !d.target.HoldsFieldExpiry() && x.settings.DropFieldExpiry.Load()
 	return d
 }
 
@@ -46,7 +46,7 @@ func CheckTarget(value string) (string, error) {
 }
 
 // targetByName returns the named target, or zero.
-func named(name string) fsm.RDBTarget {
+func targetByName(name string) fsm.RDBTarget {
 	target, _ := fsm.ParseRDBTarget(name) // "auto" yields zero
 	return target
 }
@@ -62,11 +62,11 @@ func (w *Wish) TellVersion(version string) bool {
 	}
 	switch major, _ := strconv.Atoi(parts[0]); {
 	case major == 9 && parts[1] == "0":
-		w.Told = named("valkey-9.0")
+		w.MinTarget = targetByName("valkey-9.0")
 	case major >= 9:
-		w.Told = named("valkey-9")
+		w.MinTarget = targetByName("valkey-9")
 	case major == 8:
-		w.Told = named("valkey-8")
+		w.MinTarget = targetByName("valkey-8")
 	}
 	return true
 }
@@ -79,17 +79,17 @@ func (w *Wish) TellCapability(name string) {
 	case "psync2":
 		w.Psync2 = true
 	case "rdb-channel-repl": // only Redis 8 offers this; we decline the second connection
-		w.Told = cmp.Or(w.Told, named("redis-8.0"))
+		w.MinTarget = cmp.Or(w.MinTarget, targetByName("redis-8.0"))
 	}
 }
 
 // translate returns the command to send for c, or nil if the replica needs none. lost reports that
 // hash field TTLs were dropped. args is scratch space.
-func (d dialect) say(c *backlog.Change, args [][]byte) (command []byte, lost bool, err error) {
+func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lost bool, err error) {
 	switch string(nameOf(c.RESP)) {
 	case "HPEXPIREAT":
 		if !d.target.HoldsFieldExpiry() {
-			return nil, true, d.loses(c)
+			return nil, true, d.checkTTLLoss(c)
 		}
 	case "HPERSIST":
 		if !d.target.HoldsFieldExpiry() {
@@ -117,7 +117,7 @@ func (d dialect) restore(c *backlog.Change, args [][]byte) (command []byte, lost
 	}
 	payload, err := fsm.ConvertPayload(args[3], d.target, false)
 	if lost = err == fsm.ErrFieldExpiry; lost {
-		if err = d.loses(c); err == nil {
+		if err = d.checkTTLLoss(c); err == nil {
 			payload, err = fsm.ConvertPayload(args[3], d.target, true)
 		}
 	}
@@ -141,11 +141,11 @@ func writeCommand(w *resp.Writer, args [][]byte) {
 }
 
 // checkTTLLoss returns an error unless dropping hash field TTLs is allowed.
-func (d dialect) loses(c *backlog.Change) error {
-	if d.drops {
+func (d dialect) checkTTLLoss(c *backlog.Change) error {
+	if d.dropTTLs {
 		return nil
 	}
-	return fmt.Errorf("%w: %s, %s; %s", fsm.ErrFieldExpiry, d.target, subjectOf(c), waysOut)
+	return fmt.Errorf("%w: %s, %s; %s", fsm.ErrFieldExpiry, d.target, subjectOf(c), ttlLossHint)
 }
 
 func subjectOf(c *backlog.Change) string {

@@ -22,7 +22,7 @@ import (
 const (
 	// MaxFiles limits concurrent RDB transfers. Each retains the old version of all data that
 	// changes while it runs.
-	MostFiles    = 2
+	MaxFiles     = 2
 	MostReplicas = 16
 	MostReaders  = 64
 )
@@ -40,12 +40,12 @@ type Exports struct {
 	settings *settings.Settings
 	files    chan struct{} // semaphore for RDB transfers
 
-	mu       sync.Mutex // guards the fields below, and the marked fields of Replica and stream
-	replicas []*Replica
-	streams  []*stream     // resumable streams, oldest first
-	acked    chan struct{} // closed and replaced when a replica may have confirmed more
-	refusal  refusal
-	counts   Counts
+	mu        sync.Mutex // guards the fields below, and the marked fields of Replica and stream
+	replicas  []*Replica
+	streams   []*stream     // resumable streams, oldest first
+	acked     chan struct{} // closed and replaced when a replica may have confirmed more
+	rejection rejection
+	counts    Counts
 }
 
 // Counts holds export statistics. All but Readers are cumulative.
@@ -60,7 +60,7 @@ type Counts struct {
 // New returns an Exports and enables m's backlog. It must be called before log replay.
 func New(m *fsm.Machine, c Cluster, s *settings.Settings) *Exports {
 	m.KeepChanges(s.Backlog.Load())
-	return &Exports{machine: m, cluster: c, settings: s, files: make(chan struct{}, MostFiles), acked: make(chan struct{})}
+	return &Exports{machine: m, cluster: c, settings: s, files: make(chan struct{}, MaxFiles), acked: make(chan struct{})}
 }
 
 // SetBacklog changes repl-backlog-size.
@@ -99,23 +99,23 @@ func (x *Exports) count(n *int64, by int64) {
 // Errors that reject or end an export.
 var (
 	ErrOff     = errors.New("this node keeps no changes, because repl-backlog-size is 0")
-	ErrUnsure  = errors.New("this node cannot tell whether it is up to date")
+	ErrStale   = errors.New("this node cannot tell whether it is up to date")
 	ErrSlow    = errors.New("more changes are unread than client-output-buffer-limit allows for a replica")
 	ErrReaders = fmt.Errorf("this node has %d readers of changes already", MostReaders)
 
-	errDiverged = fmt.Errorf("%w: it serves no reads", ErrUnsure)
+	errDiverged = fmt.Errorf("%w: it serves no reads", ErrStale)
 )
 
 const (
 	// heartbeatInterval is how often an export confirms that this node is up to date.
-	beat = time.Second
+	heartbeatInterval = time.Second
 	// barrierTimeout bounds that confirmation. A barrier usually fails sooner, after leader-wait.
-	barrierTime = 15 * time.Second
+	barrierTimeout = 15 * time.Second
 )
 
 // barrier waits until this node has applied all acknowledged writes, and returns the leader's time.
 func (x *Exports) barrier(ctx context.Context) (now int64, err error) {
-	limited, cancel := context.WithTimeout(ctx, barrierTime)
+	limited, cancel := context.WithTimeout(ctx, barrierTimeout)
 	defer cancel()
 	now, err = x.cluster.FollowerBarrier(limited)
 	var other *api.NotLeaderError
@@ -127,22 +127,22 @@ func (x *Exports) barrier(ctx context.Context) (now int64, err error) {
 	case errors.As(err, &other):
 		return 0, errDiverged
 	}
-	return 0, ErrUnsure
+	return 0, ErrStale
 }
 
 // tailer is a backlog reader with a watchdog.
-type follower struct {
+type tailer struct {
 	*backlog.Reader
-	x     *Exports
-	woken chan struct{}
-	sure  chan struct{} // signaled after each successful barrier
+	x         *Exports
+	woken     chan struct{}
+	confirmed chan struct{} // signaled after each successful barrier
 }
 
-func (x *Exports) newFollower() *follower {
-	return &follower{x: x, woken: make(chan struct{}, 1), sure: make(chan struct{}, 1)}
+func (x *Exports) newTailer() *tailer {
+	return &tailer{x: x, woken: make(chan struct{}, 1), confirmed: make(chan struct{}, 1)}
 }
 
-func (f *follower) options() backlog.Options {
+func (f *tailer) options() backlog.Options {
 	keep := f.x.settings.Output.Load().Replica.Hard
 	if keep == 0 {
 		keep = math.MaxInt64
@@ -150,7 +150,7 @@ func (f *follower) options() backlog.Options {
 	return backlog.Options{Keep: keep, Wake: f.wake}
 }
 
-func (f *follower) wake() { signal(f.woken) }
+func (f *tailer) wake() { signal(f.woken) }
 
 func signal(c chan struct{}) {
 	select {
@@ -160,12 +160,12 @@ func signal(c chan struct{}) {
 }
 
 // next returns the next change, translating the backlog's errors.
-func (f *follower) next() (*backlog.Change, error) {
+func (f *tailer) next() (*backlog.Change, error) {
 	c, err := f.Next()
-	return c, reworded(err)
+	return c, translateErr(err)
 }
 
-func reworded(err error) error {
+func translateErr(err error) error {
 	if errors.Is(err, backlog.ErrBehind) {
 		return ErrSlow
 	}
@@ -174,12 +174,12 @@ func reworded(err error) error {
 
 // supervise runs send alongside the watchdog and returns the first error from either. When the
 // watchdog stops, it cancels send's context and calls interrupt to unblock a pending write.
-func (f *follower) watched(ctx context.Context, check func() error, cut func(), send func(context.Context) error) error {
+func (f *tailer) supervise(ctx context.Context, check func() error, interrupt func(), send func(context.Context) error) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		stop(f.watch(ctx, check))
-		cut()
+		interrupt()
 	})
 	stop(send(ctx))
 	watcher.Wait()
@@ -191,8 +191,8 @@ func (f *follower) watched(ctx context.Context, check func() error, cut func(), 
 }
 
 // watch returns when the export must end.
-func (f *follower) watch(ctx context.Context, check func() error) error {
-	ticker := time.NewTicker(beat)
+func (f *tailer) watch(ctx context.Context, check func() error) error {
+	ticker := time.NewTicker(heartbeatInterval)
 	defer ticker.Stop()
 	below := time.Now() // last time the reader was below the soft limit
 	for {
@@ -204,15 +204,15 @@ func (f *follower) watch(ctx context.Context, check func() error) error {
 		if _, err := f.x.barrier(ctx); err != nil {
 			return err
 		}
-		if err := cmp.Or(check(), reworded(f.Err())); err != nil { // the sender may be blocked in a write
+		if err := cmp.Or(check(), translateErr(f.Err())); err != nil { // the sender may be blocked in a write
 			return err
 		}
-		patience, limited := f.x.settings.Output.Load().Replica.Patience(int(f.Unread()))
+		timeout, limited := f.x.settings.Output.Load().Replica.Patience(int(f.Unread()))
 		if !limited {
 			below = time.Now()
-		} else if time.Since(below) > patience {
+		} else if time.Since(below) > timeout {
 			return ErrSlow
 		}
-		signal(f.sure)
+		signal(f.confirmed)
 	}
 }

@@ -51,7 +51,7 @@ type Sink interface {
 	// Flush is called before the feed blocks.
 	Flush() error
 	// Interrupt makes a blocked write fail soon. It is called from another goroutine.
-	Cut()
+	Interrupt()
 }
 
 // GoneError reports that the changes a reader needs have left the backlog.
@@ -67,14 +67,14 @@ func (e *GoneError) Error() string {
 type Feed struct {
 	Query
 	x    *Exports
-	from *follower
+	from *tailer
 	last Cursor // of the last event sent
 
-	within bool // the last backlog change did not end its step
-	owes   bool // the reader has seen More and awaits the end of the step
-	rights Rights
-	change Change // reused between events
-	words  [][]byte
+	inStep   bool // the last backlog change did not end its step
+	stepOpen bool // the reader has seen More and awaits the end of the step
+	perms    Rights
+	change   Change // reused between events
+	args     [][]byte
 }
 
 // OpenFeed returns a Feed, which the caller must close. It first waits until this node has every
@@ -90,17 +90,17 @@ func (x *Exports) OpenFeed(ctx context.Context, q Query) (*Feed, error) {
 	if _, err := q.Rights(); err != nil {
 		return nil, err
 	}
-	f := &Feed{Query: q, x: x, from: x.newFollower()}
+	f := &Feed{Query: q, x: x, from: x.newTailer()}
 	applied := x.machine.Applied().Index
 	if f.last = x.cursor(applied); q.After != nil {
-		if err := q.After.fits(x.machine.ClusterID(), applied); err != nil {
+		if err := q.After.validate(x.machine.ClusterID(), applied); err != nil {
 			return nil, err
 		}
 		f.last = *q.After
 	}
 	var err error
 	if f.from.Reader, err = j.Open(f.last.entry(), f.from.options()); err != nil {
-		return nil, x.explain(err)
+		return nil, x.translateGone(err)
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -117,7 +117,7 @@ func (x *Exports) cursor(index uint64) Cursor {
 	return Cursor{cluster: shortID(x.machine.ClusterID()), index: index}
 }
 
-func (x *Exports) explain(err error) error {
+func (x *Exports) translateGone(err error) error {
 	var gone *backlog.GoneError
 	if !errors.As(err, &gone) {
 		return err
@@ -135,20 +135,20 @@ func (f *Feed) Close() {
 // Run sends changes to a Sink until it fails, and returns the cause. It calls check from another
 // goroutine on every heartbeat.
 func (f *Feed) Run(ctx context.Context, to Sink, check func() error) error {
-	return f.x.explain(f.from.watched(ctx, check, to.Cut, func(ctx context.Context) (err error) {
+	return f.x.translateGone(f.from.supervise(ctx, check, to.Interrupt, func(ctx context.Context) (err error) {
 		if f.last.form == 0 { // give the reader a cursor even if nothing changes
 			f.last = f.x.cursor(f.last.index)
 			err = to.Progress(f.last, false)
 		}
-		for sure := false; err == nil; {
-			if err = f.catchUp(ctx, to, sure); err != nil {
+		for confirmed := false; err == nil; {
+			if err = f.catchUp(ctx, to, confirmed); err != nil {
 				break
 			}
 			select {
 			case <-f.from.woken:
-				sure = false
-			case <-f.from.sure:
-				sure = true
+				confirmed = false
+			case <-f.from.confirmed:
+				confirmed = true
 			case <-ctx.Done():
 				err = context.Cause(ctx)
 			}
@@ -159,35 +159,35 @@ func (f *Feed) Run(ctx context.Context, to Sink, check func() error) error {
 
 // catchUp sends all changes in the backlog. If confirmed is set, a barrier has just succeeded and a
 // progress event follows.
-func (f *Feed) catchUp(ctx context.Context, to Sink, sure bool) error {
-	var shown int64
-	defer func() { f.x.count(&f.x.counts.Changes, shown) }()
+func (f *Feed) catchUp(ctx context.Context, to Sink, confirmed bool) error {
+	var sent int64
+	defer func() { f.x.count(&f.x.counts.Changes, sent) }()
 	for entry := uint64(0); ctx.Err() == nil; {
 		c, err := f.from.next()
 		if err == nil && (c == nil || c.Cursor.Index != entry) { // permissions must be at least as new as the entry
-			f.rights, err = f.Rights()
+			f.perms, err = f.Rights()
 		}
 		if err != nil {
 			return err
 		}
 		if c == nil {
-			return f.rest(to, sure)
+			return f.idle(to, confirmed)
 		}
 		entry = c.Cursor.Index
-		did, err := f.take(c, to)
+		did, err := f.emit(c, to)
 		if err != nil {
 			return err
 		}
 		if did {
-			shown++
+			sent++
 		}
 	}
 	return context.Cause(ctx)
 }
 
-func (f *Feed) rest(to Sink, sure bool) error {
-	f.change, f.words = Change{}, nil // do not pin a large change
-	if seen := f.from.Seen(); sure && seen >= f.last.index {
+func (f *Feed) idle(to Sink, confirmed bool) error {
+	f.change, f.args = Change{}, nil // do not pin a large change
+	if seen := f.from.Seen(); confirmed && seen >= f.last.index {
 		at := f.x.cursor(seen)
 		idle := at == f.last
 		f.last = at
@@ -199,19 +199,19 @@ func (f *Feed) rest(to Sink, sure bool) error {
 }
 
 // emit sends c if it matches the query and the user may see it.
-func (f *Feed) take(c *backlog.Change, to Sink) (shown bool, err error) {
-	f.within = (f.within || c.Begins) && !c.Ends
+func (f *Feed) emit(c *backlog.Change, to Sink) (sent bool, err error) {
+	f.inStep = (f.inStep || c.Begins) && !c.Ends
 	if f.last.covers(c.Cursor) {
-		f.owes = f.within
+		f.stepOpen = f.inStep
 		return false, nil
 	}
-	shown = f.show(c)
-	if !shown && (!f.owes || f.within) {
+	sent = f.filter(c)
+	if !sent && (!f.stepOpen || f.inStep) {
 		return false, nil
 	}
 	f.last = f.x.cursor(c.Cursor.Index)
 	f.last.place, f.last.form = c.Cursor.Place, backlog.Form
-	if f.owes = f.within; !shown {
+	if f.stepOpen = f.inStep; !sent {
 		return false, to.Progress(f.last, false) // marks the end of the step
 	}
 	f.change.Cursor = f.last
@@ -219,27 +219,27 @@ func (f *Feed) take(c *backlog.Change, to Sink) (shown bool, err error) {
 }
 
 // filter builds f.change from c and reports whether the reader should get it.
-func (f *Feed) show(c *backlog.Change) bool {
+func (f *Feed) filter(c *backlog.Change) bool {
 	keys := f.change.Keys[:0]
 	for _, key := range c.Keys {
-		if f.rights.Key(key) {
+		if f.perms.Key(key) {
 			keys = append(keys, key)
 		}
 	}
 	whole := len(keys) == len(c.Keys)
 	keys = slices.CompactFunc(keys, bytes.Equal) // MOVE lists the same key for both databases
-	f.change = Change{Time: c.Time, DB: c.DB, Keys: keys, Type: c.Type.String(), Cause: c.Cause.String(), More: f.within}
-	if len(c.Keys) > 0 && !f.wants(&f.change) {
+	f.change = Change{Time: c.Time, DB: c.DB, Keys: keys, Type: c.Type.String(), Cause: c.Cause.String(), More: f.inStep}
+	if len(c.Keys) > 0 && !f.matches(&f.change) {
 		return false
 	}
-	f.words = c.Args(f.words[:0])
+	f.args = c.Args(f.args[:0])
 	switch {
-	case string(f.words[0]) == "FUNCTION" && (!f.rights.Functions || len(f.Prefixes)+len(f.Types)+len(f.DBs) > 0):
+	case string(f.args[0]) == "FUNCTION" && (!f.perms.Functions || len(f.Prefixes)+len(f.Types)+len(f.DBs) > 0):
 		return false
-	case len(c.Keys) > 0 && len(f.DBs) > 0 && !slices.Contains(f.DBs, c.DB) && !slices.Contains(f.DBs, destination(f.words)):
+	case len(c.Keys) > 0 && len(f.DBs) > 0 && !slices.Contains(f.DBs, c.DB) && !slices.Contains(f.DBs, destination(f.args)):
 		return false
-	case whole && f.rights.Command(f.words):
-		f.change.Command = f.words
+	case whole && f.perms.Command(f.args):
+		f.change.Command = f.args
 	}
 	return true
 }
@@ -264,7 +264,7 @@ func destination(args [][]byte) int {
 }
 
 // matches reports whether a change to keys passes the type and prefix filters.
-func (q *Query) wants(c *Change) bool {
+func (q *Query) matches(c *Change) bool {
 	if len(q.Types) > 0 && !slices.Contains(q.Types, c.Type) {
 		return false
 	}

@@ -18,9 +18,9 @@ type Wish struct {
 	RDBOnly bool // wants no commands after the file
 	Content fsm.RDBContent
 	// MinTarget is the oldest server version that the client can be; zero if unknown.
-	Told fsm.RDBTarget
-	Host string // the replica's listening address
-	Port int
+	MinTarget fsm.RDBTarget
+	Host      string // the replica's listening address
+	Port      int
 }
 
 // Client is a connection that has sent SYNC or PSYNC.
@@ -34,12 +34,12 @@ type Client struct {
 }
 
 // ErrFiles is returned when MaxFiles transfers are in progress.
-var ErrFiles = fmt.Errorf("this node sends %d RDB files already; try again later, or ask another node", MostFiles)
+var ErrFiles = fmt.Errorf("this node sends %d RDB files already; try again later, or ask another node", MaxFiles)
 
 // SendFile sends an RDB file of the current state, with the auxiliary fields returned by aux.
 // Unless export-target is set, the file targets the oldest Redis that can hold all the data.
 func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func(*fsm.Snapshot) []fsm.AuxField) error {
-	release, err := x.takeFile()
+	release, err := x.acquireFile()
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func
 	}
 	snap := x.machine.Snapshot()
 	defer snap.Release()
-	d := x.dialectOf(c.Told, "")
+	d := x.dialectOf(c.MinTarget, "")
 	file, err := c.file(snap, d, fsm.RDBOptions{Aux: aux(snap)})
 	if err != nil {
 		return err
@@ -70,9 +70,9 @@ func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func
 
 // ShareFiles replaces the RDB transfer semaphore with sem, which must have capacity MaxFiles, so
 // that other users count toward the limit. It must be called before the first export.
-func (x *Exports) ShareFiles(turns chan struct{}) { x.files = turns }
+func (x *Exports) ShareFiles(sem chan struct{}) { x.files = sem }
 
-func (x *Exports) takeFile() (release func(), err error) {
+func (x *Exports) acquireFile() (release func(), err error) {
 	select {
 	case x.files <- struct{}{}:
 		return func() { <-x.files }, nil
@@ -83,10 +83,10 @@ func (x *Exports) takeFile() (release func(), err error) {
 
 // file prepares the RDB file for snap and logs any data loss.
 func (c *Client) file(snap *fsm.Snapshot, d dialect, o fsm.RDBOptions) (*fsm.RDB, error) {
-	o.Content, o.For, o.DropFieldExpiry = c.Content, d.target, d.drops
+	o.Content, o.For, o.DropFieldExpiry = c.Content, d.target, d.dropTTLs
 	file, err := snap.RDB(o)
 	if errors.Is(err, fsm.ErrFieldExpiry) {
-		err = fmt.Errorf("%w; %s", err, waysOut)
+		err = fmt.Errorf("%w; %s", err, ttlLossHint)
 		c.Log.Warn("export rejected", "error", err)
 	}
 	if err != nil {

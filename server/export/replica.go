@@ -26,13 +26,13 @@ type Position struct {
 // Replica is the connection of a Redis replica. It implements session.Replica.
 type Replica struct {
 	*Client
-	x      *Exports
-	wanted *Position // nil for SYNC
-	from   *follower
-	heard  atomic.Int64  // Unix milliseconds of the last input
-	asked  atomic.Uint64 // log index that Await needs acknowledged, or 0
-	first  chan struct{} // signaled on the first ACK
-	ended  chan struct{}
+	x         *Exports
+	wanted    *Position // nil for SYNC
+	from      *tailer
+	lastHeard atomic.Int64  // Unix milliseconds of the last input
+	wantAck   atomic.Uint64 // log index that Await needs acknowledged, or 0
+	firstAck  chan struct{} // signaled on the first ACK
+	ended     chan struct{}
 
 	// Written by Serve under Exports.mu; other goroutines must hold it to read.
 	stream *stream
@@ -41,17 +41,17 @@ type Replica struct {
 
 // NewReplica returns a Replica ready to Serve. wanted is nil for SYNC.
 func (x *Exports) NewReplica(c *Client, wanted *Position) *Replica {
-	r := &Replica{Client: c, x: x, wanted: wanted, from: x.newFollower(), first: make(chan struct{}, 1), ended: make(chan struct{})}
+	r := &Replica{Client: c, x: x, wanted: wanted, from: x.newTailer(), firstAck: make(chan struct{}, 1), ended: make(chan struct{})}
 	r.Hear(nil)
 	return r
 }
 
 // replicaTimeout is how long a replica may be silent. It matches Redis's default repl-timeout.
-const silence = time.Minute
+const replicaTimeout = time.Minute
 
 var (
-	errReplicas = fmt.Errorf("this node has %d replicas already; ask another node", MostReplicas)
-	errSilent   = errors.New("replica timed out after a minute of silence")
+	errReplicas       = fmt.Errorf("this node has %d replicas already; ask another node", MostReplicas)
+	errReplicaTimeout = errors.New("replica timed out after a minute of silence")
 )
 
 // Serve syncs the replica and then streams changes. It always returns a non-nil error; if nothing
@@ -64,18 +64,18 @@ func (r *Replica) Serve(ctx context.Context, w io.Writer) error {
 	if _, err := r.x.barrier(ctx); err != nil {
 		return err
 	}
-	d := r.x.dialectOf(r.Told, oldestReplica)
-	r.replace()
-	if !r.enlist() {
+	d := r.x.dialectOf(r.MinTarget, oldestReplica)
+	r.closePrevious()
+	if !r.register() {
 		return errReplicas
 	}
-	begin, err := r.resume(d), error(nil)
+	begin, err := r.partialSync(d), error(nil)
 	if begin == nil {
-		begin, err = r.start(d)
+		begin, err = r.fullSync(d)
 	}
 	if err == nil {
 		defer r.from.Close()
-		err = r.from.watched(ctx, r.check, r.Cut, func(ctx context.Context) error {
+		err = r.from.supervise(ctx, r.check, r.Cut, func(ctx context.Context) error {
 			if err := begin(ctx, w); err != nil {
 				return err
 			}
@@ -89,7 +89,7 @@ func (r *Replica) Serve(ctx context.Context, w io.Writer) error {
 
 // Hear handles a command from the replica, normally REPLCONF ACK offset.
 func (r *Replica) Hear(args [][]byte) {
-	r.heard.Store(time.Now().UnixMilli())
+	r.lastHeard.Store(time.Now().UnixMilli())
 	if len(args) < 3 || spec.Upper(args[0]) != "REPLCONF" || spec.Upper(args[1]) != "ACK" {
 		return
 	}
@@ -97,17 +97,17 @@ func (r *Replica) Hear(args [][]byte) {
 	defer r.x.mu.Unlock()
 	if offset, ok := decimal.ParseInt(args[2]); ok && r.wanted != nil && r.stream != nil {
 		r.stream.tail.ack(offset)
-		r.x.tellLocked()
+		r.x.notifyAckLocked()
 	}
-	signal(r.first)
+	signal(r.firstAck)
 }
 
 // closePrevious closes the replica's previous connection if it is still open.
-func (r *Replica) replace() {
+func (r *Replica) closePrevious() {
 	var old *Replica
 	r.x.mu.Lock()
 	if s := r.wantedLocked(); s != nil {
-		old = s.served
+		old = s.replica
 	}
 	r.x.mu.Unlock()
 	if old != nil && old.Host == r.Host && old.Port == r.Port { // chained replicas know the same ID
@@ -125,7 +125,7 @@ func (r *Replica) wantedLocked() *stream {
 	return nil
 }
 
-func (r *Replica) enlist() bool {
+func (r *Replica) register() bool {
 	r.x.mu.Lock()
 	defer r.x.mu.Unlock()
 	if len(r.x.replicas) >= MostReplicas {
@@ -136,14 +136,14 @@ func (r *Replica) enlist() bool {
 }
 
 // A syncFunc writes everything that precedes the live stream.
-type opening func(ctx context.Context, w io.Writer) error
+type syncFunc func(ctx context.Context, w io.Writer) error
 
 // partialSync resumes the requested stream, or returns nil if it cannot.
-func (r *Replica) resume(d dialect) opening {
+func (r *Replica) partialSync(d dialect) syncFunc {
 	r.x.mu.Lock()
 	defer r.x.mu.Unlock()
 	s := r.wantedLocked()
-	if s == nil || r.RDBOnly || s.served != nil || s.dialect != d {
+	if s == nil || r.RDBOnly || s.replica != nil || s.dialect != d {
 		return nil
 	}
 	missed, ok := s.tail.after(r.wanted.Offset - 1)
@@ -154,9 +154,9 @@ func (r *Replica) resume(d dialect) opening {
 	if r.from.Reader, err = r.x.machine.Journal().Open(s.next, r.from.options()); err != nil {
 		return nil
 	}
-	s.served, r.stream, r.online = r, s, true
+	s.replica, r.stream, r.online = r, s, true
 	r.x.counts.Continued++
-	r.x.tellLocked()
+	r.x.notifyAckLocked()
 	return func(_ context.Context, w io.Writer) error {
 		r.Log.Info("starting partial resync of replica", "offset", r.wanted.Offset)
 		reply := "+CONTINUE"
@@ -168,11 +168,11 @@ func (r *Replica) resume(d dialect) opening {
 }
 
 // fullSync starts a new stream with an RDB file.
-func (r *Replica) start(d dialect) (opening, error) {
-	if err := r.x.refusedLately(d); err != nil {
+func (r *Replica) fullSync(d dialect) (syncFunc, error) {
+	if err := r.x.cachedRejection(d); err != nil {
 		return nil, err
 	}
-	free, err := r.x.takeFile()
+	free, err := r.x.acquireFile()
 	if err != nil {
 		return nil, err
 	}
@@ -182,7 +182,7 @@ func (r *Replica) start(d dialect) (opening, error) {
 		return nil, err
 	}
 	file, err := r.file(snap, d, fsm.RDBOptions{Replica: !r.RDBOnly})
-	r.x.noteRefusal(d, err)
+	r.x.recordRejection(d, err)
 	if err != nil {
 		snap.Release()
 		reader.Close()
@@ -191,13 +191,13 @@ func (r *Replica) start(d dialect) (opening, error) {
 	}
 	s := newStream(d, snap.Position().Index)
 	if s.torn = file.Omitted(); !s.torn { // otherwise the copy is complete only after replay
-		s.tail.reach(firstOffset, snap.Position().Index)
+		s.tail.addMark(firstOffset, snap.Position().Index)
 	}
 	if lost := file.Dropped(); lost != nil {
 		s.dropped = int64(lost.Hashes)
 	}
 	r.x.mu.Lock()
-	s.served, r.stream, r.from.Reader = r, s, reader
+	s.replica, r.stream, r.from.Reader = r, s, reader
 	r.x.counts.Full++
 	r.x.mu.Unlock()
 	return func(ctx context.Context, w io.Writer) error {
@@ -236,13 +236,13 @@ func (r *Replica) goOnline(ctx context.Context) error {
 	if r.wanted != nil {
 		r.x.keepLocked(r.stream)
 	}
-	r.x.tellLocked() // the first ACK may already have arrived
+	r.x.notifyAckLocked() // the first ACK may already have arrived
 	r.x.mu.Unlock()
 	if !r.EOF {
 		return nil
 	}
 	select {
-	case <-r.first:
+	case <-r.firstAck:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -251,7 +251,7 @@ func (r *Replica) goOnline(ctx context.Context) error {
 
 // keepLocked makes s resumable. At the limit, it evicts the oldest disconnected stream.
 func (x *Exports) keepLocked(s *stream) {
-	if i := slices.IndexFunc(x.streams, func(s *stream) bool { return s.served == nil }); i >= 0 && len(x.streams) >= MostReplicas {
+	if i := slices.IndexFunc(x.streams, func(s *stream) bool { return s.replica == nil }); i >= 0 && len(x.streams) >= MostReplicas {
 		x.streams = slices.Delete(x.streams, i, i+1)
 	}
 	x.streams = append(x.streams, s)
@@ -260,7 +260,7 @@ func (x *Exports) keepLocked(s *stream) {
 func (r *Replica) newSender(w io.Writer) *sender {
 	s := &sender{Replica: r, w: w, end: r.stream.tail.end} // only the sender advances tail.end
 	if r.wanted != nil {
-		s.keep = r.x.settings.Backlog.Load()
+		s.maxTail = r.x.settings.Backlog.Load()
 	}
 	return s
 }
@@ -268,10 +268,10 @@ func (r *Replica) newSender(w io.Writer) *sender {
 // check runs on every heartbeat. SYNC replicas never send ACKs, so they do not time out.
 func (r *Replica) check() error {
 	r.x.mu.Lock()
-	speaks := r.online && r.wanted != nil
+	sendsAcks := r.online && r.wanted != nil
 	r.x.mu.Unlock()
-	if speaks && time.Since(time.UnixMilli(r.heard.Load())) > silence {
-		return errSilent
+	if sendsAcks && time.Since(time.UnixMilli(r.lastHeard.Load())) > replicaTimeout {
+		return errReplicaTimeout
 	}
 	return r.Permitted()
 }
@@ -296,7 +296,7 @@ func (r *Replica) leave(why error) {
 	if s == nil {
 		return
 	}
-	s.served, r.stream = nil, nil
+	s.replica, r.stream = nil, nil
 	if errors.Is(why, errDiverged) || errors.As(why, &gone) || s.torn {
 		x.streams = slices.DeleteFunc(x.streams, func(other *stream) bool { return other == s })
 	}

@@ -29,7 +29,7 @@ func (x *Exports) Replicas() (all []Status) {
 		if s := r.stream; s != nil {
 			all = append(all, Status{
 				Host: r.Host, Port: r.Port, Target: s.dialect.target.String(), Online: r.online, Index: s.tail.confirmed,
-				Silence: time.Since(time.UnixMilli(r.heard.Load())), Unread: r.from.Unread(), Dropped: s.dropped,
+				Silence: time.Since(time.UnixMilli(r.lastHeard.Load())), Unread: r.from.Unread(), Dropped: s.dropped,
 			})
 		}
 	}
@@ -50,7 +50,7 @@ func (x *Exports) Await(ctx context.Context, index uint64, want int64) (have int
 				have++
 			case !slices.Contains(asked, r): // request an ACK; replicas otherwise send one per second
 				asked = append(asked, r)
-				r.asked.Store(index)
+				r.wantAck.Store(index)
 				r.from.wake()
 			}
 		}
@@ -67,13 +67,13 @@ func (x *Exports) Await(ctx context.Context, index uint64, want int64) (have int
 	}
 }
 
-func (x *Exports) tellLocked() {
+func (x *Exports) notifyAckLocked() {
 	close(x.acked)
 	x.acked = make(chan struct{})
 }
 
 // rejection records the last replica rejected because of hash field TTLs.
-type refusal struct {
+type rejection struct {
 	dialect dialect
 	err     error
 	at      time.Time
@@ -81,36 +81,36 @@ type refusal struct {
 
 const (
 	// rejectionCacheTTL avoids scanning all keys each time the replica retries, once per second.
-	refusalHolds = 5 * time.Second
-	refusalShows = time.Minute
+	rejectionCacheTTL  = 5 * time.Second
+	rejectionReportTTL = time.Minute
 )
 
 // Rejection returns the error of a recent rejection caused by hash field TTLs, or nil.
 func (x *Exports) Refusal() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if time.Since(x.refusal.at) > refusalShows {
+	if time.Since(x.rejection.at) > rejectionReportTTL {
 		return nil
 	}
-	return x.refusal.err
+	return x.rejection.err
 }
 
-func (x *Exports) refusedLately(d dialect) error {
+func (x *Exports) cachedRejection(d dialect) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.refusal.dialect != d || time.Since(x.refusal.at) > refusalHolds {
+	if x.rejection.dialect != d || time.Since(x.rejection.at) > rejectionCacheTTL {
 		return nil
 	}
-	return x.refusal.err
+	return x.rejection.err
 }
 
 // recordRejection updates the cached rejection with the result of preparing an RDB file.
-func (x *Exports) noteRefusal(d dialect, err error) {
+func (x *Exports) recordRejection(d dialect, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if errors.Is(err, fsm.ErrFieldExpiry) {
-		x.refusal = refusal{d, err, time.Now()}
-	} else if x.refusal.dialect.target == d.target {
-		x.refusal = refusal{}
+		x.rejection = rejection{d, err, time.Now()}
+	} else if x.rejection.dialect.target == d.target {
+		x.rejection = rejection{}
 	}
 }

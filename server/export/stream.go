@@ -20,7 +20,7 @@ type stream struct {
 
 	// Guarded by Exports.mu:
 	tail    tail
-	served  *Replica // nil while disconnected
+	replica *Replica // nil while disconnected
 	dropped int64    // number of times a hash lost field TTLs
 
 	// Owned by the connected Replica; these describe the end of the tail.
@@ -41,24 +41,24 @@ func newStream(d dialect, index uint64) *stream {
 }
 
 const (
-	sayMulti  = "*1\r\n$5\r\nMULTI\r\n"
-	sayExec   = "*1\r\n$4\r\nEXEC\r\n"
-	sayPing   = "*1\r\n$4\r\nPING\r\n"
-	sayGetAck = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n"
+	respMulti  = "*1\r\n$5\r\nMULTI\r\n"
+	respExec   = "*1\r\n$4\r\nEXEC\r\n"
+	respPing   = "*1\r\n$4\r\nPING\r\n"
+	respGetAck = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n"
 )
 
 // flushThreshold is the number of buffered bytes that triggers a write.
-const gathered = 64 << 10
+const flushThreshold = 64 << 10
 
 // sender writes a stream to one connection.
 type sender struct {
 	*Replica
-	w      io.Writer
-	buf    []byte
-	pieces [][]byte // output that precedes buf
-	end    int64    // offset after chunks and buf
-	keep   int64    // size limit of the tail
-	warned bool
+	w       io.Writer
+	buf     []byte
+	chunks  [][]byte // output that precedes buf
+	end     int64    // offset after chunks and buf
+	maxTail int64    // size limit of the tail
+	warned  bool
 }
 
 // run sends changes until the connection ends.
@@ -70,8 +70,8 @@ func (s *sender) run(ctx context.Context) error {
 		}
 		select {
 		case <-s.from.woken:
-		case <-s.from.sure: // ping only while this node is known to be up to date
-			s.say(sayPing)
+		case <-s.from.confirmed: // ping only while this node is known to be up to date
+			s.appendRaw(respPing)
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -93,7 +93,7 @@ func (s *sender) catchUp() error {
 			s.stream.torn = true
 			return err
 		}
-		if len(s.pieces) > 0 || len(s.buf) >= gathered {
+		if len(s.chunks) > 0 || len(s.buf) >= flushThreshold {
 			if err := s.flush(); err != nil {
 				return err
 			}
@@ -101,13 +101,13 @@ func (s *sender) catchUp() error {
 	}
 	seen := s.from.Seen()
 	s.stream.next = backlog.After(seen)
-	if asked := s.asked.Load(); asked != 0 && asked <= seen && s.asked.CompareAndSwap(asked, 0) {
-		s.say(sayGetAck)
+	if asked := s.wantAck.Load(); asked != 0 && asked <= seen && s.wantAck.CompareAndSwap(asked, 0) {
+		s.appendRaw(respGetAck)
 	}
 	return s.flush()
 }
 
-func (s *sender) say(text string) {
+func (s *sender) appendRaw(text string) {
 	s.buf = append(s.buf, text...)
 	s.end += int64(len(text))
 }
@@ -115,7 +115,7 @@ func (s *sender) say(text string) {
 // add buffers a change. If s.chunks is non-empty afterwards, it may alias c, and the caller must
 // flush before reading the next change.
 func (s *sender) add(c *backlog.Change, words [][]byte) error {
-	command, lost, err := s.stream.dialect.say(c, words)
+	command, lost, err := s.stream.dialect.translate(c, words)
 	if err != nil {
 		return err
 	}
@@ -128,20 +128,20 @@ func (s *sender) add(c *backlog.Change, words [][]byte) error {
 	}
 	s.selectDB(c.DB)
 	if c.Begins {
-		s.say(sayMulti)
+		s.appendRaw(respMulti)
 	}
-	if len(command) < gathered {
+	if len(command) < flushThreshold {
 		s.buf = append(s.buf, command...)
 	} else {
-		if int64(len(command)) <= s.keep { // copy only if the tail will retain it
+		if int64(len(command)) <= s.maxTail { // copy only if the tail will retain it
 			command = resp.AppendInSteps(nil, command)
 		}
-		s.cut()
-		s.pieces = append(s.pieces, command)
+		s.seal()
+		s.chunks = append(s.chunks, command)
 	}
 	s.end += int64(len(command))
 	if c.Ends {
-		s.say(sayExec)
+		s.appendRaw(respExec)
 	}
 	s.stream.next, s.stream.changed = c.Cursor.Next(), s.end
 	return nil
@@ -150,7 +150,7 @@ func (s *sender) add(c *backlog.Change, words [][]byte) error {
 func (s *sender) selectDB(db int) {
 	if db != s.stream.db {
 		text := strconv.Itoa(db)
-		s.say(fmt.Sprintf("*2\r\n$6\r\nSELECT\r\n$%d\r\n%s\r\n", len(text), text))
+		s.appendRaw(fmt.Sprintf("*2\r\n$6\r\nSELECT\r\n$%d\r\n%s\r\n", len(text), text))
 		s.stream.db = db
 	}
 }
@@ -164,7 +164,7 @@ func (s *sender) replay(file *fsm.RDB) error {
 		w.Reset(2)
 		writeCommand(w, args)
 		s.buf, s.end = append(s.buf, w.Bytes()...), s.end+int64(len(w.Bytes()))
-		if len(s.buf) < gathered {
+		if len(s.buf) < flushThreshold {
 			return nil
 		}
 		return s.flush()
@@ -177,38 +177,38 @@ func (s *sender) replay(file *fsm.RDB) error {
 }
 
 // seal moves buf to chunks.
-func (s *sender) cut() {
+func (s *sender) seal() {
 	if len(s.buf) > 0 {
-		s.pieces, s.buf = append(s.pieces, bytes.Clone(s.buf)), s.buf[:0]
+		s.chunks, s.buf = append(s.chunks, bytes.Clone(s.buf)), s.buf[:0]
 	}
 }
 
 // flush appends the buffered output to the tail before writing it, because the replica may receive
 // any prefix of a failed write.
 func (s *sender) flush() error {
-	s.cut()
+	s.seal()
 	s.x.mu.Lock()
 	t := &s.stream.tail
-	for _, b := range s.pieces {
+	for _, b := range s.chunks {
 		t.add(b)
 	}
-	t.shorten(s.keep)
+	t.trim(s.maxTail)
 	before := t.confirmed
 	if !s.stream.torn {
-		t.reach(s.stream.changed, s.from.Seen())
+		t.addMark(s.stream.changed, s.from.Seen())
 	}
 	if t.confirmed != before {
-		s.x.tellLocked()
+		s.x.notifyAckLocked()
 	}
 	s.x.mu.Unlock()
-	err := writeAll(s.w, s.pieces)
-	clear(s.pieces)
-	s.pieces = s.pieces[:0]
+	err := writeAll(s.w, s.chunks)
+	clear(s.chunks)
+	s.chunks = s.chunks[:0]
 	return err
 }
 
-func writeAll(w io.Writer, pieces [][]byte) error {
-	for _, b := range pieces {
+func writeAll(w io.Writer, chunks [][]byte) error {
+	for _, b := range chunks {
 		if _, err := w.Write(b); err != nil {
 			return err
 		}

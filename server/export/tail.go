@@ -21,7 +21,7 @@ type mark struct {
 }
 
 // maxMarks bounds memory for a replica that never acknowledges.
-const mostMarks = 4096
+const maxMarks = 4096
 
 // add appends b without copying it.
 func (t *tail) add(b []byte) {
@@ -30,12 +30,12 @@ func (t *tail) add(b []byte) {
 }
 
 // addMark records that the changes up to index end at offset.
-func (t *tail) reach(offset int64, index uint64) {
+func (t *tail) addMark(offset int64, index uint64) {
 	last := len(t.marks) - 1
 	switch {
 	case offset <= t.acked:
 		t.confirmed = index
-	case last >= 0 && (t.marks[last].offset == offset || last+1 == mostMarks):
+	case last >= 0 && (t.marks[last].offset == offset || last+1 == maxMarks):
 		t.marks[last] = mark{offset, index}
 	default:
 		t.marks = append(t.marks, mark{offset, index})
@@ -64,7 +64,7 @@ func (t *tail) drop(offset int64) {
 }
 
 // trim discards the oldest chunks until at most size bytes remain.
-func (t *tail) shorten(size int64) {
+func (t *tail) trim(size int64) {
 	for t.end-t.start > size {
 		t.drop(t.start + int64(len(t.chunks[0])))
 	}

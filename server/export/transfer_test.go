@@ -9,9 +9,9 @@ import (
 )
 
 // chunkedFile is a file written in several chunks.
-type pieces []string
+type chunkedFile []string
 
-func (p pieces) WriteTo(w io.Writer) (size int64, err error) {
+func (p chunkedFile) WriteTo(w io.Writer) (size int64, err error) {
 	for i := 0; i < len(p) && err == nil; i++ {
 		_, err = io.WriteString(w, p[i])
 		size += int64(len(p[i]))
@@ -29,7 +29,7 @@ func TestKeepAlive(t *testing.T) {
 		clock = clock.Add(time.Second / 2)
 		return clock
 	}}
-	file := pieces{"a", "b", "c", "d", "e"}
+	file := chunkedFile{"a", "b", "c", "d", "e"}
 	if err := sendSized(k, file); err != nil || sent.String() != "\n\n$5\r\nabcde" {
 		t.Errorf("%q, %v", sent.String(), err)
 	}

@@ -25,7 +25,7 @@ type Users interface {
 }
 
 // protectedModeText is the error for remote clients in protected mode.
-const denied = "this node is in protected mode: no password is set, so it serves only clients on its own machine; " +
+const protectedModeText = "this node is in protected mode: no password is set, so it serves only clients on its own machine; " +
 	"on that machine, set a password with CONFIG SET requirepass, or allow other machines with CONFIG SET protected-mode no; or start the node with --requirepass or --protected-mode no"
 
 const defaultUser = "default"
@@ -61,10 +61,10 @@ func (s *Server) authenticate(r *http.Request) (user string, ok bool) {
 }
 
 // require wraps h with a permission check for the equivalent Redis command.
-func (s *Server) as(h http.HandlerFunc, words ...string) http.HandlerFunc {
+func (s *Server) require(h http.HandlerFunc, words ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if err := s.Users.Permits(userOf(r), words...); err != nil {
-			s.refuse(w, err)
+			s.fail(w, err)
 			return
 		}
 		h(w, r)
@@ -73,15 +73,15 @@ func (s *Server) as(h http.HandlerFunc, words ...string) http.HandlerFunc {
 
 // requireLatest is like require, for requests that affect other nodes. A follower or new leader may
 // have a stale ACL, so it checks again after a read barrier.
-func (s *Server) forAll(h http.HandlerFunc, words ...string) http.HandlerFunc {
-	again := s.as(h, words...)
-	return s.as(func(w http.ResponseWriter, r *http.Request) {
+func (s *Server) requireLatest(h http.HandlerFunc, words ...string) http.HandlerFunc {
+	again := s.require(h, words...)
+	return s.require(func(w http.ResponseWriter, r *http.Request) {
 		if len(s.Cluster.Members()) > 1 { // a single node is always up to date
 			ctx, cancel := context.WithTimeout(r.Context(), commandTimeout)
 			defer cancel()
 			var other *api.NotLeaderError // a node that cannot serve reads falls back to its local ACL
 			if _, err := s.Cluster.FollowerBarrier(ctx); err != nil && !errors.As(err, &other) {
-				s.refuseMember(w, err)
+				s.writeMemberError(w, err)
 				return
 			}
 		}

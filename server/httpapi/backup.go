@@ -23,7 +23,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	o.Users = s.Users.Permits(userOf(r), "ACL", "LIST") == nil
 	b, err := s.Backups.Take(r.Context(), o)
 	if err != nil {
-		s.refuseBackup(w, err)
+		s.writeBackupError(w, err)
 		return
 	}
 	defer b.Release()
@@ -65,16 +65,16 @@ func backupOptions(query string) (o backup.Options, err error) {
 	return o, err
 }
 
-func (s *Server) refuseBackup(w http.ResponseWriter, err error) {
+func (s *Server) writeBackupError(w http.ResponseWriter, err error) {
 	switch {
 	case errors.Is(err, fsm.ErrFieldExpiry):
 		writeError(w, http.StatusConflict, err.Error()+"; with drop-field-expiry=true these fields stay for ever")
 	case errors.Is(err, backup.ErrBusy):
-		noLeader(w, err.Error())
+		unavailable(w, err.Error())
 	case isMoved(err):
-		noLeader(w, "this node answers no reads now; ask another one")
+		unavailable(w, "this node answers no reads now; ask another one")
 	default:
-		s.refuse(w, err)
+		s.fail(w, err)
 	}
 }
 
@@ -86,7 +86,7 @@ type download struct {
 }
 
 func (d *download) Write(b []byte) (int, error) {
-	if d.sent += len(b); d.sent >= muchData {
+	if d.sent += len(b); d.sent >= progressBytes {
 		d.sent = 0
 		_ = http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(writeTimeout)) // supported by all our connections
 	}

@@ -22,29 +22,29 @@ const (
 	jsonGrowth = 6
 	// maxJSONBytes limits JSON bodies, since parsing takes several times their size in memory.
 	// Larger values must be sent as raw bytes.
-	largestJSON = 100 << 20
+	maxJSONBytes = 100 << 20
 )
 
 // bodyFormat is how a PUT body encodes the value.
-type form int
+type bodyFormat int
 
 const (
-	asJSON  form = iota // {"value": …}
-	asBytes             // the body is the value
-	asSeen              // asJSON if the body is such an object, else asBytes
+	asJSON     bodyFormat = iota // {"value": …}
+	asBytes                      // the body is the value
+	autoDetect                   // asJSON if the body is such an object, else asBytes
 )
 
 // formatOf derives the body format from Content-Type. curl -d sends x-www-form-urlencoded by
 // default and strips newlines from files, so such a body must be JSON. curl -T and most libraries
 // send no Content-Type.
-func formOf(r *http.Request) (form, error) {
+func formatOf(r *http.Request) (bodyFormat, error) {
 	kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if err != nil && !errors.Is(err, mime.ErrInvalidMediaParameter) {
 		kind = "" // ignore a malformed header
 	}
 	switch {
 	case kind == "":
-		return asSeen, nil
+		return autoDetect, nil
 	case kind == "application/json", kind == "application/x-www-form-urlencoded":
 		return asJSON, nil
 	case strings.HasPrefix(kind, "multipart/"):
@@ -56,20 +56,20 @@ func formOf(r *http.Request) (form, error) {
 // readValue reads the value for key from the request body. On failure it writes the error response
 // and returns false.
 func (s *Server) readValue(w http.ResponseWriter, r *http.Request, key string) (value []byte, ok bool) {
-	f, err := formOf(r)
+	f, err := formatOf(r)
 	if err == nil {
-		err = codedBody(r)
+		err = checkEncoding(r)
 	}
 	if err != nil {
 		writeError(w, http.StatusUnsupportedMediaType, err.Error())
 		return nil, false
 	}
 	largest := s.MaxValue(len(key))
-	bound, inJSON := largest, min(jsonGrowth*largest+jsonSlack, largestJSON)
+	bound, inJSON := largest, min(jsonGrowth*largest+jsonSlack, maxJSONBytes)
 	switch f {
 	case asJSON:
 		bound = inJSON
-	case asSeen:
+	case autoDetect:
 		bound = max(largest, inJSON)
 	}
 	body, err := readBody(w, r, bound)
@@ -77,12 +77,12 @@ func (s *Server) readValue(w http.ResponseWriter, r *http.Request, key string) (
 		value, err = parseValue(f, body, bodyless(r))
 	}
 	switch {
-	case errors.Is(err, errLongJSON), isTooLarge(err) && f == asJSON && bound == largestJSON:
+	case errors.Is(err, errLongJSON), isTooLarge(err) && f == asJSON && bound == maxJSONBytes:
 		writeError(w, http.StatusRequestEntityTooLarge, errLongJSON.Error())
 	case isTooLarge(err), err == nil && int64(len(value)) > largest:
 		tooLarge(w, largest)
 	case err != nil:
-		refuseBody(w, err)
+		writeBodyError(w, err)
 	default:
 		return value, true
 	}
@@ -90,7 +90,7 @@ func (s *Server) readValue(w http.ResponseWriter, r *http.Request, key string) (
 }
 
 // checkEncoding rejects a compressed body.
-func codedBody(r *http.Request) error {
+func checkEncoding(r *http.Request) error {
 	if c := r.Header.Get("Content-Encoding"); c != "" && !strings.EqualFold(c, "identity") {
 		return fmt.Errorf("Content-Encoding %s is not supported: send the body uncompressed", c)
 	}
@@ -102,7 +102,7 @@ func bodyless(r *http.Request) bool {
 	return r.Header.Get("Content-Length") == "" && len(r.TransferEncoding) == 0
 }
 
-var errLongJSON = fmt.Errorf(`a JSON body can have at most %d bytes: send a longer value as raw bytes, with Content-Type %s`, largestJSON, octetStream)
+var errLongJSON = fmt.Errorf(`a JSON body can have at most %d bytes: send a longer value as raw bytes, with Content-Type %s`, maxJSONBytes, octetStream)
 
 // looksLikeValue reports whether body starts like {"value": …}.
 func looksLikeValue(body []byte) bool {
@@ -112,21 +112,21 @@ func looksLikeValue(body []byte) bool {
 }
 
 // parseValue extracts the value from a body.
-func parseValue(f form, body []byte, bodyless bool) ([]byte, error) {
+func parseValue(f bodyFormat, body []byte, bodyless bool) ([]byte, error) {
 	if f == asBytes && !bodyless {
 		return body, nil
 	}
 	if bodyless {
 		return nil, errors.New(`the body is missing: send {"value": …} as JSON, or raw bytes (curl -T FILE)`)
 	}
-	if f == asSeen && len(body) > largestJSON {
+	if f == autoDetect && len(body) > maxJSONBytes {
 		if looksLikeValue(body) {
 			return nil, errLongJSON
 		}
 		return body, nil
 	}
 	fields, err := parseObject(body, "value", "encoding")
-	if _, has := fields["value"]; f == asSeen && (err != nil || !has) {
+	if _, has := fields["value"]; f == autoDetect && (err != nil || !has) {
 		return body, nil
 	}
 	if err != nil {
@@ -140,7 +140,7 @@ func readBody(w http.ResponseWriter, r *http.Request, bound int64) ([]byte, erro
 	if r.ContentLength > bound {
 		return nil, &http.MaxBytesError{Limit: bound}
 	}
-	body, err := readAll(http.MaxBytesReader(w, r.Body, bound), r.ContentLength, func() { goOn(w) })
+	body, err := readAll(http.MaxBytesReader(w, r.Body, bound), r.ContentLength, func() { extendDeadlines(w) })
 	switch {
 	case errors.Is(err, errBusy):
 		return nil, err
@@ -154,20 +154,20 @@ func readBody(w http.ResponseWriter, r *http.Request, bound int64) ([]byte, erro
 
 // readAll is like io.ReadAll, but never allocates more than twice what it has read, whatever size
 // was announced. It calls progress after every progressBytes.
-func readAll(r io.Reader, announced int64, much func()) ([]byte, error) {
+func readAll(r io.Reader, announced int64, progress func()) ([]byte, error) {
 	b := make([]byte, 0, 512)
-	for next := muchData; ; {
+	for next := progressBytes; ; {
 		if len(b) == cap(b) {
-			room := 2 * cap(b)
+			capacity := 2 * cap(b)
 			if n := int(announced) + 1; n > len(b) { // one extra byte to detect EOF
-				room = min(room, n)
+				capacity = min(capacity, n)
 			}
-			b = resp.AppendInSteps(make([]byte, 0, room), b)
+			b = resp.AppendInSteps(make([]byte, 0, capacity), b)
 		}
 		n, err := r.Read(b[len(b):cap(b)])
 		if b = b[:len(b)+n]; len(b) >= next {
-			next = len(b) + muchData
-			much()
+			next = len(b) + progressBytes
+			progress()
 		}
 		if err == io.EOF {
 			return b, nil
@@ -180,21 +180,21 @@ func readAll(r io.Reader, announced int64, much func()) ([]byte, error) {
 
 // progressBytes is the transfer volume after which a request's deadlines are extended. A client
 // that transfers less within readTimeout is too slow.
-const muchData = 16 << 20
+const progressBytes = 16 << 20
 
 // extendDeadlines restarts the timeouts of a request that is making progress.
-func goOn(w http.ResponseWriter) {
+func extendDeadlines(w http.ResponseWriter) {
 	c, now := http.NewResponseController(w), time.Now()
 	_ = c.SetReadDeadline(now.Add(readTimeout)) // supported by all our connections
 	_ = c.SetWriteDeadline(now.Add(writeTimeout))
 }
 
 // writeBodyError responds to an error from reading the body.
-func refuseBody(w http.ResponseWriter, err error) {
+func writeBodyError(w http.ResponseWriter, err error) {
 	var large *http.MaxBytesError
 	switch {
 	case errors.Is(err, errBusy):
-		noLeader(w, err.Error())
+		unavailable(w, err.Error())
 	case errors.As(err, &large):
 		writeError(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("the body is too large: at most %d bytes are allowed", large.Limit))
 	case errors.Is(err, os.ErrDeadlineExceeded):

@@ -54,7 +54,7 @@ func TestNoBody(t *testing.T) {
 	}
 }
 
-func TestJSONMistakes(t *testing.T) {
+func TestInvalidJSON(t *testing.T) {
 	url := start(t, &node{})
 	for _, tt := range []struct{ body, want string }{
 		{"", "the body is empty"}, {" ", "the body is empty"}, {"[1]", "the body is an array"}, {"7", "the body is a number"}, {"null", "the body is null"},
@@ -176,7 +176,7 @@ func TestUnreadableRequests(t *testing.T) {
 }
 
 // A value that looks like a net/http error is returned unchanged, on new and reused connections.
-func TestValueLikeARefusal(t *testing.T) {
+func TestValueResemblingHTTPError(t *testing.T) {
 	n := &node{keys: make(map[string]string)}
 	url := start(t, n)
 	refusal := "HTTP/1.1 400 Bad Request" + plainHeaders + "400 Bad Request"
@@ -198,7 +198,7 @@ func FuzzBody(f *testing.F) {
 		f.Add([]byte(seed), uint8(len(seed)))
 	}
 	f.Fuzz(func(t *testing.T, body []byte, how uint8) {
-		value, err := parseValue(form(how%3), body, how%7 == 6)
+		value, err := parseValue(bodyFormat(how%3), body, how%7 == 6)
 		if err != nil {
 			if strings.ContainsAny(err.Error(), "\r\n") && !bytes.ContainsAny(body, "\r\n") || !utf8.ValidString(err.Error()) {
 				t.Errorf("not one line of text: %q", err)
@@ -216,8 +216,8 @@ func FuzzBody(f *testing.F) {
 			text, isText = in.Value.(string)
 		}
 		switch {
-		case bytes.Equal(value, body) && form(how%3) != asJSON:
-		case form(how%3) == asBytes:
+		case bytes.Equal(value, body) && bodyFormat(how%3) != asJSON:
+		case bodyFormat(how%3) == asBytes:
 			t.Errorf("bytes %q became %q", body, value)
 		case isText && in.Encoding == nil && text != string(value):
 			t.Errorf("%q: got %q, want %q", body, value, text)

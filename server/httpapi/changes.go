@@ -25,8 +25,8 @@ const (
 	eventStream = "text/event-stream"
 	ndjson      = "application/x-ndjson"
 	// maxFilters limits how often a query parameter may be repeated.
-	mostFilters = 256
-	databases   = 16
+	maxFilters = 256
+	databases  = 16
 )
 
 var valueTypes = []string{"string", "list", "set", "zset", "hash", "stream"}
@@ -49,7 +49,7 @@ func (s *Server) changes(w http.ResponseWriter, r *http.Request) {
 		if end.Status == http.StatusServiceUnavailable {
 			w.Header().Set("Retry-After", "1")
 		}
-		writeJSON(w, end.Status, end.refusalJSON)
+		writeJSON(w, end.Status, end.feedErrorJSON)
 		return
 	}
 	defer feed.Close()
@@ -74,8 +74,8 @@ func queryOf(r *http.Request) (q export.Query, sse bool, err error) {
 	}
 	sse = strings.Contains(strings.ToLower(strings.Join(r.Header.Values("Accept"), ",")), eventStream)
 	for name, all := range values {
-		if len(all) > mostFilters {
-			return q, false, fmt.Errorf("a parameter may be given %d times at most", mostFilters)
+		if len(all) > maxFilters {
+			return q, false, fmt.Errorf("a parameter may be given %d times at most", maxFilters)
 		}
 		if len(all) > 1 && (name == "from" || name == "format") {
 			return q, false, fmt.Errorf("%s may be given only once", name)
@@ -123,27 +123,27 @@ func setParameter(q *export.Query, sse *bool, name, value string) error {
 type endJSON struct {
 	Event  string `json:"event"`
 	Status int    `json:"status"`
-	refusalJSON
+	feedErrorJSON
 }
 
-type refusalJSON struct {
+type feedErrorJSON struct {
 	Error  string `json:"error"`
 	Oldest string `json:"oldest,omitempty"`
 }
 
-const wayOn = "; another node may still have them; if none has, take a backup (GET /backup), and go on with its Backup-Index as from"
+const goneHint = "; another node may still have them; if none has, take a backup (GET /backup), and go on with its Backup-Index as from"
 
 func endOf(err error) endJSON {
-	end := endJSON{Event: "end", Status: http.StatusServiceUnavailable, refusalJSON: refusalJSON{Error: err.Error()}}
+	end := endJSON{Event: "end", Status: http.StatusServiceUnavailable, feedErrorJSON: feedErrorJSON{Error: err.Error()}}
 	var gone *export.GoneError
 	var denied resp.Error
 	switch {
 	case errors.As(err, &gone):
 		end.Status, end.Oldest = http.StatusGone, gone.Oldest.String()
-		end.Error += wayOn
+		end.Error += goneHint
 	case errors.Is(err, export.ErrSlow):
 		end.Status = http.StatusTooManyRequests
-	case errors.Is(err, export.ErrForeign):
+	case errors.Is(err, export.ErrInvalidCursor):
 		end.Status = http.StatusConflict
 	case errors.Is(err, export.ErrOff):
 		end.Status = http.StatusNotImplemented

@@ -15,15 +15,15 @@ import (
 
 // A reader must accept each chunk within stallTimeout, and the final event within endTimeout.
 const (
-	stallTime = time.Minute
-	endTime   = time.Second
-	eventPart = 32 << 10
+	stallTimeout   = time.Minute
+	endTimeout     = time.Second
+	eventChunkSize = 32 << 10
 )
 
 // events is an export.Sink that writes NDJSON or server-sent events.
 type events struct {
 	out *bufio.Writer // errors are sticky, so only an event's last write is checked
-	to  *pacedWriter
+	to  *deadlineWriter
 	sse bool
 }
 
@@ -38,9 +38,9 @@ func beginEvents(w http.ResponseWriter, sse bool) *events {
 	h.Set("Connection", "close") // the handler takes over the connection's deadlines
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("X-Accel-Buffering", "no") // disable nginx buffering
-	to := &pacedWriter{w: w, control: http.NewResponseController(w)}
+	to := &deadlineWriter{w: w, control: http.NewResponseController(w)}
 	_ = to.control.SetReadDeadline(time.Time{}) // supported by all our connections
-	return &events{out: bufio.NewWriterSize(to, eventPart), to: to, sse: sse}
+	return &events{out: bufio.NewWriterSize(to, eventChunkSize), to: to, sse: sse}
 }
 
 // begin writes the fields common to all events.
@@ -63,15 +63,15 @@ func (e *events) finish(last string) error {
 func (e *events) Change(c *export.Change) error {
 	e.begin("change", c.Cursor)
 	fmt.Fprintf(e.out, `,"time":%d,"db":%d,"type":"%s","cause":"%s","more":%t`, c.Time, c.DB, c.Type, c.Cause, c.More)
-	e.words("keys", "key_encoding", c.Keys)
+	e.writeList("keys", "key_encoding", c.Keys)
 	if c.Command != nil {
-		e.words("command", "encoding", c.Command)
+		e.writeList("command", "encoding", c.Command)
 	}
 	return e.finish("}\n")
 }
 
 // writeList writes a JSON array of strings. If any element is not UTF-8, all are base64-encoded.
-func (e *events) words(name, encoding string, list [][]byte) {
+func (e *events) writeList(name, encoding string, list [][]byte) {
 	binary := slices.ContainsFunc(list, func(word []byte) bool { return !utf8.Valid(word) })
 	write := func(part []byte) bool {
 		_, err := e.out.Write(part)
@@ -115,20 +115,20 @@ func (e *events) Flush() error {
 	return e.to.control.Flush()
 }
 
-func (e *events) Cut() { e.to.cut() }
+func (e *events) Interrupt() { e.to.interrupt() }
 
 // end writes the final event, best effort.
 func (e *events) end(why endJSON) {
 	if e.sse {
 		e.out.WriteString("event: end\ndata: ")
 	}
-	if e.finish(string(line(why))) == nil {
+	if e.finish(string(jsonLine(why))) == nil {
 		_ = e.Flush() // the reader may be gone
 	}
 }
 
 // deadlineWriter applies a deadline to each write instead of the whole response.
-type pacedWriter struct {
+type deadlineWriter struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
 
@@ -136,22 +136,22 @@ type pacedWriter struct {
 	ending bool // guarded by mu; the deadline is no longer extended
 }
 
-func (p *pacedWriter) Write(b []byte) (int, error) {
+func (p *deadlineWriter) Write(b []byte) (int, error) {
 	p.extend()
 	return p.w.Write(b)
 }
 
-func (p *pacedWriter) extend() {
+func (p *deadlineWriter) extend() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.ending {
-		_ = p.control.SetWriteDeadline(time.Now().Add(stallTime))
+		_ = p.control.SetWriteDeadline(time.Now().Add(stallTimeout))
 	}
 }
 
-func (p *pacedWriter) cut() {
+func (p *deadlineWriter) interrupt() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.ending = true
-	_ = p.control.SetWriteDeadline(time.Now().Add(endTime))
+	_ = p.control.SetWriteDeadline(time.Now().Add(endTimeout))
 }

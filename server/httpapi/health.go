@@ -26,15 +26,15 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
 	defer cancel()
 	if reason := s.stuck(); reason != "" {
-		noLeader(w, "not ready: "+reason)
+		unavailable(w, "not ready: "+reason)
 		return
 	}
 	if _, err := s.Cluster.FollowerBarrier(ctx); err != nil {
-		noLeader(w, "not ready: "+s.missing(r.Context(), err))
+		unavailable(w, "not ready: "+s.notReadyReason(r.Context(), err))
 		return
 	}
-	if r.URL.Query().Has("voter") && !s.votes(r.Context()) {
-		noLeader(w, "not ready: this node has no vote: it is a learner, or has not caught up yet")
+	if r.URL.Query().Has("voter") && !s.isVoter(r.Context()) {
+		unavailable(w, "not ready: this node has no vote: it is a learner, or has not caught up yet")
 		return
 	}
 	writeJSON(w, http.StatusOK, healthJSON{"ready"})
@@ -50,13 +50,13 @@ func (s *Server) safeToStop(w http.ResponseWriter, r *http.Request) {
 	case errors.As(err, &refused) && refused.Final:
 		writeError(w, http.StatusConflict, "not safe to stop: "+err.Error())
 	default:
-		noLeader(w, "not safe to stop: "+err.Error())
+		unavailable(w, "not safe to stop: "+err.Error())
 	}
 }
 
 // isVoter reports whether this node is a voter. It uses Status because Members still lists a node
 // as a voter after it restarts with an older copy of its data.
-func (s *Server) votes(ctx context.Context) bool {
+func (s *Server) isVoter(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	status := s.Cluster.Status(ctx)
@@ -76,7 +76,7 @@ func (s *Server) stuck() string {
 const noLeaderKnown = "no leader is known: one is being elected, or a majority of the nodes cannot be reached"
 
 // notReadyReason explains a failed barrier.
-func (s *Server) missing(ctx context.Context, err error) string {
+func (s *Server) notReadyReason(ctx context.Context, err error) string {
 	if errors.Is(err, api.ErrShutdown) {
 		return err.Error()
 	}

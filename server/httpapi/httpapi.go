@@ -85,7 +85,7 @@ const (
 
 // maxHeaderBytes limits the request line, which contains the key, plus the headers; net/http adds 4
 // KiB. With the 1 MiB default, 10,000 unauthenticated clients could consume 10 GB.
-const headerBytes = 64 << 10
+const maxHeaderBytes = 64 << 10
 
 // Server is the HTTP API server.
 type Server struct {
@@ -102,23 +102,23 @@ type Server struct {
 func New(o Options) *Server {
 	s := &Server{Options: o}
 	s.routes = s.makeRoutes()
-	s.bodies.most = o.MaxBodies
+	s.bodies.max = o.MaxBodies
 	// Prevent CSRF against a node on the user's machine. Only browsers send origin headers, so
 	// other clients are unaffected.
 	protection := http.NewCrossOriginProtection()
 	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		writeError(w, http.StatusForbidden, "web pages from another origin may not change anything here")
 	}))
-	s.handler = protection.Handler(http.HandlerFunc(s.answer))
+	s.handler = protection.Handler(http.HandlerFunc(s.dispatch))
 	s.http = http.Server{
 		Handler:           s,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    headerBytes,
-		ConnContext:       noteConn,
-		ConnState:         noteState,
+		MaxHeaderBytes:    maxHeaderBytes,
+		ConnContext:       withConn,
+		ConnState:         onConnState,
 		// OPTIONS * gets a 404 like any unknown path.
 		DisableGeneralOptionsHandler: true,
 		ErrorLog:                     slog.NewLogLogger(o.Logger.Handler(), slog.LevelDebug),
@@ -149,8 +149,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	begin(r)
-	body := s.bodies.of(r.Body)
+	enterHandler(r)
+	body := s.bodies.wrap(r.Body)
 	defer body.release()
 	r.Body = body
 	s.handler.ServeHTTP(w, r)
@@ -158,7 +158,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // rejectQuery rejects a request that has query parameters and reports whether it did. Ignoring them
 // could do something the client did not intend.
-func refuseQuery(w http.ResponseWriter, r *http.Request, hint string) bool {
+func rejectQuery(w http.ResponseWriter, r *http.Request, hint string) bool {
 	if r.URL.RawQuery == "" && !r.URL.ForceQuery {
 		return false
 	}
@@ -166,7 +166,7 @@ func refuseQuery(w http.ResponseWriter, r *http.Request, hint string) bool {
 	return true
 }
 
-func refuseMethod(w http.ResponseWriter, r *http.Request, allowed ...string) {
+func rejectMethod(w http.ResponseWriter, r *http.Request, allowed ...string) {
 	list := strings.Join(allowed, ", ")
 	w.Header().Set("Allow", list)
 	writeError(w, http.StatusMethodNotAllowed, "method "+r.Method+" is not allowed here; use "+list)

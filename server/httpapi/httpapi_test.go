@@ -234,7 +234,7 @@ func expect(t *testing.T, method, url, body string, status int, want string, hea
 	return res
 }
 
-func TestSeedsWalk(t *testing.T) {
+func TestKeyLifecycle(t *testing.T) {
 	url := start(t, &node{})
 	expect(t, "PUT", url+"/key/mykey", `{"value": "myvalue"}`, 200, `{"key":"mykey"}`, "Content-Type: application/json")
 	expect(t, "GET", url+"/key/mykey", "", 200, `{"key":"mykey","value":"myvalue"}`)
@@ -432,7 +432,7 @@ func TestChunkedBodyIsBounded(t *testing.T) {
 	}
 }
 
-func TestErrorsFromBelow(t *testing.T) {
+func TestErrorStatus(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		reply  string
@@ -516,7 +516,7 @@ func TestRedirect(t *testing.T) {
 }
 
 // A node that becomes leader just after rejecting a command retries it.
-func TestLeaderSinceThen(t *testing.T) {
+func TestRetryAfterBecomingLeader(t *testing.T) {
 	n := &node{known: true, self: true}
 	n.answer = func(args [][]byte) ([]byte, error) {
 		n.answer = nil
@@ -698,7 +698,7 @@ func TestUsers(t *testing.T) {
 }
 
 // Cross-origin requests cannot change anything.
-func TestBrowsersElsewhere(t *testing.T) {
+func TestCrossOriginRequests(t *testing.T) {
 	n := &node{}
 	url := start(t, n)
 	expect(t, "POST", url+"/leave", "", 403, `…`, "Sec-Fetch-Site: cross-site")
@@ -763,7 +763,7 @@ func or(n, other int) int {
 }
 
 // If all connections are active, a new connection displaces the first to become idle.
-func TestRoomComesLater(t *testing.T) {
+func TestWaitsForIdleConnection(t *testing.T) {
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -783,8 +783,8 @@ func TestRoomComesLater(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	noteState(first, http.StateNew)
-	noteState(first, http.StateActive)
+	onConnState(first, http.StateNew)
+	onConnState(first, http.StateActive)
 	dial()
 	accepted := make(chan error, 1)
 	go func() {
@@ -797,7 +797,7 @@ func TestRoomComesLater(t *testing.T) {
 		waits = ln.wanted
 		ln.mu.Unlock()
 	}
-	noteState(first, http.StateIdle)
+	onConnState(first, http.StateIdle)
 	select {
 	case err := <-accepted:
 		if err != nil {
@@ -809,7 +809,7 @@ func TestRoomComesLater(t *testing.T) {
 }
 
 // Idle connections, new or reused, do not lock others out. Active connections are not closed.
-func TestQuietConnectionsMakeRoom(t *testing.T) {
+func TestIdleConnectionsAreDisplaced(t *testing.T) {
 	url := start(t, &node{connections: 3})
 	host := strings.TrimPrefix(url, "http://")
 	dial := func() net.Conn {
@@ -852,17 +852,17 @@ func TestQuietConnectionsMakeRoom(t *testing.T) {
 // Oversized headers or URLs are rejected.
 func TestHeadersAreBounded(t *testing.T) {
 	url := start(t, &node{})
-	long := strings.Repeat("x", headerBytes+8192)
+	long := strings.Repeat("x", maxHeaderBytes+8192)
 	for name, request := range map[string]string{
 		"address": "GET /key/" + long + " HTTP/1.1\r\nHost: x\r\n\r\n",
 		"header":  "GET /healthz HTTP/1.1\r\nHost: x\r\nX: " + long + "\r\n\r\n",
-		"many":    "GET /healthz HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("A: b\r\n", headerBytes/4) + "\r\n",
+		"many":    "GET /healthz HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("A: b\r\n", maxHeaderBytes/4) + "\r\n",
 	} {
 		if res := rawRequest(t, url, request); res.StatusCode != 431 {
 			t.Errorf("%s: status %d, want 431", name, res.StatusCode)
 		}
 	}
-	expect(t, "GET", url+"/key/"+strings.Repeat("k", headerBytes-1024), "", 404, `…`)
+	expect(t, "GET", url+"/key/"+strings.Repeat("k", maxHeaderBytes-1024), "", 404, `…`)
 }
 
 // Request bodies share one memory budget, which is released when a request ends.

@@ -16,10 +16,10 @@ const (
 	replayed       = "Idempotent-Replayed"
 )
 
-const longestIdempotencyKey = 255
+const maxIdempotencyKeyLen = 255
 
 // rejectIdempotencyKey rejects a write with a malformed idempotency key and reports whether it did.
-func refuseIdempotencyKey(w http.ResponseWriter, r *http.Request) bool {
+func rejectIdempotencyKey(w http.ResponseWriter, r *http.Request) bool {
 	if _, ok := idempotencyKeyOf(r); ok {
 		return false
 	}
@@ -39,7 +39,7 @@ func idempotencyKeyOf(r *http.Request) (key string, ok bool) {
 		key, ok = unquote(key[1:])
 	}
 	printable := !strings.ContainsFunc(key, func(c rune) bool { return c < ' ' || c > '~' })
-	return key, ok && printable && key != "" && len(key) <= longestIdempotencyKey
+	return key, ok && printable && key != "" && len(key) <= maxIdempotencyKeyLen
 }
 
 // unquote parses a quoted string whose opening quote has been removed. Nothing may follow the

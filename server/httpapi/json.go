@@ -23,7 +23,7 @@ func parseObject(body []byte, known ...string) (object, error) {
 	}
 	var whole json.RawMessage
 	if err := json.Unmarshal(body, &whole); err != nil {
-		return nil, noJSON(body, err)
+		return nil, syntaxError(body, err)
 	}
 	if kind := kindOf(whole); kind != "an object" {
 		return nil, errors.New("the body is " + kind + ", not a JSON object")
@@ -56,7 +56,7 @@ func (o object) add(name string, value json.RawMessage, known []string) error {
 }
 
 // syntaxError converts an error from json.Unmarshal into a message for the client.
-func noJSON(body []byte, err error) error {
+func syntaxError(body []byte, err error) error {
 	var syntax *json.SyntaxError
 	switch {
 	case len(bytes.TrimSpace(body)) == 0:
@@ -110,7 +110,7 @@ func (o object) text(name string) (string, error) {
 }
 
 // boolean returns a boolean field, or false if it is missing.
-func (o object) truth(name string) (bool, error) {
+func (o object) boolean(name string) (bool, error) {
 	if !o.has(name) {
 		return false, nil
 	}
@@ -178,11 +178,11 @@ func (o object) value() ([]byte, error) {
 }
 
 func writeJSON(w http.ResponseWriter, status int, v any) {
-	writeBody(w, status, "application/json", line(v))
+	writeBody(w, status, "application/json", jsonLine(v))
 }
 
 // jsonLine encodes v as JSON, followed by a newline.
-func line(v any) []byte {
+func jsonLine(v any) []byte {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
@@ -197,12 +197,12 @@ func writeBody(w http.ResponseWriter, status int, kind string, body []byte) {
 	h.Set("Content-Length", fmt.Sprint(len(body)))
 	h.Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)
-	for len(body) > muchData {
-		if _, err := w.Write(body[:muchData]); err != nil {
+	for len(body) > progressBytes {
+		if _, err := w.Write(body[:progressBytes]); err != nil {
 			return
 		}
-		body = body[muchData:]
-		goOn(w)
+		body = body[progressBytes:]
+		extendDeadlines(w)
 	}
 	_, _ = w.Write(body) // the client may be gone
 }

@@ -16,7 +16,7 @@ import (
 
 // key handles /key/{key}. key is percent-decoded but not otherwise normalized.
 func (s *Server) key(w http.ResponseWriter, r *http.Request, key string) {
-	if refuseQuery(w, r, "write a question mark in a key as %3F") || refuseConditions(w, r) || refuseIdempotencyKey(w, r) {
+	if rejectQuery(w, r, "write a question mark in a key as %3F") || rejectConditions(w, r) || rejectIdempotencyKey(w, r) {
 		return
 	}
 	switch r.Method {
@@ -27,13 +27,13 @@ func (s *Server) key(w http.ResponseWriter, r *http.Request, key string) {
 	case http.MethodDelete:
 		s.deleteKey(w, r, key)
 	default:
-		refuseMethod(w, r, http.MethodGet, http.MethodHead, http.MethodPut, http.MethodDelete)
+		rejectMethod(w, r, http.MethodGet, http.MethodHead, http.MethodPut, http.MethodDelete)
 	}
 }
 
 // rejectConditions rejects conditional and partial writes, and reports whether it did. Ignoring
 // their headers could destroy data.
-func refuseConditions(w http.ResponseWriter, r *http.Request) bool {
+func rejectConditions(w http.ResponseWriter, r *http.Request) bool {
 	if r.Method != http.MethodPut && r.Method != http.MethodDelete {
 		return false
 	}
@@ -133,12 +133,12 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request, key string, args ...
 		if err == nil {
 			return reply, true
 		}
-		if exceeds(err) { // the limit was lowered concurrently
+		if isCommandTooLarge(err) { // the limit was lowered concurrently
 			tooLarge(w, s.MaxValue(len(key)))
 			return resp.Value{}, false
 		}
 		if !isMoved(err) {
-			s.refuse(w, err)
+			s.fail(w, err)
 			return resp.Value{}, false
 		}
 		if m, self, known := s.Cluster.Leader(); known && !self {
@@ -146,7 +146,7 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request, key string, args ...
 			return resp.Value{}, false
 		}
 	}
-	noLeader(w, "the leader is changing; try again")
+	unavailable(w, "the leader is changing; try again")
 	return resp.Value{}, false
 }
 

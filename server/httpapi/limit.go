@@ -24,7 +24,7 @@ type limited struct {
 	closed chan struct{}
 
 	mu     sync.Mutex
-	quiet  list.List // guarded by mu; idle *limitedConns, oldest first
+	idle   list.List // guarded by mu; idle *limitedConns, oldest first
 	wanted bool      // guarded by mu; Accept is waiting for a connection to become idle
 }
 
@@ -47,7 +47,7 @@ func (l *limited) Accept() (net.Conn, error) {
 		l.wanted = false
 		l.mu.Unlock()
 	}
-	return &limitedConn{answering: answering{Conn: c}, ln: l, release: sync.OnceFunc(func() { <-l.slots })}, nil
+	return &limitedConn{jsonErrorConn: jsonErrorConn{Conn: c}, ln: l, release: sync.OnceFunc(func() { <-l.slots })}, nil
 }
 
 func (l *limited) Close() error {
@@ -60,7 +60,7 @@ func (l *limited) Close() error {
 func (l *limited) shed() {
 	l.mu.Lock()
 	var c *limitedConn
-	if first := l.quiet.Front(); first != nil {
+	if first := l.idle.Front(); first != nil {
 		c = first.Value.(*limitedConn)
 		l.removeLocked(c)
 	} else {
@@ -73,37 +73,37 @@ func (l *limited) shed() {
 }
 
 // setState records a connection's state, and closes an idle connection if Accept needs its slot.
-func (l *limited) note(c *limitedConn, state http.ConnState) {
+func (l *limited) setState(c *limitedConn, state http.ConnState) {
 	l.mu.Lock()
 	l.removeLocked(c)
-	quiet := state == http.StateNew || state == http.StateIdle
-	gives := quiet && l.wanted
-	if gives {
+	idle := state == http.StateNew || state == http.StateIdle
+	displace := idle && l.wanted
+	if displace {
 		l.wanted = false
-	} else if quiet {
-		c.place = l.quiet.PushBack(c)
+	} else if idle {
+		c.elem = l.idle.PushBack(c)
 	}
 	l.mu.Unlock()
-	if gives {
+	if displace {
 		c.Close()
 	}
 }
 
 func (l *limited) removeLocked(c *limitedConn) {
-	if c.place != nil {
-		l.quiet.Remove(c.place)
-		c.place = nil
+	if c.elem != nil {
+		l.idle.Remove(c.elem)
+		c.elem = nil
 	}
 }
 
 type limitedConn struct {
-	answering
+	jsonErrorConn
 	ln      *limited
 	release func()
-	place   *list.Element // guarded by ln.mu; element in ln.idle, or nil
+	elem    *list.Element // guarded by ln.mu; element in ln.idle, or nil
 }
 
-func (c *limitedConn) state(state http.ConnState) { c.ln.note(c, state) }
+func (c *limitedConn) state(state http.ConnState) { c.ln.setState(c, state) }
 
 func (c *limitedConn) Close() error {
 	defer c.release()
@@ -115,13 +115,13 @@ var errBusy = errors.New("too many large requests at once; nothing was done")
 
 // budget limits the total memory used by request bodies.
 type budget struct {
-	most int64
+	max  int64
 	used atomic.Int64
 }
 
 // wrap returns a body whose bytes count against the budget until release. Read fails with errBusy
 // if the budget is exceeded.
-func (b *budget) of(body io.ReadCloser) *budgeted { return &budgeted{ReadCloser: body, budget: b} }
+func (b *budget) wrap(body io.ReadCloser) *budgeted { return &budgeted{ReadCloser: body, budget: b} }
 
 type budgeted struct {
 	io.ReadCloser
@@ -132,7 +132,7 @@ type budgeted struct {
 func (r *budgeted) Read(p []byte) (int, error) {
 	n, err := r.ReadCloser.Read(p)
 	r.taken += int64(n)
-	if r.budget.used.Add(int64(n)) > r.budget.most {
+	if r.budget.used.Add(int64(n)) > r.budget.max {
 		return n, errBusy
 	}
 	return n, err

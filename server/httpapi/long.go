@@ -13,7 +13,7 @@ const longValue = 768 << 10
 
 // writeLong streams a key and its large value as JSON.
 func writeLong(w http.ResponseWriter, key keyName, value []byte) {
-	before := line(key)
+	before := jsonLine(key)
 	before = append(before[:len(before)-len("}\n")], `,"value":"`...)
 	each, after := eachText, "\"}\n"
 	if !utf8.Valid(value) {
@@ -32,9 +32,9 @@ func writeLong(w http.ResponseWriter, key keyName, value []byte) {
 	_, _ = w.Write(before) // the next write reports any error
 	sent := 0
 	each(value, func(part []byte) bool {
-		if sent += len(part); sent >= muchData {
+		if sent += len(part); sent >= progressBytes {
 			sent = 0
-			goOn(w)
+			extendDeadlines(w)
 		}
 		_, err := w.Write(part)
 		return err == nil
@@ -49,7 +49,7 @@ func eachText(value []byte, fn func(part []byte) bool) {
 		for n < len(value) && !utf8.RuneStart(value[n]) {
 			n--
 		}
-		quoted := line(string(value[:n]))
+		quoted := jsonLine(string(value[:n]))
 		more = fn(quoted[1 : len(quoted)-len("\"\n")])
 		value = value[n:]
 	}

@@ -51,10 +51,10 @@ func TestLongValues(t *testing.T) {
 // PUT's JSON.
 func TestLongJSON(t *testing.T) {
 	for begin, want := range map[string]error{"x": nil, "": nil, " {\n \"value\" : \"": errLongJSON, `{"encoding":"`: errLongJSON, `{"name":"`: nil} {
-		body := append([]byte(begin), bytes.Repeat([]byte("\xff"), largestJSON)...)
-		got, err := parseValue(asSeen, body, false)
+		body := append([]byte(begin), bytes.Repeat([]byte("\xff"), maxJSONBytes)...)
+		got, err := parseValue(autoDetect, body, false)
 		if begin == "" {
-			body = body[:largestJSON]
+			body = body[:maxJSONBytes]
 		}
 		if !errors.Is(err, want) || err == nil && len(got) != len(body) {
 			t.Errorf("%q and 100 MB: %d bytes, %v", begin, len(got), err)

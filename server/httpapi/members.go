@@ -31,7 +31,7 @@ func (s *Server) join(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), memberTimeout)
 	defer cancel()
 	if err := s.Cluster.Join(ctx, in); err != nil {
-		s.refuseMember(w, err)
+		s.writeMemberError(w, err)
 		return
 	}
 	role := "voter"
@@ -61,10 +61,10 @@ func (s *Server) joinRequest(fields object) (in api.JoinRequest, err error) {
 			return in, fmt.Errorf("%q: %w", f.name, err)
 		}
 	}
-	if in.Learner, err = fields.truth("learner"); err != nil {
+	if in.Learner, err = fields.boolean("learner"); err != nil {
 		return in, err
 	}
-	if in.Force, err = fields.truth("force"); err == nil && in.Force && in.Learner {
+	if in.Force, err = fields.boolean("force"); err == nil && in.Force && in.Learner {
 		err = errors.New(`"force" is for voters and cannot be combined with "learner"`)
 	}
 	return in, err
@@ -73,12 +73,12 @@ func (s *Server) joinRequest(fields object) (in api.JoinRequest, err error) {
 // readFields parses the JSON body of a membership request; form is an example body for error
 // messages. On failure it writes the error response and returns false.
 func readFields(w http.ResponseWriter, r *http.Request, form string, known ...string) (object, bool) {
-	if refuseQuery(w, r, "send everything in the body") {
+	if rejectQuery(w, r, "send everything in the body") {
 		return nil, false
 	}
 	body, err := readBody(w, r, maxRequest)
 	if err != nil {
-		refuseBody(w, err)
+		writeBodyError(w, err)
 		return nil, false
 	}
 	// curl -d "$UNSET" sends an empty form, which must not remove this node.
@@ -105,7 +105,7 @@ func (s *Server) leave(w http.ResponseWriter, r *http.Request) {
 	if err == nil && fields != nil && id == "" {
 		err = errors.New(`"node_id" is missing; to remove this node, send no body`)
 	}
-	force, forceErr := fields.truth("force")
+	force, forceErr := fields.boolean("force")
 	err = cmp.Or(err, forceErr)
 	if err != nil {
 		writeError(w, http.StatusBadRequest, err.Error())
@@ -119,11 +119,11 @@ func (s *Server) leave(w http.ResponseWriter, r *http.Request) {
 	}
 	if err := leave(ctx, id); err != nil {
 		var refused *api.RefusedError
-		if errors.As(err, &refused) && id != "" && !s.knows(id) {
+		if errors.As(err, &refused) && id != "" && !s.isMember(id) {
 			writeError(w, http.StatusNotFound, refused.Reason)
 			return
 		}
-		s.refuseMember(w, err)
+		s.writeMemberError(w, err)
 		return
 	}
 	writeJSON(w, http.StatusOK, struct {
@@ -132,22 +132,22 @@ func (s *Server) leave(w http.ResponseWriter, r *http.Request) {
 }
 
 // isMember reports whether id is a member, according to local state.
-func (s *Server) knows(id string) bool {
+func (s *Server) isMember(id string) bool {
 	return slices.ContainsFunc(s.Cluster.Members(), func(m api.MemberStatus) bool { return m.ID == id })
 }
 
 // writeMemberError responds to a failed membership change. Changes are forwarded to the leader, so
 // a redirect means that the leader changed and the client should retry.
-func (s *Server) refuseMember(w http.ResponseWriter, err error) {
+func (s *Server) writeMemberError(w http.ResponseWriter, err error) {
 	if isMoved(err) {
-		noLeader(w, "the leader is changing; try again")
+		unavailable(w, "the leader is changing; try again")
 		return
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		unknownOutcome(w, "this takes long, and may still succeed: see /status")
 		return
 	}
-	s.refuse(w, err)
+	s.fail(w, err)
 }
 
 // memberJSON is a member in the /status response.

@@ -19,7 +19,7 @@ func isMoved(err error) bool {
 }
 
 // isCommandTooLarge reports whether err means that the command was too large for the log.
-func exceeds(err error) bool {
+func isCommandTooLarge(err error) bool {
 	var e resp.Error
 	return errors.Is(err, api.ErrTooLarge) ||
 		errors.As(err, &e) && (e == resp.ErrStringTooLong || strings.Contains(string(e), api.ErrTooLarge.Error()))
@@ -29,7 +29,7 @@ func exceeds(err error) bool {
 // body, so curl -L works.
 func (s *Server) redirect(w http.ResponseWriter, leader system.Member, key string) {
 	if leader.HTTP == "" {
-		noLeader(w, "the leader is "+leader.ID+", but its HTTP address is not known yet; try again")
+		unavailable(w, "the leader is "+leader.ID+", but its HTTP address is not known yet; try again")
 		return
 	}
 	scheme := "http"
@@ -46,28 +46,28 @@ func (s *Server) redirect(w http.ResponseWriter, leader system.Member, key strin
 }
 
 // unavailable responds with 503: the request had no effect and can be retried.
-func noLeader(w http.ResponseWriter, text string) {
+func unavailable(w http.ResponseWriter, text string) {
 	w.Header().Set("Retry-After", "1")
 	writeError(w, http.StatusServiceUnavailable, text)
 }
 
 // fail responds to any error other than a redirect.
-func (s *Server) refuse(w http.ResponseWriter, err error) {
+func (s *Server) fail(w http.ResponseWriter, err error) {
 	var refused *api.RefusedError
 	var e resp.Error
 	switch {
 	case errors.As(err, &refused):
 		writeError(w, http.StatusConflict, refused.Reason)
 	case errors.As(err, &e):
-		s.refuseReply(w, e)
+		s.failRedis(w, e)
 	case errors.Is(err, errNoIdempotency):
 		writeError(w, http.StatusNotImplemented, err.Error())
 	case errors.Is(err, api.ErrNoLeader):
-		noLeader(w, noLeaderKnown+"; nothing was done")
+		unavailable(w, noLeaderKnown+"; nothing was done")
 	case errors.Is(err, api.ErrOverloaded), errors.Is(err, api.ErrShutdown), errors.Is(err, api.ErrRemoved):
-		noLeader(w, err.Error())
+		unavailable(w, err.Error())
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		noLeader(w, "the request took too long and was cancelled")
+		unavailable(w, "the request took too long and was cancelled")
 	case errors.Is(err, api.ErrDiskFull):
 		writeError(w, http.StatusInsufficientStorage, err.Error())
 	case errors.Is(err, api.ErrUnknownOutcome):
@@ -79,7 +79,7 @@ func (s *Server) refuse(w http.ResponseWriter, err error) {
 }
 
 // failRedis maps a Redis error to an HTTP status.
-func (s *Server) refuseReply(w http.ResponseWriter, e resp.Error) {
+func (s *Server) failRedis(w http.ResponseWriter, e resp.Error) {
 	word, _, _ := strings.Cut(string(e), " ")
 	switch {
 	case word == "NOPERM":
@@ -89,7 +89,7 @@ func (s *Server) refuseReply(w http.ResponseWriter, e resp.Error) {
 	case word == "WRONGTYPE":
 		writeError(w, http.StatusConflict, string(e))
 	case word == "CLUSTERDOWN", word == "TRYAGAIN", word == "LOADING":
-		noLeader(w, string(e))
+		unavailable(w, string(e))
 	case word == "UNKNOWN":
 		unknownOutcome(w, string(e))
 	case word == "OOM":

@@ -12,22 +12,22 @@ type route struct {
 	methods []string
 	handle  http.HandlerFunc
 	// public routes need no authentication, because probes send no credentials.
-	open bool
+	public bool
 }
 
 // makeRoutes returns all routes except /key/{key}.
 func (s *Server) makeRoutes() []route {
 	read, change := []string{http.MethodGet, http.MethodHead}, []string{http.MethodPost}
 	return []route{
-		{path: "/join", methods: change, handle: s.forAll(s.join, "RAFT.JOIN", "id", "address")},
-		{path: "/leave", methods: change, handle: s.forAll(s.leave, "RAFT.LEAVE")},
-		{path: "/status", methods: read, handle: s.as(s.status, "RAFT.STATUS")},
-		{path: "/backup", methods: read[:1], handle: s.forAll(s.as(s.backup, "SYNC"), "RAFT.BACKUP")},
+		{path: "/join", methods: change, handle: s.requireLatest(s.join, "RAFT.JOIN", "id", "address")},
+		{path: "/leave", methods: change, handle: s.requireLatest(s.leave, "RAFT.LEAVE")},
+		{path: "/status", methods: read, handle: s.require(s.status, "RAFT.STATUS")},
+		{path: "/backup", methods: read[:1], handle: s.requireLatest(s.require(s.backup, "SYNC"), "RAFT.BACKUP")},
 		{path: "/changes", methods: []string{http.MethodGet}, handle: s.changes},
-		{path: "/healthz", methods: read, handle: s.health, open: true},
-		{path: "/readyz", methods: read, handle: s.ready, open: true},
-		{path: "/safe-to-stop", methods: read, handle: s.safeToStop, open: true},
-		{path: "/metrics", methods: read, handle: s.as(s.metrics, "INFO")},
+		{path: "/healthz", methods: read, handle: s.health, public: true},
+		{path: "/readyz", methods: read, handle: s.ready, public: true},
+		{path: "/safe-to-stop", methods: read, handle: s.safeToStop, public: true},
+		{path: "/metrics", methods: read, handle: s.require(s.metrics, "INFO")},
 	}
 }
 
@@ -35,15 +35,15 @@ func (s *Server) metrics(w http.ResponseWriter, r *http.Request) { s.Metrics.Ser
 
 // dispatch authenticates and routes a request. It avoids http.ServeMux, which would clean keys such
 // as "a//b" and "..".
-func (s *Server) answer(w http.ResponseWriter, r *http.Request) {
+func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) {
 	path := r.URL.Path
 	i := slices.IndexFunc(s.routes, func(to route) bool { return to.path == path })
-	if i >= 0 && s.routes[i].open {
+	if i >= 0 && s.routes[i].public {
 		s.routes[i].serve(w, r)
 		return
 	}
 	if s.Denies(r.RemoteAddr) {
-		writeError(w, http.StatusForbidden, denied)
+		writeError(w, http.StatusForbidden, protectedModeText)
 		return
 	}
 	user, ok := s.authenticate(r)
@@ -67,7 +67,7 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request) {
 // serve calls the handler if the route allows the request's method.
 func (to *route) serve(w http.ResponseWriter, r *http.Request) {
 	if !slices.Contains(to.methods, r.Method) {
-		refuseMethod(w, r, to.methods...)
+		rejectMethod(w, r, to.methods...)
 		return
 	}
 	to.handle(w, r)

@@ -40,11 +40,11 @@ type Spike struct {
 }
 
 // maxSpikes is the history length per event, as in Redis.
-const mostSpikes = 160
+const maxSpikes = 160
 
 // Observe records an event if it reaches the threshold. Otherwise it costs one atomic load.
 func (m *Monitor) Observe(event string, took time.Duration) {
-	if least := m.Threshold.Load(); least > 0 && took.Milliseconds() >= least {
+	if threshold := m.Threshold.Load(); threshold > 0 && took.Milliseconds() >= threshold {
 		m.add(event, Spike{time.Now().Unix(), took.Milliseconds()})
 	}
 }
@@ -65,7 +65,7 @@ func (m *Monitor) add(event string, s Spike) {
 		e.Spikes[n-1].Took = max(e.Spikes[n-1].Took, s.Took)
 		return
 	}
-	if len(e.Spikes) == mostSpikes {
+	if len(e.Spikes) == maxSpikes {
 		e.Spikes = slices.Delete(e.Spikes, 0, 1)
 	}
 	e.Spikes = append(e.Spikes, s)

@@ -26,7 +26,7 @@ func TestEventsAreKept(t *testing.T) {
 		m.add(Command, Spike{at, 3})
 	}
 	e, _ := m.Event(Command)
-	if len(e.Spikes) != mostSpikes || e.Spikes[0] != (Spike{40, 40}) || e.Spikes[159] != (Spike{199, 199}) || e.Worst != 199 {
+	if len(e.Spikes) != maxSpikes || e.Spikes[0] != (Spike{40, 40}) || e.Spikes[159] != (Spike{199, 199}) || e.Worst != 199 {
 		t.Errorf("%d spikes from %+v on, the worst %d", len(e.Spikes), e.Spikes[0], e.Worst)
 	}
 	m.add(DiskWrite, Spike{1, 1})

@@ -20,7 +20,7 @@ var (
 	descReaders  = desc("changes_readers", "Connected change feed readers.")
 	descChanges  = desc("changes_sent_total", "Changes sent to feed readers.")
 	descGone     = desc("changes_gone_total", "Feed readers whose position had left the backlog.")
-	descJournal  = desc("changes_bytes", "Memory used by the change backlog.")
+	descBacklog  = desc("changes_bytes", "Memory used by the change backlog.")
 	descOldest   = desc("changes_oldest_index", "Log index after which all changes are retained.")
 )
 
@@ -37,7 +37,7 @@ func (src exportCollector) Collect(out chan<- prometheus.Metric) {
 	e := src()
 	for d, v := range map[*prometheus.Desc]float64{
 		descReplicas: float64(e.Replicas), descLag: float64(e.Lag), descReaders: float64(e.Readers),
-		descJournal: float64(e.JournalBytes), descOldest: float64(e.OldestIndex),
+		descBacklog: float64(e.JournalBytes), descOldest: float64(e.OldestIndex),
 	} {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v)
 	}

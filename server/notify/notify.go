@@ -24,24 +24,24 @@ type Sender struct {
 	Lost func(n int)
 
 	mu      sync.Mutex
-	waiting batch // guarded by mu
+	queue   batch // guarded by mu
 	sending bool  // guarded by mu; the goroutine is running
 	lost    int   // guarded by mu
 
-	order sync.Mutex // serializes delivery; acquired before mu
-	spare batch      // guarded by sendMu; recycled queue
-	text  []byte     // guarded by sendMu
-	word  []byte     // guarded by sendMu
+	sendMu     sync.Mutex // serializes delivery; acquired before mu
+	spare      batch      // guarded by sendMu; recycled queue
+	channelBuf []byte     // guarded by sendMu
+	eventBuf   []byte     // guarded by sendMu
 }
 
 // batch is a queue of notifications.
 type batch struct {
-	list []note
+	list []item
 	keys []byte // the keys of list, concatenated
 }
 
 // item is a queued notification. Its key is the next length bytes of batch.keys.
-type note struct {
+type item struct {
 	classes fsm.Class // selects the keyspace channel, the keyevent channel or both
 	event   string
 	db      int
@@ -51,33 +51,33 @@ type note struct {
 
 // maxQueuedBytes limits the queue. It fills only if notifications arrive faster than one core can
 // deliver them.
-const mostWaiting = 64 << 20
+const maxQueuedBytes = 64 << 20
 
 // maxCoalesced limits the notifications per coalesced write, which also delays published messages.
-const mostTogether = 256
+const maxCoalesced = 256
 
 // maxSpareBytes limits the size of a recycled queue.
-const keptBytes = 256 << 10
+const maxSpareBytes = 256 << 10
 
-const noteBytes = 48
+const itemBytes = 48
 
-func (b *batch) size() int { return len(b.keys) + noteBytes*len(b.list) }
+func (b *batch) size() int { return len(b.keys) + itemBytes*len(b.list) }
 
 // Enqueue queues notifications for the channels selected by classes. It never blocks.
-func (s *Sender) Tell(classes fsm.Class, told []fsm.Notification) {
+func (s *Sender) Tell(classes fsm.Class, events []fsm.Notification) {
 	if !s.Listened() {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i := range told {
-		n := &told[i]
-		if s.waiting.size() > mostWaiting {
-			s.lost += len(told) - i
+	for i := range events {
+		n := &events[i]
+		if s.queue.size() > maxQueuedBytes {
+			s.lost += len(events) - i
 			break
 		}
-		s.waiting.list = append(s.waiting.list, note{classes, n.Event, n.DB, len(n.Key), n.Client})
-		s.waiting.keys = append(s.waiting.keys, n.Key...)
+		s.queue.list = append(s.queue.list, item{classes, n.Event, n.DB, len(n.Key), n.Client})
+		s.queue.keys = append(s.queue.keys, n.Key...)
 	}
 	if !s.sending {
 		s.sending = true
@@ -93,15 +93,15 @@ func (s *Sender) run() {
 // Send delivers the queued notifications and reports whether there were any. Calling it before
 // replying to a subscriber orders earlier notifications before the reply.
 func (s *Sender) Send() (more bool) {
-	s.order.Lock()
-	defer s.order.Unlock()
+	s.sendMu.Lock()
+	defer s.sendMu.Unlock()
 	s.mu.Lock()
-	b, lost := s.waiting, s.lost
-	s.waiting, s.lost = batch{s.spare.list[:0], s.spare.keys[:0]}, 0
+	b, lost := s.queue, s.lost
+	s.queue, s.lost = batch{s.spare.list[:0], s.spare.keys[:0]}, 0
 	s.sending = s.sending && len(b.list) > 0
 	s.mu.Unlock()
 	key := b.keys
-	for burst := range slices.Chunk(b.list, mostTogether) {
+	for burst := range slices.Chunk(b.list, maxCoalesced) {
 		s.Together(func() {
 			for i := range burst {
 				n := &burst[i]
@@ -110,7 +110,7 @@ func (s *Sender) Send() (more bool) {
 			}
 		})
 	}
-	if s.spare = b; b.size() > keptBytes {
+	if s.spare = b; b.size() > maxSpareBytes {
 		s.spare = batch{}
 	}
 	if lost > 0 {
@@ -120,19 +120,19 @@ func (s *Sender) Send() (more bool) {
 }
 
 // send delivers one notification, keyspace channel first as in Redis.
-func (s *Sender) send(n *note, key []byte) {
-	s.word = append(s.word[:0], n.event...)
+func (s *Sender) send(n *item, key []byte) {
+	s.eventBuf = append(s.eventBuf[:0], n.event...)
 	if n.classes&fsm.ByKey != 0 {
-		s.text = append(s.channel("__keyspace@", n.db), key...)
-		s.Deliver(s.text, s.word, n.client)
+		s.channelBuf = append(s.channel("__keyspace@", n.db), key...)
+		s.Deliver(s.channelBuf, s.eventBuf, n.client)
 	}
 	if n.classes&fsm.ByEvent != 0 {
-		s.text = append(s.channel("__keyevent@", n.db), s.word...)
-		s.Deliver(s.text, key, n.client)
+		s.channelBuf = append(s.channel("__keyevent@", n.db), s.eventBuf...)
+		s.Deliver(s.channelBuf, key, n.client)
 	}
 }
 
 // channel writes a channel name prefix into channelBuf and returns it.
 func (s *Sender) channel(kind string, db int) []byte {
-	return append(strconv.AppendInt(append(s.text[:0], kind...), int64(db), 10), "__:"...)
+	return append(strconv.AppendInt(append(s.channelBuf[:0], kind...), int64(db), 10), "__:"...)
 }

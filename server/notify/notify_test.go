@@ -31,7 +31,7 @@ func (in *inbox) together(deliver func()) {
 	in.bursts = append(in.bursts, len(in.got)-before)
 }
 
-func told(events ...string) (all []fsm.Notification) {
+func notifications(events ...string) (all []fsm.Notification) {
 	for i, e := range events {
 		name, key, _ := strings.Cut(e, " ")
 		all = append(all, fsm.Notification{Event: name, DB: i, Key: []byte(key), Client: int64(i)})
@@ -45,8 +45,8 @@ func TestSenderKeepsOrder(t *testing.T) {
 	var in inbox
 	listened := true
 	s := Sender{Listened: func() bool { return listened }, Deliver: in.deliver, Together: in.together, Lost: func(n int) { t.Errorf("%d lost", n) }}
-	s.Tell(fsm.ByKey|fsm.ByEvent, told("set a"))
-	s.Tell(fsm.ByEvent, told("del b", "lpush c"))
+	s.Tell(fsm.ByKey|fsm.ByEvent, notifications("set a"))
+	s.Tell(fsm.ByEvent, notifications("del b", "lpush c"))
 	s.Send()
 	want := []string{"__keyspace@0__:a set 0", "__keyevent@0__:set a 0", "__keyevent@0__:del b 0", "__keyevent@1__:lpush c 1"}
 	if !slices.Equal(in.got, want) {
@@ -54,7 +54,7 @@ func TestSenderKeepsOrder(t *testing.T) {
 	}
 	in.got, want = nil, nil
 	for i := range 1000 {
-		s.Tell(fsm.ByEvent, told(fmt.Sprintf("set %d", i)))
+		s.Tell(fsm.ByEvent, notifications(fmt.Sprintf("set %d", i)))
 		want = append(want, fmt.Sprintf("__keyevent@0__:set %d 0", i))
 		if i%100 == 0 {
 			s.Send()
@@ -65,7 +65,7 @@ func TestSenderKeepsOrder(t *testing.T) {
 		t.Errorf("got %d messages, want %d in the order of the calls", len(in.got), len(want))
 	}
 	listened = false
-	s.Tell(fsm.ByEvent, told("set x"))
+	s.Tell(fsm.ByEvent, notifications("set x"))
 	if s.Send() || len(in.got) != len(want) {
 		t.Error("a message was built without subscribers")
 	}
@@ -76,15 +76,15 @@ func TestSenderKeepsOrder(t *testing.T) {
 func TestSenderDeliversInBursts(t *testing.T) {
 	var in inbox
 	s := Sender{Listened: func() bool { return true }, Deliver: in.deliver, Together: in.together}
-	s.Tell(fsm.ByEvent, told(slices.Repeat([]string{"set k"}, mostTogether+50)...))
+	s.Tell(fsm.ByEvent, notifications(slices.Repeat([]string{"set k"}, maxCoalesced+50)...))
 	s.Send()
-	if want := []int{mostTogether, 50}; !slices.Equal(in.bursts, want) {
+	if want := []int{maxCoalesced, 50}; !slices.Equal(in.bursts, want) {
 		t.Errorf("bursts of %v messages, want %v", in.bursts, want)
 	}
 }
 
 // The queue is bounded, and dropped notifications are counted.
-func TestSenderDropsWhatIsTooMuch(t *testing.T) {
+func TestSenderDropsOnOverflow(t *testing.T) {
 	hold := make(chan struct{})
 	lost, sent := 0, 0
 	s := Sender{Listened: func() bool { return true }, Lost: func(n int) { lost += n }, Deliver: func([]byte, []byte, int64) int {
@@ -93,7 +93,7 @@ func TestSenderDropsWhatIsTooMuch(t *testing.T) {
 		return 1
 	}}
 	s.Together = func(deliver func()) { deliver() }
-	one := told("set " + strings.Repeat("k", 1<<20))
+	one := notifications("set " + strings.Repeat("k", 1<<20))
 	const calls = 200
 	for range calls {
 		s.Tell(fsm.ByEvent, one)
@@ -101,9 +101,9 @@ func TestSenderDropsWhatIsTooMuch(t *testing.T) {
 	close(hold)
 	s.Send()
 	s.Send()
-	s.order.Lock()
-	defer s.order.Unlock()
-	if lost == 0 || sent < mostWaiting>>20 || lost+sent != calls {
+	s.sendMu.Lock()
+	defer s.sendMu.Unlock()
+	if lost == 0 || sent < maxQueuedBytes>>20 || lost+sent != calls {
 		t.Errorf("of %d messages %d were sent and %d dropped", calls, sent, lost)
 	}
 }

@@ -16,9 +16,9 @@ func (t *Table) Deliver(channel, message []byte, by int64) (receivers int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	receivers = t.sendLocked(t.topics[Channel][string(channel)].ordinary(), by, "message", channel, message)
-	for _, one := range t.patterns {
-		if glob.Match(one.name, channel) {
-			receivers += t.sendLocked(one.ordinary(), by, "pmessage", []byte(one.name), channel, message)
+	for _, tp := range t.patterns {
+		if glob.Match(tp.name, channel) {
+			receivers += t.sendLocked(tp.ordinary(), by, "pmessage", []byte(tp.name), channel, message)
 		}
 	}
 	return receivers
@@ -47,19 +47,19 @@ func (t *Table) Receivers(shard bool, channel []byte) (n int) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if one := t.topics[Channel][string(channel)]; one != nil {
-		n = len(one.clients) - one.onlyEvents
+	if tp := t.topics[Channel][string(channel)]; tp != nil {
+		n = len(tp.clients) - tp.onlyEvents
 	}
-	for _, one := range t.patterns {
-		if glob.Match(one.name, channel) {
-			n += len(one.clients) - one.onlyEvents
+	for _, tp := range t.patterns {
+		if glob.Match(tp.name, channel) {
+			n += len(tp.clients) - tp.onlyEvents
 		}
 	}
 	return n
 }
 
 // maxBufSize limits the size of the retained encoding buffer.
-const keptMemory = 64 << 10
+const maxBufSize = 64 << 10
 
 // sendLocked sends a message to the subscribers of a topic, which may be nil. The message is
 // encoded once, since RESP2 and RESP3 differ only in the first byte.
@@ -67,7 +67,7 @@ func (t *Table) sendLocked(to *topic, by int64, kind string, parts ...[]byte) in
 	if to == nil {
 		return 0
 	}
-	w := resp.NewWriter(2, t.memory)
+	w := resp.NewWriter(2, t.buf)
 	w.Array(1 + len(parts))
 	w.BulkString(kind)
 	for _, part := range parts {
@@ -83,8 +83,8 @@ func (t *Table) sendLocked(to *topic, by int64, kind string, parts ...[]byte) in
 		}
 		c.conn.Push(b)
 	}
-	if t.memory = b; cap(b) > keptMemory {
-		t.memory = nil
+	if t.buf = b; cap(b) > maxBufSize {
+		t.buf = nil
 	}
 	return len(to.clients)
 }

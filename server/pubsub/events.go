@@ -19,21 +19,21 @@ func (t *Table) Announce(channel, message string, outside bool) {
 	if t.Clients() == 0 {
 		return
 	}
-	here := func(c *Client) bool { return c.Outside == outside }
-	asking := func(c *Client) bool { return here(c) && (c.OnlyEvents || c.AllEvents.Load()) }
+	sameNetwork := func(c *Client) bool { return c.Outside == outside }
+	usesSentinel := func(c *Client) bool { return sameNetwork(c) && (c.OnlyEvents || c.AllEvents.Load()) }
 	name, text, unsigned := []byte(channel), []byte(message), []byte("x"+channel[1:])
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.sendLocked(t.topics[Channel][channel].only(here), 0, "message", name, text)
-	for _, one := range t.patterns {
-		if !glob.Match(one.name, name) {
+	t.sendLocked(t.topics[Channel][channel].only(sameNetwork), 0, "message", name, text)
+	for _, tp := range t.patterns {
+		if !glob.Match(tp.name, name) {
 			continue
 		}
-		hears := here
-		if glob.Match(one.name, unsigned) {
-			hears = asking
+		wants := sameNetwork
+		if glob.Match(tp.name, unsigned) {
+			wants = usesSentinel
 		}
-		t.sendLocked(one.only(hears), 0, "pmessage", []byte(one.name), name, text)
+		t.sendLocked(tp.only(wants), 0, "pmessage", []byte(tp.name), name, text)
 	}
 }
 

@@ -60,7 +60,7 @@ func (c *Client) Listens() bool {
 type topic struct {
 	name       string
 	clients    []*Client
-	place      int // index in Table.patterns, for patterns
+	index      int // index in Table.patterns, for patterns
 	onlyEvents int // number of OnlyEvents clients
 }
 
@@ -72,7 +72,7 @@ type Table struct {
 	mu       sync.Mutex
 	topics   [kinds]map[string]*topic // guarded by mu
 	patterns []*topic                 // guarded by mu; scanned for each message
-	memory   []byte                   // guarded by mu; encoding buffer
+	buf      []byte                   // guarded by mu; encoding buffer
 }
 
 // Clients returns the number of subscribed clients. It is lock-free, so callers can cheaply skip
@@ -86,9 +86,9 @@ func (t *Table) Subscribe(c *Client, k Kind, name []byte) {
 	if _, has := c.names[k][string(name)]; has {
 		return
 	}
-	one := t.topics[k][string(name)]
-	if one == nil {
-		one = t.addLocked(k, string(name))
+	tp := t.topics[k][string(name)]
+	if tp == nil {
+		tp = t.addLocked(k, string(name))
 	}
 	if c.names[k] == nil {
 		c.names[k] = make(map[string]int)
@@ -96,25 +96,25 @@ func (t *Table) Subscribe(c *Client, k Kind, name []byte) {
 	if !c.Listens() {
 		t.clients.Add(1)
 	}
-	c.names[k][one.name] = len(one.clients)
-	one.clients = append(one.clients, c)
+	c.names[k][tp.name] = len(tp.clients)
+	tp.clients = append(tp.clients, c)
 	if c.OnlyEvents {
-		one.onlyEvents++
+		tp.onlyEvents++
 	}
 	c.counts[k].Add(1)
 }
 
 func (t *Table) addLocked(k Kind, name string) *topic {
-	one := &topic{name: name}
+	tp := &topic{name: name}
 	if t.topics[k] == nil {
 		t.topics[k] = make(map[string]*topic)
 	}
-	t.topics[k][name] = one
+	t.topics[k][name] = tp
 	if k == Pattern {
-		one.place = len(t.patterns)
-		t.patterns = append(t.patterns, one)
+		tp.index = len(t.patterns)
+		t.patterns = append(t.patterns, tp)
 	}
-	return one
+	return tp
 }
 
 // Unsubscribe removes a subscription. No message for it is pushed after Unsubscribe returns.
@@ -125,25 +125,25 @@ func (t *Table) Unsubscribe(c *Client, k Kind, name []byte) {
 }
 
 func (t *Table) removeLocked(c *Client, k Kind, name string) {
-	place, has := c.names[k][name]
+	index, has := c.names[k][name]
 	if !has {
 		return
 	}
-	one := t.topics[k][name]
-	last := len(one.clients) - 1
-	one.clients[place] = one.clients[last]
-	one.clients[place].names[k][name] = place
-	one.clients[last] = nil
-	one.clients = one.clients[:last]
+	tp := t.topics[k][name]
+	last := len(tp.clients) - 1
+	tp.clients[index] = tp.clients[last]
+	tp.clients[index].names[k][name] = index
+	tp.clients[last] = nil
+	tp.clients = tp.clients[:last]
 	if c.OnlyEvents {
-		one.onlyEvents--
+		tp.onlyEvents--
 	}
 	if last == 0 {
 		delete(t.topics[k], name)
 		if k == Pattern {
 			end := len(t.patterns) - 1
-			t.patterns[one.place] = t.patterns[end]
-			t.patterns[one.place].place = one.place
+			t.patterns[tp.index] = t.patterns[end]
+			t.patterns[tp.index].index = tp.index
 			t.patterns[end] = nil
 			t.patterns = t.patterns[:end]
 		}
@@ -197,8 +197,8 @@ func (t *Table) Size(k Kind) int {
 func (t *Table) Listeners(k Kind, name []byte) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if one := t.topics[k][string(name)]; one != nil {
-		return len(one.clients)
+	if tp := t.topics[k][string(name)]; tp != nil {
+		return len(tp.clients)
 	}
 	return 0
 }

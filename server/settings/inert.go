@@ -16,14 +16,14 @@ type Inert struct {
 	Default     string // Redis's default, unless that would be misleading
 	Why         string // why it has no effect, or why some values are rejected
 	Secret      bool   // CONFIG GET hides the value
-	form        form
-	refuses     func(shown string) bool // nil accepts every valid value
+	parse       parser
+	rejects     func(shown string) bool // nil accepts every valid value
 }
 
 // Parse validates a value and returns it as CONFIG GET reports it.
 func (p *Inert) Read(value string) (shown string, err error) {
-	shown, err = p.form(value)
-	if err == nil && p.refuses != nil && p.refuses(shown) {
+	shown, err = p.parse(value)
+	if err == nil && p.rejects != nil && p.rejects(shown) {
 		err = Error(p.Why)
 	}
 	return shown, err
@@ -44,21 +44,21 @@ func allBut(values ...string) func(string) bool {
 }
 
 // below rejects numbers below lo.
-func below(least int64) func(string) bool {
+func below(lo int64) func(string) bool {
 	return func(shown string) bool {
 		n, _ := strconv.ParseInt(shown, 10, 64)
-		return n < least
+		return n < lo
 	}
 }
 
 // InertValues stores the values assigned to inert settings.
-type Kept struct {
+type InertValues struct {
 	mu     sync.Mutex
 	values map[string]string // guarded by mu; keyed by name
 }
 
 // Get returns the value of p, or its default.
-func (k *Kept) Get(p *Inert) string {
+func (k *InertValues) Get(p *Inert) string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	value, ok := k.values[p.Name]
@@ -73,7 +73,7 @@ func (k *Kept) Get(p *Inert) string {
 
 // Set stores a value returned by Parse. It reports whether this is the first non-default value of
 // p, in which case the caller should call LogIgnored.
-func (k *Kept) Set(p *Inert, shown string) (first bool) {
+func (k *InertValues) Set(p *Inert, shown string) (first bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	_, set := k.values[p.Name]

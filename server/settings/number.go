@@ -24,16 +24,16 @@ func parseBytes(text string) (int64, bool) {
 }
 
 // Number parses an integer in the range [lo, hi]. Errors match Redis's.
-func Number(value string, least, most int64) (int64, error) {
+func Number(value string, lo, hi int64) (int64, error) {
 	n, ok := decimal.ParseInt([]byte(value))
 	if !ok {
 		return 0, fmt.Errorf("argument couldn't be parsed into an integer")
 	}
-	return within(n, least, most)
+	return within(n, lo, hi)
 }
 
 // Size parses a byte count in the range [lo, hi], with an optional unit. Errors match Redis's.
-func Size(value string, least, most int64) (int64, error) {
+func Size(value string, lo, hi int64) (int64, error) {
 	n, ok := parseBytes(value)
 	if value == "" { // as in Redis
 		n, ok = 0, true
@@ -41,12 +41,12 @@ func Size(value string, least, most int64) (int64, error) {
 	if !ok {
 		return 0, fmt.Errorf("argument must be a memory value")
 	}
-	return within(n, least, most)
+	return within(n, lo, hi)
 }
 
-func within(n, least, most int64) (int64, error) {
-	if n < least || n > most {
-		return 0, fmt.Errorf("argument must be between %d and %d inclusive", least, most)
+func within(n, lo, hi int64) (int64, error) {
+	if n < lo || n > hi {
+		return 0, fmt.Errorf("argument must be between %d and %d inclusive", lo, hi)
 	}
 	return n, nil
 }

@@ -56,9 +56,9 @@ func ParseOutputLimits(text string, before OutputLimits) (OutputLimits, error) {
 			return before, errLimitClass
 		}
 		hard, ok := parseBytes(words[1])
-		soft, also := parseBytes(words[2])
-		seconds, too := decimal.ParseInt([]byte(words[3]))
-		if !ok || !also || !too || seconds < 0 {
+		soft, ok2 := parseBytes(words[2])
+		seconds, ok3 := decimal.ParseInt([]byte(words[3]))
+		if !ok || !ok2 || !ok3 || seconds < 0 {
 			return before, errLimitNumber
 		}
 		*class = OutputLimit{hard, soft, seconds}
@@ -82,6 +82,6 @@ func (l *OutputLimit) Patience(n int) (d time.Duration, limited bool) {
 	if l.Soft == 0 || int64(n) < l.Soft {
 		return 0, false
 	}
-	const most = 1 << 31 // avoids overflowing a Duration
-	return time.Duration(min(l.Seconds, most)) * time.Second, true
+	const maxSeconds = 1 << 31 // avoids overflowing a Duration
+	return time.Duration(min(l.Seconds, maxSeconds)) * time.Second, true
 }

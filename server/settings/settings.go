@@ -37,7 +37,7 @@ type Settings struct {
 	// not change while the server runs.
 	Policy string
 
-	Kept Kept // settings with no effect
+	Kept InertValues // settings with no effect
 }
 
 // LargestBulk is the maximum length of a value.
@@ -76,12 +76,12 @@ func New() *Settings {
 type CommandLimit struct {
 	Whole, InPieces int64                         // the limit without and with chunking
 	TakesPieces     func() (now bool, stays bool) // reports whether chunking is enabled, and whether permanently
-	grown           atomic.Bool                   // caches that chunking is permanently enabled
+	raised          atomic.Bool                   // caches that chunking is permanently enabled
 }
 
 // Load returns the current limit in bytes.
 func (l *CommandLimit) Load() int64 {
-	if l.grown.Load() {
+	if l.raised.Load() {
 		return l.InPieces
 	}
 	if l.InPieces <= l.Whole {
@@ -91,6 +91,6 @@ func (l *CommandLimit) Load() int64 {
 	if !now {
 		return l.Whole
 	}
-	l.grown.Store(stays)
+	l.raised.Store(stays)
 	return l.InPieces
 }

@@ -37,10 +37,10 @@ func HideSecrets(args [][]byte) [][]byte {
 		case "SETUSER":
 			hide(2, len(args)) // Redis hides the user name too
 		case "DRYRUN":
-			return hideBehind(args, 3)
+			return hideNested(args, 3)
 		}
 	case name == "COMMAND" && len(args) > 2 && strings.HasPrefix(spec.Upper(args[1]), "GETKEYS"): // and GETKEYSANDFLAGS
-		return hideBehind(args, 2)
+		return hideNested(args, 2)
 	case name == "MIGRATE":
 		for i := 6; i < len(args) && spec.Upper(args[i]) != "KEYS"; i++ {
 			if word := spec.Upper(args[i]); word == "AUTH" || word == "AUTH2" {
@@ -59,7 +59,7 @@ func HideSecrets(args [][]byte) [][]byte {
 }
 
 // hideNested redacts a command embedded in args at index from.
-func hideBehind(args [][]byte, from int) [][]byte {
+func hideNested(args [][]byte, from int) [][]byte {
 	if len(args) <= from {
 		return args
 	}

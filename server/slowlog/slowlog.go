@@ -31,22 +31,22 @@ type Entry struct {
 }
 
 // New returns an empty log. Redis's defaults are 10,000 microseconds and 128 entries.
-func New(slower, keep int64) *Log {
+func New(threshold, maxLen int64) *Log {
 	l := &Log{}
-	l.Slower.Store(slower)
-	l.Keep.Store(keep)
+	l.Slower.Store(threshold)
+	l.Keep.Store(maxLen)
 	return l
 }
 
 // Slow reports whether took reaches the threshold.
 func (l *Log) Slow(took time.Duration) bool {
-	slower := l.Slower.Load()
-	return slower >= 0 && took.Microseconds() >= slower
+	threshold := l.Slower.Load()
+	return threshold >= 0 && took.Microseconds() >= threshold
 }
 
 // Add assigns e an ID and records it with a truncated, redacted copy of args.
 func (l *Log) Add(e Entry, args [][]byte) {
-	e.Args = shorten(HideSecrets(args))
+	e.Args = truncate(HideSecrets(args))
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e.ID = l.next
@@ -82,20 +82,20 @@ func (l *Log) Reset() {
 
 // Truncation limits for a logged command.
 const (
-	slowArgs   = 32
-	slowArgLen = 128
+	maxArgs   = 32
+	maxArgLen = 128
 )
 
 // truncate returns a truncated copy of args. See redis/src/slowlog.c:slowlogCreateEntry.
-func shorten(args [][]byte) []string {
-	shown := args[:min(len(args), slowArgs)]
+func truncate(args [][]byte) []string {
+	shown := args[:min(len(args), maxArgs)]
 	list := make([]string, 0, len(shown))
 	for i, a := range shown {
 		switch {
-		case i == slowArgs-1 && len(args) > slowArgs:
-			list = append(list, fmt.Sprintf("... (%d more arguments)", len(args)-slowArgs+1))
-		case len(a) > slowArgLen:
-			list = append(list, fmt.Sprintf("%s... (%d more bytes)", a[:slowArgLen], len(a)-slowArgLen))
+		case i == maxArgs-1 && len(args) > maxArgs:
+			list = append(list, fmt.Sprintf("... (%d more arguments)", len(args)-maxArgs+1))
+		case len(a) > maxArgLen:
+			list = append(list, fmt.Sprintf("%s... (%d more bytes)", a[:maxArgLen], len(a)-maxArgLen))
 		default:
 			list = append(list, string(a))
 		}

@@ -26,15 +26,15 @@ func TestHidesAndShortens(t *testing.T) {
 		"CONFIG SET requirepass a requirepass b": "CONFIG SET requirepass (redacted) requirepass (redacted)",
 		"CONFIG SET timeout requirepass a":       "CONFIG SET timeout requirepass (redacted)",
 	} {
-		if got := strings.Join(shorten(HideSecrets(fields(in))), " "); got != want {
+		if got := strings.Join(truncate(HideSecrets(fields(in))), " "); got != want {
 			t.Errorf("%s: got %s", in, got)
 		}
 	}
 	long := append(fields(strings.Repeat("a ", 40)), []byte(strings.Repeat("x", 200)))
-	if got := shorten(long); len(got) != 32 || got[31] != "... (10 more arguments)" {
+	if got := truncate(long); len(got) != 32 || got[31] != "... (10 more arguments)" {
 		t.Errorf("got %q", got)
 	}
-	if got, want := shorten(long[40:]), []string{strings.Repeat("x", 128) + "... (72 more bytes)"}; !slices.Equal(got, want) {
+	if got, want := truncate(long[40:]), []string{strings.Repeat("x", 128) + "... (72 more bytes)"}; !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
 	}
 }

@@ -53,7 +53,7 @@ func (c *Command) read() Usage {
 	return u
 }
 
-func (u *Usage) less(base *Usage) {
+func (u *Usage) subtract(base *Usage) {
 	u.Calls, u.Nanos = u.Calls-base.Calls, u.Nanos-base.Nanos
 	u.Rejected, u.Failed = u.Rejected-base.Rejected, u.Failed-base.Failed
 	for i := range u.Took {
@@ -95,7 +95,7 @@ func (l *commands) add(decl *spec.Command) *Command {
 }
 
 // sortedLocked returns the commands sorted by name.
-func (l *commands) orderedLocked() []*Command {
+func (l *commands) sortedLocked() []*Command {
 	return slices.SortedFunc(maps.Values(l.byName), func(a, b *Command) int { return cmp.Compare(a.name, b.name) })
 }
 
@@ -114,9 +114,9 @@ func (s *Stats) Usage() []Usage {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var list []Usage
-	for _, c := range l.orderedLocked() {
+	for _, c := range l.sortedLocked() {
 		n := c.read()
-		n.less(&c.base)
+		n.subtract(&c.base)
 		if n.Calls != 0 || n.Rejected != 0 || n.Failed != 0 {
 			list = append(list, n)
 		}
@@ -129,7 +129,7 @@ func (s *Stats) Usage() []Usage {
 func (s *Stats) Calls(fn func(name string, calls int64)) {
 	l := &s.commands
 	l.mu.Lock()
-	list := l.orderedLocked()
+	list := l.sortedLocked()
 	l.mu.Unlock()
 	for i := 0; i < len(list); {
 		name, n := list[i].container, int64(0)

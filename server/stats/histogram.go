@@ -9,9 +9,9 @@ import (
 // A histogram has 16 buckets per doubling of the duration, so a bucket is at most 6% wide. Below
 // 1µs buckets are 64ns wide; the last bucket holds everything above 68s.
 const (
-	unit    = 6 // converts nanoseconds to units of 64ns
-	longest = 1<<30 - 1
-	buckets = 16*25 + 32
+	unit     = 6 // converts nanoseconds to units of 64ns
+	maxUnits = 1<<30 - 1
+	buckets  = 16*25 + 32
 )
 
 // histogram counts calls by duration.
@@ -21,7 +21,7 @@ type histogram [buckets]atomic.Int64
 type Histogram [buckets]int64
 
 func bucketOf(took time.Duration) int {
-	n := min(uint64(max(took, 0))>>unit, longest)
+	n := min(uint64(max(took, 0))>>unit, maxUnits)
 	if n < 32 {
 		return int(n)
 	}

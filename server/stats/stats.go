@@ -24,7 +24,7 @@ type Stats struct {
 	errors      atomic.Int64 // error replies
 
 	commands commands
-	words    words
+	codes    errorCodes
 	rates    rates
 
 	mu   sync.Mutex
@@ -50,7 +50,7 @@ type Counts struct {
 	Keyspace
 }
 
-func (s *Stats) now(k Keyspace) Counts {
+func (s *Stats) snapshot(k Keyspace) Counts {
 	return Counts{
 		Connections: s.Connections.Load(), Rejected: s.Rejected.Load(), Commands: s.Commands.Load(),
 		Errors: s.errors.Load(), BytesIn: s.BytesIn.Load(), BytesOut: s.BytesOut.Load(),
@@ -61,7 +61,7 @@ func (s *Stats) now(k Keyspace) Counts {
 
 // SinceReset returns the counts since the last Reset.
 func (s *Stats) SinceReset(k Keyspace) Counts {
-	n := s.now(k)
+	n := s.snapshot(k)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := &s.base
@@ -75,45 +75,45 @@ func (s *Stats) SinceReset(k Keyspace) Counts {
 
 // Reset implements CONFIG RESETSTAT.
 func (s *Stats) Reset(k Keyspace) {
-	now := s.now(k)
+	now := s.snapshot(k)
 	s.mu.Lock()
 	s.base = now
 	s.mu.Unlock()
 	s.commands.reset()
-	s.words.reset()
+	s.codes.reset()
 }
 
 // Error counts an error reply under its code, the first word of text.
 func (s *Stats) Error(text string) {
 	s.errors.Add(1)
-	s.words.count(text)
+	s.codes.count(text)
 }
 
 // Errors returns the sorted error codes seen since the last Reset, and their counts.
-func (s *Stats) Errors() (words []string, counts []int64) { return s.words.all() }
+func (s *Stats) Errors() (words []string, counts []int64) { return s.codes.all() }
 
 // maxErrorCodes limits the number of distinct error codes.
-const mostWords = 128
+const maxErrorCodes = 128
 
 // errorCodes counts errors by their first word.
-type words struct {
+type errorCodes struct {
 	mu     sync.Mutex
 	counts map[string]int64 // guarded by mu
 }
 
-func (w *words) count(text string) {
+func (w *errorCodes) count(text string) {
 	word, _, _ := strings.Cut(text, " ")
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.counts == nil {
 		w.counts = make(map[string]int64)
 	}
-	if _, known := w.counts[word]; known || len(w.counts) < mostWords {
+	if _, known := w.counts[word]; known || len(w.counts) < maxErrorCodes {
 		w.counts[word]++
 	}
 }
 
-func (w *words) all() (words []string, counts []int64) {
+func (w *errorCodes) all() (words []string, counts []int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	words = slices.Sorted(maps.Keys(w.counts))
@@ -123,7 +123,7 @@ func (w *words) all() (words []string, counts []int64) {
 	return words, counts
 }
 
-func (w *words) reset() {
+func (w *errorCodes) reset() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.counts = nil
@@ -137,7 +137,7 @@ type rates struct {
 	commandRate, in, out float64   // guarded by mu; per second
 }
 
-const rateSpan = 100 * time.Millisecond
+const minRateWindow = 100 * time.Millisecond
 
 // Rates returns the commands, bytes read and bytes written per second since the previous sample. It
 // takes a new sample at most every 100ms.
@@ -145,7 +145,7 @@ func (s *Stats) Rates(now time.Time) (commands, in, out float64) {
 	r := &s.rates
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if span := now.Sub(r.at); span >= rateSpan {
+	if span := now.Sub(r.at); span >= minRateWindow {
 		n, read, sent := s.Commands.Load(), s.BytesIn.Load(), s.BytesOut.Load()
 		seconds := span.Seconds()
 		r.commandRate = float64(n-r.commands) / seconds

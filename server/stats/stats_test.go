@@ -16,7 +16,7 @@ func TestRates(t *testing.T) {
 		t.Errorf("got %v %v %v", ops, in, out)
 	}
 	s.Commands.Add(1000)
-	if ops, _, _ := s.Rates(start.Add(2*time.Second + rateSpan/2)); ops != 5 {
+	if ops, _, _ := s.Rates(start.Add(2*time.Second + minRateWindow/2)); ops != 5 {
 		t.Errorf("too soon: got %v", ops)
 	}
 }

@@ -27,32 +27,32 @@ func Read(path string) ([]byte, error) {
 
 // Byte-order marks.
 var (
-	mark8  = []byte("\xef\xbb\xbf")
-	mark16 = map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian}
+	bomUTF8  = []byte("\xef\xbb\xbf")
+	bomUTF16 = map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian}
 )
 
 // Decode converts text to UTF-8 with LF line endings. It removes byte-order marks anywhere in the
 // data, because files may have been concatenated. Other encodings are not converted.
 func Decode(data []byte) []byte {
-	if order := wide(data); order != nil {
+	if order := utf16Order(data); order != nil {
 		units := make([]uint16, len(data)/2)
 		for i := range units {
 			units[i] = order.Uint16(data[2*i:])
 		}
 		data = []byte(string(utf16.Decode(units)))
 	}
-	data = bytes.ReplaceAll(data, mark8, nil)
+	data = bytes.ReplaceAll(data, bomUTF8, nil)
 	data = bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n"))
 	return bytes.ReplaceAll(data, []byte("\r"), []byte("\n"))
 }
 
 // utf16Order returns the byte order of UTF-16 data, or nil for other data. Without a byte-order
 // mark it relies on the first character being ASCII, so that one of its two bytes is zero.
-func wide(data []byte) binary.ByteOrder {
+func utf16Order(data []byte) binary.ByteOrder {
 	if len(data) < 2 || len(data)%2 != 0 {
 		return nil
 	}
-	if order, ok := mark16[string(data[:2])]; ok {
+	if order, ok := bomUTF16[string(data[:2])]; ok {
 		return order
 	}
 	switch {
@@ -65,7 +65,7 @@ func wide(data []byte) binary.ByteOrder {
 }
 
 // invisible describes the characters that are invisible or look like a space.
-var unseen = map[rune]string{
+var invisible = map[rune]string{
 	'\u00a0': "a no-break space", '\u202f': "a no-break space", '\u3000': "a wide space", '\u200b': "an invisible space",
 	'\u200c': "an invisible character", '\u200d': "an invisible character", '\u2060': "an invisible character", 0: "a zero byte",
 	'\ufffd': "a character that is not valid UTF-8",
@@ -76,7 +76,7 @@ var unseen = map[rune]string{
 func Stray(text []byte) (line int, what string, plain []byte) {
 	at := 1
 	for _, r := range string(text) { // invalid UTF-8 appears as U+FFFD
-		name := unseen[r]
+		name := invisible[r]
 		if name != "" && what == "" {
 			line, what = at, fmt.Sprintf("%s (U+%04X)", name, r)
 		}

@@ -38,7 +38,7 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-func TestStray(t *testing.T) {
+func TestFindInvisible(t *testing.T) {
 	for text, want := range map[string]struct {
 		line int
 		what string
@@ -53,7 +53,7 @@ func TestStray(t *testing.T) {
 	}
 }
 
-func TestStrayIsASpace(t *testing.T) {
+func TestInvisibleBecomesSpace(t *testing.T) {
 	if _, _, plain := Stray([]byte("a:\u00a0b\u200b\xff")); string(plain) != "a: b  " {
 		t.Errorf("%q", plain)
 	}

@@ -17,7 +17,7 @@ type prefix struct {
 
 // prefixes indexes the subscribed prefixes.
 type prefixes struct {
-	named map[string]*prefix
+	byName map[string]*prefix
 	// lengths counts the prefixes of each length. A changed key costs one lookup per distinct
 	// length.
 	lengths map[int]int
@@ -25,10 +25,10 @@ type prefixes struct {
 }
 
 // Len returns the number of subscribed prefixes.
-func (ps *prefixes) Len() int { return len(ps.named) }
+func (ps *prefixes) Len() int { return len(ps.byName) }
 
 // clearPending discards the keys awaiting broadcast.
-func (ps *prefixes) forget() {
+func (ps *prefixes) clearPending() {
 	for _, p := range ps.changed {
 		clear(p.keys)
 	}
@@ -39,13 +39,13 @@ func (ps *prefixes) forget() {
 // subscribe adds c to a prefix. The caller holds mu.
 func (t *Table) subscribe(c *Client, name string) {
 	ps := &t.prefixes
-	if ps.named == nil {
-		ps.named, ps.lengths = make(map[string]*prefix), make(map[int]int)
+	if ps.byName == nil {
+		ps.byName, ps.lengths = make(map[string]*prefix), make(map[int]int)
 	}
-	p := ps.named[name]
+	p := ps.byName[name]
 	if p == nil {
 		p = &prefix{name: name, keys: make(map[string]int64)}
-		ps.named[name] = p
+		ps.byName[name] = p
 		ps.lengths[len(name)]++
 	}
 	if !slices.Contains(p.clients, c) {
@@ -56,24 +56,24 @@ func (t *Table) subscribe(c *Client, name string) {
 // unsubscribe removes c from a prefix. The caller holds mu.
 func (t *Table) unsubscribe(c *Client, name string) {
 	ps := &t.prefixes
-	p := ps.named[name]
+	p := ps.byName[name]
 	p.clients = slices.DeleteFunc(p.clients, func(one *Client) bool { return one == c })
 	if len(p.clients) > 0 {
 		return
 	}
-	delete(ps.named, name)
+	delete(ps.byName, name)
 	if ps.lengths[len(name)]--; ps.lengths[len(name)] == 0 {
 		delete(ps.lengths, len(name))
 	}
 }
 
 // queueBroadcast records a changed key for the next broadcast. The caller holds mu.
-func (t *Table) gather(key []byte, by int64) {
+func (t *Table) queueBroadcast(key []byte, by int64) {
 	for n := range t.prefixes.lengths {
 		if n > len(key) {
 			continue
 		}
-		p := t.prefixes.named[string(key[:n])]
+		p := t.prefixes.byName[string(key[:n])]
 		if p == nil {
 			continue
 		}
@@ -95,7 +95,7 @@ func (t *Table) broadcast() {
 	for _, p := range changed {
 		t.broadcastKeys(p)
 	}
-	t.prefixes.forget()
+	t.prefixes.clearPending()
 }
 
 func (t *Table) broadcastKeys(p *prefix) {

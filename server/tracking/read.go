@@ -12,12 +12,12 @@ import (
 
 // maxResendBytes limits the invalidations held for resending, since a blocked client may be reading
 // for days. Beyond it they collapse into a single flush.
-const mostRepeated = 4 << 20
+const maxResendBytes = 4 << 20
 
 // Begin starts tracking the keys that the client's next commands will read. It must be called
 // before the commands read or wait for anything. keys must not be modified until End.
 func (t *Table) Begin(c *Client, keys [][]byte) {
-	t.handle() // else an invalidation for the client's own earlier write could be held until End
+	t.drain() // else an invalidation for the client's own earlier write could be held until End
 	t.mu.Lock()
 	defer t.unlock()
 	if !c.on {
@@ -33,9 +33,9 @@ func (t *Table) Begin(c *Client, keys [][]byte) {
 		return
 	}
 	for _, key := range keys {
-		t.remember(c, key)
+		t.track(c, key)
 	}
-	t.makeRoom()
+	t.evict()
 }
 
 // ScriptRead tracks a key read by the client's script, which Begin could not foresee. The caller
@@ -44,9 +44,9 @@ func (t *Table) Begin(c *Client, keys [][]byte) {
 func (t *Table) ScriptRead(c *Client, key []byte) {
 	c.scripted.Store(true)
 	t.inbox.mu.Lock()
-	t.inbox.addLocked(note{read: true, client: c.id}, key)
+	t.inbox.addLocked(event{read: true, client: c.id}, key)
 	t.inbox.mu.Unlock()
-	t.inbox.ring()
+	t.inbox.signal()
 }
 
 // scriptRead is Begin for a key read by a script. c is nil if the client has stopped tracking. The
@@ -60,7 +60,7 @@ func (t *Table) scriptRead(c *Client, key []byte) {
 		c.reading = append(c.reading, bytes.Clone(key))
 	}
 	if !c.mode.Broadcast {
-		t.remember(c, key)
+		t.track(c, key)
 	}
 }
 
@@ -69,21 +69,21 @@ func (t *Table) scriptRead(c *Client, key []byte) {
 func (t *Table) Settle(c *Client) {
 	t.mu.Lock()
 	defer t.unlock()
-	for _, message := range c.again {
+	for _, message := range c.resend {
 		t.outgoing = append(t.outgoing, delivery{c.conn, message})
 	}
 	clear(c.reading)
 	c.scripted.Store(false)
-	c.busy, c.reading, c.again, c.repeats = false, c.reading[:0], nil, 0
+	c.busy, c.reading, c.resend, c.resendBytes = false, c.reading[:0], nil, 0
 }
 
 // mustResend reports whether p may invalidate a read that the client has in flight.
-func (c *Client) concerns(p *payload) bool {
+func (c *Client) mustResend(p *payload) bool {
 	if !c.busy || len(c.reading) == 0 && !c.scripted.Load() { // script reads are lost if the inbox overflows
 		return false
 	}
-	const most = 1024 // beyond this, a redundant message is cheaper
-	if p.all || len(p.keys)*len(c.reading) > most {
+	const limit = 1024 // beyond this, a redundant message is cheaper
+	if p.all || len(p.keys)*len(c.reading) > limit {
 		return true
 	}
 	for _, key := range p.keys {
@@ -95,7 +95,7 @@ func (c *Client) concerns(p *payload) bool {
 }
 
 // track records that c reads key. The caller holds mu.
-func (t *Table) remember(c *Client, key []byte) {
+func (t *Table) track(c *Client, key []byte) {
 	list := t.keys[string(key)]
 	byID := func(c *Client, id int64) int { return cmp.Compare(c.id, id) }
 	at, found := slices.BinarySearchFunc(list, c.id, byID)
@@ -113,15 +113,15 @@ func (t *Table) remember(c *Client, key []byte) {
 }
 
 // evict invalidates arbitrary keys until the table is within MaxKeys. The caller holds mu.
-func (t *Table) makeRoom() {
-	most := t.MaxKeys()
-	if most <= 0 {
+func (t *Table) evict() {
+	limit := t.MaxKeys()
+	if limit <= 0 {
 		return
 	}
 	for key := range t.keys {
-		if int64(len(t.keys)) <= most {
+		if int64(len(t.keys)) <= limit {
 			return
 		}
-		t.changed(key, 0)
+		t.invalidate(key, 0)
 	}
 }

@@ -28,7 +28,7 @@ type Conn interface {
 // Options holds the dependencies of a Table.
 type Options struct {
 	// Listen registers a callback for all changes; see fsm.Machine.
-	Listen func(tell func([]fsm.Event)) (stop func())
+	Listen func(notify func([]fsm.Event)) (stop func())
 	// Find returns the connection with the given client ID.
 	Find func(id int64) (Conn, bool)
 	// Barrier waits until this node has applied all previously acknowledged writes.
@@ -62,10 +62,10 @@ type Client struct {
 	mode   Mode
 	broken bool // the redirect target has disconnected
 
-	busy    bool     // between Begin and End
-	reading [][]byte // keys being read while busy
-	again   [][]byte // messages to send after the replies
-	repeats int      // total size of resend
+	busy        bool     // between Begin and End
+	reading     [][]byte // keys being read while busy
+	resend      [][]byte // messages to send after the replies
+	resendBytes int      // total size of resend
 }
 
 // Mode returns the client's options and whether tracking is on. c may be nil.
@@ -81,9 +81,9 @@ type Table struct {
 	Options
 	inbox inbox
 
-	order sync.Mutex // serializes event handling; acquired before mu
-	notes []note     // guarded by drainMu; recycled inbox buffer
-	bytes []byte     // guarded by drainMu; recycled inbox buffer
+	drainMu     sync.Mutex // serializes event handling; acquired before mu
+	spareEvents []event    // guarded by drainMu; recycled inbox buffer
+	spareKeys   []byte     // guarded by drainMu; recycled inbox buffer
 
 	mu       sync.Mutex
 	clients  map[int64]*Client    // guarded by mu; clients with tracking on
@@ -92,7 +92,7 @@ type Table struct {
 	prefixes prefixes             // guarded by mu
 	cached   bool                 // guarded by mu; a key was read since the last flush
 	outgoing []delivery           // guarded by mu; pushed by unlock
-	end      func()               // guarded by mu; undoes start
+	stop     func()               // guarded by mu; undoes start
 }
 
 // delivery is a message waiting to be pushed.
@@ -117,7 +117,7 @@ func (t *Table) Enable(c *Client, conn Conn, mode Mode) *Client {
 		c = &Client{conn: conn, id: conn.ID()}
 	}
 	if len(t.clients) == 0 {
-		t.begin()
+		t.start()
 	}
 	if mode.Broadcast {
 		if len(mode.Prefixes) == 0 {
@@ -148,10 +148,10 @@ func (t *Table) Disable(c *Client) {
 		t.unsubscribe(c, p)
 	}
 	c.on, c.mode, c.broken = false, Mode{}, false
-	c.busy, c.reading, c.again, c.repeats = false, nil, nil, 0
+	c.busy, c.reading, c.resend, c.resendBytes = false, nil, nil, 0
 	delete(t.clients, c.id)
 	if len(t.clients) == 0 {
-		t.end()
+		t.stop()
 		t.keys, t.items, t.cached = nil, 0, false
 	}
 }
@@ -168,16 +168,16 @@ func (t *Table) Leave(c *Client) {
 }
 
 // start subscribes to changes and starts the background goroutines. The caller holds mu.
-func (t *Table) begin() {
+func (t *Table) start() {
 	ctx, cancel := context.WithCancel(context.Background())
-	stop := t.Listen(t.inbox.tell)
+	stop := t.Listen(t.inbox.add)
 	t.keys = make(map[string][]*Client)
-	t.end = func() {
+	t.stop = func() {
 		cancel()
 		stop()
 	}
 	go t.deliver(ctx)
-	go t.keepInTouch(ctx)
+	go t.watchStaleness(ctx)
 }
 
 // Info is a snapshot of a client's tracking state.

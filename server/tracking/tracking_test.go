@@ -26,7 +26,7 @@ func (c *conn) Push(m []byte) {
 
 // newTable returns a Table whose barriers always succeed, and a function that reports changes to
 // it.
-func newTable() (table *Table, tell func([]fsm.Event)) {
+func newTable() (table *Table, notify func([]fsm.Event)) {
 	var listener func([]fsm.Event)
 	table = New(Options{
 		Listen:  func(fn func([]fsm.Event)) func() { listener = fn; return func() {} },
@@ -47,14 +47,14 @@ func testManyChangesWhileReading(t *testing.T) {
 	long := strings.Repeat("k", 1<<20)
 	table.Begin(client, [][]byte{[]byte(long)})
 	for range 10 {
-		table.inbox.tell([]fsm.Event{{Kind: fsm.Changed, Key: []byte(long)}})
-		table.handle()
+		table.inbox.add([]fsm.Event{{Kind: fsm.Changed, Key: []byte(long)}})
+		table.drain()
 	}
 	kept := 0
-	for _, message := range client.again {
+	for _, message := range client.resend {
 		kept += len(message)
 	}
-	if kept > mostRepeated {
+	if kept > maxResendBytes {
 		t.Errorf("%d bytes are kept", kept)
 	}
 	c.got = nil
@@ -69,18 +69,18 @@ func testManyChangesWhileReading(t *testing.T) {
 func TestChangeWhileReading(t *testing.T) { synctest.Test(t, testChangeWhileReading) }
 
 func testChangeWhileReading(t *testing.T) {
-	table, tell := newTable()
+	table, notify := newTable()
 	changed := func(by int64, key string) {
-		tell([]fsm.Event{{Kind: fsm.Changed, Key: []byte(key), Client: by}})
-		table.handle()
+		notify([]fsm.Event{{Kind: fsm.Changed, Key: []byte(key), Client: by}})
+		table.drain()
 	}
 	for _, mode := range []Mode{{}, {Broadcast: true}} {
 		c := &conn{id: 7}
 		client := table.Enable(nil, c, mode)
 		want := func(what string, keys ...string) {
 			t.Helper()
-			table.order.Lock() // wait for deliver
-			defer table.order.Unlock()
+			table.drainMu.Lock() // wait for deliver
+			defer table.drainMu.Unlock()
 			if !slices.Equal(c.got, keys) {
 				t.Errorf("%+v: %s: got %q, want %q", mode, what, c.got, keys)
 			}
@@ -112,8 +112,8 @@ func testChangeWhileReading(t *testing.T) {
 	changed(1, "k")
 	table.Settle(client)
 	changed(1, "k")
-	table.order.Lock()
-	defer table.order.Unlock()
+	table.drainMu.Lock()
+	defer table.drainMu.Unlock()
 	if !slices.Equal(messages.got, []string{"k", "k"}) {
 		t.Errorf("another connection received %q, want k twice", messages.got)
 	}
@@ -125,17 +125,17 @@ func TestChangeAfterScriptHasRead(t *testing.T) { synctest.Test(t, testChangeAft
 func testChangeAfterScriptHasRead(t *testing.T) {
 	for _, tt := range []struct{ name, changed, want string }{
 		{"the key changes", "k", "k"},
-		{"the inbox is full", strings.Repeat("k", mostWaiting), "_"},
+		{"the inbox is full", strings.Repeat("k", maxQueuedBytes), "_"},
 	} {
-		table, tell := newTable()
+		table, notify := newTable()
 		c := &conn{id: 7}
 		client := table.Enable(nil, c, Mode{})
 		table.Begin(client, nil)
-		table.order.Lock() // suspend event handling
+		table.drainMu.Lock() // suspend event handling
 		table.ScriptRead(client, []byte("k"))
-		tell([]fsm.Event{{Kind: fsm.Changed, Key: []byte(tt.changed)}, {Kind: fsm.Changed, Key: []byte("other")}})
-		table.order.Unlock()
-		table.handle()
+		notify([]fsm.Event{{Kind: fsm.Changed, Key: []byte(tt.changed)}, {Kind: fsm.Changed, Key: []byte("other")}})
+		table.drainMu.Unlock()
+		table.drain()
 		table.Settle(client)
 		if want := []string{tt.want, tt.want}; !slices.Equal(c.got, want) {
 			t.Errorf("%s: got %q, want %q", tt.name, c.got, want)

@@ -10,7 +10,7 @@ import (
 )
 
 // futureCommands is the table of a later version that implements two more Redis commands.
-func later() []spec.Command {
+func futureCommands() []spec.Command {
 	function := spec.Command{Name: "FUNCTION", Group: spec.Scripting, Subcommands: []spec.Command{
 		{Name: "FLUSH", Container: "FUNCTION", Group: spec.Scripting, Kind: spec.Write},
 		{Name: "LIST", Container: "FUNCTION", Group: spec.Scripting},
@@ -20,9 +20,9 @@ func later() []spec.Command {
 }
 
 // allowedInFuture returns the new commands that rules allow in that version.
-func may(t *testing.T, rules []string) string {
+func allowedInFuture(t *testing.T, rules []string) string {
 	t.Helper()
-	table := later()
+	table := futureCommands()
 	u, err := NewCommands(table).Load("u", rules)
 	if err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func may(t *testing.T, rules []string) string {
 }
 
 // A rule for a missing command or an empty category takes effect once the command exists.
-func TestRulesOutliveCommands(t *testing.T) {
+func TestRulesApplyToFutureCommands(t *testing.T) {
 	for _, tt := range []struct{ rules, want string }{
 		{"+@scripting", "function|flush function|list"},
 		{"+@scripting -@write", "function|list"},
@@ -56,7 +56,7 @@ func TestRulesOutliveCommands(t *testing.T) {
 		{"+get", ""},
 	} {
 		u := user(t, strings.Fields(tt.rules)...)
-		if got := may(t, u.Stored()); got != tt.want {
+		if got := allowedInFuture(t, u.Stored()); got != tt.want {
 			t.Errorf("%s allows %q, want %q", tt.rules, got, tt.want)
 		}
 	}
@@ -66,7 +66,7 @@ func TestRulesOutliveCommands(t *testing.T) {
 }
 
 // Rules may name exactly the commands of Redis 7.2, and errors match Redis's.
-func TestNamesOfRedis(t *testing.T) {
+func TestRedisCommandNames(t *testing.T) {
 	for _, tt := range []struct {
 		rule string
 		want error // the error of Redis 7.2
@@ -79,19 +79,19 @@ func TestNamesOfRedis(t *testing.T) {
 		if !errors.Is(err, tt.want) {
 			t.Errorf("%s: %v, want %v", tt.rule, err, tt.want)
 		}
-		former := tt.want
-		if former == nil {
-			former = errNotYet
+		legacy := tt.want
+		if legacy == nil {
+			legacy = errNotYet
 		}
-		if _, err := commands.NewUser("u").ModifyFormer([]string{"(" + tt.rule + ")"}); !errors.Is(err, former) {
-			t.Errorf("%s below version 4: %v, want %v", tt.rule, err, former)
+		if _, err := commands.NewUser("u").ModifyFormer([]string{"(" + tt.rule + ")"}); !errors.Is(err, legacy) {
+			t.Errorf("%s below version 4: %v, want %v", tt.rule, err, legacy)
 		}
 	}
 }
 
 // For users stored by an older binary, -@write is restored after +@scripting if it may have been
 // dropped.
-func TestFormerUsers(t *testing.T) {
+func TestLegacyUsers(t *testing.T) {
 	for _, tt := range []struct{ given, want string }{
 		{"+@scripting -@write", "-@all +@scripting -@write"},
 		{"+@scripting", "-@all +@scripting -@write"}, // ambiguous
@@ -107,7 +107,7 @@ func TestFormerUsers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, c := range []*Commands{commands, NewCommands(later())} {
+		for _, c := range []*Commands{commands, NewCommands(futureCommands())} {
 			u, err := c.Load("u", old.Rules())
 			if err != nil {
 				t.Fatal(err)

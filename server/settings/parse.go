@@ -12,7 +12,7 @@ import (
 
 // A parser validates a setting's value and returns it as CONFIG GET reports it. Syntax and errors
 // follow Redis.
-type form func(value string) (shown string, err error)
+type parser func(value string) (shown string, err error)
 
 // YesNo parses a boolean setting.
 func YesNo(value string) (yes bool, err error) {
@@ -37,22 +37,22 @@ func OneOf(value string, words []string) (string, error) {
 	return words[i], nil
 }
 
-func oneOf(words ...string) form {
+func oneOf(words ...string) parser {
 	return func(value string) (string, error) { return OneOf(value, words) }
 }
 
 func text(value string) (string, error) { return value, nil }
 
-func number(least, most int64) form {
+func number(lo, hi int64) parser {
 	return func(value string) (string, error) {
-		n, err := Number(value, least, most)
+		n, err := Number(value, lo, hi)
 		return strconv.FormatInt(n, 10), err
 	}
 }
 
-func size(least int64) form {
+func size(lo int64) parser {
 	return func(value string) (string, error) {
-		n, err := Size(value, least, math.MaxInt64)
+		n, err := Size(value, lo, math.MaxInt64)
 		return strconv.FormatInt(n, 10), err
 	}
 }

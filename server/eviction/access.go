@@ -12,8 +12,8 @@ import (
 // a row, and a tag from the same hash identifies its record in that row. A full row replaces its
 // least used record. Capacity is at least twice the key count, so a key that is deleted and soon
 // recreated keeps its history.
-type uses struct {
-	began time.Time
+type accessTable struct {
+	epoch time.Time
 	rows  []row
 	shift int // the top bits of the hash select the row
 }
@@ -22,45 +22,47 @@ type uses struct {
 type row [8]atomic.Uint64
 
 const (
-	leastRows = 1 << 9
-	tick      = 10 * time.Millisecond // 32 bits of ticks span more than a year
+	minRows = 1 << 9
+	tick    = 10 * time.Millisecond // 32 bits of ticks span more than a year
 )
 
 // record packs a key's statistics, from the high bits down: a 24-bit hash tag, the 32-bit tick of
 // the last access, and the 8-bit LFU counter.
-type mark uint64
+type record uint64
 
 const tagBits = 24
 
-func markOf(tag uint64, at, count uint32) mark { return mark(tag<<40 | uint64(at)<<8 | uint64(count)) }
-func (m mark) tag() uint64                     { return uint64(m) >> 40 }
-func (m mark) at() uint32                      { return uint32(m >> 8) }
-func (m mark) count() uint32                   { return uint32(m & 255) }
+func newRecord(tag uint64, at, count uint32) record {
+	return record(tag<<40 | uint64(at)<<8 | uint64(count))
+}
+func (m record) tag() uint64   { return uint64(m) >> 40 }
+func (m record) at() uint32    { return uint32(m >> 8) }
+func (m record) count() uint32 { return uint32(m & 255) }
 
 // maxAhead is how many ticks a record may be ahead of a caller's clock reading.
 const maxAhead = uint32(time.Hour / tick)
 
 // idle returns the ticks between the last access and at. Callers read the clock before the record,
 // so a concurrent access may be later than at; idle then returns 0.
-func (m mark) idle(at uint32) uint32 {
+func (m record) idle(at uint32) uint32 {
 	if m.at()-at <= maxAhead {
 		return 0
 	}
 	return at - m.at()
 }
 
-func newUses(keys int, now time.Time) *uses {
-	n := max(leastRows, 4*keys/len(row{}))
+func newAccessTable(keys int, now time.Time) *accessTable {
+	n := max(minRows, 4*keys/len(row{}))
 	log := bits.Len(uint(n - 1))
-	return &uses{began: now, rows: make([]row, 1<<log), shift: 64 - log}
+	return &accessTable{epoch: now, rows: make([]row, 1<<log), shift: 64 - log}
 }
 
 // grown returns a table large enough for the given number of keys, which may be u itself.
-func (u *uses) grown(keys int) *uses {
+func (u *accessTable) grown(keys int) *accessTable {
 	if 2*keys <= len(u.rows)*len(row{}) {
 		return u
 	}
-	next := newUses(keys, u.began)
+	next := newAccessTable(keys, u.epoch)
 	for i, each := 0, len(next.rows)/len(u.rows); i < len(next.rows); i++ {
 		for j := range next.rows[i] { // records that belong to sibling rows age out
 			next.rows[i][j].Store(u.rows[i/each][j].Load())
@@ -73,11 +75,11 @@ var seed = maphash.MakeSeed()
 
 // find returns a key's row, tag, record and index in the row. The index is -1 if there is no
 // record.
-func (u *uses) find(db int, key []byte) (r *row, tag uint64, m mark, at int) {
+func (u *accessTable) find(db int, key []byte) (r *row, tag uint64, m record, at int) {
 	h := maphash.Bytes(seed, key) ^ uint64(db)*0x9e3779b97f4a7c15
 	r, tag = &u.rows[h>>u.shift], h&(1<<tagBits-1)|1 // a zero record means empty
 	for i := range r {
-		if m := mark(r[i].Load()); m.tag() == tag {
+		if m := record(r[i].Load()); m.tag() == tag {
 			return r, tag, m, i
 		}
 	}
@@ -85,25 +87,25 @@ func (u *uses) find(db int, key []byte) (r *row, tag uint64, m mark, at int) {
 }
 
 // touch records an access. Concurrent updates may be lost.
-func (u *uses) note(db int, key []byte, now time.Time, f Frequency) {
+func (u *accessTable) touch(db int, key []byte, now time.Time, f scorer) {
 	r, tag, m, i := u.find(db, key)
 	at := u.ticks(now)
-	count := uint32(newKey)
+	count := uint32(initialCounter)
 	if i >= 0 {
-		count = f.more(f.now(m, at))
+		count = f.increment(f.decayed(m, at))
 	} else {
-		i = r.least(at, f)
+		i = r.leastUsed(at, f)
 	}
-	if next := markOf(tag, at, count); next != m { // avoid needless cache line invalidation
+	if next := newRecord(tag, at, count); next != m { // avoid needless cache line invalidation
 		r[i].Store(uint64(next))
 	}
 }
 
 // leastUsed returns the index of the record to replace.
-func (r *row) least(at uint32, f Frequency) int {
+func (r *row) leastUsed(at uint32, f scorer) int {
 	best, worst := 0, uint64(0)
 	for i := range r {
-		m := mark(r[i].Load())
+		m := record(r[i].Load())
 		if m == 0 {
 			return i
 		}
@@ -114,20 +116,20 @@ func (r *row) least(at uint32, f Frequency) int {
 	return best
 }
 
-func (u *uses) ticks(now time.Time) uint32 { return uint32(now.Sub(u.began) / tick) }
+func (u *accessTable) ticks(now time.Time) uint32 { return uint32(now.Sub(u.epoch) / tick) }
 
 // scorer updates and compares access statistics. It uses Redis's logarithmic LFU counter, which
 // grows probabilistically according to Factor (lfu-log-factor) and drops by 1 per Decay idle
 // minutes. See redis/src/evict.c:LFULogIncr and LFUDecrAndReturn.
-type Frequency struct {
+type scorer struct {
 	Factor, Decay int64
-	First         bool // rank by counter first, then by idle time
+	LFU           bool // rank by counter first, then by idle time
 }
 
-const newKey = 5 // keeps new keys from being evicted immediately
+const initialCounter = 5 // keeps new keys from being evicted immediately
 
 // decayed returns m's counter as of tick at.
-func (f Frequency) now(m mark, at uint32) uint32 {
+func (f scorer) decayed(m record, at uint32) uint32 {
 	if f.Decay <= 0 {
 		return m.count()
 	}
@@ -136,18 +138,18 @@ func (f Frequency) now(m mark, at uint32) uint32 {
 }
 
 // increment returns counter n after one more access.
-func (f Frequency) more(n uint32) uint32 {
-	if n < 255 && rand.Float64()*(float64(max(0, int64(n)-newKey))*float64(f.Factor)+1) < 1 {
+func (f scorer) increment(n uint32) uint32 {
+	if n < 255 && rand.Float64()*(float64(max(0, int64(n)-initialCounter))*float64(f.Factor)+1) < 1 {
 		n++
 	}
 	return n
 }
 
 // score ranks a key for eviction; the highest score is evicted first.
-func (f Frequency) score(m mark, at uint32) uint64 {
+func (f scorer) score(m record, at uint32) uint64 {
 	idle := uint64(m.idle(at))
-	if f.First {
-		idle |= uint64(255-f.now(m, at)) << 32
+	if f.LFU {
+		idle |= uint64(255-f.decayed(m, at)) << 32
 	}
 	return idle
 }

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-func TestMakeWritesPrivately(t *testing.T) {
-	dir := made(t)
+func TestGeneratePermissions(t *testing.T) {
+	dir := newCertDir(t)
 	if info, err := os.Stat(dir); err != nil || info.Mode().Perm() != 0o700 {
 		t.Errorf("the directory is %v, %v; want 0700", info.Mode(), err)
 	}
@@ -31,8 +31,8 @@ func TestMakeWritesPrivately(t *testing.T) {
 	}
 }
 
-func TestMakeReplacesNothing(t *testing.T) {
-	dir := made(t)
+func TestGenerateNeverOverwrites(t *testing.T) {
+	dir := newCertDir(t)
 	before := contents(t, dir)
 	for _, o := range []Order{
 		{Dir: dir, Nodes: []string{"node1"}, Days: 1},
@@ -57,26 +57,26 @@ func TestMakeReplacesNothing(t *testing.T) {
 	}
 }
 
-func TestMakeGoesOnWithACA(t *testing.T) {
-	dir := made(t)
+func TestGenerateReusesCA(t *testing.T) {
+	dir := newCertDir(t)
 	paths, err := Make(Order{Dir: dir, Nodes: []string{"node3"}, Hosts: []string{"127.0.0.1"}, Days: 30})
 	if err != nil || len(paths) != 2 {
 		t.Fatalf("%v, %v; want two more files", paths, err)
 	}
-	if err := open(t, filesOf(dir, "node3"), AuthNo, &lines{}).CheckNode("node3"); err != nil {
+	if err := open(t, filesOf(dir, "node3"), AuthNo, &logBuffer{}).CheckNode("node3"); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestMakeRefusesHalfACA(t *testing.T) {
-	dir := made(t)
+func TestGenerateRejectsIncompleteCA(t *testing.T) {
+	dir := newCertDir(t)
 	if err := os.Remove(filepath.Join(dir, "ca.key")); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Make(Order{Dir: dir, Nodes: []string{"node3"}, Days: 30}); err == nil || !strings.Contains(err.Error(), "missing") {
 		t.Errorf("%v, want an error that a file is missing", err)
 	}
-	other := made(t)
+	other := newCertDir(t)
 	if err := os.Rename(filepath.Join(other, "ca.key"), filepath.Join(dir, "ca.key")); err != nil {
 		t.Fatal(err)
 	}

@@ -9,22 +9,22 @@ import (
 // node keeps confirming with read barriers that it is up to date. On slow links these checks
 // overlap.
 const (
-	checkEvery = 250 * time.Millisecond
+	checkInterval = 250 * time.Millisecond
 	// staleTimeout is the maximum time since the start of the last successful check. All writes
 	// acknowledged before that start are applied here.
-	patience = 900 * time.Millisecond
+	staleTimeout = 900 * time.Millisecond
 
 	// MaxStaleness bounds the time from a write's acknowledgment to its invalidation. The manual
 	// guarantees this bound.
-	Oldest = patience + 100*time.Millisecond // slack for a busy machine
+	Oldest = staleTimeout + 100*time.Millisecond // slack for a busy machine
 )
 
 // watchStaleness flushes all client caches whenever this node may have missed changes.
-func (t *Table) keepInTouch(ctx context.Context) {
-	tick, late := time.NewTicker(checkEvery), time.NewTimer(patience)
+func (t *Table) watchStaleness(ctx context.Context) {
+	tick, deadline := time.NewTicker(checkInterval), time.NewTimer(staleTimeout)
 	defer tick.Stop()
-	defer late.Stop()
-	sure := time.Now() // writes acknowledged before this time are applied here
+	defer deadline.Stop()
+	confirmed := time.Now() // writes acknowledged before this time are applied here
 	checked := make(chan time.Time)
 	for {
 		select {
@@ -33,16 +33,16 @@ func (t *Table) keepInTouch(ctx context.Context) {
 				go t.check(ctx, began, checked)
 				continue
 			}
-			sure = began
-			late.Reset(patience)
+			confirmed = began
+			deadline.Reset(staleTimeout)
 		case began := <-checked:
-			if began.After(sure) {
-				sure = began
-				late.Reset(time.Until(sure.Add(patience)))
+			if began.After(confirmed) {
+				confirmed = began
+				deadline.Reset(time.Until(confirmed.Add(staleTimeout)))
 			}
-		case <-late.C:
-			t.lostTouch()
-			late.Reset(checkEvery) // clients may cache new values meanwhile
+		case <-deadline.C:
+			t.flushStale()
+			deadline.Reset(checkInterval) // clients may cache new values meanwhile
 		case <-ctx.Done():
 			return
 		}
@@ -51,12 +51,12 @@ func (t *Table) keepInTouch(ctx context.Context) {
 
 // check sends began to done once all writes acknowledged before it have been invalidated.
 func (t *Table) check(ctx context.Context, began time.Time, done chan<- time.Time) {
-	limited, cancel := context.WithDeadline(ctx, began.Add(patience))
+	limited, cancel := context.WithDeadline(ctx, began.Add(staleTimeout))
 	defer cancel()
 	if t.Barrier(limited) != nil {
 		return
 	}
-	t.handle()
+	t.drain()
 	t.mu.Lock()
 	t.cached = t.cached || t.prefixes.Len() > 0 // a broadcast client may cache values read on other connections
 	t.mu.Unlock()
@@ -67,13 +67,13 @@ func (t *Table) check(ctx context.Context, began time.Time, done chan<- time.Tim
 }
 
 // flushStale flushes all client caches, unless they are known to be empty.
-func (t *Table) lostTouch() {
-	t.order.Lock()
-	defer t.order.Unlock()
+func (t *Table) flushStale() {
+	t.drainMu.Lock()
+	defer t.drainMu.Unlock()
 	t.mu.Lock()
 	defer t.unlock()
 	if t.cached {
-		t.forgetAll(0)
+		t.invalidateAll(0)
 	}
 }
 

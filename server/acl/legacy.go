@@ -13,12 +13,12 @@ import (
 
 // addLegacy is addCommands for clusters below version 4. It re-evaluates the remaining rules only
 // if the new rule superseded some, because rule parsing stalls every node.
-func (s *selector) addFormer(c *Commands, op string) error {
+func (s *selector) addLegacy(c *Commands, op string) error {
 	rule, err := c.canonical(op)
 	if err != nil {
 		return err
 	}
-	if c.isLater(rule) || isRecent(rule) {
+	if c.isUnimplemented(rule) || isAddedInV4(rule) {
 		return errNotYet
 	}
 	if len(s.rules) >= maxRules {
@@ -26,7 +26,7 @@ func (s *selector) addFormer(c *Commands, op string) error {
 	}
 	wanted := s.granted.clone()
 	changes := c.apply(&wanted, rule)
-	c.complete(&wanted, s.fromAll)
+	c.updateEvery(&wanted, s.fromAll)
 	if rule[1] != '@' && !changes {
 		return nil
 	}
@@ -41,14 +41,14 @@ func (s *selector) addFormer(c *Commands, op string) error {
 		rest = append(rest, rule)
 	}
 	if len(rest) <= len(s.rules) { // some rules were superseded
-		rest = c.tidy(s.fromAll, rest)
+		rest = c.dropNoOps(s.fromAll, rest)
 	}
 	s.rules, s.granted = rest, wanted
 	return nil
 }
 
 // dropNoOps removes rules that lost their effect when other rules were removed.
-func (c *Commands) tidy(fromAll bool, rules []string) []string {
+func (c *Commands) dropNoOps(fromAll bool, rules []string) []string {
 	g := c.grant(fromAll, nil)
 	return slices.DeleteFunc(rules, func(rule string) bool { return !c.apply(&g, rule) && c.mayDrop(fromAll, rule) })
 }
@@ -66,17 +66,17 @@ func (c *Commands) isEmpty(category string) bool {
 
 // addedInV4 lists the commands unknown to binaries below cluster version 4. A container covers its
 // subcommands.
-var recent = strings.Fields("client|caching client|getredir client|pause client|tracking client|trackinginfo client|unblock client|unpause " +
+var addedInV4 = strings.Fields("client|caching client|getredir client|pause client|tracking client|trackinginfo client|unblock client|unpause " +
 	"eval eval_ro evalsha evalsha_ro fcall fcall_ro function latency lolwut monitor psubscribe publish pubsub punsubscribe spublish ssubscribe script subscribe sunsubscribe unsubscribe waitaof")
 
 // isAddedInV4 reports whether a canonical rule names a command in addedInV4.
-func isRecent(rule string) bool {
+func isAddedInV4(rule string) bool {
 	name, _, _ := strings.Cut(rule[1:], "|")
-	return slices.Contains(recent, name) || slices.Contains(recent, rule[1:])
+	return slices.Contains(addedInV4, name) || slices.Contains(addedInV4, rule[1:])
 }
 
 // isUnimplemented reports whether a canonical rule names a Redis command that RaftKV lacks.
-func (c *Commands) isLater(rule string) bool {
+func (c *Commands) isUnimplemented(rule string) bool {
 	if rule[1] == '@' {
 		return false
 	}
@@ -93,7 +93,7 @@ func (c *Commands) isLater(rule string) bool {
 // @scripting was empty before version 4, so -@write after +@scripting was a no-op; without it, the
 // user could now run FUNCTION FLUSH. The original rules are lost, so -@write is added wherever it
 // denies no other command.
-func (s *selector) mend(c *Commands) {
+func (s *selector) restoreWriteDenial(c *Commands) {
 	if s.fromAll {
 		return
 	}

@@ -12,13 +12,13 @@ import (
 type inbox struct {
 	wake chan struct{} // signaled when the queue is non-empty
 
-	mu    sync.Mutex
-	notes []note // guarded by mu
-	keys  []byte // guarded by mu; the events' keys, concatenated
+	mu     sync.Mutex
+	events []event // guarded by mu
+	keys   []byte  // guarded by mu; the events' keys, concatenated
 }
 
 // event is a key change or a script read.
-type note struct {
+type event struct {
 	length int   // length of the key
 	all    bool  // invalidates all keys
 	read   bool  // the key was read, not changed
@@ -26,35 +26,35 @@ type note struct {
 }
 
 // maxQueuedBytes limits the inbox. On overflow, all client caches are flushed.
-const mostWaiting = 64 << 20
+const maxQueuedBytes = 64 << 20
 
 // maxSpareBytes limits the size of recycled inbox buffers.
-const keptBytes = 256 << 10
+const maxSpareBytes = 256 << 10
 
 // add queues events. It is called with the Machine's lock held.
-func (in *inbox) tell(events []fsm.Event) {
+func (in *inbox) add(events []fsm.Event) {
 	in.mu.Lock()
 	for i := range events {
 		e := &events[i]
-		in.addLocked(note{all: e.Kind == fsm.Flushed || e.Kind == fsm.Replaced, client: e.Client}, e.Key)
+		in.addLocked(event{all: e.Kind == fsm.Flushed || e.Kind == fsm.Replaced, client: e.Client}, e.Key)
 	}
 	in.mu.Unlock()
-	in.ring()
+	in.signal()
 }
 
-func (in *inbox) addLocked(n note, key []byte) {
-	if len(in.keys) > mostWaiting || len(in.notes) > mostWaiting/32 {
-		in.notes, in.keys, key, n.all = nil, nil, nil, true
+func (in *inbox) addLocked(n event, key []byte) {
+	if len(in.keys) > maxQueuedBytes || len(in.events) > maxQueuedBytes/32 {
+		in.events, in.keys, key, n.all = nil, nil, nil, true
 	}
-	if n.all && len(in.notes) > 0 && in.notes[len(in.notes)-1].all { // FLUSHALL reports each database separately
+	if n.all && len(in.events) > 0 && in.events[len(in.events)-1].all { // FLUSHALL reports each database separately
 		return
 	}
 	n.length = len(key)
-	in.notes = append(in.notes, n)
+	in.events = append(in.events, n)
 	in.keys = append(in.keys, key...)
 }
 
-func (in *inbox) ring() {
+func (in *inbox) signal() {
 	select {
 	case in.wake <- struct{}{}:
 	default:
@@ -62,12 +62,12 @@ func (in *inbox) ring() {
 }
 
 // take returns the queued events and reuses the given buffers for the next events.
-func (in *inbox) take(notes []note, keys []byte) ([]note, []byte) {
+func (in *inbox) take(events []event, keys []byte) ([]event, []byte) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	gotNotes, gotKeys := in.notes, in.keys
-	in.notes, in.keys = notes[:0], keys[:0]
-	return gotNotes, gotKeys
+	gotEvents, gotKeys := in.events, in.keys
+	in.events, in.keys = events[:0], keys[:0]
+	return gotEvents, gotKeys
 }
 
 // deliver drains the inbox until ctx is done.
@@ -75,7 +75,7 @@ func (t *Table) deliver(ctx context.Context) {
 	for {
 		select {
 		case <-t.inbox.wake:
-			t.handle()
+			t.drain()
 		case <-ctx.Done():
 			return
 		}
@@ -83,22 +83,22 @@ func (t *Table) deliver(ctx context.Context) {
 }
 
 // drain sends the invalidations for all queued events.
-func (t *Table) handle() {
-	t.order.Lock()
-	defer t.order.Unlock()
-	notes, keys := t.inbox.take(t.notes, t.bytes)
-	t.notes, t.bytes = notes, keys
-	if cap(keys) > keptBytes || cap(notes) > keptBytes/32 {
-		t.notes, t.bytes = nil, nil
+func (t *Table) drain() {
+	t.drainMu.Lock()
+	defer t.drainMu.Unlock()
+	events, keys := t.inbox.take(t.spareEvents, t.spareKeys)
+	t.spareEvents, t.spareKeys = events, keys
+	if cap(keys) > maxSpareBytes || cap(events) > maxSpareBytes/32 {
+		t.spareEvents, t.spareKeys = nil, nil
 	}
-	if len(notes) == 0 {
+	if len(events) == 0 {
 		return
 	}
 	t.mu.Lock()
 	defer t.unlock()
-	for _, n := range notes {
+	for _, n := range events {
 		if n.all {
-			t.forgetAll(n.client)
+			t.invalidateAll(n.client)
 			continue
 		}
 		key := keys[:n.length]
@@ -108,11 +108,11 @@ func (t *Table) handle() {
 			continue
 		}
 		if _, tracked := t.keys[string(key)]; tracked {
-			t.changed(string(key), n.client)
+			t.invalidate(string(key), n.client)
 		}
-		t.gather(key, n.client)
+		t.queueBroadcast(key, n.client)
 	}
-	t.makeRoom()
+	t.evict()
 	t.broadcast()
 }
 
@@ -129,7 +129,7 @@ func (t *Table) unlock() {
 // invalidate notifies the readers of key and stops tracking it for them. by is the client that
 // changed the key. With NOLOOP that client stays tracked, because it may have reread the key in the
 // same pipeline. The caller holds mu.
-func (t *Table) changed(key string, by int64) {
+func (t *Table) invalidate(key string, by int64) {
 	list := t.keys[key]
 	p := &payload{keys: []string{key}}
 	var stay []*Client
@@ -139,7 +139,7 @@ func (t *Table) changed(key string, by int64) {
 		case c.mode.NoLoop && c.id == by:
 			stay = append(stay, c)
 		default:
-			if c.mode.Redirect != 0 && c.concerns(p) { // the reply may carry the new value
+			if c.mode.Redirect != 0 && c.mustResend(p) { // the reply may carry the new value
 				stay = append(stay, c)
 			}
 			t.send(c, p, c.id == by)
@@ -154,13 +154,13 @@ func (t *Table) changed(key string, by int64) {
 }
 
 // invalidateAll flushes the caches of all clients. The caller holds mu.
-func (t *Table) forgetAll(by int64) {
+func (t *Table) invalidateAll(by int64) {
 	p := &payload{all: true}
 	for _, c := range t.clients {
 		t.send(c, p, c.id == by)
 	}
 	clear(t.keys)
-	t.prefixes.forget()
+	t.prefixes.clearPending()
 	t.items, t.cached = 0, false
 }
 
@@ -195,11 +195,11 @@ func (t *Table) send(c *Client, p *payload, own bool) {
 	}
 	message := form(p)
 	own = own && c.busy && to == c.conn
-	if own || to == c.conn && c.concerns(p) {
-		c.again = append(c.again, message)
-		if c.repeats += len(message); c.repeats > mostRepeated {
-			c.again = [][]byte{form(&payload{all: true})}
-			c.repeats = len(c.again[0])
+	if own || to == c.conn && c.mustResend(p) {
+		c.resend = append(c.resend, message)
+		if c.resendBytes += len(message); c.resendBytes > maxResendBytes {
+			c.resend = [][]byte{form(&payload{all: true})}
+			c.resendBytes = len(c.resend[0])
 		}
 	}
 	if !own {

@@ -7,7 +7,7 @@ import (
 
 // minVersions maps a command to the cluster version from which every binary accepts rules naming
 // it. A container covers its subcommands.
-var newer = map[string]uint64{
+var minVersions = map[string]uint64{
 	"raft.fence": 6, "raft.level": 6, "raft.once": 6, "raft.read": 6, "raft.session": 6, "sentinel": 6,
 	"hgetdel": 7, "hgetex": 7, "hsetex": 7, "raft.backup": 7, "raft.import": 7, "raft.waitexport": 7,
 }
@@ -20,8 +20,8 @@ const errNewer = "A rule can name this command once all nodes run a version of r
 func (u *User) CheckFor(version uint64) error {
 	for _, s := range u.selectors {
 		for _, rule := range s.rules {
-			if name, _, _ := strings.Cut(rule[1:], "|"); newer[name] > version {
-				return &RuleError{rule, fault(fmt.Sprintf(errNewer, newer[name]))}
+			if name, _, _ := strings.Cut(rule[1:], "|"); minVersions[name] > version {
+				return &RuleError{rule, redisError(fmt.Sprintf(errNewer, minVersions[name]))}
 			}
 		}
 	}

@@ -14,9 +14,9 @@ import (
 )
 
 // received returns the invalidations that c has received since the last call.
-func (t *Table) told(c *conn) []string {
-	t.order.Lock()
-	defer t.order.Unlock()
+func (t *Table) received(c *conn) []string {
+	t.drainMu.Lock()
+	defer t.drainMu.Unlock()
 	got := c.got
 	c.got = nil
 	return got
@@ -24,7 +24,7 @@ func (t *Table) told(c *conn) []string {
 
 // Slow checks cause no flush as long as they succeed. Once they fail, the flush comes within the
 // bound, measured from the start of the last successful check.
-func TestTouchBetweenDistantNodes(t *testing.T) {
+func TestStalenessWithSlowChecks(t *testing.T) {
 	for _, takes := range []time.Duration{0, 300 * time.Millisecond, 600 * time.Millisecond} {
 		t.Run(takes.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -56,21 +56,21 @@ func TestTouchBetweenDistantNodes(t *testing.T) {
 				read()
 				time.Sleep(10 * time.Second)
 				synctest.Wait()
-				if got := table.told(c); len(got) > 0 {
+				if got := table.received(c); len(got) > 0 {
 					t.Fatalf("the client received %q", got)
 				}
 				cut.Store(true)
-				for len(table.told(c)) == 0 {
+				for len(table.received(c)) == 0 {
 					time.Sleep(10 * time.Millisecond)
 					synctest.Wait()
 				}
-				if after := time.Since(time.Unix(0, lastBegan.Load())); after > Oldest || after < patience {
+				if after := time.Since(time.Unix(0, lastBegan.Load())); after > Oldest || after < staleTimeout {
 					t.Errorf("that took %v after the last check that succeeded began", after)
 				}
 				read() // may cache a stale value
 				time.Sleep(time.Second)
 				synctest.Wait()
-				if got := table.told(c); !slices.Equal(got, []string{"_"}) {
+				if got := table.received(c); !slices.Equal(got, []string{"_"}) {
 					t.Errorf("after another read the client received %q", got)
 				}
 				table.Leave(client)
@@ -86,7 +86,7 @@ func TestOwnChangeComesBeforeTheNextReplies(t *testing.T) {
 }
 
 func testOwnChangeComesBeforeTheNextReplies(t *testing.T) {
-	table, tell := newTable()
+	table, notify := newTable()
 	c := &conn{id: 7}
 	client := table.Enable(nil, c, Mode{})
 	defer table.Leave(client)
@@ -94,9 +94,9 @@ func testOwnChangeComesBeforeTheNextReplies(t *testing.T) {
 		key := fmt.Appendf(nil, "k%d", i)
 		table.Begin(client, [][]byte{key})
 		table.Settle(client)
-		tell([]fsm.Event{{Kind: fsm.Changed, Key: key, Client: 7}})
+		notify([]fsm.Event{{Kind: fsm.Changed, Key: key, Client: 7}})
 		table.Begin(client, nil)
-		if got := table.told(c); !slices.Equal(got, []string{string(key)}) {
+		if got := table.received(c); !slices.Equal(got, []string{string(key)}) {
 			t.Errorf("when the next command begins, the client received %q, want %q", got, key)
 		}
 		table.Settle(client)
@@ -107,7 +107,7 @@ func testOwnChangeComesBeforeTheNextReplies(t *testing.T) {
 func TestPrefixes(t *testing.T) { synctest.Test(t, testPrefixes) }
 
 func testPrefixes(t *testing.T) {
-	table, tell := newTable()
+	table, notify := newTable()
 	modes := []Mode{{Prefixes: []string{"user:", "x"}}, {Prefixes: []string{"user:1"}}, {}, {Prefixes: []string{"user:"}, NoLoop: true}}
 	var conns []*conn
 	var clients []*Client
@@ -121,13 +121,13 @@ func testPrefixes(t *testing.T) {
 		for _, k := range keys {
 			events = append(events, fsm.Event{Kind: fsm.Changed, Key: []byte(k), Client: by})
 		}
-		tell(events)
-		table.handle()
+		notify(events)
+		table.drain()
 	}
 	want := func(what string, each ...[]string) {
 		t.Helper()
 		for i, c := range conns {
-			if got := table.told(c); !slices.Equal(got, each[i]) {
+			if got := table.received(c); !slices.Equal(got, each[i]) {
 				t.Errorf("%s: client %d received %q, want %q", what, i+1, got, each[i])
 			}
 		}

@@ -13,22 +13,22 @@ import (
 
 // jsonErrorConn rewrites as JSON the plain-text errors that net/http sends, without calling a
 // handler, for malformed requests.
-type answering struct {
+type jsonErrorConn struct {
 	net.Conn
 	// inHandler disables rewriting while a handler is responding, because a stored value could look
 	// like such an error.
-	ours atomic.Bool
+	inHandler atomic.Bool
 }
 
 type connKey struct{}
 
 // withConn is the http.Server's ConnContext hook.
-func noteConn(ctx context.Context, c net.Conn) context.Context {
+func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
 // enterHandler marks the request's connection as being in a handler.
-func begin(r *http.Request) {
+func enterHandler(r *http.Request) {
 	if c, ok := r.Context().Value(connKey{}).(interface{ setInHandler(bool) }); ok {
 		c.setInHandler(true)
 	}
@@ -36,7 +36,7 @@ func begin(r *http.Request) {
 
 // onConnState is the http.Server's ConnState hook. An idle connection has finished its response and
 // may be displaced.
-func noteState(c net.Conn, state http.ConnState) {
+func onConnState(c net.Conn, state http.ConnState) {
 	if c, ok := c.(interface{ state(http.ConnState) }); ok {
 		c.state(state)
 	}
@@ -45,20 +45,20 @@ func noteState(c net.Conn, state http.ConnState) {
 	}
 }
 
-func (a *answering) setInHandler(on bool) { a.ours.Store(on) }
+func (a *jsonErrorConn) setInHandler(on bool) { a.inHandler.Store(on) }
 
 // plainHeaders are the headers of net/http's own errors. See (*conn).serve in net/http/server.go.
 const plainHeaders = "\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n"
 
-func (a *answering) Write(b []byte) (int, error) {
-	if a.ours.Load() || !bytes.HasPrefix(b, []byte("HTTP/1.1 ")) {
+func (a *jsonErrorConn) Write(b []byte) (int, error) {
+	if a.inHandler.Load() || !bytes.HasPrefix(b, []byte("HTTP/1.1 ")) {
 		return a.Conn.Write(b)
 	}
 	line, _, plain := bytes.Cut(b, []byte(plainHeaders))
 	if !plain {
 		return a.Conn.Write(b)
 	}
-	if _, err := a.Conn.Write(refusal(strings.TrimPrefix(string(line), "HTTP/1.1 "))); err != nil {
+	if _, err := a.Conn.Write(jsonErrorResponse(strings.TrimPrefix(string(line), "HTTP/1.1 "))); err != nil {
 		return 0, err
 	}
 	return len(b), nil
@@ -66,7 +66,7 @@ func (a *answering) Write(b []byte) (int, error) {
 
 // jsonErrorResponse returns the full response for a status such as "400 Bad Request: missing Host
 // header".
-func refusal(status string) []byte {
+func jsonErrorResponse(status string) []byte {
 	status, detail, _ := strings.Cut(status, ": ")
 	text := "the request is not valid HTTP"
 	switch {
@@ -83,7 +83,7 @@ func refusal(status string) []byte {
 
 // CloseWrite lets net/http half-close the connection, so that an error reaches the client before
 // unread input causes a reset.
-func (a *answering) CloseWrite() error {
+func (a *jsonErrorConn) CloseWrite() error {
 	if c, ok := a.Conn.(interface{ CloseWrite() error }); ok {
 		return c.CloseWrite()
 	}
