@@ -8,8 +8,8 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// is says whether an argument is this word, in any case. It ignores everything from a NUL
-// on, as Redis does, which compares C strings here.
+// is reports whether arg equals the upper-case word, ignoring case. Like Redis, which compares C
+// strings, it stops at a NUL.
 func is(arg []byte, word string) bool {
 	for i := range len(word) {
 		if i >= len(arg) || upper(arg[i]) != word[i] {
@@ -26,7 +26,6 @@ func upper(c byte) byte {
 	return c
 }
 
-// integer reads an argument that must be an integer.
 func integer(arg []byte) (int64, error) {
 	n, ok := decimal.ParseInt(arg)
 	if !ok {
@@ -35,8 +34,7 @@ func integer(arg []byte) (int64, error) {
 	return n, nil
 }
 
-// atLeast reads an integer that must be at least least. For anything else the error is
-// fault.
+// parseIntMin parses an integer no smaller than lo. It returns invalid for any other input.
 func atLeast(arg []byte, least int64, fault resp.Error) (int64, error) {
 	n, ok := decimal.ParseInt(arg)
 	if !ok || n < least {
@@ -45,7 +43,7 @@ func atLeast(arg []byte, least int64, fault resp.Error) (int64, error) {
 	return n, nil
 }
 
-// database reads a database's number for COPY and MOVE.
+// parseDB parses the database index of COPY and MOVE.
 func database(arg []byte) (int, error) {
 	n, err := integer(arg)
 	switch {
@@ -59,7 +57,7 @@ func database(arg []byte) (int, error) {
 	return int(n), nil
 }
 
-// one writes 1 or 0.
+// writeBool writes the integer reply 1 or 0.
 func one(w *resp.Writer, yes bool) {
 	if yes {
 		w.Int(1)

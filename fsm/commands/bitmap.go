@@ -35,7 +35,7 @@ func cmdBitCount(v *keyspace.View, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	if !ok { // as in Redis, whatever comes after the key
+	if !ok { // like Redis, ignore the remaining arguments
 		w.Int(0)
 		return nil
 	}
@@ -77,7 +77,7 @@ func cmdBitPos(v *keyspace.View, args Args, w *resp.Writer) error {
 	switch {
 	case err != nil:
 		return err
-	case !ok: // an endless row of zeros, whatever comes after the bit
+	case !ok: // a missing key is an infinite run of zeros; the range is ignored
 		w.Int(-bit)
 		return nil
 	case len(args) > 6:
@@ -95,13 +95,14 @@ func cmdBitPos(v *keyspace.View, args Args, w *resp.Writer) error {
 	}
 	v.Searched += searched.steps()
 	if at < 0 && bit == 0 && len(args) < 5 && r.start < r.end {
-		at = r.end // without an end, zeros follow the string
+		at = r.end // with no end given, the string is padded with zeros
 	}
 	w.Int(at)
 	return nil
 }
 
-// parseBitPosRange reads BITPOS's start, end and unit, in Redis's order.
+// parseBitPosRange parses the start, end and unit of BITPOS, checking them in the same order as
+// Redis.
 func parseBitPosRange(args Args, size int) (bitRange, error) {
 	switch len(args) {
 	case 1:
@@ -155,7 +156,7 @@ var declSetBit = Command{
 func growsBySetBit(v *keyspace.View, args Args) int64 {
 	offset, err := parseBitOffset(args[2], 0)
 	if err != nil {
-		return 0 // it will fail
+		return 0 // the command will fail
 	}
 	return growsTo(v, args[1], offset/8+1)
 }
@@ -175,7 +176,7 @@ func cmdSetBit(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	at := int(offset / 8)
 	old := bitAt(text, offset)
-	if at >= text.Len() || old != (on == 1) { // else nothing changes, not even the version
+	if at >= text.Len() || old != (on == 1) { // a no-op must not bump the key's version
 		var b [1]byte
 		copy(b[:], text.Piece(at))
 		bits.Field{Width: 1}.Put(b[:], int(offset%8), on)
@@ -188,8 +189,7 @@ func cmdSetBit(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// parseBitOffset reads a bit's offset in a string. If width is above 0, "#" before the
-// number makes it count in steps of width bits.
+// parseBitOffset parses a bit offset. If width is positive, "#n" means n*width.
 func parseBitOffset(arg []byte, width int) (int64, error) {
 	steps := int64(1)
 	if width > 0 && len(arg) > 0 && arg[0] == '#' {
@@ -207,14 +207,12 @@ func bitAt(text keyspace.Text, offset int64) bool {
 	return at < text.Len() && text.Piece(at)[0]>>(7-offset%8)&1 == 1
 }
 
-// bitRange is a range of bits of a string, from start up to but not including end. It is
-// empty if start is not below end.
+// bitRange is the half-open range of bits [start, end). It is empty if start >= end.
 type bitRange struct{ start, end int64 }
 
-// parseBitRange reads "start end [BYTE | BIT]" for a string of size bytes. Negative
-// indexes count from its end. If strict is set, both are negative and the second is
-// before the first, the range is empty even if both would become 0. The unit may then be
-// anything.
+// parseBitRange parses "start end [BYTE | BIT]" for a string of size bytes. Negative indexes count
+// from the end. With strict set, two negative indexes in reverse order yield an empty range before
+// they are clamped, and the unit is not checked.
 func parseBitRange(args Args, size int, strict bool) (r bitRange, err error) {
 	start, err := integer(args[0])
 	if err != nil {
@@ -260,15 +258,14 @@ func unitIsBit(arg []byte) (bool, error) {
 	return false, resp.ErrSyntax
 }
 
-// eachPiece calls fn with the bytes of a range, in pieces, until fn returns false. In the
-// first and the last byte, bits outside the range get the value other. at is the index of
-// the piece's first bit.
+// eachChunk calls fn for successive chunks of the range until fn returns false. In the first and
+// last byte, bits outside the range are set to other. at is the index of the chunk's first bit.
 func eachPiece(text keyspace.Text, r bitRange, other bool, fn func(at int64, piece []byte) bool) {
 	fill := byte(0)
 	if other {
 		fill = 0xff
 	}
-	edge := func(at int64) []byte { // a byte that is only partly in the range
+	edge := func(at int64) []byte { // a byte that straddles a range boundary
 		var in byte = 0xff
 		if at < r.start {
 			in >>= r.start - at
@@ -306,8 +303,7 @@ func countBits(text keyspace.Text, r bitRange) (n int64) {
 	return n
 }
 
-// findBit returns the index of the first bit in a range that is 1, or with set false that
-// is 0. It returns -1 if there is none.
+// findBit returns the index of the first bit in r that equals set, or -1.
 func findBit(text keyspace.Text, r bitRange, set bool) int64 {
 	found := int64(-1)
 	eachPiece(text, r, !set, func(at int64, piece []byte) bool {
@@ -319,5 +315,5 @@ func findBit(text keyspace.Text, r bitRange, set bool) int64 {
 	return found
 }
 
-// steps is what it takes to go through the range (see keyspace.View.Searched).
+// steps returns the cost of scanning the range.
 func (r bitRange) steps() int { return int(max(0, r.end-r.start) / 512) }

@@ -40,7 +40,7 @@ var declBitField = Command{
 func growsByBitField(v *keyspace.View, args Args) int64 {
 	ops, err := parseFieldOps(args[2:])
 	if err != nil {
-		return 0 // it will fail
+		return 0 // the command will fail
 	}
 	return growsTo(v, args[1], highestWrite(ops))
 }
@@ -74,7 +74,7 @@ func cmdBitFieldRO(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// bitFieldFlags says what a call of BITFIELD does with its key.
+// bitFieldFlags returns the key flags of a BITFIELD call.
 func bitFieldFlags(args [][]byte) spec.KeyFlags {
 	for i := 2; i < len(args); {
 		switch left := len(args) - 1 - i; {
@@ -84,7 +84,7 @@ func bitFieldFlags(args [][]byte) spec.KeyFlags {
 			return spec.RW | spec.Access | spec.Update
 		case is(args[i], "OVERFLOW") && left >= 1:
 			i += 2
-		default: // it will fail; Redis assumes the worst
+		default: // syntax error: assume a write, as Redis does
 			return spec.RW | spec.Access | spec.Update
 		}
 	}
@@ -96,12 +96,12 @@ type fieldOp struct {
 	name     byte // 'G', 'S' or 'I'
 	field    bits.Field
 	offset   int64 // in bits
-	value    int64 // of SET and INCRBY
+	value    int64 // operand of SET and INCRBY
 	overflow bits.Overflow
 }
 
-// highestWrite returns how many bytes the string must have for all writes, 0 if there are
-// none.
+// highestWrite returns the string length that the writes in ops require, or 0 if there are no
+// writes.
 func highestWrite(ops []fieldOp) (size int64) {
 	for _, op := range ops {
 		if op.name != 'G' {
@@ -115,7 +115,7 @@ func parseFieldOps(args Args) (ops []fieldOp, err error) {
 	how := bits.Wrap
 	for len(args) > 0 {
 		op := fieldOp{overflow: how}
-		words := 3 // the operation's name, and up to its value
+		words := 3 // arguments consumed, including the operation name
 		switch left := len(args) - 1; {
 		case is(args[0], "GET") && left >= 2:
 			op.name = 'G'
@@ -152,7 +152,7 @@ func parseOverflow(arg []byte) (bits.Overflow, error) {
 	return 0, resp.ErrOverflowType
 }
 
-// parse reads an operation's encoding, offset and value.
+// parse parses the operation's encoding, offset and value.
 func (op *fieldOp) parse(args Args) (err error) {
 	if op.field, err = parseField(args[0]); err != nil {
 		return err
@@ -166,8 +166,7 @@ func (op *fieldOp) parse(args Args) (err error) {
 	return err
 }
 
-// parseField reads a type such as "i16" or "u8". It stops at a NUL, as Redis does, which
-// reads a C string here.
+// parseField parses a type such as "i16" or "u8". Like Redis, it stops at a NUL.
 func parseField(arg []byte) (f bits.Field, err error) {
 	if len(arg) == 0 || arg[0] != 'i' && arg[0] != 'u' {
 		return f, resp.ErrBitfieldType
@@ -192,8 +191,8 @@ func parseField(arg []byte) (f bits.Field, err error) {
 	return f, nil
 }
 
-// window copies the bytes that an operation may touch. After the string's end they are
-// zeros. n is how many of them the string has.
+// window returns a zero-padded copy of the bytes that op may touch, and how many of them came from
+// text.
 func (op *fieldOp) window(text keyspace.Text) (b [bits.Window]byte, n int) {
 	at := int(op.offset / 8)
 	for n < len(b) {
@@ -206,17 +205,16 @@ func (op *fieldOp) window(text keyspace.Text) (b [bits.Window]byte, n int) {
 	return b, n
 }
 
-// get returns the field's value in a text.
 func (op *fieldOp) get(text keyspace.Text) int64 {
 	b, _ := op.window(text)
 	return op.field.Get(b[:], int(op.offset%8))
 }
 
-// runFieldOps runs the operations in order. First it makes the string long enough for the
-// farthest write, even if that write then fails because of an overflow.
+// runFieldOps executes ops in order. It first extends the string to cover the highest write, even
+// if that write later overflows.
 func runFieldOps(t *keyspace.Txn, key []byte, ops []fieldOp, w *resp.Writer) error {
 	size, look := int(highestWrite(ops)), t.String
-	if size == 0 { // it only reads
+	if size == 0 { // read-only call
 		look = t.View.String
 	}
 	text, _, err := look(key)

@@ -67,7 +67,7 @@ func parseBitOp(args Args) (bits.Op, error) {
 	return 0, resp.ErrSyntax
 }
 
-// combine combines texts piece by piece. Zeros follow those that are shorter than size.
+// combine applies op to texts chunk by chunk. Shorter texts are zero-padded to size.
 func combine(op bits.Op, texts []keyspace.Text, size int) *keyspace.LongString {
 	const most = 64 << 10
 	result := keyspace.NewLongString(size)
@@ -88,7 +88,7 @@ func combine(op bits.Op, texts []keyspace.Text, size int) *keyspace.LongString {
 	return result
 }
 
-// copyPiece fills dst with the text from index at on, and then with zeros.
+// copyPadded fills dst from text, starting at offset at, and zeroes the remainder.
 func copyPiece(dst []byte, text keyspace.Text, at int) {
 	n := 0
 	for piece := text.Piece(at); n < len(dst) && len(piece) > 0; piece = text.Piece(at + n) {

@@ -6,10 +6,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// What the commands of several types have in common.
-
-// length answers how much a collection of type V holds, 0 if there is none. It is LLEN,
-// SCARD, XLEN and ZCARD.
+// length implements LLEN, SCARD, XLEN and ZCARD.
 func length[V keyspace.Collection](v *keyspace.View, args Args, w *resp.Writer) error {
 	c, ok, err := keyspace.Find[V](v, args[1])
 	if err != nil {
@@ -23,7 +20,7 @@ func length[V keyspace.Collection](v *keyspace.View, args Args, w *resp.Writer) 
 	return nil
 }
 
-// deleteMembers returns the handler of SREM or ZREM. The prices are per member.
+// deleteMembers returns the handler of SREM or ZREM. The costs are per member.
 func deleteMembers[V interface {
 	keyspace.Collection
 	Delete(member []byte) bool
@@ -49,18 +46,18 @@ func deleteMembers[V interface {
 	}
 }
 
-// event is what a command does to a key, in the words of keyspace notifications.
+// event is a keyspace notification.
 type event struct {
 	class keyspace.Class
 	name  string
 	key   []byte
 }
 
-// changed notes that what a key holds was changed in place, and tells who listens. A
-// collection that has become empty goes.
+// markChanged records an in-place change of a value and publishes its event. An emptied collection
+// is deleted.
 func changed(t *keyspace.Txn, did event) { tell(t, did, t.Changed(did.key)) }
 
-// tell tells who listens what was done to a key, and whether it is gone with that.
+// notify publishes an event, followed by "del" if the change deleted the key.
 func tell(t *keyspace.Txn, did event, gone bool) {
 	t.Notify(did.class, did.name, did.key)
 	if gone {
@@ -68,7 +65,7 @@ func tell(t *keyspace.Txn, did event, gone bool) {
 	}
 }
 
-// remove deletes a key and says whether it existed.
+// remove deletes a key and reports whether it existed.
 func remove(t *keyspace.Txn, key []byte) bool {
 	if !t.Delete(key) {
 		return false
@@ -77,8 +74,8 @@ func remove(t *keyspace.Txn, key []byte) bool {
 	return true
 }
 
-// answerChanges answers how many changes were made to what a key holds, and has the key
-// count as changed if there were any.
+// replyChanges replies with n, the number of changes, and marks the key as changed if n is
+// positive.
 func answerChanges(t *keyspace.Txn, did event, n int, w *resp.Writer) {
 	if n > 0 {
 		changed(t, did)
@@ -86,8 +83,8 @@ func answerChanges(t *keyspace.Txn, did event, n int, w *resp.Writer) {
 	w.Int(int64(n))
 }
 
-// store puts a result under a key, or deletes the key if the result is empty, and answers
-// how much there is.
+// store saves result under the event's key and replies with its length. An empty result deletes the
+// key.
 func store(t *keyspace.Txn, did event, result keyspace.Collection, w *resp.Writer) {
 	if result.Len() > 0 {
 		t.Set(did.key, result, 0)
@@ -98,8 +95,8 @@ func store(t *keyspace.Txn, did event, result keyspace.Collection, w *resp.Write
 	w.Int(int64(result.Len()))
 }
 
-// startScan reads the arguments of SSCAN and ZSCAN and finds the collection. If there is
-// none it writes the answer itself, and ok is false.
+// startScan parses the arguments of SSCAN and ZSCAN and looks up the collection. If the key is
+// missing, it writes the whole reply and ok is false.
 func startScan[V keyspace.Collection](v *keyspace.View, args Args, w *resp.Writer) (c V, o scanOptions, ok bool, err error) {
 	cursor, ok := parseCursor(args[2])
 	if !ok {
@@ -110,7 +107,7 @@ func startScan[V keyspace.Collection](v *keyspace.View, args Args, w *resp.Write
 		return c, o, false, err
 	}
 	w.Array(2)
-	if !ok { // then Redis does not look at the options
+	if !ok { // Redis skips the options for a missing key
 		w.BulkString("0")
 		w.Array(0)
 		return c, o, false, nil
@@ -120,8 +117,8 @@ func startScan[V keyspace.Collection](v *keyspace.View, args Args, w *resp.Write
 	return c, o, err == nil, err
 }
 
-// firstOf returns the first of some keys that exists, and its value for popping members. If
-// none exists it answers null, and ok is false.
+// firstExisting returns the first key that exists, with its value ready for writing. If no key
+// exists, it replies with null and ok is false.
 func firstOf[V keyspace.Collection](t *keyspace.Txn, keys Args, w *resp.Writer) (key []byte, c V, ok bool, err error) {
 	for _, key := range keys {
 		if c, ok, err = keyspace.Edit[V](t, key); ok || err != nil {
@@ -133,15 +130,15 @@ func firstOf[V keyspace.Collection](t *keyspace.Txn, keys Args, w *resp.Writer) 
 	return nil, c, false, nil
 }
 
-// popOptions are the arguments of LMPOP and ZMPOP: which keys, which end, how many.
+// popOptions are the arguments of LMPOP and ZMPOP.
 type popOptions struct {
 	keys  Args
 	last  bool
 	count int64
 }
 
-// parsePopFirst reads them, from the number of keys on. first and last are the words for
-// the two ends.
+// parsePopOptions parses args starting at numkeys. first and last are the keywords for the two
+// ends.
 func parsePopFirst(args Args, first, last string) (o popOptions, err error) {
 	n, err := atLeast(args[0], 1, resp.ErrNumKeys)
 	switch {
@@ -166,12 +163,12 @@ func parsePopFirst(args Args, first, last string) (o popOptions, err error) {
 	return o, err
 }
 
-// countedKeys are keys whose number is the argument at an index.
+// countedKeys describes keys that are preceded by a numkeys argument at index at.
 func countedKeys(at int, f spec.KeyFlags) []spec.KeySpec {
 	return []spec.KeySpec{{Flags: f, Index: at, KeyCount: true, FirstKey: 1, Step: 1}}
 }
 
-// allButLast are keys from the first argument to the last but one.
+// allButLast describes a command whose arguments are all keys, except the last.
 func allButLast(f spec.KeyFlags) []spec.KeySpec {
 	return []spec.KeySpec{{Flags: f, Index: 1, Last: -2, Step: 1}}
 }

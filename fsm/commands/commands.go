@@ -1,7 +1,6 @@
-// Package commands has the data commands: a declaration and a handler for each. The files
-// follow Redis's command groups. A handler checks its arguments in the same order as
-// Redis, works on a View or a Txn, and writes its reply. It knows no connections, no log
-// and no clock.
+// Package commands declares and implements the data commands. Files follow Redis's command groups.
+// A handler validates its arguments in the same order as Redis, operates on a View or Txn, and
+// writes the reply. The package knows nothing about connections, the log or the system clock.
 package commands
 
 import (
@@ -11,53 +10,53 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// Args are a command's arguments. Args[0] is its name; for a subcommand, so is Args[1].
-// Their number has been checked.
+// Args are the arguments of a call, already checked for arity. Args[0] is the command name and
+// Args[1] the subcommand name, if any.
 type Args [][]byte
 
-// Command is a declaration with its handler. Exactly one of Read, Write, Script, Plain,
-// Own and Sub is set. Handlers return errors of type resp.Error. The caller must then remove what the
-// handler has written. The Writer may be nil.
+// Command is a declaration together with its handler. Exactly one of Read, Write, Script, Plain,
+// InMachine and Sub is set.
+//
+// Handlers return errors of type resp.Error; on error the caller must discard any partial reply.
+// The Writer may be nil.
 type Command struct {
 	spec.Command
-	// From is the cluster version that introduced the command. Below it the command does
-	// not exist. 0 means that it has always existed.
+	// From is the cluster version that introduced the command, or 0 if it has always existed.
 	From uint64
-	// Read is the handler of a command that changes nothing.
+	// Read is the handler of a read-only command.
 	Read func(*keyspace.View, Args, *resp.Writer) error
-	// Write is the handler of a command that may change something.
+	// Write is the handler of a command that may modify the keyspace.
 	Write func(*keyspace.Txn, Args, *resp.Writer) error
-	// Grows returns, before the command runs, how many bytes it may add to the keyspace
-	// besides its arguments: what it copies or fills with zeros. nil means none. Redis
-	// has nothing like it. The leader needs it to keep to maxmemory (see Machine.Growth).
+	// Grows predicts how many bytes a call may add to the keyspace beyond its arguments, by copying
+	// or zero-filling. nil means none. The leader uses it to enforce maxmemory (see
+	// Machine.Growth).
 	Grows func(*keyspace.View, Args) int64
-	// Expands is set if the command's result can be far larger than both its arguments and the
-	// keyspace. It returns roughly how many bytes the call will add, without overestimating much,
-	// and the same on every replica: a call that exceeds fsm.MaxGrowth is rejected. It reports its
-	// own work with View.Spend.
+	// Expands is set if the result can be far larger than both the arguments and the keyspace. It
+	// estimates the bytes that a call adds. A call above fsm.MaxGrowth is rejected, so the estimate
+	// must be tight and identical on every replica. It charges for its own work with View.Spend.
 	Expands func(*keyspace.View, Args) int64
-	// Steps is the price of a Plain command, whose handler has no View to report its work to.
+	// Steps is the cost of a Plain command, whose handler has no View to charge.
 	Steps int
-	// Waits says what a call of a blocking command waits for if it finds nothing. longest is
-	// the longest timeout. ok is false if this call would not wait, also because of wrong
-	// arguments. nil means that the command never waits.
+	// Waits returns what a blocking call waits for when it finds no data. ok is false if the call
+	// would not block, for example because its arguments are invalid. It is nil for non-blocking
+	// commands.
 	Waits func(args Args, longest int64) (w Wait, ok bool)
-	// Plain is the handler of a command that uses no keys. HELP gets one automatically,
-	// which lists its container's subcommands.
+	// Plain is the handler of a command that uses no keys. All generates the handlers of HELP
+	// subcommands.
 	Plain func(Args, *resp.Writer) error
-	// Script is the handler of a command that runs scripts or keeps them.
+	// Script is the handler of a command that runs or manages scripts.
 	Script func(*script.Context, Args, *resp.Writer) error
-	// Reads says of such a command that it changes nothing.
+	// Reads marks a Script handler as read-only.
 	Reads bool
-	// Turns says that a call of such a command is of the other Kind: a write whose script only
-	// reads, or a read that brings a new script. nil means that this cannot be.
+	// FlipsKind, if set, reports whether a Script call has the opposite Kind: a write whose script
+	// is read-only, or a read that must first cache a new script.
 	Turns func(script.Catalog, Args) bool
-	// Own says that the Machine runs the command itself, in the log.
+	// InMachine marks a logged command that fsm.Machine executes itself.
 	Own bool
-	// Sub are the subcommands of a container.
+	// Sub lists the subcommands of a container.
 	Sub []Command
-	// Before, if set, has the handlers that answer while the cluster's version is below From,
-	// as older programs do. They change nothing.
+	// Fallback, if set, holds read-only handlers that reply as older binaries do while the cluster
+	// version is below From.
 	Before *Command
 }
 
@@ -77,7 +76,7 @@ func All() []Command {
 	return all
 }
 
-// from sets the cluster version that introduced these commands.
+// from sets From on every command in list.
 func from(version uint64, list []Command) []Command {
 	for i := range list {
 		list[i].From = version
@@ -85,7 +84,7 @@ func from(version uint64, list []Command) []Command {
 	return list
 }
 
-// complete sets the fields that follow from the kind of handler.
+// complete fills in the fields that derive from the handler.
 func (c *Command) complete() {
 	switch {
 	case c.Read != nil, c.Script != nil && c.Reads:
@@ -101,7 +100,7 @@ func (c *Command) complete() {
 		before.complete()
 		c.Before = &before
 	}
-	c.Sub = append([]Command(nil), c.Sub...) // a copy, because All may be called again
+	c.Sub = append([]Command(nil), c.Sub...) // copy, because All may be called again
 	for i := range c.Sub {
 		sub := &c.Sub[i]
 		sub.Container = c.Name

@@ -9,9 +9,9 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// debugCommands is the part of DEBUG that looks at keys. The server has the rest. It also
-// decides who may call DEBUG, and has the declaration that COMMAND shows: in Redis, DEBUG
-// is a single command without subcommands.
+// debugCommands returns the DEBUG subcommands that inspect keys. The server implements the others,
+// controls access, and owns the declaration that COMMAND shows, where DEBUG has no subcommands, as
+// in Redis.
 func debugCommands() []Command { return from(3, []Command{declDebug}) }
 
 var declDebug = Command{
@@ -24,8 +24,7 @@ var declDebug = Command{
 	Read: cmdDebug,
 }
 
-// debugging are the subcommands that look at keys, with the number of arguments after the
-// name.
+// debugSubcommands lists the subcommands with the number of arguments that follow the name.
 var debugging = []struct {
 	name        string
 	least, most int
@@ -49,9 +48,8 @@ func cmdDebug(v *keyspace.View, args Args, w *resp.Writer) error {
 	return resp.SubcommandSyntax(args[0], args[1])
 }
 
-// debugObject is DEBUG OBJECT. There is no address to show. When a key was last used is
-// not stored, so it shows the same idle time as OBJECT IDLETIME, and the current time in
-// Redis's 24 bits.
+// debugObject implements DEBUG OBJECT. Addresses and access times are not stored, so it reports
+// address 0, an idle time of 0 and the current 24-bit LRU clock.
 func debugObject(v *keyspace.View, args Args, w *resp.Writer) error {
 	e, ok := v.Peek(args[2])
 	if !ok {
@@ -71,15 +69,13 @@ func debugObject(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// serializedLength is the length of the value in an RDB file, without its type: that of
-// DUMP's reply without type, version and checksum.
+// serializedLength returns the length of the DUMP payload without its type, version and checksum.
 func serializedLength(v *keyspace.View, key []byte, e keyspace.Entry) int {
 	const around = 1 + 2 + 8
 	return len(dumped(v, key, e)) - around
 }
 
-// debugString is DEBUG SDSLEN: how much memory the key and the value take. Together they
-// make what MEMORY USAGE shows.
+// debugString implements DEBUG SDSLEN. The key and value sizes add up to the reply of MEMORY USAGE.
 func debugString(v *keyspace.View, args Args, w *resp.Writer) error {
 	e, ok := v.Peek(args[2])
 	if !ok {
@@ -95,8 +91,8 @@ func debugString(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// debugTable is DEBUG HTSTATS. Keys are in a tree, which has no table size, slots or
-// chains. So it only shows how many keys there are.
+// debugTable implements DEBUG HTSTATS. Keys live in a tree without slots or chains, so it reports
+// only key counts.
 func debugTable(v *keyspace.View, args Args, w *resp.Writer) error {
 	db, err := integer(args[2])
 	switch {
@@ -119,7 +115,7 @@ func tableStats(n int) string {
 	return fmt.Sprintf("Hash table 0 stats (main hash table):\n number of elements: %d\n", n)
 }
 
-// debugTableOfKey is DEBUG HTSTATS-KEY.
+// debugTableOfKey implements DEBUG HTSTATS-KEY.
 func debugTableOfKey(v *keyspace.View, args Args, w *resp.Writer) error {
 	e, ok := v.Peek(args[2])
 	if !ok {

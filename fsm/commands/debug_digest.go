@@ -15,9 +15,8 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// digest is Redis's digest of data. For the same data it is the same as that of Redis
-// 7.0. Parts whose order matters are mixed into it, and others are combined by XOR.
-// Source: redis/src/debug.c:computeDatasetDigest.
+// digest is the dataset digest of Redis 7.0. Ordered parts are mixed in; unordered parts are
+// combined with XOR. Source: redis/src/debug.c:computeDatasetDigest.
 type digest [sha1.Size]byte
 
 func (d *digest) xor(b []byte) {
@@ -26,7 +25,7 @@ func (d *digest) xor(b []byte) {
 		return
 	}
 	h := sha1.New()
-	for chunk := range slices.Chunk(b, bigcopy.Chunk) { // the runtime cannot preempt the hash of one slice
+	for chunk := range slices.Chunk(b, bigcopy.Chunk) { // hashing a single slice cannot be preempted
 		h.Write(chunk)
 	}
 	d.xorSum([sha1.Size]byte(h.Sum(nil)))
@@ -43,7 +42,7 @@ func (d *digest) mix(b []byte) {
 	*d = sha1.Sum(d[:])
 }
 
-// mixText is mix for a string that may be in several pieces.
+// mixText is like mix for a chunked string.
 func (d *digest) mixText(t keyspace.Text) {
 	h := sha1.New()
 	t.Each(func(piece []byte) { h.Write(piece) })
@@ -55,12 +54,12 @@ func (d *digest) mixNumber(n uint32) { d.mix(binary.BigEndian.AppendUint32(nil, 
 
 func (d *digest) String() string { return hex.EncodeToString(d[:]) }
 
-// typeNumbers are Redis's numbers for the types. 5 is for modules.
+// typeNumbers maps types to Redis's object types. 5 is reserved for modules.
 var typeNumbers = [...]uint32{
 	keyspace.String: 0, keyspace.List: 1, keyspace.Set: 2, keyspace.ZSet: 3, keyspace.Hash: 4, keyspace.Stream: 6,
 }
 
-// debugDigest is DEBUG DIGEST: the digest of all databases.
+// debugDigest implements DEBUG DIGEST, which covers all databases.
 func debugDigest(v *keyspace.View, _ Args, w *resp.Writer) error {
 	var all digest
 	for db := range keyspace.Databases {
@@ -82,7 +81,7 @@ func debugDigest(v *keyspace.View, _ Args, w *resp.Writer) error {
 	return nil
 }
 
-// debugDigestValue is DEBUG DIGEST-VALUE: the digests of values without their keys.
+// debugDigestValue implements DEBUG DIGEST-VALUE, which excludes key names.
 func debugDigestValue(v *keyspace.View, args Args, w *resp.Writer) error {
 	w.Array(len(args) - 2)
 	for _, key := range args[2:] {
@@ -95,7 +94,7 @@ func debugDigestValue(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// value adds the value of a key.
+// value adds a key's value to the digest.
 func (d *digest) value(v *keyspace.View, e keyspace.Entry) {
 	d.mixNumber(typeNumbers[e.Type()])
 	switch value := e.Value().(type) {
@@ -136,14 +135,14 @@ func (d *digest) hash(v *keyspace.View, key []byte) {
 		var one digest
 		one.mix(f.Name)
 		one.mix(f.Value)
-		if f.Expires != 0 { // as Redis 7.4
+		if f.Expires != 0 { // as in Redis 7.4
 			one.xor([]byte("!!hexpire!!"))
 		}
 		d.xor(one[:])
 	})
 }
 
-// stream adds a stream's entries. Redis's digest does not include the groups.
+// stream adds a stream's entries. Like Redis, it omits consumer groups.
 func (d *digest) stream(s keyspace.StreamValue) {
 	s.Ascend(stream.ID{}, func(e stream.Entry) bool {
 		id := strconv.AppendUint(nil, e.ID.MS, 10)

@@ -8,12 +8,11 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// double reads an argument that must be a floating-point number. There must be nothing
-// else, not even a space before it. It must not be nan, too large, or so small that it
-// would become 0. Source: redis/src/util.c:string2d.
+// parseDouble parses a floating-point argument. It rejects surrounding spaces, NaN, overflow and
+// underflow to 0. Source: redis/src/util.c:string2d.
 func double(arg []byte) (float64, error) { return doubleOr(arg, resp.ErrNotFloat) }
 
-// doubleOr is double with another error.
+// parseDoubleOr is like parseDouble but returns invalid on failure.
 func doubleOr(arg []byte, fault resp.Error) (float64, error) {
 	if f, ok := shortDigits(arg); ok {
 		return f, nil
@@ -25,8 +24,7 @@ func doubleOr(arg []byte, fault resp.Error) (float64, error) {
 	return f, nil
 }
 
-// shortDigits reads what most numbers are: only digits, and so few that the double is
-// exact.
+// parseShortDigits is the fast path for short unsigned integers, which convert exactly.
 func shortDigits(arg []byte) (f float64, ok bool) {
 	const most = 15 // below 2^53
 	if len(arg) == 0 || len(arg) > most {
@@ -42,10 +40,9 @@ func shortDigits(arg []byte) (f float64, ok bool) {
 	return float64(n), true
 }
 
-// strtod reads the number at the start of a text as C's strtod does. There may be spaces
-// before it, and it may be decimal, hexadecimal, inf or nan. n is how many bytes it took,
-// 0 if there is no number. lost says that the number is too large for a double, or so
-// small that it became 0.
+// strtod parses a prefix of s like C's strtod: optional spaces, then a decimal or hexadecimal
+// number, inf or nan. n is the number of bytes consumed, or 0 if there is no number. outOfRange
+// reports overflow, or underflow to 0.
 func strtod(s string) (f float64, n int, lost bool) {
 	at := 0
 	for at < len(s) && isSpace(s[at]) {
@@ -83,7 +80,7 @@ func strtod(s string) (f float64, n int, lost bool) {
 
 func isSpace(c byte) bool { return c == ' ' || '\t' <= c && c <= '\r' }
 
-// namedDouble reads inf, infinity and nan.
+// namedDouble parses inf, infinity and nan.
 func namedDouble(s string) (f float64, n int) {
 	if len(s) == 0 || s[0]|0x20 != 'i' && s[0]|0x20 != 'n' {
 		return 0, 0
@@ -100,8 +97,8 @@ func namedDouble(s string) (f float64, n int) {
 	return 0, 0
 }
 
-// mantissa counts the digits at the start of a text, which may include a point. It also
-// returns whether all are 0, and where they end.
+// mantissa scans leading digits with an optional point. It returns the digit count, whether all
+// digits are 0, and the end offset.
 func mantissa(s string, base int) (digits int, zero bool, end int) {
 	zero, point := true, false
 	for ; end < len(s); end++ {
@@ -118,7 +115,7 @@ func mantissa(s string, base int) (digits int, zero bool, end int) {
 	return digits, zero, end
 }
 
-// exponent returns the length of the exponent at the start of a text, 0 if there is none.
+// exponent returns the length of the exponent at the start of s, or 0.
 func exponent(s string, mark byte) int {
 	if len(s) == 0 || s[0]|0x20 != mark {
 		return 0

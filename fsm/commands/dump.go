@@ -10,27 +10,26 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// dump writes values of a type to payloads and reads them back. Each type except strings
-// has its own file, such as dump_hash.go.
+// dumpCodec converts a collection type to and from DUMP payloads.
 type dump struct {
 	kind rdb.Kind
-	// append appends the payload of the value under a key, which must be of this type.
+	// append appends the payload of the value at key, which must have the codec's type.
 	append func(v *keyspace.View, key, dst []byte) []byte
-	// make begins a value. The object will hold one part of it after the other.
+	// make starts restoring a value. o is reused for each successive part.
 	make func(t *keyspace.Txn, o *rdb.Object) maker
 }
 
-// maker makes a value from its parts.
+// restorer builds a value from the parts of a payload.
 type maker struct {
-	// add takes the part in the object. It returns false if that is invalid, for example if the
-	// value has a member twice.
+	// add consumes the current part. It returns false if the part is invalid, for example a
+	// duplicate member.
 	add func() bool
-	// done returns the value, or nil if it is invalid. A value without members means that all
-	// its fields have expired.
+	// done returns the value, or nil if it is invalid. The value is empty if all its fields have
+	// expired.
 	done func() keyspace.Collection
 }
 
-// dumps are indexed by type. Strings have none.
+// dumpCodecs is indexed by type. Strings need no codec.
 var dumps = [...]dump{
 	keyspace.Hash:   dumpHash,
 	keyspace.List:   dumpList,
@@ -68,12 +67,12 @@ func cmdDump(v *keyspace.View, args Args, w *resp.Writer) error {
 }
 
 const (
-	// longDump is the length above which DUMP of a string favours speed over Redis's exact payload.
-	// Writes wait while a read runs, and LZF takes up to a second for 100 MB.
+	// longDump is the string length above which DUMP favors speed over matching Redis's payload
+	// byte for byte. A read blocks writes, and LZF takes up to a second per 100 MB.
 	longDump = 4 << 20
 )
 
-// dumpLongString writes the reply of DUMP straight from the chunks of a string.
+// dumpLongString writes the DUMP reply directly from the string's chunks.
 func dumpLongString(v *keyspace.View, text keyspace.Text, w *resp.Writer) {
 	var chunks [][]byte
 	text.Each(func(chunk []byte) { chunks = append(chunks, chunk) })
@@ -81,9 +80,9 @@ func dumpLongString(v *keyspace.View, text keyspace.Text, w *resp.Writer) {
 	w.BulkParts(rdb.LongStringPayload(chunks))
 }
 
-// dumpSteps is the price of a payload. Compression is slowest where it saves least.
+// dumpSteps returns the cost of producing payload. Incompressible data is the slowest.
 func dumpSteps(e keyspace.Entry, payload []byte) int {
-	const maxTableSteps = 2000 // to set up the compressor
+	const maxTableSteps = 2000 // compressor setup
 	steps := min(e.Size()/8, maxTableSteps) + e.Size()/48 + len(payload)/4
 	if c, is := e.Value().(keyspace.Collection); is {
 		steps += c.Len() * lookupSteps
@@ -91,7 +90,7 @@ func dumpSteps(e keyspace.Entry, payload []byte) int {
 	return steps
 }
 
-// dumped returns the reply of DUMP for an entry.
+// dumpPayload returns the DUMP payload of e.
 func dumped(v *keyspace.View, key []byte, e keyspace.Entry) []byte {
 	if text, isText := e.Text(); isText {
 		return rdb.AppendString(nil, whole(text))
@@ -128,11 +127,10 @@ var declRestoreAsking = Command{
 	Expands: expandsByRestore,
 }
 
-// restoring are RESTORE's options.
 type restoring struct{ replace, absolute bool }
 
-// cmdRestore accepts IDLETIME and FREQ but ignores them: how often keys are used is not
-// stored (see OBJECT).
+// cmdRestore accepts but ignores IDLETIME and FREQ, because access statistics are not part of the
+// replicated state.
 func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	how, err := restoreOptions(args)
 	if err != nil {
@@ -154,11 +152,11 @@ func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	text, value, ok := restored(t, args[3])
 	if !ok {
-		t.Spend(copySteps(rdb.MaxUnpacked(args[3]))) // the last part may have been unpacked in vain
+		t.Spend(copySteps(rdb.MaxUnpacked(args[3]))) // charge for decompressing the invalid part
 		return resp.ErrBadFormat
 	}
 	if gone || value != nil && value.Len() == 0 && value.Type() != keyspace.Stream {
-		remove(t, args[1]) // if the key never existed, it has not changed
+		remove(t, args[1]) // not a change if the key did not exist
 		w.OK()
 		return nil
 	}
@@ -168,7 +166,7 @@ func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	} else {
 		t.Set(args[1], value, ends)
 	}
-	if replaces { // in Redis, the old value is deleted first
+	if replaces { // Redis deletes the old value first
 		t.Notify(keyspace.Creations, "new", args[1])
 	}
 	t.Notify(keyspace.Generic, "restore", args[1])
@@ -176,7 +174,8 @@ func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// soundPayload says whether a payload has the right checksum, and a version that all members read.
+// validPayload reports whether payload has a correct checksum and an RDB version that every node
+// can read.
 func soundPayload(clusterVersion uint64, payload []byte) bool {
 	if clusterVersion < feature.Import {
 		return rdb.Check74(payload) == nil
@@ -206,13 +205,13 @@ func expandsByRestore(v *keyspace.View, args Args) (n int64) {
 		return prepay(v, restoreSteps(o)) == nil
 	})
 	if !valid {
-		v.Spend(copySteps(rdb.MaxUnpacked(args[3]))) // the last part may have been unpacked in vain
+		v.Spend(copySteps(rdb.MaxUnpacked(args[3]))) // charge for decompressing the invalid part
 		return 0
 	}
 	return n
 }
 
-// eachPart calls fn with the parts of a payload's value, and says whether all was valid.
+// eachPart calls fn for each part of the value in payload and reports whether all parts were valid.
 func eachPart(v *keyspace.View, payload []byte, fn func(*rdb.Object) bool) bool {
 	if v.ClusterVersion < feature.Import {
 		o, err := rdb.Decode74(payload, keyspace.MaxString)
@@ -227,15 +226,15 @@ func eachPart(v *keyspace.View, payload []byte, fn func(*rdb.Object) bool) bool 
 	return rdb.DecodeParts(payload, fn) == nil
 }
 
-// restoredEnd returns the deadline for a number of milliseconds, 0 for none, and whether
-// it has passed.
+// restoreDeadline converts the ttl argument to a deadline (0 for none) and reports whether it has
+// passed.
 func restoredEnd(t *keyspace.Txn, ms int64, absolute bool) (d keyspace.Deadline, gone bool) {
 	switch {
 	case ms == 0:
 		return 0, false
 	case absolute:
 		d = atWall(t, ms)
-	case tooLong(t, ms): // an overflow counts as passed, as in Redis
+	case tooLong(t, ms): // overflow counts as expired, as in Redis
 		return 0, true
 	default:
 		d = keyspace.Deadline(t.Now() + ms)
@@ -243,7 +242,7 @@ func restoredEnd(t *keyspace.Txn, ms int64, absolute bool) (d keyspace.Deadline,
 	return d, t.ByLog(d) <= t.Logged()
 }
 
-// restored returns the string or the collection in a payload.
+// restoreValue decodes the string or collection in payload.
 func restored(t *keyspace.Txn, payload []byte) (text []byte, value keyspace.Collection, ok bool) {
 	var m maker
 	ok = eachPart(&t.View, payload, func(o *rdb.Object) bool {
@@ -268,7 +267,7 @@ func restored(t *keyspace.Txn, payload []byte) (text []byte, value keyspace.Coll
 	return nil, value, value != nil
 }
 
-// restoreSteps is the price of unpacking a part of a value and adding it.
+// restoreSteps returns the cost of decoding and inserting one part of a value.
 func restoreSteps(o *rdb.Object) (steps int) {
 	each := rankSteps
 	switch o.Kind {
@@ -310,7 +309,7 @@ func restoreOptions(args Args) (how restoring, err error) {
 	return how, nil
 }
 
-// bounded checks that an argument is a number from 0 to most.
+// checkRange checks that arg is an integer in [0, hi].
 func bounded(arg []byte, most int64, outside resp.Error) error {
 	n, err := integer(arg)
 	if err == nil && (n < 0 || n > most) {
@@ -319,7 +318,7 @@ func bounded(arg []byte, most int64, outside resp.Error) error {
 	return err
 }
 
-// growsByRestore takes the length of a string from the payload's first bytes.
+// growsByRestore avoids decoding a string, whose length is in the payload header.
 func growsByRestore(v *keyspace.View, args Args) int64 {
 	if n, ok := rdb.StringLen(args[3]); ok {
 		return restoredKey + stringCost(int64(n))
@@ -327,11 +326,11 @@ func growsByRestore(v *keyspace.View, args Args) int64 {
 	return restoredSize(v, args[3])
 }
 
-// restoredKey is more than a key takes besides its name and its members.
+// maxKeyOverhead bounds the memory a key uses beyond its name and members.
 const restoredKey = 256
 
-// restoredSize unpacks a payload, because nothing else shows how large a collection gets. For each
-// member it adds the largest overhead of any table.
+// restoredSize bounds the memory of a restored collection. It must decode the payload, which does
+// not record a size, and assumes the worst-case overhead per member.
 func restoredSize(v *keyspace.View, payload []byte) int64 {
 	n := int64(restoredKey)
 	valid := soundPayload(v.ClusterVersion, payload) && eachPart(v, payload, func(o *rdb.Object) bool {
@@ -353,8 +352,8 @@ func restoredSize(v *keyspace.View, payload []byte) int64 {
 	return n
 }
 
-// elementMost is more than an element of a list takes besides its bytes. Lists have no records.
+// maxElementOverhead bounds the per-element overhead of a list.
 const elementMost = 16
 
-// recordMost is more than a record of any table takes besides its bytes.
+// maxRecordOverhead bounds the per-record overhead of any table.
 const recordMost = 128

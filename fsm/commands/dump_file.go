@@ -9,37 +9,38 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
 
-// FileKeys are the keys of a snapshot that go into an RDB file: those that exist at one time.
-// The zero value has none.
+// FileKeys is the set of snapshot keys to write to an RDB file: the keys that are live at a given
+// time. The zero value is empty.
 type FileKeys struct {
-	// TimedHashes is how many of them are hashes with fields that expire.
+	// TimedHashes counts the hashes that have expiring fields.
 	TimedHashes int
-	// FirstTimed are the first few of those.
+	// FirstTimed lists the first few such hashes.
 	FirstTimed []FileKey
-	// DropFieldExpiry makes Write leave out the times of their fields.
+	// DropFieldExpiry makes Write omit field expiry times.
 	DropFieldExpiry bool
-	// EdgeStreams is how many of them are streams with an item that only some servers can read in a
-	// file: see rdb.IsEdgeItem.
+	// EdgeStreams counts the streams with an item that only some servers can load from a file (see
+	// rdb.IsEdgeItem).
 	EdgeStreams int
-	// OmitEdgeStreams makes Write leave those to Replay, and Guard makes it write rdb's guard key.
+	// OmitEdgeStreams makes Write skip those streams, leaving them to Replay. Guard makes Write
+	// emit the rdb guard key.
 	OmitEdgeStreams, Guard bool
 
 	keys *keyspace.Snapshot
-	now  int64 // by the log's clock
+	now  int64 // log time
 	dbs  [keyspace.Databases]struct{ keys, expiring int }
 }
 
-// FileKey names a key.
+// FileKey identifies a key.
 type FileKey struct {
 	DB  int
 	Key string
 }
 
-// firstTimed is how many keys a message can name.
+// maxFirstTimed caps FirstTimed, which is shown in a message.
 const firstTimed = 5
 
-// CountFileKeys looks at every key once, because a file states its version and its sizes
-// before the keys. now is the log's time.
+// CountFileKeys scans all keys up front, because an RDB file records its version and sizes before
+// the keys. now is the log time.
 func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
 	k := FileKeys{keys: keys, now: now}
 	for db := range k.dbs {
@@ -65,7 +66,7 @@ func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
 	return k
 }
 
-// Len is how many keys there are.
+// Len returns the number of keys.
 func (k *FileKeys) Len() (n int) {
 	for _, count := range k.dbs {
 		n += count.keys
@@ -73,7 +74,7 @@ func (k *FileKeys) Len() (n int) {
 	return n
 }
 
-// Write writes all databases that have keys. It stops at the file's first error.
+// Write writes all non-empty databases to f. It stops at the first error, which f records.
 func (k *FileKeys) Write(f *rdb.File) {
 	guard := k.Guard
 	for db, count := range k.dbs {
@@ -85,7 +86,7 @@ func (k *FileKeys) Write(f *rdb.File) {
 			f.Guard()
 			guard = false
 		}
-		_ = k.keys.Each(db, func(it keyspace.Item) error { // the file keeps the error
+		_ = k.keys.Each(db, func(it keyspace.Item) error { // f records the error
 			if k.keys.Exists(it, k.now) && !(k.OmitEdgeStreams && isEdgeStream(it)) {
 				k.item(f, it)
 			}
@@ -112,7 +113,7 @@ func (k *FileKeys) item(f *rdb.File, it keyspace.Item) {
 	case keyspace.ZSetValue:
 		f.ZSet(key, v.Len(), func(fn func(member []byte, score float64) bool) {
 			v.Descend(0, v.Len(), func(member []byte, score float64) bool {
-				if math.IsNaN(score) { // stored below feature.ValidValues; no server loads it
+				if math.IsNaN(score) { // possible before feature.ValidValues; no server loads NaN
 					score = math.Inf(1)
 				}
 				return fn(member, score)
@@ -125,7 +126,7 @@ func (k *FileKeys) item(f *rdb.File, it keyspace.Item) {
 	}
 }
 
-// streamTime converts a time in a stream from the log's clock to the wall clock.
+// streamTime converts a stream timestamp from log time to wall time.
 func (k *FileKeys) streamTime(ms int64) int64 {
 	if ms == stream.Never {
 		return ms
@@ -148,7 +149,7 @@ func (k *FileKeys) hash(f *rdb.File, key rdb.Key, h keyspace.HashValue) {
 	})
 }
 
-// timed says whether a hash has a field that has not expired yet, but will.
+// hasFieldTTL reports whether h has a live field with an expiry time.
 func (k *FileKeys) timed(h keyspace.HashValue) bool {
 	expired := h.Len() - h.Count(k.now)
 	return h.Fading() > expired

@@ -10,8 +10,7 @@ import (
 
 var dumpHash = dump{kind: rdb.Hash, append: appendHash, make: makeHash}
 
-// appendHash writes the fields that exist. Redis before 7.4 refuses hashes with fields
-// that expire.
+// appendHash appends the live fields. Redis before 7.4 rejects payloads with field expiry.
 func appendHash(v *keyspace.View, key, dst []byte) []byte {
 	h, _ := keyspace.FindHash(v, key)
 	stored, _, _ := keyspace.Find[keyspace.HashValue](v, key)
@@ -27,7 +26,7 @@ func appendHash(v *keyspace.View, key, dst []byte) []byte {
 	})
 }
 
-// wallTime returns a field's expiry time for a payload: by the wall clock, 0 for never.
+// wallTime returns a field's expiry in wall time, or 0 if it has none.
 func wallTime(v *keyspace.View, f hash.Field) int64 {
 	if f.Expires == 0 {
 		return 0
@@ -49,7 +48,7 @@ func makeHash(t *keyspace.Txn, o *rdb.Object) maker {
 			if f.Expires != 0 && f.Expires <= t.Logged() {
 				continue
 			}
-			if h.Small() { // it is searched for each field
+			if h.Small() { // each insert is a linear search
 				t.Spend(h.Len() / 3)
 			}
 			if !h.Set(f, t.Logged(), &limits) {

@@ -16,12 +16,12 @@ func appendSet(v *keyspace.View, key, dst []byte) []byte {
 
 func makeSet(t *keyspace.Txn, o *rdb.Object) maker {
 	s, limits := t.NewSet(), t.Limits().Set
-	if o.Packed { // which a set of integers is not
+	if o.Packed { // a listpack, not an intset
 		limits.Ints, limits.Value = 0, math.MaxInt
 	}
 	add := func() bool {
 		for _, member := range o.Items {
-			if s.Small() && !s.Ints() { // it is searched for each member
+			if s.Small() && !s.Ints() { // each insert is a linear search
 				t.Spend(setChangeSteps(s))
 			}
 			if !s.Add(member, limits) {

@@ -15,8 +15,7 @@ func appendStream(v *keyspace.View, key, dst []byte) []byte {
 	return w.End()
 }
 
-// writeStream writes all of a stream. wall turns a time of the log's clock into one of the
-// wall clock.
+// writeStream writes the whole stream. wall converts log time to wall time.
 func writeStream(w *rdb.StreamWriter, s keyspace.StreamValue, wall func(ms int64) int64) {
 	var node rdb.StreamNode
 	s.EachNode(func(n stream.Node) {
@@ -74,7 +73,7 @@ func makeStream(t *keyspace.Txn, o *rdb.Object) maker {
 	return maker{add, func() keyspace.Collection { return finishStream(t, b, o) }}
 }
 
-// finishStream adds what follows the nodes.
+// finishStream restores the metadata and groups that follow the nodes.
 func finishStream(t *keyspace.Txn, b *stream.Builder, o *rdb.Object) keyspace.Collection {
 	h := &o.Stream.StreamHead
 	s, err := b.Done(stream.ID(h.Last), stream.ID(h.MaxDeleted), h.EntriesEver)
@@ -111,8 +110,7 @@ func restoreNode(b *stream.Builder, n *rdb.StreamNode) error {
 	return err
 }
 
-// restoreGroup makes a group. It returns false if the group is invalid, because a name is
-// there twice.
+// restoreGroup creates a consumer group. It returns false on a duplicate group or consumer name.
 func restoreGroup(v *keyspace.View, s *stream.Stream, g *rdb.StreamGroup) bool {
 	if !s.Create(g.Name, stream.ID(g.Last), g.Read) {
 		return false
@@ -134,11 +132,11 @@ func restoreGroup(v *keyspace.View, s *stream.Stream, g *rdb.StreamGroup) bool {
 	return true
 }
 
-// streamGrowth is how much a stream can take.
+// streamGrowth bounds the memory of a restored stream.
 func streamGrowth(s *rdb.StreamObject) int64 {
 	n := int64(stream.EmptySize)
 	texts := func(list [][]byte) {
-		const length = 5 // before each
+		const length = 5 // length prefix
 		for _, b := range list {
 			n += int64(len(b)+length) + int64(len(b)+length)/8
 		}

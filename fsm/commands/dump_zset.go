@@ -17,8 +17,8 @@ func appendZSet(v *keyspace.View, key, dst []byte) []byte {
 	return rdb.AppendZSet(dst, false, z.Len(), func(fn func(member []byte, score float64) bool) { z.Descend(0, z.Len(), fn) })
 }
 
-// makeZSet decides only at the end whether the set is small, as Redis does. It must not
-// be small before that, because a small set cannot store a negative zero.
+// restoreZSet picks the encoding only at the end, as Redis does, because the small encoding cannot
+// store negative zero.
 func makeZSet(t *keyspace.Txn, o *rdb.Object) maker {
 	b, limits := t.BuildZSet(), t.Limits().ZSet
 	if o.Packed {

@@ -8,13 +8,13 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
 
-// Effect says how the effects of a command are made: commands that do the same to a copy of the
-// data, at any time and in any version of Redis (fsm/backlog/DESIGN.md). A change of what they
-// are needs a new journal.Form.
+// Effect derives the effects of a write: commands that reproduce it on a replica, at any later time
+// and in any Redis version (see fsm/backlog/DESIGN.md). Changing what is emitted requires a new
+// backlog.Form.
 type Effect struct {
-	// state states them, after a call that has changed something.
+	// emit emits the effects of a call that changed the keyspace.
 	state func(*keyspace.Txn, Args)
-	// fields says that state needs to know which fields of a hash were changed.
+	// fields makes the Txn track which hash fields the call changes.
 	fields bool
 }
 
@@ -69,15 +69,15 @@ func (c *Command) Effect() (e Effect, known bool) {
 	return Effect{state: asValues}, false
 }
 
-// Begin comes before a call, where effects are gathered.
+// Begin must precede each call whose effects are recorded.
 func (e Effect) Begin(t *keyspace.Txn) { t.Effects().Begin(e.fields) }
 
-// End writes the effects of a call that has returned err to the journal.
+// End writes the effects of a call to the backlog. err is the handler's result.
 func (e Effect) End(t *keyspace.Txn, args Args, err error) {
 	gathered := t.Effects()
 	switch {
 	case !gathered.Changed():
-	case err != nil: // it has got half way, as PFADD may with a damaged value
+	case err != nil: // partial write, such as PFADD on a corrupt value
 		gathered.Retract()
 		asValues(t, args)
 	default:
@@ -86,7 +86,8 @@ func (e Effect) End(t *keyspace.Txn, args Args, err error) {
 	gathered.End()
 }
 
-// asGiven repeats the command. But it must not name a key that is absent here and not in a copy.
+// emitVerbatim repeats the command, unless it names a key that is absent here but may still exist
+// on a replica.
 func asGiven(t *keyspace.Txn, args Args) {
 	if t.Effects().Hidden() {
 		asValues(t, args)
@@ -95,7 +96,7 @@ func asGiven(t *keyspace.Txn, args Args) {
 	t.Effects().Repeat(t.DB(), args)
 }
 
-// asDeadline states the deadline that the first key has now.
+// emitDeadline emits the current deadline of the first key.
 func asDeadline(t *keyspace.Txn, args Args) {
 	switch e, ok := t.Get(args[1]); {
 	case !ok:
@@ -107,7 +108,7 @@ func asDeadline(t *keyspace.Txn, args Args) {
 	}
 }
 
-// asSet is for commands that store the argument at this place as a string.
+// asSet is the effect of a command that stores args[value] as a string.
 func asSet(value int) func(*keyspace.Txn, Args) {
 	return func(t *keyspace.Txn, args Args) {
 		if len(args) == 3 && len(args[0]) == len("SET") {
@@ -120,13 +121,13 @@ func asSet(value int) func(*keyspace.Txn, Args) {
 	}
 }
 
-// asSum states the result of INCRBYFLOAT, which depends on the processor.
+// emitFloatSum emits the result of INCRBYFLOAT, because a replica's arithmetic depends on its CPU.
 func asSum(t *keyspace.Txn, args Args) {
 	text, _, _ := t.String(args[1])
 	t.Effect("SET", args[1], keyspace.String).Arg(whole(text)).Word("KEEPTTL")
 }
 
-// asRestore passes on a payload that Redis 7.0 can read.
+// emitRestoreCall forwards the payload if Redis 7.0 can read it, and emits the new value otherwise.
 func asRestore(t *keyspace.Txn, args Args) {
 	const trailer, lastType = 2 + 8, 19 // version and checksum; RDB_TYPE_STREAM_LISTPACKS_2
 	payload := args[3]
@@ -138,7 +139,7 @@ func asRestore(t *keyspace.Txn, args Args) {
 	stateRestore(t, e, payload)
 }
 
-// asPop is for commands that pop from the first of their keys that has something.
+// asPop is the effect of a command that pops from its first non-empty key.
 func asPop(name string) func(*keyspace.Txn, Args) {
 	return func(t *keyspace.Txn, _ Args) { statePop(t, name) }
 }
@@ -148,7 +149,8 @@ func statePop(t *keyspace.Txn, name string) *keyspace.Effects {
 	return t.Effect(name, from.Key, from.Type)
 }
 
-// asPopOfMany is asPop for LMPOP and its kin, which have the number of keys at this place.
+// asMultiPop is the effect of LMPOP, ZMPOP and their blocking forms. numKeys is the index of the
+// numkeys argument.
 func asPopOfMany(numKeys int) func(*keyspace.Txn, Args) {
 	return func(t *keyspace.Txn, args Args) {
 		n, _ := integer(args[numKeys])
@@ -162,12 +164,13 @@ func asPopOfMany(numKeys int) func(*keyspace.Txn, Args) {
 			name = "ZPOPMAX"
 		}
 		if e := statePop(t, name); len(rest) > 1 {
-			e.Arg(rest[2]) // after COUNT
+			e.Arg(rest[2]) // the COUNT value
 		}
 	}
 }
 
-// withoutTimeout is for a blocking command whose other arguments are those of a plain one.
+// withoutTimeout is the effect of a blocking command that equals the named command plus a trailing
+// timeout.
 func withoutTimeout(name string) func(*keyspace.Txn, Args) {
 	word := []byte(name)
 	return func(t *keyspace.Txn, args Args) {

@@ -6,11 +6,11 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// asFields states what has become of the fields that were changed. It names no others: a copy
-// still has those that have expired.
+// emitFields emits the new state of the changed fields only. A replica may still hold expired
+// fields.
 func asFields(t *keyspace.Txn, args Args) {
 	key, changed := args[1], t.Effects().Fields()
-	if t.Effects().Stated() { // the key is gone, and has taken expired fields with it
+	if t.Effects().Stated() { // the key was deleted, along with its expired fields
 		return
 	}
 	e, _ := t.Get(key)
@@ -26,7 +26,7 @@ func asFields(t *keyspace.Txn, args Args) {
 			gone = append(gone, c.Name)
 			continue
 		}
-		if c.Set { // which takes away its time
+		if c.Set { // HSET clears the expiry
 			set.add(f.Name, f.Value)
 		}
 		if !c.Set || f.Expires != 0 {
@@ -39,7 +39,7 @@ func asFields(t *keyspace.Txn, args Args) {
 	}
 }
 
-// fieldDeadlines states the expiry times of fields: one command for neighbours with the same time.
+// fieldDeadlines emits field expiry times, using one command per run of equal times.
 type fieldDeadlines struct {
 	t      *keyspace.Txn
 	key    []byte

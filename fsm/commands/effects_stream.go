@@ -5,8 +5,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
-// asXAdd states the entry with its ID. Where "~" ends depends on how a stream is stored, so
-// trimming is by the length that has resulted.
+// emitXAdd emits the entry with its final ID. Trimming is emitted as an exact length, because "~"
+// depends on the node layout.
 func asXAdd(t *keyspace.Txn, args Args) {
 	o, n, _ := parseAddOptions(t, args[2:], true)
 	s, e := writtenStream(t, args[1]), t.Effect("XADD", args[1], keyspace.Stream)
@@ -33,8 +33,8 @@ func addID(e *keyspace.Effects, id stream.ID) *keyspace.Effects {
 	return e.Copy(id.Append(text[:0]))
 }
 
-// consuming is a consumer at work, for stating what it does to its group. When it was last seen
-// is left out, as in Redis.
+// consumerOp emits the effects that a consumer has on its group. Like Redis, it omits the seen
+// time.
 type consuming struct {
 	t                    *keyspace.Txn
 	key, group, consumer []byte
@@ -45,22 +45,21 @@ func (c consuming) xgroup(sub string) *keyspace.Effects {
 	return c.t.Effects().State(about).Word("XGROUP").Word(sub).Arg(c.key, c.group)
 }
 
-// created states that the consumer is new.
 func (c consuming) created() { c.xgroup("CREATECONSUMER").Arg(c.consumer) }
 
-// advanced states how far the group has read.
+// emitSetID emits the group's read position.
 func (c consuming) advanced(g stream.Editor) {
 	addID(c.xgroup("SETID"), g.Last()).Word("ENTRIESREAD").Int(g.Read())
 }
 
-// dropped states that an entry is no longer pending.
+// emitAck emits the removal of a pending entry.
 func (c consuming) dropped(id stream.ID) {
 	addID(c.t.Effect("XACK", c.key, keyspace.Stream).Arg(c.group), id)
 }
 
-// got states that an entry is pending for the consumer.
+// emitClaim emits the assignment of a pending entry to the consumer.
 func (c consuming) got(p stream.Pending) {
 	e := c.t.Effect("XCLAIM", c.key, keyspace.Stream).Arg(c.group, c.consumer).Int(0)
 	addID(e, p.ID).Word("TIME").Int(toWall(&c.t.View, p.Time)).Word("RETRYCOUNT").Int(p.Count).Word("FORCE").Word("JUSTID")
-	e.Flush() // there may be millions
+	e.Flush() // one call may claim millions of entries
 }

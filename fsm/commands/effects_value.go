@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// asValues states what each key that was changed holds now, whatever it held before.
+// emitValues emits the full current value of every changed key.
 func asValues(t *keyspace.Txn, _ Args) {
 	for _, w := range t.Effects().Written() {
 		in := t.TxnIn(w.DB)
@@ -26,7 +26,7 @@ func stateValue(t *keyspace.Txn, e keyspace.Entry) {
 		stateString(t, e, whole(text))
 		return
 	}
-	if e.Type() == keyspace.Stream { // no commands build all of it
+	if e.Type() == keyspace.Stream { // only RESTORE can rebuild a stream exactly
 		uncounted := t.View
 		stateRestore(t, e, dumped(&uncounted, e.Key(), e))
 		return
@@ -38,14 +38,14 @@ func stateValue(t *keyspace.Txn, e keyspace.Entry) {
 	}
 }
 
-// stateString states that a key holds this string, with the deadline of its entry.
+// emitString emits a SET of value with e's key and deadline.
 func stateString(t *keyspace.Txn, e keyspace.Entry, value []byte) {
 	if set := t.Effect("SET", e.Key(), keyspace.String).Arg(value); e.ExpireAt() != 0 {
 		set.Word("PXAT").Int(t.ByWall(e.ExpireAt()))
 	}
 }
 
-// stateRestore does the same with a payload.
+// emitRestore emits a RESTORE of payload with e's key and deadline.
 func stateRestore(t *keyspace.Txn, e keyspace.Entry, payload []byte) {
 	at := int64(0)
 	if e.ExpireAt() != 0 {
@@ -54,7 +54,7 @@ func stateRestore(t *keyspace.Txn, e keyspace.Entry, payload []byte) {
 	t.Effect("RESTORE", e.Key(), e.Type()).Int(at).Arg(payload).Word("REPLACE").Word("ABSTTL")
 }
 
-// whole returns a text in one piece. It is valid until the next change.
+// flatten returns text as one slice, valid until the next write.
 func whole(text keyspace.Text) []byte {
 	if first := text.Piece(0); len(first) == text.Len() {
 		return first
@@ -64,7 +64,7 @@ func whole(text keyspace.Text) []byte {
 	return b
 }
 
-// stateMembers states the commands that fill an empty key with a collection.
+// emitMembers emits the commands that build e's collection from an empty key.
 func stateMembers(t *keyspace.Txn, e keyspace.Entry) {
 	m := members{t: t, key: e.Key(), of: e.Type()}
 	add := func(member []byte) bool {
@@ -88,7 +88,7 @@ func stateMembers(t *keyspace.Txn, e keyspace.Entry) {
 	case keyspace.HashValue:
 		m.name = "HSET"
 		times := fieldDeadlines{t: t, key: e.Key()}
-		value.Each(0, func(f hash.Field) bool { // also those that have expired: their HDEL is yet to come
+		value.Each(0, func(f hash.Field) bool { // include expired fields; their HDEL comes later
 			if m.add(f.Name, f.Value); f.Expires != 0 {
 				times.note(f)
 			}
@@ -98,24 +98,24 @@ func stateMembers(t *keyspace.Txn, e keyspace.Entry) {
 	}
 }
 
-// members states a command with any number of members. It is cut into several, so that none needs
-// much more memory than its largest member, here and in a copy.
+// memberBatch emits a variadic command. It splits the command into batches to bound memory use,
+// both here and on replicas.
 type members struct {
 	t    *keyspace.Txn
 	name string
 	key  []byte
 	of   keyspace.Type
 
-	n, bytes int // in the command that is open
+	n, bytes int // size of the current batch
 }
 
-// A command takes no more members once it has so many, or so many bytes.
+// A batch is flushed when it reaches either limit.
 const (
 	membersAtOnce = 1024
 	bytesAtOnce   = 1 << 20
 )
 
-// add adds the words of one member.
+// add appends the arguments of one member.
 func (m *members) add(words ...[]byte) {
 	e := m.t.Effects()
 	if e == nil {

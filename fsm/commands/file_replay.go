@@ -26,8 +26,8 @@ func isEdgeStream(it keyspace.Item) (found bool) {
 	return found
 }
 
-// Replay emits the commands that create the streams which Write has omitted. It holds the payload of
-// one stream at a time, and stops at the first error of emit.
+// Replay emits the commands that create the streams omitted by Write. It buffers one stream at a
+// time and stops at the first error from emit.
 func (k *FileKeys) Replay(t rdb.Target, emit func(db int, args [][]byte) error) (err error) {
 	for db := 0; db < len(k.dbs) && err == nil; db++ {
 		err = k.keys.Each(db, func(it keyspace.Item) (failed error) {

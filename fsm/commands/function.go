@@ -11,7 +11,6 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// functionCommands are the commands for libraries of functions.
 func functionCommands() []Command { return []Command{declFCall, declFCallRO, declFunction} }
 
 var declFCall = Command{
@@ -24,7 +23,7 @@ var declFCall = Command{
 	From:   feature.Blocking,
 	Script: fcall(0),
 	Turns: func(c script.Catalog, args Args) bool {
-		f := c.Libraries.Function(args[1]) // an unknown one may come before this command does
+		f := c.Libraries.Function(args[1]) // an unknown function may be loaded before this call is applied
 		return f != nil && f.Flags&script.NoWrites != 0
 	},
 }
@@ -74,7 +73,7 @@ var declFunction = Command{
 	Before: &functionless,
 }
 
-// The tips of the subcommands that go to all nodes of a Redis cluster.
+// toAllShards are the tips of subcommands that a cluster client sends to every shard.
 var toAllShards = []string{"request_policy:all_shards", "response_policy:all_succeeded"}
 
 var declFunctionDelete = Command{
@@ -181,7 +180,7 @@ var declFunctionList = Command{
 	},
 }
 
-// readFunctionList reads the options of FUNCTION LIST. The pattern is in small letters.
+// parseFunctionList parses the options of FUNCTION LIST. The pattern is lower-cased.
 func readFunctionList(args Args) (pattern string, code bool, err error) {
 	named := false
 	for i := 2; i < len(args); i++ {
@@ -324,7 +323,7 @@ var declFunctionStats = Command{
 	Script: func(c *script.Context, _ Args, w *resp.Writer) error {
 		w.Map(2)
 		w.BulkString("running_script")
-		w.Null() // nobody could ask while one runs
+		w.Null() // this command cannot run while a function does
 		w.BulkString("engines")
 		w.Map(1)
 		w.BulkString("LUA")
@@ -337,8 +336,8 @@ var declFunctionStats = Command{
 	},
 }
 
-// functionless is FUNCTION in clusters that cannot have functions yet. It has what programs send
-// although they use none: test suites begin with FUNCTION FLUSH.
+// functionFallback is FUNCTION for cluster versions without functions. It covers what applications
+// send even if they use none; many test suites start with FUNCTION FLUSH.
 var functionless = Command{
 	Sub: []Command{
 		{Command: declFunctionFlush.Command, Plain: func(args Args, w *resp.Writer) error { return readFunctionFlush(args, w) }},

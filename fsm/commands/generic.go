@@ -174,7 +174,7 @@ func cmdRename(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// rename renames a key that exists.
+// rename renames a key, which must exist.
 func rename(t *keyspace.Txn, from, to []byte) {
 	t.Rename(from, to)
 	t.Notify(keyspace.Generic, "rename_from", from)

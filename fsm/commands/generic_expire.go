@@ -60,7 +60,7 @@ func cmdPersist(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// persist removes a key's expiry time and says whether it had one.
+// persist removes a key's expiry and reports whether it had one.
 func persist(t *keyspace.Txn, key []byte) bool {
 	if expiryOf(t, key) == 0 {
 		return false
@@ -70,7 +70,7 @@ func persist(t *keyspace.Txn, key []byte) bool {
 	return true
 }
 
-// setExpiry gives a key that exists a deadline. If that has passed, the key is deleted.
+// setExpiry sets the deadline of an existing key. A deadline in the past deletes the key.
 func setExpiry(t *keyspace.Txn, key []byte, d keyspace.Deadline) {
 	t.SetExpiry(key, d)
 	if t.ByLog(d) <= t.Logged() {
@@ -148,8 +148,8 @@ var declTTL = Command{
 // seconds rounds milliseconds, which must not be negative, to the nearest second.
 func seconds(ms int64) int64 { return int64((uint64(ms) + 500) / 1000) }
 
-// lifeLeft is the reply of TTL and similar commands: -2 if there is no such key, -1 if
-// the key has no expiry time, otherwise the result of show for the deadline.
+// ttlReply returns -2 for a missing key, -1 for a key without expiry, and otherwise the deadline
+// converted by show.
 func lifeLeft(v *keyspace.View, key []byte, show func(keyspace.Deadline) int64) int64 {
 	e, ok := v.Get(key)
 	switch {
@@ -161,7 +161,7 @@ func lifeLeft(v *keyspace.View, key []byte, show func(keyspace.Deadline) int64) 
 	return show(e.ExpireAt())
 }
 
-// expire is EXPIRE, PEXPIRE, EXPIREAT and PEXPIREAT.
+// expire implements EXPIRE, PEXPIRE, EXPIREAT and PEXPIREAT.
 func expire(t *keyspace.Txn, args Args, life lifetime, w *resp.Writer) error {
 	cond, err := parseExpireCondition(args[3:])
 	if err != nil {
@@ -176,7 +176,7 @@ func expire(t *keyspace.Txn, args Args, life lifetime, w *resp.Writer) error {
 		return resp.InvalidExpire(string(args[0]))
 	}
 	n *= life.unit
-	d, at := keyspace.Deadline(0), n // by the log's clock; a time of 0 or less has passed by any clock
+	d, at := keyspace.Deadline(0), n // log time; a value <= 0 is in the past on any clock
 	switch {
 	case life.relative && tooLong(t, n):
 		return resp.InvalidExpire(string(args[0]))
@@ -227,7 +227,7 @@ func parseExpireCondition(args Args) (c expireCondition, err error) {
 	return c, nil
 }
 
-// unsupportedOption shows the option up to a NUL, as C does.
+// unsupportedOption returns the error for an unknown option, truncated at a NUL as in Redis.
 func unsupportedOption(arg []byte) resp.Error {
 	for i, c := range arg {
 		if c == 0 {
@@ -238,8 +238,8 @@ func unsupportedOption(arg []byte) resp.Error {
 	return resp.Error("ERR Unsupported option " + string(arg))
 }
 
-// allows says whether a key that expires at old (0 for never) may expire at next instead.
-// Never is later than any time.
+// allows reports whether the expiry may change from old to next. An old value of 0 means no expiry
+// and compares as infinity.
 func (c expireCondition) allows(old, next int64) bool {
 	switch {
 	case c.nx && old != 0,

@@ -24,9 +24,9 @@ var declObjectEncoding = Command{
 	Read:    cmdObjectEncoding,
 }
 
-// cmdObjectEncoding shows what Redis would have chosen for the content, with its default
-// limits. In Redis the history matters too (a short string after APPEND is raw). Here it
-// never does, so that all replicas agree.
+// cmdObjectEncoding reports the encoding that Redis would choose for the content. In Redis it also
+// depends on history (a short string is raw after APPEND); here it does not, so that all replicas
+// agree.
 func cmdObjectEncoding(v *keyspace.View, args Args, w *resp.Writer) error {
 	if e, ok := quietly(v, args[2]); ok {
 		w.BulkString(encoding(v, e))
@@ -36,8 +36,8 @@ func cmdObjectEncoding(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// encoding returns the name of a value's representation. For a list it follows from the
-// current content, because we have only one form for all sizes.
+// encoding returns the Redis name of a value's encoding. Lists have a single representation here,
+// so their name is derived from the content.
 func encoding(v *keyspace.View, e keyspace.Entry) string {
 	const small = "listpack"
 	name := e.Encoding()
@@ -62,7 +62,7 @@ var declObjectFreq = Command{
 	Read:    cmdObjectFreq,
 }
 
-// cmdObjectFreq answers from what this node knows of its clients.
+// cmdObjectFreq replies from this node's local access statistics.
 func cmdObjectFreq(v *keyspace.View, args Args, w *resp.Writer) error {
 	if _, ok := quietly(v, args[2]); !ok {
 		w.Null()
@@ -89,8 +89,8 @@ var declObjectIdleTime = Command{
 	Read:    cmdObjectIdleTime,
 }
 
-// cmdObjectIdleTime answers from what this node knows of its clients. Where that is nothing,
-// it answers 0, "just used", so that nobody deletes a key that is still in use.
+// cmdObjectIdleTime replies from this node's local access statistics. Without statistics it replies
+// 0, so that clients do not delete a key that is still in use.
 func cmdObjectIdleTime(v *keyspace.View, args Args, w *resp.Writer) error {
 	if _, ok := quietly(v, args[2]); !ok {
 		w.Null()
@@ -112,9 +112,9 @@ var declObjectRefCount = Command{
 	Read:    cmdObjectRefCount,
 }
 
-// cmdObjectRefCount answers 1, because nothing is shared here. For the integers that
-// Redis shares it answers what Redis does, for clients that test for them. Source:
-// redis/src/server.h:OBJ_SHARED_INTEGERS, OBJ_SHARED_REFCOUNT.
+// cmdObjectRefCount replies 1, since values are never shared. For the integers that Redis shares it
+// mimics Redis, because some clients test for that. Source: redis/src/server.h:OBJ_SHARED_INTEGERS,
+// OBJ_SHARED_REFCOUNT.
 func cmdObjectRefCount(v *keyspace.View, args Args, w *resp.Writer) error {
 	e, ok := quietly(v, args[2])
 	if !ok {
@@ -125,7 +125,6 @@ func cmdObjectRefCount(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// references is how many references a value has.
 func references(e keyspace.Entry) int64 {
 	if text, isText := e.Text(); isText {
 		if n, isInt := text.Int(); isInt && n >= 0 && n < 10000 {
@@ -135,7 +134,7 @@ func references(e keyspace.Entry) int64 {
 	return 1
 }
 
-// quietly is View.Get, but nobody is notified of a missing key.
+// getNoNotify is like View.Get but does not publish a key-miss event.
 func quietly(v *keyspace.View, key []byte) (keyspace.Entry, bool) {
 	tell := v.Missed
 	v.Missed = nil
@@ -144,7 +143,7 @@ func quietly(v *keyspace.View, key []byte) (keyspace.Entry, bool) {
 	return e, ok
 }
 
-// objectSpec is the declaration of a subcommand of OBJECT that takes a key.
+// objectSpec declares an OBJECT subcommand that takes a key.
 func objectSpec(name, since, summary string) spec.Command {
 	return spec.Command{
 		Name: name, Syntax: "key",

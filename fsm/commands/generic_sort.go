@@ -41,8 +41,8 @@ func sortKeys() []spec.KeySpec {
 		Notes: "For the optional BY/GET keyword. It is marked 'unknown' because the key names derive from the content of the key we sort"}}
 }
 
-// sortCallKeys finds the keys that a call of SORT names itself: the one to sort, and the
-// destination. If there are several destinations, the last one counts.
+// sortCallKeys returns the keys that a SORT call names directly: the source and the last STORE
+// destination.
 func sortCallKeys(args [][]byte) []spec.KeyPos {
 	keys := []spec.KeyPos{{Pos: 1, Flags: spec.RO | spec.Access}}
 	if o, _ := parseSort(args, false); o.storeAt > 0 {
@@ -51,7 +51,7 @@ func sortCallKeys(args [][]byte) []spec.KeyPos {
 	return keys
 }
 
-// sortCallPattern finds the first option in a call of SORT that names keys by a pattern.
+// sortCallPattern returns the index of the first option that names keys by pattern, or 0.
 func sortCallPattern(args [][]byte) int {
 	o, _ := parseSort(args, false)
 	return o.patternAt
@@ -62,7 +62,7 @@ func cmdSort(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	if o.storeAt == 0 && w == nil && t.ClusterVersion < feature.Prices { // it would change nothing, not even the entry's budget
+	if o.storeAt == 0 && w == nil && t.ClusterVersion < feature.Prices { // no reply, no write and no charge, so skip the sort
 		return nil
 	}
 	s, err := o.sort(&t.View, args[1])
@@ -89,7 +89,7 @@ func expandsBySort(v *keyspace.View, args Args) int64 {
 	return growsBySort(v, args)
 }
 
-// growsBySort looks up what will be stored.
+// growsBySort runs the sort to measure what it would store.
 func growsBySort(v *keyspace.View, args Args) (n int64) {
 	o, err := parseSort(args, false)
 	if err != nil || o.storeAt == 0 {
@@ -127,15 +127,14 @@ func cmdSortRO(v *keyspace.View, args Args, w *resp.Writer) error {
 	return s.reply(w)
 }
 
-// sortOptions are the options of one SORT.
 type sortOptions struct {
-	by            []byte // nil: the members themselves
-	asTheyAre     bool   // not sorted at all: BY with a name that is not a pattern
-	offset, count int64  // a negative count: all
+	by            []byte // nil sorts by the members themselves
+	asTheyAre     bool   // BY was given a name without '*'
+	offset, count int64  // a negative count means no limit
 	get           [][]byte
 	desc, alpha   bool
-	storeAt       int // the argument that is the destination, 0 for none
-	patternAt     int // the first option that names keys by a pattern, 0 for none
+	storeAt       int // index of the destination argument, or 0
+	patternAt     int // index of the first option that names keys by pattern, or 0
 }
 
 func parseSort(args Args, readOnly bool) (o sortOptions, err error) {
@@ -181,7 +180,7 @@ func parseSort(args Args, readOnly bool) (o sortOptions, err error) {
 	return o, nil
 }
 
-// starOf returns the index of a pattern's *, before any NUL, or -1 if there is none.
+// starIndex returns the index of the first '*' before any NUL, or -1.
 func starOf(pattern []byte) int {
 	if i := bytes.IndexAny(pattern, "*\x00"); i >= 0 && pattern[i] == '*' {
 		return i
@@ -189,17 +188,16 @@ func starOf(pattern []byte) int {
 	return -1
 }
 
-// sortSource is a value that can be sorted.
+// sortSource is a collection that SORT can read.
 type sortSource struct {
 	len     int
-	ordered bool // it has an order of its own, which BY without a pattern keeps
-	// each calls fn for the members in this order, or with desc in reverse, until fn
-	// returns false. It leaves out the first skip members. If there is no order, it
-	// ignores skip and desc.
+	ordered bool // has a natural order, which BY without a pattern preserves
+	// each skips the first skip members and calls fn for the others, in reverse if desc is set,
+	// until fn returns false. Unordered sources ignore skip and desc.
 	each func(skip int, desc bool, fn func(member []byte) bool)
 }
 
-// copySteps is the price of the copy that each makes of a set's member.
+// copySteps returns the cost of cloning a member, which only unordered sources do.
 func (s sortSource) copySteps(member []byte) int {
 	if s.ordered {
 		return 0
@@ -207,7 +205,7 @@ func (s sortSource) copySteps(member []byte) int {
 	return visitSteps + copySteps(len(member))
 }
 
-// sortable returns a value as SORT sees it. ok is false for a type that SORT refuses.
+// sortable adapts value for SORT. ok is false for unsupported types.
 func sortable(value keyspace.Value) (s sortSource, ok bool) {
 	switch c := value.(type) {
 	case keyspace.ListValue:
@@ -235,22 +233,21 @@ func sortable(value keyspace.Value) (s sortSource, ok bool) {
 	return sortSource{}, false
 }
 
-// sorted is the result of a SORT.
 type sorted struct {
 	view  *keyspace.View
 	get   [][]byte
 	items []sortItem
 }
 
-// sortItem is a member and what it is sorted by.
+// sortItem is a member with its sort key.
 type sortItem struct {
 	member []byte
 	score  float64
-	text   []byte // with ALPHA
-	absent bool   // there is no text
+	text   []byte // sort key for ALPHA
+	absent bool   // the BY lookup found nothing
 }
 
-// sort looks up and sorts what the key holds.
+// sort loads and sorts the collection at key.
 func (o *sortOptions) sort(v *keyspace.View, key []byte) (*sorted, error) {
 	s := &sorted{view: v, get: o.get}
 	e, ok := v.Get(key)
@@ -261,7 +258,7 @@ func (o *sortOptions) sort(v *keyspace.View, key []byte) (*sorted, error) {
 	if !ok {
 		return nil, resp.ErrWrongType
 	}
-	if o.asTheyAre && !src.ordered && (o.storeAt > 0 || v.Scripted) { // so that what is stored has a defined order
+	if o.asTheyAre && !src.ordered && (o.storeAt > 0 || v.Scripted) { // the result must be deterministic
 		o.asTheyAre, o.alpha, o.by = false, true, nil
 	}
 	from, to := o.limits(src.len)
@@ -284,7 +281,7 @@ func (o *sortOptions) sort(v *keyspace.View, key []byte) (*sorted, error) {
 	return s, nil
 }
 
-// limits returns the indexes that LIMIT leaves of n members.
+// limits applies LIMIT to n members and returns the half-open index range.
 func (o *sortOptions) limits(n int) (from, to int) {
 	size := int64(n)
 	first := min(max(o.offset, 0), size)
@@ -295,7 +292,6 @@ func (o *sortOptions) limits(n int) (from, to int) {
 	return int(first), int(min(first+count, size))
 }
 
-// load loads n members.
 func (s *sorted) load(src sortSource, skip, n int, desc bool) {
 	if n == 0 {
 		return
@@ -310,8 +306,7 @@ func (s *sorted) load(src sortSource, skip, n int, desc bool) {
 
 const errLongWeights resp.Error = "ERR the values to sort by are longer than 512 MB together"
 
-// weigh finds the text or score by which each member is sorted. If there is none, the
-// score is 0.
+// loadSortKeys sets the text or score of each item. A missing score is 0.
 func (o *sortOptions) weigh(s *sorted) error {
 	var fault error
 	total := 0
@@ -322,7 +317,7 @@ func (o *sortOptions) weigh(s *sorted) error {
 			value, ok = lookUpPattern(s.view, o.by, it.member)
 			total += len(value)
 		}
-		if total > keyspace.MaxString && s.view.ClusterVersion >= feature.Prices { // a list can name one long string again and again
+		if total > keyspace.MaxString && s.view.ClusterVersion >= feature.Prices { // a list may reference one long string many times
 			return errLongWeights
 		}
 		if s.view.Exhausted() {
@@ -334,27 +329,26 @@ func (o *sortOptions) weigh(s *sorted) error {
 		case ok:
 			s.view.Spend(lookupSteps + parseDoubleSteps(value))
 			if it.score, ok = sortScore(value); !ok {
-				fault = resp.ErrSortScores // only now: Redis, too, looks up all of them first
+				fault = resp.ErrSortScores // like Redis, finish all lookups before failing
 			}
 		}
 	}
 	return fault
 }
 
-// sortScore reads a number as C's strtod does, with spaces before it, up to a NUL. An
-// empty text is 0.
+// sortScore parses a number like C's strtod, allowing leading spaces and stopping at a NUL. Empty
+// text is 0.
 func sortScore(text []byte) (score float64, ok bool) {
 	score, n, lost := strtod(string(text))
-	subnormal := score != 0 && math.Abs(score) < 0x1p-1022 // strtod calls this out of range
+	subnormal := score != 0 && math.Abs(score) < 0x1p-1022 // strtod reports ERANGE
 	ok = !lost && !subnormal && !math.IsNaN(score)
 	return score, ok && (n == len(text) || text[n] == 0)
 }
 
-// order sorts the members. If numbers are equal, the members decide; equal texts from
-// other keys stay in order. Texts are compared byte by byte. Redis uses its process's
-// locale if nothing is stored.
+// order sorts items. Ties between numbers are broken by member; ties between BY texts keep their
+// order. Texts compare bytewise, whereas Redis uses its locale unless STORE is given.
 func (o *sortOptions) order(items []sortItem) {
-	by := slices.SortFunc[[]sortItem] // then equal items are identical
+	by := slices.SortFunc[[]sortItem] // equal items are identical, so stability is irrelevant
 	if o.alpha && o.by != nil {
 		by = slices.SortStableFunc[[]sortItem]
 	}
@@ -378,7 +372,7 @@ func (o *sortOptions) order(items []sortItem) {
 	})
 }
 
-// orderSteps is the price of order, given its result. Long strings cost more if they begin alike.
+// orderSteps returns the cost of order, given the sorted items. Long common prefixes cost extra.
 func (o *sortOptions) orderSteps(items []sortItem) int {
 	prefixes := 0
 	for i := 1; i < len(items); i++ {
@@ -398,9 +392,8 @@ func boolInt(b bool) int {
 	return 0
 }
 
-// each calls fn for each value to return, in order. there is false if GET found nothing.
-// The total size is limited, because GET can multiply the data: a transaction must not
-// use up the memory.
+// each calls fn for each result value in order. found is false if a GET pattern matched nothing.
+// The total size is capped because GET can multiply the data.
 func (s *sorted) each(fn func(value []byte, there bool)) error {
 	total := 0
 	for i := range s.items {
@@ -433,10 +426,9 @@ func (s *sorted) reply(w *resp.Writer) error {
 	})
 }
 
-// lookUpPattern returns what a pattern of BY or GET means for a member. The member
-// replaces the first * in the pattern. That gives a key, and the result is the string
-// under it, or with -> a field of the hash under it. For # the result is the member
-// itself. ok is false if there is nothing. Source: redis/src/sort.c:lookupKeyByPattern.
+// lookUpPattern resolves a BY or GET pattern for member. The member replaces the first '*' to form
+// a key, and the result is that key's string or, after "->", a field of its hash. "#" yields the
+// member itself. Source: redis/src/sort.c:lookupKeyByPattern.
 func lookUpPattern(v *keyspace.View, pattern, member []byte) (value []byte, ok bool) {
 	if len(pattern) > 0 && pattern[0] == '#' && (len(pattern) == 1 || pattern[1] == 0) {
 		return member, true

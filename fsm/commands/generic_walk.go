@@ -85,7 +85,7 @@ func cmdScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// upperName returns a type's name in upper case, for is.
+// upperName returns the type's name in upper case.
 func upperName(t keyspace.Type) string {
 	b := []byte(t.String())
 	for i, c := range b {
@@ -95,15 +95,15 @@ func upperName(t keyspace.Type) string {
 }
 
 type scanOptions struct {
-	cursor     uint64 // of SSCAN and ZSCAN
+	cursor     uint64 // used by SSCAN and ZSCAN
 	pattern    string
 	hasPattern bool
 	count      int64
 	typ        []byte // nil for all types
 }
 
-// parseScanOptions reads the options of SCAN, SSCAN, HSCAN and ZSCAN, which come after
-// the cursor. Only SCAN has TYPE.
+// parseScanOptions parses the options after the cursor of SCAN, SSCAN, HSCAN and ZSCAN. TYPE is
+// accepted only if ofKeys is set.
 func parseScanOptions(args Args, ofKeys bool) (o scanOptions, err error) {
 	o.count = 10
 	for ; len(args) > 0; args = args[2:] {
@@ -129,9 +129,9 @@ func parseScanOptions(args Args, ofKeys bool) (o scanOptions, err error) {
 	return o, nil
 }
 
-// parseCursor reads a cursor as C's strtoul does, but without leading spaces: an optional
-// sign and decimal digits, up to a NUL. A minus negates modulo 2^64. An empty text is 0,
-// but otherwise there must be digits. Source: redis/src/db.c:parseScanCursorOrReply.
+// parseCursor parses a cursor like C's strtoul without leading spaces: an optional sign and decimal
+// digits, up to a NUL. A minus negates modulo 2^64, and an empty string is 0. Source:
+// redis/src/db.c:parseScanCursorOrReply.
 func parseCursor(arg []byte) (cursor uint64, ok bool) {
 	for i, c := range arg {
 		if c == 0 {
@@ -146,7 +146,7 @@ func parseCursor(arg []byte) (cursor uint64, ok bool) {
 	if negative || arg[0] == '+' {
 		arg = arg[1:]
 	}
-	cursor, err := strconv.ParseUint(string(arg), 10, 64) // at base 10 it accepts neither signs nor "_"
+	cursor, err := strconv.ParseUint(string(arg), 10, 64) // base 10 rejects signs and "_"
 	if err != nil {
 		return 0, false
 	}

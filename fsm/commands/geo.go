@@ -20,7 +20,7 @@ func geoCommands() []Command {
 	}
 }
 
-// Prices in steps, per member.
+// Per-member costs, in steps.
 const (
 	decodeSteps      = 10
 	distanceSteps    = 15
@@ -65,7 +65,7 @@ func cmdGeoAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return o.run(t, args[1], scores, w)
 }
 
-// parsePoint reads a longitude and a latitude.
+// parsePoint parses a longitude and a latitude.
 func parsePoint(args Args) (p geo.Point, err error) {
 	if p.Longitude, err = double(args[0]); err == nil {
 		p.Latitude, err = double(args[1])
@@ -76,7 +76,7 @@ func parsePoint(args Args) (p geo.Point, err error) {
 	return p, err
 }
 
-// fixed returns a number as C's printf writes it with this many decimals.
+// formatFixed formats f like C's "%.*f".
 func fixed(f float64, decimals int) string {
 	return strings.ToLower(strings.TrimPrefix(strconv.FormatFloat(f, 'f', decimals, 64), "+"))
 }
@@ -116,7 +116,7 @@ func cmdGeoDist(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// parseUnit reads a unit and returns its length in meters.
+// parseUnit returns the length of a distance unit in meters.
 func parseUnit(arg []byte) (meters float64, err error) {
 	switch {
 	case is(arg, "M"):
@@ -133,7 +133,7 @@ func parseUnit(arg []byte) (meters float64, err error) {
 
 var declGeoHash = Command{
 	Command: spec.Command{
-		Name: "GEOHASH", Syntax: "key member [member ...]", Arity: -2, // in Redis's table, too
+		Name: "GEOHASH", Syntax: "key member [member ...]", Arity: -2, // matches Redis's command table
 		Group: spec.Geo, Keys: spec.OneKey(spec.RO | spec.Access),
 		Since: "3.2.0", Cost: "O(N) with N the number of members asked for",
 		Summary: "Returns the positions of members as geohash strings.",
@@ -154,7 +154,7 @@ func cmdGeoHash(v *keyspace.View, args Args, w *resp.Writer) error {
 
 var declGeoPos = Command{
 	Command: spec.Command{
-		Name: "GEOPOS", Syntax: "key member [member ...]", Arity: -2, // in Redis's table, too
+		Name: "GEOPOS", Syntax: "key member [member ...]", Arity: -2, // matches Redis's command table
 		Group: spec.Geo, Keys: spec.OneKey(spec.RO | spec.Access),
 		Since: "3.2.0", Cost: "O(N) with N the number of members asked for",
 		Summary: "Returns the positions of members.",
@@ -173,7 +173,7 @@ func cmdGeoPos(v *keyspace.View, args Args, w *resp.Writer) error {
 	})
 }
 
-// writePoint writes a position with 17 decimals, without zeros at the end. Source:
+// writePoint writes a position with up to 17 decimals and no trailing zeros. Source:
 // redis/src/networking.c:addReplyHumanLongDouble.
 func writePoint(w *resp.Writer, p geo.Point) {
 	w.Array(2)

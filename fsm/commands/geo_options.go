@@ -7,7 +7,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// searchForm says how the area of a search is given.
+// searchForm is the syntax that specifies the search area.
 type searchForm uint8
 
 const (
@@ -16,26 +16,25 @@ const (
 	byOptions                      // GEOSEARCH
 )
 
-// geoSearch has the arguments of a search.
+// geoSearch holds the arguments of a search.
 type geoSearch struct {
 	form     searchForm
-	readOnly bool   // no options to store the result
-	name     []byte // the command's name, as the client wrote it
+	readOnly bool   // STORE and STOREDIST are not allowed
+	name     []byte // command name as sent by the client
 
-	storeKey  []byte // where to store the result
-	storeDist bool   // with the distances as scores
+	storeKey  []byte // destination, or nil
+	storeDist bool   // store distances as scores
 
-	z                               *zset.Set // nil if there is no such key
+	z                               *zset.Set // nil if the key is missing
 	area                            geo.Area
 	withDist, withHash, withCoord   bool
 	fromMember, fromPoint, byRadius bool
-	count                           int64 // 0 for all
+	count                           int64 // 0 means no limit
 	any                             bool
-	sort                            int // 1: the nearest first, -1: the farthest first
+	sort                            int // 1 for nearest first, -1 for farthest first
 }
 
-// parse reads the arguments. args[1] is the key to search in. Source:
-// redis/src/geo.c:georadiusGeneric.
+// parse parses the arguments. args[1] is the source key. Source: redis/src/geo.c:georadiusGeneric.
 func (s *geoSearch) parse(v *keyspace.View, args Args) error {
 	if s.name == nil {
 		s.name = args[0]
@@ -56,7 +55,7 @@ func (s *geoSearch) parse(v *keyspace.View, args Args) error {
 		}
 		options = args[6:]
 	case aroundMember:
-		if s.z != nil { // otherwise only the options matter
+		if s.z != nil { // for a missing key, only the options are validated
 			if err = s.member(args[2]); err == nil {
 				err = s.radius(args[3:])
 			}
@@ -75,7 +74,7 @@ func (s *geoSearch) parse(v *keyspace.View, args Args) error {
 	return s.check()
 }
 
-// check finds options that do not go together.
+// check rejects incompatible options.
 func (s *geoSearch) check() error {
 	stores := s.storeKey != nil
 	switch {
@@ -93,7 +92,7 @@ func (s *geoSearch) check() error {
 	return nil
 }
 
-// option reads one option and returns how many arguments it took.
+// option parses one option and returns the number of arguments consumed.
 func (s *geoSearch) option(args Args) (took int, err error) {
 	old := s.form != byOptions
 	switch more := len(args) - 1; {
@@ -128,14 +127,14 @@ func (s *geoSearch) option(args Args) (took int, err error) {
 	return 1, nil
 }
 
-// areaOption is option for the options that define the area of a GEOSEARCH.
+// areaOption is like option for the area options of GEOSEARCH.
 func (s *geoSearch) areaOption(args Args) (took int, err error) {
 	more := len(args) - 1
 	switch {
 	case s.form != byOptions:
 	case is(args[0], "FROMMEMBER") && more >= 1 && !s.fromPoint:
 		s.fromMember = true
-		if s.z != nil { // otherwise there is nothing to search
+		if s.z != nil { // a missing key has no members to look up
 			err = s.member(args[1])
 		}
 		return 2, err
@@ -153,7 +152,7 @@ func (s *geoSearch) areaOption(args Args) (took int, err error) {
 	return 0, resp.ErrSyntax
 }
 
-// member sets the center to a member's position.
+// member centers the search on a member's position.
 func (s *geoSearch) member(member []byte) error {
 	score, ok := s.z.Score(member)
 	if !ok {
@@ -163,7 +162,7 @@ func (s *geoSearch) member(member []byte) error {
 	return nil
 }
 
-// radius reads a radius and its unit.
+// radius parses a radius and its unit.
 func (s *geoSearch) radius(args Args) (err error) {
 	if s.area.Radius, err = doubleOr(args[0], resp.ErrGeoRadius); err != nil {
 		return err
@@ -175,7 +174,7 @@ func (s *geoSearch) radius(args Args) (err error) {
 	return err
 }
 
-// box reads width and height and their unit.
+// box parses a width, a height and their unit.
 func (s *geoSearch) box(args Args) (err error) {
 	if s.area.Width, err = doubleOr(args[0], resp.ErrGeoWidth); err != nil {
 		return err

@@ -101,7 +101,7 @@ var declGeoSearchStore = Command{
 
 var countBlock = [][2]string{{"count_any", "count"}}
 
-// radiusKeys are the keys of GEORADIUS and GEORADIUSBYMEMBER. options is the index of the
+// radiusKeys returns the key specs of GEORADIUS and GEORADIUSBYMEMBER. options is the index of the
 // first option.
 func radiusKeys(options int) []spec.KeySpec {
 	return []spec.KeySpec{
@@ -111,9 +111,8 @@ func radiusKeys(options int) []spec.KeySpec {
 	}
 }
 
-// radiusCallKeys returns a function that finds the keys in a call of these commands: the
-// key to search in, and all destinations. If there are several destinations, the last one
-// counts, but the key specifications would find the first.
+// radiusCallKeys returns a function that finds the source key and every destination of a call. The
+// key specs would find only the first destination, but the handler writes to the last.
 func radiusCallKeys(options int) func([][]byte) []spec.KeyPos {
 	return func(args [][]byte) []spec.KeyPos {
 		if len(args) < options {
@@ -130,7 +129,6 @@ func radiusCallKeys(options int) func([][]byte) []spec.KeyPos {
 	}
 }
 
-// readSearch answers with the result of a search.
 func readSearch(v *keyspace.View, args Args, w *resp.Writer, s geoSearch) error {
 	if err := s.parse(v, args); err != nil {
 		return err
@@ -139,14 +137,13 @@ func readSearch(v *keyspace.View, args Args, w *resp.Writer, s geoSearch) error 
 	return nil
 }
 
-// writeSearch stores the result of a search if the client asked for it, and otherwise
-// answers with it.
+// writeSearch runs a search and either stores or returns the result.
 func writeSearch(t *keyspace.Txn, args Args, w *resp.Writer, s geoSearch) error {
 	if err := s.parse(&t.View, args); err != nil {
 		return err
 	}
 	if s.storeKey == nil {
-		if w != nil || t.ClusterVersion >= feature.Prices { // all replicas need the search's price for the entry's budget
+		if w != nil || t.ClusterVersion >= feature.Prices { // every replica must charge the entry for the search
 			s.write(w, s.run(&t.View))
 		}
 		return nil
@@ -171,12 +168,12 @@ func writeSearch(t *keyspace.Txn, args Args, w *resp.Writer, s geoSearch) error 
 	return nil
 }
 
-// geoFound is a member found by a search.
+// geoResult is a member matched by a search.
 type geoFound struct {
 	member []byte
 	score  float64
 	at     geo.Point
-	meters float64 // from the center
+	meters float64 // distance from the center
 }
 
 // run returns the members in the area, in order.
@@ -189,14 +186,14 @@ func (s *geoSearch) run(v *keyspace.View) (found []geoFound) {
 			break
 		}
 		from, to := s.z.Between(zset.Bound{Score: r.Min}, zset.Bound{Score: r.Max, Open: true})
-		if s.z.Small() { // it is searched from its start
+		if s.z.Small() { // linear search
 			v.Spend(decodeSteps + (from+to)/2)
 		} else {
 			v.Spend(decodeSteps + 2*rankSteps)
 		}
 		s.z.Ascend(from, to, func(member []byte, score float64) bool {
 			v.Searched += 2 * memberSteps
-			if s.area.Box { // a box takes up to three distances
+			if s.area.Box { // a box test computes up to three distances
 				v.Spend(5 * distanceSteps)
 			}
 			at := geo.FromScore(score)
@@ -207,7 +204,7 @@ func (s *geoSearch) run(v *keyspace.View) (found []geoFound) {
 		})
 	}
 	sort := s.sort
-	if s.count > 0 && sort == 0 && !s.any { // COUNT means the nearest ones
+	if s.count > 0 && sort == 0 && !s.any { // COUNT implies nearest first
 		sort = 1
 	}
 	if sort != 0 {
@@ -224,7 +221,6 @@ func (s *geoSearch) run(v *keyspace.View) (found []geoFound) {
 	return found
 }
 
-// write answers with the members that were found.
 func (s *geoSearch) write(w *resp.Writer, found []geoFound) {
 	more := 0
 	for _, with := range [...]bool{s.withDist, s.withHash, s.withCoord} {

@@ -91,7 +91,7 @@ func cmdHGet(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// writeField writes the value of a field, or null if there is none.
+// writeField writes a field's value, or null if the field is missing.
 func writeField(h keyspace.HashView, name []byte, w *resp.Writer) {
 	if f, ok := h.Get(name); ok {
 		w.Bulk(f.Value)
@@ -137,8 +137,7 @@ var declHKeys = Command{
 	},
 }
 
-// eachField answers with a list of the fields of a hash. part returns what to show of
-// each.
+// eachField replies with an array of part(f) for every field f of the hash.
 func eachField(v *keyspace.View, key []byte, w *resp.Writer, part func(hash.Field) []byte) error {
 	h, err := keyspace.FindHash(v, key)
 	if err != nil {
@@ -230,8 +229,8 @@ func cmdHSet(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// setFields sets the fields that HSET names and returns how many are new. They lose their
-// expiry times.
+// setFields sets the field-value pairs of HSET, clearing their expiry, and returns the number of
+// new fields.
 func setFields(t *keyspace.Txn, args Args) (created int64, err error) {
 	if len(args)%2 != 0 {
 		return 0, resp.WrongArity(string(args[0]))
@@ -250,7 +249,7 @@ func setFields(t *keyspace.Txn, args Args) (created int64, err error) {
 	return created, nil
 }
 
-// growsByEnlarging is for commands that may make a small hash large.
+// growsByHashConversion accounts for converting a small hash to the large encoding.
 func growsByEnlarging(v *keyspace.View, args Args) int64 {
 	enlarging, _ := keyspace.HashGrowth(v, args[1])
 	return int64(enlarging)

@@ -6,7 +6,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// The commands of Redis 7.4 for fields that expire. Sources: the documentation, and
+// This file implements the field expiry commands of Redis 7.4. Source:
 // redis/src/t_hash.c:hexpireGenericCommand, httlGenericCommand, hpersistCommand.
 
 var declHExpire = Command{
@@ -151,16 +151,16 @@ var declHTTL = Command{
 	},
 }
 
-// The replies instead of a time.
+// Replies for fields that have no expiry time.
 const (
 	noSuchField  = -2
 	neverExpires = -1
 )
 
-// secondsUp rounds milliseconds up, unlike TTL, which takes the nearest second.
+// secondsUp converts milliseconds to seconds, rounding up. TTL rounds to nearest instead.
 func secondsUp(ms int64) int64 { return (ms + 999) / 1000 }
 
-// fieldTimes answers with the result of show for the deadline of each field.
+// fieldTimes replies with the deadline of each field, converted by show.
 func fieldTimes(v *keyspace.View, args Args, w *resp.Writer, show func(keyspace.Deadline) int64) error {
 	h, err := keyspace.FindHash(v, args[1])
 	if err != nil {
@@ -185,8 +185,7 @@ func fieldTimes(v *keyspace.View, args Args, w *resp.Writer, show func(keyspace.
 	return nil
 }
 
-// parseFields reads "FIELDS numfields field [field ...]". bad is the error for an invalid
-// number.
+// parseFields parses "FIELDS numfields field [field ...]". It returns bad if numfields is invalid.
 func parseFields(args Args, bad resp.Error) (names Args, err error) {
 	if len(args) < 2 || !is(args[0], "FIELDS") {
 		return nil, resp.ErrNoFields
@@ -201,7 +200,7 @@ func parseFields(args Args, bad resp.Error) (names Args, err error) {
 	return args[2:], nil
 }
 
-// expireFields is HEXPIRE, HPEXPIRE, HEXPIREAT and HPEXPIREAT.
+// expireFields implements HEXPIRE, HPEXPIRE, HEXPIREAT and HPEXPIREAT.
 func expireFields(t *keyspace.Txn, args Args, life lifetime, w *resp.Writer) error {
 	h, err := keyspace.EditHash(t, args[1])
 	if err != nil {
@@ -213,7 +212,7 @@ func expireFields(t *keyspace.Txn, args Args, life lifetime, w *resp.Writer) err
 	}
 	var cond expireCondition
 	rest := args[3:]
-	if c, err := parseExpireCondition(rest[:1]); err == nil { // only one is allowed
+	if c, err := parseExpireCondition(rest[:1]); err == nil { // at most one condition is allowed
 		cond, rest = c, rest[1:]
 	}
 	names, err := parseFields(rest, resp.ErrFieldsAboveZero)
@@ -221,7 +220,7 @@ func expireFields(t *keyspace.Txn, args Args, life lifetime, w *resp.Writer) err
 		return err
 	}
 	w.Array(len(names))
-	did := event{class: keyspace.Hashes, key: args[1]} // the time decides, which is the same for all
+	did := event{class: keyspace.Hashes, key: args[1]} // all fields get the same time, hence the same event
 	for _, name := range names {
 		f, ok := h.Get(name)
 		switch {
@@ -229,7 +228,7 @@ func expireFields(t *keyspace.Txn, args Args, life lifetime, w *resp.Writer) err
 			w.Int(noSuchField)
 		case !cond.allows(f.Expires, at):
 			w.Int(0)
-		case at <= t.Logged(): // also 0, which would mean never
+		case at <= t.Logged(): // includes 0, which SetExpiry would treat as no expiry
 			h.Delete(name)
 			did.name = "hdel"
 			w.Int(2)
@@ -245,13 +244,12 @@ func expireFields(t *keyspace.Txn, args Args, life lifetime, w *resp.Writer) err
 	return nil
 }
 
-// maxFieldTime is the latest time at which a field may expire. Redis reserves the bits
-// above it. Source: redis/src/t_hash.c:HFE_MAX_ABS_TIME_MSEC.
+// maxFieldTime is the latest allowed field expiry. Redis reserves the higher bits. Source:
+// redis/src/t_hash.c:HFE_MAX_ABS_TIME_MSEC.
 const maxFieldTime = 1<<46 - 1
 
-// fieldExpiry returns the expiry time that an argument gives, by the log's clock. It is 0
-// for the beginning of time. Fields only use this clock: otherwise all would move
-// whenever the wall clock is set.
+// fieldExpiry converts a time argument to log time; the Unix epoch yields 0. Fields always use log
+// time, because otherwise every wall clock adjustment would reorder them.
 func fieldExpiry(t *keyspace.Txn, command, time []byte, life lifetime) (int64, error) {
 	n, err := integer(time)
 	switch {
@@ -272,7 +270,7 @@ func fieldExpiry(t *keyspace.Txn, command, time []byte, life lifetime) (int64, e
 	return t.Now() + n, nil
 }
 
-// growsByTimes is for commands that give fields expiry times.
+// growsByFieldExpiry accounts for adding expiry times to a hash.
 func growsByTimes(v *keyspace.View, args Args) int64 {
 	_, timing := keyspace.HashGrowth(v, args[1])
 	return int64(timing)

@@ -10,8 +10,9 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// The commands of Redis 8 that get or set fields together with their expiry. Sources:
-// redis/src/t_hash.c:hgetdelCommand, hgetexCommand, hsetexCommand, and the replies of 8.8.
+// This file implements the Redis 8 commands that get or set fields together with their expiry.
+// Source: redis/src/t_hash.c:hgetdelCommand, hgetexCommand, hsetexCommand, and the replies of Redis
+// 8.8.
 
 var declHGetDel = Command{
 	Command: spec.Command{
@@ -119,8 +120,8 @@ var declHSetEx = Command{
 	Grows: growsByTimedFields,
 }
 
-// growsByTimedFields counts the arguments once more: a large hash stores the name of a field that
-// expires twice.
+// growsByTimedFields counts the arguments a second time, because a large hash stores the name of an
+// expiring field twice.
 func growsByTimedFields(v *keyspace.View, args Args) int64 {
 	n := keyspace.TimedHashGrowth(v, args[1])
 	for _, arg := range args[2:] {
@@ -167,8 +168,8 @@ func cmdHSetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// removePairs removes the fields that HSETEX has just set with a time that has passed. As in
-// Redis, who listens hears of both steps.
+// removePairs deletes the fields that HSETEX just set with an expiry in the past. As in Redis,
+// subscribers see both events.
 func removePairs(t *keyspace.Txn, key []byte, pairs Args) error {
 	h, err := keyspace.EditHash(t, key)
 	if err != nil {
@@ -183,14 +184,14 @@ func removePairs(t *keyspace.Txn, key []byte, pairs Args) error {
 
 // fieldOptions are the arguments of HGETEX and HSETEX.
 type fieldOptions struct {
-	fields        Args  // names, and for HSETEX a value after each
-	at            int64 // by the log's clock, if timed
+	fields        Args  // names, each followed by a value for HSETEX
+	at            int64 // log time; valid if timed
 	timed         bool
 	keep, persist bool
 	ifNone, ifAll bool
 }
 
-// parseFieldOptions reads the arguments of HGETEX, or of HSETEX if sets is true. Options may also
+// parseFieldOptions parses the arguments of HGETEX, or of HSETEX if sets is true. Options may
 // follow the fields.
 func parseFieldOptions(t *keyspace.Txn, args Args, sets bool) (o fieldOptions, err error) {
 	width, twoTimes := 1, resp.ErrOneTimeOrPersist
@@ -240,7 +241,7 @@ func parseFieldOptions(t *keyspace.Txn, args Args, sets bool) (o fieldOptions, e
 	return o, nil
 }
 
-// countedFields reads what follows FIELDS: a number, and width words for each field.
+// countedFields parses the arguments after FIELDS: a count, then width arguments per field.
 func countedFields(rest Args, width int) (Args, error) {
 	n, err := integer(rest[0])
 	switch {
@@ -252,7 +253,7 @@ func countedFields(rest Args, width int) (Args, error) {
 	return rest[1 : 1+int(n)*width], nil
 }
 
-// fieldLifetime says how the number after an option is meant, if it is a time.
+// expiryOption returns the unit and origin of an EX, PX, EXAT or PXAT option.
 func fieldLifetime(option []byte) (life lifetime, ok bool) {
 	switch {
 	case is(option, "EX"):

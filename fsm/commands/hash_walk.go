@@ -56,8 +56,8 @@ func cmdHRandField(v *keyspace.View, args Args, w *resp.Writer) error {
 	return randomFields(v, h, count, fieldWriter{w, values, maxReply})
 }
 
-// randomFields writes count different fields of a hash. If count is negative, it writes
-// -count fields, and the same field may come several times.
+// randomFields writes count distinct random fields. If count is negative, it writes -count fields,
+// possibly with repeats.
 func randomFields(v *keyspace.View, h keyspace.HashView, count int64, w fieldWriter) error {
 	switch {
 	case !h.Exists() || count == 0:
@@ -76,7 +76,7 @@ func randomFields(v *keyspace.View, h keyspace.HashView, count int64, w fieldWri
 		return resp.ErrReplyTooLong
 	default:
 		fields, chance := h.Pick(), v.Chance()
-		if err := prepay(v, int(-count)*rankSteps); err != nil || w.Writer == nil { // without a reader it would only take time
+		if err := prepay(v, int(-count)*rankSteps); err != nil || w.Writer == nil { // skip the work if the reply is discarded
 			return err
 		}
 		mark := w.Mark()
@@ -91,19 +91,18 @@ func randomFields(v *keyspace.View, h keyspace.HashView, count int64, w fieldWri
 	return nil
 }
 
-// maxReply limits replies that can get very long even for little data. Redis goes on
-// until it runs out of memory.
+// maxReply caps replies that can be huge even for small values, such as random picks with repeats.
+// Redis runs out of memory instead.
 const maxReply = keyspace.MaxString
 
-// shortestReply is the length of an empty string in a reply.
+// minBulkLen is the encoded length of an empty bulk string.
 const shortestReply = 6
 
-// fieldWriter writes fields with or without their values. In RESP3 field and value are a
-// pair.
+// fieldWriter writes fields, optionally with values. RESP3 nests each field and value as a pair.
 type fieldWriter struct {
 	*resp.Writer
 	values bool
-	most   int // bytes
+	most   int
 }
 
 func (w fieldWriter) begin(n int64) {

@@ -22,8 +22,8 @@ var declPFAdd = Command{
 	Grows: growsByPFAdd,
 }
 
-// growsByPFAdd returns the size of a dense HyperLogLog if this one may become dense.
-// Otherwise it grows by less than the arguments' own bytes.
+// growsByPFAdd returns the dense size if the HyperLogLog may become dense. Otherwise it grows by
+// less than the size of the arguments.
 func growsByPFAdd(v *keyspace.View, args Args) int64 {
 	size, limit := 0, v.Limits().SparseHLL
 	if e, ok := v.Peek(args[1]); ok {
@@ -82,8 +82,7 @@ func cmdPFAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// addToDense changes a dense HyperLogLog in place. Of its 12 KiB it only writes the bytes
-// that change.
+// addToDense updates a dense HyperLogLog in place, writing only the changed bytes of its 12 KiB.
 func addToDense(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	changed := false
 	write := func(p hll.Patch) error {
@@ -111,8 +110,8 @@ func addToDense(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// denseHLL returns the string under a key, which is short enough to be in one piece. It
-// is valid until the key's next change.
+// denseHLL returns the dense HyperLogLog at key, which always fits in one chunk. It is valid until
+// the key is next written.
 func denseHLL(t *keyspace.Txn, key []byte) []byte {
 	text, _, _ := t.String(key)
 	return text.Piece(0)
@@ -156,9 +155,8 @@ func cmdPFCount(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// countOne estimates how many elements a HyperLogLog has, 0 if there is no such key.
-// Redis stores the result in the string. Here reads never write, but the View may have a
-// cache.
+// countOne returns the cardinality estimate of key, or 0 if it is missing. Redis caches the
+// estimate in the value; reads must not write here, so the View's cache is used instead.
 func countOne(v *keyspace.View, key []byte) (n uint64, err error) {
 	e, ok := v.Get(key)
 	if !ok {
@@ -243,7 +241,7 @@ func cmdPFDebug(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// makeDense makes a HyperLogLog dense, stores it if it was not, and returns it.
+// makeDense returns b in the dense encoding, storing it if it had to be converted.
 func makeDense(t *keyspace.Txn, key, b []byte) ([]byte, error) {
 	if hll.Dense(b) {
 		return b, nil
@@ -271,7 +269,7 @@ func writeRegisters(b []byte, w *resp.Writer) error {
 
 var declPFMerge = Command{
 	Command: spec.Command{
-		Name: "PFMERGE", Syntax: "destkey sourcekey [sourcekey ...]", Arity: -2, // the sources may be left out
+		Name: "PFMERGE", Syntax: "destkey sourcekey [sourcekey ...]", Arity: -2, // the sources are optional
 		Group: spec.HyperLogLog, Flags: spec.DenyOOM,
 		Keys:  []spec.KeySpec{spec.KeyAt(1, spec.RW|spec.Access|spec.Insert), {Flags: spec.RO | spec.Access, Index: 2, Last: -1, Step: 1}},
 		Since: "2.8.9", Cost: "O(N) with N the number of keys, some tens of microseconds for each",
@@ -326,13 +324,14 @@ var declPFSelfTest = Command{
 	},
 }
 
-// denseSteps is the price of a pass over all registers.
+// denseSteps is the cost of one pass over all registers.
 const denseSteps = 1000
 
-// registersSteps is the price of reading the registers of a HyperLogLog, which may be nil.
+// registersSteps returns the cost of reading the registers of b, which may be nil.
 func registersSteps(b []byte) int { return min(len(b)/3, denseSteps) }
 
-// sparseAddSteps is the price of adding an element: a sparse HyperLogLog is searched from its start.
+// sparseAddSteps returns the cost of adding an element, which takes a linear search in the sparse
+// encoding.
 func sparseAddSteps(b []byte) int {
 	if hll.Dense(b) {
 		return 0
@@ -340,10 +339,9 @@ func sparseAddSteps(b []byte) int {
 	return len(b) / 16
 }
 
-// isHLL says whether a string is a HyperLogLog.
 func isHLL(text keyspace.Text) bool { return hll.Valid(text.Piece(0), text.Len()) }
 
-// findHLL is hllBytes for the string under a key. It returns nil if there is no such key.
+// findHLL returns the HyperLogLog at key, or nil if the key is missing.
 func findHLL(v *keyspace.View, key []byte) ([]byte, error) {
 	text, ok, err := v.String(key)
 	if err != nil || !ok {
@@ -352,18 +350,19 @@ func findHLL(v *keyspace.View, key []byte) ([]byte, error) {
 	return hllBytes(v, text)
 }
 
-// hllBytes returns a HyperLogLog in one piece. It is valid until the key's next change.
+// hllBytes validates a HyperLogLog and returns it as one slice, valid until the key is next
+// written.
 func hllBytes(v *keyspace.View, text keyspace.Text) ([]byte, error) {
 	if !isHLL(text) {
 		return nil, resp.ErrNotHLL
 	}
-	if text.Len() > hll.DenseSize { // probably a damaged one, which has to be copied
+	if text.Len() > hll.DenseSize { // probably corrupt, and must be copied
 		v.Spend(copySteps(text.Len()))
 	}
 	return whole(text), nil
 }
 
-// storeHLL replaces the value of a key by a HyperLogLog. The expiry time stays.
+// storeHLL replaces the value of key, preserving its expiry.
 func storeHLL(t *keyspace.Txn, key, b []byte) {
 	var expireAt keyspace.Deadline
 	if e, ok := t.Get(key); ok {

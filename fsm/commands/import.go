@@ -5,11 +5,11 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// NameImport is the container of the commands that raftkv import and raftkv restore send. The
-// Machine runs them itself.
+// NameImport is the container of the commands sent by raftkv import and raftkv restore.
 const NameImport = "RAFT.IMPORT"
 
-// importCommands write to any key, so they are for administrators, and not in the category write.
+// importCommands returns RAFT.IMPORT. Its subcommands can write any key, so they are in the ACL
+// category admin rather than write.
 func importCommands() []Command {
 	own := func(name, syntax string, flags spec.Flags, summary string) Command {
 		return Command{

@@ -99,10 +99,10 @@ func cmdLInsert(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// longElement is the length from which comparing two elements can cost more than a step.
+// longElement is the length from which a comparison can cost more than one step.
 const longElement = 512
 
-// sameElement compares two elements, and pays if that takes long.
+// sameElement reports whether a equals b, charging for long comparisons.
 func sameElement(v *keyspace.View, a, b []byte) bool {
 	if len(a) >= longElement && len(a) == len(b) {
 		v.Spend(2 * compareSteps(a, b))
@@ -157,12 +157,11 @@ func cmdLPos(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// lposOptions are LPOS's options.
 type lposOptions struct {
-	rank   int64 // of the first match that counts; if negative, from the end
+	rank   int64 // first match to return; negative searches from the tail
 	many   bool  // COUNT was given
-	count  int64 // 0: all
-	maxLen int64 // how many elements to compare, 0: all
+	count  int64 // 0 means no limit
+	maxLen int64 // maximum number of comparisons; 0 means no limit
 }
 
 func parseLPosOptions(args Args) (o lposOptions, err error) {
@@ -176,7 +175,7 @@ func parseLPosOptions(args Args) (o lposOptions, err error) {
 			switch o.rank {
 			case 0:
 				return o, resp.ErrRankZero
-			case math.MinInt64: // it cannot be negated
+			case math.MinInt64: // cannot be negated
 				return o, resp.ErrCountRange
 			}
 		case len(args) > 1 && is(args[0], "COUNT"):
@@ -195,14 +194,14 @@ func parseLPosOptions(args Args) (o lposOptions, err error) {
 	return o, nil
 }
 
-// find returns the indexes of the matches in the order of the search.
+// find returns the indexes of the matches in search order.
 func (o *lposOptions) find(v *keyspace.View, l keyspace.ListValue, element []byte) (matches []int) {
 	i, step := 0, 1
 	skip := o.rank - 1
 	if o.rank < 0 {
 		i, step = l.Len()-1, -1
 		skip = -1 - o.rank
-		if o.rank == math.MinInt64 { // in Redis, negating it gives the same number, which is below any rank
+		if o.rank == math.MinInt64 { // negation overflows in Redis, so no match is skipped
 			skip = 0
 		}
 	}
@@ -254,7 +253,7 @@ func cmdLRange(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// writeElements writes n elements from an index on.
+// writeElements writes n elements starting at index from.
 func writeElements(w *resp.Writer, l keyspace.ListValue, from, n int) {
 	w.Array(n)
 	if n == 0 || w == nil {
@@ -297,7 +296,7 @@ func cmdLRem(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		measured := t.ClusterVersion >= feature.Prices
 		if most == l.Len() && (len(args[3]) < longElement || !measured) {
 			t.Searched += most
-		} else if t.Scripted || measured { // Remove goes page by page, and the pages of replicas differ
+		} else if t.Scripted || measured { // charge by element: Remove works by page, and page layout differs between replicas
 			(&lposOptions{rank: rank, count: int64(most)}).find(&t.View, l, args[3])
 		}
 		n = l.Remove(args[3], most, count < 0)
@@ -334,7 +333,7 @@ func cmdLSet(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if i < 0 || i >= int64(l.Len()) {
 		return resp.ErrOutOfRange
 	}
-	t.Spend(min(int(i), l.Len()-int(i), 500) / 4) // a page is searched from its nearer end
+	t.Spend(min(int(i), l.Len()-int(i), 500) / 4) // a page is searched from the nearer end
 	l.Set(int(i), args[3])
 	changed(t, event{keyspace.Lists, "lset", args[1]})
 	w.OK()
@@ -371,8 +370,8 @@ func cmdLTrim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// indexRange is a range of indexes as a client gives it. Both ends are inclusive, and
-// negative indexes count from the end.
+// indexRange is an inclusive range of indexes as given by a client. Negative indexes count from the
+// end.
 type indexRange struct{ start, stop int64 }
 
 func parseRange(start, stop []byte) (r indexRange, err error) {
@@ -382,8 +381,8 @@ func parseRange(start, stop []byte) (r indexRange, err error) {
 	return r, err
 }
 
-// within returns the range for a list of n elements, from from up to but not including
-// to. An empty range is 0, 0.
+// within resolves r to the half-open range [from, to) of a list of n elements. An empty range is 0,
+// 0.
 func (r indexRange) within(n int) (from, to int) {
 	size := int64(n)
 	if r.start < 0 {

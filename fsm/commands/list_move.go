@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// If there is nothing to pop, the blocking commands answer null, and say that they found
-// nothing. Whether the client then waits is decided by who runs them (see Command.Waits).
+// The blocking handlers never block. With nothing to pop, they reply null and set View.Empty, and
+// the caller decides whether the client waits (see Command.Waits).
 
 var declBLMove = Command{
 	Command: spec.Command{
@@ -37,7 +37,7 @@ var declBLMove = Command{
 	}),
 }
 
-// moveKeys are the key of the list to pop from and the key of the list to push to.
+// moveKeys returns the key specs of the source and destination lists.
 func moveKeys() []spec.KeySpec {
 	return []spec.KeySpec{spec.KeyAt(1, spec.RW|spec.Access|spec.Delete), spec.KeyAt(2, spec.RW|spec.Insert)}
 }
@@ -66,7 +66,7 @@ var declBLPop = Command{
 	Waits: waitsForOne(keyspace.List),
 }
 
-// blockingPop is BLPOP and BRPOP.
+// blockingPop implements BLPOP and BRPOP.
 func blockingPop(t *keyspace.Txn, args Args, last bool, w *resp.Writer) error {
 	keys, timeout := args[1:len(args)-1], args[len(args)-1]
 	if err := checkTimeout(&t.View, timeout); err != nil {
@@ -139,13 +139,13 @@ var declRPopLPush = Command{
 	},
 }
 
-// move moves an element from one end of a list to an end of another list, or of the same.
+// move pops an element from one list and pushes it onto another, or onto the same list.
 type move struct {
 	from, to         []byte
 	fromLast, toLast bool
 }
 
-// parseMove reads LMOVE's arguments. BLMOVE's begin with the same ones.
+// parseMove parses the arguments that LMOVE and BLMOVE share.
 func parseMove(args Args) (m move, err error) {
 	m.from, m.to = args[1], args[2]
 	var ok, okTo bool
@@ -184,7 +184,7 @@ func (m move) run(t *keyspace.Txn, w *resp.Writer) error {
 	spendOnReply(&t.View, 2*len(element))
 	w.Bulk(element)
 	if bytes.Equal(m.from, m.to) {
-		element = bigcopy.Clone(element) // a copy, because changing the list would move it
+		element = bigcopy.Clone(element) // modifying the list invalidates the slice
 		src.Delete(i, i+1)
 		m.push(dst, element)
 	} else {

@@ -16,8 +16,7 @@ var declLMPop = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return popFirst(t, args[1:], nil, w) },
 }
 
-// popFirst is LMPOP and BLMPOP. args begin with the number of keys. Only BLMPOP has a
-// timeout.
+// popFirst implements LMPOP and BLMPOP. args start at numkeys. timeout is nil for LMPOP.
 func popFirst(t *keyspace.Txn, args Args, timeout []byte, w *resp.Writer) error {
 	o, err := parsePopFirst(args, "LEFT", "RIGHT")
 	if err == nil && timeout != nil {
@@ -38,13 +37,13 @@ func popFirst(t *keyspace.Txn, args Args, timeout []byte, w *resp.Writer) error 
 	return nil
 }
 
-// listEnd reads LEFT or RIGHT. last means RIGHT.
+// listEnd parses LEFT or RIGHT. last is true for RIGHT.
 func listEnd(arg []byte) (last, ok bool) {
 	last = is(arg, "RIGHT")
 	return last, last || is(arg, "LEFT")
 }
 
-// popping says to pop n elements from the start or the end of the list under a key.
+// listPop pops n elements from the head or tail of a list.
 type popping struct {
 	key  []byte
 	list keyspace.ListValue
@@ -52,7 +51,7 @@ type popping struct {
 	last bool
 }
 
-// run writes the elements, the outermost first, and removes them.
+// run writes the elements in pop order and removes them.
 func (p popping) run(t *keyspace.Txn, w *resp.Writer) {
 	if p.n == 0 {
 		return
@@ -98,7 +97,7 @@ var declLPop = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return popEnd(t, args, false, w) },
 }
 
-// popEnd is LPOP and RPOP.
+// popEnd implements LPOP and RPOP.
 func popEnd(t *keyspace.Txn, args Args, last bool, w *resp.Writer) error {
 	if len(args) > 3 {
 		return resp.WrongArity(string(args[0]))
@@ -179,15 +178,15 @@ var declRPushX = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return push(t, args, onlyThere, w) },
 }
 
-// pushMode says how a push differs from RPUSH.
+// pushMode selects a variant of RPUSH.
 type pushMode uint8
 
 const (
-	pushFront pushMode = 1 << iota // before all others
-	onlyThere                      // only if the list exists
+	pushFront pushMode = 1 << iota
+	onlyThere
 )
 
-// push is LPUSH, LPUSHX, RPUSH and RPUSHX.
+// push implements LPUSH, LPUSHX, RPUSH and RPUSHX.
 func push(t *keyspace.Txn, args Args, mode pushMode, w *resp.Writer) error {
 	l, ok, err := keyspace.Edit[keyspace.ListValue](t, args[1])
 	if err != nil {

@@ -9,27 +9,25 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// longDouble is the number type of INCRBYFLOAT and HINCRBYFLOAT: the x87 extended double
-// with 64 bits of mantissa, which is C's long double on the machines where Redis mostly
-// runs. It is computed in software, so that all replicas agree, whatever their processors
-// are. The zero value is 0.
+// longDouble is the number type of INCRBYFLOAT and HINCRBYFLOAT: the x87 extended double with a
+// 64-bit mantissa, which is C's long double on x86. It is emulated in software so that replicas
+// agree on any CPU. The zero value is 0.
 type longDouble struct {
-	f   *big.Float // nil for 0, and if inf is set
+	f   *big.Float // nil for zero and infinity
 	inf bool
 }
 
 const (
 	ldPrecision = 64
-	// ldMaxExp is the upper limit: finite numbers are below 2 to this power.
+	// Finite numbers are below 2^ldMaxExp.
 	ldMaxExp = 16384
-	// ldMinExp is the lower limit: half the smallest positive number, which still rounds
-	// to zero, is 2 to the power ldMinExp-1.
+	// 2^(ldMinExp-1) is half the smallest positive number and rounds to zero.
 	ldMinExp = -16445
-	// maxLongDouble is the length of the longest text that Redis reads as such a number.
+	// maxLongDouble is the longest text that Redis accepts as a long double.
 	maxLongDouble = 5*1024 - 1
 )
 
-// longDoubleArg is parseLongDouble, and pays for it.
+// longDoubleArg is like parseLongDouble but charges v for the work.
 func longDoubleArg(v *keyspace.View, text []byte) (longDouble, error) {
 	if len(text) > maxLongDouble {
 		return longDouble{}, resp.ErrNotFloat
@@ -38,8 +36,8 @@ func longDoubleArg(v *keyspace.View, text []byte) (longDouble, error) {
 	return parseLongDouble(string(text))
 }
 
-// parseLongDoubleSteps is the price of parseLongDouble, which computes with all digits of the
-// number, including those that its exponent stands for.
+// parseLongDoubleSteps returns the cost of parseLongDouble, which expands every digit, including
+// the digits implied by the exponent.
 func parseLongDoubleSteps(text []byte) int {
 	digits := min(len(text), maxLongDouble)
 	text = text[:digits]
@@ -48,7 +46,7 @@ func parseLongDoubleSteps(text []byte) int {
 		mark, perDigit = "pP", 15
 	}
 	if i := bytes.LastIndexAny(text, mark); i >= 0 {
-		const maxComputed = 60_000 // greater exponents are rejected at once
+		const maxComputed = 60_000 // larger exponents are rejected up front
 		if exp, _ := scanExponent(string(text[i+1:])); max(exp, -exp) <= maxComputed {
 			digits += max(exp, -exp) / perDigit
 		}
@@ -56,7 +54,7 @@ func parseLongDoubleSteps(text []byte) int {
 	return 40 + len(text) + digits/2 + digits*digits/20_000
 }
 
-// formatSteps is the price of append.
+// formatSteps returns the cost of append.
 func (a longDouble) formatSteps() int {
 	if a.f == nil {
 		return 0
@@ -65,10 +63,9 @@ func (a longDouble) formatSteps() int {
 	return 60 + bits/2
 }
 
-// parseLongDouble reads a number as C's strtold does, but without spaces around it. It
-// may be decimal or hexadecimal, inf or infinity. The result is the nearest number; if
-// two are equally near, the even one. It refuses nan, and numbers that round to zero or
-// infinity. Source: redis/src/util.c:string2ld.
+// parseLongDouble parses a decimal or hexadecimal number, inf or infinity like C's strtold,
+// rounding to nearest even. It rejects surrounding spaces, NaN, overflow and underflow to zero.
+// Source: redis/src/util.c:string2ld.
 func parseLongDouble(s string) (longDouble, error) {
 	if len(s) > maxLongDouble {
 		return longDouble{}, resp.ErrNotFloat
@@ -93,7 +90,7 @@ func parseLongDouble(s string) (longDouble, error) {
 		return longDouble{}, nil
 	}
 	mantissa, _ := new(big.Int).SetString(digits, base)
-	// This is far out of range, and the power is too large to compute.
+	// Far out of range, and too expensive to compute.
 	if exp > 17000 || exp < -38000 {
 		return longDouble{}, resp.ErrNotFloat
 	}
@@ -107,10 +104,10 @@ func parseLongDouble(s string) (longDouble, error) {
 	return longDouble{f: f}, nil
 }
 
-// scanNumber splits a number without a sign into its digits, without the point and
-// leading zeros, and the exponent for these digits as an integer.
+// scanNumber splits an unsigned number into an integer mantissa without leading zeros and the
+// matching exponent.
 func scanNumber(s string, base int, expMark byte) (digits string, exp int, ok bool) {
-	perDigit := 1 // steps of the exponent; a hexadecimal digit is four bits
+	perDigit := 1 // exponent per digit; a hex digit is four bits
 	if base == 16 {
 		perDigit = 4
 	}
@@ -152,8 +149,7 @@ func isDigit(c byte, base int) bool {
 	return '0' <= c && c <= '9' || base == 16 && 'a' <= c|0x20 && c|0x20 <= 'f'
 }
 
-// scanExponent reads the digits of an exponent. Above a million the exact value does not
-// matter.
+// scanExponent parses an exponent, saturating at one million.
 func scanExponent(s string) (n int, ok bool) {
 	negative := strings.HasPrefix(s, "-")
 	if negative || strings.HasPrefix(s, "+") {
@@ -185,7 +181,7 @@ func scale(mantissa *big.Int, base int64, exp int) *big.Float {
 	return f.Quo(new(big.Float).SetInt(mantissa), new(big.Float).SetInt(pow)) // both are exact
 }
 
-// tooSmall says whether a number that is not 0 rounds to 0.
+// underflows reports whether the nonzero number f rounds to 0.
 func tooSmall(f *big.Float) bool {
 	var m big.Float
 	e := f.MantExp(&m) // 0.5 <= |m| < 1
@@ -193,7 +189,7 @@ func tooSmall(f *big.Float) bool {
 	return e < ldMinExp || e == ldMinExp && half
 }
 
-// plus returns the sum. It refuses a result that is not finite.
+// plus returns a+b, or an error if the sum is not finite.
 func (a longDouble) plus(b longDouble) (longDouble, error) {
 	if a.inf || b.inf {
 		return longDouble{}, resp.ErrNaNOrInf
@@ -211,11 +207,10 @@ func (a longDouble) plus(b longDouble) (longDouble, error) {
 	return longDouble{f: sum}, nil
 }
 
-// append writes the number as Redis stores it: with 17 decimals, without zeros at the
-// end, without an exponent, and never "-0". Source: redis/src/util.c:ld2string,
-// LD_STR_HUMAN.
+// append formats a as Redis stores it: up to 17 decimals, no trailing zeros, no exponent and never
+// "-0". Source: redis/src/util.c:ld2string, LD_STR_HUMAN.
 func (a longDouble) append(dst []byte) []byte {
-	if a.f == nil || a.f.MantExp(nil) < -64 { // Text would compute thousands of decimals to find 17 zeros
+	if a.f == nil || a.f.MantExp(nil) < -64 { // Text would compute thousands of digits just to print zeros
 		return append(dst, '0')
 	}
 	text := strings.TrimRight(a.f.Text('f', 17), "0")

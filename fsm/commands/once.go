@@ -9,14 +9,14 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// The names of the commands that the Machine runs itself.
+// Names of commands that fsm.Machine executes itself.
 const (
 	NameFence   = "RAFT.FENCE"
 	NameOnce    = "RAFT.ONCE"
 	NameSession = "RAFT.SESSION"
 )
 
-// onceCommands are those for clients that send a command again, and for those that take locks.
+// dedupCommands returns the commands for safe retries and fencing tokens.
 func onceCommands() []Command {
 	return from(feature.Dedup, []Command{declFence, declOnce, declSession})
 }
@@ -54,9 +54,9 @@ var declSession = Command{
 	Own: true,
 }
 
-// Idempotent is HTTP's prefix for a request with an Idempotency-Key. It is not among All: no Redis
-// client can send it, and it needs no permission of its own. Its reply is an array: 1 for a
-// repetition or else 0, and the command's reply.
+// Idempotent returns the prefix command for HTTP requests with an Idempotency-Key. It is not part
+// of All: RESP clients cannot send it, and it needs no permission. It replies with an array of a
+// duplicate flag (1 or 0) and the wrapped command's reply.
 func Idempotent() Command {
 	c := Command{
 		Command: spec.Command{Name: resp.Idempotent, Syntax: "name command [arg [arg ...]]", Words: 2, Group: spec.RaftGroup, Flags: spec.NoScript | spec.NoAuth},
@@ -66,19 +66,19 @@ func Idempotent() Command {
 	return c
 }
 
-// How long a session lasts without being used, in milliseconds.
+// Session idle timeouts, in milliseconds.
 const (
 	usualLifetime   = 60 * 60 * 1000
 	longestLifetime = 7 * 24 * usualLifetime
 )
 
-// SessionCall is what a RAFT.SESSION asks for.
+// SessionCall is a parsed RAFT.SESSION call.
 type SessionCall struct {
-	Lifetime int64  // of the session to open, in milliseconds
-	Close    []byte // the session to close, if there is no Lifetime
+	Lifetime int64  // idle timeout of the new session, in milliseconds
+	Close    []byte // session to close; used if Lifetime is 0
 }
 
-// ParseSession reads the arguments of RAFT.SESSION.
+// ParseSession parses the arguments of RAFT.SESSION.
 func ParseSession(args Args) (SessionCall, error) {
 	unit := int64(1)
 	switch {
@@ -100,23 +100,23 @@ func ParseSession(args Args) (SessionCall, error) {
 	return SessionCall{Lifetime: n * unit}, err
 }
 
-// sessionDigits is the length of a session's id.
+// sessionDigits is the length of a formatted session ID.
 const sessionDigits = 16
 
-// SessionName returns the id of a session as clients see it. It is text, because the numbers of
-// some languages are too short.
+// SessionName formats a session ID for clients. It is a string because some languages lack 64-bit
+// integers.
 func SessionName(id uint64) string {
 	text := strconv.FormatUint(id, 16)
 	return "0000000000000000"[len(text):] + text
 }
 
-// SessionID is the reverse. ok is false if no session can have this name.
+// SessionID is the inverse of SessionName. ok is false if name is malformed.
 func SessionID(name []byte) (id uint64, ok bool) {
 	id, err := strconv.ParseUint(string(name), 16, 64)
 	return id, err == nil && len(name) == sessionDigits
 }
 
-// Sequence reads a sequence number.
+// Sequence parses a sequence number.
 func Sequence(arg []byte) (uint64, error) {
 	n, err := integer(arg)
 	if err == nil && n < 1 {
@@ -125,8 +125,8 @@ func Sequence(arg []byte) (uint64, error) {
 	return uint64(n), err
 }
 
-// Prefixable says why a call of c cannot follow a prefix, whose name is given. All nodes run what
-// follows one, and may keep its reply, so that must be the same on all.
+// Prefixable returns an error if the call cannot follow the named prefix command. Every node
+// executes a prefixed command and may cache its reply, so the reply must be identical on all nodes.
 func (c *Command) Prefixable(prefix string, args Args) error {
 	switch {
 	case c.Words > 0 && prefix == NameOnce && c.Name == NameFence:
@@ -140,7 +140,7 @@ func (c *Command) Prefixable(prefix string, args Args) error {
 	return nil
 }
 
-// NotPrefixable is the error for a command that cannot follow a prefix.
+// NotPrefixable returns the error for a command that cannot follow a prefix.
 func NotPrefixable(prefix, name string) resp.Error {
 	if name == "multi" || name == "exec" {
 		return resp.Error("ERR " + prefix + " cannot run '" + name + "': put it before each command of the transaction")

@@ -11,42 +11,41 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// The caller of a command charges for its arguments, for the bytes that it writes, and in a script
-// for its reply. The handler reports all other work with keyspace.View.Spend, in steps of 10 ns.
-// This file has the prices that several commands share. They aim at half of the measured cost, and
-// fsm/prices_timing_test.go checks them.
+// The caller of a command charges for its arguments, for the bytes it writes and, in a script, for
+// its reply. The handler charges all other work with keyspace.View.Spend, in steps of 10 ns. This
+// file holds the shared costs. They target half the measured time, which a timing test in package
+// fsm verifies.
 //
-// Prices decide where a script or an entry ends. So they must not depend on the reply's Writer or
-// on how values lie in memory, and a change needs a new cluster version.
+// Costs determine where a script or log entry is cut off. They must not depend on the reply Writer
+// or on memory layout, and changing one requires a new cluster version.
 
-// Prices per member.
+// Per-member costs.
 const (
-	visitSteps  = 2  // to pass it in an iteration
-	scanSteps   = 4  // to pass it in a scan
-	lookupSteps = 5  // to find it in a table
-	rankSteps   = 12 // to find it by its rank
-	changeSteps = 20 // to add it to a table, or to remove it
-	scoreSteps  = 50 // the same for both tables of a sorted set
+	visitSteps  = 2  // iterate
+	scanSteps   = 4  // iterate with a scan cursor
+	lookupSteps = 5  // look up by name
+	rankSteps   = 12 // look up by rank
+	changeSteps = 20 // insert or delete
+	scoreSteps  = 50 // insert or delete in both tables of a sorted set
 )
 
-// copySteps is the price of copying bytes.
 func copySteps(bytes int) int { return bytes / 32 }
 
-// spendOnReply pays for bytes in the reply of a write. A script pays for all replies itself.
+// spendOnReply charges for the reply bytes of a write. Scripts are charged for replies separately.
 func spendOnReply(v *keyspace.View, bytes int) {
 	if !v.Scripted {
 		v.Spend(copySteps(bytes))
 	}
 }
 
-// hashSteps is the price of hashing a member or a key.
+// hashSteps returns the cost of hashing a member or key.
 func hashSteps(member []byte) int { return len(member) / 16 }
 
-// sortSteps is the price of sorting n items. Counting the comparisons would tie the price to the
-// version of Go.
+// sortSteps returns the cost of sorting n items. Counting actual comparisons would tie the cost to
+// the Go version.
 func sortSteps(n int) int { return n * bits.Len(uint(n)) }
 
-// compareSteps is the price of comparing two strings: one step for each block of their common prefix.
+// compareSteps returns the cost of comparing a and b: one step per block of common prefix.
 func compareSteps(a, b []byte) (steps int) {
 	const block = 512
 	for len(a) >= block && len(b) >= block && bytes.Equal(a[:block], b[:block]) {
@@ -55,7 +54,7 @@ func compareSteps(a, b []byte) (steps int) {
 	return steps
 }
 
-// setLookupSteps is the price of finding a member. A small set is searched from its start.
+// setLookupSteps returns the cost of a membership test, which is linear in a small set.
 func setLookupSteps(s keyspace.SetValue) int {
 	if s.Small() && !s.Ints() {
 		return 1 + s.Len()/6
@@ -63,7 +62,7 @@ func setLookupSteps(s keyspace.SetValue) int {
 	return lookupSteps
 }
 
-// setChangeSteps is the price of adding or removing a member.
+// setChangeSteps returns the cost of adding or removing a member.
 func setChangeSteps(s keyspace.SetValue) int {
 	if s.Small() {
 		return setLookupSteps(s) + s.Size()/1024
@@ -71,7 +70,7 @@ func setChangeSteps(s keyspace.SetValue) int {
 	return changeSteps
 }
 
-// setRankSteps is the price of finding a member by its rank.
+// setRankSteps returns the cost of finding a member by rank.
 func setRankSteps(s keyspace.SetValue) int {
 	if s.Small() {
 		return setLookupSteps(s)
@@ -79,7 +78,7 @@ func setRankSteps(s keyspace.SetValue) int {
 	return rankSteps
 }
 
-// zsetLookupSteps is the price of finding a member by name, rank or score.
+// zsetLookupSteps returns the cost of finding a member by name, rank or score.
 func zsetLookupSteps(z *zset.Set) int {
 	if z.Small() {
 		return 1 + z.Len()/3
@@ -87,7 +86,7 @@ func zsetLookupSteps(z *zset.Set) int {
 	return lookupSteps
 }
 
-// zsetChangeSteps is the price of adding, moving or removing a member.
+// zsetChangeSteps returns the cost of adding, moving or removing a member.
 func zsetChangeSteps(z *zset.Set) int {
 	if z.Small() {
 		return z.Len()/2 + z.Size()/1024
@@ -95,15 +94,15 @@ func zsetChangeSteps(z *zset.Set) int {
 	return scoreSteps
 }
 
-// spendOnNumbers pays for parsing the arguments that are doubles.
+// spendOnNumbers charges for parsing floating-point arguments.
 func spendOnNumbers(v *keyspace.View, numbers ...[]byte) {
 	for _, text := range numbers {
 		v.Spend(parseDoubleSteps(text))
 	}
 }
 
-// parseDoubleSteps is the price of parsing a double. strconv needs arbitrary precision near the lower
-// end of the range, and for some numbers with many digits.
+// parseDoubleSteps returns the cost of parsing a double. strconv falls back to arbitrary precision
+// for very small numbers and for some long mantissas.
 func parseDoubleSteps(text []byte) int {
 	const slow, longestUsual = 1000, 40
 	n := len(text)
@@ -116,11 +115,11 @@ func parseDoubleSteps(text []byte) int {
 	return 0
 }
 
-// errOutOfSteps ends a command whose View is Exhausted. No client sees it: the script's limit
-// replaces it.
+// errOutOfSteps aborts a command whose View is exhausted. Clients never see it; the script's limit
+// error replaces it.
 const errOutOfSteps resp.Error = "ERR the script has no steps left"
 
-// prepay spends steps on work that is yet to be done, and fails if the script cannot afford it.
+// prepay charges for work in advance and fails if that exhausts the budget.
 func prepay(v *keyspace.View, steps int) error {
 	if v.Spend(steps); v.Exhausted() {
 		return errOutOfSteps
@@ -128,17 +127,17 @@ func prepay(v *keyspace.View, steps int) error {
 	return nil
 }
 
-// visit pays for passing a member, and reports whether the command may go on.
+// visit charges for iterating over one member and reports whether the command may continue.
 func visit(v *keyspace.View) bool {
 	v.Spend(visitSteps)
 	return !v.Exhausted()
 }
 
-// globBytes is how many bytes of a pattern a match examines in a step.
+// globBytes is the number of pattern bytes matched per step.
 const globBytes = 3
 
-// matches is for the commands that take a pattern, and "*" for everything. Only reads do, so only
-// scripts pay. Once a script cannot pay, nothing matches.
+// matches reports whether name matches a glob pattern. Only reads take patterns, so only scripts
+// are charged. Nothing matches once the budget is exhausted.
 func matches[T ~string | ~[]byte](v *keyspace.View, pattern string, name T) bool {
 	switch {
 	case pattern == "*":

@@ -7,17 +7,16 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// scriptingCommands are the commands for scripts.
 func scriptingCommands() []Command {
 	return []Command{declEval, declEvalRO, declEvalSHA, declEvalSHARO, declScript}
 }
 
-// scriptKeys are the keys of a script: their number comes before them.
+// scriptKeys returns the key spec of a script call: numkeys, then the keys.
 func scriptKeys(f spec.KeyFlags, notes string) []spec.KeySpec {
 	return []spec.KeySpec{{Flags: f, Notes: notes, Index: 2, KeyCount: true, FirstKey: 1, Step: 1}}
 }
 
-// What Redis says of the keys of EVAL and EVAL_RO.
+// Redis's key spec notes for EVAL and EVAL_RO.
 const (
 	worstWrite = "We cannot tell how the keys will be used so we assume the worst, RW and UPDATE"
 	worstRead  = "We cannot tell how the keys will be used so we assume the worst, RO and ACCESS"
@@ -72,8 +71,8 @@ var declEvalSHARO = Command{
 	Script: byName(script.NoWrites),
 }
 
-// byName returns the handler of EVALSHA or EVALSHA_RO. Like Redis, it looks at the length of the name
-// before the number of keys.
+// evalSHAHandler returns the handler of EVALSHA or EVALSHA_RO. Like Redis, it checks the digest
+// length before numkeys.
 func byName(f script.Flags) func(*script.Context, Args, *resp.Writer) error {
 	run := calls((*script.Context).EvalSHA, f)
 	return func(c *script.Context, args Args, w *resp.Writer) error {
@@ -84,8 +83,7 @@ func byName(f script.Flags) func(*script.Context, Args, *resp.Writer) error {
 	}
 }
 
-// calls returns the handler of a command that runs a script or a function. Its arguments are what
-// to run, the number of keys, the keys, and others.
+// evalHandler returns a handler that parses "script numkeys key... arg..." and calls run.
 func calls(run func(*script.Context, script.Call, *resp.Writer) error, f script.Flags) func(*script.Context, Args, *resp.Writer) error {
 	return func(c *script.Context, args Args, w *resp.Writer) error {
 		n, err := integer(args[2])

@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// serverCommands are the commands of Redis's server group that work on keys.
+// serverCommands returns the commands of Redis's server group that operate on keys.
 func serverCommands() []Command {
 	return []Command{declDBSize, declFlushAll, declFlushDB, declMemory, declSwapDB}
 }
@@ -63,8 +63,8 @@ var declFlushDB = Command{
 	},
 }
 
-// checkFlushMode accepts ASYNC and SYNC. They do the same here: the keys disappear at
-// once, and their memory is freed in the background.
+// checkFlushMode accepts ASYNC and SYNC, which are equivalent here: keys disappear immediately and
+// their memory is freed in the background.
 func checkFlushMode(args Args) error {
 	if len(args) == 1 || len(args) == 2 && (is(args[1], "ASYNC") || is(args[1], "SYNC")) {
 		return nil
@@ -98,8 +98,7 @@ var declMemoryUsage = Command{
 	Read: cmdMemoryUsage,
 }
 
-// cmdMemoryUsage accepts SAMPLES but ignores it, because sizes are counted whenever
-// values change.
+// cmdMemoryUsage accepts but ignores SAMPLES, because sizes are tracked on every write.
 func cmdMemoryUsage(v *keyspace.View, args Args, w *resp.Writer) error {
 	for i := 3; i < len(args); i += 2 {
 		if !is(args[i], "SAMPLES") || i+1 == len(args) {

@@ -47,7 +47,7 @@ func cmdSAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// addMember adds a member to a set, pays for it, and reports whether it is new.
+// addMember adds a member to s, charges for it, and reports whether it is new.
 func addMember(v *keyspace.View, s keyspace.SetValue, member []byte) bool {
 	small, ints := s.Small(), s.Ints()
 	added := s.Add(member, v.Limits().Set)
@@ -56,13 +56,13 @@ func addMember(v *keyspace.View, s keyspace.SetValue, member []byte) bool {
 	} else {
 		v.Spend(setLookupSteps(s))
 	}
-	if small != s.Small() || ints != s.Ints() { // all members have moved to another form
+	if small != s.Small() || ints != s.Ints() { // the set changed encoding
 		v.Spend(s.Len() * setChangeSteps(s))
 	}
 	return added
 }
 
-// hasMember pays for a lookup, and reports whether a set has a member.
+// hasMember charges for a lookup and reports whether s contains member.
 func hasMember(v *keyspace.View, s keyspace.SetValue, member []byte) bool {
 	if v.Spend(setLookupSteps(s)); !s.Small() {
 		v.Spend(hashSteps(member))
@@ -70,8 +70,7 @@ func hasMember(v *keyspace.View, s keyspace.SetValue, member []byte) bool {
 	return s.Has(member)
 }
 
-// setToAdd returns the set under a key for adding a member. If there is none, it creates
-// one.
+// editOrCreateSet returns the set at key for writing, creating it if necessary.
 func setToAdd(t *keyspace.Txn, key []byte) (keyspace.SetValue, error) {
 	s, ok, err := keyspace.Edit[keyspace.SetValue](t, key)
 	if err == nil && !ok {
@@ -81,8 +80,7 @@ func setToAdd(t *keyspace.Txn, key []byte) (keyspace.SetValue, error) {
 	return s, err
 }
 
-// setEnlarging is how much a set may grow when it changes its form, besides a new
-// member's bytes.
+// setConversionGrowth bounds the growth of a set that changes encoding, excluding the new member.
 func setEnlarging(v *keyspace.View, key []byte) int64 {
 	if e, ok := v.Peek(key); ok {
 		if s, is := e.Value().(keyspace.SetValue); is {
@@ -183,7 +181,7 @@ func cmdSMove(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	from, to, member := args[1], args[2], args[3]
 	sets, err := lookUpSets(t.Get, Args{from, to})
 	switch {
-	case !t.Exists(from): // then the destination's type does not matter
+	case !t.Exists(from): // the destination's type is not checked
 		w.Int(0)
 		return nil
 	case err != nil:
@@ -249,7 +247,7 @@ func cmdSScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// writeSet answers with all members of a set, as a RESP3 set.
+// writeSet writes all members of s as a RESP3 set.
 func writeSet(w *resp.Writer, s keyspace.SetValue) {
 	w.Set(s.Len())
 	s.Each(func(member []byte) bool {

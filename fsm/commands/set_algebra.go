@@ -109,7 +109,7 @@ var declSUnionStore = Command{
 	},
 }
 
-// setsSpec is the declaration of a command that combines sets.
+// setsSpec declares a command that returns a combination of sets.
 func setsSpec(name, summary string) spec.Command {
 	return spec.Command{
 		Name: name, Syntax: "key [key ...]",
@@ -119,7 +119,7 @@ func setsSpec(name, summary string) spec.Command {
 	}
 }
 
-// setStoreSpec is the declaration of a command that stores such a combination.
+// setStoreSpec declares a command that stores a combination of sets.
 func setStoreSpec(name string, how spec.KeyFlags, summary string) spec.Command {
 	return spec.Command{
 		Name: name, Syntax: "destination key [key ...]",
@@ -136,7 +136,7 @@ func setsCost(name string) string {
 	return "O(N) with N the number of members of all sets"
 }
 
-// setCopy is how much the members of a set can take in another set.
+// setCopySize bounds the memory that the members at key would use in another set.
 func setCopy(v *keyspace.View, key []byte) int64 {
 	if e, ok := v.Peek(key); ok {
 		if s, is := e.Value().(keyspace.SetValue); is {
@@ -146,8 +146,7 @@ func setCopy(v *keyspace.View, key []byte) int64 {
 	return 0
 }
 
-// operation combines sets and adds the members to result. An empty set may be the zero
-// SetValue.
+// setOp combines sets into result. A missing set is the zero SetValue.
 type operation func(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.View)
 
 func writeResult(v *keyspace.View, args Args, w *resp.Writer, op operation) error {
@@ -161,8 +160,8 @@ func writeResult(v *keyspace.View, args Args, w *resp.Writer, op operation) erro
 	return nil
 }
 
-// storeResult returns the handler of a command that stores a combination of sets under the
-// first key. If that is empty, it deletes the key.
+// storeResult returns a handler that stores the result of op at the first key. An empty result
+// deletes the key.
 func storeResult(op operation, name string) func(*keyspace.Txn, Args, *resp.Writer) error {
 	return func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		sets, err := lookUpSets(t.View.Get, args[2:])
@@ -176,7 +175,7 @@ func storeResult(op operation, name string) func(*keyspace.Txn, Args, *resp.Writ
 	}
 }
 
-// lookUpSets returns the sets under keys. A missing one is the zero SetValue.
+// lookUpSets returns the sets at keys, using the zero SetValue for a missing key.
 func lookUpSets(get func(key []byte) (keyspace.Entry, bool), keys Args) ([]keyspace.SetValue, error) {
 	sets := make([]keyspace.SetValue, len(keys))
 	for i, key := range keys {
@@ -191,7 +190,7 @@ func lookUpSets(get func(key []byte) (keyspace.Entry, bool), keys Args) ([]keysp
 	return sets, nil
 }
 
-// size is the number of members. The set may be the zero SetValue.
+// setLen is like s.Len but accepts the zero SetValue.
 func size(s keyspace.SetValue) int {
 	if s.Set == nil {
 		return 0
@@ -199,8 +198,7 @@ func size(s keyspace.SetValue) int {
 	return s.Len()
 }
 
-// intersect calls fn with the members that all sets have, until fn returns false. It
-// changes the order of sets.
+// intersect calls fn for each member common to all sets until fn returns false. It reorders sets.
 func intersect(v *keyspace.View, sets []keyspace.SetValue, fn func(member []byte) bool) {
 	slices.SortStableFunc(sets, func(a, b keyspace.SetValue) int { return size(a) - size(b) })
 	if size(sets[0]) == 0 {
@@ -224,7 +222,7 @@ func interSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.V
 	intersect(v, sets, func(member []byte) bool { return collect(v, result, member) })
 }
 
-// collect adds a member of another set to a result, and reports whether the command may go on.
+// collect adds member to result and reports whether the command may continue.
 func collect(v *keyspace.View, result keyspace.SetValue, member []byte) bool {
 	v.Spend(hashSteps(member))
 	addMember(v, result, member)
@@ -237,16 +235,16 @@ func uniteSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.V
 	}
 }
 
-// addAll adds all members of a set, which may be the zero SetValue.
+// addAll copies the members of from, which may be the zero SetValue.
 func addAll(to, from keyspace.SetValue, v *keyspace.View) {
 	if size(from) > 0 {
 		from.Each(func(member []byte) bool { return collect(v, to, member) })
 	}
 }
 
-// diffSets has the same two methods as Redis. It either searches each member of the first
-// set in the others, or removes the others' members from a copy of the first set. It must
-// choose the same method as Redis, because the encoding of the result may depend on it.
+// diffSets either looks up each member of the first set in the others, or removes the others'
+// members from a copy of the first. It must choose the same algorithm as Redis, because the
+// result's encoding can depend on it.
 func diffSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.View) {
 	first := sets[0]
 	if size(first) == 0 {
@@ -291,13 +289,13 @@ func removeMembers(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspa
 	}
 }
 
-// memberList collects copies of members while their number is not known yet.
+// memberList buffers members until the reply length is known.
 type memberList struct {
 	members pack.Seq
 	n       int
 }
 
-// add always returns true.
+// add always returns true, so it can serve as an iteration callback.
 func (l *memberList) add(member []byte) bool {
 	l.members = l.members.Append(member)
 	l.n++
@@ -312,5 +310,5 @@ func (l *memberList) each(fn func(member []byte)) {
 	}
 }
 
-// write writes them as bulk strings. The caller has announced them.
+// write writes the members as bulk strings. The caller writes the array header.
 func (l *memberList) write(w *resp.Writer) { l.each(w.Bulk) }

@@ -60,7 +60,7 @@ func cmdSPop(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// spopped takes the members that SPOP removes, for its reply and for its effect.
+// spopSink sends popped members to both the reply and the effect of SPOP.
 type spopped struct {
 	w      *resp.Writer
 	effect members
@@ -72,9 +72,9 @@ func (p *spopped) take(member []byte) {
 	p.effect.add(member)
 }
 
-// popEach picks and removes n members one by one.
+// popEach removes n random members one at a time.
 func popEach(t *keyspace.Txn, s keyspace.SetValue, n int, out *spopped) {
-	if n == s.Len() { // all are popped, in the order of SMEMBERS
+	if n == s.Len() { // pop everything, in SMEMBERS order
 		s.Each(func(member []byte) bool {
 			out.take(member)
 			return true
@@ -92,12 +92,12 @@ func popEach(t *keyspace.Txn, s keyspace.SetValue, n int, out *spopped) {
 	}
 }
 
-// fewLeft decides how to pop many members: if at least this many are popped for each that
-// stays, it is faster to pick the ones that stay.
+// popRatio selects the SPOP algorithm: when at least this many members are popped per survivor,
+// sampling the survivors is faster.
 const fewLeft = 5
 
-// popMost pops all members except a few, and returns these as a new set. Before Redis72,
-// this is a set of integers again if it only has integers, as in Redis.
+// popMost pops all but left members and returns the survivors as a new set. Before feature.Redis72,
+// survivors that are all integers form an intset again, as in Redis 7.0.
 func popMost(t *keyspace.Txn, s keyspace.SetValue, left int, out *spopped) (rest keyspace.SetValue) {
 	rest = t.NewSet()
 	if !s.Ints() && t.ClusterVersion >= feature.Redis72 {
@@ -160,13 +160,11 @@ func cmdSRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// longestPicks is about how many bytes a reply may have if the same member can be picked
-// again and again. Redis disconnects the client, or runs out of memory.
 const longestPicks = keyspace.MaxString
 
-// randomMembers writes count picks, each from all members.
+// randomMembers writes count members sampled with replacement.
 func randomMembers(v *keyspace.View, s keyspace.SetValue, count int64, w *resp.Writer) error {
-	const least = 24 // bytes that each pick counts for at least
+	const least = 24 // minimum bytes counted per member
 	if mean := s.Size() / s.Len(); count > longestPicks/int64(max(mean, least)) {
 		return resp.ErrReplyTooLong
 	}

@@ -83,7 +83,7 @@ func cmdXAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// trim trims a stream, pays for it, and returns how many entries it has removed.
+// trim trims s, charges for it, and returns the number of entries removed.
 func trim(t *keyspace.Txn, s keyspace.StreamValue, how stream.Trim) int {
 	nodes := s.Nodes()
 	removed := s.Trim(how)
@@ -91,11 +91,11 @@ func trim(t *keyspace.Txn, s keyspace.StreamValue, how stream.Trim) int {
 	return removed
 }
 
-// entrySteps is the price of putting an entry into the reply of a write.
+// entrySteps returns the cost of including e in the reply of a write.
 func entrySteps(e stream.Entry) int { return rankSteps + visitSteps*e.Len() + copySteps(e.Size()) }
 
-// newID returns the ID of a new entry after the last one. Source:
-// redis/src/t_stream.c:xaddCommand, streamAppendItem (7.0).
+// newID returns the ID of the entry to append after last. Source: redis/src/t_stream.c:xaddCommand,
+// streamAppendItem (7.0).
 func (o *addOptions) newID(last stream.ID, now uint64) (id stream.ID, err error) {
 	next, ok := last.Next()
 	switch {
@@ -107,7 +107,7 @@ func (o *addOptions) newID(last stream.ID, now uint64) (id stream.ID, err error)
 		return next, nil
 	case !o.hasSeq && o.id.MS == last.MS:
 		if next.MS != last.MS {
-			return id, resp.ErrStreamTooLarge // this is what 7.0 says there
+			return id, resp.ErrStreamTooLarge // the error that Redis 7.0 returns here
 		}
 		return next, nil
 	case !last.Less(o.id):
@@ -116,7 +116,7 @@ func (o *addOptions) newID(last stream.ID, now uint64) (id stream.ID, err error)
 	return o.id, nil
 }
 
-// growsByStream is for commands that may create a stream.
+// growsByStream accounts for creating the stream.
 func growsByStream(v *keyspace.View, args Args) int64 {
 	if _, ok := v.Peek(args[1]); ok {
 		return 0
@@ -124,7 +124,6 @@ func growsByStream(v *keyspace.View, args Args) int64 {
 	return stream.EmptySize
 }
 
-// writeID writes an ID.
 func writeID(w *resp.Writer, id stream.ID) {
 	if w != nil {
 		var text [41]byte
@@ -132,7 +131,6 @@ func writeID(w *resp.Writer, id stream.ID) {
 	}
 }
 
-// writeEntry writes an entry: its ID, and its fields and values.
 func writeEntry(w *resp.Writer, e stream.Entry) {
 	if w == nil {
 		return
@@ -210,7 +208,7 @@ var declXRevRange = Command{
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error { return xrange(v, args, w, true) },
 }
 
-// xrange is XRANGE and XREVRANGE. Source: redis/src/t_stream.c:xrangeGenericCommand.
+// xrange implements XRANGE and XREVRANGE. Source: redis/src/t_stream.c:xrangeGenericCommand.
 func xrange(v *keyspace.View, args Args, w *resp.Writer, reverse bool) error {
 	from, to := args[2], args[3]
 	if reverse {
@@ -248,13 +246,13 @@ func xrange(v *keyspace.View, args Args, w *resp.Writer, reverse bool) error {
 	return nil
 }
 
-// span is a range of entries.
+// idRange is an inclusive range of entry IDs.
 type span struct {
 	start, end stream.ID
 	reverse    bool
 }
 
-// writeRange writes the entries of a range. If count is above 0, it writes at most count.
+// writeRange writes the entries in r, at most count of them if count is positive.
 func writeRange(w *resp.Writer, s keyspace.StreamValue, r span, count int64) {
 	if w == nil || w.Over() {
 		return
@@ -337,8 +335,8 @@ func cmdXSetID(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// used is changed for what Redis does not count as a change of a stream, because it is about
-// its groups or its last ID. The event is empty if there is none to tell.
+// markMetaChanged records a change to a stream's groups or last ID, which Redis does not count as
+// modifying the key. It publishes event unless that is empty.
 func used(t *keyspace.Txn, key []byte, event string) {
 	if t.ClusterVersion < feature.Blocking {
 		t.Changed(key)
@@ -362,8 +360,8 @@ var declXTrim = Command{
 	Write: cmdXTrim,
 }
 
-// cmdXTrim with "~" removes only whole nodes, as Redis does. The nodes depend only on the
-// stream (see fsm/internal/stream).
+// cmdXTrim removes only whole nodes when given "~", as Redis does. Node boundaries are the same on
+// every replica (see fsm/internal/stream).
 func cmdXTrim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	o, _, err := parseAddOptions(t, args[2:], false)
 	if err != nil {

@@ -9,15 +9,13 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// The arguments of stream commands. Redis reads IDs as C strings, so everything from a
-// NUL on is ignored.
+// Redis parses stream IDs as C strings, so the parsers in this file stop at a NUL.
 
-// maxIDText is the length of the longest text that is accepted as an ID.
+// maxIDText is the maximum length of an ID argument.
 const maxIDText = 127
 
-// anyID reads an ID, or "-" for the lowest and "+" for the highest one. missing is used
-// for the second part if there is none. Source:
-// redis/src/t_stream.c:streamGenericParseIDOrReply.
+// anyID parses an ID, "-" (the minimum) or "+" (the maximum). missing is the default sequence
+// number. Source: redis/src/t_stream.c:streamGenericParseIDOrReply.
 func anyID(arg []byte, missing uint64) (stream.ID, error) {
 	switch {
 	case len(arg) <= maxIDText && is(arg, "-"):
@@ -28,7 +26,7 @@ func anyID(arg []byte, missing uint64) (stream.ID, error) {
 	return strictID(arg, missing)
 }
 
-// strictID is anyID without "-" and "+".
+// strictID is like anyID but rejects "-" and "+".
 func strictID(arg []byte, missing uint64) (stream.ID, error) {
 	id, more, err := splitID(arg)
 	if err != nil || more == nil {
@@ -43,8 +41,8 @@ func strictID(arg []byte, missing uint64) (stream.ID, error) {
 	return id, nil
 }
 
-// splitID reads the first part of an ID. more is the second part, or nil if there is
-// none.
+// splitID parses the millisecond part of an ID. more is the unparsed sequence part, or nil if
+// absent.
 func splitID(arg []byte) (id stream.ID, more []byte, err error) {
 	if len(arg) > maxIDText {
 		return id, nil, resp.ErrStreamID
@@ -64,9 +62,8 @@ func splitID(arg []byte) (id stream.ID, more []byte, err error) {
 	return stream.ID{MS: ms}, more, nil
 }
 
-// parseUint reads an unsigned number as Redis's string2ull does: strictly, or if that
-// fails as C's strtoull, which accepts leading spaces, a sign and zeros. A minus negates
-// modulo 2^64.
+// parseUint follows Redis's string2ull: it tries a strict parse, then falls back to C's strtoull,
+// which accepts leading spaces, zeros and a sign. A minus negates modulo 2^64.
 func parseUint(b []byte) (uint64, bool) {
 	if n, ok := decimal.ParseInt(b); ok {
 		return uint64(n), n >= 0
@@ -95,7 +92,7 @@ func parseUint(b []byte) (uint64, bool) {
 	return u, true
 }
 
-// startID reads the start of an interval. With "(" before it, it is exclusive.
+// startID parses the start of an interval. A "(" prefix makes it exclusive.
 func startID(arg []byte) (stream.ID, error) {
 	if len(arg) < 2 || arg[0] != '(' {
 		return anyID(arg, 0)
@@ -111,7 +108,7 @@ func startID(arg []byte) (stream.ID, error) {
 	return id, nil
 }
 
-// endID is startID for the end of an interval.
+// endID is like startID for the end of an interval.
 func endID(arg []byte) (stream.ID, error) {
 	const all = 1<<64 - 1
 	if len(arg) < 2 || arg[0] != '(' {
@@ -128,7 +125,6 @@ func endID(arg []byte) (stream.ID, error) {
 	return id, nil
 }
 
-// strictIDs reads a list of IDs.
 func strictIDs(args Args) (ids []stream.ID, err error) {
 	ids = make([]stream.ID, len(args))
 	for i, arg := range args {
@@ -139,11 +135,11 @@ func strictIDs(args Args) (ids []stream.ID, err error) {
 	return ids, nil
 }
 
-// addOptions are the arguments of XADD before the fields, and those of XTRIM.
+// addOptions are the options of XADD and XTRIM.
 type addOptions struct {
 	id       stream.ID
-	hasID    bool // unless it is "*"
-	hasSeq   bool // unless it is "ms-*"
+	hasID    bool // false for "*"
+	hasSeq   bool // false for "ms-*"
 	noCreate bool
 	trims    bool
 	trim     stream.Trim
@@ -151,8 +147,8 @@ type addOptions struct {
 	hasLimit bool
 }
 
-// parseAddOptions reads them, and returns how many there are, without the ID of XADD.
-// Source: redis/src/t_stream.c:streamParseAddOrTrimArgsOrReply.
+// parseAddOptions parses the options and returns the number of arguments consumed, excluding XADD's
+// ID. Source: redis/src/t_stream.c:streamParseAddOrTrimArgsOrReply.
 func parseAddOptions(t *keyspace.Txn, args Args, xadd bool) (o addOptions, n int, err error) {
 	for ; n < len(args); n++ {
 		word, more := args[n], len(args)-1-n
@@ -188,7 +184,7 @@ func parseAddOptions(t *keyspace.Txn, args Args, xadd bool) (o addOptions, n int
 	return o, n, o.complete(t, xadd)
 }
 
-// strategy reads the arguments of MAXLEN or MINID, and returns how many there are.
+// strategy parses MAXLEN or MINID and returns the number of arguments consumed after the keyword.
 func (o *addOptions) strategy(args Args) (used int, err error) {
 	if o.trims {
 		return 0, resp.ErrTrimBoth
@@ -211,7 +207,7 @@ func (o *addOptions) strategy(args Args) (used int, err error) {
 	return used, err
 }
 
-// parseID reads XADD's ID.
+// parseID parses XADD's ID.
 func (o *addOptions) parseID(arg []byte) (err error) {
 	o.hasID, o.hasSeq = true, true
 	id, more, err := splitID(arg)
@@ -223,8 +219,7 @@ func (o *addOptions) parseID(arg []byte) (err error) {
 	return err
 }
 
-// complete checks that the options go together. If "~" has no limit, it gets the default:
-// a hundred nodes.
+// complete validates the combination of options. LIMIT defaults to 100 nodes for "~".
 func (o *addOptions) complete(t *keyspace.Txn, xadd bool) error {
 	switch {
 	case o.limit > 0 && !o.trims:

@@ -45,8 +45,7 @@ func cmdXAck(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// editGroup returns a stream and one of its groups for changing them. ok is false if one
-// of them does not exist.
+// editGroup returns a stream and one of its groups for writing. ok is false if either is missing.
 func editGroup(t *keyspace.Txn, key, name []byte) (s keyspace.StreamValue, g stream.Editor, ok bool, err error) {
 	s, ok, err = keyspace.Edit[keyspace.StreamValue](t, key)
 	if ok && err == nil {
@@ -67,7 +66,6 @@ var declXAutoClaim = Command{
 	Grows: func(_ *keyspace.View, args Args) int64 { return consumerGrowth(args[3]) },
 }
 
-// autoClaim are XAUTOCLAIM's arguments.
 type autoClaim struct {
 	idle   int64
 	start  stream.ID
@@ -87,7 +85,7 @@ func parseAutoClaim(args Args) (o autoClaim, err error) {
 	for args = args[2:]; len(args) > 0; args = args[1:] {
 		switch {
 		case is(args[0], "COUNT") && len(args) > 1:
-			const most = 1<<63/16 - 1 // so that no product in Redis overflows
+			const most = 1<<63/16 - 1 // Redis's limit, which avoids overflow
 			if o.count, ok = decimal.ParseInt(args[1]); !ok || o.count < 1 || o.count > most {
 				return o, resp.ErrAutoClaimCount
 			}
@@ -112,7 +110,7 @@ func cmdXAutoClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return err
 	case !ok:
 		return resp.NoGroup(args[1], args[2])
-	case o.count >= 1<<43: // on no machine has Redis enough memory for so many IDs
+	case o.count >= 1<<43: // Redis would fail to allocate this many IDs
 		return resp.ErrAutoClaimTooLarge
 	}
 	who := consuming{t, args[1], args[2], args[3]}
@@ -129,25 +127,25 @@ func cmdXAutoClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// claimer gives entries to a consumer.
+// claimer assigns pending entries to a consumer.
 type claimer struct {
 	consuming
 	s       keyspace.StreamValue
 	g       stream.Editor
-	to      *stream.Consumer // it counts as seen even if it gets nothing, as in Redis 7.2
-	idle    int64            // how long entries must have been idle
-	at      int64            // the new delivery time
-	retries int64            // the new delivery count, -1: one more
+	to      *stream.Consumer // counts as seen even if it claims nothing, as in Redis 7.2
+	idle    int64            // minimum idle time
+	at      int64            // new delivery time
+	retries int64            // new delivery count; -1 increments it
 	justID  bool
-	force   bool // also take entries that are not pending
+	force   bool // also claim entries that are not pending
 
 	claimed, deleted []stream.ID
 }
 
-// walk claims entries from an ID on and returns the ID to go on from, the zero ID at the
-// end. Source: redis/src/t_stream.c:xautoclaimCommand (7.0).
+// autoClaim claims entries from o.start and returns the cursor for the next call, or the zero ID
+// when done. Source: redis/src/t_stream.c:xautoclaimCommand (7.0).
 func (c *claimer) walk(o autoClaim) (next stream.ID) {
-	const piece = 64 // this many are read before any of them is changed
+	const piece = 64 // IDs collected before modifying the table
 	attempts, next := o.count*10, o.start
 	for {
 		var found []stream.ID
@@ -170,8 +168,8 @@ func (c *claimer) walk(o autoClaim) (next stream.ID) {
 	}
 }
 
-// claim gives the consumer one entry if it may have it.
-// Source: redis/src/t_stream.c:xclaimCommand (7.0).
+// claim assigns one entry to the consumer if it is eligible. Source:
+// redis/src/t_stream.c:xclaimCommand (7.0).
 func (c *claimer) claim(id stream.ID) {
 	c.t.Spend(2 * lookupSteps)
 	p, there := c.g.Find(id)
@@ -218,13 +216,13 @@ func (c *claimer) write(w *resp.Writer) {
 	}
 }
 
-// deliverySteps is the price of making an entry pending. Its effect in the journal repeats the names.
+// deliverySteps returns the cost of making an entry pending. The effect repeats the key, group and
+// consumer names.
 func (c consuming) deliverySteps() int {
 	return 3*changeSteps + copySteps(len(c.key)+len(c.group)+len(c.consumer))
 }
 
-// use returns the consumer for changing it, and notes that it was seen. If there is none, it
-// creates one.
+// touch returns the consumer for writing, creating it if necessary, and updates its seen time.
 func (c consuming) use(g stream.Editor) *stream.Consumer {
 	one, ok := g.Consumer(c.consumer)
 	if !ok {
@@ -237,7 +235,7 @@ func (c consuming) use(g stream.Editor) *stream.Consumer {
 	return one
 }
 
-// consumerGrowth is how much a new consumer with this name takes.
+// consumerGrowth returns the memory used by a new consumer.
 func consumerGrowth(name []byte) int64 { return int64(stream.ConsumerSize + 2*len(name)) }
 
 var declXClaim = Command{
@@ -269,7 +267,7 @@ func cmdXClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	for ; len(rest) > 0; rest = rest[1:] {
 		id, err := strictID(rest[0], 0)
 		if err != nil {
-			break // an option
+			break // start of the options
 		}
 		ids = append(ids, id)
 	}
@@ -289,7 +287,7 @@ func cmdXClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// options reads XCLAIM's options, and returns the ID of LASTID.
+// options parses XCLAIM's options and returns the value of LASTID.
 func (c *claimer) options(args Args) (last stream.ID, err error) {
 	for ; len(args) > 0; args = args[1:] {
 		switch {
@@ -325,7 +323,7 @@ func (c *claimer) options(args Args) (last stream.ID, err error) {
 		}
 		args = args[1:]
 	}
-	if c.at < 0 || c.at > c.t.Now() { // an impossible time becomes the current one
+	if c.at < 0 || c.at > c.t.Now() { // an out-of-range time becomes now
 		c.at = c.t.Now()
 	}
 	return last, nil
@@ -343,14 +341,14 @@ var declXPending = Command{
 	Read: cmdXPending,
 }
 
-// pendingRange are XPENDING's arguments after the group.
+// pendingRange holds the arguments of XPENDING's extended form.
 type pendingRange struct {
 	idle, count int64
 	start, end  stream.ID
-	consumer    []byte // nil for all
+	consumer    []byte // nil for all consumers
 }
 
-// parsePendingRange reads them. Source: redis/src/t_stream.c:xpendingCommand.
+// parsePendingRange follows redis/src/t_stream.c:xpendingCommand.
 func parsePendingRange(args Args) (r pendingRange, err error) {
 	if len(args) < 3 || len(args) > 6 {
 		return r, resp.ErrSyntax

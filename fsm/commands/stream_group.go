@@ -66,7 +66,7 @@ func cmdXGroupCreate(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if !ok && !o.create {
 		return resp.ErrGroupNoKey
 	}
-	const most = 8 // Redis checks the number of arguments only now
+	const most = 8 // Redis checks the argument count this late
 	if len(args) > most {
 		return resp.SubcommandSyntax(args[0], args[1])
 	}
@@ -115,8 +115,8 @@ func cmdXGroupCreateConsumer(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// theGroup returns the group of a subcommand, for changing it, and its stream. Both must
-// exist.
+// requireGroup returns the stream and group named by an XGROUP subcommand, for writing. It fails if
+// either is missing.
 func theGroup(t *keyspace.Txn, args Args) (s keyspace.StreamValue, g stream.Editor, err error) {
 	s, ok, err := keyspace.Edit[keyspace.StreamValue](t, args[2])
 	switch {
@@ -149,7 +149,7 @@ func cmdXGroupDelConsumer(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	pending := 0
 	if c, ok := g.Consumer(args[4]); ok {
 		pending = c.Pending()
-		if pending < g.Pending() { // otherwise the whole table is dropped
+		if pending < g.Pending() { // otherwise the whole pending table is dropped at once
 			t.Spend(min(pending*changeSteps, g.Pending()*visitSteps+(g.Pending()-pending)*lookupSteps))
 		}
 		g.Remove(c)

@@ -27,7 +27,7 @@ var declXInfoConsumers = Command{
 	Read: cmdXInfoConsumers,
 }
 
-// theStream returns the stream of a subcommand. It must exist.
+// requireStream returns the stream at key, or an error if it is missing.
 func theStream(v *keyspace.View, key []byte) (keyspace.StreamValue, error) {
 	s, ok, err := keyspace.Find[keyspace.StreamValue](v, key)
 	if err == nil && !ok {
@@ -54,7 +54,7 @@ func cmdXInfoConsumers(v *keyspace.View, args Args, w *resp.Writer) error {
 		named(w, "idle", max(0, v.Now()-c.Seen))
 		inactive := int64(stream.Never)
 		if c.Active != stream.Never {
-			inactive = max(0, v.Now()-c.Active) // a negative number would mean never
+			inactive = max(0, v.Now()-c.Active) // a negative value would mean never
 		}
 		named(w, "inactive", inactive)
 		return true
@@ -62,13 +62,11 @@ func cmdXInfoConsumers(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// named writes a name and a number.
 func named(w *resp.Writer, name string, n int64) {
 	w.BulkString(name)
 	w.Int(n)
 }
 
-// namedID writes a name and an ID.
 func namedID(w *resp.Writer, name string, id stream.ID) {
 	w.BulkString(name)
 	writeID(w, id)
@@ -101,7 +99,7 @@ func cmdXInfoGroups(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// writeProgress writes how far a group has read: three pairs.
+// writeProgress writes the three map entries that describe a group's read position.
 func writeProgress(w *resp.Writer, s keyspace.StreamValue, g *stream.Group) {
 	namedID(w, "last-delivered-id", g.Last())
 	w.BulkString("entries-read")
@@ -111,7 +109,6 @@ func writeProgress(w *resp.Writer, s keyspace.StreamValue, g *stream.Group) {
 	maybe(w, lag, ok)
 }
 
-// maybe writes a number, or null if it is not known.
 func maybe(w *resp.Writer, n int64, known bool) {
 	if known {
 		w.Int(n)
@@ -177,9 +174,9 @@ func cmdXInfoStream(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// writeStreamHead writes the seven pairs about the stream itself. Redis's tree has a few
-// more nodes than keys. How many depends on the IDs, and is of no use to clients. So for
-// more than one key our number differs.
+// writeStreamHead writes the seven map entries that describe the stream itself. radix-tree-nodes
+// differs from Redis for more than one key, because Redis's value depends on the shape of its radix
+// tree.
 func writeStreamHead(w *resp.Writer, s keyspace.StreamValue) {
 	named(w, "length", int64(s.Len()))
 	named(w, "radix-tree-keys", int64(s.Nodes()))
@@ -199,15 +196,16 @@ func writeEdge(w *resp.Writer, s keyspace.StreamValue, id stream.ID) {
 	}
 }
 
-// fullGroup is a group for FULL, which shows at most count pending entries, 0 for all.
+// fullGroup is a group in an XINFO STREAM FULL reply. count limits the pending entries shown; 0
+// means no limit.
 type fullGroup struct {
 	*stream.Group
 	v     *keyspace.View
 	count int64
 }
 
-// A stream stores times of the log's clock, so that setting a machine's clock does not
-// change idle times. Clients give and get times of the wall clock.
+// Streams store log time, so that clock adjustments do not affect idle times. Clients send and
+// receive wall time.
 
 // toWall converts a stored time to the wall clock.
 func toWall(v *keyspace.View, ms int64) int64 {

@@ -25,16 +25,16 @@ var declXRead = Command{
 
 // readOptions are the arguments of XREAD and XREADGROUP.
 type readOptions struct {
-	group, consumer []byte // of XREADGROUP
+	group, consumer []byte // XREADGROUP only
 	noAck           bool
-	count           int64 // 0 for all
+	count           int64 // 0 means no limit
 	block           bool
-	timeout         int64 // of BLOCK in milliseconds, 0 for ever
+	timeout         int64 // BLOCK in milliseconds; 0 blocks forever
 	keys, ids       Args
 }
 
-// parseReadOptions reads them. longest is the largest value that BLOCK may have. Source: redis/src/t_stream.c:xreadCommand
-// (7.2).
+// parseReadOptions parses the arguments. maxTimeout bounds BLOCK. Source:
+// redis/src/t_stream.c:xreadCommand (7.2).
 func parseReadOptions(args Args, group bool, longest int64) (o readOptions, err error) {
 	for i := 1; i < len(args) && o.keys == nil; i++ {
 		more := len(args) - i - 1
@@ -128,21 +128,20 @@ func cmdXRead(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// writeReadHead announces the entries of n streams: a map in RESP3, an array of pairs in
-// RESP2.
+// writeReadHead writes the reply header for n streams: a map in RESP3, an array of pairs in RESP2.
 func writeReadHead(w *resp.Writer, n int) {
 	w.In(3).Map(n)
 	w.In(2).Array(n)
 }
 
-// writeReadKey announces the entries of one of them.
+// writeReadKey starts the reply element of one stream.
 func writeReadKey(w *resp.Writer, key []byte) {
 	w.In(2).Array(2)
 	w.Bulk(key)
 }
 
-// readAfter returns the ID after which XREAD reads a stream. "$" means the stream's last
-// ID. "+", which is new in Redis 7.4, means the ID before the last entry.
+// readAfter returns the ID after which XREAD starts reading. "$" is the stream's last ID, and "+"
+// (Redis 7.4) is the ID just before the last entry.
 func readAfter(s keyspace.StreamValue, there bool, arg []byte) (id stream.ID, err error) {
 	switch {
 	case is(arg, ">"):
@@ -175,9 +174,9 @@ var declXReadGroup = Command{
 	Waits: waitsForEntries(true),
 }
 
-// readGroupKeys finds the keys in a call of XREADGROUP as its handler does. The key
-// specifications take the first STREAMS, but that may be the name of the group or the
-// consumer. Then a user could read keys that the ACL forbids.
+// readGroupKeys locates the keys of an XREADGROUP call the way the handler does. The key specs stop
+// at the first STREAMS, which may be a group or consumer name; relying on them would let a user
+// bypass key ACLs.
 func readGroupKeys(args [][]byte) (keys []spec.KeyPos) {
 	o, err := parseReadOptions(args, true, math.MaxInt64)
 	if err != nil {
@@ -209,7 +208,7 @@ func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		case is(o.ids[i], "$"):
 			return resp.ErrReadLast
 		case is(o.ids[i], ">"):
-			after[i] = stream.MaxID // as in Redis, which treats it the same
+			after[i] = stream.MaxID // Redis also treats MaxID as ">"
 			continue
 		}
 		if after[i], err = strictID(o.ids[i], 0); err != nil {
@@ -217,15 +216,15 @@ func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		}
 	}
 	served := 0
-	body := w.Part() // the number of streams with entries is only known at the end
+	body := w.Part() // buffered, because the stream count is not known yet
 	for i, key := range o.keys {
 		if body.Over() || t.Exhausted() {
-			break // the script is undone
+			break // the script will be rolled back
 		}
 		if o.read(t, key, after[i], body) {
 			served++
 		}
-		used(t, key, "") // at least the consumer was seen
+		used(t, key, "") // the consumer's seen time always changes
 	}
 	if served == 0 {
 		t.Empty = true
@@ -237,11 +236,10 @@ func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// read reads one stream for XREADGROUP, and says whether the reply includes it: always
-// with an ID, but with ">" (MaxID) only if there is an entry. In any case the consumer is
-// created if necessary, and counts as seen. It only counts as active if it got entries
-// that became pending. Source: redis/src/t_stream.c:xreadCommand, streamReplyWithRange
-// (7.2).
+// read serves one stream for XREADGROUP and reports whether it appears in the reply: always for an
+// explicit ID, but for ">" (MaxID) only if there are new entries. The consumer is created if
+// necessary and marked as seen; it is marked active only if entries become pending. Source:
+// redis/src/t_stream.c:xreadCommand, streamReplyWithRange (7.2).
 func (o *readOptions) read(t *keyspace.Txn, key []byte, after stream.ID, w *resp.Writer) bool {
 	s, g, _, _ := editGroup(t, key, o.group)
 	who := consuming{t, key, o.group, o.consumer}
@@ -279,15 +277,14 @@ func (o *readOptions) read(t *keyspace.Txn, key []byte, after stream.ID, w *resp
 	return true
 }
 
-// again is a consumer's request to read its pending entries again, after an ID.
+// historyRead is a consumer's request to reread its pending entries after an ID.
 type again struct {
 	g     stream.Editor
 	c     *stream.Consumer
 	after stream.ID
 }
 
-// history delivers a consumer's pending entries once more. An entry that no longer exists
-// is null.
+// history redelivers a consumer's pending entries. Deleted entries are returned as null.
 func (o *readOptions) history(who consuming, s keyspace.StreamValue, a again, w *resp.Writer) {
 	from, _ := a.after.Next()
 	n := a.c.PendingFrom(from)
@@ -317,8 +314,8 @@ func (o *readOptions) history(who consuming, s keyspace.StreamValue, a again, w 
 	})
 }
 
-// isNew says whether XREADGROUP's ID asks for new entries of the group. That is ">", or
-// the highest ID, which means the same in Redis.
+// isNew reports whether an XREADGROUP ID asks for undelivered entries: ">" or, as in Redis, the
+// maximum ID.
 func isNew(arg []byte) bool {
 	if is(arg, ">") {
 		return true
@@ -327,7 +324,7 @@ func isNew(arg []byte) bool {
 	return err == nil && id == stream.MaxID
 }
 
-// growsByReading is for the entries that XREADGROUP makes pending, and for its consumer.
+// growsByReadGroup accounts for the consumer and for the entries that become pending.
 func growsByReading(v *keyspace.View, args Args) int64 {
 	o, err := parseReadOptions(args, true, math.MaxInt64)
 	if err != nil {

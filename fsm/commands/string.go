@@ -97,8 +97,7 @@ func cmdGetRange(v *keyspace.View, args Args, w *resp.Writer) error {
 		return err
 	}
 	size := int64(text.Len())
-	// As in Redis, this comes before the indexes are limited: "-1 -2" is empty even if
-	// both would become 0.
+	// Like Redis, check before clamping: "-1 -2" is empty even if both indexes clamp to 0.
 	if size == 0 || start < 0 && end < 0 && start > end {
 		w.BulkString("")
 		return nil
@@ -150,7 +149,7 @@ var declMGet = Command{
 func cmdMGet(v *keyspace.View, args Args, w *resp.Writer) error {
 	w.Array(len(args) - 1)
 	for _, key := range args[1:] {
-		// Here a key of another type counts as missing.
+		// MGET treats a key of another type as missing.
 		if text, ok, err := v.String(key); ok && err == nil {
 			text.Bulk(w)
 		} else {
@@ -240,13 +239,12 @@ var declSetRange = Command{
 func growsByGap(v *keyspace.View, args Args) int64 {
 	offset, err := integer(args[2])
 	if err != nil || offset < 0 || offset > keyspace.MaxString {
-		return 0 // it will fail
+		return 0 // the command will fail
 	}
 	return growsTo(v, args[1], offset)
 }
 
-// growsTo is how much a string can grow when it becomes size bytes long. It is 0 if the
-// string is already that long.
+// growsTo bounds the memory added by extending a string to size bytes.
 func growsTo(v *keyspace.View, key []byte, size int64) int64 {
 	old := int64(0)
 	if e, ok := v.Peek(key); ok {
@@ -259,8 +257,8 @@ func growsTo(v *keyspace.View, key []byte, size int64) int64 {
 	return stringCost(size - old)
 }
 
-// stringCost is how much a string of this length can take: a short one with the table's
-// overhead, a long one with the overhead of its chunks.
+// stringCost bounds the memory used by a string of the given size, including table or chunk
+// overhead.
 func stringCost(size int64) int64 {
 	return size + min(size, keyspace.InlineMax)/8 + size/1000
 }
@@ -278,7 +276,7 @@ func cmdSetRange(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return err
 	}
 	n := old.Len()
-	if len(args[3]) > 0 { // writing nothing changes nothing, not even the length
+	if len(args[3]) > 0 { // an empty value does not extend the string
 		if n, err = t.WriteString(args[1], int(offset), args[3]); err != nil {
 			return err
 		}
@@ -322,8 +320,7 @@ func keyValuePairs(f spec.KeyFlags) []spec.KeySpec {
 	return []spec.KeySpec{{Flags: f, Index: 1, Last: -1, Step: 2}}
 }
 
-// get writes the string under a key, or null if there is none, and says whether there was
-// one.
+// get writes the string at key, or null, and reports whether the key exists.
 func get(v *keyspace.View, key []byte, w *resp.Writer) (found bool, err error) {
 	text, found, err := v.String(key)
 	switch {
@@ -336,7 +333,7 @@ func get(v *keyspace.View, key []byte, w *resp.Writer) (found bool, err error) {
 	return found, err
 }
 
-// getInWrite is get for a write, whose price includes its reply.
+// getInWrite is like get but charges for the reply, as writes must.
 func getInWrite(t *keyspace.Txn, key []byte, w *resp.Writer) (found bool, err error) {
 	if e, ok := t.Peek(key); ok {
 		text, _ := e.Text()
@@ -351,7 +348,7 @@ func setPairs(t *keyspace.Txn, pairs Args) {
 	}
 }
 
-// setString stores a string without an expiry time.
+// setString stores a string without expiry.
 func setString(t *keyspace.Txn, key, value []byte) {
 	t.SetString(key, value, 0)
 	t.Notify(keyspace.Strings, "set", key)

@@ -27,7 +27,7 @@ func cmdLCS(v *keyspace.View, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	// Redis limits its table, which has four bytes for each pair of positions.
+	// Redis caps its table, which uses four bytes per pair of positions.
 	if 4*(uint64(a.Len())+1)*(uint64(b.Len())+1) > keyspace.MaxString {
 		return resp.ErrLCSMemory
 	}
@@ -74,15 +74,13 @@ func parseLCSOptions(args Args) (o lcsOptions, err error) {
 	return o, nil
 }
 
-// lcs finds the longest common subsequence of two strings by dynamic programming. It only
-// keeps one row of lengths. For the whole table it keeps one bit for each pair: which way
-// to go back if the bytes differ.
+// lcs computes a longest common subsequence by dynamic programming. It keeps only one row of
+// lengths, plus one bit per cell for backtracking.
 type lcs struct {
 	a, b   string
 	length int
-	// up has a bit for each pair (i, j), row by row. It is set if the subsequence is
-	// longer without the last of a's first i bytes than without the last of b's first j
-	// bytes.
+	// up holds one bit per cell (i, j) in row-major order. The bit is set if dropping a[i] leaves a
+	// longer subsequence than dropping b[j].
 	up []uint64
 }
 
@@ -93,7 +91,7 @@ func newLCS(a, b string, withPath bool) *lcs {
 	}
 	row := make([]uint32, len(b)+1)
 	for i := range len(a) {
-		var diagonal uint32 // from the row before
+		var diagonal uint32 // from the previous row
 		for j := range len(b) {
 			above, left := row[j+1], row[j]
 			switch {
@@ -114,8 +112,8 @@ func newLCS(a, b string, withPath bool) *lcs {
 	return l
 }
 
-// walk goes back from the ends and calls match for each common byte, with its
-// indexes, last first.
+// walk backtracks through the table and calls match with the indexes of each common byte, last
+// first.
 func (l *lcs) walk(match func(i, j int)) {
 	for i, j := len(l.a), len(l.b); i > 0 && j > 0; {
 		bit := (i-1)*len(l.b) + j - 1
@@ -141,10 +139,10 @@ func (l *lcs) text() []byte {
 	return text
 }
 
-// lcsRange is a run of n equal bytes, at i in one string and at j in the other.
+// lcsRange is a run of n equal bytes starting at a[i] and b[j].
 type lcsRange struct{ i, j, n int }
 
-// ranges returns the subsequence as runs of at least minLen bytes, the last one first.
+// ranges returns the runs of at least minLen bytes, last first.
 func (l *lcs) ranges(minLen int64) []lcsRange {
 	var all []lcsRange
 	var run lcsRange

@@ -34,7 +34,7 @@ func cmdDecrBy(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	if n == math.MinInt64 { // it cannot be negated
+	if n == math.MinInt64 { // cannot be negated
 		return resp.ErrDecrOverflow
 	}
 	return increment(t, args[1], -n, w)
@@ -109,7 +109,7 @@ func cmdIncrByFloat(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// increment adds to the integer under a key. The expiry time stays.
+// increment adds by to the integer at key, preserving its expiry.
 func increment(t *keyspace.Txn, key []byte, by int64, w *resp.Writer) error {
 	e, found := t.Get(key)
 	var old int64
@@ -132,7 +132,7 @@ func increment(t *keyspace.Txn, key []byte, by int64, w *resp.Writer) error {
 	return nil
 }
 
-// expiryOf returns a key's deadline, 0 if it has none or does not exist.
+// expiryOf returns a key's deadline, or 0 if it is persistent or missing.
 func expiryOf(t *keyspace.Txn, key []byte) keyspace.Deadline {
 	if e, ok := t.Get(key); ok {
 		return e.ExpireAt()

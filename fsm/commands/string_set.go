@@ -31,8 +31,7 @@ func cmdGetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	switch {
 	case o.life.given():
-		// The time is checked only now: for a missing key the reply is null, even if the
-		// time is invalid.
+		// Validate the time only now: a missing key replies null even if the time is invalid.
 		at, err := o.life.deadline(t, "getex")
 		if err != nil {
 			return err
@@ -69,8 +68,7 @@ var declSet = Command{
 	Write: cmdSet,
 }
 
-// setKeyFlags says what a call of SET does with its key. It only reads the key if it has
-// GET.
+// setKeyFlags returns the key flags of a SET call, which reads the key only with GET.
 func setKeyFlags(args [][]byte) spec.KeyFlags {
 	for i := 3; i < len(args); i++ {
 		if is(args[i], "GET") {
@@ -128,7 +126,7 @@ var declSetEx = Command{
 	},
 }
 
-// setEx is SETEX and PSETEX.
+// setEx implements SETEX and PSETEX.
 func setEx(t *keyspace.Txn, args Args, life lifetime, w *resp.Writer) error {
 	at, err := life.deadline(t, string(args[0]))
 	if err != nil {
@@ -140,8 +138,8 @@ func setEx(t *keyspace.Txn, args Args, life lifetime, w *resp.Writer) error {
 	return nil
 }
 
-// tellSet tells who listens of a string that was stored. timed says that its deadline was
-// given; if that has passed, the key is gone again.
+// notifySet publishes the events for a stored string. timed reports whether the call gave a
+// deadline, which may already have passed.
 func tellSet(t *keyspace.Txn, key []byte, at keyspace.Deadline, timed bool) {
 	t.Notify(keyspace.Strings, "set", key)
 	if !timed {
@@ -153,7 +151,7 @@ func tellSet(t *keyspace.Txn, key []byte, at keyspace.Deadline, timed bool) {
 	}
 }
 
-// withNotes adds a note to the first of some key specifications.
+// withNotes attaches notes to the first key spec.
 func withNotes(keys []spec.KeySpec, notes string) []spec.KeySpec {
 	keys[0].Notes = notes
 	return keys
@@ -165,8 +163,8 @@ type setOptions struct {
 	life                          lifetime
 }
 
-// parseSetOptions reads the options of SET, or of GETEX. An option that excludes
-// another is a syntax error, one that repeats is not: the last one counts.
+// parseSetOptions parses the options of SET or GETEX. Conflicting options are a syntax error; for a
+// repeated option the last value wins.
 func parseSetOptions(args Args, set bool) (o setOptions, err error) {
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
@@ -190,17 +188,17 @@ func parseSetOptions(args Args, set bool) (o setOptions, err error) {
 	return o, nil
 }
 
-// lifetime is an expiry time as given by a client.
+// expiryArg is an expiry time as given by a client.
 type lifetime struct {
 	text     []byte
 	unit     int64 // in milliseconds; 0 if no time is given
-	relative bool  // relative to now
+	relative bool  // a TTL rather than a Unix time
 }
 
 func (l *lifetime) given() bool { return l.unit != 0 }
 
-// read reads the option EX, PX, EXAT or PXAT with its value. It returns false if the word
-// is a different one, or if another of these options came before.
+// read parses EX, PX, EXAT or PXAT with its value. It returns false for any other word, or if a
+// different expiry option came earlier.
 func (l *lifetime) read(word, value []byte) bool {
 	next := lifetime{text: value}
 	switch {
@@ -222,8 +220,8 @@ func (l *lifetime) read(word, value []byte) bool {
 	return true
 }
 
-// deadline returns the key's deadline. The given number must be positive, but the time
-// may have passed.
+// deadline converts the argument to a deadline. The number must be positive, but the time may be in
+// the past.
 func (l *lifetime) deadline(t *keyspace.Txn, command string) (keyspace.Deadline, error) {
 	n, err := integer(l.text)
 	if err != nil {
@@ -242,8 +240,7 @@ func (l *lifetime) deadline(t *keyspace.Txn, command string) (keyspace.Deadline,
 	return keyspace.Deadline(t.Now() + n), nil
 }
 
-// atWall returns the deadline for a time that a client gives, in Unix milliseconds above
-// 0.
+// atWall returns the deadline for a positive Unix time in milliseconds.
 func atWall(t *keyspace.Txn, ms int64) keyspace.Deadline {
 	if t.ClusterVersion < feature.WallClock {
 		return keyspace.Deadline(ms)
@@ -251,5 +248,5 @@ func atWall(t *keyspace.Txn, ms int64) keyspace.Deadline {
 	return keyspace.ByWall(ms)
 }
 
-// tooLong says whether the end of a time to live, in milliseconds, would overflow.
+// ttlOverflows reports whether now plus ms overflows.
 func tooLong(t *keyspace.Txn, ms int64) bool { return ms > math.MaxInt64-max(t.Now(), t.Wall()) }

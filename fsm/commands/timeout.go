@@ -10,8 +10,8 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// LongestTimeout is how many milliseconds a command may wait, if the wall clock shows
-// this time. Since Redis72, the end of the wait must be a 64-bit time.
+// LongestTimeout returns the maximum blocking timeout in milliseconds at the given wall time. Since
+// feature.Redis72, the deadline must fit in an int64.
 func LongestTimeout(version uint64, wall int64) int64 {
 	if version < feature.Redis72 {
 		return math.MaxInt64
@@ -21,7 +21,7 @@ func LongestTimeout(version uint64, wall int64) int64 {
 
 func longestTimeout(v *keyspace.View) int64 { return LongestTimeout(v.ClusterVersion, v.Wall()) }
 
-// checkTimeout checks the timeout of a blocking command.
+// checkTimeout validates the timeout of a blocking command and charges for parsing it.
 func checkTimeout(v *keyspace.View, arg []byte) error {
 	if _, whole := decimal.ParseInt(arg); !whole {
 		v.Spend(parseLongDoubleSteps(arg))
@@ -33,11 +33,10 @@ func checkTimeout(v *keyspace.View, arg []byte) error {
 	return err
 }
 
-// parseTimeout reads a blocking command's timeout in seconds, and returns it in
-// milliseconds, rounded up. Not even a small negative one is refused if it is rounded to 0.
-// Source: redis/src/timeout.c:getTimeoutFromObjectOrReply (7.2).
+// parseTimeout converts a timeout in seconds to milliseconds, rounding up. A tiny negative value
+// rounds to 0 and is accepted. Source: redis/src/timeout.c:getTimeoutFromObjectOrReply (7.2).
 func parseTimeout(arg []byte, longest int64) (ms int64, err error) {
-	if n, ok := decimal.ParseInt(arg); ok && n >= 0 && n <= longest/1000 { // as nearly always
+	if n, ok := decimal.ParseInt(arg); ok && n >= 0 && n <= longest/1000 { // fast path
 		return n * 1000, nil
 	}
 	d, err := parseLongDouble(string(arg))
@@ -59,7 +58,7 @@ func parseTimeout(arg []byte, longest int64) (ms int64, err error) {
 		return 0, resp.ErrTimeoutRange
 	}
 	ms, accuracy := exact.Int64()
-	if accuracy == big.Below { // it was cut off
+	if accuracy == big.Below { // truncated
 		ms++
 	}
 	return ms, nil

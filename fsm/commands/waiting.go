@@ -7,24 +7,24 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
-// Wait is what a call of a blocking command waits for if it finds nothing.
+// Wait describes what a blocked call is waiting for.
 type Wait struct {
-	// Keys are the keys of which one must get something.
+	// Keys are the watched keys. Data at any of them unblocks the call.
 	Keys Args
-	// For is the type of value that must be there.
+	// For is the expected value type.
 	For keyspace.Type
-	// IDs are those after which XREAD and XREADGROUP read, one for each key.
+	// IDs holds, for each key, the ID after which XREAD or XREADGROUP reads.
 	IDs Args
-	// Group and Consumer are those of XREADGROUP.
+	// Group and Consumer are set for XREADGROUP.
 	Group, Consumer []byte
-	// To is the key to which the command moves what it finds, nil if it moves nothing.
+	// To is the destination key of a move, or nil.
 	To []byte
-	// Timeout is how many milliseconds the client wants to wait; 0 means for ever.
+	// Timeout is in milliseconds. 0 means forever.
 	Timeout int64
 }
 
-// Answered says whether the call must run now, because it finds something, gets an error,
-// or has to tell that its consumer is there.
+// Ready reports whether the call must run now: it would find data, fail, or need to refresh its
+// consumer's seen time.
 func (w *Wait) Answered(v *keyspace.View) bool {
 	for i := range w.Keys {
 		if w.Serves(v, i) > 0 {
@@ -34,7 +34,7 @@ func (w *Wait) Answered(v *keyspace.View) bool {
 	return w.Mistyped(v) || w.Group != nil && w.unseen(v)
 }
 
-// Mistyped says whether one of the keys has another type than the call asks for.
+// WrongType reports whether any key holds a value of an unexpected type.
 func (w *Wait) Mistyped(v *keyspace.View) bool {
 	for _, key := range w.Keys {
 		if e, ok := v.Peek(key); ok && e.Type() != w.For {
@@ -44,7 +44,7 @@ func (w *Wait) Mistyped(v *keyspace.View) bool {
 	return false
 }
 
-// Serves returns how many calls that wait for the same can be answered because of key i.
+// Serves returns how many identical blocked calls key i can satisfy.
 func (w *Wait) Serves(v *keyspace.View, i int) int {
 	e, ok := v.Peek(w.Keys[i])
 	if w.Group != nil {
@@ -67,8 +67,8 @@ func (w *Wait) Serves(v *keyspace.View, i int) int {
 	return e.Value().(keyspace.Collection).Len()
 }
 
-// undelivered returns how many entries of a stream the group has not delivered yet. If
-// there is no such group any more, the call gets an error.
+// undelivered returns the number of entries that the group has yet to deliver. It returns 1 if the
+// group is gone, so that the call runs and fails.
 func (w *Wait) undelivered(stored keyspace.Value, i int) int {
 	s, ok := stored.(keyspace.StreamValue)
 	if !ok {
@@ -79,17 +79,17 @@ func (w *Wait) undelivered(stored keyspace.Value, i int) int {
 		return 1
 	}
 	from, more := g.Last().Next()
-	if !more { // no entry can come after the last ID
+	if !more { // the ID space is exhausted
 		return 0
 	}
 	return s.Count(from, stream.MaxID)
 }
 
-// seenAgain is after how many milliseconds a consumer is logged as seen once more if it
-// asks for entries and gets none. XINFO CONSUMERS shows that time.
+// seenInterval is how often, in milliseconds, an idle consumer's seen time is refreshed through the
+// log. XINFO CONSUMERS reports that time.
 const seenAgain = 10_000
 
-// unseen says whether the log should tell that the consumer asks for entries.
+// seenStale reports whether the consumer's seen time needs a refresh.
 func (w *Wait) unseen(v *keyspace.View) bool {
 	for _, key := range w.Keys {
 		e, _ := v.Peek(key)
@@ -108,8 +108,8 @@ func (w *Wait) unseen(v *keyspace.View) bool {
 	return false
 }
 
-// Settled returns XREAD's arguments with the present last ID of a stream instead of "$",
-// so that the call finds what comes from now on. It leaves args as they are.
+// ResolveIDs returns XREAD's arguments with each "$" replaced by the stream's current last ID, so
+// that a retry sees entries added from now on. It does not modify args.
 func (w *Wait) Settled(v *keyspace.View, args Args) Args {
 	first := len(args) - len(w.IDs)
 	for i, id := range w.IDs {
@@ -127,7 +127,7 @@ func (w *Wait) Settled(v *keyspace.View, args Args) Args {
 	return args
 }
 
-// waits makes the field Waits from a function that reads a call's arguments.
+// waits adapts an argument parser to Command.Waits.
 func waits(parse func(args Args, longest int64) (Wait, error)) func(Args, int64) (Wait, bool) {
 	return func(args Args, longest int64) (Wait, bool) {
 		w, err := parse(args, longest)
@@ -135,7 +135,7 @@ func waits(parse func(args Args, longest int64) (Wait, error)) func(Args, int64)
 	}
 }
 
-// waitsForOne is for commands that end with keys and a timeout.
+// waitsForOne is Waits for commands of the form "key [key ...] timeout".
 func waitsForOne(t keyspace.Type) func(Args, int64) (Wait, bool) {
 	return waits(func(args Args, longest int64) (w Wait, err error) {
 		last := len(args) - 1
@@ -145,7 +145,7 @@ func waitsForOne(t keyspace.Type) func(Args, int64) (Wait, bool) {
 	})
 }
 
-// waitsForFirst is for BLMPOP and BZMPOP. first and last are the words for the two ends.
+// waitsForFirst is Waits for BLMPOP and BZMPOP. first and last are the keywords for the two ends.
 func waitsForFirst(t keyspace.Type, first, last string) func(Args, int64) (Wait, bool) {
 	return waits(func(args Args, longest int64) (w Wait, err error) {
 		o, err := parsePopFirst(args[2:], first, last)
@@ -158,14 +158,14 @@ func waitsForFirst(t keyspace.Type, first, last string) func(Args, int64) (Wait,
 	})
 }
 
-// waitsToMove is for BLMOVE and BRPOPLPUSH.
+// waitsToMove parses the Wait of BLMOVE and BRPOPLPUSH.
 func waitsToMove(args Args, longest int64) (w Wait, err error) {
 	w.Keys, w.For, w.To = args[1:2], keyspace.List, args[2]
 	w.Timeout, err = parseTimeout(args[len(args)-1], longest)
 	return w, err
 }
 
-// waitsForEntries is for XREAD and XREADGROUP. Without BLOCK they do not wait.
+// waitsForEntries is Waits for XREAD and XREADGROUP, which block only with BLOCK.
 func waitsForEntries(group bool) func(Args, int64) (Wait, bool) {
 	return func(args Args, longest int64) (Wait, bool) {
 		o, err := parseReadOptions(args, group, longest)

@@ -10,25 +10,25 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// This file has the prices of the cluster versions before feature.Prices, which must not
-// change. They are estimated from the sizes of the keys before a command runs. Some handlers add to
-// keyspace.View.Searched directly; those prices hold in all versions.
+// This file holds the costs of cluster versions before feature.Prices, which must never change.
+// They are estimated from key sizes before a command runs. Costs that handlers add directly to
+// keyspace.View.Searched apply in all versions.
 
 const (
-	// memberSteps is what it takes to go through a member of a collection, in steps of 10 ns.
+	// memberSteps is the cost of visiting a collection member, in steps of 10 ns.
 	memberSteps = 10
-	// pieceOfString is how many bytes of a string are as much work as a member.
+	// stringBytesPerMember is the number of string bytes that cost as much as one member.
 	pieceOfString = 100
 	// largeMember is the size above which a member counts as several.
 	largeMember = 400
-	// maxSearched is more steps than any script has.
+	// maxSearched exceeds the budget of any script.
 	maxSearched = 1 << 28
 )
 
-// Walk returns the steps that a script pays before a call runs.
+// Walk returns the steps charged to a script before a call runs.
 type Walk func(*keyspace.View, Args) int
 
-// Walk returns the command's Walk, or nil if it needs none.
+// Walk returns the command's up-front cost function, or nil if it has none.
 func (c *Command) Walk() Walk {
 	estimate, fixed := c.walkBefore8(), c.Steps
 	if estimate == nil && fixed == 0 {
@@ -69,7 +69,8 @@ func (c *Command) walkBefore8() Walk {
 	return nil
 }
 
-// matchesBefore8 is matches for a script, which pays where a match takes longer than passing a member.
+// legacyMatches is matches before feature.Prices. It charges only for work beyond the cost of
+// visiting a member.
 func matchesBefore8[T ~string | ~[]byte](v *keyspace.View, pattern string, name T) bool {
 	if v.Searched > maxSearched {
 		return false
@@ -79,8 +80,8 @@ func matchesBefore8[T ~string | ~[]byte](v *keyspace.View, pattern string, name 
 	return ok
 }
 
-// sizes are the weights of the keys that a call reads. least is that of the one with the fewest
-// members, which an intersection goes through.
+// sourceSizes summarizes the weights of the keys that a call reads. smallest is the weight of the
+// key with the fewest members, which an intersection iterates over.
 type sizes struct{ keys, first, least, total int }
 
 // bySources returns the Walk of a command that goes through so many members of the keys that it reads.
@@ -89,7 +90,7 @@ func (c *Command) bySources(members func(sizes) int) Walk {
 		var room [16]spec.KeyPos
 		keys, _ := spec.Keys(room[:0], &c.Command, args)
 		if c.Write != nil && len(keys) > 1 {
-			keys = keys[1:] // without the destination
+			keys = keys[1:] // skip the destination
 		}
 		s := sizes{keys: len(keys)}
 		fewest := math.MaxInt
@@ -112,7 +113,7 @@ func weight(v *keyspace.View, key []byte) int {
 	return n
 }
 
-// measure returns how many members a key holds, and for how many they count.
+// measure returns the member count of key and its weight, which also accounts for large members.
 func measure(v *keyspace.View, key []byte) (members, weight int) {
 	e, ok := v.Peek(key)
 	if !ok {
@@ -128,7 +129,7 @@ func measure(v *keyspace.View, key []byte) (members, weight int) {
 	return 0, 0
 }
 
-// scanCount returns the COUNT among the options of SCAN and its like. The last one counts.
+// scanCount returns the value of the last COUNT in a scan's options, or 0.
 func scanCount(options Args) int {
 	for i := len(options) - 2; i >= 0; i-- {
 		if is(options[i], "COUNT") {

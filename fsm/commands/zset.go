@@ -54,8 +54,8 @@ func cmdZMScore(v *keyspace.View, args Args, w *resp.Writer) error {
 	return eachScore(v, args, w, func(score float64, ok bool) { writeScore(w, score, ok) })
 }
 
-// eachScore answers for each member with what show writes of its score; ok is false if
-// the sorted set does not have the member.
+// eachScore replies with an array, calling show to write each member's element. ok is false for a
+// missing member.
 func eachScore(v *keyspace.View, args Args, w *resp.Writer, show func(score float64, ok bool)) error {
 	z, err := zsetOrEmpty(v, args[1])
 	if err != nil {
@@ -79,7 +79,7 @@ var declZRank = Command{
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error { return zrank(v, args, w, false) },
 }
 
-// zrank does what ZRANK and ZREVRANK do.
+// zrank implements ZRANK and ZREVRANK.
 func zrank(v *keyspace.View, args Args, w *resp.Writer, reverse bool) error {
 	withScore := len(args) == 4
 	switch {
@@ -153,7 +153,6 @@ func cmdZScore(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// writeScore writes a member's score, null if ok is false.
 func writeScore(w *resp.Writer, score float64, ok bool) {
 	if ok {
 		w.Double(score)
@@ -162,8 +161,8 @@ func writeScore(w *resp.Writer, score float64, ok bool) {
 	}
 }
 
-// zsetOrEmpty returns the sorted set under a key, or an empty one if there is no such
-// key. It pays for one lookup in it.
+// zsetOrEmpty returns the sorted set at key, or an empty set if the key is missing. It charges for
+// one lookup.
 func zsetOrEmpty(v *keyspace.View, key []byte) (*zset.Set, error) {
 	z, ok, err := keyspace.Find[keyspace.ZSetValue](v, key)
 	if !ok {
@@ -173,16 +172,15 @@ func zsetOrEmpty(v *keyspace.View, key []byte) (*zset.Set, error) {
 	return z.Set, nil
 }
 
-var noMembers zset.Set // never changed
+var noMembers zset.Set // never modified
 
-// writePairs announces n members with their scores: an array of pairs in RESP3, a flat
-// array in RESP2.
+// writePairsHeader starts a reply of n pairs: nested arrays in RESP3, a flat array in RESP2.
 func writePairs(w *resp.Writer, n int) {
 	w.In(3).Array(n)
 	w.In(2).Array(2 * n)
 }
 
-// writePair writes one of them.
+// writePair writes one pair after writePairsHeader.
 func writePair(w *resp.Writer, member []byte, score float64) {
 	w.In(3).Array(2)
 	w.Bulk(member)

@@ -29,15 +29,15 @@ func cmdZAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return o.parseAndRun(t, args[1], w)
 }
 
-// zadd has ZADD's arguments: its options and its members. Each member is the last of each
-// words.
+// zadd holds the options and members of ZADD or GEOADD. words consists of groups of stride
+// arguments, each ending in a member.
 type zadd struct {
 	nx, xx, gt, lt, ch, incr bool
 	words                    Args
 	each                     int
 }
 
-// parseZAdd reads them, from the options on.
+// parseZAdd parses the arguments after the key.
 func parseZAdd(args Args) (o zadd, err error) {
 	for len(args) > 0 && o.take(args[0]) {
 		args = args[1:]
@@ -56,7 +56,7 @@ func parseZAdd(args Args) (o zadd, err error) {
 	return o, nil
 }
 
-// take notes an option. It returns false if the argument is not one.
+// parseOption records arg and reports whether it is an option.
 func (o *zadd) take(arg []byte) bool {
 	switch {
 	case is(arg, "NX"):
@@ -77,10 +77,10 @@ func (o *zadd) take(arg []byte) bool {
 	return true
 }
 
-// fewMembers is how many members need no allocation.
+// inlineScores is the number of scores that fit without a heap allocation.
 const fewMembers = 8
 
-// parseAndRun reads the scores, which come before the members, and calls run.
+// parseAndRun parses the scores and calls run.
 func (o *zadd) parseAndRun(t *keyspace.Txn, key []byte, w *resp.Writer) error {
 	scores := make([]float64, 0, fewMembers)
 	for i := 0; i < len(o.words); i += o.each {
@@ -94,7 +94,7 @@ func (o *zadd) parseAndRun(t *keyspace.Txn, key []byte, w *resp.Writer) error {
 	return o.run(t, key, scores, w)
 }
 
-// run is ZADD and ZINCRBY, with a score for each member.
+// run implements ZADD, ZINCRBY and GEOADD, given one score per member.
 func (o *zadd) run(t *keyspace.Txn, key []byte, scores []float64, w *resp.Writer) error {
 	z, found, err := keyspace.Edit[keyspace.ZSetValue](t, key)
 	if err != nil {
@@ -117,11 +117,11 @@ func (o *zadd) run(t *keyspace.Txn, key []byte, scores []float64, w *resp.Writer
 			added++
 		}
 		if last.updated {
-			t.Spend(zsetChangeSteps(z.Set) + 4*hashSteps(member)) // it moves within its table
+			t.Spend(zsetChangeSteps(z.Set) + 4*hashSteps(member)) // the member is repositioned
 			updated++
 		}
 	}
-	if small && !z.Small() { // all members have moved to tables
+	if small && !z.Small() { // the set changed encoding
 		t.Spend(z.Len() * changeSteps)
 	}
 	switch {
@@ -151,14 +151,13 @@ func (o *zadd) run(t *keyspace.Txn, key []byte, scores []float64, w *resp.Writer
 	return nil
 }
 
-// zaddResult is the result for one member. done says that no option prevented the change.
+// zaddResult is the outcome for one member. done is false if an option prevented the change.
 type zaddResult struct {
 	score                float64
 	added, updated, done bool
 }
 
-// apply gives one member its score if the options allow it. Source:
-// redis/src/t_zset.c:zsetAdd.
+// apply sets one member's score if the options allow it. Source: redis/src/t_zset.c:zsetAdd.
 func (o *zadd) apply(z *zset.Set, member []byte, score float64, limits zset.Limits) (r zaddResult, err error) {
 	place := z.Find(member)
 	old := place.Score
@@ -199,7 +198,7 @@ var declZIncrBy = Command{
 }
 
 func cmdZIncrBy(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	o, err := parseZAdd(args[2:]) // as in Redis, where an increment "NX" counts as ZADD's option
+	o, err := parseZAdd(args[2:]) // as in Redis, an increment of "NX" is parsed as a ZADD option
 	if err != nil {
 		return err
 	}
@@ -207,8 +206,8 @@ func cmdZIncrBy(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return o.parseAndRun(t, args[1], w)
 }
 
-// growsByMembers is for commands that add members to a sorted set. Each member is in two
-// tables, and a small set may become large.
+// growsByMembers accounts for storing each member in two tables and for converting a small sorted
+// set.
 func growsByMembers(v *keyspace.View, args Args) (n int64) {
 	for _, arg := range args[2:] {
 		n += int64(len(arg) + len(arg)/4)

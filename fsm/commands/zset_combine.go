@@ -111,13 +111,12 @@ func combinedStoreKeys() []spec.KeySpec {
 	}
 }
 
-// readCombined answers with a combination of sorted sets.
 func readCombined(v *keyspace.View, args Args, w *resp.Writer, kind combinationKind) error {
 	c := combination{kind: kind, name: args[0]}
 	if err := c.parse(v, args[1:]); err != nil {
 		return err
 	}
-	z := c.build(v.BuildZSet(), zset.Limits{}) // large, because there -0 stays -0, as in Redis
+	z := c.build(v.BuildZSet(), zset.Limits{}) // the large encoding preserves -0, as in Redis
 	writeRandom(w, z.Len(), c.withScores)
 	z.Each(func(member []byte, score float64) bool {
 		writeMember(w, member, score, c.withScores)
@@ -126,7 +125,6 @@ func readCombined(v *keyspace.View, args Args, w *resp.Writer, kind combinationK
 	return nil
 }
 
-// storeCombined stores a combination of sorted sets.
 func storeCombined(t *keyspace.Txn, args Args, w *resp.Writer, kind combinationKind) error {
 	c := combination{kind: kind, name: args[0], store: true}
 	if err := c.parse(&t.View, args[2:]); err != nil {
@@ -148,37 +146,34 @@ const (
 // combination is a difference, intersection or union of sorted sets.
 type combination struct {
 	kind        combinationKind
-	name        []byte         // the command's name
-	store       bool           // the result is stored, so there is no WITHSCORES
-	cardinality bool           // only the size is returned, so LIMIT is the only option
-	view        *keyspace.View // pays for the work
+	name        []byte         // command name
+	store       bool           // the result is stored; WITHSCORES is not allowed
+	cardinality bool           // only the size is returned; LIMIT is the only option
+	view        *keyspace.View // charged for the work
 
 	inputs     []weighted
 	aggregate  func(a, b float64) float64
 	withScores bool
-	limit      int64 // 0 for none
+	limit      int64 // 0 means no limit
 }
 
-// weighted is a source with its weight.
 type weighted struct {
 	source
 	weight      float64
 	lookupSteps int
 }
 
-// source is an input of a combination: a sorted set, or a set, whose members have the
-// score 1. Sources of the same key are equal.
+// source is an input of a combination: a sorted set, or a set whose members all have score 1.
 type source interface {
 	Len() int
 	Small() bool
-	// Each calls fn for every member, in the order of the source, until fn returns false.
+	// Each calls fn for every member in order until fn returns false.
 	Each(fn func(member []byte, score float64) bool)
 	Score(member []byte) (score float64, ok bool)
-	// MaxCost is how many bytes a sorted set of all its members can take.
+	// MaxCost bounds the memory of a sorted set that holds all the members.
 	MaxCost() int
 }
 
-// sourceOf returns a value as a source, and false if it has another type.
 func sourceOf(value keyspace.Value) (source, bool) {
 	switch c := value.(type) {
 	case keyspace.ZSetValue:
@@ -196,22 +191,19 @@ func sourceLookupSteps(value keyspace.Value) int {
 	return setLookupSteps(value.(keyspace.SetValue))
 }
 
-// setSource is a set, whose members all have the score 1.
+// setSource adapts a set to source.
 type setSource struct{ keyspace.SetValue }
 
-// Each implements source.
 func (s setSource) Each(fn func(member []byte, score float64) bool) {
 	s.SetValue.Each(func(member []byte) bool { return fn(member, 1) })
 }
 
-// Score implements source.
 func (s setSource) Score(member []byte) (score float64, ok bool) { return 1, s.Has(member) }
 
-// MaxCost implements source. An integer of an intset may need twenty bytes as text.
+// MaxCost allows 20 bytes per member, the longest text form of an intset entry.
 func (s setSource) MaxCost() int { return zset.Cost(s.Len(), max(s.Size(), 20*s.Len())) }
 
-// parse reads the arguments from the number of keys on.
-// Source: redis/src/t_zset.c:zunionInterDiffGenericCommand.
+// parse parses args starting at numkeys. Source: redis/src/t_zset.c:zunionInterDiffGenericCommand.
 func (c *combination) parse(v *keyspace.View, args Args) error {
 	n, err := integer(args[0])
 	switch {
@@ -246,7 +238,7 @@ func (c *combination) parse(v *keyspace.View, args Args) error {
 	return nil
 }
 
-// option reads one option and returns how many arguments it took.
+// option parses one option and returns the number of arguments consumed.
 func (c *combination) option(args Args) (took int, err error) {
 	scored := c.kind != zdiff && !c.cardinality
 	switch {
@@ -280,7 +272,7 @@ func (c *combination) option(args Args) (took int, err error) {
 	return 0, resp.ErrSyntax
 }
 
-// sum adds scores. Infinities that cancel each other give 0.
+// sum adds scores. Opposite infinities sum to 0.
 func sum(a, b float64) float64 {
 	if s := a + b; !math.IsNaN(s) {
 		return s
@@ -302,11 +294,10 @@ func higher(a, b float64) float64 {
 	return a
 }
 
-// times multiplies. The conversion keeps the compiler from fusing this with a later
-// addition, which would make replicas on different processors differ.
+// applyWeight multiplies score by weight. The conversion prevents a fused multiply-add, which would
+// make replicas on different CPUs diverge.
 func times(score, weight float64) float64 { return float64(score * weight) }
 
-// build makes the result.
 func (c *combination) build(b *zset.Builder, limits zset.Limits) *zset.Set {
 	switch c.kind {
 	case zdiff:
@@ -319,20 +310,20 @@ func (c *combination) build(b *zset.Builder, limits zset.Limits) *zset.Set {
 	return finishZSet(c.view, b, limits)
 }
 
-// collectScore gives a member of a result its score, and reports whether the command may go on.
+// collectScore adds member to the result and reports whether the command may continue.
 func collectScore(v *keyspace.View, b *zset.Builder, member []byte, score float64) bool {
 	v.Spend(changeSteps + hashSteps(member))
 	b.Set(member, score)
 	return !v.Exhausted()
 }
 
-// finishZSet orders the members of a result by score.
+// finishZSet sorts the result by score and charges for it.
 func finishZSet(v *keyspace.View, b *zset.Builder, limits zset.Limits) *zset.Set {
 	v.Spend(b.Len() * changeSteps)
 	return b.Done(limits)
 }
 
-// score looks up a member of another input.
+// score looks up member in an input and charges for it.
 func (c *combination) score(in *weighted, member []byte) (score float64, ok bool) {
 	if c.view.Spend(in.lookupSteps); !in.Small() {
 		c.view.Spend(hashSteps(member))
@@ -340,7 +331,7 @@ func (c *combination) score(in *weighted, member []byte) (score float64, ok bool
 	return in.Score(member)
 }
 
-// union adds up the scores of all members. A product that is not a number counts as 0.
+// union aggregates the scores of all members. A NaN product counts as 0.
 func (c *combination) union(b *zset.Builder) {
 	for _, in := range c.inputs {
 		in.Each(func(member []byte, score float64) bool {
@@ -356,7 +347,7 @@ func (c *combination) union(b *zset.Builder) {
 	}
 }
 
-// inter calls fn for every member that all inputs have, until fn returns false.
+// inter calls fn for each member common to all inputs until fn returns false.
 func (c *combination) inter(fn func(member []byte, score float64) bool) {
 	first, rest := c.inputs[0], c.inputs[1:]
 	first.Each(func(member []byte, score float64) bool {
@@ -375,9 +366,9 @@ func (c *combination) inter(fn func(member []byte, score float64) bool) {
 	})
 }
 
-// diff subtracts all other inputs from the first. As in Redis, it either searches each
-// member of the first input in the others, or removes each of the others' members from
-// the first, whichever is less work.
+// diff subtracts the other inputs from the first. Like Redis, it picks the cheaper of two
+// algorithms: look up each member of the first input in the others, or remove the others' members
+// from a copy.
 func (c *combination) diff(b *zset.Builder) {
 	first, rest := c.inputs[0], c.inputs[1:]
 	total := 0
@@ -405,8 +396,7 @@ func (c *combination) diff(b *zset.Builder) {
 	}
 }
 
-// growsByCombining is for commands that store a combination. The result has at most all
-// members of all inputs.
+// growsByCombining assumes that the stored result holds every member of every input.
 func growsByCombining(v *keyspace.View, args Args) int64 {
 	n, ok := decimal.ParseInt(args[2])
 	if !ok || n < 1 || n > int64(len(args)-3) {
@@ -415,7 +405,7 @@ func growsByCombining(v *keyspace.View, args Args) int64 {
 	return growsBySources(v, args[3:3+n])
 }
 
-// growsBySources is how much a sorted set of all members under these keys can take.
+// growsBySources bounds the memory of a sorted set that holds all members at keys.
 func growsBySources(v *keyspace.View, keys Args) (n int64) {
 	for _, key := range keys {
 		if e, ok := v.Peek(key); ok {

@@ -51,8 +51,8 @@ var declBZPopMin = Command{
 	Waits: waitsForOne(keyspace.ZSet),
 }
 
-// bzpop is BZPOPMAX and BZPOPMIN. If there is nothing to pop it answers at once, as Redis
-// does inside a transaction.
+// bzpop implements BZPOPMAX and BZPOPMIN. With nothing to pop it replies immediately, as Redis does
+// in a transaction.
 func bzpop(t *keyspace.Txn, args Args, w *resp.Writer, highest bool) error {
 	last := len(args) - 1
 	if err := checkTimeout(&t.View, args[last]); err != nil {
@@ -98,7 +98,7 @@ func cmdZMPop(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return zmpop(t, o, w)
 }
 
-// zmpop is ZMPOP and BZMPOP.
+// zmpop implements ZMPOP and BZMPOP.
 func zmpop(t *keyspace.Txn, o popOptions, w *resp.Writer) error {
 	key, z, ok, err := firstOf[keyspace.ZSetValue](t, o.keys, w)
 	if !ok {
@@ -137,7 +137,7 @@ var declZPopMin = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return zpop(t, args, w, false) },
 }
 
-// zpop is ZPOPMAX and ZPOPMIN.
+// zpop implements ZPOPMAX and ZPOPMIN.
 func zpop(t *keyspace.Txn, args Args, w *resp.Writer, highest bool) error {
 	if len(args) > 3 {
 		return resp.ErrSyntax
@@ -175,7 +175,7 @@ func zpop(t *keyspace.Txn, args Args, w *resp.Writer, highest bool) error {
 	return nil
 }
 
-// zpopping says to pop n members from one end of a sorted set, which must have as many.
+// zsetPop pops n members from one end of a sorted set. n must not exceed its length.
 type zpopping struct {
 	set     keyspace.ZSetValue
 	n       int

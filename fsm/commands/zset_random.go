@@ -77,14 +77,12 @@ func cmdZRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// maxRandom is how many bytes the reply of a random pick with repetitions may have: as
-// many as other replies. Redis runs out of memory instead.
 const (
 	maxRandom = longestPicks
 	leastPick = len("$0\r\n\r\n")
 )
 
-// zpicks writes count picks, each from all members.
+// writeSamples calls pick count times, failing if the reply exceeds maxReply.
 func zpicks(w *resp.Writer, count int64, pick func()) error {
 	start := w.Mark()
 	for range count {
@@ -103,7 +101,6 @@ func writeRandom(w *resp.Writer, n int, withScores bool) {
 	}
 }
 
-// writeMember writes a member, with its score if the client asked for it.
 func writeMember(w *resp.Writer, member []byte, score float64, withScore bool) {
 	if withScore {
 		writePair(w, member, score)

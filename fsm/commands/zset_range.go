@@ -20,7 +20,7 @@ var declZCount = Command{
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error { return zcount(v, args, w, byScore) },
 }
 
-// zcount is ZCOUNT and ZLEXCOUNT.
+// zcount implements ZCOUNT and ZLEXCOUNT.
 func zcount(v *keyspace.View, args Args, w *resp.Writer, by rangeKind) error {
 	r := zrange{by: by}
 	if err := r.parseEnds(args[2], args[3]); err != nil {
@@ -158,7 +158,7 @@ var declZRevRangeByScore = Command{
 	},
 }
 
-// readRange answers with a range. r has what follows from the command's name.
+// readRange replies with a range. r is preset with the options that the command name implies.
 func readRange(v *keyspace.View, args Args, w *resp.Writer, r zrange) error {
 	if err := r.parse(args[2:]); err != nil {
 		return err
@@ -182,7 +182,7 @@ func readRange(v *keyspace.View, args Args, w *resp.Writer, r zrange) error {
 	return nil
 }
 
-// rangeKind says what the ends of a range are.
+// rangeKind is the type of a range's bounds.
 type rangeKind uint8
 
 const (
@@ -191,26 +191,25 @@ const (
 	byLex
 )
 
-// zrange is a range of a sorted set's members, as the arguments describe it.
+// zrange is a parsed range of a sorted set.
 type zrange struct {
 	by      rangeKind
 	reverse bool
-	// free says that options set by and reverse. For the old commands, the command's name
-	// does.
+	// generic allows BYSCORE, BYLEX and REV. The older commands imply them by name.
 	free       bool
-	store      bool // the result is stored, so there is no WITHSCORES
-	former     bool // search a range by members as before Redis72
+	store      bool // the result is stored; WITHSCORES is not allowed
+	former     bool // search lexicographic ranges as before feature.Redis72
 	withScores bool
 
-	start, stop   int64 // ranks; negative ones count from the end
+	start, stop   int64 // ranks; negative values count from the end
 	low, high     zset.Bound
 	lexLow        zset.LexBound
 	lexHigh       zset.LexBound
 	offset, count int64 // LIMIT; a negative count means no limit
-	parseSteps    int   // the price of parsing low and high
+	parseSteps    int   // cost of parsing low and high
 }
 
-// parse reads the ends and the options after them. Source:
+// parse parses the bounds and the options that follow. Source:
 // redis/src/t_zset.c:zrangeGenericCommand.
 func (r *zrange) parse(args Args) error {
 	r.count = -1
@@ -248,7 +247,6 @@ func (r *zrange) parse(args Args) error {
 	return r.parseEnds(args[0], args[1])
 }
 
-// parseEnds reads the lower and the upper end.
 func (r *zrange) parseEnds(low, high []byte) (err error) {
 	switch r.by {
 	case byRank:
@@ -268,9 +266,8 @@ func (r *zrange) parseEnds(low, high []byte) (err error) {
 	return err
 }
 
-// parseBound reads an end of a range of scores. With "(" before it, the score itself is
-// outside. Unlike a score it may be empty, have spaces before it, and end at a NUL.
-// Source: redis/src/t_zset.c:zslParseRange.
+// parseBound parses a score bound. A "(" prefix makes it exclusive. Unlike a score, it may be
+// empty, have leading spaces or end at a NUL. Source: redis/src/t_zset.c:zslParseRange.
 func parseBound(arg []byte) (b zset.Bound, err error) {
 	if len(arg) > 0 && arg[0] == '(' {
 		b.Open, arg = true, arg[1:]
@@ -283,9 +280,8 @@ func parseBound(arg []byte) (b zset.Bound, err error) {
 	return b, nil
 }
 
-// parseLexBound reads an end of a range of members: "-" is before and "+" after all
-// members. Otherwise it is a member after "[", or after "(" if the member itself is
-// outside.
+// parseLexBound parses a lexicographic bound: "-" or "+" for the extremes, "[member" for inclusive
+// or "(member" for exclusive.
 func parseLexBound(arg []byte) (b zset.LexBound, err error) {
 	switch {
 	case len(arg) == 0:
@@ -301,7 +297,7 @@ func parseLexBound(arg []byte) (b zset.LexBound, err error) {
 	return b, resp.ErrLexRange
 }
 
-// searchSteps is the price of finding a range of n members, besides one lookup.
+// searchSteps returns the cost of locating a range of n members, beyond one lookup.
 func (r *zrange) searchSteps(z *zset.Set, n int) int {
 	switch r.by {
 	case byScore:
@@ -312,7 +308,7 @@ func (r *zrange) searchSteps(z *zset.Set, n int) int {
 	return 0
 }
 
-// within returns the ranks of the members in the range: from up to but not including to.
+// within returns the half-open rank range [from, to) that r selects.
 func (r *zrange) within(z *zset.Set) (from, to int) {
 	switch r.by {
 	case byScore:
@@ -337,7 +333,7 @@ func (r *zrange) within(z *zset.Set) (from, to int) {
 	return int(start), int(stop) + 1
 }
 
-// limited is within after LIMIT. A range of ranks may have a LIMIT, but it has no effect.
+// limited is like within but applies LIMIT, which has no effect on rank ranges.
 func (r *zrange) limited(z *zset.Set) (from, to int) {
 	if r.by == byLex && !r.former {
 		return z.BetweenLex(&r.lexLow, &r.lexHigh, r.walk())
@@ -359,7 +355,7 @@ func (r *zrange) limited(z *zset.Set) (from, to int) {
 	return from + skip, from + skip + int(count)
 }
 
-// walk is LIMIT for a range by members.
+// walk converts LIMIT and REV for a lexicographic range.
 func (r *zrange) walk() zset.LexWalk {
 	clamp := func(n int64) int { return int(max(min(n, math.MaxInt32), -1)) }
 	return zset.LexWalk{Reverse: r.reverse, Skip: clamp(r.offset), Most: clamp(r.count)}

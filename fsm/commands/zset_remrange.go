@@ -40,19 +40,19 @@ var declZRemRangeByScore = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return zremRange(t, args, w, byScore) },
 }
 
-// deleteRanks removes the members from rank from up to but not including rank to, and pays for it.
+// deleteRanks removes the members with ranks in [from, to) and charges for it.
 func deleteRanks(t *keyspace.Txn, z *zset.Set, from, to int) {
 	size := z.Size()
 	z.DeleteRange(from, to)
 	switch {
 	case z.Small():
 		t.Spend(to/2 + size/1024)
-	case z.Len() > 0: // removing all takes constant time
+	case z.Len() > 0: // clearing the whole set takes constant time
 		t.Spend((to-from)*scoreSteps + (size-z.Size())/32)
 	}
 }
 
-// zremRange is ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX.
+// zremRange implements ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX.
 func zremRange(t *keyspace.Txn, args Args, w *resp.Writer, by rangeKind) error {
 	r := zrange{by: by}
 	if err := r.parseEnds(args[2], args[3]); err != nil {
@@ -74,7 +74,7 @@ func zremRange(t *keyspace.Txn, args Args, w *resp.Writer, by rangeKind) error {
 	}
 	if from < to {
 		deleteRanks(t, z.Set, from, to)
-		if by == byLex { // where scores differ, the range depends on the version and the encoding
+		if by == byLex { // with unequal scores, the range depends on the Redis version and encoding
 			t.Effect("ZREMRANGEBYRANK", args[1], keyspace.ZSet).Int(int64(from)).Int(int64(to - 1))
 		}
 	}

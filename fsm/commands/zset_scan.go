@@ -45,14 +45,14 @@ func cmdZScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// appendScanned appends a score as ZSCAN shows it. In a small sorted set this is how a
-// listpack stores it: a whole number is an integer. In a large one it always has 17
-// digits. Source: redis/src/db.c:scanCallback (7.2).
+// appendScanScore formats a score for ZSCAN. A small sorted set uses the listpack form, in which
+// whole numbers are integers; a large set always uses 17 digits. Source:
+// redis/src/db.c:scanCallback (7.2).
 func appendScanned(dst []byte, score float64, small, short bool) []byte {
 	const most = 1 << 62
 	switch {
 	case small && -most <= score && score <= most && score == math.Trunc(score):
-		return strconv.AppendInt(dst, int64(score), 10) // this makes 0 of -0
+		return strconv.AppendInt(dst, int64(score), 10) // turns -0 into 0
 	case small && short:
 		return decimal.AppendDouble(dst, score)
 	}
