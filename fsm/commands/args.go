@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"bytes"
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -19,6 +20,12 @@ func is(arg []byte, word string) bool {
 	return len(arg) == len(word) || arg[len(word)] == 0
 }
 
+// cutNUL truncates arg at the first NUL, as C does.
+func cutNUL(arg []byte) []byte {
+	arg, _, _ = bytes.Cut(arg, []byte{0})
+	return arg
+}
+
 func upper(c byte) byte {
 	if 'a' <= c && c <= 'z' {
 		return c - 'a' + 'A'
@@ -26,7 +33,7 @@ func upper(c byte) byte {
 	return c
 }
 
-func integer(arg []byte) (int64, error) {
+func parseInt(arg []byte) (int64, error) {
 	n, ok := decimal.ParseInt(arg)
 	if !ok {
 		return 0, resp.ErrNotInteger
@@ -35,17 +42,17 @@ func integer(arg []byte) (int64, error) {
 }
 
 // parseIntMin parses an integer no smaller than lo. It returns invalid for any other input.
-func atLeast(arg []byte, least int64, fault resp.Error) (int64, error) {
+func parseIntMin(arg []byte, lo int64, invalid resp.Error) (int64, error) {
 	n, ok := decimal.ParseInt(arg)
-	if !ok || n < least {
-		return 0, fault
+	if !ok || n < lo {
+		return 0, invalid
 	}
 	return n, nil
 }
 
 // parseDB parses the database index of COPY and MOVE.
-func database(arg []byte) (int, error) {
-	n, err := integer(arg)
+func parseDB(arg []byte) (int, error) {
+	n, err := parseInt(arg)
 	switch {
 	case err != nil:
 		return 0, err
@@ -58,7 +65,7 @@ func database(arg []byte) (int, error) {
 }
 
 // writeBool writes the integer reply 1 or 0.
-func one(w *resp.Writer, yes bool) {
+func writeBool(w *resp.Writer, yes bool) {
 	if yes {
 		w.Int(1)
 	} else {

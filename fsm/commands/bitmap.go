@@ -60,13 +60,13 @@ var declBitPos = Command{
 		Group: spec.Bitmap, Keys: spec.OneKey(spec.RO | spec.Access),
 		BlockNames: [][2]string{{"start_end_byte_or_bit", "index"}, {"end_byte_or_bit", "end_index"}},
 		Since:      "2.8.7", Cost: "O(N) with N the length of the string, or of the part that is looked at",
-		Summary: "Finds the first bit in a string that is 1, or that is 0.",
+		Summary: "Finds the first set or clear bit in a string.",
 	},
 	Read: cmdBitPos,
 }
 
 func cmdBitPos(v *keyspace.View, args Args, w *resp.Writer) error {
-	bit, err := integer(args[2])
+	bit, err := parseInt(args[2])
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func parseBitPosRange(args Args, size int) (bitRange, error) {
 	case 1:
 		args = Args{args[0], []byte("-1")}
 	case 3:
-		if _, err := integer(args[0]); err != nil {
+		if _, err := parseInt(args[0]); err != nil {
 			return bitRange{}, err
 		}
 		if _, err := unitIsBit(args[2]); err != nil {
@@ -137,7 +137,7 @@ func cmdGetBit(v *keyspace.View, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	one(w, bitAt(text, offset))
+	writeBool(w, bitAt(text, offset))
 	return nil
 }
 
@@ -151,6 +151,7 @@ var declSetBit = Command{
 	Write:   cmdSetBit,
 	Grows:   growsBySetBit,
 	Expands: growsBySetBit,
+	Effects: asVerbatim,
 }
 
 func growsBySetBit(v *keyspace.View, args Args) int64 {
@@ -185,7 +186,7 @@ func cmdSetBit(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		}
 		t.Notify(keyspace.Strings, "setbit", args[1])
 	}
-	one(w, old)
+	writeBool(w, old)
 	return nil
 }
 
@@ -214,11 +215,11 @@ type bitRange struct{ start, end int64 }
 // from the end. With strict set, two negative indexes in reverse order yield an empty range before
 // they are clamped, and the unit is not checked.
 func parseBitRange(args Args, size int, strict bool) (r bitRange, err error) {
-	start, err := integer(args[0])
+	start, err := parseInt(args[0])
 	if err != nil {
 		return r, err
 	}
-	end, err := integer(args[1])
+	end, err := parseInt(args[1])
 	if err != nil {
 		return r, err
 	}
@@ -260,7 +261,7 @@ func unitIsBit(arg []byte) (bool, error) {
 
 // eachChunk calls fn for successive chunks of the range until fn returns false. In the first and
 // last byte, bits outside the range are set to other. at is the index of the chunk's first bit.
-func eachPiece(text keyspace.Text, r bitRange, other bool, fn func(at int64, piece []byte) bool) {
+func eachChunk(text keyspace.Text, r bitRange, other bool, fn func(at int64, chunk []byte) bool) {
 	fill := byte(0)
 	if other {
 		fill = 0xff
@@ -283,12 +284,12 @@ func eachPiece(text keyspace.Text, r bitRange, other bool, fn func(at int64, pie
 		at += 8
 	}
 	for whole := r.end &^ 7; at < whole; {
-		piece := text.Piece(int(at / 8))
-		piece = piece[:min(int64(len(piece)), (whole-at)/8)]
-		if !fn(at, piece) {
+		chunk := text.Piece(int(at / 8))
+		chunk = chunk[:min(int64(len(chunk)), (whole-at)/8)]
+		if !fn(at, chunk) {
 			return
 		}
-		at += int64(len(piece)) * 8
+		at += int64(len(chunk)) * 8
 	}
 	if at < r.end {
 		fn(at, edge(at))
@@ -296,8 +297,8 @@ func eachPiece(text keyspace.Text, r bitRange, other bool, fn func(at int64, pie
 }
 
 func countBits(text keyspace.Text, r bitRange) (n int64) {
-	eachPiece(text, r, false, func(_ int64, piece []byte) bool {
-		n += int64(bits.Count(piece))
+	eachChunk(text, r, false, func(_ int64, chunk []byte) bool {
+		n += int64(bits.Count(chunk))
 		return true
 	})
 	return n
@@ -306,8 +307,8 @@ func countBits(text keyspace.Text, r bitRange) (n int64) {
 // findBit returns the index of the first bit in r that equals set, or -1.
 func findBit(text keyspace.Text, r bitRange, set bool) int64 {
 	found := int64(-1)
-	eachPiece(text, r, !set, func(at int64, piece []byte) bool {
-		if i := bits.Find(piece, set); i >= 0 {
+	eachChunk(text, r, !set, func(at int64, chunk []byte) bool {
+		if i := bits.Find(chunk, set); i >= 0 {
 			found = at + int64(i)
 		}
 		return found < 0

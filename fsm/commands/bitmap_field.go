@@ -35,6 +35,7 @@ var declBitField = Command{
 	},
 	Grows:   growsByBitField,
 	Expands: growsByBitField,
+	Effects: asVerbatim,
 }
 
 func growsByBitField(v *keyspace.View, args Args) int64 {
@@ -161,7 +162,7 @@ func (op *fieldOp) parse(args Args) (err error) {
 		return err
 	}
 	if len(args) > 2 {
-		op.value, err = integer(args[2])
+		op.value, err = parseInt(args[2])
 	}
 	return err
 }
@@ -172,19 +173,12 @@ func parseField(arg []byte) (f bits.Field, err error) {
 		return f, resp.ErrBitfieldType
 	}
 	f.Signed = arg[0] == 'i'
-	most := int64(63)
+	maxWidth := int64(63)
 	if f.Signed {
-		most = 64
+		maxWidth = 64
 	}
-	digits := arg[1:]
-	for i, c := range digits {
-		if c == 0 {
-			digits = digits[:i]
-			break
-		}
-	}
-	width, ok := decimal.ParseInt(digits)
-	if !ok || width < 1 || width > most {
+	width, ok := decimal.ParseInt(cutNUL(arg[1:]))
+	if !ok || width < 1 || width > maxWidth {
 		return f, resp.ErrBitfieldType
 	}
 	f.Width = int(width)
@@ -196,11 +190,11 @@ func parseField(arg []byte) (f bits.Field, err error) {
 func (op *fieldOp) window(text keyspace.Text) (b [bits.Window]byte, n int) {
 	at := int(op.offset / 8)
 	for n < len(b) {
-		piece := text.Piece(at + n)
-		if len(piece) == 0 {
+		chunk := text.Piece(at + n)
+		if len(chunk) == 0 {
 			break
 		}
-		n += copy(b[n:], piece)
+		n += copy(b[n:], chunk)
 	}
 	return b, n
 }
@@ -213,11 +207,11 @@ func (op *fieldOp) get(text keyspace.Text) int64 {
 // runFieldOps executes ops in order. It first extends the string to cover the highest write, even
 // if that write later overflows.
 func runFieldOps(t *keyspace.Txn, key []byte, ops []fieldOp, w *resp.Writer) error {
-	size, look := int(highestWrite(ops)), t.String
+	size, lookup := int(highestWrite(ops)), t.String
 	if size == 0 { // read-only call
-		look = t.View.String
+		lookup = t.View.String
 	}
-	text, _, err := look(key)
+	text, _, err := lookup(key)
 	if err != nil {
 		return err
 	}

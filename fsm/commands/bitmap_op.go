@@ -13,7 +13,7 @@ var declBitOp = Command{
 		Group: spec.Bitmap, Flags: spec.DenyOOM,
 		Keys:  []spec.KeySpec{spec.KeyAt(2, spec.OW|spec.Update), {Flags: spec.RO | spec.Access, Index: 3, Last: -1, Step: 1}},
 		Since: "2.6.0", Cost: "O(N) with N the length of all strings together",
-		Summary: "Stores the bitwise AND, OR or XOR of several strings, or the NOT of one.",
+		Summary: "Stores the result of a bitwise AND, OR, XOR or NOT of strings.",
 	},
 	Write: cmdBitOp,
 	Grows: func(v *keyspace.View, args Args) int64 {
@@ -26,6 +26,8 @@ var declBitOp = Command{
 		}
 		return stringCost(int64(longest))
 	},
+	Effects:     asVerbatim,
+	LegacySteps: legacyTotal,
 }
 
 func cmdBitOp(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -69,18 +71,18 @@ func parseBitOp(args Args) (bits.Op, error) {
 
 // combine applies op to texts chunk by chunk. Shorter texts are zero-padded to size.
 func combine(op bits.Op, texts []keyspace.Text, size int) *keyspace.LongString {
-	const most = 64 << 10
+	const chunkSize = 64 << 10
 	result := keyspace.NewLongString(size)
-	sum, next := make([]byte, min(size, most)), make([]byte, min(size, most))
-	for at := 0; at < size; at += most {
-		sum = sum[:min(most, size-at)]
+	sum, next := make([]byte, min(size, chunkSize)), make([]byte, min(size, chunkSize))
+	for at := 0; at < size; at += chunkSize {
+		sum = sum[:min(chunkSize, size-at)]
 		next = next[:len(sum)]
-		copyPiece(sum, texts[0], at)
+		copyPadded(sum, texts[0], at)
 		if op == bits.Not {
 			bits.Combine(op, sum, sum)
 		}
 		for _, text := range texts[1:] {
-			copyPiece(next, text, at)
+			copyPadded(next, text, at)
 			bits.Combine(op, sum, next)
 		}
 		result.Append(sum)
@@ -89,10 +91,10 @@ func combine(op bits.Op, texts []keyspace.Text, size int) *keyspace.LongString {
 }
 
 // copyPadded fills dst from text, starting at offset at, and zeroes the remainder.
-func copyPiece(dst []byte, text keyspace.Text, at int) {
+func copyPadded(dst []byte, text keyspace.Text, at int) {
 	n := 0
-	for piece := text.Piece(at); n < len(dst) && len(piece) > 0; piece = text.Piece(at + n) {
-		n += copy(dst[n:], piece)
+	for chunk := text.Piece(at); n < len(dst) && len(chunk) > 0; chunk = text.Piece(at + n) {
+		n += copy(dst[n:], chunk)
 	}
 	clear(dst[n:])
 }

@@ -24,7 +24,7 @@ func length[V keyspace.Collection](v *keyspace.View, args Args, w *resp.Writer) 
 func deleteMembers[V interface {
 	keyspace.Collection
 	Delete(member []byte) bool
-}](did event, lookupPrice, changePrice func(V) int) func(*keyspace.Txn, Args, *resp.Writer) error {
+}](ev event, lookupCost, changeCost func(V) int) func(*keyspace.Txn, Args, *resp.Writer) error {
 	return func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		c, ok, err := keyspace.Edit[V](t, args[1])
 		if err != nil {
@@ -35,13 +35,13 @@ func deleteMembers[V interface {
 			if !ok {
 				break
 			}
-			t.Spend(lookupPrice(c))
+			t.Spend(lookupCost(c))
 			if c.Delete(member) {
-				t.Spend(changePrice(c) + hashSteps(member))
+				t.Spend(changeCost(c) + hashSteps(member))
 				n++
 			}
 		}
-		answerChanges(t, event{did.class, did.name, args[1]}, n, w)
+		replyChanges(t, event{ev.class, ev.name, args[1]}, n, w)
 		return nil
 	}
 }
@@ -55,13 +55,13 @@ type event struct {
 
 // markChanged records an in-place change of a value and publishes its event. An emptied collection
 // is deleted.
-func changed(t *keyspace.Txn, did event) { tell(t, did, t.Changed(did.key)) }
+func markChanged(t *keyspace.Txn, ev event) { notify(t, ev, t.Changed(ev.key)) }
 
 // notify publishes an event, followed by "del" if the change deleted the key.
-func tell(t *keyspace.Txn, did event, gone bool) {
-	t.Notify(did.class, did.name, did.key)
+func notify(t *keyspace.Txn, ev event, gone bool) {
+	t.Notify(ev.class, ev.name, ev.key)
 	if gone {
-		t.Notify(keyspace.Generic, "del", did.key)
+		t.Notify(keyspace.Generic, "del", ev.key)
 	}
 }
 
@@ -76,21 +76,21 @@ func remove(t *keyspace.Txn, key []byte) bool {
 
 // replyChanges replies with n, the number of changes, and marks the key as changed if n is
 // positive.
-func answerChanges(t *keyspace.Txn, did event, n int, w *resp.Writer) {
+func replyChanges(t *keyspace.Txn, ev event, n int, w *resp.Writer) {
 	if n > 0 {
-		changed(t, did)
+		markChanged(t, ev)
 	}
 	w.Int(int64(n))
 }
 
 // store saves result under the event's key and replies with its length. An empty result deletes the
 // key.
-func store(t *keyspace.Txn, did event, result keyspace.Collection, w *resp.Writer) {
+func store(t *keyspace.Txn, ev event, result keyspace.Collection, w *resp.Writer) {
 	if result.Len() > 0 {
-		t.Set(did.key, result, 0)
-		t.Notify(did.class, did.name, did.key)
+		t.Set(ev.key, result, 0)
+		t.Notify(ev.class, ev.name, ev.key)
 	} else {
-		remove(t, did.key)
+		remove(t, ev.key)
 	}
 	w.Int(int64(result.Len()))
 }
@@ -119,7 +119,7 @@ func startScan[V keyspace.Collection](v *keyspace.View, args Args, w *resp.Write
 
 // firstExisting returns the first key that exists, with its value ready for writing. If no key
 // exists, it replies with null and ok is false.
-func firstOf[V keyspace.Collection](t *keyspace.Txn, keys Args, w *resp.Writer) (key []byte, c V, ok bool, err error) {
+func firstExisting[V keyspace.Collection](t *keyspace.Txn, keys Args, w *resp.Writer) (key []byte, c V, ok bool, err error) {
 	for _, key := range keys {
 		if c, ok, err = keyspace.Edit[V](t, key); ok || err != nil {
 			return key, c, ok, err
@@ -139,8 +139,8 @@ type popOptions struct {
 
 // parsePopOptions parses args starting at numkeys. first and last are the keywords for the two
 // ends.
-func parsePopFirst(args Args, first, last string) (o popOptions, err error) {
-	n, err := atLeast(args[0], 1, resp.ErrNumKeys)
+func parsePopOptions(args Args, first, last string) (o popOptions, err error) {
+	n, err := parseIntMin(args[0], 1, resp.ErrNumKeys)
 	switch {
 	case err != nil:
 		return o, err
@@ -157,7 +157,7 @@ func parsePopFirst(args Args, first, last string) (o popOptions, err error) {
 	case len(rest) == 1 || !is(rest[0], "COUNT"):
 		return o, resp.ErrSyntax
 	}
-	if o.count, err = atLeast(rest[1], 1, resp.ErrCount); err == nil && len(rest) > 2 {
+	if o.count, err = parseIntMin(rest[1], 1, resp.ErrCount); err == nil && len(rest) > 2 {
 		err = resp.ErrSyntax
 	}
 	return o, err

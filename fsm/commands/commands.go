@@ -4,6 +4,8 @@
 package commands
 
 import (
+	"slices"
+
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/resp"
@@ -27,6 +29,8 @@ type Command struct {
 	Read func(*keyspace.View, Args, *resp.Writer) error
 	// Write is the handler of a command that may modify the keyspace.
 	Write func(*keyspace.Txn, Args, *resp.Writer) error
+	// Effects describes how a Write command is propagated to Redis replicas.
+	Effects Effect
 	// Grows predicts how many bytes a call may add to the keyspace beyond its arguments, by copying
 	// or zero-filling. nil means none. The leader uses it to enforce maxmemory (see
 	// Machine.Growth).
@@ -37,10 +41,12 @@ type Command struct {
 	Expands func(*keyspace.View, Args) int64
 	// Steps is the cost of a Plain command, whose handler has no View to charge.
 	Steps int
+	// LegacySteps, if set, estimates the cost of a call in cluster versions before feature.Prices.
+	LegacySteps func(*Command, *keyspace.View, Args) int
 	// Waits returns what a blocking call waits for when it finds no data. ok is false if the call
 	// would not block, for example because its arguments are invalid. It is nil for non-blocking
 	// commands.
-	Waits func(args Args, longest int64) (w Wait, ok bool)
+	Waits func(args Args, maxTimeout int64) (w Wait, ok bool)
 	// Plain is the handler of a command that uses no keys. All generates the handlers of HELP
 	// subcommands.
 	Plain func(Args, *resp.Writer) error
@@ -62,14 +68,11 @@ type Command struct {
 
 // All returns all data commands, with Kind, Container and Subcommands set.
 func All() []Command {
-	var all []Command
-	for _, group := range [][]Command{
-		stringCommands(), hashCommands(), listCommands(), setCommands(), zsetCommands(), from(3, streamCommands()), geoCommands(), bitmapCommands(),
-		hyperLogLogCommands(), genericCommands(), serverCommands(), scriptingCommands(), functionCommands(), debugCommands(), onceCommands(),
-		importCommands(),
-	} {
-		all = append(all, group...)
-	}
+	all := slices.Concat(
+		stringCommands(), hashCommands(), listCommands(), setCommands(), zsetCommands(), from(3, streamCommands()),
+		geoCommands(), bitmapCommands(), hyperLogLogCommands(), genericCommands(), serverCommands(),
+		scriptingCommands(), functionCommands(), debugCommands(), dedupCommands(), importCommands(),
+	)
 	for i := range all {
 		all[i].complete()
 	}
@@ -82,6 +85,14 @@ func from(version uint64, list []Command) []Command {
 		list[i].From = version
 	}
 	return list
+}
+
+// helpSubcommand declares the HELP subcommand of a container.
+func helpSubcommand(group spec.Group, since string) Command {
+	return Command{Command: spec.Command{
+		Name: "HELP", Group: group, Flags: spec.Loading | spec.Stale,
+		Since: since, Cost: "O(1)", Summary: "Lists the subcommands.",
+	}}
 }
 
 // complete fills in the fields that derive from the handler.
@@ -100,7 +111,7 @@ func (c *Command) complete() {
 		before.complete()
 		c.Before = &before
 	}
-	c.Sub = append([]Command(nil), c.Sub...) // copy, because All may be called again
+	c.Sub = slices.Clone(c.Sub) // copy, because All may be called again
 	for i := range c.Sub {
 		sub := &c.Sub[i]
 		sub.Container = c.Name

@@ -19,16 +19,16 @@ var declDebug = Command{
 		Name: "DEBUG", Syntax: "<DIGEST | DIGEST-VALUE [key [key ...]] | HTSTATS index | HTSTATS-KEY key | OBJECT key | SDSLEN key>", Group: spec.Server,
 		Flags: spec.Admin | spec.NoScript | spec.Loading | spec.Stale,
 		Since: "1.0.0", Cost: "Depends on the subcommand.",
-		Summary: "Holds what looks inside the server.",
+		Summary: "Inspects server internals.",
 	},
 	Read: cmdDebug,
 }
 
 // debugSubcommands lists the subcommands with the number of arguments that follow the name.
-var debugging = []struct {
-	name        string
-	least, most int
-	read        func(*keyspace.View, Args, *resp.Writer) error
+var debugSubcommands = []struct {
+	name             string
+	minArgs, maxArgs int
+	read             func(*keyspace.View, Args, *resp.Writer) error
 }{
 	{"DIGEST", 0, 0, debugDigest},
 	{"DIGEST-VALUE", 0, 1 << 20, debugDigestValue},
@@ -39,9 +39,9 @@ var debugging = []struct {
 }
 
 func cmdDebug(v *keyspace.View, args Args, w *resp.Writer) error {
-	for i := range debugging {
-		d := &debugging[i]
-		if n := len(args) - 2; is(args[1], d.name) && d.least <= n && n <= d.most {
+	for i := range debugSubcommands {
+		d := &debugSubcommands[i]
+		if n := len(args) - 2; is(args[1], d.name) && d.minArgs <= n && n <= d.maxArgs {
 			return d.read(v, args, w)
 		}
 	}
@@ -58,7 +58,7 @@ func debugObject(v *keyspace.View, args Args, w *resp.Writer) error {
 	const clockBits = 24
 	form := encoding(v, e)
 	line := fmt.Sprintf("Value at:0x0 refcount:%d encoding:%s serializedlength:%d lru:%d lru_seconds_idle:0",
-		references(e), form, serializedLength(v, args[2], e), v.Wall()/1000&(1<<clockBits-1))
+		refCount(e), form, serializedLength(v, args[2], e), v.Wall()/1000&(1<<clockBits-1))
 	if l, isList := e.Value().(keyspace.ListValue); isList && form == e.Encoding() {
 		fill := v.Limits().ListNode
 		nodes, size := rdb.ListNodes(fill, func(fn func(element []byte) bool) { l.Ascend(0, fn) })
@@ -72,7 +72,7 @@ func debugObject(v *keyspace.View, args Args, w *resp.Writer) error {
 // serializedLength returns the length of the DUMP payload without its type, version and checksum.
 func serializedLength(v *keyspace.View, key []byte, e keyspace.Entry) int {
 	const around = 1 + 2 + 8
-	return len(dumped(v, key, e)) - around
+	return len(dumpPayload(v, key, e)) - around
 }
 
 // debugString implements DEBUG SDSLEN. The key and value sizes add up to the reply of MEMORY USAGE.
@@ -94,7 +94,7 @@ func debugString(v *keyspace.View, args Args, w *resp.Writer) error {
 // debugTable implements DEBUG HTSTATS. Keys live in a tree without slots or chains, so it reports
 // only key counts.
 func debugTable(v *keyspace.View, args Args, w *resp.Writer) error {
-	db, err := integer(args[2])
+	db, err := parseInt(args[2])
 	switch {
 	case err != nil:
 		return err

@@ -45,7 +45,7 @@ func (d *digest) mix(b []byte) {
 // mixText is like mix for a chunked string.
 func (d *digest) mixText(t keyspace.Text) {
 	h := sha1.New()
-	t.Each(func(piece []byte) { h.Write(piece) })
+	t.Each(func(chunk []byte) { h.Write(chunk) })
 	d.xorSum([sha1.Size]byte(h.Sum(nil)))
 	*d = sha1.Sum(d[:])
 }
@@ -69,10 +69,10 @@ func debugDigest(v *keyspace.View, _ Args, w *resp.Writer) error {
 			}
 			all.mixNumber(uint32(db))
 			v.Each(func(e keyspace.Entry) bool {
-				var one digest
-				one.mix(e.Key())
-				one.value(v, e)
-				all.xor(one[:])
+				var part digest
+				part.mix(e.Key())
+				part.value(v, e)
+				all.xor(part[:])
 				return true
 			})
 		})
@@ -85,11 +85,11 @@ func debugDigest(v *keyspace.View, _ Args, w *resp.Writer) error {
 func debugDigestValue(v *keyspace.View, args Args, w *resp.Writer) error {
 	w.Array(len(args) - 2)
 	for _, key := range args[2:] {
-		var one digest
+		var part digest
 		if e, ok := v.Peek(key); ok {
-			one.value(v, e)
+			part.value(v, e)
 		}
-		w.Simple(one.String())
+		w.Simple(part.String())
 	}
 	return nil
 }
@@ -112,10 +112,10 @@ func (d *digest) value(v *keyspace.View, e keyspace.Entry) {
 		})
 	case keyspace.ZSetValue:
 		value.Each(func(member []byte, score float64) bool {
-			var one digest
-			one.mix(member)
-			one.mix(decimal.AppendShortest(nil, score))
-			d.xor(one[:])
+			var part digest
+			part.mix(member)
+			part.mix(decimal.AppendShortest(nil, score))
+			d.xor(part[:])
 			return true
 		})
 	case keyspace.StreamValue:
@@ -132,13 +132,13 @@ func (d *digest) value(v *keyspace.View, e keyspace.Entry) {
 func (d *digest) hash(v *keyspace.View, key []byte) {
 	h, _ := keyspace.FindHash(v, key)
 	h.Each(func(f hash.Field) {
-		var one digest
-		one.mix(f.Name)
-		one.mix(f.Value)
+		var part digest
+		part.mix(f.Name)
+		part.mix(f.Value)
 		if f.Expires != 0 { // as in Redis 7.4
-			one.xor([]byte("!!hexpire!!"))
+			part.xor([]byte("!!hexpire!!"))
 		}
-		d.xor(one[:])
+		d.xor(part[:])
 	})
 }
 

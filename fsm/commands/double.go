@@ -10,24 +10,24 @@ import (
 
 // parseDouble parses a floating-point argument. It rejects surrounding spaces, NaN, overflow and
 // underflow to 0. Source: redis/src/util.c:string2d.
-func double(arg []byte) (float64, error) { return doubleOr(arg, resp.ErrNotFloat) }
+func parseDouble(arg []byte) (float64, error) { return parseDoubleOr(arg, resp.ErrNotFloat) }
 
 // parseDoubleOr is like parseDouble but returns invalid on failure.
-func doubleOr(arg []byte, fault resp.Error) (float64, error) {
-	if f, ok := shortDigits(arg); ok {
+func parseDoubleOr(arg []byte, invalid resp.Error) (float64, error) {
+	if f, ok := parseShortDigits(arg); ok {
 		return f, nil
 	}
-	f, n, lost := strtod(string(arg))
-	if len(arg) == 0 || isSpace(arg[0]) || n != len(arg) || lost || math.IsNaN(f) {
-		return 0, fault
+	f, n, outOfRange := strtod(string(arg))
+	if len(arg) == 0 || isSpace(arg[0]) || n != len(arg) || outOfRange || math.IsNaN(f) {
+		return 0, invalid
 	}
 	return f, nil
 }
 
 // parseShortDigits is the fast path for short unsigned integers, which convert exactly.
-func shortDigits(arg []byte) (f float64, ok bool) {
-	const most = 15 // below 2^53
-	if len(arg) == 0 || len(arg) > most {
+func parseShortDigits(arg []byte) (f float64, ok bool) {
+	const maxDigits = 15 // below 2^53
+	if len(arg) == 0 || len(arg) > maxDigits {
 		return 0, false
 	}
 	n := int64(0)
@@ -43,7 +43,7 @@ func shortDigits(arg []byte) (f float64, ok bool) {
 // strtod parses a prefix of s like C's strtod: optional spaces, then a decimal or hexadecimal
 // number, inf or nan. n is the number of bytes consumed, or 0 if there is no number. outOfRange
 // reports overflow, or underflow to 0.
-func strtod(s string) (f float64, n int, lost bool) {
+func strtod(s string) (f float64, n int, outOfRange bool) {
 	at := 0
 	for at < len(s) && isSpace(s[at]) {
 		at++

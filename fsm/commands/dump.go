@@ -11,16 +11,16 @@ import (
 )
 
 // dumpCodec converts a collection type to and from DUMP payloads.
-type dump struct {
+type dumpCodec struct {
 	kind rdb.Kind
 	// append appends the payload of the value at key, which must have the codec's type.
 	append func(v *keyspace.View, key, dst []byte) []byte
 	// make starts restoring a value. o is reused for each successive part.
-	make func(t *keyspace.Txn, o *rdb.Object) maker
+	make func(t *keyspace.Txn, o *rdb.Object) restorer
 }
 
 // restorer builds a value from the parts of a payload.
-type maker struct {
+type restorer struct {
 	// add consumes the current part. It returns false if the part is invalid, for example a
 	// duplicate member.
 	add func() bool
@@ -30,12 +30,12 @@ type maker struct {
 }
 
 // dumpCodecs is indexed by type. Strings need no codec.
-var dumps = [...]dump{
-	keyspace.Hash:   dumpHash,
-	keyspace.List:   dumpList,
-	keyspace.Set:    dumpSet,
-	keyspace.Stream: dumpStream,
-	keyspace.ZSet:   dumpZSet,
+var dumpCodecs = [...]dumpCodec{
+	keyspace.Hash:   hashCodec,
+	keyspace.List:   listCodec,
+	keyspace.Set:    setCodec,
+	keyspace.Stream: streamCodec,
+	keyspace.ZSet:   zsetCodec,
 }
 
 var declDump = Command{
@@ -44,10 +44,11 @@ var declDump = Command{
 		Group: spec.Generic, Keys: spec.OneKey(spec.RO | spec.Access),
 		Tips:  []string{"nondeterministic_output"},
 		Since: "2.6.0", Cost: "O(N) with N the size of the value",
-		Summary: "Returns a value in Redis's serialized form, for RESTORE here or in Redis.",
+		Summary: "Serializes a value in Redis's format, for RESTORE on RaftKV or Redis.",
 	},
-	From: 3,
-	Read: cmdDump,
+	From:        3,
+	Read:        cmdDump,
+	LegacySteps: legacyTotal,
 }
 
 func cmdDump(v *keyspace.View, args Args, w *resp.Writer) error {
@@ -60,7 +61,7 @@ func cmdDump(v *keyspace.View, args Args, w *resp.Writer) error {
 		dumpLongString(v, text, w)
 		return nil
 	}
-	payload := dumped(v, args[1], e)
+	payload := dumpPayload(v, args[1], e)
 	v.Spend(dumpSteps(e, payload))
 	w.Bulk(payload)
 	return nil
@@ -91,11 +92,11 @@ func dumpSteps(e keyspace.Entry, payload []byte) int {
 }
 
 // dumpPayload returns the DUMP payload of e.
-func dumped(v *keyspace.View, key []byte, e keyspace.Entry) []byte {
+func dumpPayload(v *keyspace.View, key []byte, e keyspace.Entry) []byte {
 	if text, isText := e.Text(); isText {
-		return rdb.AppendString(nil, whole(text))
+		return rdb.AppendString(nil, flatten(text))
 	}
-	return dumps[e.Type()].append(v, key, nil)
+	return dumpCodecs[e.Type()].append(v, key, nil)
 }
 
 const restoreSyntax = "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]"
@@ -105,12 +106,14 @@ var declRestore = Command{
 		Name: "RESTORE", Syntax: restoreSyntax,
 		Group: spec.Generic, Keys: spec.OneKey(spec.OW | spec.Update), Flags: spec.DenyOOM, Categories: spec.CatDangerous,
 		Since: "2.6.0", Cost: "O(N) with N the size of the value, O(N*log(N)) for sorted sets",
-		Summary: "Creates a key from the reply of a DUMP, also of Redis up to 8.8 and Valkey up to 9.1.",
+		Summary: "Creates a key from a DUMP payload, including payloads from Redis up to 8.8 and Valkey up to 9.1.",
 	},
-	From:    3,
-	Write:   cmdRestore,
-	Grows:   growsByRestore,
-	Expands: expandsByRestore,
+	From:        3,
+	Write:       cmdRestore,
+	Grows:       growsByRestore,
+	Expands:     expandsByRestore,
+	Effects:     asRestore,
+	LegacySteps: legacyRestore,
 }
 
 var declRestoreAsking = Command{
@@ -119,38 +122,40 @@ var declRestoreAsking = Command{
 		Group: spec.Server, Keys: spec.OneKey(spec.OW | spec.Update), Flags: spec.DenyOOM | spec.Asking,
 		Categories: spec.CatKeyspace | spec.CatDangerous, NoGroupCategory: true,
 		Since: "3.0.0", Cost: "O(N) with N the size of the value, O(N*log(N)) for sorted sets",
-		Summary: "Does the same as RESTORE. Redis's MIGRATE sends it.",
+		Summary: "Same as RESTORE. Sent by Redis's MIGRATE.",
 	},
-	From:    3,
-	Write:   cmdRestore,
-	Grows:   growsByRestore,
-	Expands: expandsByRestore,
+	From:        3,
+	Write:       cmdRestore,
+	Grows:       growsByRestore,
+	Expands:     expandsByRestore,
+	Effects:     asRestore,
+	LegacySteps: legacyRestore,
 }
 
-type restoring struct{ replace, absolute bool }
+type restoreOptions struct{ replace, absolute bool }
 
 // cmdRestore accepts but ignores IDLETIME and FREQ, because access statistics are not part of the
 // replicated state.
 func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	how, err := restoreOptions(args)
+	opts, err := parseRestoreOptions(args)
 	if err != nil {
 		return err
 	}
-	if !how.replace && t.Exists(args[1]) {
+	if !opts.replace && t.Exists(args[1]) {
 		return resp.ErrBusyKey
 	}
-	at, err := integer(args[2])
+	at, err := parseInt(args[2])
 	switch {
 	case err != nil:
 		return err
 	case at < 0:
 		return resp.ErrRestoreTTL
 	}
-	ends, gone := restoredEnd(t, at, how.absolute)
-	if !soundPayload(t.ClusterVersion, args[3]) {
+	ends, gone := restoreDeadline(t, at, opts.absolute)
+	if !validPayload(t.ClusterVersion, args[3]) {
 		return resp.ErrPayload
 	}
-	text, value, ok := restored(t, args[3])
+	text, value, ok := restoreValue(t, args[3])
 	if !ok {
 		t.Spend(copySteps(rdb.MaxUnpacked(args[3]))) // charge for decompressing the invalid part
 		return resp.ErrBadFormat
@@ -176,7 +181,7 @@ func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 
 // validPayload reports whether payload has a correct checksum and an RDB version that every node
 // can read.
-func soundPayload(clusterVersion uint64, payload []byte) bool {
+func validPayload(clusterVersion uint64, payload []byte) bool {
 	if clusterVersion < feature.Import {
 		return rdb.Check74(payload) == nil
 	}
@@ -198,7 +203,7 @@ func expandsByRestore(v *keyspace.View, args Args) (n int64) {
 			n += int64(len(b)) + minOverhead
 		}
 	}
-	valid := soundPayload(v.ClusterVersion, args[3]) && eachPart(v, args[3], func(o *rdb.Object) bool {
+	valid := validPayload(v.ClusterVersion, args[3]) && eachPart(v, args[3], func(o *rdb.Object) bool {
 		if add(o.Items); o.Kind == rdb.Stream {
 			n += streamGrowth(o.Stream) / 2
 		}
@@ -228,13 +233,13 @@ func eachPart(v *keyspace.View, payload []byte, fn func(*rdb.Object) bool) bool 
 
 // restoreDeadline converts the ttl argument to a deadline (0 for none) and reports whether it has
 // passed.
-func restoredEnd(t *keyspace.Txn, ms int64, absolute bool) (d keyspace.Deadline, gone bool) {
+func restoreDeadline(t *keyspace.Txn, ms int64, absolute bool) (d keyspace.Deadline, gone bool) {
 	switch {
 	case ms == 0:
 		return 0, false
 	case absolute:
 		d = atWall(t, ms)
-	case tooLong(t, ms): // overflow counts as expired, as in Redis
+	case ttlOverflows(t, ms): // overflow counts as expired, as in Redis
 		return 0, true
 	default:
 		d = keyspace.Deadline(t.Now() + ms)
@@ -243,8 +248,8 @@ func restoredEnd(t *keyspace.Txn, ms int64, absolute bool) (d keyspace.Deadline,
 }
 
 // restoreValue decodes the string or collection in payload.
-func restored(t *keyspace.Txn, payload []byte) (text []byte, value keyspace.Collection, ok bool) {
-	var m maker
+func restoreValue(t *keyspace.Txn, payload []byte) (text []byte, value keyspace.Collection, ok bool) {
+	var m restorer
 	ok = eachPart(&t.View, payload, func(o *rdb.Object) bool {
 		if prepay(&t.View, restoreSteps(o)) != nil {
 			return false
@@ -254,8 +259,8 @@ func restored(t *keyspace.Txn, payload []byte) (text []byte, value keyspace.Coll
 			return true
 		}
 		for i := 0; m.add == nil; i++ {
-			if dumps[i].make != nil && dumps[i].kind == o.Kind {
-				m = dumps[i].make(t, o)
+			if dumpCodecs[i].make != nil && dumpCodecs[i].kind == o.Kind {
+				m = dumpCodecs[i].make(t, o)
 			}
 		}
 		return m.add()
@@ -284,35 +289,35 @@ func restoreSteps(o *rdb.Object) (steps int) {
 	return steps
 }
 
-func restoreOptions(args Args) (how restoring, err error) {
+func parseRestoreOptions(args Args) (opts restoreOptions, err error) {
 	idle, freq := false, false
 	for i := 4; i < len(args); i++ {
 		more := i+1 < len(args)
 		switch {
 		case is(args[i], "REPLACE"):
-			how.replace = true
+			opts.replace = true
 		case is(args[i], "ABSTTL"):
-			how.absolute = true
+			opts.absolute = true
 		case is(args[i], "IDLETIME") && more && !freq:
 			i++
-			idle, err = true, bounded(args[i], math.MaxInt64, resp.ErrRestoreIdle)
+			idle, err = true, checkRange(args[i], math.MaxInt64, resp.ErrRestoreIdle)
 		case is(args[i], "FREQ") && more && !idle:
 			i++
-			freq, err = true, bounded(args[i], math.MaxUint8, resp.ErrRestoreFreq)
+			freq, err = true, checkRange(args[i], math.MaxUint8, resp.ErrRestoreFreq)
 		default:
 			err = resp.ErrSyntax
 		}
 		if err != nil {
-			return how, err
+			return opts, err
 		}
 	}
-	return how, nil
+	return opts, nil
 }
 
 // checkRange checks that arg is an integer in [0, hi].
-func bounded(arg []byte, most int64, outside resp.Error) error {
-	n, err := integer(arg)
-	if err == nil && (n < 0 || n > most) {
+func checkRange(arg []byte, hi int64, outside resp.Error) error {
+	n, err := parseInt(arg)
+	if err == nil && (n < 0 || n > hi) {
 		err = outside
 	}
 	return err
@@ -321,22 +326,22 @@ func bounded(arg []byte, most int64, outside resp.Error) error {
 // growsByRestore avoids decoding a string, whose length is in the payload header.
 func growsByRestore(v *keyspace.View, args Args) int64 {
 	if n, ok := rdb.StringLen(args[3]); ok {
-		return restoredKey + stringCost(int64(n))
+		return maxKeyOverhead + stringCost(int64(n))
 	}
 	return restoredSize(v, args[3])
 }
 
 // maxKeyOverhead bounds the memory a key uses beyond its name and members.
-const restoredKey = 256
+const maxKeyOverhead = 256
 
 // restoredSize bounds the memory of a restored collection. It must decode the payload, which does
 // not record a size, and assumes the worst-case overhead per member.
 func restoredSize(v *keyspace.View, payload []byte) int64 {
-	n := int64(restoredKey)
-	valid := soundPayload(v.ClusterVersion, payload) && eachPart(v, payload, func(o *rdb.Object) bool {
-		overhead := int64(recordMost)
+	n := int64(maxKeyOverhead)
+	valid := validPayload(v.ClusterVersion, payload) && eachPart(v, payload, func(o *rdb.Object) bool {
+		overhead := int64(maxRecordOverhead)
 		if o.Kind == rdb.List {
-			overhead = elementMost
+			overhead = maxElementOverhead
 		}
 		for _, b := range o.Items {
 			n += 2*int64(len(b)) + int64(len(b))/4 + overhead
@@ -353,7 +358,7 @@ func restoredSize(v *keyspace.View, payload []byte) int64 {
 }
 
 // maxElementOverhead bounds the per-element overhead of a list.
-const elementMost = 16
+const maxElementOverhead = 16
 
 // maxRecordOverhead bounds the per-record overhead of any table.
-const recordMost = 128
+const maxRecordOverhead = 128

@@ -37,7 +37,7 @@ type FileKey struct {
 }
 
 // maxFirstTimed caps FirstTimed, which is shown in a message.
-const firstTimed = 5
+const maxFirstTimed = 5
 
 // CountFileKeys scans all keys up front, because an RDB file records its version and sizes before
 // the keys. now is the log time.
@@ -55,8 +55,8 @@ func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
 			if isEdgeStream(it) {
 				k.EdgeStreams++
 			}
-			if h, is := it.Members.(keyspace.HashValue); is && k.timed(h) {
-				if k.TimedHashes++; k.TimedHashes <= firstTimed {
+			if h, is := it.Members.(keyspace.HashValue); is && k.hasFieldTTL(h) {
+				if k.TimedHashes++; k.TimedHashes <= maxFirstTimed {
 					k.FirstTimed = append(k.FirstTimed, FileKey{db, string(it.Key)})
 				}
 			}
@@ -135,7 +135,7 @@ func (k *FileKeys) streamTime(ms int64) int64 {
 }
 
 func (k *FileKeys) hash(f *rdb.File, key rdb.Key, h keyspace.HashValue) {
-	if k.DropFieldExpiry || !k.timed(h) {
+	if k.DropFieldExpiry || !k.hasFieldTTL(h) {
 		f.Hash(key, h.Count(k.now), func(fn func(field, value []byte) bool) {
 			h.Each(k.now, func(field hash.Field) bool { return fn(field.Name, field.Value) })
 		})
@@ -150,7 +150,7 @@ func (k *FileKeys) hash(f *rdb.File, key rdb.Key, h keyspace.HashValue) {
 }
 
 // hasFieldTTL reports whether h has a live field with an expiry time.
-func (k *FileKeys) timed(h keyspace.HashValue) bool {
+func (k *FileKeys) hasFieldTTL(h keyspace.HashValue) bool {
 	expired := h.Len() - h.Count(k.now)
 	return h.Fading() > expired
 }

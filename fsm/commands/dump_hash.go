@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
 
-var dumpHash = dump{kind: rdb.Hash, append: appendHash, make: makeHash}
+var hashCodec = dumpCodec{kind: rdb.Hash, append: appendHash, make: restoreHash}
 
 // appendHash appends the live fields. Redis before 7.4 rejects payloads with field expiry.
 func appendHash(v *keyspace.View, key, dst []byte) []byte {
@@ -34,7 +34,7 @@ func wallTime(v *keyspace.View, f hash.Field) int64 {
 	return v.ByWall(keyspace.Deadline(f.Expires))
 }
 
-func makeHash(t *keyspace.Txn, o *rdb.Object) maker {
+func restoreHash(t *keyspace.Txn, o *rdb.Object) restorer {
 	h, limits := t.NewHash(), t.Limits().Hash
 	if o.Packed {
 		limits.Value = math.MaxInt
@@ -57,5 +57,5 @@ func makeHash(t *keyspace.Txn, o *rdb.Object) maker {
 		}
 		return true
 	}
-	return maker{add, func() keyspace.Collection { return h }}
+	return restorer{add, func() keyspace.Collection { return h }}
 }

@@ -5,14 +5,14 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
 
-var dumpList = dump{kind: rdb.List, append: appendList, make: makeList}
+var listCodec = dumpCodec{kind: rdb.List, append: appendList, make: restoreList}
 
 func appendList(v *keyspace.View, key, dst []byte) []byte {
 	l, _, _ := keyspace.Find[keyspace.ListValue](v, key)
 	return rdb.AppendList(dst, v.Limits().ListNode, func(fn func(element []byte) bool) { l.Ascend(0, fn) })
 }
 
-func makeList(t *keyspace.Txn, o *rdb.Object) maker {
+func restoreList(t *keyspace.Txn, o *rdb.Object) restorer {
 	l := t.NewList()
 	add := func() bool {
 		for _, element := range o.Items {
@@ -20,5 +20,5 @@ func makeList(t *keyspace.Txn, o *rdb.Object) maker {
 		}
 		return true
 	}
-	return maker{add, func() keyspace.Collection { return l }}
+	return restorer{add, func() keyspace.Collection { return l }}
 }

@@ -7,14 +7,14 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
 
-var dumpSet = dump{kind: rdb.Set, append: appendSet, make: makeSet}
+var setCodec = dumpCodec{kind: rdb.Set, append: appendSet, make: restoreSet}
 
 func appendSet(v *keyspace.View, key, dst []byte) []byte {
 	s, _, _ := keyspace.Find[keyspace.SetValue](v, key)
 	return rdb.AppendSet(dst, s.Ints(), s.Len(), s.Each)
 }
 
-func makeSet(t *keyspace.Txn, o *rdb.Object) maker {
+func restoreSet(t *keyspace.Txn, o *rdb.Object) restorer {
 	s, limits := t.NewSet(), t.Limits().Set
 	if o.Packed { // a listpack, not an intset
 		limits.Ints, limits.Value = 0, math.MaxInt
@@ -30,5 +30,5 @@ func makeSet(t *keyspace.Txn, o *rdb.Object) maker {
 		}
 		return true
 	}
-	return maker{add, func() keyspace.Collection { return s }}
+	return restorer{add, func() keyspace.Collection { return s }}
 }

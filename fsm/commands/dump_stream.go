@@ -6,7 +6,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
 
-var dumpStream = dump{kind: rdb.Stream, append: appendStream, make: makeStream}
+var streamCodec = dumpCodec{kind: rdb.Stream, append: appendStream, make: restoreStream}
 
 func appendStream(v *keyspace.View, key, dst []byte) []byte {
 	s, _, _ := keyspace.Find[keyspace.StreamValue](v, key)
@@ -60,7 +60,7 @@ func dumpGroup(w *rdb.StreamWriter, name []byte, g *stream.Group, wall func(ms i
 	})
 }
 
-func makeStream(t *keyspace.Txn, o *rdb.Object) maker {
+func restoreStream(t *keyspace.Txn, o *rdb.Object) restorer {
 	b := t.BuildStream()
 	add := func() bool {
 		for i := range o.Stream.Nodes {
@@ -70,7 +70,7 @@ func makeStream(t *keyspace.Txn, o *rdb.Object) maker {
 		}
 		return true
 	}
-	return maker{add, func() keyspace.Collection { return finishStream(t, b, o) }}
+	return restorer{add, func() keyspace.Collection { return finishStream(t, b, o) }}
 }
 
 // finishStream restores the metadata and groups that follow the nodes.
@@ -119,7 +119,7 @@ func restoreGroup(v *keyspace.View, s *stream.Stream, g *rdb.StreamGroup) bool {
 	consumers := make([]*stream.Consumer, len(g.Consumers))
 	for i := range g.Consumers {
 		c := &g.Consumers[i]
-		if _, there := e.Consumer(c.Name); there {
+		if _, exists := e.Consumer(c.Name); exists {
 			return false
 		}
 		consumers[i] = e.Create(c.Name, fromWall(v, c.Seen))
@@ -143,18 +143,18 @@ func streamGrowth(s *rdb.StreamObject) int64 {
 	}
 	for i := range s.Nodes {
 		node := &s.Nodes[i]
-		n += recordMost
+		n += maxRecordOverhead
 		texts(node.Fields)
 		for j := range node.Entries {
-			n += recordMost
+			n += maxRecordOverhead
 			texts(node.Entries[j].Items)
 		}
 	}
 	for i := range s.Groups {
 		g := &s.Groups[i]
-		n += stream.GroupSize + recordMost + 2*int64(len(g.Name)) + stream.PendingSize*int64(len(g.Pending))
+		n += stream.GroupSize + maxRecordOverhead + 2*int64(len(g.Name)) + stream.PendingSize*int64(len(g.Pending))
 		for j := range g.Consumers {
-			n += stream.ConsumerSize + recordMost + 3*int64(len(g.Consumers[j].Name))
+			n += stream.ConsumerSize + maxRecordOverhead + 3*int64(len(g.Consumers[j].Name))
 		}
 	}
 	return n

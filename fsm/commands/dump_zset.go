@@ -7,7 +7,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
 
-var dumpZSet = dump{kind: rdb.ZSet, append: appendZSet, make: makeZSet}
+var zsetCodec = dumpCodec{kind: rdb.ZSet, append: appendZSet, make: restoreZSet}
 
 func appendZSet(v *keyspace.View, key, dst []byte) []byte {
 	z, _, _ := keyspace.Find[keyspace.ZSetValue](v, key)
@@ -19,19 +19,19 @@ func appendZSet(v *keyspace.View, key, dst []byte) []byte {
 
 // restoreZSet picks the encoding only at the end, as Redis does, because the small encoding cannot
 // store negative zero.
-func makeZSet(t *keyspace.Txn, o *rdb.Object) maker {
+func restoreZSet(t *keyspace.Txn, o *rdb.Object) restorer {
 	b, limits := t.BuildZSet(), t.Limits().ZSet
 	if o.Packed {
 		limits.Value = math.MaxInt
 	}
 	add := func() bool {
 		for i, member := range o.Items {
-			if _, there := b.Score(member); there {
+			if _, exists := b.Score(member); exists {
 				return false
 			}
 			b.Set(member, o.Scores[i])
 		}
 		return true
 	}
-	return maker{add, func() keyspace.Collection { return keyspace.ZSetValue{Set: b.Done(limits)} }}
+	return restorer{add, func() keyspace.Collection { return keyspace.ZSetValue{Set: b.Done(limits)} }}
 }

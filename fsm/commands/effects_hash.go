@@ -8,18 +8,18 @@ import (
 
 // emitFields emits the new state of the changed fields only. A replica may still hold expired
 // fields.
-func asFields(t *keyspace.Txn, args Args) {
+func emitFields(t *keyspace.Txn, args Args) {
 	key, changed := args[1], t.Effects().Fields()
 	if t.Effects().Stated() { // the key was deleted, along with its expired fields
 		return
 	}
 	e, _ := t.Get(key)
-	value, there := e.Value().(keyspace.HashValue)
-	set, times := members{t: t, name: "HSET", key: key, of: keyspace.Hash}, fieldDeadlines{t: t, key: key}
+	value, exists := e.Value().(keyspace.HashValue)
+	set, times := memberBatch{t: t, name: "HSET", key: key, typ: keyspace.Hash}, fieldDeadlines{t: t, key: key}
 	gone := make([][]byte, 0, 8)
 	for _, c := range changed {
 		f, ok := hash.Field{}, false
-		if there {
+		if exists {
 			f, ok = value.Get(c.Name, t.Logged())
 		}
 		if !ok {
@@ -30,10 +30,10 @@ func asFields(t *keyspace.Txn, args Args) {
 			set.add(f.Name, f.Value)
 		}
 		if !c.Set || f.Expires != 0 {
-			times.note(f)
+			times.add(f)
 		}
 	}
-	times.state()
+	times.emit()
 	if len(gone) > 0 {
 		t.Effect("HDEL", key, keyspace.Hash).Arg(gone...)
 	}
@@ -46,14 +46,14 @@ type fieldDeadlines struct {
 	fields []hash.Field
 }
 
-func (ft *fieldDeadlines) note(f hash.Field) {
+func (ft *fieldDeadlines) add(f hash.Field) {
 	ft.fields = append(ft.fields, hash.Field{Name: bigcopy.Clone(f.Name), Expires: f.Expires})
 }
 
-func (ft *fieldDeadlines) state() {
+func (ft *fieldDeadlines) emit() {
 	for rest := ft.fields; len(rest) > 0; {
 		n := 1
-		for n < min(len(rest), membersAtOnce) && rest[n].Expires == rest[0].Expires {
+		for n < min(len(rest), maxBatchMembers) && rest[n].Expires == rest[0].Expires {
 			n++
 		}
 		var e *keyspace.Effects

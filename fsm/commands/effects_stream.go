@@ -7,7 +7,7 @@ import (
 
 // emitXAdd emits the entry with its final ID. Trimming is emitted as an exact length, because "~"
 // depends on the node layout.
-func asXAdd(t *keyspace.Txn, args Args) {
+func emitXAdd(t *keyspace.Txn, args Args) {
 	o, n, _ := parseAddOptions(t, args[2:], true)
 	s, e := writtenStream(t, args[1]), t.Effect("XADD", args[1], keyspace.Stream)
 	if o.trims {
@@ -16,7 +16,7 @@ func asXAdd(t *keyspace.Txn, args Args) {
 	addID(e, s.Last()).Arg(args[2+n+1:]...)
 }
 
-func asXTrim(t *keyspace.Txn, args Args) {
+func emitXTrim(t *keyspace.Txn, args Args) {
 	t.Effect("XTRIM", args[1], keyspace.Stream).Word("MAXLEN").Word("=").Int(int64(writtenStream(t, args[1]).Len()))
 }
 
@@ -35,30 +35,30 @@ func addID(e *keyspace.Effects, id stream.ID) *keyspace.Effects {
 
 // consumerOp emits the effects that a consumer has on its group. Like Redis, it omits the seen
 // time.
-type consuming struct {
+type consumerOp struct {
 	t                    *keyspace.Txn
 	key, group, consumer []byte
 }
 
-func (c consuming) xgroup(sub string) *keyspace.Effects {
+func (c consumerOp) xgroup(sub string) *keyspace.Effects {
 	about := keyspace.Written{DB: c.t.DB(), Key: c.key, Type: keyspace.Stream}
 	return c.t.Effects().State(about).Word("XGROUP").Word(sub).Arg(c.key, c.group)
 }
 
-func (c consuming) created() { c.xgroup("CREATECONSUMER").Arg(c.consumer) }
+func (c consumerOp) emitCreate() { c.xgroup("CREATECONSUMER").Arg(c.consumer) }
 
 // emitSetID emits the group's read position.
-func (c consuming) advanced(g stream.Editor) {
+func (c consumerOp) emitSetID(g stream.Editor) {
 	addID(c.xgroup("SETID"), g.Last()).Word("ENTRIESREAD").Int(g.Read())
 }
 
 // emitAck emits the removal of a pending entry.
-func (c consuming) dropped(id stream.ID) {
+func (c consumerOp) emitAck(id stream.ID) {
 	addID(c.t.Effect("XACK", c.key, keyspace.Stream).Arg(c.group), id)
 }
 
 // emitClaim emits the assignment of a pending entry to the consumer.
-func (c consuming) got(p stream.Pending) {
+func (c consumerOp) emitClaim(p stream.Pending) {
 	e := c.t.Effect("XCLAIM", c.key, keyspace.Stream).Arg(c.group, c.consumer).Int(0)
 	addID(e, p.ID).Word("TIME").Int(toWall(&c.t.View, p.Time)).Word("RETRYCOUNT").Int(p.Count).Word("FORCE").Word("JUSTID")
 	e.Flush() // one call may claim millions of entries

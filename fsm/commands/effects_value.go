@@ -9,11 +9,11 @@ import (
 )
 
 // emitValues emits the full current value of every changed key.
-func asValues(t *keyspace.Txn, _ Args) {
+func emitValues(t *keyspace.Txn, _ Args) {
 	for _, w := range t.Effects().Written() {
 		in := t.TxnIn(w.DB)
 		if e, ok := in.Get(w.Key); ok {
-			stateValue(in, e)
+			emitValue(in, e)
 		} else {
 			in.Effect("DEL", w.Key, w.Type)
 		}
@@ -21,32 +21,32 @@ func asValues(t *keyspace.Txn, _ Args) {
 	}
 }
 
-func stateValue(t *keyspace.Txn, e keyspace.Entry) {
+func emitValue(t *keyspace.Txn, e keyspace.Entry) {
 	if text, isText := e.Text(); isText {
-		stateString(t, e, whole(text))
+		emitString(t, e, flatten(text))
 		return
 	}
 	if e.Type() == keyspace.Stream { // only RESTORE can rebuild a stream exactly
 		uncounted := t.View
-		stateRestore(t, e, dumped(&uncounted, e.Key(), e))
+		emitRestore(t, e, dumpPayload(&uncounted, e.Key(), e))
 		return
 	}
 	t.Effect("DEL", e.Key(), e.Type())
-	stateMembers(t, e)
+	emitMembers(t, e)
 	if e.ExpireAt() != 0 {
 		t.Effect("PEXPIREAT", e.Key(), e.Type()).Int(t.ByWall(e.ExpireAt()))
 	}
 }
 
 // emitString emits a SET of value with e's key and deadline.
-func stateString(t *keyspace.Txn, e keyspace.Entry, value []byte) {
+func emitString(t *keyspace.Txn, e keyspace.Entry, value []byte) {
 	if set := t.Effect("SET", e.Key(), keyspace.String).Arg(value); e.ExpireAt() != 0 {
 		set.Word("PXAT").Int(t.ByWall(e.ExpireAt()))
 	}
 }
 
 // emitRestore emits a RESTORE of payload with e's key and deadline.
-func stateRestore(t *keyspace.Txn, e keyspace.Entry, payload []byte) {
+func emitRestore(t *keyspace.Txn, e keyspace.Entry, payload []byte) {
 	at := int64(0)
 	if e.ExpireAt() != 0 {
 		at = t.ByWall(e.ExpireAt())
@@ -55,18 +55,18 @@ func stateRestore(t *keyspace.Txn, e keyspace.Entry, payload []byte) {
 }
 
 // flatten returns text as one slice, valid until the next write.
-func whole(text keyspace.Text) []byte {
+func flatten(text keyspace.Text) []byte {
 	if first := text.Piece(0); len(first) == text.Len() {
 		return first
 	}
 	b := make([]byte, 0, text.Len())
-	text.Each(func(piece []byte) { b = resp.AppendInSteps(b, piece) })
+	text.Each(func(chunk []byte) { b = resp.AppendInSteps(b, chunk) })
 	return b
 }
 
 // emitMembers emits the commands that build e's collection from an empty key.
-func stateMembers(t *keyspace.Txn, e keyspace.Entry) {
-	m := members{t: t, key: e.Key(), of: e.Type()}
+func emitMembers(t *keyspace.Txn, e keyspace.Entry) {
+	m := memberBatch{t: t, key: e.Key(), typ: e.Type()}
 	add := func(member []byte) bool {
 		m.add(member)
 		return true
@@ -90,43 +90,43 @@ func stateMembers(t *keyspace.Txn, e keyspace.Entry) {
 		times := fieldDeadlines{t: t, key: e.Key()}
 		value.Each(0, func(f hash.Field) bool { // include expired fields; their HDEL comes later
 			if m.add(f.Name, f.Value); f.Expires != 0 {
-				times.note(f)
+				times.add(f)
 			}
 			return true
 		})
-		times.state()
+		times.emit()
 	}
 }
 
 // memberBatch emits a variadic command. It splits the command into batches to bound memory use,
 // both here and on replicas.
-type members struct {
+type memberBatch struct {
 	t    *keyspace.Txn
 	name string
 	key  []byte
-	of   keyspace.Type
+	typ  keyspace.Type
 
 	n, bytes int // size of the current batch
 }
 
 // A batch is flushed when it reaches either limit.
 const (
-	membersAtOnce = 1024
-	bytesAtOnce   = 1 << 20
+	maxBatchMembers = 1024
+	maxBatchBytes   = 1 << 20
 )
 
 // add appends the arguments of one member.
-func (m *members) add(words ...[]byte) {
+func (m *memberBatch) add(words ...[]byte) {
 	e := m.t.Effects()
 	if e == nil {
 		return
 	}
-	if m.n == membersAtOnce || m.bytes >= bytesAtOnce {
+	if m.n == maxBatchMembers || m.bytes >= maxBatchBytes {
 		e.Flush()
 		m.n, m.bytes = 0, 0
 	}
 	if m.n++; m.n == 1 {
-		m.t.Effect(m.name, m.key, m.of)
+		m.t.Effect(m.name, m.key, m.typ)
 	}
 	for _, word := range words {
 		e.Copy(word)

@@ -42,8 +42,8 @@ func TestNewCommandsNameTheirVersion(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, fault := range unannounced(declared(All()), readReleased(t, file), version, newForms) {
-			t.Error(fault)
+		for _, invalid := range unannounced(declared(All()), readReleased(t, file), version, newForms) {
+			t.Error(invalid)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func (d declaration) from() uint64 {
 // unannounced returns the commands of now that a released program would treat
 // differently.
 func unannounced(now, released []declaration, version uint64, forms map[string]uint64) (faults []string) {
-	fault := func(format string, args ...any) { faults = append(faults, fmt.Sprintf(format, args...)) }
+	invalid := func(format string, args ...any) { faults = append(faults, fmt.Sprintf(format, args...)) }
 	then := make(map[string]declaration)
 	for _, c := range released {
 		then[c.name] = c
@@ -111,17 +111,17 @@ func unannounced(now, released []declaration, version uint64, forms map[string]u
 		delete(then, c.name)
 		switch {
 		case !known && c.from() <= version:
-			fault("%s is newer than cluster version %d: write `From: %d` into its declaration", c.name, version, version+1)
+			invalid("%s is newer than cluster version %d: write `From: %d` into its declaration", c.name, version, version+1)
 		case !known:
 		case c.since != old.since:
-			fault("%s was `%s` at cluster version %d and is `%s` now: old logs and older nodes need it as it was", c.name, old.since, version, c.since)
+			invalid("%s was `%s` at cluster version %d and is `%s` now: old logs and older nodes need it as it was", c.name, old.since, version, c.since)
 		case c.form != old.form && forms[c.name] <= version:
-			fault("%s has a new form: let its handler refuse what is new while ClusterVersion is below %d, and write `%q: %[2]d` into newForms", c.name, version+1, c.name)
+			invalid("%s has a new form: let its handler refuse what is new while ClusterVersion is below %d, and write `%q: %[2]d` into newForms", c.name, version+1, c.name)
 		}
 	}
 	for _, c := range released {
 		if _, gone := then[c.name]; gone {
-			fault("%s is gone, and was there at cluster version %d: old logs and older nodes need it", c.name, version)
+			invalid("%s is gone, and was there at cluster version %d: old logs and older nodes need it", c.name, version)
 		}
 	}
 	return faults

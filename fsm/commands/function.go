@@ -16,9 +16,9 @@ func functionCommands() []Command { return []Command{declFCall, declFCallRO, dec
 var declFCall = Command{
 	Command: spec.Command{
 		Name: "FCALL", Syntax: "function numkeys [key [key ...]] [arg [arg ...]]",
-		Group: spec.Scripting, Keys: scriptKeys(spec.RW|spec.Access|spec.Update, worstWrite), Flags: scriptFlags, Unmarked: true,
+		Group: spec.Scripting, Keys: scriptKeys(spec.RW|spec.Access|spec.Update, evalKeyNotes), Flags: scriptFlags, Unmarked: true,
 		Since: "7.0.0", Cost: "Depends on the function.",
-		Summary: "Runs a function of a library: all of it, or nothing of what it does is seen.",
+		Summary: "Runs a library function atomically.",
 	},
 	From:   feature.Blocking,
 	Script: fcall(0),
@@ -31,9 +31,9 @@ var declFCall = Command{
 var declFCallRO = Command{
 	Command: spec.Command{
 		Name: "FCALL_RO", Syntax: "function numkeys [key [key ...]] [arg [arg ...]]",
-		Group: spec.Scripting, Keys: scriptKeys(spec.RO|spec.Access, worstRead), Flags: scriptFlags,
+		Group: spec.Scripting, Keys: scriptKeys(spec.RO|spec.Access, evalROKeyNotes), Flags: scriptFlags,
 		Since: "7.0.0", Cost: "Depends on the function.",
-		Summary: "Runs a function of a library that only reads.",
+		Summary: "Runs a read-only library function.",
 	},
 	From: feature.Blocking, Reads: true,
 	Script: fcall(script.NoWrites),
@@ -46,7 +46,7 @@ func fcall(flags script.Flags) func(*script.Context, Args, *resp.Writer) error {
 		if f == nil {
 			return resp.Error("ERR Function not found")
 		}
-		n, err := integer(args[2])
+		n, err := parseInt(args[2])
 		switch {
 		case err != nil:
 			return resp.Error("ERR Bad number of keys provided")
@@ -63,14 +63,14 @@ var declFunction = Command{
 	Command: spec.Command{
 		Name: "FUNCTION", Group: spec.Scripting,
 		Since: "7.0.0", Cost: "Depends on the subcommand.",
-		Summary: "Contains the commands about libraries of functions.",
+		Summary: "Manages function libraries.",
 	},
 	From: feature.Blocking,
 	Sub: []Command{
 		declFunctionDelete, declFunctionDump, declFunctionFlush, declFunctionHelp, declFunctionKill, declFunctionList,
 		declFunctionLoad, declFunctionRestore, declFunctionStats,
 	},
-	Before: &functionless,
+	Before: &functionFallback,
 }
 
 // toAllShards are the tips of subcommands that a cluster client sends to every shard.
@@ -98,7 +98,7 @@ var declFunctionDump = Command{
 	Command: spec.Command{
 		Name: "DUMP", Group: spec.Scripting, Flags: spec.NoScript, Unmarked: true,
 		Since: "7.0.0", Cost: "O(N) with N the length of all libraries.",
-		Summary: "Returns all libraries in Redis's serialized form, for FUNCTION RESTORE here or in Redis.",
+		Summary: "Serializes all libraries in Redis's format, for FUNCTION RESTORE on RaftKV or Redis.",
 	},
 	Reads: true,
 	Script: func(c *script.Context, _ Args, w *resp.Writer) error {
@@ -115,7 +115,7 @@ var declFunctionFlush = Command{
 		Summary: "Deletes all libraries.",
 	},
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
-		err := readFunctionFlush(args, w)
+		err := parseFunctionFlush(args, w)
 		if err == nil {
 			c.Known.Libraries = script.Libraries{}
 		}
@@ -123,7 +123,7 @@ var declFunctionFlush = Command{
 	},
 }
 
-func readFunctionFlush(args Args, w *resp.Writer) error {
+func parseFunctionFlush(args Args, w *resp.Writer) error {
 	if len(args) > 3 {
 		return resp.SubcommandSyntax(args[0], args[1])
 	}
@@ -134,19 +134,14 @@ func readFunctionFlush(args Args, w *resp.Writer) error {
 	return nil
 }
 
-var declFunctionHelp = Command{
-	Command: spec.Command{
-		Name: "HELP", Group: spec.Scripting, Flags: spec.Loading | spec.Stale,
-		Since: "7.0.0", Cost: "O(1)", Summary: "Lists the subcommands.",
-	},
-}
+var declFunctionHelp = helpSubcommand(spec.Scripting, "7.0.0")
 
 var declFunctionKill = Command{
 	Command: spec.Command{
 		Name: "KILL", Group: spec.Scripting, Flags: spec.NoScript | spec.AllowBusy,
 		Tips:  []string{"request_policy:all_shards", "response_policy:one_succeeded"},
 		Since: "7.0.0", Cost: "O(1)",
-		Summary: "Says that no function runs: one that takes too long ends by itself.",
+		Summary: "Always replies NOTBUSY, because long-running functions are stopped automatically.",
 	},
 	Plain: func(Args, *resp.Writer) error {
 		return resp.Error("NOTBUSY No scripts in execution right now.")
@@ -162,7 +157,7 @@ var declFunctionList = Command{
 	},
 	Reads: true,
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
-		pattern, code, err := readFunctionList(args)
+		pattern, code, err := parseFunctionList(args)
 		if err != nil {
 			return err
 		}
@@ -181,7 +176,7 @@ var declFunctionList = Command{
 }
 
 // parseFunctionList parses the options of FUNCTION LIST. The pattern is lower-cased.
-func readFunctionList(args Args) (pattern string, code bool, err error) {
+func parseFunctionList(args Args) (pattern string, code bool, err error) {
 	named := false
 	for i := 2; i < len(args); i++ {
 		switch {
@@ -242,7 +237,7 @@ var declFunctionLoad = Command{
 		Name: "LOAD", Syntax: "[REPLACE] function-code",
 		Group: spec.Scripting, Flags: spec.NoScript | spec.DenyOOM, Tips: toAllShards,
 		Since: "7.0.0", Cost: "O(N) with N the length of the code.",
-		Summary: "Keeps a library of functions.",
+		Summary: "Loads a function library.",
 	},
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
 		replace := false
@@ -273,7 +268,7 @@ var declFunctionRestore = Command{
 		Name: "RESTORE", Syntax: "serialized-value [FLUSH | APPEND | REPLACE]",
 		Group: spec.Scripting, Flags: spec.NoScript | spec.DenyOOM, Tips: toAllShards,
 		Since: "7.0.0", Cost: "O(N) with N the length of the libraries.",
-		Summary: "Loads the libraries in the reply of a FUNCTION DUMP, also of Redis.",
+		Summary: "Loads libraries from a FUNCTION DUMP payload of RaftKV or Redis.",
 	},
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
 		policy := restoreAppend
@@ -288,7 +283,7 @@ var declFunctionRestore = Command{
 		default:
 			return resp.Error("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
 		}
-		if !soundPayload(c.ClusterVersion, args[2]) {
+		if !validPayload(c.ClusterVersion, args[2]) {
 			return resp.ErrPayload
 		}
 		codes, err := rdb.DecodeFunctions(args[2], script.MostLibraries)
@@ -317,7 +312,7 @@ var declFunctionStats = Command{
 		Name: "STATS", Group: spec.Scripting, Flags: spec.NoScript | spec.AllowBusy, Unmarked: true,
 		Tips:  []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
 		Since: "7.0.0", Cost: "O(1)",
-		Summary: "Says how many libraries and functions there are.",
+		Summary: "Returns the number of libraries and functions.",
 	},
 	Reads: true,
 	Script: func(c *script.Context, _ Args, w *resp.Writer) error {
@@ -338,11 +333,11 @@ var declFunctionStats = Command{
 
 // functionFallback is FUNCTION for cluster versions without functions. It covers what applications
 // send even if they use none; many test suites start with FUNCTION FLUSH.
-var functionless = Command{
+var functionFallback = Command{
 	Sub: []Command{
-		{Command: declFunctionFlush.Command, Plain: func(args Args, w *resp.Writer) error { return readFunctionFlush(args, w) }},
+		{Command: declFunctionFlush.Command, Plain: func(args Args, w *resp.Writer) error { return parseFunctionFlush(args, w) }},
 		{Command: declFunctionList.Command, Plain: func(args Args, w *resp.Writer) error {
-			_, _, err := readFunctionList(args)
+			_, _, err := parseFunctionList(args)
 			w.Array(0)
 			return err
 		}},

@@ -16,7 +16,7 @@ func genericCommands() []Command {
 		// generic_expire.go
 		declExpire, declExpireAt, declExpireTime, declPersist, declPExpire,
 		declPExpireAt, declPExpireTime, declPTTL, declTTL,
-		// generic_walk.go
+		// generic_scan.go
 		declKeys, declRandomKey, declScan,
 		// generic_object.go
 		declObject,
@@ -35,8 +35,9 @@ var declCopy = Command{
 		Since: "6.2.0", Cost: "O(N) with N the size of the value",
 		Summary: "Copies a key's value and time to live to another key.",
 	},
-	Write: cmdCopy,
-	Grows: growsByCopy,
+	Write:   cmdCopy,
+	Grows:   growsByCopy,
+	Effects: asVerbatim,
 }
 
 func growsByCopy(v *keyspace.View, args Args) int64 {
@@ -57,7 +58,7 @@ func cmdCopy(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		case is(args[i], "DB") && i+1 < len(args):
 			i++
 			var err error
-			if db, err = database(args[i]); err != nil {
+			if db, err = parseDB(args[i]); err != nil {
 				return err
 			}
 		default:
@@ -67,13 +68,13 @@ func cmdCopy(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if db == t.DB() && bytes.Equal(from, to) {
 		return resp.ErrSameObject
 	}
-	_, there := t.In(db).Peek(to)
-	free := replace || !there
+	_, exists := t.In(db).Peek(to)
+	free := replace || !exists
 	done := t.View.Exists(from) && free && t.CopyTo(db, from, to)
 	if done {
 		t.NotifyIn(db, keyspace.Generic, "copy_to", to)
 	}
-	one(w, done)
+	writeBool(w, done)
 	return nil
 }
 
@@ -85,7 +86,8 @@ var declDel = Command{
 		Since: "1.0.0", Cost: "O(N) with N the number of keys",
 		Summary: "Deletes keys.",
 	},
-	Write: cmdDel,
+	Write:   cmdDel,
+	Effects: asValues,
 }
 
 func cmdDel(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -126,26 +128,27 @@ var declMove = Command{
 		Name: "MOVE", Syntax: "key db",
 		Group: spec.Generic, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.Fast,
 		Since: "1.0.0", Cost: "O(1)",
-		Summary: "Moves a key to another database, if that does not have it.",
+		Summary: "Moves a key to another database, unless it already exists there.",
 	},
-	Write: cmdMove,
+	Write:   cmdMove,
+	Effects: asVerbatim,
 }
 
 func cmdMove(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	db, err := database(args[2])
+	db, err := parseDB(args[2])
 	if err != nil {
 		return err
 	}
 	if db == t.DB() {
 		return resp.ErrSameObject
 	}
-	_, there := t.In(db).Peek(args[1])
-	done := !there && t.MoveTo(db, args[1], args[1])
+	_, exists := t.In(db).Peek(args[1])
+	done := !exists && t.MoveTo(db, args[1], args[1])
 	if done {
 		t.Notify(keyspace.Generic, "move_from", args[1])
 		t.NotifyIn(db, keyspace.Generic, "move_to", args[1])
 	}
-	one(w, done)
+	writeBool(w, done)
 	return nil
 }
 
@@ -158,9 +161,10 @@ var declRename = Command{
 			spec.KeyAt(2, spec.OW|spec.Update),
 		},
 		Since: "1.0.0", Cost: "O(1)",
-		Summary: "Renames a key, and replaces the key that had the new name.",
+		Summary: "Renames a key, overwriting the destination.",
 	},
-	Write: cmdRename,
+	Write:   cmdRename,
+	Effects: asVerbatim,
 }
 
 func cmdRename(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -190,9 +194,10 @@ var declRenameNX = Command{
 			spec.KeyAt(2, spec.OW|spec.Insert),
 		},
 		Since: "1.0.0", Cost: "O(1)",
-		Summary: "Renames a key, if no key has the new name.",
+		Summary: "Renames a key, unless the destination exists.",
 	},
-	Write: cmdRenameNX,
+	Write:   cmdRenameNX,
+	Effects: asVerbatim,
 }
 
 func cmdRenameNX(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -203,7 +208,7 @@ func cmdRenameNX(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if free {
 		rename(t, args[1], args[2])
 	}
-	one(w, free)
+	writeBool(w, free)
 	return nil
 }
 
@@ -213,7 +218,7 @@ var declTouch = Command{
 		Group: spec.Generic, Keys: spec.AllKeys(spec.RO), Flags: spec.Fast,
 		Tips:  []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 		Since: "3.2.1", Cost: "O(N) with N the number of keys",
-		Summary: "Counts how many of the given keys exist. They count as used, which eviction and OBJECT IDLETIME go by.",
+		Summary: "Counts how many of the given keys exist. Updates their access time for eviction and OBJECT IDLETIME.",
 	},
 	Read: cmdExists,
 }
@@ -245,5 +250,6 @@ var declUnlink = Command{
 		Since: "4.0.0", Cost: "O(N) with N the number of keys",
 		Summary: "Deletes keys, as DEL does; both free memory in the background.",
 	},
-	Write: cmdDel,
+	Write:   cmdDel,
+	Effects: asValues,
 }

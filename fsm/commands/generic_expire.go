@@ -16,8 +16,9 @@ var declExpire = Command{
 		Summary: "Sets a key's time to live in seconds.",
 	},
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
-		return expire(t, args, lifetime{unit: 1000, relative: true}, w)
+		return expire(t, args, expiryArg{unit: 1000, relative: true}, w)
 	},
+	Effects: asDeadline,
 }
 
 var declExpireAt = Command{
@@ -28,8 +29,9 @@ var declExpireAt = Command{
 		Summary: "Sets the Unix time in seconds at which a key expires.",
 	},
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
-		return expire(t, args, lifetime{unit: 1000}, w)
+		return expire(t, args, expiryArg{unit: 1000}, w)
 	},
+	Effects: asDeadline,
 }
 
 var declExpireTime = Command{
@@ -40,7 +42,7 @@ var declExpireTime = Command{
 		Summary: "Returns the Unix time in seconds at which a key expires.",
 	},
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
-		w.Int(lifeLeft(v, args[1], func(d keyspace.Deadline) int64 { return seconds(v.ByWall(d)) }))
+		w.Int(ttlReply(v, args[1], func(d keyspace.Deadline) int64 { return seconds(v.ByWall(d)) }))
 		return nil
 	},
 }
@@ -50,13 +52,14 @@ var declPersist = Command{
 		Name: "PERSIST", Syntax: "key",
 		Group: spec.Generic, Keys: spec.OneKey(spec.RW | spec.Update), Flags: spec.Fast,
 		Since: "2.2.0", Cost: "O(1)",
-		Summary: "Removes a key's expiry, so that it stays.",
+		Summary: "Removes a key's expiry.",
 	},
-	Write: cmdPersist,
+	Write:   cmdPersist,
+	Effects: asDeadline,
 }
 
 func cmdPersist(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	one(w, persist(t, args[1]))
+	writeBool(w, persist(t, args[1]))
 	return nil
 }
 
@@ -88,8 +91,9 @@ var declPExpire = Command{
 		Summary: "Sets a key's time to live in milliseconds.",
 	},
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
-		return expire(t, args, lifetime{unit: 1, relative: true}, w)
+		return expire(t, args, expiryArg{unit: 1, relative: true}, w)
 	},
+	Effects: asDeadline,
 }
 
 var declPExpireAt = Command{
@@ -100,8 +104,9 @@ var declPExpireAt = Command{
 		Summary: "Sets the Unix time in milliseconds at which a key expires.",
 	},
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
-		return expire(t, args, lifetime{unit: 1}, w)
+		return expire(t, args, expiryArg{unit: 1}, w)
 	},
+	Effects: asDeadline,
 }
 
 var declPExpireTime = Command{
@@ -112,7 +117,7 @@ var declPExpireTime = Command{
 		Summary: "Returns the Unix time in milliseconds at which a key expires.",
 	},
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
-		w.Int(lifeLeft(v, args[1], v.ByWall))
+		w.Int(ttlReply(v, args[1], v.ByWall))
 		return nil
 	},
 }
@@ -123,10 +128,10 @@ var declPTTL = Command{
 		Group: spec.Generic, Keys: spec.OneKey(spec.RO | spec.Access), Flags: spec.Fast,
 		Tips:  []string{"nondeterministic_output"},
 		Since: "2.6.0", Cost: "O(1)",
-		Summary: "Returns how many milliseconds a key has left to live.",
+		Summary: "Returns a key's remaining time to live in milliseconds.",
 	},
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
-		w.Int(lifeLeft(v, args[1], func(d keyspace.Deadline) int64 { return max(0, v.ByLog(d)-v.Now()) }))
+		w.Int(ttlReply(v, args[1], func(d keyspace.Deadline) int64 { return max(0, v.ByLog(d)-v.Now()) }))
 		return nil
 	},
 }
@@ -137,10 +142,10 @@ var declTTL = Command{
 		Group: spec.Generic, Keys: spec.OneKey(spec.RO | spec.Access), Flags: spec.Fast,
 		Tips:  []string{"nondeterministic_output"},
 		Since: "1.0.0", Cost: "O(1)",
-		Summary: "Returns how many seconds a key has left to live.",
+		Summary: "Returns a key's remaining time to live in seconds.",
 	},
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
-		w.Int(lifeLeft(v, args[1], func(d keyspace.Deadline) int64 { return seconds(max(0, v.ByLog(d)-v.Now())) }))
+		w.Int(ttlReply(v, args[1], func(d keyspace.Deadline) int64 { return seconds(max(0, v.ByLog(d)-v.Now())) }))
 		return nil
 	},
 }
@@ -150,7 +155,7 @@ func seconds(ms int64) int64 { return int64((uint64(ms) + 500) / 1000) }
 
 // ttlReply returns -2 for a missing key, -1 for a key without expiry, and otherwise the deadline
 // converted by show.
-func lifeLeft(v *keyspace.View, key []byte, show func(keyspace.Deadline) int64) int64 {
+func ttlReply(v *keyspace.View, key []byte, show func(keyspace.Deadline) int64) int64 {
 	e, ok := v.Get(key)
 	switch {
 	case !ok:
@@ -162,25 +167,25 @@ func lifeLeft(v *keyspace.View, key []byte, show func(keyspace.Deadline) int64) 
 }
 
 // expire implements EXPIRE, PEXPIRE, EXPIREAT and PEXPIREAT.
-func expire(t *keyspace.Txn, args Args, life lifetime, w *resp.Writer) error {
+func expire(t *keyspace.Txn, args Args, expiry expiryArg, w *resp.Writer) error {
 	cond, err := parseExpireCondition(args[3:])
 	if err != nil {
 		return err
 	}
-	n, err := integer(args[2])
+	n, err := parseInt(args[2])
 	if err != nil {
 		return err
 	}
 	// Negative times are valid: they are in the past, so the key is deleted.
-	if n > math.MaxInt64/life.unit || n < math.MinInt64/life.unit {
+	if n > math.MaxInt64/expiry.unit || n < math.MinInt64/expiry.unit {
 		return resp.InvalidExpire(string(args[0]))
 	}
-	n *= life.unit
+	n *= expiry.unit
 	d, at := keyspace.Deadline(0), n // log time; a value <= 0 is in the past on any clock
 	switch {
-	case life.relative && tooLong(t, n):
+	case expiry.relative && ttlOverflows(t, n):
 		return resp.InvalidExpire(string(args[0]))
-	case life.relative:
+	case expiry.relative:
 		at += t.Now()
 		d = keyspace.Deadline(at)
 	case n > 0:
@@ -215,7 +220,7 @@ func parseExpireCondition(args Args) (c expireCondition, err error) {
 		case is(arg, "LT"):
 			c.lt = true
 		default:
-			return c, unsupportedOption(arg)
+			return c, resp.Error("ERR Unsupported option " + string(cutNUL(arg)))
 		}
 	}
 	switch {
@@ -225,17 +230,6 @@ func parseExpireCondition(args Args) (c expireCondition, err error) {
 		return c, resp.ErrExpireGTLT
 	}
 	return c, nil
-}
-
-// unsupportedOption returns the error for an unknown option, truncated at a NUL as in Redis.
-func unsupportedOption(arg []byte) resp.Error {
-	for i, c := range arg {
-		if c == 0 {
-			arg = arg[:i]
-			break
-		}
-	}
-	return resp.Error("ERR Unsupported option " + string(arg))
 }
 
 // allows reports whether the expiry may change from old to next. An old value of 0 means no expiry

@@ -14,7 +14,7 @@ var declObject = Command{
 	Command: spec.Command{
 		Name: "OBJECT", Group: spec.Generic,
 		Since: "2.2.3", Cost: "Depends on the subcommand.",
-		Summary: "Contains the commands that show how a value is stored.",
+		Summary: "Inspects how a value is stored.",
 	},
 	Sub: []Command{declObjectEncoding, declObjectFreq, declObjectHelp, declObjectIdleTime, declObjectRefCount},
 }
@@ -28,7 +28,7 @@ var declObjectEncoding = Command{
 // depends on history (a short string is raw after APPEND); here it does not, so that all replicas
 // agree.
 func cmdObjectEncoding(v *keyspace.View, args Args, w *resp.Writer) error {
-	if e, ok := quietly(v, args[2]); ok {
+	if e, ok := getNoNotify(v, args[2]); ok {
 		w.BulkString(encoding(v, e))
 	} else {
 		w.Null()
@@ -58,13 +58,13 @@ func encoding(v *keyspace.View, e keyspace.Entry) string {
 }
 
 var declObjectFreq = Command{
-	Command: objectSpec("FREQ", "4.0.0", "Returns how often a key is used, on a logarithmic scale, if maxmemory-policy is an LFU one."),
+	Command: objectSpec("FREQ", "4.0.0", "Returns a key's logarithmic access frequency. Requires an LFU maxmemory-policy."),
 	Read:    cmdObjectFreq,
 }
 
 // cmdObjectFreq replies from this node's local access statistics.
 func cmdObjectFreq(v *keyspace.View, args Args, w *resp.Writer) error {
-	if _, ok := quietly(v, args[2]); !ok {
+	if _, ok := getNoNotify(v, args[2]); !ok {
 		w.Null()
 		return nil
 	}
@@ -77,22 +77,17 @@ func cmdObjectFreq(v *keyspace.View, args Args, w *resp.Writer) error {
 	return resp.ErrNoLFU
 }
 
-var declObjectHelp = Command{
-	Command: spec.Command{
-		Name: "HELP", Group: spec.Generic, Flags: spec.Loading | spec.Stale,
-		Since: "6.2.0", Cost: "O(1)", Summary: "Lists the subcommands.",
-	},
-}
+var declObjectHelp = helpSubcommand(spec.Generic, "6.2.0")
 
 var declObjectIdleTime = Command{
-	Command: objectSpec("IDLETIME", "2.2.3", "Returns for how many seconds a key was not used, if maxmemory-policy is an LRU one, otherwise 0."),
+	Command: objectSpec("IDLETIME", "2.2.3", "Returns the seconds since a key was last accessed under an LRU maxmemory-policy, otherwise 0."),
 	Read:    cmdObjectIdleTime,
 }
 
 // cmdObjectIdleTime replies from this node's local access statistics. Without statistics it replies
 // 0, so that clients do not delete a key that is still in use.
 func cmdObjectIdleTime(v *keyspace.View, args Args, w *resp.Writer) error {
-	if _, ok := quietly(v, args[2]); !ok {
+	if _, ok := getNoNotify(v, args[2]); !ok {
 		w.Null()
 		return nil
 	}
@@ -116,16 +111,16 @@ var declObjectRefCount = Command{
 // mimics Redis, because some clients test for that. Source: redis/src/server.h:OBJ_SHARED_INTEGERS,
 // OBJ_SHARED_REFCOUNT.
 func cmdObjectRefCount(v *keyspace.View, args Args, w *resp.Writer) error {
-	e, ok := quietly(v, args[2])
+	e, ok := getNoNotify(v, args[2])
 	if !ok {
 		w.Null()
 		return nil
 	}
-	w.Int(references(e))
+	w.Int(refCount(e))
 	return nil
 }
 
-func references(e keyspace.Entry) int64 {
+func refCount(e keyspace.Entry) int64 {
 	if text, isText := e.Text(); isText {
 		if n, isInt := text.Int(); isInt && n >= 0 && n < 10000 {
 			return math.MaxInt32
@@ -135,11 +130,11 @@ func references(e keyspace.Entry) int64 {
 }
 
 // getNoNotify is like View.Get but does not publish a key-miss event.
-func quietly(v *keyspace.View, key []byte) (keyspace.Entry, bool) {
-	tell := v.Missed
+func getNoNotify(v *keyspace.View, key []byte) (keyspace.Entry, bool) {
+	onMiss := v.Missed
 	v.Missed = nil
 	e, ok := v.Get(key)
-	v.Missed = tell
+	v.Missed = onMiss
 	return e, ok
 }
 

@@ -29,9 +29,11 @@ var declSort = Command{
 		Since: "1.0.0", Cost: sortCost,
 		Summary: "Sorts the members of a list, set or sorted set, by their own values or by values in other keys.",
 	},
-	Write:   cmdSort,
-	Grows:   growsBySort,
-	Expands: expandsBySort,
+	Write:       cmdSort,
+	Grows:       growsBySort,
+	Expands:     expandsBySort,
+	Effects:     asValues,
+	LegacySteps: legacySort,
 }
 
 const sortCategories = spec.CatSet | spec.CatSortedSet | spec.CatList | spec.CatDangerous
@@ -112,7 +114,8 @@ var declSortRO = Command{
 		Since:       "7.0.0", Cost: sortCost,
 		Summary: "Sorts like SORT, but cannot store the result.",
 	},
-	Read: cmdSortRO,
+	Read:        cmdSortRO,
+	LegacySteps: legacySort,
 }
 
 func cmdSortRO(v *keyspace.View, args Args, w *resp.Writer) error {
@@ -129,7 +132,7 @@ func cmdSortRO(v *keyspace.View, args Args, w *resp.Writer) error {
 
 type sortOptions struct {
 	by            []byte // nil sorts by the members themselves
-	asTheyAre     bool   // BY was given a name without '*'
+	noSort        bool   // BY was given a name without '*'
 	offset, count int64  // a negative count means no limit
 	get           [][]byte
 	desc, alpha   bool
@@ -149,8 +152,8 @@ func parseSort(args Args, readOnly bool) (o sortOptions, err error) {
 		case is(arg, "ALPHA"):
 			o.alpha = true
 		case is(arg, "LIMIT") && left >= 2:
-			if o.offset, err = integer(args[i+1]); err == nil {
-				o.count, err = integer(args[i+2])
+			if o.offset, err = parseInt(args[i+1]); err == nil {
+				o.count, err = parseInt(args[i+2])
 			}
 			if err != nil {
 				return o, err
@@ -162,8 +165,8 @@ func parseSort(args Args, readOnly bool) (o sortOptions, err error) {
 		case is(arg, "BY") && left >= 1:
 			i++
 			o.by = args[i]
-			if starOf(o.by) < 0 {
-				o.asTheyAre = true
+			if starIndex(o.by) < 0 {
+				o.noSort = true
 			} else if o.patternAt == 0 {
 				o.patternAt = i - 1
 			}
@@ -181,7 +184,7 @@ func parseSort(args Args, readOnly bool) (o sortOptions, err error) {
 }
 
 // starIndex returns the index of the first '*' before any NUL, or -1.
-func starOf(pattern []byte) int {
+func starIndex(pattern []byte) int {
 	if i := bytes.IndexAny(pattern, "*\x00"); i >= 0 && pattern[i] == '*' {
 		return i
 	}
@@ -233,7 +236,7 @@ func sortable(value keyspace.Value) (s sortSource, ok bool) {
 	return sortSource{}, false
 }
 
-type sorted struct {
+type sortResult struct {
 	view  *keyspace.View
 	get   [][]byte
 	items []sortItem
@@ -248,8 +251,8 @@ type sortItem struct {
 }
 
 // sort loads and sorts the collection at key.
-func (o *sortOptions) sort(v *keyspace.View, key []byte) (*sorted, error) {
-	s := &sorted{view: v, get: o.get}
+func (o *sortOptions) sort(v *keyspace.View, key []byte) (*sortResult, error) {
+	s := &sortResult{view: v, get: o.get}
 	e, ok := v.Get(key)
 	if !ok {
 		return s, nil
@@ -258,20 +261,20 @@ func (o *sortOptions) sort(v *keyspace.View, key []byte) (*sorted, error) {
 	if !ok {
 		return nil, resp.ErrWrongType
 	}
-	if o.asTheyAre && !src.ordered && (o.storeAt > 0 || v.Scripted) { // the result must be deterministic
-		o.asTheyAre, o.alpha, o.by = false, true, nil
+	if o.noSort && !src.ordered && (o.storeAt > 0 || v.Scripted) { // the result must be deterministic
+		o.noSort, o.alpha, o.by = false, true, nil
 	}
 	from, to := o.limits(src.len)
 	if z, is := e.Value().(keyspace.ZSetValue); is {
 		v.Spend(zsetLookupSteps(z.Set))
 	}
-	if o.asTheyAre && src.ordered {
+	if o.noSort && src.ordered {
 		s.load(src, from, to-from, o.desc)
 		return s, nil
 	}
 	s.load(src, 0, src.len, false)
-	if !o.asTheyAre {
-		if err := o.weigh(s); err != nil {
+	if !o.noSort {
+		if err := o.loadSortKeys(s); err != nil {
 			return nil, err
 		}
 		o.order(s.items)
@@ -292,7 +295,7 @@ func (o *sortOptions) limits(n int) (from, to int) {
 	return int(first), int(min(first+count, size))
 }
 
-func (s *sorted) load(src sortSource, skip, n int, desc bool) {
+func (s *sortResult) load(src sortSource, skip, n int, desc bool) {
 	if n == 0 {
 		return
 	}
@@ -307,8 +310,8 @@ func (s *sorted) load(src sortSource, skip, n int, desc bool) {
 const errLongWeights resp.Error = "ERR the values to sort by are longer than 512 MB together"
 
 // loadSortKeys sets the text or score of each item. A missing score is 0.
-func (o *sortOptions) weigh(s *sorted) error {
-	var fault error
+func (o *sortOptions) loadSortKeys(s *sortResult) error {
+	var invalid error
 	total := 0
 	for i := range s.items {
 		it := &s.items[i]
@@ -329,19 +332,19 @@ func (o *sortOptions) weigh(s *sorted) error {
 		case ok:
 			s.view.Spend(lookupSteps + parseDoubleSteps(value))
 			if it.score, ok = sortScore(value); !ok {
-				fault = resp.ErrSortScores // like Redis, finish all lookups before failing
+				invalid = resp.ErrSortScores // like Redis, finish all lookups before failing
 			}
 		}
 	}
-	return fault
+	return invalid
 }
 
 // sortScore parses a number like C's strtod, allowing leading spaces and stopping at a NUL. Empty
 // text is 0.
 func sortScore(text []byte) (score float64, ok bool) {
-	score, n, lost := strtod(string(text))
+	score, n, outOfRange := strtod(string(text))
 	subnormal := score != 0 && math.Abs(score) < 0x1p-1022 // strtod reports ERANGE
-	ok = !lost && !subnormal && !math.IsNaN(score)
+	ok = !outOfRange && !subnormal && !math.IsNaN(score)
 	return score, ok && (n == len(text) || text[n] == 0)
 }
 
@@ -394,7 +397,7 @@ func boolInt(b bool) int {
 
 // each calls fn for each result value in order. found is false if a GET pattern matched nothing.
 // The total size is capped because GET can multiply the data.
-func (s *sorted) each(fn func(value []byte, there bool)) error {
+func (s *sortResult) each(fn func(value []byte, exists bool)) error {
 	total := 0
 	for i := range s.items {
 		if len(s.get) == 0 {
@@ -415,10 +418,10 @@ func (s *sorted) each(fn func(value []byte, there bool)) error {
 	return nil
 }
 
-func (s *sorted) reply(w *resp.Writer) error {
+func (s *sortResult) reply(w *resp.Writer) error {
 	w.Array(len(s.items) * max(1, len(s.get)))
-	return s.each(func(value []byte, there bool) {
-		if there {
+	return s.each(func(value []byte, exists bool) {
+		if exists {
 			w.Bulk(value)
 		} else {
 			w.Null()
@@ -434,12 +437,12 @@ func lookUpPattern(v *keyspace.View, pattern, member []byte) (value []byte, ok b
 		return member, true
 	}
 	v.Spend(len(pattern) / 8)
-	star := starOf(pattern)
+	star := starIndex(pattern)
 	if star < 0 {
 		return nil, false
 	}
 	tail, field := pattern[star+1:], []byte(nil)
-	text, _, _ := bytes.Cut(tail, []byte{0})
+	text := cutNUL(tail)
 	if arrow := bytes.Index(text, []byte("->")); arrow >= 0 && arrow+2 < len(text) {
 		tail, field = tail[:arrow], tail[arrow+2:]
 	}
@@ -459,5 +462,5 @@ func lookUpPattern(v *keyspace.View, pattern, member []byte) (value []byte, ok b
 		return nil, false
 	}
 	v.Spend(copySteps(t.Len()))
-	return whole(t), true
+	return flatten(t), true
 }

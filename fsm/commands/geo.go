@@ -35,22 +35,23 @@ var declGeoAdd = Command{
 		Summary:    "Adds members with their positions to a sorted set, or changes their positions.",
 		BlockNames: [][2]string{{"ch", "change"}},
 	},
-	Write: cmdGeoAdd,
-	Grows: growsByMembers,
+	Write:   cmdGeoAdd,
+	Grows:   growsByMembers,
+	Effects: asVerbatim,
 }
 
 func cmdGeoAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	var o zadd
 	rest := args[2:]
 	for len(rest) > 0 && (is(rest[0], "NX") || is(rest[0], "XX") || is(rest[0], "CH")) {
-		o.take(rest[0])
+		o.parseOption(rest[0])
 		rest = rest[1:]
 	}
 	if len(rest)%3 != 0 || o.nx && o.xx {
 		return resp.ErrSyntax
 	}
-	o.words, o.each = rest, 3
-	scores := make([]float64, 0, fewMembers)
+	o.words, o.stride = rest, 3
+	scores := make([]float64, 0, inlineScores)
 	for ; len(rest) > 0; rest = rest[3:] {
 		spendOnNumbers(&t.View, rest[0], rest[1])
 		p, err := parsePoint(rest)
@@ -67,17 +68,17 @@ func cmdGeoAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 
 // parsePoint parses a longitude and a latitude.
 func parsePoint(args Args) (p geo.Point, err error) {
-	if p.Longitude, err = double(args[0]); err == nil {
-		p.Latitude, err = double(args[1])
+	if p.Longitude, err = parseDouble(args[0]); err == nil {
+		p.Latitude, err = parseDouble(args[1])
 	}
 	if err == nil && !p.Valid() {
-		err = resp.Errorf("ERR invalid longitude,latitude pair %s,%s", fixed(p.Longitude, 6), fixed(p.Latitude, 6))
+		err = resp.Errorf("ERR invalid longitude,latitude pair %s,%s", formatFixed(p.Longitude, 6), formatFixed(p.Latitude, 6))
 	}
 	return p, err
 }
 
 // formatFixed formats f like C's "%.*f".
-func fixed(f float64, decimals int) string {
+func formatFixed(f float64, decimals int) string {
 	return strings.ToLower(strings.TrimPrefix(strconv.FormatFloat(f, 'f', decimals, 64), "+"))
 }
 
@@ -109,7 +110,7 @@ func cmdGeoDist(v *keyspace.View, args Args, w *resp.Writer) error {
 	a, ok1 := z.Score(args[2])
 	b, ok2 := z.Score(args[3])
 	if ok1 && ok2 {
-		w.BulkString(fixed(geo.Distance(geo.FromScore(a), geo.FromScore(b))/unit, 4))
+		w.BulkString(formatFixed(geo.Distance(geo.FromScore(a), geo.FromScore(b))/unit, 4))
 	} else {
 		w.Null()
 	}
@@ -178,7 +179,7 @@ func cmdGeoPos(v *keyspace.View, args Args, w *resp.Writer) error {
 func writePoint(w *resp.Writer, p geo.Point) {
 	w.Array(2)
 	for _, x := range [...]float64{p.Longitude, p.Latitude} {
-		text := strings.TrimSuffix(strings.TrimRight(fixed(x, 17), "0"), ".")
+		text := strings.TrimSuffix(strings.TrimRight(formatFixed(x, 17), "0"), ".")
 		if text == "-0" {
 			text = "0"
 		}

@@ -63,9 +63,9 @@ func (s *geoSearch) parse(v *keyspace.View, args Args) error {
 		options = args[5:]
 	}
 	for err == nil && len(options) > 0 {
-		var took int
-		if took, err = s.option(options); err == nil {
-			options = options[took:]
+		var consumed int
+		if consumed, err = s.option(options); err == nil {
+			options = options[consumed:]
 		}
 	}
 	if err != nil {
@@ -93,7 +93,7 @@ func (s *geoSearch) check() error {
 }
 
 // option parses one option and returns the number of arguments consumed.
-func (s *geoSearch) option(args Args) (took int, err error) {
+func (s *geoSearch) option(args Args) (consumed int, err error) {
 	old := s.form != byOptions
 	switch more := len(args) - 1; {
 	case is(args[0], "WITHDIST"):
@@ -109,7 +109,7 @@ func (s *geoSearch) option(args Args) (took int, err error) {
 	case is(args[0], "DESC"):
 		s.sort = -1
 	case is(args[0], "COUNT") && more >= 1:
-		if s.count, err = integer(args[1]); err == nil && s.count <= 0 {
+		if s.count, err = parseInt(args[1]); err == nil && s.count <= 0 {
 			err = resp.ErrGeoCount
 		}
 		return 2, err
@@ -128,7 +128,7 @@ func (s *geoSearch) option(args Args) (took int, err error) {
 }
 
 // areaOption is like option for the area options of GEOSEARCH.
-func (s *geoSearch) areaOption(args Args) (took int, err error) {
+func (s *geoSearch) areaOption(args Args) (consumed int, err error) {
 	more := len(args) - 1
 	switch {
 	case s.form != byOptions:
@@ -164,7 +164,7 @@ func (s *geoSearch) member(member []byte) error {
 
 // radius parses a radius and its unit.
 func (s *geoSearch) radius(args Args) (err error) {
-	if s.area.Radius, err = doubleOr(args[0], resp.ErrGeoRadius); err != nil {
+	if s.area.Radius, err = parseDoubleOr(args[0], resp.ErrGeoRadius); err != nil {
 		return err
 	}
 	if s.area.Radius < 0 {
@@ -176,10 +176,10 @@ func (s *geoSearch) radius(args Args) (err error) {
 
 // box parses a width, a height and their unit.
 func (s *geoSearch) box(args Args) (err error) {
-	if s.area.Width, err = doubleOr(args[0], resp.ErrGeoWidth); err != nil {
+	if s.area.Width, err = parseDoubleOr(args[0], resp.ErrGeoWidth); err != nil {
 		return err
 	}
-	if s.area.Height, err = doubleOr(args[1], resp.ErrGeoHeight); err != nil {
+	if s.area.Height, err = parseDoubleOr(args[1], resp.ErrGeoHeight); err != nil {
 		return err
 	}
 	if s.area.Width < 0 || s.area.Height < 0 {

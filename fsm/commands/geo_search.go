@@ -24,13 +24,14 @@ var declGeoRadius = Command{
 		Name: "GEORADIUS", Syntax: "key longitude latitude radius <M | KM | FT | MI> " + radiusOption + " [STORE key] [STOREDIST key]",
 		Group: spec.Geo, BlockNames: countBlock, Keys: radiusKeys(6), CallKeys: radiusCallKeys(6), Flags: spec.DenyOOM,
 		Since: "3.2.0", Cost: searchCost,
-		Summary:    "Returns or stores the members within a distance from a position.",
+		Summary:    "Returns or stores the members within a radius of a position.",
 		Deprecated: "6.2.0; `GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` argument",
 	},
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return writeSearch(t, args, w, geoSearch{form: aroundPoint})
 	},
-	Grows: func(v *keyspace.View, args Args) int64 { return growsBySources(v, args[1:2]) },
+	Grows:   func(v *keyspace.View, args Args) int64 { return growsBySources(v, args[1:2]) },
+	Effects: asValues,
 }
 
 var declGeoRadiusRO = Command{
@@ -38,7 +39,7 @@ var declGeoRadiusRO = Command{
 		Name: "GEORADIUS_RO", Syntax: "key longitude latitude radius <M | KM | FT | MI> " + radiusOption,
 		Group: spec.Geo, BlockNames: countBlock, Keys: spec.OneKey(spec.RO | spec.Access),
 		Since: "3.2.10", Cost: searchCost,
-		Summary:    "Returns the members within a distance from a position.",
+		Summary:    "Returns the members within a radius of a position.",
 		Deprecated: "6.2.0; `GEOSEARCH` with the `BYRADIUS` argument",
 	},
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
@@ -51,13 +52,14 @@ var declGeoRadiusByMember = Command{
 		Name: "GEORADIUSBYMEMBER", Syntax: "key member radius <M | KM | FT | MI> " + radiusOption + " [STORE key] [STOREDIST key]",
 		Group: spec.Geo, BlockNames: countBlock, Keys: radiusKeys(5), CallKeys: radiusCallKeys(5), Flags: spec.DenyOOM,
 		Since: "3.2.0", Cost: searchCost,
-		Summary:    "Returns or stores the members within a distance from one of them.",
+		Summary:    "Returns or stores the members within a radius of a given member.",
 		Deprecated: "6.2.0; `GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` and `FROMMEMBER` arguments",
 	},
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return writeSearch(t, args, w, geoSearch{form: aroundMember})
 	},
-	Grows: func(v *keyspace.View, args Args) int64 { return growsBySources(v, args[1:2]) },
+	Grows:   func(v *keyspace.View, args Args) int64 { return growsBySources(v, args[1:2]) },
+	Effects: asValues,
 }
 
 var declGeoRadiusByMemberRO = Command{
@@ -65,7 +67,7 @@ var declGeoRadiusByMemberRO = Command{
 		Name: "GEORADIUSBYMEMBER_RO", Syntax: "key member radius <M | KM | FT | MI> " + radiusOption,
 		Group: spec.Geo, BlockNames: countBlock, Keys: spec.OneKey(spec.RO | spec.Access),
 		Since: "3.2.10", Cost: searchCost,
-		Summary:    "Returns the members within a distance from one of them.",
+		Summary:    "Returns the members within a radius of a given member.",
 		Deprecated: "6.2.0; `GEOSEARCH` with the `BYRADIUS` and `FROMMEMBER` arguments",
 	},
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
@@ -96,7 +98,8 @@ var declGeoSearchStore = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return writeSearch(t, args[1:], w, geoSearch{form: byOptions, name: args[0], storeKey: args[1]})
 	},
-	Grows: func(v *keyspace.View, args Args) int64 { return growsBySources(v, args[2:3]) },
+	Grows:   func(v *keyspace.View, args Args) int64 { return growsBySources(v, args[2:3]) },
+	Effects: asValues,
 }
 
 var countBlock = [][2]string{{"count_any", "count"}}
@@ -160,16 +163,16 @@ func writeSearch(t *keyspace.Txn, args Args, w *resp.Writer, s geoSearch) error 
 		}
 		collectScore(&t.View, b, f.member, score)
 	}
-	did := event{keyspace.ZSets, "georadiusstore", s.storeKey}
+	ev := event{keyspace.ZSets, "georadiusstore", s.storeKey}
 	if s.form == byOptions {
-		did.name = "geosearchstore"
+		ev.name = "geosearchstore"
 	}
-	store(t, did, keyspace.ZSetValue{Set: finishZSet(&t.View, b, t.Limits().ZSet)}, w)
+	store(t, ev, keyspace.ZSetValue{Set: finishZSet(&t.View, b, t.Limits().ZSet)}, w)
 	return nil
 }
 
 // geoResult is a member matched by a search.
-type geoFound struct {
+type geoResult struct {
 	member []byte
 	score  float64
 	at     geo.Point
@@ -177,7 +180,7 @@ type geoFound struct {
 }
 
 // run returns the members in the area, in order.
-func (s *geoSearch) run(v *keyspace.View) (found []geoFound) {
+func (s *geoSearch) run(v *keyspace.View) (found []geoResult) {
 	if s.z == nil {
 		return nil
 	}
@@ -198,7 +201,7 @@ func (s *geoSearch) run(v *keyspace.View) (found []geoFound) {
 			}
 			at := geo.FromScore(score)
 			if meters, inside := s.area.Distance(at); inside {
-				found = append(found, geoFound{member, score, at, meters})
+				found = append(found, geoResult{member, score, at, meters})
 			}
 			return !s.any || int64(len(found)) < s.count
 		})
@@ -209,7 +212,7 @@ func (s *geoSearch) run(v *keyspace.View) (found []geoFound) {
 	}
 	if sort != 0 {
 		v.Spend(2 * sortSteps(len(found)))
-		slices.SortStableFunc(found, func(a, b geoFound) int { return sort * cmp.Compare(a.meters, b.meters) })
+		slices.SortStableFunc(found, func(a, b geoResult) int { return sort * cmp.Compare(a.meters, b.meters) })
 	}
 	if s.count > 0 && s.count < int64(len(found)) {
 		found = found[:s.count]
@@ -221,13 +224,8 @@ func (s *geoSearch) run(v *keyspace.View) (found []geoFound) {
 	return found
 }
 
-func (s *geoSearch) write(w *resp.Writer, found []geoFound) {
-	more := 0
-	for _, with := range [...]bool{s.withDist, s.withHash, s.withCoord} {
-		if with {
-			more++
-		}
-	}
+func (s *geoSearch) write(w *resp.Writer, found []geoResult) {
+	more := boolInt(s.withDist) + boolInt(s.withHash) + boolInt(s.withCoord)
 	w.Array(len(found))
 	for _, f := range found {
 		if more > 0 {
@@ -235,7 +233,7 @@ func (s *geoSearch) write(w *resp.Writer, found []geoFound) {
 		}
 		w.Bulk(f.member)
 		if s.withDist {
-			w.BulkString(fixed(f.meters/s.area.Unit, 4))
+			w.BulkString(formatFixed(f.meters/s.area.Unit, 4))
 		}
 		if s.withHash {
 			w.Int(int64(f.score))

@@ -14,7 +14,7 @@ func hashCommands() []Command {
 		declHMSet, declHSet, declHSetNX, declHStrLen, declHVals,
 		// hash_number.go
 		declHIncrBy, declHIncrByFloat,
-		// hash_walk.go
+		// hash_scan.go
 		declHRandField, declHScan,
 		// hash_expire.go
 		declHExpire, declHExpireAt, declHExpireTime, declHPersist, declHPExpire,
@@ -29,9 +29,10 @@ var declHDel = Command{
 		Name: "HDEL", Syntax: "key field [field ...]",
 		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Delete), Flags: spec.Fast,
 		Since: "2.0.0", Cost: "O(N) with N the number of fields to remove",
-		Summary: "Removes fields of a hash. The hash goes with its last field.",
+		Summary: "Removes fields of a hash. Deletes the key if no fields remain.",
 	},
-	Write: cmdHDel,
+	Write:   cmdHDel,
+	Effects: asFields,
 }
 
 func cmdHDel(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -46,7 +47,7 @@ func cmdHDel(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		}
 	}
 	if gone := h.Done(); n > 0 {
-		tell(t, event{keyspace.Hashes, "hdel", args[1]}, gone)
+		notify(t, event{keyspace.Hashes, "hdel", args[1]}, gone)
 	}
 	w.Int(int64(n))
 	return nil
@@ -68,7 +69,7 @@ func cmdHExists(v *keyspace.View, args Args, w *resp.Writer) error {
 		return err
 	}
 	_, ok := h.Get(args[2])
-	one(w, ok)
+	writeBool(w, ok)
 	return nil
 }
 
@@ -197,8 +198,9 @@ var declHMSet = Command{
 		Deprecated: "since 4.0.0; `HSET` with multiple field-value pairs",
 		Summary:    "Sets fields of a hash. The hash is created if needed.",
 	},
-	Write: cmdHMSet,
-	Grows: growsByEnlarging,
+	Write:   cmdHMSet,
+	Grows:   growsByHashConversion,
+	Effects: asVerbatim,
 }
 
 func cmdHMSet(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -216,8 +218,9 @@ var declHSet = Command{
 		Since: "2.0.0", Cost: "O(N) with N the number of fields to set",
 		Summary: "Sets fields of a hash. The hash is created if needed.",
 	},
-	Write: cmdHSet,
-	Grows: growsByEnlarging,
+	Write:   cmdHSet,
+	Grows:   growsByHashConversion,
+	Effects: asVerbatim,
 }
 
 func cmdHSet(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -250,7 +253,7 @@ func setFields(t *keyspace.Txn, args Args) (created int64, err error) {
 }
 
 // growsByHashConversion accounts for converting a small hash to the large encoding.
-func growsByEnlarging(v *keyspace.View, args Args) int64 {
+func growsByHashConversion(v *keyspace.View, args Args) int64 {
 	enlarging, _ := keyspace.HashGrowth(v, args[1])
 	return int64(enlarging)
 }
@@ -260,10 +263,11 @@ var declHSetNX = Command{
 		Name: "HSETNX", Syntax: "key field value",
 		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Insert), Flags: spec.DenyOOM | spec.Fast,
 		Since: "2.0.0", Cost: "O(1)",
-		Summary: "Sets a field of a hash, if the hash does not have it.",
+		Summary: "Sets a hash field, unless it already exists.",
 	},
-	Write: cmdHSetNX,
-	Grows: growsByEnlarging,
+	Write:   cmdHSetNX,
+	Grows:   growsByHashConversion,
+	Effects: asVerbatim,
 }
 
 func cmdHSetNX(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -271,13 +275,13 @@ func cmdHSetNX(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	_, there := h.Get(args[2])
-	if !there {
+	_, exists := h.Get(args[2])
+	if !exists {
 		h.Set(hash.Field{Name: args[2], Value: args[3]})
 		h.Done()
 		t.Notify(keyspace.Hashes, "hset", args[1])
 	}
-	one(w, !there)
+	writeBool(w, !exists)
 	return nil
 }
 

@@ -17,9 +17,10 @@ var declHExpire = Command{
 		Summary: "Sets the time to live of fields of a hash, in seconds.",
 	},
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
-		return expireFields(t, args, lifetime{unit: 1000, relative: true}, w)
+		return expireFields(t, args, expiryArg{unit: 1000, relative: true}, w)
 	},
-	Grows: growsByTimes,
+	Grows:   growsByFieldExpiry,
+	Effects: asFields,
 }
 
 var declHExpireAt = Command{
@@ -30,9 +31,10 @@ var declHExpireAt = Command{
 		Summary: "Sets the Unix time in seconds at which fields of a hash expire.",
 	},
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
-		return expireFields(t, args, lifetime{unit: 1000}, w)
+		return expireFields(t, args, expiryArg{unit: 1000}, w)
 	},
-	Grows: growsByTimes,
+	Grows:   growsByFieldExpiry,
+	Effects: asFields,
 }
 
 var declHExpireTime = Command{
@@ -52,9 +54,10 @@ var declHPersist = Command{
 		Name: "HPERSIST", Syntax: "key FIELDS numfields field [field ...]",
 		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Update), Flags: spec.Fast,
 		Since: "7.4.0", Cost: "O(N) with N the number of fields given",
-		Summary: "Removes the expiry of fields of a hash, so that they stay.",
+		Summary: "Removes the expiry of hash fields.",
 	},
-	Write: cmdHPersist,
+	Write:   cmdHPersist,
+	Effects: asFields,
 }
 
 func cmdHPersist(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -95,9 +98,10 @@ var declHPExpire = Command{
 		Summary: "Sets the time to live of fields of a hash, in milliseconds.",
 	},
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
-		return expireFields(t, args, lifetime{unit: 1, relative: true}, w)
+		return expireFields(t, args, expiryArg{unit: 1, relative: true}, w)
 	},
-	Grows: growsByTimes,
+	Grows:   growsByFieldExpiry,
+	Effects: asFields,
 }
 
 var declHPExpireAt = Command{
@@ -108,9 +112,10 @@ var declHPExpireAt = Command{
 		Summary: "Sets the Unix time in milliseconds at which fields of a hash expire.",
 	},
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
-		return expireFields(t, args, lifetime{unit: 1}, w)
+		return expireFields(t, args, expiryArg{unit: 1}, w)
 	},
-	Grows: growsByTimes,
+	Grows:   growsByFieldExpiry,
+	Effects: asFields,
 }
 
 var declHPExpireTime = Command{
@@ -131,7 +136,7 @@ var declHPTTL = Command{
 		Group: spec.Hash, Keys: spec.OneKey(spec.RO | spec.Access), Flags: spec.Fast,
 		Tips:  []string{"nondeterministic_output"},
 		Since: "7.4.0", Cost: "O(N) with N the number of fields given",
-		Summary: "Returns how many milliseconds fields of a hash have left to live.",
+		Summary: "Returns the remaining time to live of hash fields in milliseconds.",
 	},
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
 		return fieldTimes(v, args, w, func(d keyspace.Deadline) int64 { return v.ByLog(d) - v.Now() })
@@ -144,7 +149,7 @@ var declHTTL = Command{
 		Group: spec.Hash, Keys: spec.OneKey(spec.RO | spec.Access), Flags: spec.Fast,
 		Tips:  []string{"nondeterministic_output"},
 		Since: "7.4.0", Cost: "O(N) with N the number of fields given",
-		Summary: "Returns how many seconds fields of a hash have left to live.",
+		Summary: "Returns the remaining time to live of hash fields in seconds.",
 	},
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
 		return fieldTimes(v, args, w, func(d keyspace.Deadline) int64 { return secondsUp(v.ByLog(d) - v.Now()) })
@@ -190,7 +195,7 @@ func parseFields(args Args, bad resp.Error) (names Args, err error) {
 	if len(args) < 2 || !is(args[0], "FIELDS") {
 		return nil, resp.ErrNoFields
 	}
-	n, err := integer(args[1])
+	n, err := parseInt(args[1])
 	switch {
 	case err != nil || n < 1:
 		return nil, bad
@@ -201,12 +206,12 @@ func parseFields(args Args, bad resp.Error) (names Args, err error) {
 }
 
 // expireFields implements HEXPIRE, HPEXPIRE, HEXPIREAT and HPEXPIREAT.
-func expireFields(t *keyspace.Txn, args Args, life lifetime, w *resp.Writer) error {
+func expireFields(t *keyspace.Txn, args Args, expiry expiryArg, w *resp.Writer) error {
 	h, err := keyspace.EditHash(t, args[1])
 	if err != nil {
 		return err
 	}
-	at, err := fieldExpiry(t, args[0], args[2], life)
+	at, err := fieldExpiry(t, args[0], args[2], expiry)
 	if err != nil {
 		return err
 	}
@@ -220,7 +225,7 @@ func expireFields(t *keyspace.Txn, args Args, life lifetime, w *resp.Writer) err
 		return err
 	}
 	w.Array(len(names))
-	did := event{class: keyspace.Hashes, key: args[1]} // all fields get the same time, hence the same event
+	ev := event{class: keyspace.Hashes, key: args[1]} // all fields get the same time, hence the same event
 	for _, name := range names {
 		f, ok := h.Get(name)
 		switch {
@@ -230,16 +235,16 @@ func expireFields(t *keyspace.Txn, args Args, life lifetime, w *resp.Writer) err
 			w.Int(0)
 		case at <= t.Logged(): // includes 0, which SetExpiry would treat as no expiry
 			h.Delete(name)
-			did.name = "hdel"
+			ev.name = "hdel"
 			w.Int(2)
 		default:
 			h.SetExpiry(name, at)
-			did.name = "hexpire"
+			ev.name = "hexpire"
 			w.Int(1)
 		}
 	}
-	if gone := h.Done(); did.name != "" {
-		tell(t, did, gone)
+	if gone := h.Done(); ev.name != "" {
+		notify(t, ev, gone)
 	}
 	return nil
 }
@@ -250,18 +255,18 @@ const maxFieldTime = 1<<46 - 1
 
 // fieldExpiry converts a time argument to log time; the Unix epoch yields 0. Fields always use log
 // time, because otherwise every wall clock adjustment would reorder them.
-func fieldExpiry(t *keyspace.Txn, command, time []byte, life lifetime) (int64, error) {
-	n, err := integer(time)
+func fieldExpiry(t *keyspace.Txn, command, time []byte, expiry expiryArg) (int64, error) {
+	n, err := parseInt(time)
 	switch {
 	case err != nil:
 		return 0, err
 	case n < 0:
 		return 0, resp.ErrExpireNegative
-	case n > maxFieldTime/life.unit:
+	case n > maxFieldTime/expiry.unit:
 		return 0, resp.InvalidExpire(string(command))
 	}
-	n *= life.unit
-	if !life.relative {
+	n *= expiry.unit
+	if !expiry.relative {
 		return t.ByLog(atWall(t, n)), nil
 	}
 	if n > max(0, maxFieldTime-t.Wall()) {
@@ -271,7 +276,7 @@ func fieldExpiry(t *keyspace.Txn, command, time []byte, life lifetime) (int64, e
 }
 
 // growsByFieldExpiry accounts for adding expiry times to a hash.
-func growsByTimes(v *keyspace.View, args Args) int64 {
+func growsByFieldExpiry(v *keyspace.View, args Args) int64 {
 	_, timing := keyspace.HashGrowth(v, args[1])
 	return int64(timing)
 }

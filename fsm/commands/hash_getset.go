@@ -19,10 +19,11 @@ var declHGetDel = Command{
 		Name: "HGETDEL", Syntax: "key FIELDS numfields field [field ...]",
 		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Access | spec.Delete), Flags: spec.Fast,
 		Since: "8.0.0", Cost: "O(N) with N the number of fields given",
-		Summary: "Returns fields of a hash and removes them. The hash goes with its last field.",
+		Summary: "Returns fields of a hash and removes them. Deletes the key if no fields remain.",
 	},
-	From:  feature.Import,
-	Write: cmdHGetDel,
+	From:    feature.Import,
+	Write:   cmdHGetDel,
+	Effects: asFields,
 }
 
 func cmdHGetDel(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -47,7 +48,7 @@ func cmdHGetDel(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		removed = h.Delete(name)
 	}
 	if gone := h.Done(); removed {
-		tell(t, event{keyspace.Hashes, "hdel", args[1]}, gone)
+		notify(t, event{keyspace.Hashes, "hdel", args[1]}, gone)
 	}
 	return nil
 }
@@ -62,11 +63,12 @@ var declHGetEx = Command{
 			Flags: spec.RW | spec.Access | spec.Update, Index: 1, Step: 1, Notes: "RW and UPDATE because it changes the TTL",
 		}},
 		Since: "8.0.0", Cost: "O(N) with N the number of fields given",
-		Summary: "Returns fields of a hash, and can set or remove their expiry.",
+		Summary: "Returns hash fields and optionally sets or removes their expiry.",
 	},
-	From:  feature.Import,
-	Write: cmdHGetEx,
-	Grows: growsByTimes,
+	From:    feature.Import,
+	Write:   cmdHGetEx,
+	Grows:   growsByFieldExpiry,
+	Effects: asFields,
 }
 
 func cmdHGetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -79,7 +81,7 @@ func cmdHGetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return err
 	}
 	w.Array(len(o.fields))
-	did := event{class: keyspace.Hashes, key: args[1]}
+	ev := event{class: keyspace.Hashes, key: args[1]}
 	for _, name := range o.fields {
 		f, ok := h.Get(name)
 		if !ok {
@@ -91,17 +93,17 @@ func cmdHGetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		switch {
 		case o.persist && f.Expires != 0:
 			h.SetExpiry(name, 0)
-			did.name = "hpersist"
+			ev.name = "hpersist"
 		case o.timed && o.at <= t.Logged():
 			h.Delete(name)
-			did.name = "hdel"
+			ev.name = "hdel"
 		case o.timed:
 			h.SetExpiry(name, o.at)
-			did.name = "hexpire"
+			ev.name = "hexpire"
 		}
 	}
-	if gone := h.Done(); did.name != "" {
-		tell(t, did, gone)
+	if gone := h.Done(); ev.name != "" {
+		notify(t, ev, gone)
 	}
 	return nil
 }
@@ -113,11 +115,12 @@ var declHSetEx = Command{
 			"FIELDS numfields field value [field value ...]",
 		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Update), Flags: spec.DenyOOM | spec.Fast,
 		Since: "8.0.0", Cost: "O(N) with N the number of fields to set",
-		Summary: "Sets fields of a hash and their expiry, also only if none or all of them exist.",
+		Summary: "Sets hash fields and their expiry, optionally only if none or all of them exist.",
 	},
-	From:  feature.Import,
-	Write: cmdHSetEx,
-	Grows: growsByTimedFields,
+	From:    feature.Import,
+	Write:   cmdHSetEx,
+	Grows:   growsByTimedFields,
+	Effects: asFields,
 }
 
 // growsByTimedFields counts the arguments a second time, because a large hash stores the name of an
@@ -140,7 +143,7 @@ func cmdHSetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return err
 	}
 	for i := 0; i < len(o.fields) && (o.ifNone || o.ifAll); i += 2 {
-		if _, there := h.Get(o.fields[i]); there != o.ifAll {
+		if _, exists := h.Get(o.fields[i]); exists != o.ifAll {
 			w.Int(0)
 			return nil
 		}
@@ -178,7 +181,7 @@ func removePairs(t *keyspace.Txn, key []byte, pairs Args) error {
 	for i := 0; i < len(pairs); i += 2 {
 		h.Delete(pairs[i])
 	}
-	tell(t, event{keyspace.Hashes, "hdel", key}, h.Done())
+	notify(t, event{keyspace.Hashes, "hdel", key}, h.Done())
 	return nil
 }
 
@@ -200,7 +203,7 @@ func parseFieldOptions(t *keyspace.Txn, args Args, sets bool) (o fieldOptions, e
 	}
 	for i := 2; i < len(args); i++ {
 		word := args[i]
-		life, timed := fieldLifetime(word)
+		expiry, timed := expiryOption(word)
 		keep, persist := sets && is(word, "KEEPTTL"), !sets && is(word, "PERSIST")
 		switch {
 		case is(word, "FIELDS"):
@@ -220,7 +223,7 @@ func parseFieldOptions(t *keyspace.Txn, args Args, sets bool) (o fieldOptions, e
 			if i++; i == len(args) {
 				return o, resp.ErrNoExpireTime
 			}
-			if o.at, err = fieldExpiry(t, args[0], args[i], life); err != nil {
+			if o.at, err = fieldExpiry(t, args[0], args[i], expiry); err != nil {
 				return o, err
 			}
 			o.timed = true
@@ -243,7 +246,7 @@ func parseFieldOptions(t *keyspace.Txn, args Args, sets bool) (o fieldOptions, e
 
 // countedFields parses the arguments after FIELDS: a count, then width arguments per field.
 func countedFields(rest Args, width int) (Args, error) {
-	n, err := integer(rest[0])
+	n, err := parseInt(rest[0])
 	switch {
 	case err != nil || n < 1 || n > math.MaxInt32:
 		return nil, resp.ErrFieldsInvalid
@@ -254,16 +257,16 @@ func countedFields(rest Args, width int) (Args, error) {
 }
 
 // expiryOption returns the unit and origin of an EX, PX, EXAT or PXAT option.
-func fieldLifetime(option []byte) (life lifetime, ok bool) {
+func expiryOption(option []byte) (expiry expiryArg, ok bool) {
 	switch {
 	case is(option, "EX"):
-		return lifetime{unit: 1000, relative: true}, true
+		return expiryArg{unit: 1000, relative: true}, true
 	case is(option, "PX"):
-		return lifetime{unit: 1, relative: true}, true
+		return expiryArg{unit: 1, relative: true}, true
 	case is(option, "EXAT"):
-		return lifetime{unit: 1000}, true
+		return expiryArg{unit: 1000}, true
 	case is(option, "PXAT"):
-		return lifetime{unit: 1}, true
+		return expiryArg{unit: 1}, true
 	}
-	return life, false
+	return expiry, false
 }

@@ -18,12 +18,13 @@ var declHIncrBy = Command{
 		Since: "2.0.0", Cost: "O(1)",
 		Summary: "Adds a number to the integer in a field of a hash. A missing field counts as 0.",
 	},
-	Write: cmdHIncrBy,
-	Grows: growsByEnlarging,
+	Write:   cmdHIncrBy,
+	Grows:   growsByHashConversion,
+	Effects: asVerbatim,
 }
 
 func cmdHIncrBy(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	by, err := integer(args[3])
+	by, err := parseInt(args[3])
 	if err != nil {
 		return err
 	}
@@ -55,12 +56,13 @@ var declHIncrByFloat = Command{
 		Name: "HINCRBYFLOAT", Syntax: "key field increment",
 		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast,
 		Since: "2.6.0", Cost: "O(1)",
-		Summary: "Adds a floating-point number to the one in a field of a hash. A missing field counts as 0.",
+		Summary: "Increments a hash field by a floating-point number. A missing field counts as 0.",
 	},
 	Write: cmdHIncrByFloat,
 	Grows: func(v *keyspace.View, args Args) int64 {
-		return growsByEnlarging(v, args) + maxLongDouble + maxLongDouble/8
+		return growsByHashConversion(v, args) + maxLongDouble + maxLongDouble/8
 	},
+	Effects: asFields,
 }
 
 func cmdHIncrByFloat(t *keyspace.Txn, args Args, w *resp.Writer) error {

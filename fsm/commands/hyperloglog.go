@@ -18,8 +18,9 @@ var declPFAdd = Command{
 		Since: "2.8.9", Cost: "O(1) for each element",
 		Summary: "Adds elements to a HyperLogLog, which is created if needed.",
 	},
-	Write: cmdPFAdd,
-	Grows: growsByPFAdd,
+	Write:   cmdPFAdd,
+	Grows:   growsByPFAdd,
+	Effects: asVerbatim,
 }
 
 // growsByPFAdd returns the dense size if the HyperLogLog may become dense. Otherwise it grows by
@@ -78,7 +79,7 @@ func cmdPFAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		t.SetString(args[1], b, e.ExpireAt())
 		t.Notify(keyspace.Strings, "pfadd", args[1])
 	}
-	one(w, changed)
+	writeBool(w, changed)
 	return nil
 }
 
@@ -106,7 +107,7 @@ func addToDense(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		}
 		t.Notify(keyspace.Strings, "pfadd", args[1])
 	}
-	one(w, changed)
+	writeBool(w, changed)
 	return nil
 }
 
@@ -126,9 +127,10 @@ var declPFCount = Command{
 			Notes: "RW because it may change the internal representation of the key, and propagate to replicas",
 		}},
 		Since: "2.8.9", Cost: "O(N) with N the number of keys, some tens of microseconds for each",
-		Summary: "Estimates how many different elements were added to one or more HyperLogLogs.",
+		Summary: "Estimates how many distinct elements were added to one or more HyperLogLogs.",
 	},
-	Read: cmdPFCount,
+	Read:        cmdPFCount,
+	LegacySteps: legacyTotal,
 }
 
 func cmdPFCount(v *keyspace.View, args Args, w *resp.Writer) error {
@@ -192,8 +194,9 @@ var declPFDebug = Command{
 		Since: "2.8.9", Cost: "O(1)",
 		Summary: "Shows how a HyperLogLog is stored (GETREG, DECODE, ENCODING), or makes it dense (TODENSE).",
 	},
-	Write: cmdPFDebug,
-	Grows: func(*keyspace.View, Args) int64 { return stringCost(hll.DenseSize) },
+	Write:   cmdPFDebug,
+	Grows:   func(*keyspace.View, Args) int64 { return stringCost(hll.DenseSize) },
+	Effects: asValues,
 }
 
 func cmdPFDebug(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -234,7 +237,7 @@ func cmdPFDebug(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		if _, err = makeDense(t, args[2], b); err != nil {
 			return err
 		}
-		one(w, !dense)
+		writeBool(w, !dense)
 	default:
 		return resp.UnknownPFDebug(args[1])
 	}
@@ -273,10 +276,12 @@ var declPFMerge = Command{
 		Group: spec.HyperLogLog, Flags: spec.DenyOOM,
 		Keys:  []spec.KeySpec{spec.KeyAt(1, spec.RW|spec.Access|spec.Insert), {Flags: spec.RO | spec.Access, Index: 2, Last: -1, Step: 1}},
 		Since: "2.8.9", Cost: "O(N) with N the number of keys, some tens of microseconds for each",
-		Summary: "Adds all elements of other HyperLogLogs to one.",
+		Summary: "Merges HyperLogLogs into the destination key.",
 	},
-	Write: cmdPFMerge,
-	Grows: func(*keyspace.View, Args) int64 { return stringCost(hll.DenseSize) },
+	Write:       cmdPFMerge,
+	Grows:       func(*keyspace.View, Args) int64 { return stringCost(hll.DenseSize) },
+	Effects:     asValues,
+	LegacySteps: legacyTotal,
 }
 
 func cmdPFMerge(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -359,7 +364,7 @@ func hllBytes(v *keyspace.View, text keyspace.Text) ([]byte, error) {
 	if text.Len() > hll.DenseSize { // probably corrupt, and must be copied
 		v.Spend(copySteps(text.Len()))
 	}
-	return whole(text), nil
+	return flatten(text), nil
 }
 
 // storeHLL replaces the value of key, preserving its expiry.

@@ -23,22 +23,19 @@ func importCommands() []Command {
 	return []Command{{
 		Command: spec.Command{
 			Name: NameImport, Group: spec.RaftGroup, Since: "7.2.0", Cost: "Depends on the subcommand.",
-			Summary: "Contains the commands that raftkv import and raftkv restore send.",
+			Summary: "Internal commands sent by raftkv import and raftkv restore.",
 		},
 		From: feature.Import,
 		Sub: []Command{
 			own("CLEAR", "name owner step position databases first-slot last-slot prefix", 0,
-				"As a step of an import, removes the keys with a prefix from some slots of some databases."),
-			own("CLOSE", "name [owner]", 0, "Ends an import, wherever it stands. After the last one, clients can write again."),
-			{Command: spec.Command{
-				Name: "HELP", Group: spec.RaftGroup, Flags: spec.Loading | spec.Stale, Since: "7.2.0", Cost: "O(1)",
-				Summary: "Lists the subcommands.",
-			}},
-			own("LIST", "", 0, "Returns the imports that have not ended, with their positions."),
+				"Import step that deletes the keys with a prefix from the given slots and databases."),
+			own("CLOSE", "name [owner]", 0, "Ends an import, finished or not. Clients can write again once no import remains."),
+			helpSubcommand(spec.RaftGroup, "7.2.0"),
+			own("LIST", "", 0, "Lists the open imports and their positions."),
 			own("OPEN", "name owner <SHARED | EXCLUSIVE | REPLICA> [FORCE]", 0,
-				"Begins an import, or takes it over. Unless it is shared, it has other writes refused, and needs an empty cluster or FORCE."),
+				"Starts or takes over an import. Unless SHARED, it rejects other writes and requires an empty cluster or FORCE."),
 			own("RUN", "name owner step position commands", spec.DenyOOM,
-				"As a step of an import, runs commands and stores the position behind them, exactly once."),
+				"Import step that runs commands and records the new position, exactly once."),
 		},
 	}}
 }

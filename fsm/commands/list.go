@@ -40,7 +40,7 @@ func cmdLIndex(v *keyspace.View, args Args, w *resp.Writer) error {
 		w.Null()
 		return nil
 	}
-	i, err := integer(args[2])
+	i, err := parseInt(args[2])
 	if err != nil {
 		return err
 	}
@@ -60,14 +60,15 @@ var declLInsert = Command{
 		Name: "LINSERT", Syntax: "key <BEFORE | AFTER> pivot element",
 		Group: spec.List, Keys: spec.OneKey(spec.RW | spec.Insert), Flags: spec.DenyOOM,
 		Since: "2.2.0", Cost: "O(N) with N the number of elements before the pivot",
-		Summary: "Inserts an element into a list, before or after the first one that equals the pivot.",
+		Summary: "Inserts an element into a list, before or after the first occurrence of the pivot.",
 	},
-	Write: cmdLInsert,
+	Write:   cmdLInsert,
+	Effects: asVerbatim,
 }
 
 func cmdLInsert(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	behind := is(args[2], "AFTER")
-	if !behind && !is(args[2], "BEFORE") {
+	after := is(args[2], "AFTER")
+	if !after && !is(args[2], "BEFORE") {
 		return resp.ErrSyntax
 	}
 	l, ok, err := keyspace.Edit[keyspace.ListValue](t, args[1])
@@ -90,11 +91,11 @@ func cmdLInsert(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		w.Int(-1)
 		return nil
 	}
-	if behind {
+	if after {
 		i++
 	}
 	l.Insert(i, args[4])
-	changed(t, event{keyspace.Lists, "linsert", args[1]})
+	markChanged(t, event{keyspace.Lists, "linsert", args[1]})
 	w.Int(int64(l.Len()))
 	return nil
 }
@@ -125,7 +126,7 @@ var declLPos = Command{
 		Name: "LPOS", Syntax: "key element [RANK rank] [COUNT num-matches] [MAXLEN len]",
 		Group: spec.List, Keys: spec.OneKey(spec.RO | spec.Access),
 		Since: "6.0.6", Cost: "O(N) with N the number of elements that are looked at",
-		Summary: "Returns the indexes of the elements in a list that equal the given one.",
+		Summary: "Returns the indexes of matching elements in a list.",
 	},
 	Read: cmdLPos,
 }
@@ -169,7 +170,7 @@ func parseLPosOptions(args Args) (o lposOptions, err error) {
 	for ; len(args) > 0; args = args[2:] {
 		switch {
 		case len(args) > 1 && is(args[0], "RANK"):
-			if o.rank, err = integer(args[1]); err != nil {
+			if o.rank, err = parseInt(args[1]); err != nil {
 				return o, err
 			}
 			switch o.rank {
@@ -180,11 +181,11 @@ func parseLPosOptions(args Args) (o lposOptions, err error) {
 			}
 		case len(args) > 1 && is(args[0], "COUNT"):
 			o.many = true
-			if o.count, err = atLeast(args[1], 0, resp.ErrCountBelow0); err != nil {
+			if o.count, err = parseIntMin(args[1], 0, resp.ErrCountBelow0); err != nil {
 				return o, err
 			}
 		case len(args) > 1 && is(args[0], "MAXLEN"):
-			if o.maxLen, err = atLeast(args[1], 0, resp.ErrMaxLenBelow0); err != nil {
+			if o.maxLen, err = parseIntMin(args[1], 0, resp.ErrMaxLenBelow0); err != nil {
 				return o, err
 			}
 		default:
@@ -205,7 +206,7 @@ func (o *lposOptions) find(v *keyspace.View, l keyspace.ListValue, element []byt
 			skip = 0
 		}
 	}
-	looked := int64(0)
+	examined := int64(0)
 	visit := func(have []byte) bool {
 		if sameElement(v, have, element) {
 			if skip--; skip < 0 {
@@ -213,15 +214,15 @@ func (o *lposOptions) find(v *keyspace.View, l keyspace.ListValue, element []byt
 			}
 		}
 		i += step
-		looked++
-		return looked != o.maxLen && (o.count == 0 || int64(len(matches)) < o.count)
+		examined++
+		return examined != o.maxLen && (o.count == 0 || int64(len(matches)) < o.count)
 	}
 	if step > 0 {
 		l.Ascend(i, visit)
 	} else {
 		l.Descend(i, visit)
 	}
-	v.Searched += int(looked)
+	v.Searched += int(examined)
 	return matches
 }
 
@@ -230,7 +231,7 @@ var declLRange = Command{
 		Name: "LRANGE", Syntax: "key start stop",
 		Group: spec.List, Keys: spec.OneKey(spec.RO | spec.Access),
 		Since: "1.0.0", Cost: "O(log(N)+M) with N the length of the list and M the number of elements returned",
-		Summary: "Returns the elements of a list from one index to another.",
+		Summary: "Returns a range of elements from a list.",
 	},
 	Read: cmdLRange,
 }
@@ -271,13 +272,14 @@ var declLRem = Command{
 		Name: "LREM", Syntax: "key count element",
 		Group: spec.List, Keys: spec.OneKey(spec.RW | spec.Delete),
 		Since: "1.0.0", Cost: "O(N) with N the length of the list",
-		Summary: "Removes elements that equal the given one from a list: the first ones, the last ones, or all.",
+		Summary: "Removes the first, the last or all occurrences of an element from a list.",
 	},
-	Write: cmdLRem,
+	Write:   cmdLRem,
+	Effects: asVerbatim,
 }
 
 func cmdLRem(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	count, err := integer(args[2])
+	count, err := parseInt(args[2])
 	if err != nil {
 		return err
 	}
@@ -287,21 +289,21 @@ func cmdLRem(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	n := 0
 	if ok {
-		most, rank := l.Len(), int64(1)
+		limit, rank := l.Len(), int64(1)
 		if count > 0 {
-			most = int(min(count, int64(most)))
+			limit = int(min(count, int64(limit)))
 		} else if count < 0 {
-			most, rank = int(min(uint64(-count), uint64(most))), -1
+			limit, rank = int(min(uint64(-count), uint64(limit))), -1
 		}
 		measured := t.ClusterVersion >= feature.Prices
-		if most == l.Len() && (len(args[3]) < longElement || !measured) {
-			t.Searched += most
+		if limit == l.Len() && (len(args[3]) < longElement || !measured) {
+			t.Searched += limit
 		} else if t.Scripted || measured { // charge by element: Remove works by page, and page layout differs between replicas
-			(&lposOptions{rank: rank, count: int64(most)}).find(&t.View, l, args[3])
+			(&lposOptions{rank: rank, count: int64(limit)}).find(&t.View, l, args[3])
 		}
-		n = l.Remove(args[3], most, count < 0)
+		n = l.Remove(args[3], limit, count < 0)
 	}
-	answerChanges(t, event{keyspace.Lists, "lrem", args[1]}, n, w)
+	replyChanges(t, event{keyspace.Lists, "lrem", args[1]}, n, w)
 	return nil
 }
 
@@ -312,7 +314,8 @@ var declLSet = Command{
 		Since: "1.0.0", Cost: "O(log(N)) with N the length of the list",
 		Summary: "Replaces the element at an index of a list.",
 	},
-	Write: cmdLSet,
+	Write:   cmdLSet,
+	Effects: asVerbatim,
 }
 
 func cmdLSet(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -323,7 +326,7 @@ func cmdLSet(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if !ok {
 		return resp.ErrNoSuchKey
 	}
-	i, err := integer(args[2])
+	i, err := parseInt(args[2])
 	if err != nil {
 		return err
 	}
@@ -335,7 +338,7 @@ func cmdLSet(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	t.Spend(min(int(i), l.Len()-int(i), 500) / 4) // a page is searched from the nearer end
 	l.Set(int(i), args[3])
-	changed(t, event{keyspace.Lists, "lset", args[1]})
+	markChanged(t, event{keyspace.Lists, "lset", args[1]})
 	w.OK()
 	return nil
 }
@@ -345,9 +348,10 @@ var declLTrim = Command{
 		Name: "LTRIM", Syntax: "key start stop",
 		Group: spec.List, Keys: spec.OneKey(spec.RW | spec.Delete),
 		Since: "1.0.0", Cost: "O(log(N)) with N the length of the list",
-		Summary: "Keeps only the elements of a list from one index to another.",
+		Summary: "Trims a list to a range of indexes.",
 	},
-	Write: cmdLTrim,
+	Write:   cmdLTrim,
+	Effects: asVerbatim,
 }
 
 func cmdLTrim(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -364,7 +368,7 @@ func cmdLTrim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		t.Spend((l.Len() - (to - from)) / 100)
 		l.Delete(to, l.Len())
 		l.Delete(0, from)
-		changed(t, event{keyspace.Lists, "ltrim", args[1]})
+		markChanged(t, event{keyspace.Lists, "ltrim", args[1]})
 	}
 	w.OK()
 	return nil
@@ -375,8 +379,8 @@ func cmdLTrim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 type indexRange struct{ start, stop int64 }
 
 func parseRange(start, stop []byte) (r indexRange, err error) {
-	if r.start, err = integer(start); err == nil {
-		r.stop, err = integer(stop)
+	if r.start, err = parseInt(start); err == nil {
+		r.stop, err = parseInt(stop)
 	}
 	return r, err
 }

@@ -17,7 +17,7 @@ var declBLMove = Command{
 		Name: "BLMOVE", Syntax: "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout",
 		Group: spec.List, Keys: moveKeys(), Flags: spec.DenyOOM | spec.NoScript | spec.Blocking,
 		Since: "6.2.0", Cost: "O(1)",
-		Summary: "Moves an element from one end of a list to one end of another list. It waits for one if there is none.",
+		Summary: "Moves an element from one end of a list to one end of another list. Blocks until data is available.",
 	},
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		m, err := parseMove(args)
@@ -29,12 +29,13 @@ var declBLMove = Command{
 		}
 		return m.run(t, w)
 	},
-	Waits: waits(func(args Args, longest int64) (Wait, error) {
+	Waits: waits(func(args Args, maxTimeout int64) (Wait, error) {
 		if _, err := parseMove(args); err != nil {
 			return Wait{}, err
 		}
-		return waitsToMove(args, longest)
+		return waitsToMove(args, maxTimeout)
 	}),
+	Effects: withoutTimeout("LMOVE"),
 }
 
 // moveKeys returns the key specs of the source and destination lists.
@@ -47,12 +48,13 @@ var declBLMPop = Command{
 		Name: "BLMPOP", Syntax: "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
 		Group: spec.List, Keys: countedKeys(2, spec.RW|spec.Access|spec.Delete), Flags: spec.Blocking,
 		Since: "7.0.0", Cost: "O(N+M) with N the number of keys and M the number of elements returned",
-		Summary: "Removes and returns elements from one end of the first list that exists. It waits for one if there is none.",
+		Summary: "Removes and returns elements from one end of the first non-empty list. Blocks until data is available.",
 	},
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return popFirst(t, args[2:], args[1], w)
 	},
-	Waits: waitsForFirst(keyspace.List, "LEFT", "RIGHT"),
+	Waits:   waitsForFirst(keyspace.List, "LEFT", "RIGHT"),
+	Effects: asMultiPop(2),
 }
 
 var declBLPop = Command{
@@ -60,10 +62,11 @@ var declBLPop = Command{
 		Name: "BLPOP", Syntax: "key [key ...] timeout",
 		Group: spec.List, Keys: allButLast(spec.RW | spec.Access | spec.Delete), Flags: spec.NoScript | spec.Blocking,
 		Since: "2.0.0", Cost: "O(N) with N the number of keys",
-		Summary: "Removes and returns the first element of the first list that exists. It waits for one if there is none.",
+		Summary: "Removes and returns the first element of the first non-empty list. Blocks until data is available.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return blockingPop(t, args, false, w) },
-	Waits: waitsForOne(keyspace.List),
+	Write:   func(t *keyspace.Txn, args Args, w *resp.Writer) error { return blockingPop(t, args, false, w) },
+	Waits:   waitsForOne(keyspace.List),
+	Effects: asPop("LPOP"),
 }
 
 // blockingPop implements BLPOP and BRPOP.
@@ -72,13 +75,13 @@ func blockingPop(t *keyspace.Txn, args Args, last bool, w *resp.Writer) error {
 	if err := checkTimeout(&t.View, timeout); err != nil {
 		return err
 	}
-	key, l, ok, err := firstOf[keyspace.ListValue](t, keys, w)
+	key, l, ok, err := firstExisting[keyspace.ListValue](t, keys, w)
 	if !ok {
 		return err
 	}
 	w.Array(2)
 	w.Bulk(key)
-	popping{key, l, 1, last}.run(t, w)
+	listPop{key, l, 1, last}.run(t, w)
 	return nil
 }
 
@@ -87,10 +90,11 @@ var declBRPop = Command{
 		Name: "BRPOP", Syntax: "key [key ...] timeout",
 		Group: spec.List, Keys: allButLast(spec.RW | spec.Access | spec.Delete), Flags: spec.NoScript | spec.Blocking,
 		Since: "2.0.0", Cost: "O(N) with N the number of keys",
-		Summary: "Removes and returns the last element of the first list that exists. It waits for one if there is none.",
+		Summary: "Removes and returns the last element of the first non-empty list. Blocks until data is available.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return blockingPop(t, args, true, w) },
-	Waits: waitsForOne(keyspace.List),
+	Write:   func(t *keyspace.Txn, args Args, w *resp.Writer) error { return blockingPop(t, args, true, w) },
+	Waits:   waitsForOne(keyspace.List),
+	Effects: asPop("RPOP"),
 }
 
 var declBRPopLPush = Command{
@@ -99,7 +103,7 @@ var declBRPopLPush = Command{
 		Group: spec.List, Keys: moveKeys(), Flags: spec.DenyOOM | spec.NoScript | spec.Blocking,
 		Since: "2.2.0", Cost: "O(1)",
 		Deprecated: "since 6.2.0; `BLMOVE` with the `RIGHT` and `LEFT` arguments",
-		Summary:    "Moves the last element of a list to the front of another list. It waits for one if there is none.",
+		Summary:    "Moves the last element of a list to the front of another list. Blocks until data is available.",
 	},
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		if err := checkTimeout(&t.View, args[3]); err != nil {
@@ -107,7 +111,8 @@ var declBRPopLPush = Command{
 		}
 		return move{from: args[1], to: args[2], fromLast: true}.run(t, w)
 	},
-	Waits: waits(waitsToMove),
+	Waits:   waits(waitsToMove),
+	Effects: withoutTimeout("RPOPLPUSH"),
 }
 
 var declLMove = Command{
@@ -124,6 +129,7 @@ var declLMove = Command{
 		}
 		return m.run(t, w)
 	},
+	Effects: asVerbatim,
 }
 
 var declRPopLPush = Command{
@@ -137,6 +143,7 @@ var declRPopLPush = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return move{from: args[1], to: args[2], fromLast: true}.run(t, w)
 	},
+	Effects: asVerbatim,
 }
 
 // move pops an element from one list and pushes it onto another, or onto the same list.
@@ -167,11 +174,11 @@ func (m move) run(t *keyspace.Txn, w *resp.Writer) error {
 		w.Null()
 		return nil
 	}
-	dst, there, err := keyspace.Edit[keyspace.ListValue](t, m.to)
+	dst, exists, err := keyspace.Edit[keyspace.ListValue](t, m.to)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		dst = t.NewList()
 		t.Set(m.to, dst, 0)
 	}
@@ -192,8 +199,8 @@ func (m move) run(t *keyspace.Txn, w *resp.Writer) error {
 		src.Delete(i, i+1)
 		gone = t.Changed(m.from)
 	}
-	changed(t, pushed(m.to, m.toLast))
-	tell(t, popped(m.from, m.fromLast), gone)
+	markChanged(t, pushEvent(m.to, m.toLast))
+	notify(t, popEvent(m.from, m.fromLast), gone)
 	return nil
 }
 

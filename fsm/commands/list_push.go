@@ -11,21 +11,22 @@ var declLMPop = Command{
 		Name: "LMPOP", Syntax: "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
 		Group: spec.List, Keys: countedKeys(1, spec.RW|spec.Access|spec.Delete),
 		Since: "7.0.0", Cost: "O(N+M) with N the number of keys and M the number of elements returned",
-		Summary: "Removes and returns elements from one end of the first list that exists.",
+		Summary: "Removes and returns elements from one end of the first non-empty list.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return popFirst(t, args[1:], nil, w) },
+	Write:   func(t *keyspace.Txn, args Args, w *resp.Writer) error { return popFirst(t, args[1:], nil, w) },
+	Effects: asMultiPop(1),
 }
 
 // popFirst implements LMPOP and BLMPOP. args start at numkeys. timeout is nil for LMPOP.
 func popFirst(t *keyspace.Txn, args Args, timeout []byte, w *resp.Writer) error {
-	o, err := parsePopFirst(args, "LEFT", "RIGHT")
+	o, err := parsePopOptions(args, "LEFT", "RIGHT")
 	if err == nil && timeout != nil {
 		err = checkTimeout(&t.View, timeout)
 	}
 	if err != nil {
 		return err
 	}
-	key, l, ok, err := firstOf[keyspace.ListValue](t, o.keys, w)
+	key, l, ok, err := firstExisting[keyspace.ListValue](t, o.keys, w)
 	if !ok {
 		return err
 	}
@@ -33,7 +34,7 @@ func popFirst(t *keyspace.Txn, args Args, timeout []byte, w *resp.Writer) error 
 	w.Array(2)
 	w.Bulk(key)
 	w.Array(n)
-	popping{key, l, n, o.last}.run(t, w)
+	listPop{key, l, n, o.last}.run(t, w)
 	return nil
 }
 
@@ -44,7 +45,7 @@ func listEnd(arg []byte) (last, ok bool) {
 }
 
 // listPop pops n elements from the head or tail of a list.
-type popping struct {
+type listPop struct {
 	key  []byte
 	list keyspace.ListValue
 	n    int
@@ -52,7 +53,7 @@ type popping struct {
 }
 
 // run writes the elements in pop order and removes them.
-func (p popping) run(t *keyspace.Txn, w *resp.Writer) {
+func (p listPop) run(t *keyspace.Txn, w *resp.Writer) {
 	if p.n == 0 {
 		return
 	}
@@ -77,10 +78,10 @@ func (p popping) run(t *keyspace.Txn, w *resp.Writer) {
 	p.list.Delete(from, from+p.n)
 	t.Spend(p.n * visitSteps)
 	spendOnReply(&t.View, size-p.list.Size())
-	changed(t, popped(p.key, p.last))
+	markChanged(t, popEvent(p.key, p.last))
 }
 
-func popped(key []byte, last bool) event {
+func popEvent(key []byte, last bool) event {
 	if last {
 		return event{keyspace.Lists, "rpop", key}
 	}
@@ -94,7 +95,8 @@ var declLPop = Command{
 		Since: "1.0.0", Cost: "O(N) with N the number of elements returned",
 		Summary: "Removes and returns the first elements of a list.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return popEnd(t, args, false, w) },
+	Write:   func(t *keyspace.Txn, args Args, w *resp.Writer) error { return popEnd(t, args, false, w) },
+	Effects: asVerbatim,
 }
 
 // popEnd implements LPOP and RPOP.
@@ -105,7 +107,7 @@ func popEnd(t *keyspace.Txn, args Args, last bool, w *resp.Writer) error {
 	counted, count := len(args) == 3, int64(1)
 	if counted {
 		var err error
-		if count, err = atLeast(args[2], 0, resp.ErrNotPositive); err != nil {
+		if count, err = parseIntMin(args[2], 0, resp.ErrNotPositive); err != nil {
 			return err
 		}
 	}
@@ -124,7 +126,7 @@ func popEnd(t *keyspace.Txn, args Args, last bool, w *resp.Writer) error {
 	if counted {
 		w.Array(n)
 	}
-	popping{args[1], l, n, last}.run(t, w)
+	listPop{args[1], l, n, last}.run(t, w)
 	return nil
 }
 
@@ -135,7 +137,8 @@ var declLPush = Command{
 		Since: "1.0.0", Cost: "O(N) with N the number of elements to add",
 		Summary: "Adds elements at the front of a list, which is created if needed.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return push(t, args, pushFront, w) },
+	Write:   func(t *keyspace.Txn, args Args, w *resp.Writer) error { return push(t, args, pushFront, w) },
+	Effects: asVerbatim,
 }
 
 var declLPushX = Command{
@@ -145,7 +148,10 @@ var declLPushX = Command{
 		Since: "2.2.0", Cost: "O(N) with N the number of elements to add",
 		Summary: "Adds elements at the front of a list, if it exists.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return push(t, args, pushFront|onlyThere, w) },
+	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
+		return push(t, args, pushFront|onlyIfExists, w)
+	},
+	Effects: asVerbatim,
 }
 
 var declRPop = Command{
@@ -155,7 +161,8 @@ var declRPop = Command{
 		Since: "1.0.0", Cost: "O(N) with N the number of elements returned",
 		Summary: "Removes and returns the last elements of a list.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return popEnd(t, args, true, w) },
+	Write:   func(t *keyspace.Txn, args Args, w *resp.Writer) error { return popEnd(t, args, true, w) },
+	Effects: asVerbatim,
 }
 
 var declRPush = Command{
@@ -165,7 +172,8 @@ var declRPush = Command{
 		Since: "1.0.0", Cost: "O(N) with N the number of elements to add",
 		Summary: "Adds elements at the end of a list, which is created if needed.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return push(t, args, 0, w) },
+	Write:   func(t *keyspace.Txn, args Args, w *resp.Writer) error { return push(t, args, 0, w) },
+	Effects: asVerbatim,
 }
 
 var declRPushX = Command{
@@ -175,7 +183,8 @@ var declRPushX = Command{
 		Since: "2.2.0", Cost: "O(N) with N the number of elements to add",
 		Summary: "Adds elements at the end of a list, if it exists.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return push(t, args, onlyThere, w) },
+	Write:   func(t *keyspace.Txn, args Args, w *resp.Writer) error { return push(t, args, onlyIfExists, w) },
+	Effects: asVerbatim,
 }
 
 // pushMode selects a variant of RPUSH.
@@ -183,7 +192,7 @@ type pushMode uint8
 
 const (
 	pushFront pushMode = 1 << iota
-	onlyThere
+	onlyIfExists
 )
 
 // push implements LPUSH, LPUSHX, RPUSH and RPUSHX.
@@ -193,7 +202,7 @@ func push(t *keyspace.Txn, args Args, mode pushMode, w *resp.Writer) error {
 		return err
 	}
 	if !ok {
-		if mode&onlyThere != 0 {
+		if mode&onlyIfExists != 0 {
 			w.Int(0)
 			return nil
 		}
@@ -207,12 +216,12 @@ func push(t *keyspace.Txn, args Args, mode pushMode, w *resp.Writer) error {
 			l.PushBack(element)
 		}
 	}
-	changed(t, pushed(args[1], mode&pushFront == 0))
+	markChanged(t, pushEvent(args[1], mode&pushFront == 0))
 	w.Int(int64(l.Len()))
 	return nil
 }
 
-func pushed(key []byte, last bool) event {
+func pushEvent(key []byte, last bool) event {
 	if last {
 		return event{keyspace.Lists, "rpush", key}
 	}

@@ -98,7 +98,7 @@ func parseLongDouble(s string) (longDouble, error) {
 	if negative {
 		f.Neg(f)
 	}
-	if e := f.MantExp(nil); e > ldMaxExp || tooSmall(f) {
+	if e := f.MantExp(nil); e > ldMaxExp || underflows(f) {
 		return longDouble{}, resp.ErrNotFloat
 	}
 	return longDouble{f: f}, nil
@@ -182,7 +182,7 @@ func scale(mantissa *big.Int, base int64, exp int) *big.Float {
 }
 
 // underflows reports whether the nonzero number f rounds to 0.
-func tooSmall(f *big.Float) bool {
+func underflows(f *big.Float) bool {
 	var m big.Float
 	e := f.MantExp(&m) // 0.5 <= |m| < 1
 	half := m.Abs(&m).Cmp(big.NewFloat(0.5)) == 0

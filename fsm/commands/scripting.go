@@ -18,8 +18,8 @@ func scriptKeys(f spec.KeyFlags, notes string) []spec.KeySpec {
 
 // Redis's key spec notes for EVAL and EVAL_RO.
 const (
-	worstWrite = "We cannot tell how the keys will be used so we assume the worst, RW and UPDATE"
-	worstRead  = "We cannot tell how the keys will be used so we assume the worst, RO and ACCESS"
+	evalKeyNotes   = "We cannot tell how the keys will be used so we assume the worst, RW and UPDATE"
+	evalROKeyNotes = "We cannot tell how the keys will be used so we assume the worst, RO and ACCESS"
 )
 
 const scriptFlags = spec.NoScript | spec.Stale | spec.SkipMonitor | spec.NoMandatoryKeys
@@ -27,24 +27,24 @@ const scriptFlags = spec.NoScript | spec.Stale | spec.SkipMonitor | spec.NoManda
 var declEval = Command{
 	Command: spec.Command{
 		Name: "EVAL", Syntax: "script numkeys [key [key ...]] [arg [arg ...]]",
-		Group: spec.Scripting, Keys: scriptKeys(spec.RW|spec.Access|spec.Update, worstWrite), Flags: scriptFlags, Unmarked: true,
+		Group: spec.Scripting, Keys: scriptKeys(spec.RW|spec.Access|spec.Update, evalKeyNotes), Flags: scriptFlags, Unmarked: true,
 		Since: "2.6.0", Cost: "Depends on the script.",
-		Summary: "Runs a script in Lua: all of it, or nothing of what it does is seen.",
+		Summary: "Runs a Lua script atomically.",
 	},
 	From:   feature.Blocking,
-	Script: calls((*script.Context).Eval, 0),
+	Script: evalHandler((*script.Context).Eval, 0),
 	Turns:  func(c script.Catalog, args Args) bool { return c.FindText(args[1]).OnlyReads() },
 }
 
 var declEvalRO = Command{
 	Command: spec.Command{
 		Name: "EVAL_RO", Syntax: "script numkeys [key [key ...]] [arg [arg ...]]",
-		Group: spec.Scripting, Keys: scriptKeys(spec.RO|spec.Access, worstRead), Flags: scriptFlags,
+		Group: spec.Scripting, Keys: scriptKeys(spec.RO|spec.Access, evalROKeyNotes), Flags: scriptFlags,
 		Since: "7.0.0", Cost: "Depends on the script.",
-		Summary: "Runs a script in Lua that only reads.",
+		Summary: "Runs a read-only Lua script.",
 	},
 	From: feature.Blocking, Reads: true,
-	Script: calls((*script.Context).Eval, script.NoWrites),
+	Script: evalHandler((*script.Context).Eval, script.NoWrites),
 	Turns:  func(c script.Catalog, args Args) bool { return c.FindText(args[1]) == nil },
 }
 
@@ -53,10 +53,10 @@ var declEvalSHA = Command{
 		Name: "EVALSHA", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]",
 		Group: spec.Scripting, Keys: scriptKeys(spec.RW|spec.Access|spec.Update, ""), Flags: scriptFlags, Unmarked: true,
 		Since: "2.6.0", Cost: "Depends on the script.",
-		Summary: "Runs a script that the cluster knows, by the SHA-1 of its text.",
+		Summary: "Runs a cached script by its SHA-1 digest.",
 	},
 	From:   feature.Blocking,
-	Script: byName(0),
+	Script: evalSHAHandler(0),
 	Turns:  func(c script.Catalog, args Args) bool { return c.Find(args[1]).OnlyReads() },
 }
 
@@ -65,16 +65,16 @@ var declEvalSHARO = Command{
 		Name: "EVALSHA_RO", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]",
 		Group: spec.Scripting, Keys: scriptKeys(spec.RO|spec.Access, ""), Flags: scriptFlags,
 		Since: "7.0.0", Cost: "Depends on the script.",
-		Summary: "Runs a script that the cluster knows and that only reads.",
+		Summary: "Runs a cached read-only script by its SHA-1 digest.",
 	},
 	From: feature.Blocking, Reads: true,
-	Script: byName(script.NoWrites),
+	Script: evalSHAHandler(script.NoWrites),
 }
 
 // evalSHAHandler returns the handler of EVALSHA or EVALSHA_RO. Like Redis, it checks the digest
 // length before numkeys.
-func byName(f script.Flags) func(*script.Context, Args, *resp.Writer) error {
-	run := calls((*script.Context).EvalSHA, f)
+func evalSHAHandler(f script.Flags) func(*script.Context, Args, *resp.Writer) error {
+	run := evalHandler((*script.Context).EvalSHA, f)
 	return func(c *script.Context, args Args, w *resp.Writer) error {
 		if len(args[1]) != script.NameLen {
 			return script.ErrNoScript
@@ -84,9 +84,9 @@ func byName(f script.Flags) func(*script.Context, Args, *resp.Writer) error {
 }
 
 // evalHandler returns a handler that parses "script numkeys key... arg..." and calls run.
-func calls(run func(*script.Context, script.Call, *resp.Writer) error, f script.Flags) func(*script.Context, Args, *resp.Writer) error {
+func evalHandler(run func(*script.Context, script.Call, *resp.Writer) error, f script.Flags) func(*script.Context, Args, *resp.Writer) error {
 	return func(c *script.Context, args Args, w *resp.Writer) error {
-		n, err := integer(args[2])
+		n, err := parseInt(args[2])
 		switch {
 		case err != nil:
 			return err
@@ -103,7 +103,7 @@ var declScript = Command{
 	Command: spec.Command{
 		Name: "SCRIPT", Group: spec.Scripting,
 		Since: "2.6.0", Cost: "Depends on the subcommand.",
-		Summary: "Contains the commands about scripts that the cluster knows.",
+		Summary: "Manages the script cache.",
 	},
 	From: feature.Blocking,
 	Sub:  []Command{declScriptDebug, declScriptExists, declScriptFlush, declScriptHelp, declScriptKill, declScriptLoad},
@@ -114,7 +114,7 @@ var declScriptDebug = Command{
 		Name: "DEBUG", Syntax: "<YES | SYNC | NO>",
 		Group: spec.Scripting, Flags: spec.NoScript,
 		Since: "3.2.0", Cost: "O(1)",
-		Summary: "Says that there is no debugger.",
+		Summary: "Accepts only NO, because script debugging is not supported.",
 	},
 	Plain: func(args Args, w *resp.Writer) error {
 		switch {
@@ -134,17 +134,13 @@ var declScriptExists = Command{
 		Group: spec.Scripting, Flags: spec.NoScript, Unmarked: true,
 		Tips:  []string{"request_policy:all_shards", "response_policy:agg_logical_and"},
 		Since: "2.6.0", Cost: "O(N) with N the number of scripts to look for.",
-		Summary: "Says which scripts the cluster knows.",
+		Summary: "Reports which scripts are cached.",
 	},
 	Reads: true,
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
 		w.Array(len(args) - 2)
 		for _, name := range args[2:] {
-			known := int64(0)
-			if c.Known.Find(name) != nil {
-				known = 1
-			}
-			w.Int(known)
+			writeBool(w, c.Known.Find(name) != nil)
 		}
 		return nil
 	},
@@ -156,7 +152,7 @@ var declScriptFlush = Command{
 		Group: spec.Scripting, Flags: spec.NoScript, Unmarked: true,
 		Tips:  []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 		Since: "2.6.0", Cost: "O(N) with N the number of known scripts.",
-		Summary: "Forgets all scripts.",
+		Summary: "Removes all scripts from the cache.",
 	},
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
 		if len(args) > 3 || len(args) == 3 && !is(args[2], "ASYNC") && !is(args[2], "SYNC") {
@@ -168,19 +164,14 @@ var declScriptFlush = Command{
 	},
 }
 
-var declScriptHelp = Command{
-	Command: spec.Command{
-		Name: "HELP", Group: spec.Scripting, Flags: spec.Loading | spec.Stale,
-		Since: "5.0.0", Cost: "O(1)", Summary: "Lists the subcommands.",
-	},
-}
+var declScriptHelp = helpSubcommand(spec.Scripting, "5.0.0")
 
 var declScriptKill = Command{
 	Command: spec.Command{
 		Name: "KILL", Group: spec.Scripting, Flags: spec.NoScript | spec.AllowBusy,
 		Tips:  []string{"request_policy:all_shards", "response_policy:one_succeeded"},
 		Since: "2.6.0", Cost: "O(1)",
-		Summary: "Says that no script runs: one that takes too long ends by itself.",
+		Summary: "Always replies NOTBUSY, because long-running scripts are stopped automatically.",
 	},
 	Plain: func(Args, *resp.Writer) error {
 		return resp.Error("NOTBUSY No scripts in execution right now.")
@@ -193,7 +184,7 @@ var declScriptLoad = Command{
 		Group: spec.Scripting, Flags: spec.NoScript | spec.Stale, Unmarked: true,
 		Tips:  []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 		Since: "2.6.0", Cost: "O(N) with N the length of the script.",
-		Summary: "Keeps a script for EVALSHA until SCRIPT FLUSH.",
+		Summary: "Caches a script for EVALSHA until SCRIPT FLUSH.",
 	},
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
 		s, err := c.Known.Load(args[2])

@@ -43,6 +43,7 @@ var declFlushAll = Command{
 		w.OK()
 		return nil
 	},
+	Effects: asVerbatim,
 }
 
 var declFlushDB = Command{
@@ -61,6 +62,7 @@ var declFlushDB = Command{
 		w.OK()
 		return nil
 	},
+	Effects: asVerbatim,
 }
 
 // checkFlushMode accepts ASYNC and SYNC, which are equivalent here: keys disappear immediately and
@@ -76,24 +78,19 @@ var declMemory = Command{
 	Command: spec.Command{
 		Name: "MEMORY", Group: spec.Server,
 		Since: "4.0.0", Cost: "Depends on the subcommand.",
-		Summary: "Contains the commands about memory.",
+		Summary: "Reports memory usage.",
 	},
 	Sub: []Command{declMemoryHelp, declMemoryUsage},
 }
 
-var declMemoryHelp = Command{
-	Command: spec.Command{
-		Name: "HELP", Group: spec.Server, Flags: spec.Loading | spec.Stale,
-		Since: "4.0.0", Cost: "O(1)", Summary: "Lists the subcommands.",
-	},
-}
+var declMemoryHelp = helpSubcommand(spec.Server, "4.0.0")
 
 var declMemoryUsage = Command{
 	Command: spec.Command{
 		Name: "USAGE", Syntax: "key [SAMPLES count]",
 		Group: spec.Server, Keys: []spec.KeySpec{spec.KeyAt(2, spec.RO)},
 		Since: "4.0.0", Cost: "O(1)",
-		Summary: "Estimates how much memory a key and its value take.",
+		Summary: "Estimates the memory used by a key and its value.",
 	},
 	Read: cmdMemoryUsage,
 }
@@ -104,7 +101,7 @@ func cmdMemoryUsage(v *keyspace.View, args Args, w *resp.Writer) error {
 		if !is(args[i], "SAMPLES") || i+1 == len(args) {
 			return resp.ErrSyntax
 		}
-		n, err := integer(args[i+1])
+		n, err := parseInt(args[i+1])
 		if err != nil {
 			return err
 		}
@@ -127,7 +124,8 @@ var declSwapDB = Command{
 		Since: "4.0.0", Cost: "O(1)",
 		Summary: "Swaps the contents of two databases.",
 	},
-	Write: cmdSwapDB,
+	Write:   cmdSwapDB,
+	Effects: asVerbatim,
 }
 
 func cmdSwapDB(t *keyspace.Txn, args Args, w *resp.Writer) error {

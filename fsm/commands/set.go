@@ -28,12 +28,13 @@ var declSAdd = Command{
 		Since: "1.0.0", Cost: "O(N) with N the number of members to add",
 		Summary: "Adds members to a set, which is created if needed.",
 	},
-	Write: cmdSAdd,
-	Grows: func(v *keyspace.View, args Args) int64 { return setEnlarging(v, args[1]) },
+	Write:   cmdSAdd,
+	Grows:   func(v *keyspace.View, args Args) int64 { return setConversionGrowth(v, args[1]) },
+	Effects: asVerbatim,
 }
 
 func cmdSAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	s, err := setToAdd(t, args[1])
+	s, err := editOrCreateSet(t, args[1])
 	if err != nil {
 		return err
 	}
@@ -43,7 +44,7 @@ func cmdSAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			n++
 		}
 	}
-	answerChanges(t, event{keyspace.Sets, "sadd", args[1]}, n, w)
+	replyChanges(t, event{keyspace.Sets, "sadd", args[1]}, n, w)
 	return nil
 }
 
@@ -71,7 +72,7 @@ func hasMember(v *keyspace.View, s keyspace.SetValue, member []byte) bool {
 }
 
 // editOrCreateSet returns the set at key for writing, creating it if necessary.
-func setToAdd(t *keyspace.Txn, key []byte) (keyspace.SetValue, error) {
+func editOrCreateSet(t *keyspace.Txn, key []byte) (keyspace.SetValue, error) {
 	s, ok, err := keyspace.Edit[keyspace.SetValue](t, key)
 	if err == nil && !ok {
 		s = t.NewSet()
@@ -81,7 +82,7 @@ func setToAdd(t *keyspace.Txn, key []byte) (keyspace.SetValue, error) {
 }
 
 // setConversionGrowth bounds the growth of a set that changes encoding, excluding the new member.
-func setEnlarging(v *keyspace.View, key []byte) int64 {
+func setConversionGrowth(v *keyspace.View, key []byte) int64 {
 	if e, ok := v.Peek(key); ok {
 		if s, is := e.Value().(keyspace.SetValue); is {
 			return int64(s.Enlarging())
@@ -115,7 +116,7 @@ func cmdSIsMember(v *keyspace.View, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	one(w, ok && hasMember(v, s, args[2]))
+	writeBool(w, ok && hasMember(v, s, args[2]))
 	return nil
 }
 
@@ -148,7 +149,7 @@ var declSMIsMember = Command{
 		Name: "SMISMEMBER", Syntax: "key member [member ...]",
 		Group: spec.SetGroup, Keys: spec.OneKey(spec.RO | spec.Access), Flags: spec.Fast,
 		Since: "6.2.0", Cost: "O(N) with N the number of members asked about",
-		Summary: "Returns for each given member whether a set has it.",
+		Summary: "Returns whether each given member is in a set.",
 	},
 	Read: cmdSMIsMember,
 }
@@ -160,7 +161,7 @@ func cmdSMIsMember(v *keyspace.View, args Args, w *resp.Writer) error {
 	}
 	w.Array(len(args) - 2)
 	for _, member := range args[2:] {
-		one(w, ok && hasMember(v, s, member))
+		writeBool(w, ok && hasMember(v, s, member))
 	}
 	return nil
 }
@@ -173,8 +174,9 @@ var declSMove = Command{
 		Since: "1.0.0", Cost: "O(1)",
 		Summary: "Moves a member from one set to another.",
 	},
-	Write: cmdSMove,
-	Grows: func(v *keyspace.View, args Args) int64 { return setEnlarging(v, args[2]) },
+	Write:   cmdSMove,
+	Grows:   func(v *keyspace.View, args Args) int64 { return setConversionGrowth(v, args[2]) },
+	Effects: asVerbatim,
 }
 
 func cmdSMove(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -193,13 +195,13 @@ func cmdSMove(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		source, _, _ := keyspace.Edit[keyspace.SetValue](t, from)
 		t.Spend(setChangeSteps(source))
 		source.Delete(member)
-		changed(t, event{keyspace.Sets, "srem", from})
-		target, err := setToAdd(t, to)
+		markChanged(t, event{keyspace.Sets, "srem", from})
+		target, err := editOrCreateSet(t, to)
 		if err != nil {
 			return err
 		}
 		if addMember(&t.View, target, member) {
-			changed(t, event{keyspace.Sets, "sadd", to})
+			markChanged(t, event{keyspace.Sets, "sadd", to})
 		} else if t.ClusterVersion < feature.Blocking {
 			t.Changed(to)
 		}
@@ -213,9 +215,10 @@ var declSRem = Command{
 		Name: "SREM", Syntax: "key member [member ...]",
 		Group: spec.SetGroup, Keys: spec.OneKey(spec.RW | spec.Delete), Flags: spec.Fast,
 		Since: "1.0.0", Cost: "O(N) with N the number of members to remove",
-		Summary: "Removes members of a set. The set goes with its last member.",
+		Summary: "Removes members of a set. Deletes the key if no members remain.",
 	},
-	Write: deleteMembers(event{class: keyspace.Sets, name: "srem"}, setLookupSteps, setChangeSteps),
+	Write:   deleteMembers(event{class: keyspace.Sets, name: "srem"}, setLookupSteps, setChangeSteps),
+	Effects: asVerbatim,
 }
 
 var declSScan = Command{
@@ -224,9 +227,10 @@ var declSScan = Command{
 		Group: spec.SetGroup, Keys: spec.OneKey(spec.RO | spec.Access),
 		Tips:  []string{"nondeterministic_output"},
 		Since: "2.8.0", Cost: "O(log N + COUNT) for every call with N the number of members",
-		Summary: "Returns the members of a set, a few with each call.",
+		Summary: "Iterates over the members of a set.",
 	},
-	Read: cmdSScan,
+	Read:        cmdSScan,
+	LegacySteps: legacyMemberScan,
 }
 
 func cmdSScan(v *keyspace.View, args Args, w *resp.Writer) error {

@@ -10,21 +10,25 @@ import (
 )
 
 var declSDiff = Command{
-	Command: setsSpec("SDIFF", "Returns the members of the first set that are in none of the others."),
+	Command: setsSpec("SDIFF", setUnionCost, "Returns the members of the first set that are in none of the others."),
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
 		return writeResult(v, args, w, diffSets)
 	},
+	LegacySteps: legacyDiff,
 }
 
 var declSDiffStore = Command{
-	Command: setStoreSpec("SDIFFSTORE", spec.OW, "Stores the members of the first set that are in none of the others."),
-	Write:   storeResult(diffSets, "sdiffstore"),
-	Grows:   func(v *keyspace.View, args Args) int64 { return setCopy(v, args[2]) },
+	Command:     setStoreSpec("SDIFFSTORE", setUnionCost, spec.OW, "Stores the members of the first set that are in none of the others."),
+	Write:       storeResult(diffSets, "sdiffstore"),
+	Grows:       func(v *keyspace.View, args Args) int64 { return setCopySize(v, args[2]) },
+	Effects:     asVerbatim,
+	LegacySteps: legacyDiff,
 }
 
 var declSInter = Command{
-	Command: setsSpec("SINTER", "Returns the members that several sets have in common."),
-	Read:    cmdSInter,
+	Command:     setsSpec("SINTER", setInterCost, "Returns the members that several sets have in common."),
+	Read:        cmdSInter,
+	LegacySteps: legacyInter,
 }
 
 func cmdSInter(v *keyspace.View, args Args, w *resp.Writer) error {
@@ -43,14 +47,15 @@ var declSInterCard = Command{
 	Command: spec.Command{
 		Name: "SINTERCARD", Syntax: "numkeys key [key ...] [LIMIT limit]",
 		Group: spec.SetGroup, Keys: countedKeys(1, spec.RO|spec.Access),
-		Since: "7.0.0", Cost: "O(N*M) at worst with N the number of members of the smallest set and M the number of sets",
+		Since: "7.0.0", Cost: setInterCost,
 		Summary: "Counts the members that several sets have in common.",
 	},
-	Read: cmdSInterCard,
+	Read:        cmdSInterCard,
+	LegacySteps: legacyInter,
 }
 
 func cmdSInterCard(v *keyspace.View, args Args, w *resp.Writer) error {
-	numKeys, err := atLeast(args[1], 1, resp.ErrNumKeys)
+	numKeys, err := parseIntMin(args[1], 1, resp.ErrNumKeys)
 	if err != nil {
 		return err
 	}
@@ -62,7 +67,7 @@ func cmdSInterCard(v *keyspace.View, args Args, w *resp.Writer) error {
 		if len(rest) < 2 || !is(rest[0], "LIMIT") {
 			return resp.ErrSyntax
 		}
-		if limit, err = atLeast(rest[1], 0, resp.ErrLimitNegative); err != nil {
+		if limit, err = parseIntMin(rest[1], 0, resp.ErrLimitNegative); err != nil {
 			return err
 		}
 	}
@@ -80,64 +85,67 @@ func cmdSInterCard(v *keyspace.View, args Args, w *resp.Writer) error {
 }
 
 var declSInterStore = Command{
-	Command: setStoreSpec("SINTERSTORE", spec.RW, "Stores the members that several sets have in common."),
+	Command: setStoreSpec("SINTERSTORE", setInterCost, spec.RW, "Stores the members that several sets have in common."),
 	Write:   storeResult(interSets, "sinterstore"),
 	Grows: func(v *keyspace.View, args Args) int64 {
-		least := setCopy(v, args[2])
+		smallest := setCopySize(v, args[2])
 		for _, key := range args[3:] {
-			least = min(least, setCopy(v, key))
+			smallest = min(smallest, setCopySize(v, key))
 		}
-		return least
+		return smallest
 	},
+	Effects:     asVerbatim,
+	LegacySteps: legacyInter,
 }
 
 var declSUnion = Command{
-	Command: setsSpec("SUNION", "Returns the members that at least one of several sets has."),
+	Command: setsSpec("SUNION", setUnionCost, "Returns the union of several sets."),
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
-		return writeResult(v, args, w, uniteSets)
+		return writeResult(v, args, w, unionSets)
 	},
+	LegacySteps: legacyTotal,
 }
 
 var declSUnionStore = Command{
-	Command: setStoreSpec("SUNIONSTORE", spec.OW, "Stores the members that at least one of several sets has."),
-	Write:   storeResult(uniteSets, "sunionstore"),
+	Command: setStoreSpec("SUNIONSTORE", setUnionCost, spec.OW, "Stores the union of several sets."),
+	Write:   storeResult(unionSets, "sunionstore"),
 	Grows: func(v *keyspace.View, args Args) (n int64) {
 		for _, key := range args[2:] {
-			n += setCopy(v, key)
+			n += setCopySize(v, key)
 		}
 		return n
 	},
+	Effects:     asVerbatim,
+	LegacySteps: legacyTotal,
 }
 
 // setsSpec declares a command that returns a combination of sets.
-func setsSpec(name, summary string) spec.Command {
+func setsSpec(name, cost, summary string) spec.Command {
 	return spec.Command{
 		Name: name, Syntax: "key [key ...]",
 		Group: spec.SetGroup, Keys: spec.AllKeys(spec.RO | spec.Access),
 		Tips:  []string{"nondeterministic_output_order"},
-		Since: "1.0.0", Cost: setsCost(name), Summary: summary,
+		Since: "1.0.0", Cost: cost, Summary: summary,
 	}
 }
 
 // setStoreSpec declares a command that stores a combination of sets.
-func setStoreSpec(name string, how spec.KeyFlags, summary string) spec.Command {
+func setStoreSpec(name, cost string, how spec.KeyFlags, summary string) spec.Command {
 	return spec.Command{
 		Name: name, Syntax: "destination key [key ...]",
 		Group: spec.SetGroup, Flags: spec.DenyOOM,
 		Keys:  []spec.KeySpec{spec.KeyAt(1, how|spec.Update), {Flags: spec.RO | spec.Access, Index: 2, Last: -1, Step: 1}},
-		Since: "1.0.0", Cost: setsCost(name), Summary: summary,
+		Since: "1.0.0", Cost: cost, Summary: summary,
 	}
 }
 
-func setsCost(name string) string {
-	if name == "SINTER" || name == "SINTERSTORE" {
-		return "O(N*M) at worst with N the number of members of the smallest set and M the number of sets"
-	}
-	return "O(N) with N the number of members of all sets"
-}
+const (
+	setInterCost = "O(N*M) at worst with N the number of members of the smallest set and M the number of sets"
+	setUnionCost = "O(N) with N the number of members of all sets"
+)
 
 // setCopySize bounds the memory that the members at key would use in another set.
-func setCopy(v *keyspace.View, key []byte) int64 {
+func setCopySize(v *keyspace.View, key []byte) int64 {
 	if e, ok := v.Peek(key); ok {
 		if s, is := e.Value().(keyspace.SetValue); is {
 			return int64(s.Size() + s.Enlarging())
@@ -147,9 +155,9 @@ func setCopy(v *keyspace.View, key []byte) int64 {
 }
 
 // setOp combines sets into result. A missing set is the zero SetValue.
-type operation func(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.View)
+type setOp func(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.View)
 
-func writeResult(v *keyspace.View, args Args, w *resp.Writer, op operation) error {
+func writeResult(v *keyspace.View, args Args, w *resp.Writer, op setOp) error {
 	sets, err := lookUpSets(v.Get, args[1:])
 	if err != nil {
 		return err
@@ -162,7 +170,7 @@ func writeResult(v *keyspace.View, args Args, w *resp.Writer, op operation) erro
 
 // storeResult returns a handler that stores the result of op at the first key. An empty result
 // deletes the key.
-func storeResult(op operation, name string) func(*keyspace.Txn, Args, *resp.Writer) error {
+func storeResult(op setOp, name string) func(*keyspace.Txn, Args, *resp.Writer) error {
 	return func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		sets, err := lookUpSets(t.View.Get, args[2:])
 		if err != nil {
@@ -191,7 +199,7 @@ func lookUpSets(get func(key []byte) (keyspace.Entry, bool), keys Args) ([]keysp
 }
 
 // setLen is like s.Len but accepts the zero SetValue.
-func size(s keyspace.SetValue) int {
+func setLen(s keyspace.SetValue) int {
 	if s.Set == nil {
 		return 0
 	}
@@ -200,8 +208,8 @@ func size(s keyspace.SetValue) int {
 
 // intersect calls fn for each member common to all sets until fn returns false. It reorders sets.
 func intersect(v *keyspace.View, sets []keyspace.SetValue, fn func(member []byte) bool) {
-	slices.SortStableFunc(sets, func(a, b keyspace.SetValue) int { return size(a) - size(b) })
-	if size(sets[0]) == 0 {
+	slices.SortStableFunc(sets, func(a, b keyspace.SetValue) int { return setLen(a) - setLen(b) })
+	if setLen(sets[0]) == 0 {
 		return
 	}
 	sets[0].Each(func(member []byte) bool {
@@ -229,7 +237,7 @@ func collect(v *keyspace.View, result keyspace.SetValue, member []byte) bool {
 	return visit(v)
 }
 
-func uniteSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.View) {
+func unionSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.View) {
 	for _, s := range sets {
 		addAll(result, s, v)
 	}
@@ -237,7 +245,7 @@ func uniteSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.V
 
 // addAll copies the members of from, which may be the zero SetValue.
 func addAll(to, from keyspace.SetValue, v *keyspace.View) {
-	if size(from) > 0 {
+	if setLen(from) > 0 {
 		from.Each(func(member []byte) bool { return collect(v, to, member) })
 	}
 }
@@ -247,16 +255,16 @@ func addAll(to, from keyspace.SetValue, v *keyspace.View) {
 // result's encoding can depend on it.
 func diffSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.View) {
 	first := sets[0]
-	if size(first) == 0 {
+	if setLen(first) == 0 {
 		return
 	}
-	looks, removals := 0, 0
+	lookups, removals := 0, 0
 	for _, s := range sets {
 		if s.Set != nil {
-			looks, removals = looks+first.Len(), removals+s.Len()
+			lookups, removals = lookups+first.Len(), removals+s.Len()
 		}
 	}
-	if looks/2 > removals {
+	if lookups/2 > removals {
 		removeMembers(sets, result, v)
 		return
 	}
@@ -278,7 +286,7 @@ func diffSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.Vi
 func removeMembers(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.View) {
 	addAll(result, sets[0], v)
 	for _, s := range sets[1:] {
-		if size(s) == 0 {
+		if setLen(s) == 0 {
 			continue
 		}
 		s.Each(func(member []byte) bool {

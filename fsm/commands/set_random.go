@@ -18,7 +18,8 @@ var declSPop = Command{
 		Since: "1.0.0", Cost: "O(log N) for each member returned with N the number of members",
 		Summary: "Removes random members of a set and returns them.",
 	},
-	Write: cmdSPop,
+	Write:   cmdSPop,
+	Effects: byHandler,
 }
 
 func cmdSPop(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -28,12 +29,12 @@ func cmdSPop(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	count := int64(1)
 	if len(args) == 3 {
 		var err error
-		if count, err = atLeast(args[2], 0, resp.ErrNotPositive); err != nil {
+		if count, err = parseIntMin(args[2], 0, resp.ErrNotPositive); err != nil {
 			return err
 		}
 	}
 	s, ok, err := keyspace.Edit[keyspace.SetValue](t, args[1])
-	out := &spopped{w, members{t: t, name: "SREM", key: args[1], of: keyspace.Set}}
+	out := &spopSink{w, memberBatch{t: t, name: "SREM", key: args[1], typ: keyspace.Set}}
 	switch {
 	case err != nil:
 		return err
@@ -42,7 +43,7 @@ func cmdSPop(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	case len(args) == 3:
 		n := int(min(count, int64(s.Len())))
 		w.Set(n)
-		if left := s.Len() - n; left > 0 && left*fewLeft <= n {
+		if left := s.Len() - n; left > 0 && left*popRatio <= n {
 			rest := popMost(t, s, left, out)
 			e, _ := t.Get(args[1])
 			t.Set(args[1], rest, e.ExpireAt())
@@ -50,33 +51,33 @@ func cmdSPop(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			return nil
 		}
 		popEach(t, s, n, out)
-		changed(t, event{keyspace.Sets, "spop", args[1]})
+		markChanged(t, event{keyspace.Sets, "spop", args[1]})
 	case !ok:
 		w.Null()
 	default:
 		popEach(t, s, 1, out)
-		changed(t, event{keyspace.Sets, "spop", args[1]})
+		markChanged(t, event{keyspace.Sets, "spop", args[1]})
 	}
 	return nil
 }
 
 // spopSink sends popped members to both the reply and the effect of SPOP.
-type spopped struct {
+type spopSink struct {
 	w      *resp.Writer
-	effect members
+	effect memberBatch
 }
 
-func (p *spopped) take(member []byte) {
+func (p *spopSink) add(member []byte) {
 	p.effect.t.Spend(lookupSteps + copySteps(len(member)) + hashSteps(member))
 	p.w.Bulk(member)
 	p.effect.add(member)
 }
 
 // popEach removes n random members one at a time.
-func popEach(t *keyspace.Txn, s keyspace.SetValue, n int, out *spopped) {
+func popEach(t *keyspace.Txn, s keyspace.SetValue, n int, out *spopSink) {
 	if n == s.Len() { // pop everything, in SMEMBERS order
 		s.Each(func(member []byte) bool {
-			out.take(member)
+			out.add(member)
 			return true
 		})
 		s.Clear()
@@ -87,18 +88,18 @@ func popEach(t *keyspace.Txn, s keyspace.SetValue, n int, out *spopped) {
 	var held []byte
 	for range n {
 		held = bigcopy.Append(held[:0], s.At(int(rnd.Below(uint64(s.Len())))))
-		out.take(held)
+		out.add(held)
 		s.Delete(held)
 	}
 }
 
 // popRatio selects the SPOP algorithm: when at least this many members are popped per survivor,
 // sampling the survivors is faster.
-const fewLeft = 5
+const popRatio = 5
 
 // popMost pops all but left members and returns the survivors as a new set. Before feature.Redis72,
 // survivors that are all integers form an intset again, as in Redis 7.0.
-func popMost(t *keyspace.Txn, s keyspace.SetValue, left int, out *spopped) (rest keyspace.SetValue) {
+func popMost(t *keyspace.Txn, s keyspace.SetValue, left int, out *spopSink) (rest keyspace.SetValue) {
 	rest = t.NewSet()
 	if !s.Ints() && t.ClusterVersion >= feature.Redis72 {
 		rest.Mix(t.Limits().Set)
@@ -106,7 +107,7 @@ func popMost(t *keyspace.Txn, s keyspace.SetValue, left int, out *spopped) (rest
 	s.Sample(left, t.Chance().Below, func(member []byte) { addMember(&t.View, rest, member) })
 	s.Each(func(member []byte) bool {
 		if !hasMember(&t.View, rest, member) {
-			out.take(member)
+			out.add(member)
 		}
 		return true
 	})
@@ -131,7 +132,7 @@ func cmdSRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 	count := int64(1)
 	if len(args) == 3 {
 		var err error
-		if count, err = integer(args[2]); err != nil {
+		if count, err = parseInt(args[2]); err != nil {
 			return err
 		}
 		if count == math.MinInt64 {
@@ -160,12 +161,10 @@ func cmdSRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-const longestPicks = keyspace.MaxString
-
 // randomMembers writes count members sampled with replacement.
 func randomMembers(v *keyspace.View, s keyspace.SetValue, count int64, w *resp.Writer) error {
-	const least = 24 // minimum bytes counted per member
-	if mean := s.Size() / s.Len(); count > longestPicks/int64(max(mean, least)) {
+	const minPickSize = 24 // minimum bytes counted per member
+	if mean := s.Size() / s.Len(); count > maxReply/int64(max(mean, minPickSize)) {
 		return resp.ErrReplyTooLong
 	}
 	if err := prepay(v, int(count)*setRankSteps(s)); err != nil {

@@ -33,8 +33,9 @@ var declXAdd = Command{
 		Since: "5.0.0", Cost: "O(1), and O(log N) with N the number of entries, for trimming them",
 		Summary: "Adds an entry to a stream, which is created if needed.",
 	},
-	Write: cmdXAdd,
-	Grows: growsByStream,
+	Write:   cmdXAdd,
+	Grows:   growsByStream,
+	Effects: asXAdd,
 }
 
 func cmdXAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -74,7 +75,7 @@ func cmdXAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		s.DropSuperseded()
 	}
 	trimmed := o.trims && trim(t, s, o.trim) > 0
-	changed(t, event{keyspace.Streams, "xadd", args[1]})
+	markChanged(t, event{keyspace.Streams, "xadd", args[1]})
 	if trimmed {
 		t.Notify(keyspace.Streams, "xtrim", args[1])
 	}
@@ -149,9 +150,10 @@ var declXDel = Command{
 		Name: "XDEL", Syntax: "key id [id ...]",
 		Group: spec.Stream, Keys: spec.OneKey(spec.RW | spec.Delete), Flags: spec.Fast,
 		Since: "5.0.0", Cost: "O(log N) for each ID with N the number of entries",
-		Summary: "Deletes entries of a stream. An empty stream stays.",
+		Summary: "Deletes entries of a stream. The key remains even if the stream is empty.",
 	},
-	Write: cmdXDel,
+	Write:   cmdXDel,
+	Effects: asVerbatim,
 }
 
 func cmdXDel(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -174,7 +176,7 @@ func cmdXDel(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			n++
 		}
 	}
-	answerChanges(t, event{keyspace.Streams, "xdel", args[1]}, n, w)
+	replyChanges(t, event{keyspace.Streams, "xdel", args[1]}, n, w)
 	return nil
 }
 
@@ -227,7 +229,7 @@ func xrange(v *keyspace.View, args Args, w *resp.Writer, reverse bool) error {
 		if len(more) < 2 || !is(more[0], "COUNT") {
 			return resp.ErrSyntax
 		}
-		if count, err = integer(more[1]); err != nil {
+		if count, err = parseInt(more[1]); err != nil {
 			return err
 		}
 		count = max(count, 0)
@@ -241,19 +243,19 @@ func xrange(v *keyspace.View, args Args, w *resp.Writer, reverse bool) error {
 	case count == 0:
 		w.NullArray()
 	default:
-		writeRange(w, s, span{start, end, reverse}, count)
+		writeRange(w, s, idRange{start, end, reverse}, count)
 	}
 	return nil
 }
 
 // idRange is an inclusive range of entry IDs.
-type span struct {
+type idRange struct {
 	start, end stream.ID
 	reverse    bool
 }
 
 // writeRange writes the entries in r, at most count of them if count is positive.
-func writeRange(w *resp.Writer, s keyspace.StreamValue, r span, count int64) {
+func writeRange(w *resp.Writer, s keyspace.StreamValue, r idRange, count int64) {
 	if w == nil || w.Over() {
 		return
 	}
@@ -282,9 +284,10 @@ var declXSetID = Command{
 		Name: "XSETID", Syntax: "key last-id [ENTRIESADDED entries_added] [MAXDELETEDID max_deleted_entry_id]",
 		Group: spec.Stream, Keys: spec.OneKey(spec.RW | spec.Update), Flags: spec.DenyOOM | spec.Fast,
 		Since: "5.0.0", Cost: "O(1)",
-		Summary: "Sets the last ID of a stream; the next entry gets a higher one. It is for copying a stream.",
+		Summary: "Sets the last ID of a stream; new entries get higher IDs. Used to copy streams.",
 	},
-	Write: cmdXSetID,
+	Write:   cmdXSetID,
+	Effects: asVerbatim,
 }
 
 func cmdXSetID(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -296,7 +299,7 @@ func cmdXSetID(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	for more := args[3:]; len(more) > 0; more = more[2:] {
 		switch {
 		case len(more) > 1 && is(more[0], "ENTRIESADDED"):
-			if added, err = integer(more[1]); err == nil && added < 0 {
+			if added, err = parseInt(more[1]); err == nil && added < 0 {
 				err = resp.ErrXSetIDAdded
 			}
 		case len(more) > 1 && is(more[0], "MAXDELETEDID"):
@@ -330,14 +333,14 @@ func cmdXSetID(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if deleted != (stream.ID{}) {
 		s.SetMaxDeleted(deleted)
 	}
-	used(t, args[1], "xsetid")
+	markMetaChanged(t, args[1], "xsetid")
 	w.OK()
 	return nil
 }
 
 // markMetaChanged records a change to a stream's groups or last ID, which Redis does not count as
 // modifying the key. It publishes event unless that is empty.
-func used(t *keyspace.Txn, key []byte, event string) {
+func markMetaChanged(t *keyspace.Txn, key []byte, event string) {
 	if t.ClusterVersion < feature.Blocking {
 		t.Changed(key)
 	} else {
@@ -357,7 +360,8 @@ var declXTrim = Command{
 		Since: "5.0.0", Cost: "O(log N) with N the number of entries",
 		Summary: "Removes the oldest entries of a stream, down to a length or up to an ID.",
 	},
-	Write: cmdXTrim,
+	Write:   cmdXTrim,
+	Effects: asXTrim,
 }
 
 // cmdXTrim removes only whole nodes when given "~", as Redis does. Node boundaries are the same on
@@ -377,9 +381,9 @@ func cmdXTrim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		n = trim(t, s, o.trim)
 		switch {
 		case n > 0:
-			changed(t, event{keyspace.Streams, "xtrim", args[1]})
+			markChanged(t, event{keyspace.Streams, "xtrim", args[1]})
 		case s.Nodes() != nodes:
-			used(t, args[1], "")
+			markMetaChanged(t, args[1], "")
 		}
 	}
 	w.Int(int64(n))

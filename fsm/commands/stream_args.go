@@ -2,6 +2,7 @@ package commands
 
 import (
 	"bytes"
+	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -47,8 +48,7 @@ func splitID(arg []byte) (id stream.ID, more []byte, err error) {
 	if len(arg) > maxIDText {
 		return id, nil, resp.ErrStreamID
 	}
-	arg, _, _ = bytes.Cut(arg, []byte{0})
-	first, rest, split := bytes.Cut(arg, []byte{'-'})
+	first, rest, split := bytes.Cut(cutNUL(arg), []byte{'-'})
 	ms, ok := parseUint(first)
 	if !ok {
 		return id, nil, resp.ErrStreamID
@@ -68,23 +68,16 @@ func parseUint(b []byte) (uint64, bool) {
 	if n, ok := decimal.ParseInt(b); ok {
 		return uint64(n), n >= 0
 	}
-	for len(b) > 0 && (b[0] == ' ' || '\t' <= b[0] && b[0] <= '\r') {
+	for len(b) > 0 && isSpace(b[0]) {
 		b = b[1:]
 	}
 	negative := len(b) > 0 && b[0] == '-'
 	if negative || len(b) > 0 && b[0] == '+' {
 		b = b[1:]
 	}
-	if len(b) == 0 {
+	u, err := strconv.ParseUint(string(b), 10, 64)
+	if err != nil {
 		return 0, false
-	}
-	var u uint64
-	for _, c := range b {
-		d := uint64(c - '0')
-		if d > 9 || u > (1<<64-1-d)/10 {
-			return 0, false
-		}
-		u = u*10 + d
 	}
 	if negative {
 		u = -u
@@ -163,7 +156,7 @@ func parseAddOptions(t *keyspace.Txn, args Args, xadd bool) (o addOptions, n int
 			n += used
 		case is(word, "LIMIT") && more > 0:
 			n++
-			if o.limit, err = integer(args[n]); err != nil {
+			if o.limit, err = parseInt(args[n]); err != nil {
 				return o, n, err
 			}
 			if o.limit < 0 {
@@ -199,7 +192,7 @@ func (o *addOptions) strategy(args Args) (used int, err error) {
 		o.trim.MinID, err = strictID(args[used], 0)
 		return used, err
 	}
-	n, err := integer(args[used])
+	n, err := parseInt(args[used])
 	if err == nil && n < 0 {
 		err = resp.ErrTrimMaxLen
 	}

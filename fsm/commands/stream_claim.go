@@ -15,7 +15,8 @@ var declXAck = Command{
 		Since: "5.0.0", Cost: "O(log N) for each ID with N the number of pending entries",
 		Summary: "Acknowledges entries that a consumer group has received.",
 	},
-	Write: cmdXAck,
+	Write:   cmdXAck,
+	Effects: asVerbatim,
 }
 
 func cmdXAck(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -39,7 +40,7 @@ func cmdXAck(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		}
 	}
 	if n > 0 {
-		used(t, args[1], "")
+		markMetaChanged(t, args[1], "")
 	}
 	w.Int(int64(n))
 	return nil
@@ -60,20 +61,21 @@ var declXAutoClaim = Command{
 		Group: spec.Stream, Keys: spec.OneKey(spec.RW | spec.Delete), Flags: spec.Fast,
 		Tips:  []string{"nondeterministic_output"},
 		Since: "6.2.0", Cost: "O(log N) for each entry that is looked at, ten times COUNT at the most, with N the number of pending entries",
-		Summary: "Gives a consumer the entries that have been pending with others for long.",
+		Summary: "Transfers pending entries that have been idle long enough to a consumer.",
 	},
-	Write: cmdXAutoClaim,
-	Grows: func(_ *keyspace.View, args Args) int64 { return consumerGrowth(args[3]) },
+	Write:   cmdXAutoClaim,
+	Grows:   func(_ *keyspace.View, args Args) int64 { return consumerGrowth(args[3]) },
+	Effects: byHandler,
 }
 
-type autoClaim struct {
+type autoClaimOptions struct {
 	idle   int64
 	start  stream.ID
 	count  int64
 	justID bool
 }
 
-func parseAutoClaim(args Args) (o autoClaim, err error) {
+func parseAutoClaim(args Args) (o autoClaimOptions, err error) {
 	var ok bool
 	if o.idle, ok = decimal.ParseInt(args[0]); !ok {
 		return o, resp.ErrAutoClaimIdle
@@ -85,8 +87,8 @@ func parseAutoClaim(args Args) (o autoClaim, err error) {
 	for args = args[2:]; len(args) > 0; args = args[1:] {
 		switch {
 		case is(args[0], "COUNT") && len(args) > 1:
-			const most = 1<<63/16 - 1 // Redis's limit, which avoids overflow
-			if o.count, ok = decimal.ParseInt(args[1]); !ok || o.count < 1 || o.count > most {
+			const maxCount = 1<<63/16 - 1 // Redis's limit, which avoids overflow
+			if o.count, ok = decimal.ParseInt(args[1]); !ok || o.count < 1 || o.count > maxCount {
 				return o, resp.ErrAutoClaimCount
 			}
 			args = args[1:]
@@ -113,10 +115,10 @@ func cmdXAutoClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	case o.count >= 1<<43: // Redis would fail to allocate this many IDs
 		return resp.ErrAutoClaimTooLarge
 	}
-	who := consuming{t, args[1], args[2], args[3]}
-	c := claimer{consuming: who, s: s, g: g, to: who.use(g), idle: o.idle, at: t.Now(), justID: o.justID, retries: -1}
-	next := c.walk(o)
-	used(t, args[1], "")
+	op := consumerOp{t, args[1], args[2], args[3]}
+	c := claimer{consumerOp: op, s: s, g: g, to: op.touch(g), idle: o.idle, at: t.Now(), justID: o.justID, retries: -1}
+	next := c.autoClaim(o)
+	markMetaChanged(t, args[1], "")
 	w.Array(3)
 	writeID(w, next)
 	c.write(w)
@@ -129,7 +131,7 @@ func cmdXAutoClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 
 // claimer assigns pending entries to a consumer.
 type claimer struct {
-	consuming
+	consumerOp
 	s       keyspace.StreamValue
 	g       stream.Editor
 	to      *stream.Consumer // counts as seen even if it claims nothing, as in Redis 7.2
@@ -142,16 +144,16 @@ type claimer struct {
 	claimed, deleted []stream.ID
 }
 
-// autoClaim claims entries from o.start and returns the cursor for the next call, or the zero ID
+// autoClaimOptions claims entries from o.start and returns the cursor for the next call, or the zero ID
 // when done. Source: redis/src/t_stream.c:xautoclaimCommand (7.0).
-func (c *claimer) walk(o autoClaim) (next stream.ID) {
-	const piece = 64 // IDs collected before modifying the table
+func (c *claimer) autoClaim(o autoClaimOptions) (next stream.ID) {
+	const chunk = 64 // IDs collected before modifying the table
 	attempts, next := o.count*10, o.start
 	for {
 		var found []stream.ID
 		c.g.Ascend(next, func(p stream.Pending) bool {
 			found = append(found, p.ID)
-			return len(found) < piece
+			return len(found) < chunk
 		})
 		c.t.Searched += memberSteps * len(found)
 		for _, id := range found {
@@ -161,7 +163,7 @@ func (c *claimer) walk(o autoClaim) (next stream.ID) {
 			attempts--
 			c.claim(id)
 		}
-		if len(found) < piece {
+		if len(found) < chunk {
 			return stream.ID{}
 		}
 		next, _ = found[len(found)-1].Next()
@@ -172,20 +174,20 @@ func (c *claimer) walk(o autoClaim) (next stream.ID) {
 // redis/src/t_stream.c:xclaimCommand (7.0).
 func (c *claimer) claim(id stream.ID) {
 	c.t.Spend(2 * lookupSteps)
-	p, there := c.g.Find(id)
+	p, exists := c.g.Find(id)
 	if !c.s.Has(id) {
-		if there {
+		if exists {
 			c.t.Spend(2 * changeSteps)
 			c.g.Ack(id)
-			c.dropped(id)
+			c.emitAck(id)
 			c.deleted = append(c.deleted, id)
 		}
 		return
 	}
 	switch {
-	case !there && !c.force:
+	case !exists && !c.force:
 		return
-	case !there:
+	case !exists:
 		p = stream.Pending{ID: id, Count: 1}
 	case c.idle > 0 && c.t.Now()-p.Time < c.idle:
 		return
@@ -198,7 +200,7 @@ func (c *claimer) claim(id stream.ID) {
 	}
 	c.t.Spend(c.deliverySteps())
 	c.g.Assign(p, c.to)
-	c.got(p)
+	c.emitClaim(p)
 	c.to.Active = c.t.Now()
 	c.claimed = append(c.claimed, id)
 }
@@ -218,21 +220,21 @@ func (c *claimer) write(w *resp.Writer) {
 
 // deliverySteps returns the cost of making an entry pending. The effect repeats the key, group and
 // consumer names.
-func (c consuming) deliverySteps() int {
+func (c consumerOp) deliverySteps() int {
 	return 3*changeSteps + copySteps(len(c.key)+len(c.group)+len(c.consumer))
 }
 
 // touch returns the consumer for writing, creating it if necessary, and updates its seen time.
-func (c consuming) use(g stream.Editor) *stream.Consumer {
-	one, ok := g.Consumer(c.consumer)
+func (c consumerOp) touch(g stream.Editor) *stream.Consumer {
+	consumer, ok := g.Consumer(c.consumer)
 	if !ok {
 		c.t.Notify(keyspace.Streams, "xgroup-createconsumer", c.key)
-		c.created()
+		c.emitCreate()
 		return g.Create(c.consumer, c.t.Now())
 	}
-	one = g.Own(one)
-	one.Seen = c.t.Now()
-	return one
+	consumer = g.Own(consumer)
+	consumer.Seen = c.t.Now()
+	return consumer
 }
 
 // consumerGrowth returns the memory used by a new consumer.
@@ -244,10 +246,11 @@ var declXClaim = Command{
 		Group: spec.Stream, Keys: spec.OneKey(spec.RW | spec.Update), Flags: spec.Fast,
 		Tips:  []string{"nondeterministic_output"},
 		Since: "5.0.0", Cost: "O(log N) for each ID with N the number of pending entries",
-		Summary: "Gives a consumer entries that are pending with others.",
+		Summary: "Transfers pending entries to a consumer.",
 	},
-	Write: cmdXClaim,
-	Grows: func(_ *keyspace.View, args Args) int64 { return consumerGrowth(args[3]) },
+	Write:   cmdXClaim,
+	Grows:   func(_ *keyspace.View, args Args) int64 { return consumerGrowth(args[3]) },
+	Effects: byHandler,
 }
 
 func cmdXClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -258,7 +261,7 @@ func cmdXClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	case !ok:
 		return resp.NoGroup(args[1], args[2])
 	}
-	c := claimer{consuming: consuming{t, args[1], args[2], args[3]}, s: s, g: g, at: t.Now(), retries: -1}
+	c := claimer{consumerOp: consumerOp{t, args[1], args[2], args[3]}, s: s, g: g, at: t.Now(), retries: -1}
 	if c.idle, ok = decimal.ParseInt(args[4]); !ok {
 		return resp.ErrClaimIdle
 	}
@@ -276,13 +279,13 @@ func cmdXClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return err
 	}
 	if g.Raise(last) {
-		c.advanced(g)
+		c.emitSetID(g)
 	}
-	c.to = c.use(g)
+	c.to = c.touch(g)
 	for _, id := range ids {
 		c.claim(id)
 	}
-	used(t, args[1], "")
+	markMetaChanged(t, args[1], "")
 	c.write(w)
 	return nil
 }
@@ -354,7 +357,7 @@ func parsePendingRange(args Args) (r pendingRange, err error) {
 		return r, resp.ErrSyntax
 	}
 	if is(args[0], "IDLE") {
-		if r.idle, err = integer(args[1]); err != nil {
+		if r.idle, err = parseInt(args[1]); err != nil {
 			return r, err
 		}
 		if len(args) < 5 {
@@ -362,7 +365,7 @@ func parsePendingRange(args Args) (r pendingRange, err error) {
 		}
 		args = args[2:]
 	}
-	if r.count, err = integer(args[2]); err != nil {
+	if r.count, err = parseInt(args[2]); err != nil {
 		return r, err
 	}
 	if r.start, err = startID(args[0]); err != nil {

@@ -11,7 +11,7 @@ var declXGroup = Command{
 	Command: spec.Command{
 		Name: "XGROUP", Group: spec.Stream,
 		Since: "5.0.0", Cost: "Depends on the subcommand.",
-		Summary: "Contains the commands that create and change consumer groups.",
+		Summary: "Manages consumer groups.",
 	},
 	Sub: []Command{declXGroupCreate, declXGroupCreateConsumer, declXGroupDelConsumer, declXGroupDestroy, declXGroupHelp, declXGroupSetID},
 }
@@ -21,10 +21,11 @@ var declXGroupCreate = Command{
 		Name: "CREATE", Syntax: "key groupname <id | $> [MKSTREAM] [ENTRIESREAD entries_read]",
 		Group: spec.Stream, Keys: []spec.KeySpec{spec.KeyAt(2, spec.RW|spec.Insert)}, Flags: spec.DenyOOM,
 		Since: "5.0.0", Cost: "O(1)",
-		Summary: "Creates a consumer group that reads from an ID on. MKSTREAM also creates the stream.",
+		Summary: "Creates a consumer group that starts after an ID. MKSTREAM also creates the stream.",
 	},
-	Write: cmdXGroupCreate,
-	Grows: func(*keyspace.View, Args) int64 { return stream.EmptySize + stream.GroupSize },
+	Write:   cmdXGroupCreate,
+	Grows:   func(*keyspace.View, Args) int64 { return stream.EmptySize + stream.GroupSize },
+	Effects: asVerbatim,
 }
 
 // groupOptions are the options of CREATE and SETID.
@@ -40,7 +41,7 @@ func parseGroupOptions(args Args, create bool) (o groupOptions, err error) {
 		case create && is(more[0], "MKSTREAM"):
 			o.create = true
 		case is(more[0], "ENTRIESREAD") && len(more) > 1:
-			if o.read, err = integer(more[1]); err != nil {
+			if o.read, err = parseInt(more[1]); err != nil {
 				return o, err
 			}
 			if o.read < stream.Unknown {
@@ -66,8 +67,8 @@ func cmdXGroupCreate(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if !ok && !o.create {
 		return resp.ErrGroupNoKey
 	}
-	const most = 8 // Redis checks the argument count this late
-	if len(args) > most {
+	const maxArgs = 8 // Redis checks the argument count this late
+	if len(args) > maxArgs {
 		return resp.SubcommandSyntax(args[0], args[1])
 	}
 	var last stream.ID
@@ -85,7 +86,7 @@ func cmdXGroupCreate(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if !s.Create(args[3], last, o.read) {
 		return resp.ErrGroupBusy
 	}
-	used(t, args[2], "xgroup-create")
+	markMetaChanged(t, args[2], "xgroup-create")
 	w.OK()
 	return nil
 }
@@ -97,27 +98,28 @@ var declXGroupCreateConsumer = Command{
 		Since: "6.2.0", Cost: "O(1)",
 		Summary: "Creates a consumer in a group.",
 	},
-	Write: cmdXGroupCreateConsumer,
-	Grows: func(_ *keyspace.View, args Args) int64 { return consumerGrowth(args[4]) },
+	Write:   cmdXGroupCreateConsumer,
+	Grows:   func(_ *keyspace.View, args Args) int64 { return consumerGrowth(args[4]) },
+	Effects: asVerbatim,
 }
 
 func cmdXGroupCreateConsumer(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	_, g, err := theGroup(t, args)
+	_, g, err := requireGroup(t, args)
 	if err != nil {
 		return err
 	}
-	_, there := g.Consumer(args[4])
-	if !there {
+	_, exists := g.Consumer(args[4])
+	if !exists {
 		g.Create(args[4], t.Now())
-		used(t, args[2], "xgroup-createconsumer")
+		markMetaChanged(t, args[2], "xgroup-createconsumer")
 	}
-	one(w, !there)
+	writeBool(w, !exists)
 	return nil
 }
 
 // requireGroup returns the stream and group named by an XGROUP subcommand, for writing. It fails if
 // either is missing.
-func theGroup(t *keyspace.Txn, args Args) (s keyspace.StreamValue, g stream.Editor, err error) {
+func requireGroup(t *keyspace.Txn, args Args) (s keyspace.StreamValue, g stream.Editor, err error) {
 	s, ok, err := keyspace.Edit[keyspace.StreamValue](t, args[2])
 	switch {
 	case err != nil:
@@ -138,11 +140,12 @@ var declXGroupDelConsumer = Command{
 		Since: "5.0.0", Cost: "O(N log M) with N the number of entries pending with the consumer and M of all pending ones",
 		Summary: "Removes a consumer from a group, with its pending entries.",
 	},
-	Write: cmdXGroupDelConsumer,
+	Write:   cmdXGroupDelConsumer,
+	Effects: asVerbatim,
 }
 
 func cmdXGroupDelConsumer(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	_, g, err := theGroup(t, args)
+	_, g, err := requireGroup(t, args)
 	if err != nil {
 		return err
 	}
@@ -153,7 +156,7 @@ func cmdXGroupDelConsumer(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			t.Spend(min(pending*changeSteps, g.Pending()*visitSteps+(g.Pending()-pending)*lookupSteps))
 		}
 		g.Remove(c)
-		used(t, args[2], "xgroup-delconsumer")
+		markMetaChanged(t, args[2], "xgroup-delconsumer")
 	}
 	w.Int(int64(pending))
 	return nil
@@ -166,7 +169,8 @@ var declXGroupDestroy = Command{
 		Since: "5.0.0", Cost: "O(1)",
 		Summary: "Removes a consumer group.",
 	},
-	Write: cmdXGroupDestroy,
+	Write:   cmdXGroupDestroy,
+	Effects: asVerbatim,
 }
 
 func cmdXGroupDestroy(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -179,28 +183,24 @@ func cmdXGroupDestroy(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	gone := s.Destroy(args[3])
 	if gone {
-		used(t, args[2], "xgroup-destroy")
+		markMetaChanged(t, args[2], "xgroup-destroy")
 		t.Signal(args[2])
 	}
-	one(w, gone)
+	writeBool(w, gone)
 	return nil
 }
 
-var declXGroupHelp = Command{
-	Command: spec.Command{
-		Name: "HELP", Group: spec.Stream, Flags: spec.Loading | spec.Stale,
-		Since: "5.0.0", Cost: "O(1)", Summary: "Lists the subcommands.",
-	},
-}
+var declXGroupHelp = helpSubcommand(spec.Stream, "5.0.0")
 
 var declXGroupSetID = Command{
 	Command: spec.Command{
 		Name: "SETID", Syntax: "key groupname <id | $> [ENTRIESREAD entries_read]",
 		Group: spec.Stream, Keys: []spec.KeySpec{spec.KeyAt(2, spec.RW|spec.Update)},
 		Since: "5.0.0", Cost: "O(1)",
-		Summary: "Sets the ID from which a group reads on.",
+		Summary: "Sets the last delivered ID of a consumer group.",
 	},
-	Write: cmdXGroupSetID,
+	Write:   cmdXGroupSetID,
+	Effects: asVerbatim,
 }
 
 func cmdXGroupSetID(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -208,7 +208,7 @@ func cmdXGroupSetID(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	s, g, err := theGroup(t, args)
+	s, g, err := requireGroup(t, args)
 	if err != nil {
 		return err
 	}
@@ -222,7 +222,7 @@ func cmdXGroupSetID(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return err
 	}
 	g.SetLast(last, o.read)
-	used(t, args[2], "xgroup-setid")
+	markMetaChanged(t, args[2], "xgroup-setid")
 	w.OK()
 	return nil
 }

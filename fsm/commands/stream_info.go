@@ -11,7 +11,7 @@ var declXInfo = Command{
 	Command: spec.Command{
 		Name: "XINFO", Group: spec.Stream,
 		Since: "5.0.0", Cost: "Depends on the subcommand.",
-		Summary: "Contains the commands that describe streams and their groups.",
+		Summary: "Inspects streams and their consumer groups.",
 	},
 	Sub: []Command{declXInfoConsumers, declXInfoGroups, declXInfoHelp, declXInfoStream},
 }
@@ -28,7 +28,7 @@ var declXInfoConsumers = Command{
 }
 
 // requireStream returns the stream at key, or an error if it is missing.
-func theStream(v *keyspace.View, key []byte) (keyspace.StreamValue, error) {
+func requireStream(v *keyspace.View, key []byte) (keyspace.StreamValue, error) {
 	s, ok, err := keyspace.Find[keyspace.StreamValue](v, key)
 	if err == nil && !ok {
 		err = resp.ErrNoSuchKey
@@ -37,7 +37,7 @@ func theStream(v *keyspace.View, key []byte) (keyspace.StreamValue, error) {
 }
 
 func cmdXInfoConsumers(v *keyspace.View, args Args, w *resp.Writer) error {
-	s, err := theStream(v, args[2])
+	s, err := requireStream(v, args[2])
 	if err != nil {
 		return err
 	}
@@ -50,24 +50,24 @@ func cmdXInfoConsumers(v *keyspace.View, args Args, w *resp.Writer) error {
 		w.Map(4)
 		w.BulkString("name")
 		w.Bulk(c.Name())
-		named(w, "pending", int64(c.Pending()))
-		named(w, "idle", max(0, v.Now()-c.Seen))
+		writeNamedInt(w, "pending", int64(c.Pending()))
+		writeNamedInt(w, "idle", max(0, v.Now()-c.Seen))
 		inactive := int64(stream.Never)
 		if c.Active != stream.Never {
 			inactive = max(0, v.Now()-c.Active) // a negative value would mean never
 		}
-		named(w, "inactive", inactive)
+		writeNamedInt(w, "inactive", inactive)
 		return true
 	})
 	return nil
 }
 
-func named(w *resp.Writer, name string, n int64) {
+func writeNamedInt(w *resp.Writer, name string, n int64) {
 	w.BulkString(name)
 	w.Int(n)
 }
 
-func namedID(w *resp.Writer, name string, id stream.ID) {
+func writeNamedID(w *resp.Writer, name string, id stream.ID) {
 	w.BulkString(name)
 	writeID(w, id)
 }
@@ -83,7 +83,7 @@ var declXInfoGroups = Command{
 }
 
 func cmdXInfoGroups(v *keyspace.View, args Args, w *resp.Writer) error {
-	s, err := theStream(v, args[2])
+	s, err := requireStream(v, args[2])
 	if err != nil {
 		return err
 	}
@@ -92,8 +92,8 @@ func cmdXInfoGroups(v *keyspace.View, args Args, w *resp.Writer) error {
 		w.Map(6)
 		w.BulkString("name")
 		w.Bulk(name)
-		named(w, "consumers", int64(g.Consumers()))
-		named(w, "pending", int64(g.Pending()))
+		writeNamedInt(w, "consumers", int64(g.Consumers()))
+		writeNamedInt(w, "pending", int64(g.Pending()))
 		writeProgress(w, s, g)
 	})
 	return nil
@@ -101,15 +101,15 @@ func cmdXInfoGroups(v *keyspace.View, args Args, w *resp.Writer) error {
 
 // writeProgress writes the three map entries that describe a group's read position.
 func writeProgress(w *resp.Writer, s keyspace.StreamValue, g *stream.Group) {
-	namedID(w, "last-delivered-id", g.Last())
+	writeNamedID(w, "last-delivered-id", g.Last())
 	w.BulkString("entries-read")
-	maybe(w, g.Read(), g.Read() != stream.Unknown)
+	writeIntOrNull(w, g.Read(), g.Read() != stream.Unknown)
 	lag, ok := s.Lag(g)
 	w.BulkString("lag")
-	maybe(w, lag, ok)
+	writeIntOrNull(w, lag, ok)
 }
 
-func maybe(w *resp.Writer, n int64, known bool) {
+func writeIntOrNull(w *resp.Writer, n int64, known bool) {
 	if known {
 		w.Int(n)
 	} else {
@@ -117,12 +117,7 @@ func maybe(w *resp.Writer, n int64, known bool) {
 	}
 }
 
-var declXInfoHelp = Command{
-	Command: spec.Command{
-		Name: "HELP", Group: spec.Stream, Flags: spec.Loading | spec.Stale,
-		Since: "5.0.0", Cost: "O(1)", Summary: "Lists the subcommands.",
-	},
-}
+var declXInfoHelp = helpSubcommand(spec.Stream, "5.0.0")
 
 var declXInfoStream = Command{
 	Command: spec.Command{
@@ -136,7 +131,7 @@ var declXInfoStream = Command{
 }
 
 func cmdXInfoStream(v *keyspace.View, args Args, w *resp.Writer) error {
-	s, err := theStream(v, args[2])
+	s, err := requireStream(v, args[2])
 	if err != nil {
 		return err
 	}
@@ -146,7 +141,7 @@ func cmdXInfoStream(v *keyspace.View, args Args, w *resp.Writer) error {
 	case len(options) != 1 && len(options) != 3, !is(options[0], "FULL"), len(options) == 3 && !is(options[1], "COUNT"):
 		return resp.SubcommandSyntax(args[0], args[1])
 	case len(options) == 3:
-		n, err := integer(options[2])
+		n, err := parseInt(options[2])
 		if err != nil {
 			return err
 		}
@@ -158,7 +153,7 @@ func cmdXInfoStream(v *keyspace.View, args Args, w *resp.Writer) error {
 		w.Map(9)
 		writeStreamHead(w, s)
 		w.BulkString("entries")
-		writeRange(w, s, span{end: stream.MaxID}, count)
+		writeRange(w, s, idRange{end: stream.MaxID}, count)
 		w.BulkString("groups")
 		w.Array(s.Groups())
 		s.EachGroup(func(name []byte, g *stream.Group) { writeGroup(w, s, name, fullGroup{g, v, count}) })
@@ -166,7 +161,7 @@ func cmdXInfoStream(v *keyspace.View, args Args, w *resp.Writer) error {
 	}
 	w.Map(10)
 	writeStreamHead(w, s)
-	named(w, "groups", int64(s.Groups()))
+	writeNamedInt(w, "groups", int64(s.Groups()))
 	w.BulkString("first-entry")
 	writeEdge(w, s, s.First())
 	w.BulkString("last-entry")
@@ -178,13 +173,13 @@ func cmdXInfoStream(v *keyspace.View, args Args, w *resp.Writer) error {
 // differs from Redis for more than one key, because Redis's value depends on the shape of its radix
 // tree.
 func writeStreamHead(w *resp.Writer, s keyspace.StreamValue) {
-	named(w, "length", int64(s.Len()))
-	named(w, "radix-tree-keys", int64(s.Nodes()))
-	named(w, "radix-tree-nodes", int64(s.Nodes()+1))
-	namedID(w, "last-generated-id", s.Last())
-	namedID(w, "max-deleted-entry-id", s.MaxDeleted())
-	named(w, "entries-added", int64(s.Added()))
-	namedID(w, "recorded-first-entry-id", s.First())
+	writeNamedInt(w, "length", int64(s.Len()))
+	writeNamedInt(w, "radix-tree-keys", int64(s.Nodes()))
+	writeNamedInt(w, "radix-tree-nodes", int64(s.Nodes()+1))
+	writeNamedID(w, "last-generated-id", s.Last())
+	writeNamedID(w, "max-deleted-entry-id", s.MaxDeleted())
+	writeNamedInt(w, "entries-added", int64(s.Added()))
+	writeNamedID(w, "recorded-first-entry-id", s.First())
 }
 
 // writeEdge writes the first or last entry, or null if the stream is empty.
@@ -223,7 +218,7 @@ func fromWall(v *keyspace.View, ms int64) int64 {
 	return ms - (v.Wall() - v.Now())
 }
 
-func (g fullGroup) some(n int) int {
+func (g fullGroup) limit(n int) int {
 	if g.count > 0 {
 		return int(min(int64(n), g.count))
 	}
@@ -235,9 +230,9 @@ func writeGroup(w *resp.Writer, s keyspace.StreamValue, name []byte, g fullGroup
 	w.BulkString("name")
 	w.Bulk(name)
 	writeProgress(w, s, g.Group)
-	named(w, "pel-count", int64(g.Pending()))
+	writeNamedInt(w, "pel-count", int64(g.Pending()))
 	w.BulkString("pending")
-	n := g.some(g.Pending())
+	n := g.limit(g.Pending())
 	w.Array(n)
 	g.Ascend(stream.ID{}, func(p stream.Pending) bool {
 		if n == 0 {
@@ -263,11 +258,11 @@ func writeConsumer(w *resp.Writer, g fullGroup, c *stream.Consumer) {
 	w.Map(5)
 	w.BulkString("name")
 	w.Bulk(c.Name())
-	named(w, "seen-time", toWall(g.v, c.Seen))
-	named(w, "active-time", toWall(g.v, c.Active))
-	named(w, "pel-count", int64(c.Pending()))
+	writeNamedInt(w, "seen-time", toWall(g.v, c.Seen))
+	writeNamedInt(w, "active-time", toWall(g.v, c.Active))
+	writeNamedInt(w, "pel-count", int64(c.Pending()))
 	w.BulkString("pending")
-	n := g.some(c.Pending())
+	n := g.limit(c.Pending())
 	w.Array(n)
 	g.AscendOf(c, stream.ID{}, func(p stream.Pending) bool {
 		if n == 0 {

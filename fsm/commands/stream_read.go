@@ -35,7 +35,7 @@ type readOptions struct {
 
 // parseReadOptions parses the arguments. maxTimeout bounds BLOCK. Source:
 // redis/src/t_stream.c:xreadCommand (7.2).
-func parseReadOptions(args Args, group bool, longest int64) (o readOptions, err error) {
+func parseReadOptions(args Args, group bool, maxTimeout int64) (o readOptions, err error) {
 	for i := 1; i < len(args) && o.keys == nil; i++ {
 		more := len(args) - i - 1
 		switch word := args[i]; {
@@ -48,13 +48,13 @@ func parseReadOptions(args Args, group bool, longest int64) (o readOptions, err 
 			switch {
 			case ms < 0:
 				return o, resp.ErrTimeoutBelow0
-			case ms > longest:
+			case ms > maxTimeout:
 				return o, resp.ErrTimeoutRange
 			}
 			o.block, o.timeout = true, ms
 		case is(word, "COUNT") && more > 0:
 			i++
-			if o.count, err = integer(args[i]); err != nil {
+			if o.count, err = parseInt(args[i]); err != nil {
 				return o, err
 			}
 			o.count = max(o.count, 0)
@@ -91,7 +91,7 @@ func parseReadOptions(args Args, group bool, longest int64) (o readOptions, err 
 }
 
 func cmdXRead(v *keyspace.View, args Args, w *resp.Writer) error {
-	o, err := parseReadOptions(args, false, longestTimeout(v))
+	o, err := parseReadOptions(args, false, maxTimeoutAt(v))
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func cmdXRead(v *keyspace.View, args Args, w *resp.Writer) error {
 	writeReadHead(w, len(sources))
 	for _, src := range sources {
 		writeReadKey(w, src.key)
-		writeRange(w, src.s, span{start: src.from, end: stream.MaxID}, o.count)
+		writeRange(w, src.s, idRange{start: src.from, end: stream.MaxID}, o.count)
 	}
 	return nil
 }
@@ -142,18 +142,18 @@ func writeReadKey(w *resp.Writer, key []byte) {
 
 // readAfter returns the ID after which XREAD starts reading. "$" is the stream's last ID, and "+"
 // (Redis 7.4) is the ID just before the last entry.
-func readAfter(s keyspace.StreamValue, there bool, arg []byte) (id stream.ID, err error) {
+func readAfter(s keyspace.StreamValue, exists bool, arg []byte) (id stream.ID, err error) {
 	switch {
 	case is(arg, ">"):
 		return id, resp.ErrReadNew
 	case !is(arg, "$") && !is(arg, "+"):
 		return strictID(arg, 0)
-	case !there:
+	case !exists:
 		return id, nil
 	case is(arg, "$"):
 		return s.Last(), nil
 	}
-	if id, there = s.Top().Prev(); !there {
+	if id, exists = s.Top().Prev(); !exists {
 		id = stream.ID{}
 	}
 	return id, nil
@@ -167,11 +167,12 @@ var declXReadGroup = Command{
 		Keys:     []spec.KeySpec{{Flags: spec.RO | spec.Access, Keyword: "STREAMS", StartFrom: 4, Last: -1, Step: 1, Limit: 2}},
 		CallKeys: readGroupKeys,
 		Since:    "5.0.0", Cost: "O(log N + M log P) for each stream with N the number of its entries, M of those returned, P of the pending ones",
-		Summary: "Returns entries to a consumer of a group: new ones, or those that are still pending with it.",
+		Summary: "Returns new entries, or the consumer's pending entries, for a consumer group.",
 	},
-	Write: cmdXReadGroup,
-	Grows: growsByReading,
-	Waits: waitsForEntries(true),
+	Write:   cmdXReadGroup,
+	Grows:   growsByReadGroup,
+	Waits:   waitsForEntries(true),
+	Effects: byHandler,
 }
 
 // readGroupKeys locates the keys of an XREADGROUP call the way the handler does. The key specs stop
@@ -189,7 +190,7 @@ func readGroupKeys(args [][]byte) (keys []spec.KeyPos) {
 }
 
 func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	o, err := parseReadOptions(args, true, longestTimeout(&t.View))
+	o, err := parseReadOptions(args, true, maxTimeoutAt(&t.View))
 	if err != nil {
 		return err
 	}
@@ -224,7 +225,7 @@ func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		if o.read(t, key, after[i], body) {
 			served++
 		}
-		used(t, key, "") // the consumer's seen time always changes
+		markMetaChanged(t, key, "") // the consumer's seen time always changes
 	}
 	if served == 0 {
 		t.Empty = true
@@ -242,14 +243,14 @@ func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
 // redis/src/t_stream.c:xreadCommand, streamReplyWithRange (7.2).
 func (o *readOptions) read(t *keyspace.Txn, key []byte, after stream.ID, w *resp.Writer) bool {
 	s, g, _, _ := editGroup(t, key, o.group)
-	who := consuming{t, key, o.group, o.consumer}
-	c := who.use(g)
+	op := consumerOp{t, key, o.group, o.consumer}
+	c := op.touch(g)
 	if after == stream.MaxID && !g.Last().Less(s.Top()) {
 		return false
 	}
 	if after != stream.MaxID {
 		writeReadKey(w, key)
-		o.history(who, s, again{g, c, after}, w)
+		o.history(op, s, historyRead{g, c, after}, w)
 		return true
 	}
 	from, _ := g.Last().Next()
@@ -263,9 +264,9 @@ func (o *readOptions) read(t *keyspace.Txn, key []byte, after stream.ID, w *resp
 		g.Deliver(e.ID)
 		if !o.noAck {
 			p := stream.Pending{ID: e.ID, Time: t.Now(), Count: 1}
-			t.Spend(who.deliverySteps())
+			t.Spend(op.deliverySteps())
 			g.Assign(p, c)
-			who.got(p)
+			op.emitClaim(p)
 			c.Active = t.Now()
 		}
 		t.Spend(entrySteps(e))
@@ -273,19 +274,19 @@ func (o *readOptions) read(t *keyspace.Txn, key []byte, after stream.ID, w *resp
 		n--
 		return n > 0
 	})
-	who.advanced(g)
+	op.emitSetID(g)
 	return true
 }
 
 // historyRead is a consumer's request to reread its pending entries after an ID.
-type again struct {
+type historyRead struct {
 	g     stream.Editor
 	c     *stream.Consumer
 	after stream.ID
 }
 
 // history redelivers a consumer's pending entries. Deleted entries are returned as null.
-func (o *readOptions) history(who consuming, s keyspace.StreamValue, a again, w *resp.Writer) {
+func (o *readOptions) history(op consumerOp, s keyspace.StreamValue, a historyRead, w *resp.Writer) {
 	from, _ := a.after.Next()
 	n := a.c.PendingFrom(from)
 	if o.count > 0 {
@@ -298,7 +299,7 @@ func (o *readOptions) history(who consuming, s keyspace.StreamValue, a again, w 
 		}
 		n--
 		e, ok := s.Get(p.ID)
-		who.t.Spend(who.deliverySteps() + entrySteps(e))
+		op.t.Spend(op.deliverySteps() + entrySteps(e))
 		if !ok {
 			w.Array(2)
 			writeID(w, p.ID)
@@ -306,10 +307,10 @@ func (o *readOptions) history(who consuming, s keyspace.StreamValue, a again, w 
 			return true
 		}
 		writeEntry(w, e)
-		p.Time = who.t.Now()
+		p.Time = op.t.Now()
 		p.Count++
 		a.g.Update(p)
-		who.got(p)
+		op.emitClaim(p)
 		return true
 	})
 }
@@ -325,7 +326,7 @@ func isNew(arg []byte) bool {
 }
 
 // growsByReadGroup accounts for the consumer and for the entries that become pending.
-func growsByReading(v *keyspace.View, args Args) int64 {
+func growsByReadGroup(v *keyspace.View, args Args) int64 {
 	o, err := parseReadOptions(args, true, math.MaxInt64)
 	if err != nil {
 		return 0

@@ -27,7 +27,8 @@ var declAppend = Command{
 		Since: "2.0.0", Cost: "O(N) with N the length of the appended value, whatever the length of the string",
 		Summary: "Adds a value to the end of a string, which is created if needed.",
 	},
-	Write: cmdAppend,
+	Write:   cmdAppend,
+	Effects: asVerbatim,
 }
 
 func cmdAppend(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -62,7 +63,8 @@ var declGetDel = Command{
 		Since: "6.2.0", Cost: "O(1)",
 		Summary: "Returns the string stored under a key and deletes the key.",
 	},
-	Write: cmdGetDel,
+	Write:   cmdGetDel,
+	Effects: asValues,
 }
 
 func cmdGetDel(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -84,11 +86,11 @@ var declGetRange = Command{
 }
 
 func cmdGetRange(v *keyspace.View, args Args, w *resp.Writer) error {
-	start, err := integer(args[2])
+	start, err := parseInt(args[2])
 	if err != nil {
 		return err
 	}
-	end, err := integer(args[3])
+	end, err := parseInt(args[3])
 	if err != nil {
 		return err
 	}
@@ -124,7 +126,8 @@ var declGetSet = Command{
 		Since: "1.0.0", Cost: "O(1)", Deprecated: "6.2.0; `SET` with the `!GET` argument",
 		Summary: "Stores a string under a key and returns the old one.",
 	},
-	Write: cmdGetSet,
+	Write:   cmdGetSet,
+	Effects: asSet(2),
 }
 
 func cmdGetSet(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -165,9 +168,10 @@ var declMSet = Command{
 		Group: spec.String, Keys: keyValuePairs(spec.OW | spec.Update), Flags: spec.DenyOOM,
 		Tips:  []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 		Since: "1.0.1", Cost: "O(N) with N the number of keys",
-		Summary: "Stores strings under several keys at once, and replaces old values.",
+		Summary: "Stores strings under several keys atomically, replacing any old values.",
 	},
-	Write: cmdMSet,
+	Write:   cmdMSet,
+	Effects: asVerbatim,
 }
 
 func cmdMSet(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -187,7 +191,8 @@ var declMSetNX = Command{
 		Since: "1.0.1", Cost: "O(N) with N the number of keys",
 		Summary: "Stores strings under several keys at once, if none of the keys exists.",
 	},
-	Write: cmdMSetNX,
+	Write:   cmdMSetNX,
+	Effects: asVerbatim,
 }
 
 func cmdMSetNX(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -212,7 +217,8 @@ var declSetNX = Command{
 		Since: "1.0.0", Cost: "O(1)",
 		Summary: "Stores a string under a key, if the key does not exist.", Deprecated: "2.6.12; `SET` with the `NX` argument",
 	},
-	Write: cmdSetNX,
+	Write:   cmdSetNX,
+	Effects: asVerbatim,
 }
 
 func cmdSetNX(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -220,7 +226,7 @@ func cmdSetNX(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if fresh {
 		setString(t, args[1], args[2])
 	}
-	one(w, fresh)
+	writeBool(w, fresh)
 	return nil
 }
 
@@ -234,10 +240,11 @@ var declSetRange = Command{
 	Write:   cmdSetRange,
 	Grows:   growsByGap,
 	Expands: growsByGap,
+	Effects: asVerbatim,
 }
 
 func growsByGap(v *keyspace.View, args Args) int64 {
-	offset, err := integer(args[2])
+	offset, err := parseInt(args[2])
 	if err != nil || offset < 0 || offset > keyspace.MaxString {
 		return 0 // the command will fail
 	}
@@ -264,7 +271,7 @@ func stringCost(size int64) int64 {
 }
 
 func cmdSetRange(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	offset, err := integer(args[2])
+	offset, err := parseInt(args[2])
 	if err != nil {
 		return err
 	}

@@ -61,7 +61,7 @@ func parseLCSOptions(args Args) (o lcsOptions, err error) {
 			o.withLen = true
 		case is(args[i], "MINMATCHLEN") && i+1 < len(args):
 			i++
-			if o.minLen, err = integer(args[i]); err != nil {
+			if o.minLen, err = parseInt(args[i]); err != nil {
 				return o, err
 			}
 		default:

@@ -16,7 +16,8 @@ var declDecr = Command{
 		Since: "1.0.0", Cost: "O(1)",
 		Summary: "Subtracts 1 from the integer stored under a key. A missing key counts as 0.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return increment(t, args[1], -1, w) },
+	Write:   func(t *keyspace.Txn, args Args, w *resp.Writer) error { return increment(t, args[1], -1, w) },
+	Effects: asVerbatim,
 }
 
 var declDecrBy = Command{
@@ -26,11 +27,12 @@ var declDecrBy = Command{
 		Since: "1.0.0", Cost: "O(1)",
 		Summary: "Subtracts a number from the integer stored under a key. A missing key counts as 0.",
 	},
-	Write: cmdDecrBy,
+	Write:   cmdDecrBy,
+	Effects: asVerbatim,
 }
 
 func cmdDecrBy(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	n, err := integer(args[2])
+	n, err := parseInt(args[2])
 	if err != nil {
 		return err
 	}
@@ -47,7 +49,8 @@ var declIncr = Command{
 		Since: "1.0.0", Cost: "O(1)",
 		Summary: "Adds 1 to the integer stored under a key. A missing key counts as 0.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return increment(t, args[1], 1, w) },
+	Write:   func(t *keyspace.Txn, args Args, w *resp.Writer) error { return increment(t, args[1], 1, w) },
+	Effects: asVerbatim,
 }
 
 var declIncrBy = Command{
@@ -57,11 +60,12 @@ var declIncrBy = Command{
 		Since: "1.0.0", Cost: "O(1)",
 		Summary: "Adds a number to the integer stored under a key. A missing key counts as 0.",
 	},
-	Write: cmdIncrBy,
+	Write:   cmdIncrBy,
+	Effects: asVerbatim,
 }
 
 func cmdIncrBy(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	n, err := integer(args[2])
+	n, err := parseInt(args[2])
 	if err != nil {
 		return err
 	}
@@ -73,10 +77,11 @@ var declIncrByFloat = Command{
 		Name: "INCRBYFLOAT", Syntax: "key increment",
 		Group: spec.String, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast,
 		Since: "2.6.0", Cost: "O(1)",
-		Summary: "Adds a floating-point number to the one stored under a key. A missing key counts as 0.",
+		Summary: "Increments the value of a key by a floating-point number. A missing key counts as 0.",
 	},
-	Write: cmdIncrByFloat,
-	Grows: func(*keyspace.View, Args) int64 { return maxLongDouble },
+	Write:   cmdIncrByFloat,
+	Grows:   func(*keyspace.View, Args) int64 { return maxLongDouble },
+	Effects: asFloatSum,
 }
 
 func cmdIncrByFloat(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -89,7 +94,7 @@ func cmdIncrByFloat(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		if text.Len() > maxLongDouble {
 			return resp.ErrNotFloat
 		}
-		if old, err = longDoubleArg(&t.View, whole(text)); err != nil {
+		if old, err = longDoubleArg(&t.View, flatten(text)); err != nil {
 			return err
 		}
 	}

@@ -17,7 +17,8 @@ var declGetEx = Command{
 		Since: "6.2.0", Cost: "O(1)",
 		Summary: "Returns the string stored under a key and sets or removes the key's expiry.",
 	},
-	Write: cmdGetEx,
+	Write:   cmdGetEx,
+	Effects: asDeadline,
 }
 
 func cmdGetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -30,9 +31,9 @@ func cmdGetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return err
 	}
 	switch {
-	case o.life.given():
+	case o.expiry.given():
 		// Validate the time only now: a missing key replies null even if the time is invalid.
-		at, err := o.life.deadline(t, "getex")
+		at, err := o.expiry.deadline(t, "getex")
 		if err != nil {
 			return err
 		}
@@ -51,8 +52,9 @@ var declPSetEx = Command{
 		Summary: "Stores a string under a key, with a time to live in milliseconds.", Deprecated: "2.6.12; `SET` with the `PX` argument",
 	},
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
-		return setEx(t, args, lifetime{text: args[2], unit: 1, relative: true}, w)
+		return setEx(t, args, expiryArg{text: args[2], unit: 1, relative: true}, w)
 	},
+	Effects: asSet(3),
 }
 
 var declSet = Command{
@@ -63,9 +65,10 @@ var declSet = Command{
 			"RW and ACCESS due to the optional `GET` argument"),
 		CallFlags: setKeyFlags,
 		Since:     "1.0.0", Cost: "O(1)",
-		Summary: "Stores a string under a key, and replaces its old value.",
+		Summary: "Stores a string under a key, replacing any old value.",
 	},
-	Write: cmdSet,
+	Write:   cmdSet,
+	Effects: asSet(2),
 }
 
 // setKeyFlags returns the key flags of a SET call, which reads the key only with GET.
@@ -84,8 +87,8 @@ func cmdSet(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return err
 	}
 	var expireAt keyspace.Deadline
-	if o.life.given() {
-		if expireAt, err = o.life.deadline(t, "set"); err != nil {
+	if o.expiry.given() {
+		if expireAt, err = o.expiry.deadline(t, "set"); err != nil {
 			return err
 		}
 	}
@@ -107,7 +110,7 @@ func cmdSet(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		}
 	}
 	t.SetString(args[1], args[2], expireAt)
-	tellSet(t, args[1], expireAt, o.life.given())
+	notifySet(t, args[1], expireAt, o.expiry.given())
 	if !o.get {
 		w.OK()
 	}
@@ -122,25 +125,26 @@ var declSetEx = Command{
 		Summary: "Stores a string under a key, with a time to live in seconds.", Deprecated: "2.6.12; `SET` with the `EX` argument",
 	},
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
-		return setEx(t, args, lifetime{text: args[2], unit: 1000, relative: true}, w)
+		return setEx(t, args, expiryArg{text: args[2], unit: 1000, relative: true}, w)
 	},
+	Effects: asSet(3),
 }
 
 // setEx implements SETEX and PSETEX.
-func setEx(t *keyspace.Txn, args Args, life lifetime, w *resp.Writer) error {
-	at, err := life.deadline(t, string(args[0]))
+func setEx(t *keyspace.Txn, args Args, expiry expiryArg, w *resp.Writer) error {
+	at, err := expiry.deadline(t, string(args[0]))
 	if err != nil {
 		return err
 	}
 	t.SetString(args[1], args[3], at)
-	tellSet(t, args[1], at, true)
+	notifySet(t, args[1], at, true)
 	w.OK()
 	return nil
 }
 
 // notifySet publishes the events for a stored string. timed reports whether the call gave a
 // deadline, which may already have passed.
-func tellSet(t *keyspace.Txn, key []byte, at keyspace.Deadline, timed bool) {
+func notifySet(t *keyspace.Txn, key []byte, at keyspace.Deadline, timed bool) {
 	t.Notify(keyspace.Strings, "set", key)
 	if !timed {
 		return
@@ -160,7 +164,7 @@ func withNotes(keys []spec.KeySpec, notes string) []spec.KeySpec {
 // setOptions are the options of SET and GETEX.
 type setOptions struct {
 	nx, xx, get, keepTTL, persist bool
-	life                          lifetime
+	expiry                        expiryArg
 }
 
 // parseSetOptions parses the options of SET or GETEX. Conflicting options are a syntax error; for a
@@ -175,11 +179,11 @@ func parseSetOptions(args Args, set bool) (o setOptions, err error) {
 			o.xx = true
 		case set && is(arg, "GET"):
 			o.get = true
-		case set && is(arg, "KEEPTTL") && !o.life.given():
+		case set && is(arg, "KEEPTTL") && !o.expiry.given():
 			o.keepTTL = true
-		case !set && is(arg, "PERSIST") && !o.life.given():
+		case !set && is(arg, "PERSIST") && !o.expiry.given():
 			o.persist = true
-		case i+1 < len(args) && !o.keepTTL && !o.persist && o.life.read(arg, args[i+1]):
+		case i+1 < len(args) && !o.keepTTL && !o.persist && o.expiry.read(arg, args[i+1]):
 			i++
 		default:
 			return o, resp.ErrSyntax
@@ -189,41 +193,30 @@ func parseSetOptions(args Args, set bool) (o setOptions, err error) {
 }
 
 // expiryArg is an expiry time as given by a client.
-type lifetime struct {
+type expiryArg struct {
 	text     []byte
 	unit     int64 // in milliseconds; 0 if no time is given
 	relative bool  // a TTL rather than a Unix time
 }
 
-func (l *lifetime) given() bool { return l.unit != 0 }
+func (l *expiryArg) given() bool { return l.unit != 0 }
 
 // read parses EX, PX, EXAT or PXAT with its value. It returns false for any other word, or if a
 // different expiry option came earlier.
-func (l *lifetime) read(word, value []byte) bool {
-	next := lifetime{text: value}
-	switch {
-	case is(word, "EX"):
-		next.unit, next.relative = 1000, true
-	case is(word, "PX"):
-		next.unit, next.relative = 1, true
-	case is(word, "EXAT"):
-		next.unit = 1000
-	case is(word, "PXAT"):
-		next.unit = 1
-	default:
-		return false
-	}
-	if l.given() && (l.unit != next.unit || l.relative != next.relative) {
+func (l *expiryArg) read(word, value []byte) bool {
+	next, ok := expiryOption(word)
+	if !ok || l.given() && (l.unit != next.unit || l.relative != next.relative) {
 		return false
 	}
 	*l = next
+	l.text = value
 	return true
 }
 
 // deadline converts the argument to a deadline. The number must be positive, but the time may be in
 // the past.
-func (l *lifetime) deadline(t *keyspace.Txn, command string) (keyspace.Deadline, error) {
-	n, err := integer(l.text)
+func (l *expiryArg) deadline(t *keyspace.Txn, command string) (keyspace.Deadline, error) {
+	n, err := parseInt(l.text)
 	if err != nil {
 		return 0, err
 	}
@@ -234,7 +227,7 @@ func (l *lifetime) deadline(t *keyspace.Txn, command string) (keyspace.Deadline,
 	if !l.relative {
 		return atWall(t, n), nil
 	}
-	if tooLong(t, n) {
+	if ttlOverflows(t, n) {
 		return 0, resp.InvalidExpire(command)
 	}
 	return keyspace.Deadline(t.Now() + n), nil
@@ -249,4 +242,4 @@ func atWall(t *keyspace.Txn, ms int64) keyspace.Deadline {
 }
 
 // ttlOverflows reports whether now plus ms overflows.
-func tooLong(t *keyspace.Txn, ms int64) bool { return ms > math.MaxInt64-max(t.Now(), t.Wall()) }
+func ttlOverflows(t *keyspace.Txn, ms int64) bool { return ms > math.MaxInt64-max(t.Now(), t.Wall()) }

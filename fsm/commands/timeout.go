@@ -19,14 +19,14 @@ func LongestTimeout(version uint64, wall int64) int64 {
 	return math.MaxInt64 - wall
 }
 
-func longestTimeout(v *keyspace.View) int64 { return LongestTimeout(v.ClusterVersion, v.Wall()) }
+func maxTimeoutAt(v *keyspace.View) int64 { return LongestTimeout(v.ClusterVersion, v.Wall()) }
 
 // checkTimeout validates the timeout of a blocking command and charges for parsing it.
 func checkTimeout(v *keyspace.View, arg []byte) error {
 	if _, whole := decimal.ParseInt(arg); !whole {
 		v.Spend(parseLongDoubleSteps(arg))
 	}
-	_, err := parseTimeout(arg, longestTimeout(v))
+	_, err := parseTimeout(arg, maxTimeoutAt(v))
 	if err == resp.ErrTimeoutRange && v.ClusterVersion < feature.Redis72 {
 		return resp.ErrTimeoutBelow0
 	}
@@ -35,8 +35,8 @@ func checkTimeout(v *keyspace.View, arg []byte) error {
 
 // parseTimeout converts a timeout in seconds to milliseconds, rounding up. A tiny negative value
 // rounds to 0 and is accepted. Source: redis/src/timeout.c:getTimeoutFromObjectOrReply (7.2).
-func parseTimeout(arg []byte, longest int64) (ms int64, err error) {
-	if n, ok := decimal.ParseInt(arg); ok && n >= 0 && n <= longest/1000 { // fast path
+func parseTimeout(arg []byte, maxTimeout int64) (ms int64, err error) {
+	if n, ok := decimal.ParseInt(arg); ok && n >= 0 && n <= maxTimeout/1000 { // fast path
 		return n * 1000, nil
 	}
 	d, err := parseLongDouble(string(arg))
@@ -54,7 +54,7 @@ func parseTimeout(arg []byte, longest int64) (ms int64, err error) {
 	switch {
 	case exact.Cmp(big.NewFloat(-1)) <= 0:
 		return 0, resp.ErrTimeoutBelow0
-	case exact.Cmp(new(big.Float).SetInt64(longest)) > 0:
+	case exact.Cmp(new(big.Float).SetInt64(maxTimeout)) > 0:
 		return 0, resp.ErrTimeoutRange
 	}
 	ms, accuracy := exact.Int64()

@@ -116,11 +116,12 @@ var declZRem = Command{
 		Name: "ZREM", Syntax: "key member [member ...]",
 		Group: spec.SortedSet, Keys: spec.OneKey(spec.RW | spec.Delete), Flags: spec.Fast,
 		Since: "1.2.0", Cost: "O(M log N) with N the size of the sorted set and M the number of members to remove",
-		Summary: "Removes members of a sorted set. The set goes with its last member.",
+		Summary: "Removes members of a sorted set. Deletes the key if no members remain.",
 	},
 	Write: deleteMembers(event{class: keyspace.ZSets, name: "zrem"},
 		func(z keyspace.ZSetValue) int { return zsetLookupSteps(z.Set) },
 		func(z keyspace.ZSetValue) int { return zsetChangeSteps(z.Set) }),
+	Effects: asVerbatim,
 }
 
 var declZRevRank = Command{
@@ -166,16 +167,16 @@ func writeScore(w *resp.Writer, score float64, ok bool) {
 func zsetOrEmpty(v *keyspace.View, key []byte) (*zset.Set, error) {
 	z, ok, err := keyspace.Find[keyspace.ZSetValue](v, key)
 	if !ok {
-		return &noMembers, err
+		return &emptyZSet, err
 	}
 	v.Spend(zsetLookupSteps(z.Set))
 	return z.Set, nil
 }
 
-var noMembers zset.Set // never modified
+var emptyZSet zset.Set // never modified
 
 // writePairsHeader starts a reply of n pairs: nested arrays in RESP3, a flat array in RESP2.
-func writePairs(w *resp.Writer, n int) {
+func writePairsHeader(w *resp.Writer, n int) {
 	w.In(3).Array(n)
 	w.In(2).Array(2 * n)
 }

@@ -17,8 +17,9 @@ var declZAdd = Command{
 		Summary:    "Adds members to a sorted set, or changes their scores.",
 		BlockNames: [][2]string{{"ch", "change"}, {"incr", "increment"}},
 	},
-	Write: cmdZAdd,
-	Grows: growsByMembers,
+	Write:   cmdZAdd,
+	Grows:   growsByMembers,
+	Effects: asVerbatim,
 }
 
 func cmdZAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -34,12 +35,12 @@ func cmdZAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 type zadd struct {
 	nx, xx, gt, lt, ch, incr bool
 	words                    Args
-	each                     int
+	stride                   int
 }
 
 // parseZAdd parses the arguments after the key.
 func parseZAdd(args Args) (o zadd, err error) {
-	for len(args) > 0 && o.take(args[0]) {
+	for len(args) > 0 && o.parseOption(args[0]) {
 		args = args[1:]
 	}
 	switch {
@@ -52,12 +53,12 @@ func parseZAdd(args Args) (o zadd, err error) {
 	case o.incr && len(args) > 2:
 		return o, resp.ErrZAddIncr
 	}
-	o.words, o.each = args, 2
+	o.words, o.stride = args, 2
 	return o, nil
 }
 
 // parseOption records arg and reports whether it is an option.
-func (o *zadd) take(arg []byte) bool {
+func (o *zadd) parseOption(arg []byte) bool {
 	switch {
 	case is(arg, "NX"):
 		o.nx = true
@@ -78,14 +79,14 @@ func (o *zadd) take(arg []byte) bool {
 }
 
 // inlineScores is the number of scores that fit without a heap allocation.
-const fewMembers = 8
+const inlineScores = 8
 
 // parseAndRun parses the scores and calls run.
 func (o *zadd) parseAndRun(t *keyspace.Txn, key []byte, w *resp.Writer) error {
-	scores := make([]float64, 0, fewMembers)
-	for i := 0; i < len(o.words); i += o.each {
+	scores := make([]float64, 0, inlineScores)
+	for i := 0; i < len(o.words); i += o.stride {
 		spendOnNumbers(&t.View, o.words[i])
-		f, err := double(o.words[i])
+		f, err := parseDouble(o.words[i])
 		if err != nil {
 			return err
 		}
@@ -107,7 +108,7 @@ func (o *zadd) run(t *keyspace.Txn, key []byte, scores []float64, w *resp.Writer
 	var last zaddResult
 	small := z.Small()
 	for i, score := range scores {
-		member := o.words[(i+1)*o.each-1]
+		member := o.words[(i+1)*o.stride-1]
 		t.Spend(zsetLookupSteps(z.Set))
 		if last, err = o.apply(z.Set, member, score, t.Limits().ZSet); err != nil {
 			return err
@@ -193,8 +194,9 @@ var declZIncrBy = Command{
 		Since: "1.2.0", Cost: "O(log N) with N the size of the sorted set",
 		Summary: "Adds a number to a member's score. A missing member is added with that score.",
 	},
-	Write: cmdZIncrBy,
-	Grows: growsByMembers,
+	Write:   cmdZIncrBy,
+	Grows:   growsByMembers,
+	Effects: asVerbatim,
 }
 
 func cmdZIncrBy(t *keyspace.Txn, args Args, w *resp.Writer) error {

@@ -24,7 +24,8 @@ var declZDiff = Command{
 		Since: "6.2.0", Cost: diffCost,
 		Summary: "Returns the members of the first sorted set that are in none of the others.",
 	},
-	Read: func(v *keyspace.View, args Args, w *resp.Writer) error { return readCombined(v, args, w, zdiff) },
+	Read:        func(v *keyspace.View, args Args, w *resp.Writer) error { return readCombined(v, args, w, zdiff) },
+	LegacySteps: legacyDiff,
 }
 
 var declZDiffStore = Command{
@@ -34,8 +35,10 @@ var declZDiffStore = Command{
 		Since: "6.2.0", Cost: diffCost,
 		Summary: "Stores the members of the first sorted set that are in none of the others.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return storeCombined(t, args, w, zdiff) },
-	Grows: growsByCombining,
+	Write:       func(t *keyspace.Txn, args Args, w *resp.Writer) error { return storeCombined(t, args, w, zdiff) },
+	Grows:       growsByCombining,
+	Effects:     asVerbatim,
+	LegacySteps: legacyDiff,
 }
 
 var declZInter = Command{
@@ -45,7 +48,8 @@ var declZInter = Command{
 		Since: "6.2.0", Cost: interCost,
 		Summary: "Returns the members that are in all of the given sorted sets.",
 	},
-	Read: func(v *keyspace.View, args Args, w *resp.Writer) error { return readCombined(v, args, w, zinter) },
+	Read:        func(v *keyspace.View, args Args, w *resp.Writer) error { return readCombined(v, args, w, zinter) },
+	LegacySteps: legacyInter,
 }
 
 var declZInterCard = Command{
@@ -55,7 +59,8 @@ var declZInterCard = Command{
 		Since: "7.0.0", Cost: "O(N K) with N the size of the smallest sorted set and K the number of keys",
 		Summary: "Counts the members that are in all of the given sorted sets.",
 	},
-	Read: cmdZInterCard,
+	Read:        cmdZInterCard,
+	LegacySteps: legacyInter,
 }
 
 func cmdZInterCard(v *keyspace.View, args Args, w *resp.Writer) error {
@@ -79,8 +84,10 @@ var declZInterStore = Command{
 		Since: "2.0.0", Cost: interCost,
 		Summary: "Stores the members that are in all of the given sorted sets.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return storeCombined(t, args, w, zinter) },
-	Grows: growsByCombining,
+	Write:       func(t *keyspace.Txn, args Args, w *resp.Writer) error { return storeCombined(t, args, w, zinter) },
+	Grows:       growsByCombining,
+	Effects:     asValues,
+	LegacySteps: legacyInter,
 }
 
 var declZUnion = Command{
@@ -90,7 +97,8 @@ var declZUnion = Command{
 		Since: "6.2.0", Cost: unionCost,
 		Summary: "Returns the members that are in at least one of the given sorted sets.",
 	},
-	Read: func(v *keyspace.View, args Args, w *resp.Writer) error { return readCombined(v, args, w, zunion) },
+	Read:        func(v *keyspace.View, args Args, w *resp.Writer) error { return readCombined(v, args, w, zunion) },
+	LegacySteps: legacyTotal,
 }
 
 var declZUnionStore = Command{
@@ -100,8 +108,10 @@ var declZUnionStore = Command{
 		Since: "2.0.0", Cost: unionCost,
 		Summary: "Stores the members that are in at least one of the given sorted sets.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return storeCombined(t, args, w, zunion) },
-	Grows: growsByCombining,
+	Write:       func(t *keyspace.Txn, args Args, w *resp.Writer) error { return storeCombined(t, args, w, zunion) },
+	Grows:       growsByCombining,
+	Effects:     asValues,
+	LegacySteps: legacyTotal,
 }
 
 func combinedStoreKeys() []spec.KeySpec {
@@ -117,7 +127,7 @@ func readCombined(v *keyspace.View, args Args, w *resp.Writer, kind combinationK
 		return err
 	}
 	z := c.build(v.BuildZSet(), zset.Limits{}) // the large encoding preserves -0, as in Redis
-	writeRandom(w, z.Len(), c.withScores)
+	writeMembersHeader(w, z.Len(), c.withScores)
 	z.Each(func(member []byte, score float64) bool {
 		writeMember(w, member, score, c.withScores)
 		return true
@@ -205,7 +215,7 @@ func (s setSource) MaxCost() int { return zset.Cost(s.Len(), max(s.Size(), 20*s.
 
 // parse parses args starting at numkeys. Source: redis/src/t_zset.c:zunionInterDiffGenericCommand.
 func (c *combination) parse(v *keyspace.View, args Args) error {
-	n, err := integer(args[0])
+	n, err := parseInt(args[0])
 	switch {
 	case err != nil:
 		return err
@@ -215,7 +225,7 @@ func (c *combination) parse(v *keyspace.View, args Args) error {
 		return resp.ErrSyntax
 	}
 	for _, key := range args[1 : 1+n] {
-		in := weighted{source: &noMembers, weight: 1}
+		in := weighted{source: &emptyZSet, weight: 1}
 		if e, ok := v.Get(key); ok {
 			if in.source, ok = sourceOf(e.Value()); !ok {
 				return resp.ErrWrongType
@@ -226,11 +236,11 @@ func (c *combination) parse(v *keyspace.View, args Args) error {
 	}
 	c.view, c.aggregate = v, sum
 	for args = args[1+n:]; len(args) > 0; {
-		took, err := c.option(args)
+		consumed, err := c.option(args)
 		if err != nil {
 			return err
 		}
-		args = args[took:]
+		args = args[consumed:]
 	}
 	if c.kind != zdiff {
 		slices.SortStableFunc(c.inputs, func(a, b weighted) int { return a.Len() - b.Len() })
@@ -239,13 +249,13 @@ func (c *combination) parse(v *keyspace.View, args Args) error {
 }
 
 // option parses one option and returns the number of arguments consumed.
-func (c *combination) option(args Args) (took int, err error) {
+func (c *combination) option(args Args) (consumed int, err error) {
 	scored := c.kind != zdiff && !c.cardinality
 	switch {
 	case scored && len(args) > len(c.inputs) && is(args[0], "WEIGHTS"):
 		spendOnNumbers(c.view, args[1:1+len(c.inputs)]...)
 		for i := range c.inputs {
-			if c.inputs[i].weight, err = doubleOr(args[1+i], resp.ErrWeight); err != nil {
+			if c.inputs[i].weight, err = parseDoubleOr(args[1+i], resp.ErrWeight); err != nil {
 				return 0, err
 			}
 		}
@@ -266,7 +276,7 @@ func (c *combination) option(args Args) (took int, err error) {
 		c.withScores = true
 		return 1, nil
 	case c.cardinality && len(args) >= 2 && is(args[0], "LIMIT"):
-		c.limit, err = atLeast(args[1], 0, resp.ErrLimitNegative)
+		c.limit, err = parseIntMin(args[1], 0, resp.ErrLimitNegative)
 		return 2, err
 	}
 	return 0, resp.ErrSyntax
@@ -296,7 +306,7 @@ func higher(a, b float64) float64 {
 
 // applyWeight multiplies score by weight. The conversion prevents a fused multiply-add, which would
 // make replicas on different CPUs diverge.
-func times(score, weight float64) float64 { return float64(score * weight) }
+func applyWeight(score, weight float64) float64 { return float64(score * weight) }
 
 func (c *combination) build(b *zset.Builder, limits zset.Limits) *zset.Set {
 	switch c.kind {
@@ -335,7 +345,7 @@ func (c *combination) score(in *weighted, member []byte) (score float64, ok bool
 func (c *combination) union(b *zset.Builder) {
 	for _, in := range c.inputs {
 		in.Each(func(member []byte, score float64) bool {
-			score = times(score, in.weight)
+			score = applyWeight(score, in.weight)
 			if math.IsNaN(score) {
 				score = 0
 			}
@@ -351,7 +361,7 @@ func (c *combination) union(b *zset.Builder) {
 func (c *combination) inter(fn func(member []byte, score float64) bool) {
 	first, rest := c.inputs[0], c.inputs[1:]
 	first.Each(func(member []byte, score float64) bool {
-		result := times(score, first.weight)
+		result := applyWeight(score, first.weight)
 		if math.IsNaN(result) {
 			result = 0
 		}
@@ -360,7 +370,7 @@ func (c *combination) inter(fn func(member []byte, score float64) bool) {
 			if !ok {
 				return visit(c.view)
 			}
-			result = c.aggregate(result, times(other, in.weight))
+			result = c.aggregate(result, applyWeight(other, in.weight))
 		}
 		return visit(c.view) && fn(member, result)
 	})

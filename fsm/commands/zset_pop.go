@@ -12,14 +12,15 @@ var declBZMPop = Command{
 		Group: spec.SortedSet, Flags: spec.Blocking,
 		Keys:  countedKeys(2, spec.RW|spec.Access|spec.Delete),
 		Since: "7.0.0", Cost: "O(K + M log N) with K the number of keys, N the size of the sorted set and M the number of members to pop",
-		Summary: "Removes and returns the members with the lowest or highest scores from the first sorted set that exists. It waits for one if there is none.",
+		Summary: "Removes and returns the members with the lowest or highest scores from the first non-empty sorted set. Blocks until data is available.",
 	},
-	Write: cmdBZMPop,
-	Waits: waitsForFirst(keyspace.ZSet, "MIN", "MAX"),
+	Write:   cmdBZMPop,
+	Waits:   waitsForFirst(keyspace.ZSet, "MIN", "MAX"),
+	Effects: asMultiPop(2),
 }
 
 func cmdBZMPop(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	o, err := parsePopFirst(args[2:], "MIN", "MAX")
+	o, err := parsePopOptions(args[2:], "MIN", "MAX")
 	if err == nil {
 		err = checkTimeout(&t.View, args[1])
 	}
@@ -34,10 +35,11 @@ var declBZPopMax = Command{
 		Name: "BZPOPMAX", Syntax: "key [key ...] timeout",
 		Group: spec.SortedSet, Keys: allButLast(spec.RW | spec.Access | spec.Delete), Flags: spec.NoScript | spec.Blocking | spec.Fast,
 		Since: "5.0.0", Cost: "O(log N) with N the size of the sorted set",
-		Summary: "Removes and returns the member with the highest score from the first sorted set that exists. It waits for one if there is none.",
+		Summary: "Removes and returns the member with the highest score from the first non-empty sorted set. Blocks until data is available.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return bzpop(t, args, w, true) },
-	Waits: waitsForOne(keyspace.ZSet),
+	Write:   func(t *keyspace.Txn, args Args, w *resp.Writer) error { return bzpop(t, args, w, true) },
+	Waits:   waitsForOne(keyspace.ZSet),
+	Effects: asPop("ZPOPMAX"),
 }
 
 var declBZPopMin = Command{
@@ -45,10 +47,11 @@ var declBZPopMin = Command{
 		Name: "BZPOPMIN", Syntax: "key [key ...] timeout",
 		Group: spec.SortedSet, Keys: allButLast(spec.RW | spec.Access | spec.Delete), Flags: spec.NoScript | spec.Blocking | spec.Fast,
 		Since: "5.0.0", Cost: "O(log N) with N the size of the sorted set",
-		Summary: "Removes and returns the member with the lowest score from the first sorted set that exists. It waits for one if there is none.",
+		Summary: "Removes and returns the member with the lowest score from the first non-empty sorted set. Blocks until data is available.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return bzpop(t, args, w, false) },
-	Waits: waitsForOne(keyspace.ZSet),
+	Write:   func(t *keyspace.Txn, args Args, w *resp.Writer) error { return bzpop(t, args, w, false) },
+	Waits:   waitsForOne(keyspace.ZSet),
+	Effects: asPop("ZPOPMIN"),
 }
 
 // bzpop implements BZPOPMAX and BZPOPMIN. With nothing to pop it replies immediately, as Redis does
@@ -58,21 +61,21 @@ func bzpop(t *keyspace.Txn, args Args, w *resp.Writer, highest bool) error {
 	if err := checkTimeout(&t.View, args[last]); err != nil {
 		return err
 	}
-	key, z, ok, err := firstOf[keyspace.ZSetValue](t, args[1:last], w)
+	key, z, ok, err := firstExisting[keyspace.ZSetValue](t, args[1:last], w)
 	if !ok {
 		return err
 	}
 	w.Array(3)
 	w.Bulk(key)
-	zpopping{z, 1, highest}.run(t, func(member []byte, score float64) {
+	zsetPop{z, 1, highest}.run(t, func(member []byte, score float64) {
 		w.Bulk(member)
 		w.Double(score)
 	})
-	changed(t, zpopped(key, highest))
+	markChanged(t, zpopEvent(key, highest))
 	return nil
 }
 
-func zpopped(key []byte, highest bool) event {
+func zpopEvent(key []byte, highest bool) event {
 	if highest {
 		return event{keyspace.ZSets, "zpopmax", key}
 	}
@@ -85,13 +88,14 @@ var declZMPop = Command{
 		Group: spec.SortedSet,
 		Keys:  countedKeys(1, spec.RW|spec.Access|spec.Delete),
 		Since: "7.0.0", Cost: "O(K + M log N) with K the number of keys, N the size of the sorted set and M the number of members to pop",
-		Summary: "Removes and returns the members with the lowest or highest scores from the first sorted set that exists.",
+		Summary: "Removes and returns the members with the lowest or highest scores from the first non-empty sorted set.",
 	},
-	Write: cmdZMPop,
+	Write:   cmdZMPop,
+	Effects: asMultiPop(1),
 }
 
 func cmdZMPop(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	o, err := parsePopFirst(args[1:], "MIN", "MAX")
+	o, err := parsePopOptions(args[1:], "MIN", "MAX")
 	if err != nil {
 		return err
 	}
@@ -100,7 +104,7 @@ func cmdZMPop(t *keyspace.Txn, args Args, w *resp.Writer) error {
 
 // zmpop implements ZMPOP and BZMPOP.
 func zmpop(t *keyspace.Txn, o popOptions, w *resp.Writer) error {
-	key, z, ok, err := firstOf[keyspace.ZSetValue](t, o.keys, w)
+	key, z, ok, err := firstExisting[keyspace.ZSetValue](t, o.keys, w)
 	if !ok {
 		return err
 	}
@@ -108,12 +112,12 @@ func zmpop(t *keyspace.Txn, o popOptions, w *resp.Writer) error {
 	w.Array(2)
 	w.Bulk(key)
 	w.Array(n)
-	zpopping{z, n, o.last}.run(t, func(member []byte, score float64) {
+	zsetPop{z, n, o.last}.run(t, func(member []byte, score float64) {
 		w.Array(2)
 		w.Bulk(member)
 		w.Double(score)
 	})
-	changed(t, zpopped(key, o.last))
+	markChanged(t, zpopEvent(key, o.last))
 	return nil
 }
 
@@ -124,7 +128,8 @@ var declZPopMax = Command{
 		Since: "5.0.0", Cost: "O(M log N) with N the size of the sorted set and M the number of members to pop",
 		Summary: "Removes and returns the members of a sorted set with the highest scores.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return zpop(t, args, w, true) },
+	Write:   func(t *keyspace.Txn, args Args, w *resp.Writer) error { return zpop(t, args, w, true) },
+	Effects: asVerbatim,
 }
 
 var declZPopMin = Command{
@@ -134,7 +139,8 @@ var declZPopMin = Command{
 		Since: "5.0.0", Cost: "O(M log N) with N the size of the sorted set and M the number of members to pop",
 		Summary: "Removes and returns the members of a sorted set with the lowest scores.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return zpop(t, args, w, false) },
+	Write:   func(t *keyspace.Txn, args Args, w *resp.Writer) error { return zpop(t, args, w, false) },
+	Effects: asVerbatim,
 }
 
 // zpop implements ZPOPMAX and ZPOPMIN.
@@ -145,7 +151,7 @@ func zpop(t *keyspace.Txn, args Args, w *resp.Writer, highest bool) error {
 	count, counted := int64(1), len(args) == 3
 	if counted {
 		var err error
-		if count, err = atLeast(args[2], 0, resp.ErrNotPositive); err != nil {
+		if count, err = parseIntMin(args[2], 0, resp.ErrNotPositive); err != nil {
 			return err
 		}
 	}
@@ -159,11 +165,11 @@ func zpop(t *keyspace.Txn, args Args, w *resp.Writer, highest bool) error {
 	}
 	n := int(min(count, int64(z.Len())))
 	if counted {
-		writePairs(w, n)
+		writePairsHeader(w, n)
 	} else {
 		w.Array(2)
 	}
-	zpopping{z, n, highest}.run(t, func(member []byte, score float64) {
+	zsetPop{z, n, highest}.run(t, func(member []byte, score float64) {
 		if counted {
 			writePair(w, member, score)
 			return
@@ -171,19 +177,19 @@ func zpop(t *keyspace.Txn, args Args, w *resp.Writer, highest bool) error {
 		w.Bulk(member)
 		w.Double(score)
 	})
-	changed(t, zpopped(args[1], highest))
+	markChanged(t, zpopEvent(args[1], highest))
 	return nil
 }
 
 // zsetPop pops n members from one end of a sorted set. n must not exceed its length.
-type zpopping struct {
+type zsetPop struct {
 	set     keyspace.ZSetValue
 	n       int
 	highest bool
 }
 
 // run calls fn for the members and then removes them.
-func (p zpopping) run(t *keyspace.Txn, fn func(member []byte, score float64)) {
+func (p zsetPop) run(t *keyspace.Txn, fn func(member []byte, score float64)) {
 	z, n := p.set, p.n
 	each := func(member []byte, score float64) bool {
 		t.Spend(rankSteps + copySteps(len(member)))

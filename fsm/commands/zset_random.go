@@ -14,7 +14,7 @@ var declZRandMember = Command{
 		Group: spec.SortedSet, Keys: spec.OneKey(spec.RO | spec.Access),
 		Tips:  []string{"nondeterministic_output"},
 		Since: "6.2.0", Cost: "O(M log N) with N the size of the sorted set and M the number of members returned",
-		Summary:    "Returns random members of a sorted set. With a negative count a member can come more than once.",
+		Summary:    "Returns random members of a sorted set. A negative count allows repeats.",
 		BlockNames: [][2]string{{"count_withscores", "options"}},
 	},
 	Read: cmdZRandMember,
@@ -34,7 +34,7 @@ func cmdZRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 		w.Bulk(member)
 		return nil
 	}
-	count, err := integer(args[2])
+	count, err := parseInt(args[2])
 	withScores := len(args) == 4
 	switch {
 	case err != nil:
@@ -53,7 +53,7 @@ func cmdZRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 	case z.Len() == 0 || count == 0:
 		w.Array(0)
 		return nil
-	case count < 0 && -count > int64(maxRandom/leastPick):
+	case count < 0 && -count > int64(maxReply/minBulkLen):
 		return resp.ErrReplyTooLong
 	}
 	write := func(rank int) {
@@ -64,38 +64,33 @@ func cmdZRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 		if err := prepay(v, int(-count)*(zsetLookupSteps(z)+lookupSteps)); err != nil {
 			return err
 		}
-		writeRandom(w, int(-count), withScores)
+		writeMembersHeader(w, int(-count), withScores)
 		rnd := v.Chance()
-		return zpicks(w, -count, func() { write(int(rnd.Below(uint64(z.Len())))) })
+		return writeSamples(w, -count, func() { write(int(rnd.Below(uint64(z.Len())))) })
 	}
 	picks := v.Chance().Distinct(int(min(count, int64(z.Len()))), z.Len())
 	v.Spend(len(picks) * (zsetLookupSteps(z) + rankSteps))
-	writeRandom(w, len(picks), withScores)
+	writeMembersHeader(w, len(picks), withScores)
 	for _, rank := range picks {
 		write(rank)
 	}
 	return nil
 }
 
-const (
-	maxRandom = longestPicks
-	leastPick = len("$0\r\n\r\n")
-)
-
 // writeSamples calls pick count times, failing if the reply exceeds maxReply.
-func zpicks(w *resp.Writer, count int64, pick func()) error {
+func writeSamples(w *resp.Writer, count int64, pick func()) error {
 	start := w.Mark()
 	for range count {
-		if pick(); w.Over() || w.Mark()-start > maxRandom {
+		if pick(); w.Over() || w.Mark()-start > maxReply {
 			return resp.ErrReplyTooLong
 		}
 	}
 	return nil
 }
 
-func writeRandom(w *resp.Writer, n int, withScores bool) {
+func writeMembersHeader(w *resp.Writer, n int, withScores bool) {
 	if withScores {
-		writePairs(w, n)
+		writePairsHeader(w, n)
 	} else {
 		w.Array(n)
 	}

@@ -58,7 +58,7 @@ var declZRange = Command{
 		Summary: "Returns a range of a sorted set's members: by rank, by score or in lexicographic order.",
 	},
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
-		return readRange(v, args, w, zrange{free: true})
+		return readRange(v, args, w, zrange{generic: true})
 	},
 }
 
@@ -98,12 +98,13 @@ var declZRangeStore = Command{
 		Since: "6.2.0", Cost: "O(log N + M) with N the size of the sorted set and M the number of members stored",
 		Summary: "Stores a range of a sorted set's members under another key.",
 	},
-	Write: cmdZRangeStore,
-	Grows: func(v *keyspace.View, args Args) int64 { return growsBySources(v, args[2:3]) },
+	Write:   cmdZRangeStore,
+	Grows:   func(v *keyspace.View, args Args) int64 { return growsBySources(v, args[2:3]) },
+	Effects: asValues,
 }
 
 func cmdZRangeStore(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	r := zrange{free: true, store: true, former: t.ClusterVersion < feature.Redis72}
+	r := zrange{generic: true, store: true, legacy: t.ClusterVersion < feature.Redis72}
 	if err := r.parse(args[3:]); err != nil {
 		return err
 	}
@@ -163,14 +164,14 @@ func readRange(v *keyspace.View, args Args, w *resp.Writer, r zrange) error {
 	if err := r.parse(args[2:]); err != nil {
 		return err
 	}
-	r.former = v.ClusterVersion < feature.Redis72
+	r.legacy = v.ClusterVersion < feature.Redis72
 	z, err := zsetOrEmpty(v, args[1])
 	if err != nil {
 		return err
 	}
 	from, to := r.limited(z)
 	v.Spend(r.searchSteps(z, to-from))
-	writeRandom(w, to-from, r.withScores)
+	writeMembersHeader(w, to-from, r.withScores)
 	walk := z.Ascend
 	if r.reverse {
 		walk = z.Descend
@@ -196,9 +197,9 @@ type zrange struct {
 	by      rangeKind
 	reverse bool
 	// generic allows BYSCORE, BYLEX and REV. The older commands imply them by name.
-	free       bool
+	generic    bool
 	store      bool // the result is stored; WITHSCORES is not allowed
-	former     bool // search lexicographic ranges as before feature.Redis72
+	legacy     bool // search lexicographic ranges as before feature.Redis72
 	withScores bool
 
 	start, stop   int64 // ranks; negative values count from the end
@@ -219,18 +220,18 @@ func (r *zrange) parse(args Args) error {
 			r.withScores = true
 		case is(args[i], "LIMIT") && left >= 2:
 			var err error
-			if r.offset, err = integer(args[i+1]); err == nil {
-				r.count, err = integer(args[i+2])
+			if r.offset, err = parseInt(args[i+1]); err == nil {
+				r.count, err = parseInt(args[i+2])
 			}
 			if err != nil {
 				return err
 			}
 			i += 2
-		case r.free && !r.reverse && is(args[i], "REV"):
+		case r.generic && !r.reverse && is(args[i], "REV"):
 			r.reverse = true
-		case r.free && r.by == byRank && is(args[i], "BYLEX"):
+		case r.generic && r.by == byRank && is(args[i], "BYLEX"):
 			r.by = byLex
-		case r.free && r.by == byRank && is(args[i], "BYSCORE"):
+		case r.generic && r.by == byRank && is(args[i], "BYSCORE"):
 			r.by = byScore
 		default:
 			return resp.ErrSyntax
@@ -250,8 +251,8 @@ func (r *zrange) parse(args Args) error {
 func (r *zrange) parseEnds(low, high []byte) (err error) {
 	switch r.by {
 	case byRank:
-		if r.start, err = integer(low); err == nil {
-			r.stop, err = integer(high)
+		if r.start, err = parseInt(low); err == nil {
+			r.stop, err = parseInt(high)
 		}
 	case byScore:
 		r.parseSteps = parseDoubleSteps(low) + parseDoubleSteps(high)
@@ -316,26 +317,16 @@ func (r *zrange) within(z *zset.Set) (from, to int) {
 	case byLex:
 		return z.BetweenLexBefore4(&r.lexLow, &r.lexHigh, r.reverse)
 	}
-	n := int64(z.Len())
-	start, stop := r.start, r.stop
-	if start < 0 {
-		start = max(start+n, 0)
+	from, to = indexRange{r.start, r.stop}.within(z.Len())
+	if r.reverse && from < to {
+		return z.Len() - to, z.Len() - from
 	}
-	if stop < 0 {
-		stop += n
-	}
-	if stop = min(stop, n-1); start > stop {
-		return 0, 0
-	}
-	if r.reverse {
-		start, stop = n-1-stop, n-1-start
-	}
-	return int(start), int(stop) + 1
+	return from, to
 }
 
 // limited is like within but applies LIMIT, which has no effect on rank ranges.
 func (r *zrange) limited(z *zset.Set) (from, to int) {
-	if r.by == byLex && !r.former {
+	if r.by == byLex && !r.legacy {
 		return z.BetweenLex(&r.lexLow, &r.lexHigh, r.walk())
 	}
 	if from, to = r.within(z); r.by == byRank {

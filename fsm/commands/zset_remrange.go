@@ -17,7 +17,8 @@ var declZRemRangeByLex = Command{
 		Since: "2.8.9", Cost: remRangeCost,
 		Summary: "Removes the members of a sorted set between two values in lexicographic order. All scores must be the same.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return zremRange(t, args, w, byLex) },
+	Write:   func(t *keyspace.Txn, args Args, w *resp.Writer) error { return zremRange(t, args, w, byLex) },
+	Effects: byHandler,
 }
 
 var declZRemRangeByRank = Command{
@@ -27,7 +28,8 @@ var declZRemRangeByRank = Command{
 		Since: "2.0.0", Cost: remRangeCost,
 		Summary: "Removes a range of a sorted set's members by rank.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return zremRange(t, args, w, byRank) },
+	Write:   func(t *keyspace.Txn, args Args, w *resp.Writer) error { return zremRange(t, args, w, byRank) },
+	Effects: asVerbatim,
 }
 
 var declZRemRangeByScore = Command{
@@ -37,7 +39,8 @@ var declZRemRangeByScore = Command{
 		Since: "1.2.0", Cost: remRangeCost,
 		Summary: "Removes the members of a sorted set with scores in a range.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error { return zremRange(t, args, w, byScore) },
+	Write:   func(t *keyspace.Txn, args Args, w *resp.Writer) error { return zremRange(t, args, w, byScore) },
+	Effects: asVerbatim,
 }
 
 // deleteRanks removes the members with ranks in [from, to) and charges for it.
@@ -79,6 +82,6 @@ func zremRange(t *keyspace.Txn, args Args, w *resp.Writer, by rangeKind) error {
 		}
 	}
 	names := [...]string{byRank: "zremrangebyrank", byScore: "zremrangebyscore", byLex: "zremrangebylex"}
-	answerChanges(t, event{keyspace.ZSets, names[by], args[1]}, to-from, w)
+	replyChanges(t, event{keyspace.ZSets, names[by], args[1]}, to-from, w)
 	return nil
 }

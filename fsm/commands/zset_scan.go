@@ -17,9 +17,10 @@ var declZScan = Command{
 		Group: spec.SortedSet, Keys: spec.OneKey(spec.RO | spec.Access),
 		Tips:  []string{"nondeterministic_output"},
 		Since: "2.8.0", Cost: "O(log N + COUNT) for every call with N the size of the sorted set",
-		Summary: "Returns the members of a sorted set with their scores, a few with each call.",
+		Summary: "Iterates over the members and scores of a sorted set.",
 	},
-	Read: cmdZScan,
+	Read:        cmdZScan,
+	LegacySteps: legacyMemberScan,
 }
 
 func cmdZScan(v *keyspace.View, args Args, w *resp.Writer) error {
@@ -40,7 +41,7 @@ func cmdZScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	var text [32]byte
 	for i, member := range members {
 		w.Bulk(member)
-		w.Bulk(appendScanned(text[:0], scores[i], z.Small(), v.ClusterVersion >= feature.Redis72)) // a bulk string even in RESP3
+		w.Bulk(appendScanScore(text[:0], scores[i], z.Small(), v.ClusterVersion >= feature.Redis72)) // a bulk string even in RESP3
 	}
 	return nil
 }
@@ -48,10 +49,10 @@ func cmdZScan(v *keyspace.View, args Args, w *resp.Writer) error {
 // appendScanScore formats a score for ZSCAN. A small sorted set uses the listpack form, in which
 // whole numbers are integers; a large set always uses 17 digits. Source:
 // redis/src/db.c:scanCallback (7.2).
-func appendScanned(dst []byte, score float64, small, short bool) []byte {
-	const most = 1 << 62
+func appendScanScore(dst []byte, score float64, small, short bool) []byte {
+	const maxInt = 1 << 62
 	switch {
-	case small && -most <= score && score <= most && score == math.Trunc(score):
+	case small && -maxInt <= score && score <= maxInt && score == math.Trunc(score):
 		return strconv.AppendInt(dst, int64(score), 10) // turns -0 into 0
 	case small && short:
 		return decimal.AppendDouble(dst, score)

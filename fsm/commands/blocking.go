@@ -31,7 +31,7 @@ func (w *Wait) Answered(v *keyspace.View) bool {
 			return true
 		}
 	}
-	return w.Mistyped(v) || w.Group != nil && w.unseen(v)
+	return w.Mistyped(v) || w.Group != nil && w.seenStale(v)
 }
 
 // WrongType reports whether any key holds a value of an unexpected type.
@@ -87,10 +87,10 @@ func (w *Wait) undelivered(stored keyspace.Value, i int) int {
 
 // seenInterval is how often, in milliseconds, an idle consumer's seen time is refreshed through the
 // log. XINFO CONSUMERS reports that time.
-const seenAgain = 10_000
+const seenInterval = 10_000
 
 // seenStale reports whether the consumer's seen time needs a refresh.
-func (w *Wait) unseen(v *keyspace.View) bool {
+func (w *Wait) seenStale(v *keyspace.View) bool {
 	for _, key := range w.Keys {
 		e, _ := v.Peek(key)
 		s, ok := e.Value().(keyspace.StreamValue)
@@ -101,7 +101,7 @@ func (w *Wait) unseen(v *keyspace.View) bool {
 		if !ok {
 			return true
 		}
-		if c, ok := g.Consumer(w.Consumer); !ok || c.Seen+seenAgain < v.Now() {
+		if c, ok := g.Consumer(w.Consumer); !ok || c.Seen+seenInterval < v.Now() {
 			return true
 		}
 	}
@@ -128,47 +128,47 @@ func (w *Wait) Settled(v *keyspace.View, args Args) Args {
 }
 
 // waits adapts an argument parser to Command.Waits.
-func waits(parse func(args Args, longest int64) (Wait, error)) func(Args, int64) (Wait, bool) {
-	return func(args Args, longest int64) (Wait, bool) {
-		w, err := parse(args, longest)
+func waits(parse func(args Args, maxTimeout int64) (Wait, error)) func(Args, int64) (Wait, bool) {
+	return func(args Args, maxTimeout int64) (Wait, bool) {
+		w, err := parse(args, maxTimeout)
 		return w, err == nil
 	}
 }
 
 // waitsForOne is Waits for commands of the form "key [key ...] timeout".
 func waitsForOne(t keyspace.Type) func(Args, int64) (Wait, bool) {
-	return waits(func(args Args, longest int64) (w Wait, err error) {
+	return waits(func(args Args, maxTimeout int64) (w Wait, err error) {
 		last := len(args) - 1
 		w.Keys, w.For = args[1:last], t
-		w.Timeout, err = parseTimeout(args[last], longest)
+		w.Timeout, err = parseTimeout(args[last], maxTimeout)
 		return w, err
 	})
 }
 
 // waitsForFirst is Waits for BLMPOP and BZMPOP. first and last are the keywords for the two ends.
 func waitsForFirst(t keyspace.Type, first, last string) func(Args, int64) (Wait, bool) {
-	return waits(func(args Args, longest int64) (w Wait, err error) {
-		o, err := parsePopFirst(args[2:], first, last)
+	return waits(func(args Args, maxTimeout int64) (w Wait, err error) {
+		o, err := parsePopOptions(args[2:], first, last)
 		if err != nil {
 			return w, err
 		}
 		w.Keys, w.For = o.keys, t
-		w.Timeout, err = parseTimeout(args[1], longest)
+		w.Timeout, err = parseTimeout(args[1], maxTimeout)
 		return w, err
 	})
 }
 
 // waitsToMove parses the Wait of BLMOVE and BRPOPLPUSH.
-func waitsToMove(args Args, longest int64) (w Wait, err error) {
+func waitsToMove(args Args, maxTimeout int64) (w Wait, err error) {
 	w.Keys, w.For, w.To = args[1:2], keyspace.List, args[2]
-	w.Timeout, err = parseTimeout(args[len(args)-1], longest)
+	w.Timeout, err = parseTimeout(args[len(args)-1], maxTimeout)
 	return w, err
 }
 
 // waitsForEntries is Waits for XREAD and XREADGROUP, which block only with BLOCK.
 func waitsForEntries(group bool) func(Args, int64) (Wait, bool) {
-	return func(args Args, longest int64) (Wait, bool) {
-		o, err := parseReadOptions(args, group, longest)
+	return func(args Args, maxTimeout int64) (Wait, bool) {
+		o, err := parseReadOptions(args, group, maxTimeout)
 		return Wait{
 			Keys: o.keys, IDs: o.ids, For: keyspace.Stream, Group: o.group, Consumer: o.consumer, Timeout: o.timeout,
 		}, err == nil && o.block

@@ -35,7 +35,7 @@ func cmdHRandField(v *keyspace.View, args Args, w *resp.Writer) error {
 		}
 		return nil
 	}
-	count, err := integer(args[2])
+	count, err := parseInt(args[2])
 	if err != nil {
 		return err
 	}
@@ -72,18 +72,18 @@ func randomFields(v *keyspace.View, h keyspace.HashView, count int64, w fieldWri
 		for _, i := range v.Chance().Distinct(int(count), fields.Len()) {
 			w.write(fields.At(i))
 		}
-	case -count > int64(w.most/shortestReply):
+	case -count > int64(w.maxBytes/minBulkLen):
 		return resp.ErrReplyTooLong
 	default:
-		fields, chance := h.Pick(), v.Chance()
+		fields, rnd := h.Pick(), v.Chance()
 		if err := prepay(v, int(-count)*rankSteps); err != nil || w.Writer == nil { // skip the work if the reply is discarded
 			return err
 		}
 		mark := w.Mark()
 		w.begin(-count)
 		for range -count {
-			w.write(fields.At(int(chance.Below(uint64(fields.Len())))))
-			if w.Over() || w.Mark()-mark > w.most {
+			w.write(fields.At(int(rnd.Below(uint64(fields.Len())))))
+			if w.Over() || w.Mark()-mark > w.maxBytes {
 				return resp.ErrReplyTooLong
 			}
 		}
@@ -96,18 +96,18 @@ func randomFields(v *keyspace.View, h keyspace.HashView, count int64, w fieldWri
 const maxReply = keyspace.MaxString
 
 // minBulkLen is the encoded length of an empty bulk string.
-const shortestReply = 6
+const minBulkLen = 6
 
 // fieldWriter writes fields, optionally with values. RESP3 nests each field and value as a pair.
 type fieldWriter struct {
 	*resp.Writer
-	values bool
-	most   int
+	values   bool
+	maxBytes int
 }
 
 func (w fieldWriter) begin(n int64) {
 	if w.values {
-		writePairs(w.Writer, int(n))
+		writePairsHeader(w.Writer, int(n))
 	} else {
 		w.Array(int(n))
 	}
@@ -129,9 +129,10 @@ var declHScan = Command{
 		Group: spec.Hash, Keys: spec.OneKey(spec.RO | spec.Access),
 		Tips:  []string{"nondeterministic_output"},
 		Since: "2.8.0", Cost: "O(log N + COUNT) for every call with N the number of fields",
-		Summary: "Returns the fields of a hash with their values, a few with each call.",
+		Summary: "Iterates over the fields and values of a hash.",
 	},
-	Read: cmdHScan,
+	Read:        cmdHScan,
+	LegacySteps: legacyMemberScan,
 }
 
 func cmdHScan(v *keyspace.View, args Args, w *resp.Writer) error {

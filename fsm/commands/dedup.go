@@ -17,7 +17,7 @@ const (
 )
 
 // dedupCommands returns the commands for safe retries and fencing tokens.
-func onceCommands() []Command {
+func dedupCommands() []Command {
 	return from(feature.Dedup, []Command{declFence, declOnce, declSession})
 }
 
@@ -29,7 +29,7 @@ var declFence = Command{
 		Name: NameFence, Syntax: "command [arg [arg ...]]", Words: 1,
 		Group: spec.RaftGroup, Keys: innerKeys, Flags: spec.NoScript | spec.NoMandatoryKeys,
 		Since: "7.2.0", Cost: "That of the command.",
-		Summary: "Runs a command, and returns its reply and a fencing number that is higher than all before it.",
+		Summary: "Runs a command, and returns its reply with a strictly increasing fencing token.",
 	},
 	Own: true,
 }
@@ -39,7 +39,7 @@ var declOnce = Command{
 		Name: NameOnce, Syntax: "session seq command [arg [arg ...]]", Words: 3,
 		Group: spec.RaftGroup, Keys: innerKeys, Flags: spec.NoScript | spec.NoMandatoryKeys,
 		Since: "7.2.0", Cost: "That of the command.",
-		Summary: "Runs a command unless the session has run it under this number, and returns the reply that it got.",
+		Summary: "Runs a command at most once per session and sequence number. A retry returns the original reply.",
 	},
 	Own: true,
 }
@@ -68,8 +68,8 @@ func Idempotent() Command {
 
 // Session idle timeouts, in milliseconds.
 const (
-	usualLifetime   = 60 * 60 * 1000
-	longestLifetime = 7 * 24 * usualLifetime
+	defaultLifetime = 60 * 60 * 1000
+	maxLifetime     = 7 * 24 * defaultLifetime
 )
 
 // SessionCall is a parsed RAFT.SESSION call.
@@ -83,7 +83,7 @@ func ParseSession(args Args) (SessionCall, error) {
 	unit := int64(1)
 	switch {
 	case len(args) == 1:
-		return SessionCall{Lifetime: usualLifetime}, nil
+		return SessionCall{Lifetime: defaultLifetime}, nil
 	case len(args) != 3:
 		return SessionCall{}, resp.ErrSyntax
 	case is(args[1], "CLOSE"):
@@ -93,8 +93,8 @@ func ParseSession(args Args) (SessionCall, error) {
 	case !is(args[1], "PX"):
 		return SessionCall{}, resp.ErrSyntax
 	}
-	n, err := integer(args[2])
-	if err == nil && (n <= 0 || n > longestLifetime/unit) {
+	n, err := parseInt(args[2])
+	if err == nil && (n <= 0 || n > maxLifetime/unit) {
 		err = resp.Error("ERR invalid expire time in 'raft.session' command: a session lasts from 1 ms to 7 days")
 	}
 	return SessionCall{Lifetime: n * unit}, err
@@ -118,7 +118,7 @@ func SessionID(name []byte) (id uint64, ok bool) {
 
 // Sequence parses a sequence number.
 func Sequence(arg []byte) (uint64, error) {
-	n, err := integer(arg)
+	n, err := parseInt(arg)
 	if err == nil && n < 1 {
 		err = resp.Error("ERR value is out of range, must be positive")
 	}

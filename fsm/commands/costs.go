@@ -104,10 +104,10 @@ func spendOnNumbers(v *keyspace.View, numbers ...[]byte) {
 // parseDoubleSteps returns the cost of parsing a double. strconv falls back to arbitrary precision
 // for very small numbers and for some long mantissas.
 func parseDoubleSteps(text []byte) int {
-	const slow, longestUsual = 1000, 40
+	const slow, maxFastLen = 1000, 40
 	n := len(text)
 	switch {
-	case n > longestUsual && bytes.IndexByte([]byte("0123456789+-.("), text[0]) >= 0:
+	case n > maxFastLen && bytes.IndexByte([]byte("0123456789+-.("), text[0]) >= 0:
 		return n / 4
 	case n > 5 && text[n-5]|0x20 == 'e' && text[n-4] == '-' && text[n-3] == '3':
 		return slow
@@ -145,11 +145,11 @@ func matches[T ~string | ~[]byte](v *keyspace.View, pattern string, name T) bool
 	case !v.Scripted:
 		return glob.Match(pattern, name)
 	case v.ClusterVersion < feature.Prices:
-		return matchesBefore8(v, pattern, name)
+		return legacyMatches(v, pattern, name)
 	case v.Exhausted():
 		return false
 	}
-	ok, looked := glob.MatchWithin(pattern, name, globBytes*(v.StepsLeft+1))
-	v.Spend(looked / globBytes)
+	ok, examined := glob.MatchWithin(pattern, name, globBytes*(v.StepsLeft+1))
+	v.Spend(examined / globBytes)
 	return ok
 }

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
@@ -14,9 +15,10 @@ var declKeys = Command{
 		Group: spec.Generic, Categories: spec.CatDangerous,
 		Tips:  []string{"request_policy:all_shards", "nondeterministic_output_order"},
 		Since: "1.0.0", Cost: "O(N) with N the number of keys in the database",
-		Summary: "Returns all keys that match a pattern. SCAN does so in small steps.",
+		Summary: "Returns all keys that match a pattern. Use SCAN to iterate incrementally.",
 	},
-	Read: cmdKeys,
+	Read:        cmdKeys,
+	LegacySteps: legacyKeys,
 }
 
 func cmdKeys(v *keyspace.View, args Args, w *resp.Writer) error {
@@ -57,9 +59,10 @@ var declScan = Command{
 		Group: spec.Generic,
 		Tips:  []string{"nondeterministic_output", "request_policy:special"},
 		Since: "2.8.0", Cost: "O(log N + COUNT) for every call with N the number of keys in the database",
-		Summary: "Returns the keys of a database, a few with each call.",
+		Summary: "Iterates over the keys of a database.",
 	},
-	Read: cmdScan,
+	Read:        cmdScan,
+	LegacySteps: legacyScan,
 }
 
 func cmdScan(v *keyspace.View, args Args, w *resp.Writer) error {
@@ -85,15 +88,6 @@ func cmdScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// upperName returns the type's name in upper case.
-func upperName(t keyspace.Type) string {
-	b := []byte(t.String())
-	for i, c := range b {
-		b[i] = upper(c)
-	}
-	return string(b)
-}
-
 type scanOptions struct {
 	cursor     uint64 // used by SSCAN and ZSCAN
 	pattern    string
@@ -112,7 +106,7 @@ func parseScanOptions(args Args, ofKeys bool) (o scanOptions, err error) {
 		}
 		switch {
 		case is(args[0], "COUNT"):
-			if o.count, err = integer(args[1]); err != nil {
+			if o.count, err = parseInt(args[1]); err != nil {
 				return o, err
 			}
 			if o.count < 1 {
@@ -133,12 +127,7 @@ func parseScanOptions(args Args, ofKeys bool) (o scanOptions, err error) {
 // digits, up to a NUL. A minus negates modulo 2^64, and an empty string is 0. Source:
 // redis/src/db.c:parseScanCursorOrReply.
 func parseCursor(arg []byte) (cursor uint64, ok bool) {
-	for i, c := range arg {
-		if c == 0 {
-			arg = arg[:i]
-			break
-		}
-	}
+	arg = cutNUL(arg)
 	if len(arg) == 0 {
 		return 0, true
 	}
@@ -162,3 +151,6 @@ func writeKeys(w *resp.Writer, keys [][]byte) {
 		w.Bulk(key)
 	}
 }
+
+// upperName returns the type's name in upper case.
+func upperName(t keyspace.Type) string { return strings.ToUpper(t.String()) }
