@@ -1,32 +1,31 @@
-// Package glob matches Redis's patterns: * ? [a-z] [^x] and \ to escape.
+// Package glob implements Redis's glob patterns: *, ?, [a-z], [^x] and backslash escapes.
 package glob
 
 import "math"
 
-// maxStars is how many separate stars a pattern may have before the last one. With more
-// of them, Redis (7.0.16, CVE-2024-31228) says that nothing matches.
+// maxStars limits the runs of stars before the last. Beyond it nothing matches, as in Redis since
+// 7.0.16 (CVE-2024-31228).
 const maxStars = 1000
 
-// Match says whether the whole of s matches pattern, byte by byte, exactly as Redis's
-// stringmatchlen does, with its oddities: a class that is never closed ends with the
-// pattern, a backslash at the end stands for itself, ranges compare bytes as signed
-// numbers, and no star matches an empty s (KEYS and SCAN take "*" for everything
-// before they ask). It takes at most len(pattern) * len(s) steps: if the part after a star
-// does not match, only the last star is tried again at the next byte, because an earlier
-// one could only reach the same places.
+// Match reports whether all of s matches pattern. It reproduces Redis's stringmatchlen, including
+// its quirks: an unclosed class ends with the pattern, a trailing backslash is literal, ranges
+// compare signed bytes, and "*" does not match an empty s (KEYS and SCAN special-case "*").
+//
+// Match takes at most len(pattern)*len(s) steps. On a mismatch it backtracks only to the last star,
+// since earlier stars cannot reach any new position.
 func Match[T ~string | ~[]byte](pattern string, s T) bool {
 	matches, _ := MatchWithin(pattern, s, math.MaxInt)
 	return matches
 }
 
-// MatchWithin is Match, and also says at how many bytes of the pattern it has looked. If that is
-// more than most, it has given up.
+// MatchWithin is like Match but also returns the number of pattern bytes examined. It gives up once
+// that exceeds limit.
 func MatchWithin[T ~string | ~[]byte](pattern string, s T, most int) (matches bool, looked int) {
 	if len(s) == 0 {
 		return pattern == "", 0
 	}
 	p, i, stars := 0, 0, 0
-	star, from := -1, 0 // the pattern after the last star, and where in s it was tried
+	star, from := -1, 0 // backtrack point: offsets in pattern and s after the last star
 	for i < len(s) {
 		if p < len(pattern) && pattern[p] == '*' {
 			for ; p < len(pattern) && pattern[p] == '*'; p++ {
@@ -57,8 +56,8 @@ func MatchWithin[T ~string | ~[]byte](pattern string, s T, most int) (matches bo
 	return p == len(pattern), looked
 }
 
-// one matches a byte against the first element of a pattern that is not a star,
-// and returns the element's length.
+// matchByte matches c against the first element of pattern, which is not a star, and returns the
+// element's length.
 func one(pattern string, c byte) (n int, ok bool) {
 	switch {
 	case pattern[0] == '?':
@@ -71,7 +70,7 @@ func one(pattern string, c byte) (n int, ok bool) {
 	return 1, pattern[0] == c
 }
 
-// class matches a byte against a class. The pattern begins with its opening bracket.
+// matchClass matches c against the bracketed class at the start of pattern.
 func class(pattern string, c byte) (n int, ok bool) {
 	i := 1
 	not := i < len(pattern) && pattern[i] == '^'

@@ -1,6 +1,5 @@
-// Package bits counts, finds and combines the bits of byte strings, and reads and writes
-// integers of any width at any bit. As in Redis, bit 0 is the highest bit of the first
-// byte. It works on plain byte slices and does not know where they come from.
+// Package bits counts, finds and combines bits in byte slices, and reads and writes integers of any
+// width at any bit offset. As in Redis, bit 0 is the most significant bit of the first byte.
 package bits
 
 import (
@@ -8,9 +7,9 @@ import (
 	"math/bits"
 )
 
-// Count is the number of bits that are set.
+// Count returns the number of set bits in b.
 func Count(b []byte) (n int) {
-	for ; len(b) >= 32; b = b[32:] { // four words at a time, which need not wait for each other
+	for ; len(b) >= 32; b = b[32:] { // four independent words per iteration
 		n += bits.OnesCount64(binary.LittleEndian.Uint64(b)) +
 			bits.OnesCount64(binary.LittleEndian.Uint64(b[8:])) +
 			bits.OnesCount64(binary.LittleEndian.Uint64(b[16:])) +
@@ -22,10 +21,9 @@ func Count(b []byte) (n int) {
 	return n
 }
 
-// Find returns the index of the first bit that is 1, or with set false of the first that
-// is 0. It returns -1 if there is none.
+// Find returns the index of the first bit that equals set, or -1.
 func Find(b []byte, set bool) int {
-	skip := uint64(0) // a word without such a bit
+	skip := uint64(0) // a word with no matching bit
 	if !set {
 		skip = ^skip
 	}
@@ -41,10 +39,10 @@ func Find(b []byte, set bool) int {
 	return -1
 }
 
-// Op is an operation on bits.
+// Op is a bitwise operation.
 type Op byte
 
-// The operations are Redis's. Not has only one operand.
+// The operations of BITOP. Not is unary.
 const (
 	And Op = iota
 	Or
@@ -52,8 +50,7 @@ const (
 	Not
 )
 
-// Combine combines a and b, which must have the same length, and stores the result in a.
-// Not stores the opposite of b.
+// Combine stores a op b in a. The slices must have equal length. Not stores the complement of b.
 func Combine(op Op, a, b []byte) {
 	b = b[:len(a)]
 	at := 0

@@ -5,17 +5,17 @@ import "math"
 // Field is an integer type of any width.
 type Field struct {
 	Signed bool
-	Width  int // 1 to 64 bits, at most 63 if it is not signed
+	Width  int // 1 to 64 bits; at most 63 if unsigned
 }
 
-// Window is how many bytes a field of any width and offset can touch.
+// Window is the maximum number of bytes that a field can span.
 const Window = 9
 
-// Get reads the field at bit at of b.
+// Get reads the field at bit offset at.
 func (f Field) Get(b []byte, at int) int64 {
 	var v uint64
 	for rest := f.Width; rest > 0; {
-		n := min(8-at%8, rest) // how many of its bits are in this byte
+		n := min(8-at%8, rest) // field bits in this byte
 		part := b[at/8] >> (8 - at%8 - n) & (1<<n - 1)
 		v = v<<n | uint64(part)
 		at, rest = at+n, rest-n
@@ -23,7 +23,7 @@ func (f Field) Get(b []byte, at int) int64 {
 	return f.wrap(v)
 }
 
-// Put writes the field at bit at of b.
+// Put writes the field at bit offset at.
 func (f Field) Put(b []byte, at int, value int64) {
 	for rest := f.Width; rest > 0; {
 		n := min(8-at%8, rest)
@@ -35,7 +35,7 @@ func (f Field) Put(b []byte, at int, value int64) {
 	}
 }
 
-// wrap returns the field's integer with the same lowest bits.
+// wrap truncates v to the field's width, sign-extending if the field is signed.
 func (f Field) wrap(v uint64) int64 {
 	unused := 64 - f.Width
 	if f.Signed {
@@ -44,18 +44,18 @@ func (f Field) wrap(v uint64) int64 {
 	return int64(v << unused >> unused)
 }
 
-// Overflow says what to do with an integer that does not fit its field.
+// Overflow selects how to handle a value that does not fit its field.
 type Overflow byte
 
-// The words of BITFIELD's OVERFLOW.
+// The OVERFLOW modes of BITFIELD.
 const (
 	Wrap Overflow = iota
 	Saturate
 	Fail
 )
 
-// Fit returns the field's value for an integer. ok is false if it does not fit and how is
-// Fail. In an unsigned field, a negative integer counts as too large, as in Redis.
+// Fit converts value to the field's range. ok is false if it overflows and mode is Fail. As in
+// Redis, a negative value counts as too large for an unsigned field.
 func (f Field) Fit(value int64, how Overflow) (fit int64, ok bool) {
 	least, most := f.bounds()
 	switch {
@@ -67,14 +67,14 @@ func (f Field) Fit(value int64, how Overflow) (fit int64, ok bool) {
 	return f.overflow(uint64(value), most, how)
 }
 
-// FarBelow says whether an integer is so far below the range of a signed field that Redis
-// takes it for too large, because a difference overflows there.
+// FarBelow reports whether value is so far below a signed field's range that Redis's overflow check
+// wraps around and treats it as too large.
 func (f Field) FarBelow(value int64) bool {
 	least, most := f.bounds()
 	return f.Signed && value < least && value < most-math.MaxInt64
 }
 
-// Add returns the sum of a field's value and an increment. ok is as in Fit.
+// Add returns value+increment, handling overflow like Fit.
 func (f Field) Add(value, increment int64, how Overflow) (sum int64, ok bool) {
 	least, most := f.bounds()
 	wrapped := uint64(value) + uint64(increment)

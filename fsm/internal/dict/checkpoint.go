@@ -1,29 +1,28 @@
 package dict
 
-// Checkpoint is a table at one point in time, for being read in order while the table is
-// written. A Snapshot makes the writer copy a whole page for each record that changes. A
-// Checkpoint only keeps the old record, and reads all others from the table itself. So it
-// needs the table's lock, for a short time and again and again.
+// Checkpoint is a point-in-time view of a table that can be iterated while the table is being
+// written. Unlike a Snapshot, which makes the writer copy a whole page per changed record, it saves
+// only the old record and reads unchanged records from the live table. In exchange, the reader
+// repeatedly takes the table's lock for short periods.
 type Checkpoint[P any] struct {
 	lock Lock
 	size int
-	// least is how many bytes of pages are read at least each time the lock is held.
+	// minStride is the minimum number of page bytes copied per lock acquisition.
 	least int
 
-	// The fields below are guarded by lock. Drain changes them with the readers' lock, which is
-	// enough because nobody else reads the checkpoint then.
-	table *Table[P]      // the table, or after freeze a snapshot of it; nil after the release
-	older *Checkpoint[P] // the next in the table's list
-	// before has what each changed record was: a byte that says whether it was present, and
-	// its data.
+	// The fields below are guarded by lock. Drain modifies them under the read lock, which is safe
+	// because it is the checkpoint's only reader.
+	table *Table[P]      // the live table, or a snapshot once frozen; nil once released
+	older *Checkpoint[P] // next in the table's list of open checkpoints
+	// before holds the old version of each changed record: a presence byte, then the data.
 	before Table[P]
-	at     Cursor[P] // in before
-	// Records below the position from have been drained, so their changes do not matter.
+	at     Cursor[P] // cursor into before
+	// Records below position from have been drained and no longer need preserving.
 	from     uint64
 	draining bool
 }
 
-// Lock keeps a table's writer out while it is held.
+// Lock excludes a table's writer while held.
 type Lock interface {
 	Lock()
 	Unlock()
@@ -34,16 +33,16 @@ type noLock struct{}
 func (noLock) Lock()   {}
 func (noLock) Unlock() {}
 
-// The first byte of a record's data in Checkpoint.before.
+// Presence bytes in Checkpoint.before.
 var wasAbsent, wasPresent = []byte{0}, []byte{1}
 
-// mostOpen is for how many checkpoints a table keeps old records. Each costs every write a
-// search. Older ones are frozen, so those that are never released do not add up.
+// maxOpen limits the checkpoints for which a table preserves old records, since each adds a search
+// to every write. Older checkpoints are frozen, so leaked checkpoints do not slow writes.
 const mostOpen = 4
 
-// Checkpoint returns the table as it is now, in constant time. Only the table's writer may call
-// it. Any goroutine may read the result, but not while it holds lock. With a nil lock, the
-// checkpoint costs the writer as much as a Snapshot.
+// Checkpoint captures the table in constant time. Only the writer may call it. Any goroutine may
+// read the result, but must not hold lock while doing so. With a nil lock, the checkpoint is as
+// expensive for the writer as a Snapshot.
 func (t *Table[P]) Checkpoint(lock Lock) *Checkpoint[P] {
 	c := &Checkpoint[P]{lock: lock, size: t.size, least: leastStride, table: t}
 	if lock == nil {
@@ -58,8 +57,8 @@ func (t *Table[P]) Checkpoint(lock Lock) *Checkpoint[P] {
 	return c
 }
 
-// freeze gives all checkpoints but the newest keep a snapshot in place of the table. Together
-// with the old records that they have, it shows the same.
+// freeze detaches all but the newest keep checkpoints from the live table by giving them a
+// snapshot. Their contents do not change.
 func (t *Table[P]) freeze(keep int) {
 	link := &t.open
 	for ; *link != nil && keep > 0; keep-- {
@@ -71,19 +70,19 @@ func (t *Table[P]) freeze(keep int) {
 	}
 }
 
-// Len is the number of records.
+// Len returns the number of records.
 func (c *Checkpoint[P]) Len() int { return c.size }
 
 // Ascend calls fn for each record in order, until fn returns false. fn runs without the lock. The
 // record's slices are valid only during the call.
 func (c *Checkpoint[P]) Ascend(fn func(pos uint64, r Record[P]) bool) { c.read(false, fn) }
 
-// Drain is Ascend for the last time: what has been read is forgotten, and its changes cost the
-// writer nothing any more. Nobody else may read the checkpoint meanwhile. Reading it later panics.
+// Drain is like Ascend but discards records once read, so the writer no longer has to preserve
+// them. There must be no concurrent readers, and any later read panics.
 func (c *Checkpoint[P]) Drain(fn func(pos uint64, r Record[P]) bool) { c.read(true, fn) }
 
-// Release says that nobody reads the checkpoint any more. Only the table's writer may call it. A
-// second call does nothing.
+// Release frees the checkpoint, which must have no readers. Only the writer may call it. It is
+// idempotent.
 func (c *Checkpoint[P]) Release() {
 	if c.table == nil {
 		return
@@ -94,25 +93,25 @@ func (c *Checkpoint[P]) Release() {
 			break
 		}
 	}
-	c.table.Release() // if it is a snapshot
+	c.table.Release() // no-op unless frozen
 	c.table, c.older, c.before, c.at = nil, nil, Table[P]{}, Cursor[P]{}
 }
 
-// forget drops the old records below a position, which Drain has reached.
+// discardBelow drops the saved records below pos, which Drain has passed.
 func (c *Checkpoint[P]) forget(pos uint64) {
 	c.from = pos
 	c.at.DropFirst(&c.before, c.before.rank(pos))
 }
 
-// preserve gives the record at the cursor, or that there is none, to the checkpoints that still
-// need it, before it changes. deleting says that it is about to be deleted.
+// preserve saves the record at the cursor, or its absence, in every checkpoint that still needs it.
+// It must run before the record changes.
 func (c *Cursor[P]) preserve(key []byte, deleting bool) {
 	for open := c.t.open; open != nil; open = open.older {
 		at := &open.at
 		switch {
 		case c.pos < open.from:
 		case at.Seek(&open.before, c.pos, key, nil):
-			// Keys that come and go must leave nothing behind.
+			// A key created and then deleted must not leave a marker behind.
 			if deleting && !present(at.Record()) {
 				at.Delete()
 			}
@@ -125,5 +124,5 @@ func (c *Cursor[P]) preserve(key []byte, deleting bool) {
 	}
 }
 
-// present says whether a record of Checkpoint.before stands for one that was there.
+// present reports whether a record in Checkpoint.before existed at checkpoint time.
 func present[P any](r Record[P]) bool { return r.Data[0] == wasPresent[0] }

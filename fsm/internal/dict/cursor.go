@@ -6,37 +6,35 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// Cursor marks a writer's position in a table: where a record is, or where it belongs.
-// Seek moves it there. After that, reading and writing need no second search. The zero
-// value is ready for use. A Cursor is large, so keep it for reuse.
+// Cursor is a writer's position in a table: the slot where a record is or would be inserted. After
+// Seek, reads and writes need no further search. The zero value is ready to use. A Cursor is large
+// and should be reused.
 type Cursor[P any] struct {
 	t      *Table[P]
 	pos    uint64
-	writes uint64 // the table's count when the cursor came here
+	writes uint64 // t.writes at the time of the seek
 	found  bool
-	// lone says that no record has this position. So any key with this position belongs
-	// here.
+	// posUnused is set if no record has this position, so any key with the position belongs here.
 	lone bool
 
 	steps [maxDepth]step[P]
-	depth int // number of steps; noPath if the path to the leaf is not known
+	depth int // length of steps, or noPath
 	leaf  *node[P]
-	i     int  // the record's index in the leaf, or where it belongs
-	pages pool // from this cursor's table or from others: it makes no difference
+	i     int  // index of the record or insertion point in leaf
+	pages pool // free pages, shared across tables
 }
 
-// noPath is the depth of a cursor that came to its leaf by a Probe.
+// noPath is the depth of a cursor that reached its leaf through a Probe.
 const noPath = -1
 
-// step is an inner node on the path from the root, and the child taken there.
+// step is an inner node on the path from the root, and the index of the child taken.
 type step[P any] struct {
 	n *node[P]
 	i int
 }
 
-// Seek moves the cursor to (pos, key) and says whether there is a record. It costs
-// nothing if the cursor is already there. p is nil, or a probe for this place that has
-// been warmed.
+// Seek moves the cursor to (pos, key) and reports whether the record exists. It is free if the
+// cursor is already there. p is an optional prefetched probe for the same record.
 func (c *Cursor[P]) Seek(t *Table[P], pos uint64, key []byte, p *Probe[P]) (ok bool) {
 	switch {
 	case c.t == t && c.writes == t.writes && c.pos == pos && c.stays(key):
@@ -50,10 +48,10 @@ func (c *Cursor[P]) Seek(t *Table[P], pos uint64, key []byte, p *Probe[P]) (ok b
 	return c.found
 }
 
-// Record is the record at the cursor. There must be one.
+// Record returns the record at the cursor, which must exist.
 func (c *Cursor[P]) Record() Record[P] { return c.leaf.record(c.i) }
 
-// Data is the data of that record, and its pointer.
+// Data returns the data and pointer of the record at the cursor.
 func (c *Cursor[P]) Data() ([]byte, *P) {
 	n := c.leaf
 	b := n.raw(c.i)
@@ -64,7 +62,7 @@ func (c *Cursor[P]) Data() ([]byte, *P) {
 	return b[head+k : head+k+d], nil
 }
 
-// stays says whether a key with the cursor's position belongs where the cursor is.
+// covers reports whether the cursor is already in place for key at its current position.
 func (c *Cursor[P]) stays(key []byte) bool {
 	if c.found {
 		return bigcopy.Equal(c.leaf.key(c.i), key)
@@ -83,14 +81,13 @@ func (c *Cursor[P]) seek(pos uint64, key []byte) {
 	c.leaf, c.depth = n, d
 	c.pos, c.writes = pos, c.t.writes
 	c.i, c.found = n.find(pos, key, s)
-	// Neighbours in other leaves can have this position only if a separator has it.
+	// A neighboring leaf can hold this position only if a separator equals it.
 	c.lone = !c.found && s.lo < pos && pos < s.hi &&
 		(c.i == 0 || n.pos(c.i-1) != pos) && (c.i == int(n.n) || n.pos(c.i) != pos)
 }
 
-// Put stores a record at the cursor and replaces the one that is there. Its data is head
-// followed by data. key must be the one given to Seek. data must not point into the
-// table.
+// Put inserts or replaces the record at the cursor. Its data is head followed by data. key must be
+// the key passed to Seek, and data must not alias the table.
 func (c *Cursor[P]) Put(key, head, data []byte, ref *P) {
 	if c.t.watched() {
 		c.announce(key, false)
@@ -110,7 +107,7 @@ func (c *Cursor[P]) Put(key, head, data []byte, ref *P) {
 	switch size := recordSize(len(key), len(head)+len(data)); {
 	case n.n == 1 || n.used()-n.sizeOf(c.i)+size <= fullPage:
 		c.replace(key, head, data, ref)
-	default: // the page has to be split
+	default: // the page must split
 		c.findPath()
 		n.remove(c.i)
 		c.count(-1)
@@ -119,7 +116,7 @@ func (c *Cursor[P]) Put(key, head, data []byte, ref *P) {
 	}
 }
 
-// replace rewrites the record with data of another length.
+// replace rewrites the record with data of a different length.
 func (c *Cursor[P]) replace(key, head, data []byte, ref *P) {
 	n := c.leaf
 	longer := recordSize(len(key), len(head)+len(data)) - n.sizeOf(c.i)
@@ -129,10 +126,9 @@ func (c *Cursor[P]) replace(key, head, data []byte, ref *P) {
 	n.trim(&c.pages)
 }
 
-// Append appends tail to the data of the record at the cursor, and overwrites the
-// beginning of the data with head. The rest is copied only if the page is full. There
-// must be a record with this key, and its data must be at least as long as head. None of
-// the three may point into the table.
+// Append appends tail to the data of the record at the cursor and overwrites the start of the data
+// with head. The rest is copied only if the page is full. The record must exist and be at least as
+// long as head. No argument may alias the table.
 func (c *Cursor[P]) Append(key, head, tail []byte) {
 	if c.t.watched() {
 		c.announce(key, false)
@@ -141,7 +137,7 @@ func (c *Cursor[P]) Append(key, head, tail []byte) {
 	n := c.leaf
 	old, ref := c.Data()
 	longer := recordSize(len(key), len(old)+len(tail)) - recordSize(len(key), len(old))
-	if n.n > 1 && n.used()+longer > fullPage { // the page has to be split
+	if n.n > 1 && n.used()+longer > fullPage { // the page must split
 		c.Put(key, head, slices.Concat(old[len(head):], tail), ref)
 		return
 	}
@@ -151,9 +147,8 @@ func (c *Cursor[P]) Append(key, head, tail []byte) {
 	n.extend(c.i, longer, head, tail)
 }
 
-// Patch overwrites parts of the data of the record at the cursor: the beginning with
-// head, and the bytes from an offset on with part. There must be a record, and both must
-// fit in its data. Neither may point into the table.
+// Patch overwrites the data of the record at the cursor in place: head at offset 0 and part at
+// offset at. The record must exist and be long enough. No argument may alias the table.
 func (c *Cursor[P]) Patch(head []byte, at int, part []byte) {
 	if c.t.watched() {
 		c.announce(c.leaf.key(c.i), false)
@@ -166,9 +161,9 @@ func (c *Cursor[P]) Patch(head []byte, at int, part []byte) {
 	copy(data[at:], part)
 }
 
-// SeekEnd moves the cursor to the end of the table and says whether (pos, key) belongs
-// there. If not, the cursor must not be used. Together with Put this is the fast way to
-// build a table from records that come in order.
+// SeekEnd moves the cursor past the last record and reports whether (pos, key) belongs there. If
+// not, the cursor must be repositioned before use. SeekEnd and Put are the fast path for loading
+// sorted records.
 func (c *Cursor[P]) SeekEnd(t *Table[P], pos uint64, key []byte) bool {
 	if c.t != t || c.writes != t.writes || c.depth == noPath || c.i != int(c.leaf.n)-1 || !c.rightmost() {
 		c.t = t
@@ -183,7 +178,7 @@ func (c *Cursor[P]) SeekEnd(t *Table[P], pos uint64, key []byte) bool {
 	return true
 }
 
-// seekLast moves the cursor to the last record, or in an empty table to the start.
+// seekLast moves the cursor to the last record, or to the start of an empty table.
 func (c *Cursor[P]) seekLast() {
 	n, d := &c.t.root, 0
 	for n.in != nil {
@@ -199,10 +194,10 @@ func (c *Cursor[P]) seekLast() {
 	}
 }
 
-// watched says whether anybody needs a record before it changes.
+// watched reports whether a checkpoint or undo log needs old records.
 func (t *Table[P]) watched() bool { return t.open != nil || t.log.On() }
 
-// announce shows the record at the cursor to the log and the checkpoints, before it changes.
+// beforeWrite saves the record at the cursor in the undo log and the checkpoints.
 func (c *Cursor[P]) announce(key []byte, deleting bool) {
 	if c.t.log.On() {
 		c.note(key)
@@ -210,14 +205,13 @@ func (c *Cursor[P]) announce(key []byte, deleting bool) {
 	c.preserve(key, deleting)
 }
 
-// own makes the cursor's whole path writable: nodes that a snapshot may still use are
-// replaced by copies.
+// own makes the cursor's path writable by copying the nodes that a snapshot may share.
 func (c *Cursor[P]) own() {
 	t := c.t
 	if t.frozen {
 		panic("dict: write to a snapshot")
 	}
-	if c.leaf.epoch == t.epochs.now { // no node is older than the nodes below it
+	if c.leaf.epoch == t.epochs.now { // a node's epoch is at least that of its children
 		return
 	}
 	c.findPath()
@@ -233,14 +227,14 @@ func (c *Cursor[P]) own() {
 	c.leaf = n
 }
 
-// findPath finds the path to the cursor's record if it is not known.
+// findPath computes the path to the cursor's leaf if it is unknown.
 func (c *Cursor[P]) findPath() {
 	if c.depth == noPath {
 		c.seek(c.pos, c.leaf.key(c.i))
 	}
 }
 
-// count notes that the cursor's leaf got or lost a record.
+// count adds by to the record counts along the cursor's path.
 func (c *Cursor[P]) count(by int) {
 	c.t.size += by
 	for _, s := range c.steps[:c.depth] {
@@ -254,7 +248,7 @@ func (c *Cursor[P]) insert(key, head, data []byte, ref *P) {
 	for {
 		n := c.leaf
 		total, last := n.used()+slotSize+size, c.i == int(n.n)
-		atEnd := last && c.rightmost() // more records will come here
+		atEnd := last && c.rightmost() // probably an ascending load
 		if n.n == 0 || total <= fullPage || atEnd && total <= maxPage {
 			spare := total / 8
 			if atEnd {
@@ -266,7 +260,7 @@ func (c *Cursor[P]) insert(key, head, data []byte, ref *P) {
 			c.found, c.lone, c.writes = true, false, c.t.writes
 			return
 		}
-		big := size > maxPage/4 // would soon split a half again
+		big := size > maxPage/4 // an even split would soon split again
 		switch {
 		case n.n == 1, atEnd, c.i == 0 && c.leftmost(), big && (last || c.i == 0):
 			c.insertAside(key, head, data, ref)
@@ -280,7 +274,7 @@ func (c *Cursor[P]) insert(key, head, data []byte, ref *P) {
 	}
 }
 
-// split cuts the cursor's leaf in two, before record i.
+// split splits the cursor's leaf before record i.
 func (c *Cursor[P]) split(i int) {
 	left := c.leaf
 	right := left.split(i, &c.pages)
@@ -289,8 +283,8 @@ func (c *Cursor[P]) split(i int) {
 	c.addSibling(right, pos, sep)
 }
 
-// insertAside gives the record a new leaf beside the cursor's, which is full. So
-// ascending and descending inserts leave full leaves.
+// insertAside puts the record in a new leaf next to the cursor's full leaf, so that ascending and
+// descending inserts produce full leaves.
 func (c *Cursor[P]) insertAside(key, head, data []byte, ref *P) {
 	n := c.leaf
 	fresh := node[P]{epoch: c.t.epochs.now}
@@ -306,20 +300,18 @@ func (c *Cursor[P]) insertAside(key, head, data []byte, ref *P) {
 		pos, sep = separator(c.pos, key, n.pos(0), n.key(0))
 		*n, fresh = fresh, *n
 	}
-	for _, s := range c.steps[:max(c.depth-1, 0)] { // the last one recounts its children
+	for _, s := range c.steps[:max(c.depth-1, 0)] { // addSibling recounts the last step
 		s.n.in.counts[s.i]++
 	}
 	c.addSibling(fresh, pos, sep)
-	c.t.writes++ // the cursor has no valid position now
+	c.t.writes++ // invalidate the cursor
 }
 
-// rightmost says whether the cursor's leaf is the last one.
 func (c *Cursor[P]) rightmost() bool { return c.outermost(c.depth, true) }
 
-// leftmost says whether the cursor's leaf is the first one.
 func (c *Cursor[P]) leftmost() bool { return c.outermost(c.depth, false) }
 
-// outermost says whether the node at this depth is the last of its level, or the first.
+// outermost reports whether the path's node at depth is the last (or first) of its level.
 func (c *Cursor[P]) outermost(depth int, last bool) bool {
 	for _, s := range c.steps[:depth] {
 		if last && s.i != len(s.n.in.kids)-1 || !last && s.i != 0 {
@@ -329,10 +321,9 @@ func (c *Cursor[P]) outermost(depth int, last bool) bool {
 	return true
 }
 
-// separator returns the separator between two neighbouring leaves. If both have records
-// with the same position, it includes the shortest prefix of the second leaf's first key
-// that is above the first leaf's last key. The prefix is a copy, so it keeps no page
-// alive.
+// separator returns the separator between two adjacent leaves. If they share a position, it
+// includes the shortest prefix of key that sorts above last. The prefix is copied so that it does
+// not pin a page.
 func separator(lastPos uint64, last []byte, pos uint64, key []byte) (uint64, string) {
 	if lastPos != pos {
 		return pos, ""
@@ -344,8 +335,7 @@ func separator(lastPos uint64, last []byte, pos uint64, key []byte) (uint64, str
 	return pos, bigcopy.String(key[:n+1])
 }
 
-// addSibling adds a new node to the right of the cursor's leaf, and splits the inner
-// nodes above that are full.
+// addSibling inserts a node to the right of the cursor's leaf, splitting full ancestors.
 func (c *Cursor[P]) addSibling(right node[P], pos uint64, sep string) {
 	t := c.t
 	t.moves++
@@ -358,7 +348,7 @@ func (c *Cursor[P]) addSibling(right node[P], pos uint64, sep string) {
 		}
 		at := len(n.kids) / 2
 		if i+2 == len(n.kids) && c.outermost(d, true) {
-			at = len(n.kids) - minInner // ascending inserts leave full nodes
+			at = len(n.kids) - minInner // keep nodes full under ascending inserts
 		}
 		pos, sep = n.pos[at], n.keys[at]
 		right = node[P]{epoch: t.epochs.now, in: n.cutTail(at)}

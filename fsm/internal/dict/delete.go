@@ -10,14 +10,14 @@ func (c *Cursor[P]) Delete() (ok bool) {
 	}
 	c.own()
 	c.findPath()
-	c.t.writes++ // the cursor has no valid position now
+	c.t.writes++ // invalidate the cursor
 	c.leaf.remove(c.i)
 	c.count(-1)
 	c.shrink()
 	return true
 }
 
-// shrink repairs nodes that have become too empty, from the leaf up.
+// shrink rebalances underfull nodes from the leaf up.
 func (c *Cursor[P]) shrink() {
 	n := c.leaf
 	n.trim(&c.pages)
@@ -32,7 +32,7 @@ func (c *Cursor[P]) shrink() {
 		for d--; d >= 0 && len(n.in.kids) < minInner; d-- {
 			parent, i := c.steps[d].n, c.steps[d].i
 			if i > 0 {
-				i-- // with the left neighbour; the first child with its right one
+				i-- // pair with the left sibling; the first child pairs with its right
 			}
 			c.t.level(parent.in, i)
 			n = parent
@@ -47,9 +47,8 @@ func (c *Cursor[P]) shrink() {
 	}
 }
 
-// joinLeaf merges leaf i, which is nearly empty, with a neighbour that has room, and says
-// whether there was one. Two leaves stay separate only if together they use more than
-// mergePage. So the leaves of a table are never mostly empty.
+// joinLeaf merges the underfull leaf i into a sibling and reports whether it did. Leaves stay
+// separate only if their combined size exceeds mergePage, which bounds wasted space.
 func (c *Cursor[P]) joinLeaf(parent *inner[P], i int) bool {
 	kids := parent.kids
 	if kids[i].n == 0 && len(kids) > 1 {
@@ -71,17 +70,17 @@ func (c *Cursor[P]) joinLeaf(parent *inner[P], i int) bool {
 	return true
 }
 
-// level repairs the inner nodes i and i+1 of parent, one of which has too few children.
-// It merges them, or if they have too many children together, shares these out evenly.
+// rebalance fixes the inner nodes i and i+1 of parent, one of which is underfull. It merges them
+// or, if the result would be too large, splits their children evenly.
 func (t *Table[P]) level(parent *inner[P], i int) {
 	left, right := &parent.kids[i], &parent.kids[i+1]
 	left.own(&t.epochs)
 	at := len(left.in.kids)
 	total := at + len(right.in.kids)
 	left.in.append(right.in)
-	// Separator 0 had no meaning in its own node. Now it needs one.
+	// Separator 0 was unused in the right node and now needs a value.
 	left.in.pos[at], left.in.keys[at] = parent.pos[i+1], parent.keys[i+1]
-	if total <= maxInner*3/4 { // leave room, so that the next insert does not split the node again
+	if total <= maxInner*3/4 { // leave slack so the next insert does not split again
 		parent.counts[i] += parent.counts[i+1]
 		parent.drop(i + 1)
 		return

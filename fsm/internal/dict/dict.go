@@ -1,34 +1,33 @@
-// Package dict is the ordered table that holds keys: records of bytes in the order of
-// (position, key). The caller computes the position. A point-in-time copy takes constant
-// time. The table is a copy-on-write B+tree whose leaves are pages of bytes, so that the
-// garbage collector has few pointers to follow. DESIGN.md says why. The package does not
-// know what a key, a position or the data mean.
+// Package dict implements the ordered table that stores keys and collection members. Records are
+// ordered by (position, key), where the position is a uint64 computed by the caller.
+//
+// The table is a copy-on-write B+tree with constant-time snapshots. Its leaves are byte pages,
+// which leaves the garbage collector few pointers to scan. Keys, positions and data are opaque to
+// the package. See DESIGN.md.
 package dict
 
-// Record is what a table stores at a position: a key, data, and if that is not enough a
-// pointer. The slices point into the table: they must not be changed, and are valid until
-// the next write.
+// Record is a table entry: a key, data and an optional pointer. The slices alias the table; they
+// are read-only and valid until the next write.
 type Record[P any] struct {
 	Key, Data []byte
 	Ref       *P
 }
 
-// Table is an ordered set of records, at most one for each (position, key). The zero
-// value is an empty table. A table may be used by one goroutine, or by several that only
-// read. Other goroutines may read its Snapshots at the same time. A Table must not be
-// copied by assignment.
+// Table is an ordered set of records, unique by (position, key). The zero value is an empty table.
+// It supports one writer or many readers, but its snapshots may be read concurrently with writes. A
+// Table must not be copied.
 type Table[P any] struct {
 	root   node[P]
 	size   int
 	epochs Epochs
-	writes uint64         // counts writes: a cursor's position is valid until the next one
-	moves  uint64         // counts writes that moved nodes: a probe's leaf is valid until the next one
-	log    *Log           // where changes are noted, or nil
-	open   *Checkpoint[P] // the newest of those that need old records, or nil
+	writes uint64         // incremented by every write; invalidates cursors
+	moves  uint64         // incremented by writes that move nodes; invalidates probes
+	log    *Log           // may be nil
+	open   *Checkpoint[P] // newest checkpoint that needs old records, or nil
 
-	// For a snapshot: the table it was taken of, and the last epoch that it shows. The
-	// table is nil after the release, and in tables that are not snapshots.
-	frozen bool // writing to it is a bug
+	// In a snapshot, source is the original table and last is the newest visible epoch. source is
+	// nil after Release.
+	frozen bool // set in snapshots; writes panic
 	of     *Table[P]
 	last   uint64
 }
@@ -36,7 +35,7 @@ type Table[P any] struct {
 // New returns an empty table.
 func New[P any]() *Table[P] { return &Table[P]{} }
 
-// Get returns the record at pos with this key. It allocates nothing.
+// Get returns the record at (pos, key). It does not allocate.
 func (t *Table[P]) Get(pos uint64, key []byte) (r Record[P], ok bool) {
 	n, s := &t.root, everything
 	for n.in != nil {
@@ -49,22 +48,22 @@ func (t *Table[P]) Get(pos uint64, key []byte) (r Record[P], ok bool) {
 	return r, ok
 }
 
-// Len is the number of records.
+// Len returns the number of records.
 func (t *Table[P]) Len() int { return t.size }
 
-// Snapshot returns the table as it is now, in constant time. The snapshot never changes.
-// Any goroutine may read it while t is written. Writing to it panics. Until the snapshot
-// is released, t copies each node before it first changes it. Without a release it does
-// so for ever, but the snapshot's own memory is still freed.
+// Snapshot returns an immutable copy of t in constant time. Any goroutine may read it while t is
+// being written; writing to it panics. Until the snapshot is released, t copies each node before
+// first modifying it. A snapshot that is never released keeps that overhead in place, but is still
+// garbage collected.
 func (t *Table[P]) Snapshot() *Table[P] {
-	if t.frozen { // nobody could tell when the first one may be released
+	if t.frozen { // the first snapshot could never be released safely
 		panic("dict: snapshot of a snapshot")
 	}
 	return &Table[P]{root: t.root, size: t.size, frozen: true, of: t, last: t.epochs.Copy()}
 }
 
-// Release says that nobody reads the snapshot any more, so its nodes may be changed in
-// place. Only the table's writer may call it. A second call does nothing.
+// Release lets the source table modify the snapshot's nodes in place. The snapshot must have no
+// readers. Only the source's writer may call Release. It is idempotent.
 func (t *Table[P]) Release() {
 	if t.of != nil {
 		t.of.epochs.Release(t.last)
@@ -72,8 +71,8 @@ func (t *Table[P]) Release() {
 	}
 }
 
-// Ascend calls fn for each record with a position of at least from, in order, until
-// fn returns false. fn must not write the table.
+// Ascend calls fn in order for each record whose position is at least from, until fn returns false.
+// fn must not modify the table.
 func (t *Table[P]) Ascend(from uint64, fn func(pos uint64, r Record[P]) bool) {
 	t.root.ascend(from, everything, fn)
 }
@@ -95,7 +94,7 @@ func (n *node[P]) ascend(from uint64, s span, fn func(pos uint64, r Record[P]) b
 	return true
 }
 
-// CountRange is the number of records with from <= position < to, in O(log n).
+// CountRange returns the number of records with from <= position < to, in O(log n).
 func (t *Table[P]) CountRange(from, to uint64) int {
 	if to <= from {
 		return 0
@@ -103,7 +102,7 @@ func (t *Table[P]) CountRange(from, to uint64) int {
 	return t.rank(to) - t.rank(from)
 }
 
-// rank is the number of records with a position below pos.
+// rank returns the number of records whose position is below pos.
 func (t *Table[P]) rank(pos uint64) int {
 	n, before, s := &t.root, 0, everything
 	for n.in != nil {
@@ -116,8 +115,7 @@ func (t *Table[P]) rank(pos uint64) int {
 	return before + n.firstSlot(pos, s)
 }
 
-// At returns the record with this rank, counted from 0, in O(log n). With a random rank,
-// every record is equally likely.
+// At returns the record with the given zero-based rank, in O(log n).
 func (t *Table[P]) At(rank int) (pos uint64, r Record[P], ok bool) {
 	if rank < 0 || rank >= t.size {
 		return 0, r, false

@@ -1,7 +1,7 @@
 package dict
 
-// DropFirst removes the first n records of a table in O(log n): it drops whole subtrees
-// and repairs the nodes at the edge. After that the cursor has no valid position.
+// DropFirst removes the first n records of t in O(log n) by dropping whole subtrees. It invalidates
+// the cursor.
 func (c *Cursor[P]) DropFirst(t *Table[P], n int) {
 	if t.frozen {
 		panic("dict: write to a snapshot")
@@ -12,7 +12,7 @@ func (c *Cursor[P]) DropFirst(t *Table[P], n int) {
 	if t.log.On() {
 		t.noteFirst(min(n, t.size))
 	}
-	t.freeze(0) // the records do not change one by one
+	t.freeze(0) // checkpoints cannot track a bulk removal
 	t.writes++
 	t.moves++
 	if n >= t.size {
@@ -25,7 +25,7 @@ func (c *Cursor[P]) DropFirst(t *Table[P], n int) {
 	c.mendFirst()
 }
 
-// dropFirst removes the first k records in and below n, which must have more.
+// dropFirst removes the first k records of the subtree, which must hold more than k.
 func (n *node[P]) dropFirst(k int, epochs *Epochs) {
 	n.own(epochs)
 	if n.in == nil {
@@ -37,7 +37,7 @@ func (n *node[P]) dropFirst(k int, epochs *Epochs) {
 		k -= n.in.counts[i]
 	}
 	if i > 0 {
-		n.in = n.in.cutTail(i) // in new arrays: the old ones may be large
+		n.in = n.in.cutTail(i) // reallocate, since the old arrays may be large
 	}
 	if k > 0 {
 		n.in.kids[0].dropFirst(k, epochs)
@@ -57,9 +57,8 @@ func (n *node[P]) removeFirst(k int) {
 	}
 }
 
-// mendFirst repairs nodes that DropFirst left too empty. Only the first node of each
-// level can be. A repair may leave the parent with too few children, so it starts again
-// after each change.
+// rebalanceFirst fixes the nodes that DropFirst left underfull, which can only be the first of each
+// level. A fix may leave the parent underfull, so it restarts after each change.
 func (c *Cursor[P]) mendFirst() {
 	root := &c.t.root
 	for again := true; again; {

@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// duplicateWindow is how many hashes Duplicates compares with each other. It bounds the memory at
-// 12 MiB, and the chance that two different members of a window count as equal at 2e-8.
+// duplicateWindow is the number of hashes compared at once. It caps memory at 12 MiB and the false
+// positive rate per window at 2e-8.
 const duplicateWindow = 1 << 19
 
-// Duplicates finds repeated members by their 64-bit hashes, without keeping the members. It compares
-// each run of duplicateWindow hashes on its own. The zero value is ready for use.
+// Duplicates detects repeated members by their 64-bit hashes, without storing the members. It finds
+// repeats only within each window of duplicateWindow hashes. The zero value is ready to use.
 type Duplicates struct {
 	hashes []uint64
-	table  []uint64 // kept for the next window
+	table  []uint64 // reused across windows
 	found  bool
 }
 
@@ -25,7 +25,7 @@ func (d *Duplicates) Add(hash uint64) {
 	case cap(d.hashes):
 		d.hashes = append(make([]uint64, 0, max(2*n, 64)), d.hashes...)
 	}
-	d.hashes = append(d.hashes, hash|1) // 0 marks a free slot of the table
+	d.hashes = append(d.hashes, hash|1) // 0 marks an empty slot
 }
 
 // Done reports whether a hash was added twice, and resets d.
@@ -35,8 +35,8 @@ func (d *Duplicates) Done() (found bool) {
 	return found
 }
 
-// compare inserts the window's hashes into an open-addressing table that is at most half full. In
-// one loop their cache misses overlap.
+// compare inserts the window's hashes into an open-addressing table that is at most half full.
+// Batching the inserts lets their cache misses overlap.
 func (d *Duplicates) compare() {
 	if len(d.hashes) == 0 {
 		return

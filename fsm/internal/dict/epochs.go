@@ -2,23 +2,23 @@ package dict
 
 import "slices"
 
-// Epochs decides what may be changed in place, and what a point-in-time copy may still
-// show. It counts the copies. Everything that is made carries the number of its epoch.
-// The zero value is ready for use.
+// Epochs tracks copy-on-write ownership. Each snapshot starts a new epoch, and each object records
+// the epoch of its creation. An object may be modified in place if no live snapshot can see it. The
+// zero value is ready to use.
 type Epochs struct {
 	now  uint64
-	ours uint64   // no live copy can reach anything made from this epoch on
-	live []uint64 // the last epoch that each unreleased copy shows, ascending
+	ours uint64   // objects from this epoch on are invisible to live snapshots
+	live []uint64 // newest visible epoch of each live snapshot, ascending
 }
 
-// Now is the current epoch. Everything made now gets its number.
+// Now returns the current epoch.
 func (e *Epochs) Now() uint64 { return e.now }
 
-// Owns says whether something made in this epoch may be changed in place.
+// Owns reports whether an object created in the given epoch may be modified in place.
 func (e *Epochs) Owns(made uint64) bool { return made >= e.ours }
 
-// Copy begins a new epoch for a new copy. It returns the one before: the last epoch that
-// the copy shows.
+// Copy registers a snapshot and starts a new epoch. It returns the newest epoch that the snapshot
+// can see.
 func (e *Epochs) Copy() (last uint64) {
 	last = e.now
 	e.live = append(e.live, last)
@@ -27,10 +27,10 @@ func (e *Epochs) Copy() (last uint64) {
 	return last
 }
 
-// Next begins a new epoch without a copy.
+// Next starts a new epoch without a snapshot.
 func (e *Epochs) Next() { e.now++ }
 
-// Release forgets the copy for which Copy returned this epoch.
+// Release unregisters the snapshot for which Copy returned last.
 func (e *Epochs) Release(last uint64) {
 	if i, ok := slices.BinarySearch(e.live, last); ok {
 		e.live = slices.Delete(e.live, i, i+1)

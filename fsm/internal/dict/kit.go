@@ -1,25 +1,24 @@
 package dict
 
-// None is the pointer of a record in a table that needs no pointers.
+// None is the pointer type of tables whose records have no pointers.
 type None = struct{}
 
-// Kit is what the tables of all collections in a keyspace share: the hash that gives
-// members their positions, and the writer's cursor, which is large. Only one goroutine
-// may write at a time.
+// Workspace is the state shared by all collection tables in a keyspace: the hasher that assigns
+// member positions, and the writer's cursor, which is too large to keep per table. It supports one
+// writer at a time.
 type Kit struct {
 	Hasher Hasher
 	Cursor Cursor[None]
 
-	// A member that is about to be used, its position, and a warmed probe for it. The
-	// probe belongs to somebody else, who may meanwhile use it for another member.
+	// The member passed to Expect, with its position and probe. The caller owns the probe and may
+	// reuse it for another member.
 	member []byte
 	pos    uint64
 	place  *Probe[None]
 }
 
-// Expect announces the next member to be used, and a probe for it. It means exactly this
-// slice, not any with equal bytes. nil means that the next member is not known. Only the
-// writer may call it.
+// Expect supplies a prefetched probe for the member that will be used next. The member is matched
+// by slice identity, not by content; nil clears it. Only the writer may call Expect.
 func (k *Kit) Expect(member []byte, at *Probe[None]) {
 	if k.member, k.place = member, at; at != nil {
 		k.pos = at.Pos
@@ -30,8 +29,7 @@ func (k *Kit) expects(member []byte) bool {
 	return len(member) == len(k.member) && len(member) > 0 && &member[0] == &k.member[0]
 }
 
-// Seek moves the writer's cursor to a member in a table that is ordered by hash, and says
-// whether the table has it.
+// Seek moves the writer's cursor to member in a hash-ordered table and reports whether it exists.
 func (k *Kit) Seek(t *Table[None], member []byte) bool {
 	if k.expects(member) {
 		return k.Cursor.Seek(t, k.pos, member, k.place)
@@ -39,11 +37,11 @@ func (k *Kit) Seek(t *Table[None], member []byte) bool {
 	return k.Cursor.Seek(t, k.Position(member), member, nil)
 }
 
-// memberBits is how many bits a member's position has. So it fits the number type of
-// every client, and can be SSCAN's cursor.
+// memberBits is the width of a member's position. Positions serve as scan cursors, so they must fit
+// in a float64 for clients without 64-bit integers.
 const memberBits = 53
 
-// Position returns a member's position in a table that is ordered by hash.
+// Position returns the position of member in a hash-ordered table.
 func (k *Kit) Position(member []byte) uint64 {
 	if k.expects(member) {
 		return k.pos
@@ -51,9 +49,8 @@ func (k *Kit) Position(member []byte) uint64 {
 	return k.Hasher.Hash(member) >> (64 - memberBits)
 }
 
-// RecordCost is how many bytes a record takes in a table besides its key and its data:
-// its slot and the lengths (14), its share of the nodes above (4), and a tenth of
-// everything because pages are not full. It depends only on the sizes.
+// RecordCost returns a record's memory overhead: 14 bytes for the slot and lengths, 4 for inner
+// nodes, and 10% for free space in pages. It depends only on the given lengths.
 func RecordCost(key, data int) int {
 	const fixed = 18
 	return fixed + (fixed+key+data)/10

@@ -4,23 +4,23 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// Log remembers how to take changes back, while it is on. Tables and other values note what
-// they lose. The zero value is off and ready for use.
+// UndoLog records how to roll back changes to tables and other values. The zero value is inactive
+// and ready to use.
 type Log struct {
 	on      bool
-	changes []change // the newest is last
-	ends    []func() // called at the end, whether anything is taken back or not
-	room    []byte   // for copies
+	changes []change // oldest first
+	ends    []func() // run on both commit and rollback
+	room    []byte   // backing store for Copy
 	size    int
 }
 
-// change is what is known of one change: what a record was, or only a function that takes the
-// change back. Most changes are of records, and a function for each would be garbage.
+// change is one undo entry: either an old record or an undo function. Records are the common case
+// and are stored inline to avoid allocating a closure for each.
 type change struct {
 	of   undoer
 	pos  uint64
 	key  []byte // the record's key followed by its data
-	data int    // where the data begins, or absent
+	data int    // offset of the data in key, or absent
 	ref  any
 }
 
@@ -32,26 +32,26 @@ func (f undoFunc) undo(*change) { f() }
 
 const (
 	absent = -1
-	// changeCost is about what a change takes besides copies.
+	// changeCost approximates the memory of a change, excluding copied bytes.
 	changeCost = 128
-	// mostNoted is how many bytes of single changes are noted. After that, values are kept
-	// as a whole: like a snapshot, this copies what is changed, and no more than once.
+	// maxLogSize limits the memory for individual changes. Beyond it, values are snapshotted
+	// instead, which copies each changed page at most once.
 	mostNoted = 16 << 20
-	// mostFirst is how many records that are dropped together are noted one by one.
+	// maxLoggedDrops is the largest DropFirst that is logged record by record.
 	mostFirst = 1000
 )
 
-// Begin turns the log on. It must be off.
+// Begin activates the log, which must be inactive.
 func (l *Log) Begin() { l.on = true }
 
-// On says whether changes have to be noted.
+// Active reports whether changes must be logged. It accepts a nil log.
 func (l *Log) On() bool { return l != nil && l.on }
 
-// Full says that values should be kept as a whole from now on.
+// Full reports whether callers should snapshot values instead of logging individual changes.
 func (l *Log) Full() bool { return l.size > mostNoted }
 
-// Note adds a function that takes a change back. It runs with the log off, after everything
-// that was noted later has been taken back.
+// OnUndo registers a function that reverts a change. Undo calls such functions in reverse order,
+// with the log inactive.
 func (l *Log) Note(undo func()) { l.add(change{of: undoFunc(undo)}) }
 
 func (l *Log) add(c change) {
@@ -59,10 +59,10 @@ func (l *Log) add(c change) {
 	l.size += changeCost
 }
 
-// AtEnd adds a function to be called when the log ends, whether changes stay or not.
+// AtEnd registers a function to run after either Commit or Undo.
 func (l *Log) AtEnd(fn func()) { l.ends = append(l.ends, fn) }
 
-// Copy returns a copy that is valid until the log ends.
+// Copy returns a copy of b that is valid until Commit or Undo.
 func (l *Log) Copy(b []byte) []byte { return l.copy(b, nil) }
 
 func (l *Log) copy(a, b []byte) []byte {
@@ -71,11 +71,11 @@ func (l *Log) copy(a, b []byte) []byte {
 	}
 	l.size += len(a) + len(b)
 	start := len(l.room)
-	l.room = bigcopy.Append(bigcopy.Append(l.room, a), b) // if it moves, earlier copies keep the old memory
+	l.room = bigcopy.Append(bigcopy.Append(l.room, a), b) // earlier copies keep the old array alive
 	return l.room[start:len(l.room):len(l.room)]
 }
 
-// Undo takes all changes back and turns the log off.
+// Undo reverts all changes and deactivates the log.
 func (l *Log) Undo() {
 	l.on = false
 	for i := len(l.changes) - 1; i >= 0; i-- {
@@ -84,13 +84,13 @@ func (l *Log) Undo() {
 	l.Keep()
 }
 
-// Keep lets the changes stay and turns the log off.
+// Commit keeps all changes and deactivates the log.
 func (l *Log) Keep() {
 	l.on = false
 	for _, fn := range l.ends {
 		fn()
 	}
-	const most = 4096 // changes for which the memory is kept
+	const most = 4096 // larger buffers are not reused
 	if cap(l.changes) > most || cap(l.room) > most*64 {
 		*l = Log{}
 		return
@@ -100,14 +100,14 @@ func (l *Log) Keep() {
 	l.changes, l.ends, l.room, l.size = l.changes[:0], l.ends[:0], l.room[:0], 0
 }
 
-// Track has the table's changes noted in a log whenever that is on. A nil table has none.
+// Track logs the table's changes to l whenever l is active. It is a no-op on a nil table.
 func (t *Table[P]) Track(l *Log) {
 	if t != nil {
 		t.log = l
 	}
 }
 
-// note notes the record at the cursor, or that there is none, before that changes.
+// logRecord logs the record at the cursor, or its absence.
 func (c *Cursor[P]) note(key []byte) {
 	switch l := c.t.log; {
 	case l.Full():
@@ -119,7 +119,6 @@ func (c *Cursor[P]) note(key []byte) {
 	}
 }
 
-// note notes a record.
 func (t *Table[P]) note(pos uint64, r Record[P]) {
 	t.log.add(change{of: t, pos: pos, key: t.log.copy(r.Key, r.Data), data: len(r.Key), ref: r.Ref})
 }
@@ -137,7 +136,7 @@ func (t *Table[P]) undo(was *change) {
 	c.Put(key, nil, data, ref)
 }
 
-// noteFirst notes the first n records before they are dropped.
+// logFirst logs the first n records before they are dropped.
 func (t *Table[P]) noteFirst(n int) {
 	if n > mostFirst || t.log.Full() {
 		t.noteAll()
@@ -150,7 +149,7 @@ func (t *Table[P]) noteFirst(n int) {
 	})
 }
 
-// noteAll keeps the whole table as it is. Until the log ends, nothing more is noted.
+// logAll snapshots the whole table and suspends logging until Commit or Undo.
 func (t *Table[P]) noteAll() {
 	l, before := t.log, t.Snapshot()
 	t.log = nil

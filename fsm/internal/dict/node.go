@@ -9,30 +9,29 @@ import (
 )
 
 const (
-	// maxInner is how many children an inner node may have.
+	// maxInner is the maximum fanout of an inner node.
 	maxInner = 256
-	// A node less than a quarter full is merged with its neighbour, or gets children from
-	// it.
+	// An inner node with fewer than minInner children is rebalanced with a sibling.
 	minInner = maxInner / 4
 	// maxDepth is enough for more than 2^63 records, because every inner node except the
 	// root has at least minInner children.
 	maxDepth = 12
-	// window is how many positions a search compares around its guess.
+	// window is the number of slots that a search examines around its initial guess.
 	window = 8
 )
 
-// inner is an inner node: four slices of the same length. All records below kids[i]
-// are at or above the separator (pos[i], keys[i]) and below the next one.
+// inner is an inner node. Its four slices have equal length. Records under kids[i] are at or above
+// separator (pos[i], keys[i]) and below separator i+1.
 type inner[P any] struct {
 	kids []node[P]
-	// pos and keys are the separators. The first one is never used. A key is empty unless
-	// records on both sides have the same position.
+	// pos and keys are the separators; index 0 is unused. A key is empty unless the records on both
+	// sides share a position.
 	pos    []uint64
 	keys   []string
-	counts []int // records below each child
+	counts []int // records under each child
 }
 
-// size is the number of records in and below n.
+// size returns the number of records in the subtree.
 func (n *node[P]) size() int {
 	if n.in == nil {
 		return int(n.n)
@@ -44,11 +43,11 @@ func (n *node[P]) size() int {
 	return sum
 }
 
-// own makes what n refers to writable. n itself must be writable already: it is the root,
-// or in the array of an owned node.
+// own makes n's page or inner node writable. n itself must already be writable: either the root or
+// a child of an owned node.
 func (n *node[P]) own(epochs *Epochs) {
 	owned := epochs.Owns(n.epoch)
-	n.epoch = epochs.now // no node below has a higher one
+	n.epoch = epochs.now // keep the epoch at least that of the children
 	if owned {
 		return
 	}
@@ -65,32 +64,30 @@ func (n *node[P]) own(epochs *Epochs) {
 	}
 }
 
-// span is the range of a node's positions, as the separators on the path say: lo <=
-// position <= hi.
+// span is the inclusive range of positions that a node can hold, derived from the separators on its
+// path.
 type span struct{ lo, hi uint64 }
 
 var everything = span{0, ^uint64(0)}
 
-// guess returns where to begin a window among n positions. If the positions are spread
-// evenly, as hashes are, x is in it. n must be at least window, and below 2^20.
+// guess returns the start of the window among n slots that should contain x, assuming uniformly
+// distributed positions. n must be in [window, 2^20).
 func (s span) guess(x uint64, n int) int {
-	// Twelve bits of the distances are enough for a guess. A short division takes half as
-	// long as a long one.
+	// Twelve bits are precise enough, and a 32-bit division is twice as fast as a 64-bit one.
 	shift := uint(max(bits.Len64(s.hi-s.lo), 12) - 12)
 	g := int(uint32((x-s.lo)>>(shift&63))*uint32(n)/(uint32((s.hi-s.lo)>>(shift&63))|1)) - window/2
 	return max(0, min(g, n-window))
 }
 
-// below returns 1 if position a is below x, and 0 if not, without a branch.
+// below returns 1 if a < x and 0 otherwise, without branching.
 func below(a, x uint64) int {
 	_, borrow := bits.Sub64(a, x, 0)
 	return int(borrow)
 }
 
-// firstSlot returns the index of the first slot at or above position x. It counts the
-// slots below x in a window around the guess, without a branch. So the processor fetches
-// all cache lines of the window at once. A binary search would wait for several lines one
-// after the other.
+// firstSlot returns the index of the first slot whose position is at least x. It scans a window
+// around an interpolated guess without branching, so the CPU fetches the window's cache lines in
+// parallel. A binary search would incur the misses one after another.
 func (n *node[P]) firstSlot(x uint64, s span) int {
 	lo, hi := 0, int(n.n)
 	if hi > window {
@@ -120,9 +117,8 @@ func (n *node[P]) firstSlot(x uint64, s span) int {
 	return lo
 }
 
-// firstAt returns the index of the first separator at or above position x, from index 1
-// on. No branch depends on a separator: inner nodes stay in the cache, so a branch that
-// is mispredicted half the time would cost more than reading memory.
+// firstAt returns the index (at least 1) of the first separator whose position is at least x. The
+// search is branchless: inner nodes are usually cached, so mispredictions would dominate.
 func (n *inner[P]) firstAt(x uint64) int {
 	p := n.pos
 	base, left := 1, len(p)-1
@@ -134,10 +130,9 @@ func (n *inner[P]) firstAt(x uint64) int {
 	return base
 }
 
-// child returns the index of the child that (pos, key) belongs to. It narrows s to this
-// child's span.
+// child returns the index of the child that covers (pos, key) and narrows s to its span.
 func (n *inner[P]) child(pos uint64, key []byte, s *span) int {
-	i := n.firstAt(pos) // the first separator at or above pos
+	i := n.firstAt(pos)
 	if i < len(n.pos) && n.pos[i] == pos {
 		i = n.afterKey(i, key)
 	}
@@ -168,7 +163,7 @@ func (n *inner[P]) afterKey(i int, key []byte) int {
 	return lo
 }
 
-// append adds the children of right, which must not be used after that.
+// append moves the children of right into n. right must not be used afterwards.
 func (n *inner[P]) append(right *inner[P]) {
 	n.kids = append(n.kids, right.kids...)
 	n.pos = append(n.pos, right.pos...)
@@ -176,7 +171,7 @@ func (n *inner[P]) append(right *inner[P]) {
 	n.counts = append(n.counts, right.counts...)
 }
 
-// insertKid adds a child and its separator to an inner node.
+// insertKid inserts a child and its separator at index i.
 func (n *inner[P]) insertKid(i int, pos uint64, key string, kid node[P]) {
 	n.pos = insertAt(n.pos, i, pos)
 	n.keys = insertAt(n.keys, i, key)
@@ -184,16 +179,16 @@ func (n *inner[P]) insertKid(i int, pos uint64, key string, kid node[P]) {
 	n.counts = insertAt(n.counts, i, kid.size())
 }
 
-// drop removes child i, which is empty or has given its records away.
+// drop removes child i, which must be empty or already merged.
 func (n *inner[P]) drop(i int) {
 	n.kids = slices.Delete(n.kids, i, i+1)
 	n.pos = slices.Delete(n.pos, i, i+1)
 	n.keys = slices.Delete(n.keys, i, i+1)
 	n.counts = slices.Delete(n.counts, i, i+1)
-	n.keys[0] = "" // the first separator has no meaning
+	n.keys[0] = "" // the first separator is unused
 }
 
-// cutTail removes the children from index at on, and returns them.
+// cutTail removes and returns the children from index at.
 func (n *inner[P]) cutTail(at int) *inner[P] {
 	tail := &inner[P]{
 		kids: cutTail(&n.kids, at), pos: cutTail(&n.pos, at),
@@ -203,8 +198,7 @@ func (n *inner[P]) cutTail(at int) *inner[P] {
 	return tail
 }
 
-// insertAt is slices.Insert, but grows by a quarter. Doubling would leave nodes half
-// empty.
+// insertAt is like slices.Insert but grows by 25%, since doubling would leave nodes half empty.
 func insertAt[T any](s []T, i int, v T) []T {
 	if len(s) == cap(s) {
 		grown := slices.Grow([]T(nil), len(s)+len(s)/4+2)
@@ -216,8 +210,7 @@ func insertAt[T any](s []T, i int, v T) []T {
 	return s
 }
 
-// cutTail removes everything from index at on from *s and returns it in a new array. It
-// clears the freed slots for the garbage collector.
+// cutTail moves (*s)[at:] to a new slice and clears the vacated elements for the garbage collector.
 func cutTail[T any](s *[]T, at int) []T {
 	tail := slices.Clone((*s)[at:])
 	clear((*s)[at:])

@@ -7,57 +7,53 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// A leaf is one page of bytes. So a million records are only about ten thousand
-// allocations, without pointers. From its start, the page has a slot for each record, in
-// order: the position (8 bytes) and the offset of the record (4 bytes), little-endian.
-// From its end downwards it has the records in any order: the lengths of key and data as
-// varints, the key, the data. The space between is free. The bytes of removed records
-// ("dead") become free when the page is packed again.
+// A leaf is a single byte page without pointers:
+//
+//	| slot 0 | slot 1 | ... ->   free   <- ... | record | record |
+//
+//	slot:   position (8 bytes), record offset (4 bytes), little-endian
+//	record: key length (varint), data length (varint), key, data
+//
+// Slots are sorted; records are in any order. Removed records leave dead bytes until the page is
+// repacked.
 const (
 	slotSize = 12
-	// maxPage is how large a page gets before it is split. Only a page with a single
-	// record may be larger. DESIGN.md compares other sizes.
+	// maxPage is the size at which a page splits. Only a single-record page may be larger.
 	maxPage = 4096
-	// fullPage is how far inserts fill a page. If they filled it completely, the next
-	// record that gets longer would split it.
+	// fullPage is the fill limit for inserts. The slack lets a record grow without forcing a split.
 	fullPage = maxPage - maxPage/16
-	// A page that uses less than minPage is merged with a neighbour if both together use
-	// at most mergePage. That leaves some room, so that alternating inserts and deletes
-	// do not split and merge pages all the time.
+	// A page below minPage is merged with a sibling if the result is at most mergePage. The gap
+	// keeps alternating inserts and deletes from repeatedly splitting and merging.
 	minPage, mergePage = maxPage / 4, maxPage * 3 / 4
 )
 
-// node is a leaf (in == nil) or refers to an inner node. Nodes are stored in their
-// parent's array, not behind pointers, which saves every lookup a cache miss. A node is
-// as large as a cache line. But the allocator puts 8 bytes before the array, so the last
-// field is on the next line.
+// node is a leaf (in == nil) or a reference to an inner node. Nodes are stored inline in their
+// parent's array, which saves a cache miss per lookup. A node is the size of a cache line, but the
+// allocator's 8-byte header pushes its last field onto the next line.
 //
-// What a node refers to may be changed in place only in the node's own epoch. Otherwise
-// it is copied first. Two copies never share an array.
+// The page or inner node may be modified in place only if the table owns the node's epoch;
+// otherwise it is copied first. Two copies never share an array.
 type node[P any] struct {
 	in    *inner[P]
 	epoch uint64
 
-	page []byte // this and the fields below are for leaves only
+	page []byte // this and the following fields are for leaves only
 	refs *refs[P]
-	n    uint32 // records
-	low  uint32 // where the records begin: they are in page[low:]
-	dead uint32 // bytes of page[low:] from removed records
+	n    uint32 // number of records
+	low  uint32 // records occupy page[low:]
+	dead uint32 // bytes of removed records in page[low:]
 }
 
-// refs are the records' pointers, one for each slot. A leaf whose records have no
-// pointers has no refs.
+// refs holds one pointer per slot. It is nil in a leaf whose records have no pointers.
 type refs[P any] struct{ of []*P }
 
-// pos is the position of record i.
 func (n *node[P]) pos(i int) uint64 { return binary.LittleEndian.Uint64(n.page[i*slotSize:]) }
 
-// raw returns the page from the start of record i on.
+// raw returns the page starting at record i.
 func (n *node[P]) raw(i int) []byte {
 	return n.page[binary.LittleEndian.Uint32(n.page[i*slotSize+8:]):]
 }
 
-// record is record i.
 func (n *node[P]) record(i int) Record[P] {
 	b := n.raw(i)
 	head, k, d := lengths(b)
@@ -69,15 +65,13 @@ func (n *node[P]) record(i int) Record[P] {
 	return r
 }
 
-// key is the key of record i.
 func (n *node[P]) key(i int) []byte {
 	b := n.raw(i)
 	head, k, _ := lengths(b)
 	return b[head : head+k]
 }
 
-// lengths reads the start of a record: the lengths of key and data, and how many bytes
-// these two lengths take.
+// lengths decodes a record header. head is the size of the header itself.
 func lengths(b []byte) (head, key, data int) {
 	if b[0]|b[1] < 0x80 {
 		return 2, int(b[0]), int(b[1])
@@ -87,7 +81,7 @@ func lengths(b []byte) (head, key, data int) {
 	return i + j, int(k), int(d)
 }
 
-// recordSize is how many bytes a record with these lengths takes.
+// recordSize returns the encoded size of a record with the given lengths.
 func recordSize(key, data int) int { return varintSize(key) + varintSize(data) + key + data }
 
 func varintSize(v int) int {
@@ -98,18 +92,18 @@ func varintSize(v int) int {
 	return n
 }
 
-// sizeOf is how many bytes record i takes, without its slot.
+// sizeOf returns the size of record i, excluding its slot.
 func (n *node[P]) sizeOf(i int) int {
 	head, k, d := lengths(n.raw(i))
 	return head + k + d
 }
 
-// used is how many bytes the records and their slots take.
+// used returns the bytes occupied by live records and their slots.
 func (n *node[P]) used() int {
 	return int(n.n)*slotSize + len(n.page) - int(n.low) - int(n.dead)
 }
 
-// find returns the index of (pos, key) in a leaf, or the index where it belongs.
+// find returns the index of (pos, key) in a leaf, or its insertion point.
 func (n *node[P]) find(pos uint64, key []byte, s span) (int, bool) {
 	lo := n.firstSlot(pos, s)
 	if lo == int(n.n) || n.pos(lo) != pos {
@@ -118,7 +112,7 @@ func (n *node[P]) find(pos uint64, key []byte, s span) (int, bool) {
 	if bigcopy.Equal(n.key(lo), key) {
 		return lo, true
 	}
-	hi := lo + 1 // few records share a position, unless the caller wants it so
+	hi := lo + 1 // runs of equal positions are usually short
 	for hi < int(n.n) && n.pos(hi) == pos {
 		hi++
 	}
@@ -134,8 +128,8 @@ func (n *node[P]) find(pos uint64, key []byte, s span) (int, bool) {
 	return lo, lo < end && bigcopy.Equal(n.key(lo), key)
 }
 
-// makeRoom packs or enlarges the page so that need bytes are free in one piece. If the
-// page must grow, it gets spare bytes more.
+// reserve repacks or grows the page to provide need contiguous free bytes. A grown page gets spare
+// extra bytes.
 func (n *node[P]) makeRoom(need, spare int, pages *pool) {
 	if int(n.low)-int(n.n)*slotSize >= need {
 		return
@@ -157,7 +151,7 @@ func (n *node[P]) makeRoom(need, spare int, pages *pool) {
 	}
 }
 
-// move copies a page without holes into a larger one.
+// move copies a page with no dead bytes into a larger page.
 func (n *node[P]) move(page []byte) {
 	longer := len(page) - len(n.page)
 	slots := page[:copy(page, n.page[:int(n.n)*slotSize])]
@@ -169,8 +163,7 @@ func (n *node[P]) move(page []byte) {
 	n.page, n.low = page, n.low+uint32(longer)
 }
 
-// pack fills a page with the records [from, to) of src and gives it to n. It does not
-// touch refs.
+// pack fills page with records [from, to) of src and installs it in n. It leaves refs unchanged.
 func (n *node[P]) pack(page []byte, src *node[P], from, to int) {
 	low := len(page)
 	for i := from; i < to; i++ {
@@ -186,15 +179,14 @@ func (n *node[P]) pack(page []byte, src *node[P], from, to int) {
 	n.page, n.n, n.low, n.dead = page, uint32(to-from), uint32(low), 0
 }
 
-// write writes a record into the free room and returns its offset. There must be enough
-// room.
+// write stores a record in the free space, which must suffice, and returns its offset.
 func (n *node[P]) write(key, head, data []byte) uint32 {
 	n.low -= uint32(recordSize(len(key), len(head)+len(data)))
 	n.writeAt(int(n.low), key, head, data)
 	return n.low
 }
 
-// writeAt writes a record at an offset with enough room.
+// writeAt encodes a record at offset at.
 func (n *node[P]) writeAt(at int, key, head, data []byte) {
 	b := n.page[at:]
 	i := binary.PutUvarint(b, uint64(len(key)))
@@ -204,9 +196,8 @@ func (n *node[P]) writeAt(at int, key, head, data []byte) {
 	bigcopy.Copy(b[i:], data)
 }
 
-// shift makes record i longer at its front: it moves the start of the record, and the
-// records before it in the page, down. There must be room. It returns the record's new
-// offset.
+// shift extends record i at its front by moving the records before it toward the slots, and returns
+// its new offset. The free space must suffice.
 func (n *node[P]) shift(i, longer int) (at int) {
 	old := binary.LittleEndian.Uint32(n.page[i*slotSize+8:])
 	copy(n.page[int(n.low)-longer:], n.page[n.low:old])
@@ -220,21 +211,20 @@ func (n *node[P]) shift(i, longer int) (at int) {
 	return int(old) - longer
 }
 
-// extend appends tail to record i's data and overwrites their beginning with head. longer
-// is how much longer the record gets. There must be room.
+// extend appends tail to record i's data and overwrites the start of the data with head. delta is
+// the record's growth, which must fit in the free space.
 func (n *node[P]) extend(i, longer int, head, tail []byte) {
 	h, k, d := lengths(n.raw(i))
 	at := n.shift(i, longer)
 	b := n.page[at : at+longer+h+k+d]
-	data := h + k + longer - len(tail) // their new offset
-	copy(b[data-k:], b[longer+h:])     // the key, too
+	data := h + k + longer - len(tail) // new offset of the data
+	copy(b[data-k:], b[longer+h:])     // moves the key too
 	copy(b[data:], head)
 	copy(b[data+d:], tail)
 	binary.PutUvarint(b[binary.PutUvarint(b, uint64(k)):], uint64(d+len(tail)))
 }
 
-// insert makes the record that was written at offset at record i. There must be room for
-// its slot.
+// insert adds slot i for the record already written at offset at. The slot must fit.
 func (n *node[P]) insert(i int, pos uint64, at uint32, ref *P) {
 	end := int(n.n) * slotSize
 	copy(n.page[(i+1)*slotSize:end+slotSize], n.page[i*slotSize:end])
@@ -261,7 +251,6 @@ func (n *node[P]) overwrite(i int, head, data []byte) bool {
 	return true
 }
 
-// setRef sets or removes record i's pointer.
 func (n *node[P]) setRef(i int, ref *P) {
 	if ref != nil && n.refs == nil {
 		n.refs = &refs[P]{of: make([]*P, n.n)}
@@ -271,7 +260,6 @@ func (n *node[P]) setRef(i int, ref *P) {
 	}
 }
 
-// remove removes record i.
 func (n *node[P]) remove(i int) {
 	size := uint32(n.sizeOf(i))
 	if binary.LittleEndian.Uint32(n.page[i*slotSize+8:]) == n.low {
@@ -286,18 +274,18 @@ func (n *node[P]) remove(i int) {
 	}
 }
 
-// trim gives memory back if less than half of the page is used. A page larger than
-// maxPage shrinks as soon as maxPage is enough.
+// trim shrinks a page that is less than half used, or an oversized page whose contents now fit in
+// maxPage.
 func (n *node[P]) trim(pages *pool) {
-	const small = 256 // too small to be worth it
+	const small = 256 // not worth shrinking
 	if used := n.used(); len(n.page) > small && used < len(n.page)/2 || len(n.page) > maxPage && used <= maxPage {
 		old := *n
 		n.packFrom(&old, 0, int(n.n), pages)
 	}
 }
 
-// middle returns the index at which to cut a leaf into two of about the same size. It
-// must have several records.
+// middle returns the index that splits a leaf into halves of similar size. The leaf must have at
+// least two records.
 func (n *node[P]) middle() int {
 	total, first := n.used(), 0
 	for i := range int(n.n) - 1 {
@@ -308,8 +296,7 @@ func (n *node[P]) middle() int {
 	return int(n.n) - 1
 }
 
-// split cuts a leaf in two before record i, which must not be the first one. n keeps the
-// first part.
+// split moves the records from index i (which must be positive) into a new leaf.
 func (n *node[P]) split(i int, pages *pool) (right node[P]) {
 	old := *n
 	right.epoch = n.epoch
@@ -323,7 +310,7 @@ func (n *node[P]) split(i int, pages *pool) (right node[P]) {
 	return right
 }
 
-// packFrom is pack into a new page with room for an eighth more.
+// packFrom is like pack but allocates a page with 1/8 slack.
 func (n *node[P]) packFrom(src *node[P], from, to int, pages *pool) {
 	total := 0
 	for i := from; i < to; i++ {
@@ -332,14 +319,14 @@ func (n *node[P]) packFrom(src *node[P], from, to int, pages *pool) {
 	n.pack(pages.page(total+total/8, total), src, from, to)
 }
 
-// join appends the records of right, which must not be used after that.
+// join moves the records of right into n. right must not be used afterwards.
 func (n *node[P]) join(right *node[P], pages *pool) {
 	left := *n
 	total := left.used() + right.used()
 	page := pages.page(total+total/8, total)
 	n.pack(page, &left, 0, int(left.n))
 	moved := node[P]{}
-	// Its records are packed next to the existing ones, then its slots are moved.
+	// Pack right's records next to the existing records, then fix their offsets.
 	moved.pack(page[int(left.n)*slotSize:n.low], right, 0, int(right.n))
 	for i := range int(right.n) {
 		slot := page[(int(left.n)+i)*slotSize+8:]

@@ -4,34 +4,32 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// pool keeps pages that became too small for their leaf, for the next leaf that needs
-// this size. A page grows about five times between two splits. Without the pool, each new
-// record would cost the garbage collector seven times its size.
+// pool recycles pages that their leaves have outgrown. A page grows about five times between
+// splits, so without the pool each insert would generate seven times its size in garbage.
 //
-// Only pages that nothing else refers to may be kept: those of owned leaves (see
-// node.own).
+// Only unshared pages, from owned leaves, may be returned to the pool.
 type pool struct {
-	// spare has the kept pages, by their length in grains, rounded down.
+	// spare holds free pages, indexed by length/grain.
 	spare [maxPage/grain + 1][][]byte
-	// lands says, for a size in grains, which index of spare has the pages that the
-	// allocator returns for it, because it rounds up. 0 means that this is not known yet.
+	// sizeClass maps a requested size in grains to the index in spare of the size that the
+	// allocator rounds it up to. 0 means not yet known.
 	lands   [maxPage/grain + 1]uint8
-	scratch []byte // for packing a page in place
+	scratch []byte // for repacking a page in place
 }
 
 const (
-	// grain is the difference between two sizes of pages.
+	// grain is the granularity of page sizes.
 	grain = 256
-	// maxSpare is how many pages of one size are kept.
+	// maxSpare limits the free pages of each size.
 	maxSpare = 32
 )
 
-// page returns a page of about size bytes and at least least. It is not cleared.
+// page returns an uncleared page of about size bytes, and at least minSize.
 func (p *pool) page(size, least int) []byte {
 	if size > maxPage {
 		size = max(least, maxPage)
 	}
-	if size > maxPage || size < minPage { // for one large record, or for a small table
+	if size > maxPage || size < minPage { // one large record, or a small table
 		return newPage(size)
 	}
 	i := max(size/grain, (least+grain-1)/grain)
@@ -47,7 +45,7 @@ func (p *pool) page(size, least int) []byte {
 	return b
 }
 
-// keep takes a page that is no longer used.
+// put returns an unused page to the pool.
 func (p *pool) keep(b []byte) {
 	if len(b) < minPage || len(b) > maxPage {
 		return
@@ -57,8 +55,7 @@ func (p *pool) keep(b []byte) {
 	}
 }
 
-// newPage allocates a page of at least size bytes. It uses the whole size class of the
-// allocator.
+// newPage allocates at least size bytes, rounded up to the allocator's size class.
 func newPage(size int) []byte {
 	if size > bigcopy.Chunk {
 		return make([]byte, size) // unlike append, make can be preempted

@@ -5,17 +5,16 @@ import (
 	"math/bits"
 )
 
-// Hasher is SipHash-1-3 (Aumasson and Bernstein, 2012, with one compression and three
-// finalisation rounds) with a 128-bit key. Without this key, nobody can choose keys that
-// share a position.
+// Hasher is SipHash-1-3 (Aumasson and Bernstein, 2012) with a 128-bit key. An attacker who does not
+// know the key cannot craft colliding positions.
 type Hasher struct{ k0, k1 uint64 }
 
-// NewHasher returns a Hasher with a key.
+// NewHasher returns a Hasher for key.
 func NewHasher(key [16]byte) Hasher {
 	return Hasher{binary.LittleEndian.Uint64(key[:8]), binary.LittleEndian.Uint64(key[8:])}
 }
 
-// Hash is the 64-bit hash of data.
+// Hash returns the 64-bit hash of data.
 func (h Hasher) Hash(data []byte) uint64 {
 	s := sipState{
 		h.k0 ^ 0x736f6d6570736575,

@@ -9,17 +9,17 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// A Checkpoint is read in strides. With the lock, the next pages of the table and of the old
-// records are copied. Without it, the two copies are merged.
+// A Checkpoint is read in strides: the next pages of the table and of the saved records are copied
+// under the lock, then merged without it.
 //
-// These are the limits of a stride, in bytes. Between them it has a page for each write since the
-// last one. So a writer that hardly ever lets go of the lock cannot leave the reader behind.
+// A stride copies one page per write since the previous stride, within these byte limits, so the
+// reader keeps up with a writer that rarely releases the lock.
 const (
 	leastStride = 128 << 10
 	mostStride  = 4 << 20
 )
 
-// place is where a record is in the order of a table.
+// sortKey is a record's place in table order.
 type place struct {
 	pos uint64
 	key []byte
@@ -32,23 +32,23 @@ func (p place) compare(q place) int {
 	return bytes.Compare(p.key, q.key)
 }
 
-// stride is a part of a checkpoint: from a place on, up to and including end.
+// stride is the inclusive range [from, end] of a checkpoint.
 type stride[P any] struct {
 	now, before excerpt[P]
 	from, end   place
-	first, last bool   // of the checkpoint; the last one has no end
-	writes      uint64 // the table's count when the stride was copied
+	first, last bool   // first or last stride; the last has no end
+	writes      uint64 // table.writes when the stride was copied
 }
 
 func (c *Checkpoint[P]) read(drain bool, fn func(pos uint64, r Record[P]) bool) {
 	s := stride[P]{first: true}
 	for c.fetch(&s, drain); s.merge(fn) && !s.last; c.fetch(&s, drain) {
-		// The next place after the end is that of its key with a zero byte more.
+		// The successor of a key is the key plus a zero byte.
 		s.from, s.first = place{s.end.pos, append(append(s.from.key[:0], s.end.key...), 0)}, false
 	}
 }
 
-// fetch copies the stride that begins at s.from, and decides where it ends.
+// fetch copies the stride that starts at s.from and sets its end.
 func (c *Checkpoint[P]) fetch(s *stride[P], drain bool) {
 	c.lock.Lock()
 	defer c.lock.Unlock()
@@ -73,12 +73,12 @@ func (c *Checkpoint[P]) fetch(s *stride[P], drain bool) {
 	}
 }
 
-// merge calls fn for the records of the stride as they were, and says whether fn wants more.
+// merge calls fn for the stride's records as of the checkpoint and reports whether to continue.
 func (s *stride[P]) merge(fn func(pos uint64, r Record[P]) bool) bool {
 	now, hasNow := s.now.next()
 	old, hasOld := s.before.next()
 	for hasNow || hasOld {
-		order := -1 // of now against old
+		order := -1 // now compared with old
 		if !hasNow {
 			order = 1
 		} else if hasOld {
@@ -105,13 +105,12 @@ func (s *stride[P]) merge(fn func(pos uint64, r Record[P]) bool) bool {
 	return true
 }
 
-// excerpt is a copy of neighbouring leaves, which is read once.
+// leafCopy is a copy of consecutive leaves, for a single pass.
 type excerpt[P any] struct {
 	leaves  []node[P]
-	leaf, i int // the next record
+	leaf, i int // next record
 }
 
-// placed is a record with its position.
 type placed[P any] struct {
 	pos uint64
 	Record[P]
@@ -119,8 +118,8 @@ type placed[P any] struct {
 
 func (p *placed[P]) place() place { return place{p.pos, p.Key} }
 
-// fill copies leaves of a table from a place on, until they have size bytes or a position above
-// until. It says whether it stopped for one of these reasons, and not at the table's end.
+// fill copies leaves starting at from until it has size bytes or passes position until. It returns
+// false if it reached the end of the table instead.
 func (e *excerpt[P]) fill(t *Table[P], from place, until uint64, size int) (more bool) {
 	e.leaves, e.leaf, e.i = e.leaves[:0], 0, 0
 	if t.size == 0 {
@@ -129,14 +128,14 @@ func (e *excerpt[P]) fill(t *Table[P], from place, until uint64, size int) (more
 	more = !t.root.eachLeaf(from, func(n *node[P]) bool {
 		e.add(n)
 		size -= max(len(n.page), maxPage)
-		// The first leaf may have nothing from that place on.
+		// Copy at least two leaves, since the first may have no records at or after from.
 		return n.pos(int(n.n)-1) <= until && (size > 0 || len(e.leaves) < 2)
 	})
 	e.i, _ = e.leaves[0].find(from.pos, from.key, everything)
 	return more
 }
 
-// add copies a leaf, if possible into the memory of an earlier stride.
+// add copies a leaf, reusing the buffers of an earlier stride if possible.
 func (e *excerpt[P]) add(n *node[P]) {
 	k := len(e.leaves)
 	e.leaves = slices.Grow(e.leaves, 1)[:k+1]
@@ -155,18 +154,17 @@ func (e *excerpt[P]) add(n *node[P]) {
 	}
 }
 
-// end returns the place of the last record. There must be one.
+// end returns the sort key of the last record, which must exist.
 func (e *excerpt[P]) end() place {
 	n := &e.leaves[len(e.leaves)-1]
 	return place{n.pos(int(n.n) - 1), n.key(int(n.n) - 1)}
 }
 
-// next returns the next record.
 func (e *excerpt[P]) next() (r placed[P], ok bool) {
 	for ; e.leaf < len(e.leaves); e.leaf, e.i = e.leaf+1, 0 {
 		if n := &e.leaves[e.leaf]; e.i < int(n.n) {
 			r = placed[P]{n.pos(e.i), n.record(e.i)}
-			n.setRef(e.i, nil) // a large value may be freed as soon as it has been read
+			n.setRef(e.i, nil) // let a large value be collected once it has been read
 			e.i++
 			return r, true
 		}
@@ -174,8 +172,7 @@ func (e *excerpt[P]) next() (r placed[P], ok bool) {
 	return r, false
 }
 
-// eachLeaf calls fn for the leaf where a place belongs and for those after it, until fn returns
-// false.
+// eachLeaf calls fn for the leaf that covers from and for all later leaves, until fn returns false.
 func (n *node[P]) eachLeaf(from place, fn func(*node[P]) bool) bool {
 	if n.in == nil {
 		return fn(n)

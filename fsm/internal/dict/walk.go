@@ -1,16 +1,14 @@
 package dict
 
-// Fork returns an equal table that may be written without affecting the receiver. The
-// receiver must never be written again, and two goroutines must not fork it at once.
-// Others may read it while the fork is written. It takes constant time: the fork copies
-// each node before it first changes it.
+// Fork returns a writable copy-on-write clone of t in constant time. t must never be written again,
+// but may be read while the fork is written. Fork must not be called concurrently on the same
+// table.
 func (t *Table[P]) Fork() *Table[P] {
 	next := t.epochs.now + 1
 	return &Table[P]{root: t.root, size: t.size, epochs: Epochs{now: next, ours: next}}
 }
 
-// Rank returns the number of records below (pos, key), and whether there is such a
-// record, in O(log n).
+// Rank returns the number of records below (pos, key) and whether that record exists, in O(log n).
 func (t *Table[P]) Rank(pos uint64, key []byte) (rank int, found bool) {
 	n, s := &t.root, everything
 	for n.in != nil {
@@ -24,8 +22,8 @@ func (t *Table[P]) Rank(pos uint64, key []byte) (rank int, found bool) {
 	return rank + i, found
 }
 
-// AscendAt calls fn for each record from this rank on, in order, until fn returns false.
-// fn must not write the table.
+// AscendAt calls fn for each record starting at rank, until fn returns false. fn must not modify
+// the table.
 func (t *Table[P]) AscendAt(rank int, fn func(pos uint64, r Record[P]) bool) {
 	if rank < 0 || rank >= t.size {
 		return
@@ -55,8 +53,7 @@ func (n *node[P]) ascendAt(rank int, fn func(pos uint64, r Record[P]) bool) bool
 	return true
 }
 
-// DescendAt is AscendAt in reverse: it calls fn for the record with this rank, then for
-// those before it.
+// DescendAt is like AscendAt in descending order.
 func (t *Table[P]) DescendAt(rank int, fn func(pos uint64, r Record[P]) bool) {
 	if rank < 0 || rank >= t.size {
 		return

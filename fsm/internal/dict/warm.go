@@ -4,22 +4,21 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// Probe is a place in a table that is about to be searched.
+// Probe is a table position to prefetch for an upcoming search.
 type Probe[P any] struct {
 	Table *Table[P]
 	Pos   uint64
 
-	node  *node[P] // in the end the leaf with the place
+	node  *node[P] // after Prefetch, the leaf that covers Pos
 	span  span
-	i     int    // the record's index in the leaf, if the guess was right
-	moves uint64 // the table's count when the leaf was found
+	i     int    // guessed index of the record in the leaf
+	moves uint64 // Table.moves when the leaf was found
 }
 
-// Warm loads the memory that searches for these places will need into the processor's
-// caches. A search in a large table mostly waits for memory, and each step waits for the
-// one before. Here many searches wait at the same time. Warm only reads, so a wrong guess
-// does no harm. The result has no meaning: it only keeps the compiler from removing the
-// reads.
+// Prefetch loads the memory that searches for probes will need into the CPU cache. A single search
+// in a large table is a chain of dependent cache misses; interleaving many searches lets the misses
+// overlap. Prefetch only reads, so a wrong guess is harmless. The result exists only to keep the
+// compiler from eliminating the loads.
 func Warm[P any](probes []Probe[P]) (sum byte) {
 	for i := range probes {
 		p := &probes[i]
@@ -32,7 +31,7 @@ func Warm[P any](probes []Probe[P]) (sum byte) {
 			if in := p.node.in; in != nil {
 				k := in.child(p.Pos, nil, &p.span)
 				p.node = &in.kids[k]
-				sum += byte(in.counts[k]) // an insert changes it
+				sum += byte(in.counts[k]) // an insert updates the count
 				deeper = true
 			}
 		}
@@ -49,13 +48,13 @@ func Warm[P any](probes []Probe[P]) (sum byte) {
 		}
 		record := p.node.raw(p.i)
 		sum += record[0] + record[min(line, len(record)-1)] + record[min(2*line, len(record)-1)]
-		sum += p.node.page[p.node.low-1] // a new record would go there
+		sum += p.node.page[p.node.low-1] // where a new record would be written
 	}
 	return sum
 }
 
-// near returns the index of the record that is probably the first at or above position x.
-// Unlike firstSlot, it has no branch that depends on the slots.
+// near guesses the index of the first record whose position is at least x. Unlike firstSlot, it
+// never branches on slot contents.
 func (n *node[P]) near(x uint64, s span) int {
 	i := 0
 	if int(n.n) > window {
@@ -68,8 +67,7 @@ func (n *node[P]) near(x uint64, s span) int {
 	return max(0, min(count, int(n.n)-1))
 }
 
-// leads says whether the probe found the record (pos, key), and the record is still
-// there.
+// hits reports whether the probe is still valid and points at (pos, key).
 func (p *Probe[P]) leads(t *Table[P], pos uint64, key []byte) bool {
 	if p == nil || p.Table != t || p.moves != t.moves || p.Pos != pos || p.node == nil {
 		return false
@@ -85,8 +83,8 @@ func (p *Probe[P]) leads(t *Table[P], pos uint64, key []byte) bool {
 	return ok
 }
 
-// Ref returns the pointer of the record with this key at a warmed place. It returns nil
-// if there is none, or if the guess was wrong.
+// Ref returns the pointer of the probed record with the given key, or nil if the record is missing
+// or the probe missed.
 func (p *Probe[P]) Ref(key []byte) *P {
 	if p.node == nil || p.node.refs == nil || !p.leads(p.Table, p.Pos, key) {
 		return nil
@@ -94,7 +92,7 @@ func (p *Probe[P]) Ref(key []byte) *P {
 	return p.node.refs.of[p.i]
 }
 
-// GetWarm is Get for a warmed place.
+// GetProbed is like Get but uses a prefetched probe.
 func (t *Table[P]) GetWarm(p *Probe[P], key []byte) (r Record[P], ok bool) {
 	if p.leads(t, p.Pos, key) {
 		return p.node.record(p.i), true

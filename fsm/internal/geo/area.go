@@ -7,17 +7,16 @@ import "math"
 type Area struct {
 	Center        Point
 	Unit          float64
-	Box           bool    // a rectangle
-	Radius        float64 // of a circle
-	Width, Height float64 // of a rectangle
+	Box           bool // a rectangle rather than a circle
+	Radius        float64
+	Width, Height float64
 }
 
-// Distance returns how far a position is from the center, in meters, and whether it is
-// inside.
+// Distance returns the distance of p from the center in meters, and whether p is inside the area.
 func (a *Area) Distance(p Point) (meters float64, inside bool) {
 	if !a.Box {
 		radius := float64(a.Radius * a.Unit)
-		// Most positions outside are already too far north or south.
+		// Fast path: most outside points can be rejected by latitude alone.
 		if north := math.Abs(radians(p.Latitude - a.Center.Latitude)); float64(north*earthRadius) > radius+float64(radius*1e-6)+1 {
 			return 0, false
 		}
@@ -32,17 +31,16 @@ func (a *Area) Distance(p Point) (meters float64, inside bool) {
 	return Distance(a.Center, p), true
 }
 
-// Range is a range of scores, from Min up to but not including Max.
+// Range is the half-open score range [Min, Max).
 type Range struct{ Min, Max float64 }
 
-// Ranges returns the ranges of scores that hold all positions of the area, and some
-// others, in the order in which Redis searches them. Source:
-// redis/src/geohash_helper.c:geohashCalculateAreasByShapeWGS84,
+// Ranges returns score ranges that cover the area, in the order in which Redis searches them.
+// Source: redis/src/geohash_helper.c:geohashCalculateAreasByShapeWGS84,
 // geo.c:membersOfAllNeighbors.
 func (a *Area) Ranges() (ranges []Range) {
 	last, searched := cell{}, 0
 	for i, c := range a.cells() {
-		// If cells are large, two neighbours may be the same cell.
+		// With large cells, two neighbors may coincide.
 		if c == (cell{}) || searched > 0 && c == last {
 			continue
 		}
@@ -53,7 +51,7 @@ func (a *Area) Ranges() (ranges []Range) {
 	return ranges
 }
 
-// Where a cell's neighbours are in cells.
+// Indexes into the result of cells.
 const (
 	center = iota
 	north
@@ -66,8 +64,8 @@ const (
 	southWest
 )
 
-// cells returns the cell of the center and its neighbours, large enough to cover the
-// area. Neighbours that the area does not reach are zero cells.
+// cells returns the center cell and its neighbors, sized to cover the area. Neighbors that the area
+// does not reach are zero.
 func (a *Area) cells() (cells [9]cell) {
 	long, lat := a.bounds()
 	step := a.step()
@@ -98,7 +96,7 @@ func (a *Area) cells() (cells [9]cell) {
 	return cells
 }
 
-// bounds is the smallest rectangle of coordinates around the area.
+// bounds returns the area's bounding box.
 func (a *Area) bounds() (longitude, latitude span) {
 	width, height := a.Radius, a.Radius
 	if a.Box {
@@ -116,7 +114,7 @@ func (a *Area) bounds() (longitude, latitude span) {
 	return span{p.Longitude - aside, p.Longitude + aside}, span{p.Latitude - up, p.Latitude + up}
 }
 
-// step returns how fine the cells may be.
+// step returns the finest geohash precision that suits the area.
 func (a *Area) step() uint {
 	meters := a.Radius
 	if a.Box {
@@ -131,7 +129,7 @@ func (a *Area) step() uint {
 	for ; meters < halfEquator; step++ {
 		meters *= 2
 	}
-	step -= 2 // so that in most cases the whole area is covered
+	step -= 2 // usually enough to cover the whole area
 	if lat := math.Abs(a.Center.Latitude); lat > 80 {
 		step -= 2
 	} else if lat > 66 {
@@ -140,7 +138,7 @@ func (a *Area) step() uint {
 	return uint(min(max(step, 1), maxStep))
 }
 
-// neighbours returns a cell and those around it.
+// neighbors returns c and the eight cells around it.
 func neighbours(c cell) (cells [9]cell) {
 	cells[center] = c
 	cells[north], cells[south] = c.move(0, 1), c.move(0, -1)
@@ -150,8 +148,8 @@ func neighbours(c cell) (cells [9]cell) {
 	return cells
 }
 
-// move returns the cell that many cells to the east and north, around the earth. A
-// coordinate that does not move stays as it is, even if it is out of range.
+// move returns the cell offset east and north by the given counts, wrapping around. A coordinate
+// with offset 0 is left unchanged even if it is out of range.
 func (c cell) move(longitude, latitude int32) cell {
 	lat, long := deinterleave(c.bits)
 	mask := uint32(1)<<c.step - 1

@@ -1,7 +1,6 @@
-// Package geo is Redis's geohash: positions on the earth as 52-bit integers, which a
-// sorted set keeps as scores. It also computes the distance of two positions, and the
-// ranges of scores that hold all positions of an area. The results are the same on every
-// processor. It knows no sorted sets, no commands and no replies.
+// Package geo implements Redis's geohash, which encodes a position as a 52-bit sorted set score. It
+// also computes distances and the score ranges that cover an area. Results are identical on every
+// CPU. The package knows nothing about sorted sets or commands.
 package geo
 
 import "math"
@@ -16,16 +15,16 @@ const (
 // Point is a position in degrees.
 type Point struct{ Longitude, Latitude float64 }
 
-// Valid says whether a position can be encoded.
+// Valid reports whether p can be encoded.
 func (p Point) Valid() bool {
 	return p.Longitude >= MinLongitude && p.Longitude <= MaxLongitude && p.Latitude >= MinLatitude && p.Latitude <= MaxLatitude
 }
 
-// maxStep is how many bits of a score each coordinate has.
+// maxStep is the number of bits per coordinate in a score.
 const maxStep = 26
 
-// cell is a rectangle of the earth: step bits of latitude and of longitude, interleaved,
-// with a bit of the latitude last. The zero value stands for no cell.
+// cell is a geohash rectangle: step bits each of latitude and longitude, interleaved with latitude
+// in the lowest bit. The zero value means no cell.
 type cell struct {
 	bits uint64
 	step uint
@@ -39,18 +38,18 @@ var (
 	latitudes  = span{MinLatitude, MaxLatitude}
 )
 
-// encode returns the cell of that step that a position is in.
+// encode returns the cell that contains p at the given precision.
 func encode(p Point, longitudes, latitudes span, step uint) cell {
 	return cell{interleave(latitudes.index(p.Latitude, step), longitudes.index(p.Longitude, step)), step}
 }
 
-// index returns which of 2^step equal parts of the span a coordinate is in. The greatest
-// coordinate is past the last part, as in Redis.
+// index divides s into 2^step intervals and returns the interval that contains x. As in Redis,
+// s.max falls just past the last interval.
 func (s span) index(x float64, step uint) uint32 {
 	return uint32((x - s.min) / (s.max - s.min) * float64(uint64(1)<<step))
 }
 
-// at returns the coordinate where a part begins.
+// at returns the start of an interval.
 func (s span) at(index uint32, step uint) float64 {
 	part := float64(index) / float64(uint64(1)<<step)
 	return s.min + float64(part*(s.max-s.min))
@@ -65,8 +64,8 @@ func (c cell) area() (longitude, latitude span) {
 // Score returns the score of a valid position.
 func Score(p Point) float64 { return float64(encode(p, longitudes, latitudes, maxStep).bits) }
 
-// FromScore returns the middle of the cell that a score stands for. As in Redis, any
-// score stands for a cell.
+// FromScore returns the center of the cell that score encodes. As in Redis, every score is
+// accepted.
 func FromScore(score float64) Point {
 	long, lat := cell{toUint64(score), maxStep}.area()
 	return Point{
@@ -75,8 +74,8 @@ func FromScore(score float64) Point {
 	}
 }
 
-// toUint64 converts a double as Redis does. C does not define the result for negative
-// numbers; on the usual processors they wrap around.
+// toUint64 converts f as Redis does on common CPUs, where negative values wrap around. C leaves
+// that case undefined.
 func toUint64(f float64) uint64 {
 	const two63 = 1 << 63
 	switch {
@@ -90,22 +89,22 @@ func toUint64(f float64) uint64 {
 	return uint64(int64(f))
 }
 
-// Hash returns the standard geohash of a score's position, with 11 characters. The
-// standard one has latitudes up to the poles.
+// Hash returns the 11-character standard geohash of a score. Unlike scores, standard geohashes
+// cover latitudes up to the poles.
 func Hash(score float64) string {
 	const alphabet = "0123456789bcdefghjkmnpqrstuvwxyz"
 	bits := encode(FromScore(score), longitudes, span{-90, 90}, maxStep).bits
 	var text [11]byte
 	for i := range text {
 		text[i] = alphabet[0]
-		if i < 10 { // there are only 52 bits, so the last character is always the same
+		if i < 10 { // 52 bits fill only 10 characters
 			text[i] = alphabet[bits>>(52-5*(i+1))&31]
 		}
 	}
 	return string(text[:])
 }
 
-// interleave puts the bits of x at the even places and those of y at the odd ones.
+// interleave puts the bits of x in the even positions and the bits of y in the odd positions.
 func interleave(x, y uint32) uint64 { return spread(x) | spread(y)<<1 }
 
 // deinterleave is the inverse of interleave.
@@ -113,7 +112,7 @@ func deinterleave(bits uint64) (x, y uint32) { return gather(bits), gather(bits 
 
 var spreadMasks = [...]uint64{0x5555555555555555, 0x3333333333333333, 0x0f0f0f0f0f0f0f0f, 0x00ff00ff00ff00ff, 0x0000ffff0000ffff}
 
-// spread puts a zero before each bit.
+// spread inserts a zero bit above each bit of v.
 func spread(v uint32) uint64 {
 	x := uint64(v)
 	for i := len(spreadMasks) - 1; i >= 0; i-- {
@@ -122,7 +121,7 @@ func spread(v uint32) uint64 {
 	return x
 }
 
-// gather takes every second bit.
+// compact is the inverse of spread.
 func gather(x uint64) uint32 {
 	x &= spreadMasks[0]
 	for i := 1; i < len(spreadMasks); i++ {
@@ -134,16 +133,15 @@ func gather(x uint64) uint32 {
 // earthRadius is the quadratic mean radius of WGS-84, in meters.
 const earthRadius = 6372797.560856
 
-// MaxDistance is the distance between opposite points, in meters. For some of those, rounding makes
-// Distance return NaN, as in Redis.
+// MaxDistance is the distance between antipodal points, in meters. For some antipodal points,
+// rounding makes Distance return NaN, as in Redis.
 const MaxDistance = earthRadius * math.Pi
 
 const degree = math.Pi / 180
 
-// radians turns degrees into radians.
 func radians(degrees float64) float64 { return float64(degrees * degree) }
 
-// Distance returns the length of the great circle between two positions, in meters.
+// Distance returns the great-circle distance between a and b in meters.
 func Distance(a, b Point) float64 {
 	lat1, lat2 := radians(a.Latitude), radians(b.Latitude)
 	u := sin((lat2 - lat1) / 2)

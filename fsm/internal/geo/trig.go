@@ -2,16 +2,15 @@ package geo
 
 import "math"
 
-// Go's own sine, cosine and arc sine may differ between processors in the last digit,
-// because the compiler may fuse additions with multiplications. Then stored distances
-// would differ between replicas. The functions here compute with twice the digits and
-// round at the end. So they nearly always give what a good C library gives, too.
+// Go's trigonometric functions can differ in the last bit between architectures, because the
+// compiler may emit fused multiply-adds. Stored distances would then diverge between replicas. The
+// functions in this file use double-double arithmetic and round once at the end, so they are
+// deterministic and almost always agree with a good C library.
 
-// double is a number with twice the digits: the sum of hi and lo, which is smaller than
-// hi's last digit.
+// double is a double-double number hi+lo, where lo is less than one ulp of hi.
 type double struct{ hi, lo float64 }
 
-// quickSum returns exactly a + b. a must not be smaller than b.
+// quickSum returns a+b exactly. It requires |a| >= |b|.
 func quickSum(a, b float64) double {
 	s := a + b
 	return double{s, b - (s - a)}
@@ -27,7 +26,7 @@ func exactSum(a, b float64) double {
 // exactProduct returns exactly a * b.
 func exactProduct(a, b float64) double {
 	p := float64(a * b)
-	return double{p, math.FMA(a, b, -p)} // the same on every processor
+	return double{p, math.FMA(a, b, -p)} // an explicit FMA is deterministic
 }
 
 func (a double) plus(b double) double {
@@ -42,19 +41,16 @@ func (a double) times(b double) double {
 
 func (a double) negative() double { return double{-a.hi, -a.lo} }
 
-// over returns a / b.
 func (a double) over(b double) double {
 	q := a.hi / b.hi
 	r := a.plus(b.times(double{q, 0}).negative())
 	return quickSum(q, r.hi/b.hi)
 }
 
-// halfPi is a quarter of a turn.
 var halfPi = double{math.Pi / 2, 6.123233995736766e-17}
 
-// The Taylor series of the sine over x and of the cosine, both in the square of x. The
-// first coefficients have twice the digits. For the others, which matter less, a float64
-// is enough.
+// Taylor coefficients of sin(x)/x and cos(x), in powers of x². Only the leading terms need
+// double-double precision.
 var (
 	sineHead = [...]double{
 		{1, 0}, {-1.0 / 6, -9.25185853854297e-18}, {1.0 / 120, 1.1564823173178714e-19}, {-1.0 / 5040, -1.7209558293420705e-22}, {1.0 / 362880, -1.858393274046472e-22},
@@ -70,7 +66,7 @@ var (
 	}
 )
 
-// series returns the sum of a series at z.
+// series evaluates a polynomial at z.
 func series(head []double, tail []float64, z double) double {
 	sum := 0.0
 	for i := len(tail) - 1; i >= 0; i-- {
@@ -83,7 +79,7 @@ func series(head []double, tail []float64, z double) double {
 	return d
 }
 
-// reduce takes quarters of a turn off x until at most an eighth of a turn is left.
+// reduce returns r and quarters such that x = r + quarters*π/2 and |r| <= π/4.
 func reduce(x float64) (r double, quarters int) {
 	k := math.Round(x / halfPi.hi)
 	r = double{x, 0}
@@ -93,7 +89,7 @@ func reduce(x float64) (r double, quarters int) {
 	return r, int(k)
 }
 
-// quarter returns the sine of r plus that many quarters of a turn.
+// sinQuadrant returns sin(r + quarters*π/2).
 func quarter(r double, quarters int) (sine double) {
 	z := r.times(r)
 	if quarters&1 == 0 {
@@ -107,8 +103,8 @@ func quarter(r double, quarters int) (sine double) {
 	return sine
 }
 
-// turn takes whole turns off a large angle. It loses the last digits, but nothing that
-// depends on large angles needs them.
+// reduceLarge reduces a large angle modulo 2π. It loses precision, which no caller needs for such
+// angles.
 func turn(x float64) float64 {
 	if math.Abs(x) > 4*math.Pi {
 		return math.Mod(x, 2*math.Pi)
@@ -135,17 +131,16 @@ func cos(x float64) float64 {
 	return quarter(r, quarters+1).hi
 }
 
-// asin returns the angle with this sine, which is 0 to 1. For a greater one it returns
-// NaN.
+// asin returns the arcsine of x in [0, 1], or NaN if x > 1.
 func asin(x float64) float64 {
 	switch {
 	case x > 1 || math.IsNaN(x):
 		return math.NaN()
-	case x < 1e-8: // x^3/6 is below the last digit
+	case x < 1e-8: // x³/6 is below one ulp
 		return x
 	}
 	y := asinGuess(x)
-	for range 2 { // Newton's method doubles the digits each time
+	for range 2 { // each Newton iteration doubles the precision
 		r, quarters := reduce(y)
 		s, c := quarter(r, quarters), quarter(r, quarters+1)
 		y = double{y, 0}.plus(double{x, 0}.plus(s.negative()).over(c)).hi
@@ -153,7 +148,7 @@ func asin(x float64) float64 {
 	return y
 }
 
-// asinGuess is right to about eight digits (Abramowitz and Stegun, 4.4.46).
+// asinGuess is accurate to about eight digits (Abramowitz and Stegun, 4.4.46).
 func asinGuess(x float64) float64 {
 	if x < 1e-3 {
 		return x + float64(float64(x*x)*x)/6

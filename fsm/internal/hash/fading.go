@@ -7,12 +7,12 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// fadingField returns the field in a record of fading.
+// expiringField decodes a record of Map.expiring.
 func fadingField(r dict.Record[dict.None]) Field {
 	return Field{Name: r.Key, Value: r.Data[timeSize:], Expires: int64(binary.LittleEndian.Uint64(r.Data))}
 }
 
-// putFading adds a field that expires to a large hash, which has no field with this name.
+// putExpiring adds a field with an expiry time to a large hash. The field must not exist.
 func (m *Map) putFading(f Field) {
 	if m.due == nil {
 		m.fading, m.due = dict.New[dict.None](), dict.New[dict.None]()
@@ -28,8 +28,7 @@ func (m *Map) putFading(f Field) {
 
 func fadingCost(name, value int) int { return cost(name, timeSize+value) + cost(name, 0) }
 
-// takeFading removes a field that expires from a large hash, if the hash has it. Only the
-// expiry time of the returned field is set.
+// takeExpiring removes an expiring field from a large hash. Only Expires is set in the result.
 func (m *Map) takeFading(name []byte) (f Field, ok bool) {
 	if m.due == nil {
 		return Field{}, false
@@ -50,7 +49,7 @@ func (m *Map) takeFading(name []byte) (f Field, ok bool) {
 	return f, true
 }
 
-// SetExpiry gives an existing field an expiry time after now, or none if it is 0.
+// SetExpiry sets the expiry of an existing field. expires must be after now, or 0 to clear it.
 func (m *Map) SetExpiry(name []byte, expires, now int64) {
 	f, ok := m.Get(name, now)
 	if !ok || f.Expires == expires {
@@ -64,8 +63,8 @@ func (m *Map) SetExpiry(name []byte, expires, now int64) {
 	}
 }
 
-// Times returns the earliest expiry time of a stored field, 0 if none expires, and the
-// latest, 0 if a field never expires.
+// Times returns the earliest and latest expiry times of the stored fields. first is 0 if no field
+// expires; last is 0 if some field never expires.
 func (m *Map) Times() (first, last int64) {
 	if m.large != nil {
 		if m.due == nil {
@@ -96,8 +95,8 @@ func (m *Map) Times() (first, last int64) {
 	return first, last
 }
 
-// eachTime calls fn with the expiry time of each field of a small hash, if any field has
-// one.
+// eachTime calls fn with each field's expiry time. It does nothing unless the hash is small and
+// timed.
 func (m *Map) eachTime(fn func(expires int64)) {
 	for at := 0; m.timed && at < len(m.small); {
 		var f Field
@@ -106,7 +105,7 @@ func (m *Map) eachTime(fn func(expires int64)) {
 	}
 }
 
-// Fading is how many of the stored fields have an expiry time.
+// Expiring returns the number of stored fields that have an expiry time.
 func (m *Map) Fading() (n int) {
 	if m.due != nil {
 		return m.due.Len()
@@ -119,7 +118,7 @@ func (m *Map) Fading() (n int) {
 	return n
 }
 
-// Due says whether any stored field expires later than after, but no later than until.
+// Due reports whether any stored field expires in (after, until].
 func (m *Map) Due(after, until int64) (any bool) {
 	if m.large != nil {
 		return m.due != nil && m.due.CountRange(uint64(after)+1, uint64(until)+1) > 0
@@ -130,8 +129,8 @@ func (m *Map) Due(after, until int64) (any bool) {
 	return any
 }
 
-// Expired is the latest expiry time, up to now, of all fields that have expired. It
-// changes when a field expires, not when the field is removed.
+// Expired returns the latest expiry time that is not after now, including removed fields. The
+// result changes when a field expires, not when it is removed.
 func (m *Map) Expired(now int64) (latest int64) {
 	latest = m.expired
 	if n := m.dead(now); n > 0 {
@@ -146,9 +145,8 @@ func (m *Map) Expired(now int64) (latest int64) {
 	return latest
 }
 
-// RemoveDue removes up to most expired fields and returns how many it removed. In a large
-// hash, those that expired first go first.
-// gone, if it is not nil, is called with each name, which it must not keep.
+// RemoveDue removes up to limit expired fields and returns their number. A large hash removes the
+// oldest first. If onRemove is not nil, it is called with each name and must not retain it.
 func (m *Map) RemoveDue(now int64, most int, gone func(name []byte)) (removed int) {
 	if m.large == nil {
 		return m.removeSmall(now, most, gone)

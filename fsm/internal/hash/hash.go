@@ -1,11 +1,10 @@
-// Package hash is the value of a Redis hash: fields with values, some of which expire. A
-// small hash is one piece of memory, in the order in which the fields were added. A large
-// one is a table, in the order of the fields' hashes. Which of the two it is follows from
-// its history, so it is part of the state: snapshots keep it, and the order of fields is
-// the same on all replicas. It knows no keys, no commands, no replies and no clock.
+// Package hash implements the Redis hash type, with optional per-field expiry. A small hash is a
+// packed sequence in insertion order; a large hash is a table in hash order. The encoding depends
+// on history, so it is replicated state: snapshots preserve it, and all replicas order fields
+// alike. The package knows nothing about keys or commands.
 //
-// Methods are told the time as now. A field that has expired by then does not exist for
-// them. Only Size and Len show whether it is still stored.
+// Methods take the current time as now and treat expired fields as absent. Only Size and Len count
+// expired fields that are still stored.
 package hash
 
 import (
@@ -15,44 +14,41 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/pack"
 )
 
-// Limits say up to what size a hash is small: hash-max-listpack-entries, and
-// hash-max-listpack-value in bytes. They are checked when a field is set.
+// Limits bound a small hash: hash-max-listpack-entries, and hash-max-listpack-value in bytes. They
+// are checked whenever a field is set.
 type Limits struct{ Entries, Value int }
 
-// Field is a field with its value and expiry time.
+// Field is a hash field.
 type Field struct {
 	Name, Value []byte
-	// Expires is when the field expires, in Unix milliseconds by the same clock as now, 0
-	// for never.
+	// Expires is the expiry time in Unix milliseconds, on the same clock as now, or 0 for none.
 	Expires int64
 }
 
-// alive says whether the field exists at this time.
 func (f *Field) alive(now int64) bool { return f.Expires == 0 || f.Expires > now }
 
-// Map is the value of a Redis hash. The slices that its methods return point into it and
-// are valid until the next change.
+// Map is a Redis hash. Slices returned by its methods alias its storage and are valid until the
+// next write.
 type Map struct {
 	kit   *dict.Kit
-	small pack.Seq               // name, value, name, value …; nil if large is set
-	large *dict.Table[dict.None] // nil if the hash is small; else the fields that do not expire
+	small pack.Seq               // alternating names and values; nil if large is set
+	large *dict.Table[dict.None] // fields without expiry; nil if the hash is small
 	n     int                    // number of fields if the hash is small
-	bytes int                    // what the records take if the hash is large
-	// timed says of a small hash that a time follows each value, of 8 bytes or none. Once
-	// set it stays so, as in Redis.
+	bytes int                    // memory of the records if the hash is large
+	// timed is set if each value in small is followed by an expiry item of 0 or 8 bytes. As in
+	// Redis, it is never cleared.
 	timed bool
-	// expired is the latest expiry time of the expired fields that have been removed.
+	// expired is the latest expiry time among fields removed by expiry.
 	expired int64
-	// fading holds the fields of a large hash that expire, with the time before the
-	// value. due holds the same fields in the order of their times. Both are nil while
-	// there are none, and cost nothing then.
+	// In a large hash, expiring holds the fields that have an expiry, with the time prefixed to the
+	// value, and due indexes them by time. Both are nil if there are no such fields.
 	fading, due *dict.Table[dict.None]
 }
 
-// New returns an empty hash. It is small.
+// New returns an empty small hash.
 func New(kit *dict.Kit) *Map { return &Map{kit: kit} }
 
-// Len is the number of stored fields, expired ones too.
+// Len returns the number of stored fields, including expired fields.
 func (m *Map) Len() int {
 	switch {
 	case m.large == nil:
@@ -63,7 +59,7 @@ func (m *Map) Len() int {
 	return m.large.Len()
 }
 
-// Count is the number of fields that exist.
+// Count returns the number of live fields.
 func (m *Map) Count(now int64) int {
 	if m.large != nil {
 		return m.Len() - m.dead(now)
@@ -81,7 +77,7 @@ func (m *Map) Count(now int64) int {
 	return n
 }
 
-// dead is how many expired fields a large hash still stores.
+// dead returns the number of expired fields that a large hash still stores.
 func (m *Map) dead(now int64) int {
 	if m.due == nil {
 		return 0
@@ -89,10 +85,10 @@ func (m *Map) dead(now int64) int {
 	return m.due.CountRange(0, uint64(now)+1)
 }
 
-// Small says whether the hash is small.
+// Small reports whether the hash uses the packed encoding.
 func (m *Map) Small() bool { return m.large == nil }
 
-// Timed says of a small hash whether one of its fields has ever had an expiry time.
+// Timed reports whether a small hash has ever had a field with an expiry time.
 func (m *Map) Timed() bool { return m.timed }
 
 // Size estimates the hash's memory in bytes. It is the same on every replica.
@@ -101,11 +97,10 @@ func (m *Map) Size() int {
 	return self + len(m.small) + m.bytes
 }
 
-// Lies returns where fields that do not expire are searched: the table of a large hash,
-// or the memory of a small one.
+// Storage returns the table of a large hash or the bytes of a small hash, for prefetching.
 func (m *Map) Lies() (large *dict.Table[dict.None], small []byte) { return m.large, m.small }
 
-// Get returns a field.
+// Get returns the named field if it is live.
 func (m *Map) Get(name []byte, now int64) (f Field, ok bool) {
 	if m.large != nil {
 		f, ok = m.fetch(name)
@@ -119,7 +114,7 @@ func (m *Map) Get(name []byte, now int64) (f Field, ok bool) {
 	return f, true
 }
 
-// fetch returns a stored field of a large hash.
+// fetch returns a field of a large hash, even if it has expired.
 func (m *Map) fetch(name []byte) (f Field, ok bool) {
 	pos := m.kit.Position(name)
 	if r, ok := m.large.Get(pos, name); ok {
@@ -133,8 +128,8 @@ func (m *Map) fetch(name []byte) (f Field, ok bool) {
 	return Field{}, false
 }
 
-// Set stores a field with its expiry time, and says whether it is new. Its bytes must not
-// point into the hash. The time must be after now.
+// Set stores f and reports whether it is new. f must not alias the hash, and a nonzero f.Expires
+// must be after now.
 func (m *Map) Set(f Field, now int64, limits *Limits) (created bool) {
 	if m.large == nil && max(len(f.Name), len(f.Value)) > limits.Value {
 		m.enlarge()
@@ -144,15 +139,15 @@ func (m *Map) Set(f Field, now int64, limits *Limits) (created bool) {
 	}
 	created = m.setSmall(f, now)
 	entries := min(limits.Entries, pack.MostMembers)
-	switch { // also for an existing field: the limit may have changed
+	switch { // check on updates too, since the limit may have changed
 	case m.n > entries && m.Count(now) > entries, len(m.small) > pack.Most && m.packed(now) > pack.Most:
 		m.enlarge()
 	}
 	return created
 }
 
-// packed is how many bytes the names and values of the existing fields take in a small
-// hash. Expired fields must not count, even if they are still stored.
+// packedSize returns the encoded size of the live names and values of a small hash. Expired fields
+// must not count, even if they are still stored.
 func (m *Map) packed(now int64) (n int) {
 	for at := 0; at < len(m.small); {
 		var f Field
@@ -189,10 +184,10 @@ func (m *Map) put(f Field, now int64) (created bool) {
 	return created
 }
 
-// cost is the memory that a record takes.
+// cost returns the memory used by a record.
 func cost(key, data int) int { return key + data + dict.RecordCost(key, data) }
 
-// enlarge makes a small hash large.
+// enlarge converts a small hash to the large encoding.
 func (m *Map) enlarge() {
 	old := *m
 	*m = Map{kit: m.kit, large: dict.New[dict.None](), expired: m.expired}
@@ -203,7 +198,7 @@ func (m *Map) enlarge() {
 	}
 }
 
-// Enlarging is how much the hash's Size can grow when it becomes large.
+// ConversionGrowth bounds the increase in Size from converting to the large encoding.
 func (m *Map) Enlarging() int {
 	if m.timed {
 		return m.EnlargingTimed()
@@ -211,10 +206,10 @@ func (m *Map) Enlarging() int {
 	return m.n*(dict.RecordCost(0, 0)+1) + len(m.small)/10
 }
 
-// EnlargingTimed is Enlarging for a hash whose fields expire: each has a second record.
+// TimedConversionGrowth is like ConversionGrowth for expiring fields, which need a second record.
 func (m *Map) EnlargingTimed() int { return m.n*2*(dict.RecordCost(0, 0)+2) + len(m.small)*6/5 }
 
-// Delete removes a field and says whether it existed. A large hash stays large.
+// Delete removes a field and reports whether it was live. A large hash stays large.
 func (m *Map) Delete(name []byte, now int64) bool {
 	if _, ok := m.Get(name, now); !ok {
 		return false
@@ -236,8 +231,8 @@ func (m *Map) Delete(name []byte, now int64) bool {
 	return c.Delete()
 }
 
-// Clone returns an equal hash that may be changed without affecting the receiver. The
-// receiver must not be changed any more. A small hash is copied, of a large one nothing.
+// Clone returns a writable copy. m must not be modified afterwards. A large hash is cloned in
+// constant time.
 func (m *Map) Clone() *Map {
 	c := *m
 	if m.large == nil {
@@ -251,7 +246,7 @@ func (m *Map) Clone() *Map {
 	return &c
 }
 
-// Track has all changes from now on noted in a log that is on.
+// Track records all further changes in log, which must be active.
 func (m *Map) Track(log *dict.Log) {
 	before := *m
 	before.small = log.Copy(m.small)

@@ -10,18 +10,16 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/pack"
 )
 
-// The kinds of a hash in a snapshot.
+// Hash encodings in a snapshot.
 const (
 	kindSmall = 1
 	kindLarge = 2
-	kindTimed = 3 // small, with times
+	kindTimed = 3 // small, with expiry times
 )
 
-// Parts calls fn with the pieces of the snapshot form, until fn returns an error, which
-// Parts returns. The first piece is the kind, followed by the latest time at which a
-// field expired, if any did. Then come the fields. A small hash has all of them in one
-// piece. A large one has a piece for each field: its name, its value, and its expiry time
-// if it has one.
+// Parts calls fn with each part of the snapshot encoding and stops at the first error. The first
+// part is the kind, followed by Map.expired if nonzero. A small hash then has one part with all
+// fields. A large hash has one part per field: name, value and optional expiry time.
 func (m *Map) Parts(fn func(part []byte) error) error {
 	kind := []byte{kindLarge}
 	switch {
@@ -56,7 +54,7 @@ func (m *Map) Parts(fn func(part []byte) error) error {
 	return err
 }
 
-// Loader makes a hash from the pieces of Parts. They may come from anywhere.
+// Loader rebuilds a hash from the output of Parts. It validates its input.
 type Loader struct {
 	parser
 	m *Map
@@ -65,7 +63,7 @@ type Loader struct {
 // NewLoader returns a Loader.
 func NewLoader(kit *dict.Kit) *Loader { return &Loader{parser{hasher: kit.Hasher}, New(kit)} }
 
-// Add takes the next piece. It does not keep it.
+// Add consumes the next part without retaining it.
 func (l *Loader) Add(part []byte) error {
 	first := l.kind == 0
 	f, err := l.parse(part)
@@ -93,8 +91,8 @@ func (l *Loader) Done() (*Map, error) {
 	return l.m, nil
 }
 
-// load adds a field to a large hash. Fields usually come in the table's own order. They do not if
-// the cluster has a new hash.
+// load adds a field to a large hash. Fields arrive in table order unless the cluster's hash key has
+// changed.
 func (m *Map) load(f Field) error {
 	if f.Expires != 0 || m.fading != nil {
 		if _, there := m.fetch(f.Name); there {
@@ -114,7 +112,7 @@ func (m *Map) load(f Field) error {
 	return nil
 }
 
-// Validator runs a Loader's checks on one hash after another, without building them.
+// Validator applies a Loader's checks to a series of hashes without building them.
 type Validator struct {
 	parser
 	names dict.Duplicates
@@ -123,7 +121,7 @@ type Validator struct {
 // NewValidator returns a Validator.
 func NewValidator(hasher dict.Hasher) *Validator { return &Validator{parser: parser{hasher: hasher}} }
 
-// Add checks the next piece.
+// Add checks the next part.
 func (v *Validator) Add(part []byte) error {
 	isField := v.kind == kindLarge
 	f, err := v.parse(part)
@@ -133,7 +131,7 @@ func (v *Validator) Add(part []byte) error {
 	return err
 }
 
-// Done ends a hash.
+// Done finishes the current hash and resets v.
 func (v *Validator) Done() error {
 	err := v.finish()
 	v.parser = parser{hasher: v.hasher}
@@ -148,15 +146,15 @@ var (
 	errExpiry = errors.New("hash with an invalid expiry time")
 )
 
-// parser decodes and checks the pieces of one hash.
+// parser decodes and validates the parts of one hash.
 type parser struct {
 	hasher  dict.Hasher
-	kind    byte // 0 before the first piece
+	kind    byte // 0 before the first part
 	expired int64
 	fields  int
 }
 
-// parse checks the next piece. If that is a field of a large hash, it returns the field.
+// parse validates the next part. For a large hash it returns the decoded field.
 func (p *parser) parse(part []byte) (Field, error) {
 	switch p.kind {
 	case 0:
@@ -201,7 +199,7 @@ func (p *parser) field(part pack.Seq) (f Field, err error) {
 	return f, err
 }
 
-// small checks the piece that holds all fields of a small hash.
+// small validates the single part of a small hash.
 func (p *parser) small(part pack.Seq) error {
 	if p.fields > 0 {
 		return errors.New("small hash in two pieces")
@@ -230,7 +228,6 @@ func (p *parser) small(part pack.Seq) error {
 	return nil
 }
 
-// readTime reads an expiry time.
 func readTime(b []byte) (int64, error) {
 	if len(b) == timeSize {
 		if ms := int64(binary.LittleEndian.Uint64(b)); ms > 0 {

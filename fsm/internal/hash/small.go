@@ -6,10 +6,10 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/pack"
 )
 
-// timeSize is the length of an expiry time in a small hash.
+// timeSize is the size of an encoded expiry time.
 const timeSize = 8
 
-// stride is how many items each field of a small hash has.
+// stride returns the number of items per field in a small hash.
 func (m *Map) stride() int {
 	if m.timed {
 		return 3
@@ -17,7 +17,7 @@ func (m *Map) stride() int {
 	return 2
 }
 
-// next returns the field at an offset of a small hash, and the offset of the next one.
+// next returns the field of a small hash at offset at, and the offset of the next field.
 func (m *Map) next(at int) (f Field, end int) {
 	f.Name, at = m.small.Next(at)
 	f.Value, at = m.small.Next(at)
@@ -30,7 +30,7 @@ func (m *Map) next(at int) (f Field, end int) {
 	return f, at
 }
 
-// stamp returns an expiry time as a small hash stores it.
+// encodeTime encodes an expiry time for a small hash.
 func stamp(expires int64, buf *[timeSize]byte) []byte {
 	if expires == 0 {
 		return nil
@@ -39,7 +39,7 @@ func stamp(expires int64, buf *[timeSize]byte) []byte {
 	return buf[:]
 }
 
-// appendSmall adds a field to the end of a sequence with the form of this small hash.
+// appendSmall appends f to s in m's small encoding.
 func (m *Map) appendSmall(s pack.Seq, f Field) pack.Seq {
 	if !m.timed {
 		return s.Append(f.Name, f.Value)
@@ -48,8 +48,7 @@ func (m *Map) appendSmall(s pack.Seq, f Field) pack.Seq {
 	return s.Append(f.Name, f.Value, stamp(f.Expires, &buf))
 }
 
-// setSmall sets a field of a small hash. If the old field has expired, it is removed, and
-// the new one goes to the end like any new field.
+// setSmall sets a field of a small hash. An expired field is removed and re-added at the end.
 func (m *Map) setSmall(f Field, now int64) (created bool) {
 	if f.Expires != 0 {
 		m.addTimes()
@@ -76,7 +75,7 @@ func (m *Map) setSmall(f Field, now int64) (created bool) {
 	return true
 }
 
-// addTimes gives each field of a small hash room for an expiry time.
+// addTimes converts a small hash to the timed encoding.
 func (m *Map) addTimes() {
 	if m.timed {
 		return
@@ -91,8 +90,8 @@ func (m *Map) addTimes() {
 	}
 }
 
-// Timing is how much the hash's Size grows when a field gets an expiry time for the first
-// time, besides the bytes of the time itself.
+// ExpiryGrowth returns the increase in Size when a field first gets an expiry, excluding the time
+// itself.
 func (m *Map) Timing() int {
 	if m.large != nil || m.timed {
 		return 0

@@ -2,12 +2,12 @@ package hash
 
 import "github.com/raftkv/raftkv/fsm/internal/dict"
 
-// Each calls fn for every field that exists, in the hash's order, until fn returns false.
+// Each calls fn for every live field in order until fn returns false.
 func (m *Map) Each(now int64, fn func(Field) bool) {
 	m.all(func(f Field) bool { return !f.alive(now) || fn(f) })
 }
 
-// all calls fn for every stored field, in the hash's order, until fn returns false.
+// all is like Each but includes expired fields.
 func (m *Map) all(fn func(Field) bool) {
 	if m.large == nil {
 		for at := 0; at < len(m.small); {
@@ -28,10 +28,9 @@ func (m *Map) all(fn func(Field) bool) {
 	}
 }
 
-// Scan calls fn for about count fields from a cursor on, and returns the next cursor, 0
-// at the end. If the hash is small, it shows all fields, as Redis does. A cursor means
-// the same on every node. Fields that exist during the whole scan are seen, even if they
-// get or lose an expiry time meanwhile.
+// Scan calls fn for about count fields starting at cursor and returns the next cursor, or 0 when
+// done. A small hash is returned in one call, as in Redis. Cursors are valid on every node. A field
+// that exists throughout the scan is returned even if its expiry changes.
 func (m *Map) Scan(cursor uint64, count int, now int64, fn func(Field)) (next uint64) {
 	if m.large == nil {
 		m.Each(now, func(f Field) bool {
@@ -64,8 +63,8 @@ func (m *Map) Scan(cursor uint64, count int, now int64, fn func(Field)) (next ui
 	return next
 }
 
-// pageEnd returns the position after count records from a position on, 0 if there are no
-// more. Records that share a position stay together.
+// pageEnd returns the position count records after from, or 0 at the end of the table. It never
+// splits a run of equal positions.
 func pageEnd(t *dict.Table[dict.None], from uint64, count int) (end uint64) {
 	seen, last := 0, uint64(0)
 	t.Ascend(from, func(pos uint64, _ dict.Record[dict.None]) bool {
@@ -79,16 +78,16 @@ func pageEnd(t *dict.Table[dict.None], from uint64, count int) (end uint64) {
 	return end
 }
 
-// Picker numbers the fields that exist at one time, so that a random number picks each
-// field with the same probability. It is valid until the next change of the hash.
+// Picker indexes the live fields of a hash for uniform random sampling. It is valid until the next
+// write.
 type Picker struct {
 	m      *Map
 	now    int64
-	places []int // of a small hash: the offsets of the fields
-	dead   int   // of a large hash: its expired fields
+	places []int // field offsets, for a small hash
+	dead   int   // expired fields, for a large hash
 }
 
-// Pick returns the hash's Picker.
+// Pick returns a Picker for the fields that are live at now.
 func (m *Map) Pick(now int64) Picker {
 	p := Picker{m: m, now: now}
 	if m.large != nil {
@@ -106,7 +105,7 @@ func (m *Map) Pick(now int64) Picker {
 	return p
 }
 
-// Len is the number of fields that exist.
+// Len returns the number of live fields.
 func (p *Picker) Len() int {
 	if p.m.large != nil {
 		return p.m.Len() - p.dead
@@ -114,7 +113,7 @@ func (p *Picker) Len() int {
 	return len(p.places)
 }
 
-// At returns field i, from 0 to Len()-1, in O(log n).
+// At returns live field i in O(log n).
 func (p *Picker) At(i int) Field {
 	m := p.m
 	if m.large == nil {
@@ -125,7 +124,7 @@ func (p *Picker) At(i int) Field {
 		_, r, _ := m.large.At(i)
 		return Field{Name: r.Key, Value: r.Data}
 	}
-	_, r, _ := m.due.At(i - m.large.Len() + p.dead) // after the expired ones
+	_, r, _ := m.due.At(i - m.large.Len() + p.dead) // skip the expired fields
 	f, _ := m.fetch(r.Key)
 	return f
 }

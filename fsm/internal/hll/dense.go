@@ -2,8 +2,8 @@ package hll
 
 import "bytes"
 
-// In a dense HyperLogLog, register i has the bits 6i to 6i+5, counted from the lowest bit
-// of the first byte.
+// getDense returns register i, which occupies bits 6i to 6i+5 counting from the least significant
+// bit of the first byte.
 
 func getDense(row []byte, i int) uint8 {
 	at, shift := i*6/8, i*6%8
@@ -14,7 +14,7 @@ func getDense(row []byte, i int) uint8 {
 	return uint8(v >> shift & 63)
 }
 
-// setDense raises a register to rank, and says whether it was lower.
+// setDense raises register i to rank and reports whether it changed.
 func setDense(row []byte, i int, rank uint8) bool {
 	if getDense(row, i) >= rank {
 		return false
@@ -23,7 +23,7 @@ func setDense(row []byte, i int, rank uint8) bool {
 	return true
 }
 
-// put writes a register into its one or two bytes.
+// put writes a register that may span two bytes.
 func put(b []byte, shift int, rank uint8) {
 	b[0] = b[0]&^(63<<shift) | rank<<shift
 	if shift > 2 {
@@ -31,7 +31,7 @@ func put(b []byte, shift int, rank uint8) {
 	}
 }
 
-// four calls fn with the ranks of four registers at a time: they take three bytes.
+// eachQuad calls fn for each group of four registers, which occupy three bytes.
 func four(row []byte, fn func(i int, a, b, c, d uint8)) {
 	for i := 0; i < registers; i += 4 {
 		v := uint(row[0]) | uint(row[1])<<8 | uint(row[2])<<16
@@ -40,9 +40,8 @@ func four(row []byte, fn func(i int, a, b, c, d uint8)) {
 	}
 }
 
-// tally counts how many registers have each rank. It has four rows of counters:
-// neighbours mostly have the same rank, and with a single row each count would wait for
-// the one before.
+// tally is a histogram of ranks. Adjacent registers often have equal ranks, so it uses four rows to
+// avoid a dependency chain on a single counter.
 type tally [4][64]int
 
 func (t *tally) add(a, b, c, d uint8) {
@@ -59,14 +58,14 @@ func (t *tally) ranks() *[64]int {
 	return &t[0]
 }
 
-// Patch is a change of a dense HyperLogLog: new bytes from an offset on.
+// Patch overwrites part of a dense HyperLogLog.
 type Patch struct {
 	Offset int
 	Bytes  []byte
 }
 
-// Raise returns the change that an element makes to a dense HyperLogLog, but does not
-// apply it. ok is false if there is none. The header changes too: see Invalidate.
+// Raise returns the patch that adding element to a dense HyperLogLog requires, without applying it.
+// ok is false if nothing changes. The caller must also apply Invalidate.
 func Raise(b, element []byte) (p Patch, ok bool) {
 	register, rank := Place(element)
 	row := b[header:]
@@ -79,13 +78,13 @@ func Raise(b, element []byte) (p Patch, ok bool) {
 	return p, true
 }
 
-// Invalidate returns the change of the header that must go with a change of a register.
+// Invalidate returns the patch that marks the cached cardinality as stale.
 func Invalidate(b []byte) Patch {
 	return Patch{header - 1, []byte{b[header-1] | stale>>56}}
 }
 
-// ToDense returns b as a dense HyperLogLog, with the same registers. Of the header, only
-// the encoding changes. A dense b is returned as it is.
+// ToDense converts b to the dense encoding, preserving the rest of the header. A dense b is
+// returned unchanged.
 func ToDense(b []byte) ([]byte, error) {
 	if Dense(b) {
 		return b, nil

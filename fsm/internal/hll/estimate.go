@@ -5,9 +5,9 @@ import (
 	"math"
 )
 
-// estimate computes the cardinality from how many registers have each rank (Ertl, "New
-// cardinality estimation algorithms for HyperLogLog sketches", 2017). All replicas
-// compute the same, because no operation is fused with another.
+// estimate computes the cardinality from a histogram of ranks (Ertl, "New cardinality estimation
+// algorithms for HyperLogLog sketches", 2017). The explicit conversions prevent fused
+// multiply-adds, so all replicas get the same result.
 func estimate(ranks *[64]int) uint64 {
 	const (
 		m     = float64(registers)

@@ -1,15 +1,13 @@
-// Package hll is the HyperLogLog of Redis, in Redis's own representation, byte for byte:
-// a string with a header, and 16384 registers of six bits in a row (dense) or as runs of
-// equal ones (sparse). It works on such strings, which may come from anywhere, and knows
-// no keys, no commands and no replies.
+// Package hll implements Redis's HyperLogLog, byte for byte: a header followed by 16384 six-bit
+// registers, either packed (dense) or run-length encoded (sparse). It operates on untrusted strings
+// and knows nothing about keys or commands.
 //
-// The header has room for the last computed cardinality. Here reads never write, so
-// nothing is ever stored there. A cardinality that came with a string from a Redis is
-// used until the string changes. After a PFCOUNT, Redis's string differs from ours in
-// these eight bytes and no others.
+// The header has a field for caching the cardinality. This package never fills it, because reads
+// must not write. A cached value imported from Redis is used until the string changes. After
+// PFCOUNT, Redis's string differs from ours in those eight bytes only.
 //
-// Source: redis/src/hyperloglog.c (7.0); Flajolet et al., 2007; Heule, Nunkesser and
-// Hall, 2013; Ertl, 2017.
+// Source: redis/src/hyperloglog.c (7.0); Flajolet et al., 2007; Heule, Nunkesser and Hall, 2013;
+// Ertl, 2017.
 package hll
 
 import (
@@ -19,13 +17,13 @@ import (
 )
 
 const (
-	indexBits = 14 // of a hash: the register
-	rankBits  = 50 // the rest of the hash, in which the first 1 is looked for
+	indexBits = 14 // hash bits that select the register
+	rankBits  = 50 // hash bits that determine the rank
 	registers = 1 << indexBits
 
 	header    = 16
-	encodedAt = 4 // the byte that says dense or sparse
-	cachedAt  = 8 // the cardinality, little-endian
+	encodedAt = 4 // offset of the encoding byte
+	cachedAt  = 8 // offset of the cached cardinality, little-endian
 	stale     = 1 << 63
 
 	dense  = 0
@@ -37,10 +35,10 @@ const (
 // DenseSize is the length of a dense HyperLogLog.
 const DenseSize = header + registers*6/8
 
-// ErrCorrupt is the error for a string whose runs are not 16384 registers.
+// ErrCorrupt is returned when the runs of a sparse string do not add up to 16384 registers.
 var ErrCorrupt = errors.New("corrupt HyperLogLog")
 
-// New returns an empty HyperLogLog. It is sparse.
+// New returns an empty sparse HyperLogLog.
 func New() []byte {
 	b := append(make([]byte, 0, header+2), magic...)
 	b = append(b, sparse, 0, 0, 0)
@@ -48,18 +46,18 @@ func New() []byte {
 	return appendZeros(b, registers)
 }
 
-// Valid says whether a string is a HyperLogLog, judging by its header. size is the length
-// of the string; b may be only its beginning.
+// Valid reports whether a string of the given size has a HyperLogLog header. b may be a prefix of
+// the string.
 func Valid(b []byte, size int) bool {
 	return len(b) >= header && string(b[:len(magic)]) == magic && b[encodedAt] <= sparse &&
 		(b[encodedAt] != dense || size == DenseSize)
 }
 
-// Dense says whether a valid HyperLogLog is dense.
+// Dense reports whether the valid HyperLogLog b is dense.
 func Dense(b []byte) bool { return b[encodedAt] == dense }
 
-// Place returns an element's register and the rank that the element gives it: the
-// position of the first 1 in its hash, counted from 1.
+// Place returns an element's register and rank. The rank is the one-based index of the first set
+// bit in the rest of its hash.
 func Place(element []byte) (register int, rank uint8) {
 	h := hash(element)
 	return int(h % registers), uint8(bits.TrailingZeros64(h>>indexBits|1<<rankBits)) + 1
@@ -68,12 +66,12 @@ func Place(element []byte) (register int, rank uint8) {
 // MaxSparseRank is the highest rank that a sparse HyperLogLog can hold.
 const MaxSparseRank = 32
 
-// MaxSparseGrowth is how many bytes an element can add to a sparse HyperLogLog.
+// MaxSparseGrowth is the maximum number of bytes that one element adds to a sparse HyperLogLog.
 const MaxSparseGrowth = 3
 
-// Add adds an element and says whether that changed anything. If so, the cached
-// cardinality is marked stale. A sparse HyperLogLog becomes dense if it would be longer
-// than sparseMax bytes. Like append, Add may reuse the memory of b.
+// Add adds an element and reports whether b changed, in which case the cached cardinality is marked
+// stale. A sparse HyperLogLog is promoted to dense if it would exceed sparseMax bytes. Like append,
+// Add may reuse b.
 func Add(b []byte, element []byte, sparseMax int) (sum []byte, changed bool, err error) {
 	register, rank := Place(element)
 	if Dense(b) {
@@ -87,7 +85,7 @@ func Add(b []byte, element []byte, sparseMax int) (sum []byte, changed bool, err
 	return b, changed, err
 }
 
-// Stale marks the cached cardinality as no longer right.
+// Stale invalidates the cached cardinality.
 func Stale(b []byte) { b[header-1] |= stale >> 56 }
 
 // cached returns the cardinality from the header.
@@ -96,7 +94,7 @@ func cached(b []byte) (n uint64, ok bool) {
 	return n, n&stale == 0
 }
 
-// Count estimates how many different elements were added.
+// Count estimates the number of distinct elements added.
 func Count(b []byte) (n uint64, err error) {
 	if n, ok := cached(b); ok {
 		return n, nil
@@ -114,7 +112,7 @@ func Count(b []byte) (n uint64, err error) {
 	return estimate(&ranks), nil
 }
 
-// Union is the union of several HyperLogLogs: the highest rank of each register.
+// Union accumulates the per-register maximum of several HyperLogLogs.
 type Union struct {
 	ranks [registers]uint8
 	dense bool
@@ -139,7 +137,7 @@ func (u *Union) Merge(b []byte) error {
 	})
 }
 
-// Count estimates how many different elements the union has.
+// Count estimates the cardinality of the union.
 func (u *Union) Count() uint64 {
 	var t tally
 	for r := u.ranks[:]; len(r) >= 4; r = r[4:] {
@@ -148,8 +146,8 @@ func (u *Union) Count() uint64 {
 	return estimate(t.ranks())
 }
 
-// Into adds the union to b. The result is dense if a merged one was dense, or if it would
-// be longer than sparseMax. Like append, Into may reuse the memory of b.
+// Into merges the union into b. The result is dense if any input was dense or if it would exceed
+// sparseMax bytes. Like append, Into may reuse b.
 func (u *Union) Into(b []byte, sparseMax int) (sum []byte, err error) {
 	if u.dense {
 		if b, err = ToDense(b); err != nil {

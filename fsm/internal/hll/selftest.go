@@ -6,9 +6,9 @@ import (
 	"math"
 )
 
-// SelfTest checks that registers keep their values, that the sparse and the dense form
-// mean the same, and that estimates are good enough, up to 10,000 elements. By then the
-// sparse one has long become dense. It takes a millisecond.
+// SelfTest checks that registers round-trip, that the sparse and dense encodings agree, and that
+// estimates are accurate up to 10,000 elements, well past promotion to dense. It takes about a
+// millisecond.
 func SelfTest() error {
 	row := make([]byte, registers*6/8)
 	for i := range registers {

@@ -5,27 +5,26 @@ import (
 	"strconv"
 )
 
-// A sparse HyperLogLog is a row of runs. Each run is a number of equal registers:
+// A sparse HyperLogLog is a sequence of runs of equal registers:
 //
-//	00xxxxxx           a run of x+1 zeros
-//	01xxxxxx xxxxxxxx  a run of x+1 zeros
-//	1vvvvvxx           a run of x+1 registers of the rank v+1
+//	00xxxxxx           x+1 zeros
+//	01xxxxxx xxxxxxxx  x+1 zeros
+//	1vvvvvxx           x+1 registers of rank v+1
 const (
 	longZeros  = 0x40
 	value      = 0x80
-	maxZeros   = 64 // of the short form
+	maxZeros   = 64 // in the one-byte form
 	maxValues  = 4
-	mergeReach = 5 // how many runs are checked after a change
+	mergeReach = 5 // runs examined for merging after a change
 )
 
-// run is one run.
 type run struct {
 	size   int // in bytes
 	length int // in registers
 	rank   uint8
 }
 
-// runAt reads the run at an offset in b. ok is false if b ends before the run does.
+// runAt decodes the run at offset at. ok is false if it is truncated.
 func runAt(b []byte, at int) (r run, ok bool) {
 	switch c := b[at]; {
 	case c&value != 0:
@@ -56,7 +55,7 @@ func appendZeros(b []byte, length int) []byte {
 	return append(b, longZeros|uint8((length-1)>>8), uint8(length-1))
 }
 
-// eachRun calls fn with each run.
+// eachRun calls fn for each run. It returns ErrCorrupt if the runs are malformed.
 func eachRun(b []byte, fn func(first, length int, rank uint8)) error {
 	first := 0
 	for at := header; at < len(b); {
@@ -73,7 +72,7 @@ func eachRun(b []byte, fn func(first, length int, rank uint8)) error {
 	return nil
 }
 
-// Decode writes the runs as text, as PFDEBUG DECODE does.
+// Decode formats the runs for PFDEBUG DECODE.
 func Decode(b []byte) (string, error) {
 	var text []byte
 	at := header
@@ -94,18 +93,18 @@ func Decode(b []byte) (string, error) {
 	return string(text[:max(len(text)-1, 0)]), err
 }
 
-// place is where a run begins: its offset (0 stands for the first run) and its first
-// register. Raising many registers in order is faster from the place of the last one.
+// runPos locates a run by its offset (0 for the first run) and first register. Resuming from the
+// previous runPos speeds up setting registers in order.
 type place struct{ at, first int }
 
-// setSparse raises a register to rank, and says whether it was lower.
+// setSparse raises a register to rank and reports whether it changed.
 func setSparse(b []byte, register int, rank uint8, sparseMax int) ([]byte, bool, error) {
 	var from place
 	return from.setSparse(b, register, rank, sparseMax)
 }
 
-// setSparse does the same, but searches from a place on and moves the place along. The
-// register must not be before it.
+// setSparse is like the function setSparse but resumes at from and advances it. register must not
+// precede from.
 func (from *place) setSparse(b []byte, register int, rank uint8, sparseMax int) ([]byte, bool, error) {
 	if rank > MaxSparseRank {
 		return promote(b, register, rank)
@@ -129,9 +128,8 @@ func (from *place) setSparse(b []byte, register int, rank uint8, sparseMax int) 
 	return mergeRuns(b, before.at), true, nil
 }
 
-// seek finds the run that holds a register, and the run before it unless that is before
-// from. It moves from to two runs before the register's. ok is false if no run holds the
-// register.
+// seek returns the run that holds register and the preceding run, not going back past from. It
+// advances from to two runs before the result. ok is false if no run holds the register.
 func (from *place) seek(b []byte, register int) (here, before place, ok bool) {
 	here = place{max(from.at, header), from.first}
 	before = here
@@ -156,7 +154,7 @@ func (from *place) seek(b []byte, register int) (here, before place, ok bool) {
 	return here, before, false
 }
 
-// mergeRuns joins neighbours of the same rank, as far as Redis looks.
+// mergeRuns merges adjacent runs of equal rank within the same distance as Redis.
 func mergeRuns(b []byte, at int) []byte {
 	for looks := mergeReach; at < len(b) && looks > 0; looks-- {
 		r, _ := runAt(b, at)
@@ -165,7 +163,7 @@ func mergeRuns(b []byte, at int) []byte {
 			if next.rank == r.rank && r.length+next.length <= maxValues {
 				b[at+1] = value | (r.rank-1)<<2 | uint8(r.length+next.length-1)
 				b = slices.Delete(b, at, at+1)
-				continue // the joined run may be joined again
+				continue // the merged run may merge again
 			}
 		}
 		at += r.size
@@ -173,7 +171,7 @@ func mergeRuns(b []byte, at int) []byte {
 	return b
 }
 
-// promote makes b dense and raises a register.
+// promote converts b to dense and raises a register.
 func promote(b []byte, register int, rank uint8) ([]byte, bool, error) {
 	b, err := ToDense(b)
 	if err != nil {

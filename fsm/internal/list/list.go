@@ -1,39 +1,36 @@
-// Package list is the value of a Redis list: elements by their index. They are packed
-// into pages, the leaves of a tree that counts elements and copies a node before it
-// changes it. So a list of any length is cloned in constant time, and both ends are quick
-// to reach. DESIGN.md says why. It knows no keys, no commands and no replies.
+// Package list implements the Redis list type. Elements are packed into pages, which are the leaves
+// of a counted copy-on-write tree. Cloning takes constant time, and access to either end is fast.
+// The package knows nothing about keys or commands. See DESIGN.md.
 package list
 
 import "github.com/raftkv/raftkv/fsm/internal/dict"
 
-// List is the value of a Redis list. The zero List is empty and ready for use. The slices
-// that its methods return point into it and are valid until the next change. Indexes
-// count from 0 and must be in range; Insert also takes the end. Elements are copied into
-// the list.
+// List is a Redis list. The zero value is an empty list. Indexes are zero-based and must be in
+// range; Insert also accepts Len. Elements are copied on insertion. Returned slices alias the list
+// and are valid until the next write.
 type List struct {
 	root  node
 	n     int
 	epoch uint64    // nodes of this epoch may be changed in place
-	bytes int       // what the elements take
-	large int       // elements that have a page of their own
-	log   *dict.Log // where changes are noted, or nil
+	bytes int       // encoded size of the elements
+	large int       // number of elements with a dedicated page
+	log   *dict.Log // may be nil
 }
 
-// Len is the number of elements.
+// Len returns the number of elements.
 func (l *List) Len() int { return l.n }
 
-// Size estimates the list's memory in bytes. It follows from the elements alone, so it is
-// the same on every replica.
+// Size estimates the list's memory in bytes. It depends only on the elements, so it is the same on
+// every replica.
 func (l *List) Size() int {
 	const self, ofLarge = 112, 72
 	return self + l.bytes + l.bytes/8 + l.large*ofLarge
 }
 
-// Cost is how much an element of n bytes can add to Size.
+// Cost bounds the increase in Size from adding an element of n bytes.
 func Cost(n int) int { return n + n/8 + 74 }
 
-// Ends returns the memory at both ends of a short list, so that it can be loaded into the
-// processor's cache ahead.
+// Ends returns the bytes at both ends of a single-page list, for prefetching.
 func (l *List) Ends() (front, back []byte) {
 	p := &l.root.page
 	if l.root.in != nil || p.large {
@@ -55,7 +52,7 @@ func (l *List) PushFront(v []byte) { l.Insert(0, v) }
 // PushBack adds an element at the end.
 func (l *List) PushBack(v []byte) { l.Insert(l.n, v) }
 
-// Insert adds an element before element i, or at the end.
+// Insert adds an element before index i.
 func (l *List) Insert(i int, v []byte) {
 	if l.log.On() {
 		l.noteInsert(i)
@@ -63,7 +60,7 @@ func (l *List) Insert(i int, v []byte) {
 	l.remember(v)
 	n, at := l.leaf(i, true)
 	left := n.fits(v)
-	if !left && at == int(n.n) && i < l.n { // it can also be the first element of the next leaf
+	if !left && at == int(n.n) && i < l.n { // try the start of the next leaf
 		n, _ = l.leaf(i, false)
 	}
 	if !n.fits(v) {
@@ -74,7 +71,7 @@ func (l *List) Insert(i int, v []byte) {
 	n.insert(at, v)
 }
 
-// remember counts what an element takes.
+// account adds v to the list's size totals.
 func (l *List) remember(v []byte) {
 	if len(v) > maxPacked {
 		l.large++
@@ -102,7 +99,7 @@ func (l *List) Set(i int, v []byte) {
 	l.bytes += more
 }
 
-// Delete removes the elements from index from up to but not including to.
+// Delete removes the elements in [from, to).
 func (l *List) Delete(from, to int) {
 	switch {
 	case from >= to:
@@ -120,8 +117,8 @@ func (l *List) Delete(from, to int) {
 	l.lower()
 }
 
-// Remove removes elements equal to v and returns how many. It removes at most most of
-// them, or all if most is negative: the first ones, or if last is set the last ones.
+// Remove removes up to limit elements equal to v and returns their number. A negative limit removes
+// all matches. If last is set, it searches from the tail.
 func (l *List) Remove(v []byte, most int, last bool) (removed int) {
 	if most < 0 {
 		most = l.n
@@ -144,24 +141,21 @@ func (l *List) Remove(v []byte, most int, last bool) (removed int) {
 	return removed
 }
 
-// Ascend calls fn for the elements from index i on, in order, until fn returns false.
+// Ascend calls fn for each element starting at index i, until fn returns false.
 func (l *List) Ascend(i int, fn func(v []byte) bool) {
 	if i < l.n {
 		l.root.ascend(i, l.n, fn)
 	}
 }
 
-// Descend calls fn for element i and those before it, the last one first, until fn
-// returns false.
+// Descend is like Ascend but moves toward the head.
 func (l *List) Descend(i int, fn func(v []byte) bool) {
 	if i >= 0 {
 		l.root.descend(i+1, l.n, fn)
 	}
 }
 
-// Clone returns an equal list that may be changed without affecting the receiver. The
-// receiver must not be changed any more. It takes constant time: the clone copies each
-// page before it first changes it.
+// Clone returns a writable copy-on-write clone in constant time. l must not be modified afterwards.
 func (l *List) Clone() *List {
 	c := *l
 	c.epoch++

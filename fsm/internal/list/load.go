@@ -10,22 +10,22 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// The first byte of a snapshot's piece: its kind.
+// The first byte of a snapshot part is its kind.
 const (
-	kindPacked = 1 // elements, as in package pack
-	kindLarge  = 2 // the length of a long element (a varint) and its first bytes
-	kindMore   = 3 // its next bytes
+	kindPacked = 1 // elements, as a pack.Seq
+	kindLarge  = 2 // a long element's length (varint) and first bytes
+	kindMore   = 3 // continuation of a long element
 )
 
 const (
-	// maxPiece is how many bytes of elements a piece may have.
+	// maxPart limits the element bytes in one part.
 	maxPiece = 8 << 10
-	// maxElement is the length of the longest element that a page can hold.
+	// maxElement is the maximum length of an element.
 	maxElement = math.MaxInt32
 )
 
-// Parts calls fn with the pieces of the snapshot form, until fn returns an error, which
-// Parts returns. The form depends only on the elements, not on their pages.
+// Parts calls fn with each part of the snapshot encoding and stops at the first error. The encoding
+// depends only on the elements, not on the page layout.
 func (l *List) Parts(fn func(part []byte) error) (err error) {
 	part := []byte{kindPacked}
 	flush := func() error {
@@ -66,17 +66,17 @@ func largeParts(v []byte, fn func(part []byte) error) error {
 	return nil
 }
 
-// Loader makes a list from the pieces of Parts. They may come from anywhere.
+// Loader rebuilds a list from the output of Parts. It validates its input.
 type Loader struct {
 	parser
 	l    List
-	long []byte // the part of a long element that has come
+	long []byte // bytes of the current long element so far
 }
 
 // NewLoader returns a Loader.
 func NewLoader() *Loader { return &Loader{} }
 
-// Add takes the next piece. It does not keep it.
+// Add consumes the next part without retaining it.
 func (l *Loader) Add(part []byte) error {
 	packed, long, err := l.parse(part)
 	if err != nil {
@@ -101,13 +101,13 @@ func (l *Loader) Done() (*List, error) {
 	return &l.l, nil
 }
 
-// firstRoom is how much is first allocated for a long element.
+// initialLongCap is the initial buffer size for a long element.
 const firstRoom = 1 << 20
 
-// more takes the next bytes of a long element.
+// appendLong adds the next bytes of a long element.
 func (l *Loader) more(b []byte) {
 	if have := len(l.long); have+len(b) > cap(l.long) {
-		// Make room for more than has come, but not for all that was announced.
+		// Grow geometrically rather than trusting the declared length.
 		room := min(have+len(b)+l.left, max(firstRoom, 8*have))
 		l.long = bigcopy.Append(make([]byte, 0, room), l.long)
 	}
@@ -117,25 +117,25 @@ func (l *Loader) more(b []byte) {
 	}
 }
 
-// adoptLong adds a long element at the end, without copying it.
+// adoptLong appends a long element without copying it.
 func (l *List) adoptLong(v []byte) {
-	l.PushBack(v[:maxPacked+1]) // this also gets a page of its own
+	l.PushBack(v[:maxPacked+1]) // a placeholder that gets a dedicated page
 	n, _ := l.edit(l.n-1, false, 0)
 	n.page = page{buf: v, hi: int32(len(v)), n: 1, large: true}
 	l.bytes += len(v) - (maxPacked + 1)
 }
 
-// Validator runs a Loader's checks on one list after another, without building them. The zero value
-// is ready for use.
+// Validator applies a Loader's checks to a series of lists without building them. The zero value is
+// ready to use.
 type Validator struct{ parser }
 
-// Add checks the next piece.
+// Add checks the next part.
 func (v *Validator) Add(part []byte) error {
 	_, _, err := v.parse(part)
 	return err
 }
 
-// Done ends a list.
+// Done finishes the current list and resets v.
 func (v *Validator) Done() error {
 	err := v.finish()
 	v.parser = parser{}
@@ -144,13 +144,14 @@ func (v *Validator) Done() error {
 
 var errLong = errors.New("invalid long element of a list")
 
-// parser decodes and checks the pieces of one list.
+// parser decodes and validates the parts of one list.
 type parser struct {
 	started bool
-	left    int // how many bytes of a long element are still to come
+	left    int // remaining bytes of the current long element
 }
 
-// parse checks the next piece. It returns either whole elements or the next bytes of a long one.
+// parse validates the next part. It returns either whole elements or the next bytes of a long
+// element.
 func (p *parser) parse(part []byte) (packed pack.Seq, long []byte, err error) {
 	if len(part) == 0 || p.left > 0 != (part[0] == kindMore) {
 		return nil, nil, errors.New("piece of a list in the wrong place")

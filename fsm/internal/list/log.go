@@ -2,7 +2,7 @@ package list
 
 import "github.com/raftkv/raftkv/fsm/internal/dict"
 
-// Track has all changes from now on noted in a log that is on.
+// Track records all further changes in log, which must be active.
 func (l *List) Track(log *dict.Log) { l.log = log }
 
 func (l *List) noteInsert(i int) {
@@ -13,7 +13,7 @@ func (l *List) noteInsert(i int) {
 	l.log.Note(func() { l.Delete(i, i+1) })
 }
 
-// noteOld notes element i, which is to be replaced.
+// logReplace logs element i before it is replaced.
 func (l *List) noteOld(i int, old []byte) {
 	if l.log.Full() {
 		l.noteAll()
@@ -23,7 +23,7 @@ func (l *List) noteOld(i int, old []byte) {
 	l.log.Note(func() { l.Set(i, old) })
 }
 
-// mostDeleted is how many elements that are deleted together are noted one by one.
+// maxLoggedDeletes is the largest deletion that is logged element by element.
 const mostDeleted = 16
 
 func (l *List) noteDelete(from, to int) {
@@ -33,14 +33,13 @@ func (l *List) noteDelete(from, to int) {
 	}
 	l.Ascend(from, func(v []byte) bool {
 		v = l.log.Copy(v)
-		l.log.Note(func() { l.Insert(from, v) }) // the last one first
+		l.log.Note(func() { l.Insert(from, v) }) // undone in reverse order
 		to--
 		return to > from
 	})
 }
 
-// noteAll keeps the whole list as it is: pages are copied before they change. After that,
-// nothing more is noted.
+// logAll snapshots the list by starting a new epoch, and stops logging individual changes.
 func (l *List) noteAll() {
 	before := *l
 	l.log.Note(func() { *l = before })

@@ -9,43 +9,39 @@ import (
 )
 
 const (
-	// maxPage is how many bytes a page of several elements may take: Redis's default
-	// of list-max-listpack-size, -2, means 8 KiB.
+	// maxPage is the size limit of a packed page. It matches Redis's default list-max-listpack-size
+	// of -2.
 	maxPage = 8 << 10
-	// A page smaller than minPage is joined with a neighbour if both together take at
-	// most joinPage. That leaves some room, so that alternating inserts and deletes do
-	// not split and join pages all the time.
+	// A page below minPage is merged with a sibling if the result is at most joinPage. The gap
+	// keeps alternating inserts and deletes from repeatedly splitting and merging.
 	minPage, joinPage = maxPage / 4, maxPage * 3 / 4
-	// maxPacked is the longest element that shares a page. A longer one has a page of its
-	// own that is never changed in place, so it is never copied.
+	// maxPacked is the longest element that shares a page. A longer element gets a dedicated
+	// immutable page, so it is never copied.
 	maxPacked = maxPage / 2
 )
 
-// page is a run of elements. In a packed page they are in buf[lo:hi]: for each its length
-// (a varint), its bytes, and the size of these two (a varint from right to left). So a
-// page can be walked from both ends. There is room to grow at both ends, so that a push
-// seldom has to move elements. The zero page is empty.
+// page is a run of elements. A packed page stores them in buf[lo:hi], each as a varint length, the
+// bytes, and a reversed varint with the size of the first two, so the page can be traversed from
+// either end. Slack at both ends lets most pushes avoid moving elements. The zero value is empty.
 type page struct {
 	buf    []byte
 	lo, hi int32
 	n      int32
-	large  bool // buf is the only element, and is never changed
+	large  bool // buf is a single immutable element
 }
 
-// largePage returns the page of one long element.
 func largePage(v []byte) page {
 	return page{buf: bigcopy.Clone(v), hi: int32(len(v)), n: 1, large: true}
 }
 
-// used is how many bytes the elements take.
 func (p *page) used() int { return int(p.hi - p.lo) }
 
-// fits says whether an element may be added to the page.
+// fits reports whether v can be added to the page.
 func (p *page) fits(v []byte) bool {
 	return len(v) <= maxPacked && !p.large && p.used()+itemSize(len(v)) <= maxPage
 }
 
-// itemSize is how many bytes an element of n bytes takes in a packed page.
+// itemSize returns the encoded size of an n-byte element.
 func itemSize(n int) int {
 	head := varintSize(n) + n
 	return head + varintSize(head)
@@ -59,7 +55,7 @@ func varintSize(v int) int {
 	return n
 }
 
-// putItem writes an element to the start of dst, which has room for it.
+// putItem encodes v at the start of dst, which must be large enough.
 func putItem(dst, v []byte) {
 	n := binary.PutUvarint(dst, uint64(len(v)))
 	n += copy(dst[n:], v)
@@ -71,7 +67,7 @@ func putItem(dst, v []byte) {
 	dst[at] = byte(n)
 }
 
-// next returns the element at an offset, and the offset after it.
+// next returns the element at offset at and the offset after it.
 func (p *page) next(at int) (v []byte, end int) {
 	if p.large {
 		return p.buf, len(p.buf)
@@ -85,7 +81,7 @@ func (p *page) next(at int) (v []byte, end int) {
 	return p.buf[at+head : end : end], end + varintSize(head+size)
 }
 
-// prev returns the element that ends at an offset, and where it begins.
+// prev returns the element that ends at offset at, and its start offset.
 func (p *page) prev(at int) (v []byte, start int) {
 	if p.large {
 		return p.buf, 0
@@ -101,7 +97,7 @@ func (p *page) prev(at int) (v []byte, start int) {
 	return v, start
 }
 
-// offset is where element i begins. With i = n it is the end.
+// offset returns the offset of element i, or the end offset if i == p.n.
 func (p *page) offset(i int) int {
 	if i <= int(p.n)/2 {
 		at := int(p.lo)
@@ -117,7 +113,6 @@ func (p *page) offset(i int) int {
 	return at
 }
 
-// at returns element i.
 func (p *page) at(i int) []byte {
 	v, _ := p.next(p.offset(i))
 	return v
@@ -132,7 +127,7 @@ func (p *page) insert(i int, v []byte) {
 	p.n++
 }
 
-// replace replaces element i of a packed page that has room.
+// replace replaces element i of a packed page. The new element must fit.
 func (p *page) replace(i int, v []byte) {
 	from := p.offset(i)
 	_, to := p.next(from)
@@ -147,8 +142,7 @@ func (p *page) replace(i int, v []byte) {
 	p.shrink()
 }
 
-// cut removes the elements from index i up to but not including j, and returns how many
-// bytes they took.
+// cut removes the elements in [i, j) and returns their encoded size.
 func (p *page) cut(i, j int) (size int) {
 	from := p.offset(i)
 	to := from
@@ -163,7 +157,7 @@ func (p *page) cut(i, j int) (size int) {
 	return to - from
 }
 
-// cutTail removes the elements from index i on and returns them.
+// cutTail removes and returns the elements from index i.
 func (p *page) cutTail(i int) page {
 	at := p.offset(i)
 	tail := packed(p.buf[at:p.hi], p.n-int32(i))
@@ -177,15 +171,15 @@ func packed(b []byte, n int32) page {
 	return page{buf: bytes.Clone(b), hi: int32(len(b)), n: n}
 }
 
-// join adds the elements of another page. There must be room.
+// join appends the elements of q, which must fit.
 func (p *page) join(q *page) {
 	at := p.open(int(p.hi), q.used())
 	copy(p.buf[at:], q.buf[q.lo:q.hi])
 	p.n += q.n
 }
 
-// open makes size bytes of room at an offset, and returns the new offset. The shorter
-// side moves.
+// open opens a gap of size bytes at offset at by moving the shorter side, and returns the gap's
+// offset.
 func (p *page) open(at, size int) int {
 	left, right := at-int(p.lo), int(p.hi)-at
 	front := left < right || left == 0 && right == 0 && p.lo > 0
@@ -202,7 +196,7 @@ func (p *page) open(at, size int) int {
 	return at
 }
 
-// close removes the bytes between two offsets, and returns the new first offset.
+// close removes the bytes in [from, to) and returns the new value of from.
 func (p *page) close(from, to int) int {
 	size := to - from
 	if from-int(p.lo) < int(p.hi)-to {
@@ -215,13 +209,13 @@ func (p *page) close(from, to int) int {
 	return from
 }
 
-// slide moves the elements so that there are size bytes of room before or after them,
-// into a larger buffer if necessary. It returns by how much the offsets change.
+// slide frees size bytes before or after the elements, reallocating if necessary. It returns the
+// change in their offsets.
 func (p *page) slide(size int, front bool) (by int) {
 	used := p.used()
 	buf, lo := p.buf, 0
 	if free := len(buf) - used - size; free >= 0 {
-		lo = free / 2 // both ends share the rest of the room
+		lo = free / 2 // split the remaining slack between both ends
 		if front {
 			lo += size
 		}
@@ -237,7 +231,7 @@ func (p *page) slide(size int, front bool) (by int) {
 	return by
 }
 
-// room returns a buffer for used bytes, with some to spare if they do not fill a page.
+// newBuf allocates used bytes plus up to more bytes of slack, as far as maxPage allows.
 func room(used, more int) []byte {
 	want := used
 	if used < maxPage {
@@ -247,7 +241,7 @@ func room(used, more int) []byte {
 	return b[:cap(b)]
 }
 
-// shrink gives memory back if most of it is not used any more.
+// shrink reallocates a buffer that is mostly unused.
 func (p *page) shrink() {
 	used := p.used()
 	if len(p.buf) <= 64 || used*4 > len(p.buf) {
@@ -259,7 +253,7 @@ func (p *page) shrink() {
 	p.buf, p.lo, p.hi = buf, int32(lo), int32(lo+used)
 }
 
-// count counts the elements equal to v between two indexes.
+// count returns the number of elements in [i, j) that equal v.
 func (p *page) count(v []byte, i, j int) (n int) {
 	at := p.offset(i)
 	for ; i < j; i++ {
@@ -272,23 +266,22 @@ func (p *page) count(v []byte, i, j int) (n int) {
 	return n
 }
 
-// removal says which elements of a page to remove: those between two indexes that equal
-// v, and at most how many of them. These are the first ones, or if last is set the last
-// ones.
+// removal selects up to limit elements equal to v in [from, to) of a page, starting from the end if
+// last is set.
 type removal struct {
 	v              []byte
 	from, to, most int
 	last           bool
 }
 
-// remove removes elements. The page must have as many as r says, and others.
+// remove applies r. The page must hold at least r.limit matches and at least one other element.
 func (p *page) remove(r removal) {
-	keep := 0 // matches before the ones to remove
+	keep := 0 // matches to skip first
 	if r.last {
 		keep = p.count(r.v, r.from, r.to) - r.most
 	}
 	at := p.offset(r.from)
-	to := at // elements that stay move here
+	to := at // write offset for surviving elements
 	for left := r.most; left > 0; {
 		item, end := p.next(at)
 		if bigcopy.Equal(item, r.v) {
@@ -307,8 +300,7 @@ func (p *page) remove(r removal) {
 	p.shrink()
 }
 
-// find returns the index of the first element to remove, or of the last. There must be
-// one.
+// find returns the index of the first match of r in search order. A match must exist.
 func (p *page) find(r removal) int {
 	if r.last {
 		at := p.offset(r.to)

@@ -3,28 +3,28 @@ package list
 import "slices"
 
 const (
-	// maxKids is how many children an inner node may have. A node with fewer than minKids
-	// is joined with a neighbour if both together have at most joinKids.
+	// maxKids is the maximum fanout. A node with fewer than minKids children is merged with a
+	// sibling if the result has at most joinKids.
 	maxKids           = 64
 	minKids, joinKids = maxKids / 4, maxKids * 3 / 4
 )
 
-// node is a leaf with a page (in == nil), or refers to an inner node. Nodes are in their
-// parent's array. What a node refers to may be changed in place only if the node has its
-// list's epoch. Lists of the same epoch never share an array.
+// node is a leaf (in == nil) or a reference to an inner node, stored inline in its parent's array.
+// Its page or inner node may be modified in place only if epoch equals the list's. Lists with equal
+// epochs never share an array.
 type node struct {
 	in    *inner
 	epoch uint64
-	page  // of a leaf
+	page  // leaves only
 }
 
-// inner is an inner node: two slices of the same length, not empty.
+// inner is an inner node. Its slices are non-empty and have equal length.
 type inner struct {
 	kids   []node
-	counts []int // elements below each child
+	counts []int // elements under each child
 }
 
-// size is the number of elements in and below n.
+// size returns the number of elements in the subtree.
 func (n *node) size() int {
 	if n.in == nil {
 		return int(n.n)
@@ -36,8 +36,8 @@ func (n *node) size() int {
 	return sum
 }
 
-// own makes what n refers to writable. n itself must be writable already: it is the root,
-// or in the array of an owned node.
+// own makes n's page or inner node writable. n itself must already be writable: either the root or
+// a child of an owned node.
 func (l *List) own(n *node) {
 	if n.epoch == l.epoch {
 		return
@@ -53,9 +53,8 @@ func (l *List) own(n *node) {
 	}
 }
 
-// child returns the child that has element i, and the element's index there. An index
-// between two children is the start of the second one, or if left is set the end of the
-// first.
+// child returns the child that holds element i and the index within it. An index on a boundary maps
+// to the start of the right child, or to the end of the left child if left is set.
 func (in *inner) child(i, size int, left bool) (k, at int) {
 	if i > size/2 { // search from the nearer end
 		k = len(in.counts) - 1
@@ -73,8 +72,7 @@ func (in *inner) child(i, size int, left bool) (k, at int) {
 	return k, i
 }
 
-// leaf returns the leaf that has element i, and the element's index there. left is as for
-// child.
+// leaf returns the leaf that holds element i and the index within it. See child for left.
 func (l *List) leaf(i int, left bool) (n *node, at int) {
 	n, size := &l.root, l.n
 	for n.in != nil {
@@ -102,7 +100,7 @@ func (l *List) edit(i int, left bool, change int) (n *node, at int) {
 	return n, i
 }
 
-// place adds an element before element i if its leaf is full: it makes a new leaf.
+// place inserts v before element i when the leaf is full, splitting nodes as needed.
 func (l *List) place(i int, v []byte) {
 	l.own(&l.root)
 	more := l.placeBelow(&l.root, i, l.n, v)
@@ -114,8 +112,7 @@ func (l *List) place(i int, v []byte) {
 	l.n++
 }
 
-// placeBelow does this below an owned node of this size. It returns the nodes that must
-// come after it.
+// placeBelow inserts v into an owned subtree of the given size and returns any new right siblings.
 func (l *List) placeBelow(n *node, i, size int, v []byte) (more []node) {
 	if n.in == nil {
 		return l.placeInLeaf(n, i, v)
@@ -160,8 +157,8 @@ func (l *List) placeInLeaf(n *node, i int, v []byte) (more []node) {
 	return []node{tail}
 }
 
-// adopt adds nodes after child k of an owned node. If the node gets too large, it returns
-// what had to be split off.
+// adopt inserts nodes after child k of an owned node. If the node overflows, it splits and returns
+// the new sibling.
 func (l *List) adopt(n *node, k int, more []node) []node {
 	if len(more) == 0 {
 		return nil
@@ -176,7 +173,7 @@ func (l *List) adopt(n *node, k int, more []node) []node {
 	if len(in.kids) <= maxKids {
 		return nil
 	}
-	// At either end of the list the full part stays full, so that pushes fill the nodes.
+	// Split unevenly at either end of the list, so that pushes produce full nodes.
 	at := len(in.kids) / 2
 	switch k + 1 + len(more) {
 	case len(in.kids):
@@ -190,8 +187,8 @@ func (l *List) adopt(n *node, k int, more []node) []node {
 	return []node{right}
 }
 
-// cutBelow removes the elements from index from up to but not including to, below an
-// owned node of this size. Some elements must remain.
+// cutBelow removes the elements in [from, to) from an owned subtree of the given size. The subtree
+// must not become empty.
 func (l *List) cutBelow(n *node, from, to, size int) {
 	if n.in == nil {
 		l.bytes -= n.cut(from, to)
@@ -199,7 +196,7 @@ func (l *List) cutBelow(n *node, from, to, size int) {
 	}
 	in := n.in
 	k, at := in.child(from, size, false)
-	first, gone := k, k // children that are removed completely
+	first, gone := k, k // range of children removed entirely
 	for left := to - from; left > 0; k++ {
 		here := min(in.counts[k]-at, left)
 		if left -= here; here == in.counts[k] {
@@ -222,7 +219,7 @@ func (l *List) cutBelow(n *node, from, to, size int) {
 	l.mend(in, first-1)
 }
 
-// mend joins child k of an owned node with a neighbour if one of them is small.
+// mergeSmall merges child k of an owned node with a sibling if either is underfull.
 func (l *List) mend(in *inner, k int) {
 	for _, left := range [2]int{k, k - 1} {
 		if left >= 0 && left+1 < len(in.kids) && in.kids[left].joins(&in.kids[left+1]) {
@@ -231,7 +228,7 @@ func (l *List) mend(in *inner, k int) {
 	}
 }
 
-// joins says whether two neighbours should be one node.
+// shouldJoin reports whether the siblings n and m should be merged.
 func (n *node) joins(m *node) bool {
 	if n.in != nil {
 		a, b := len(n.in.kids), len(m.in.kids)
@@ -241,7 +238,7 @@ func (n *node) joins(m *node) bool {
 	return !n.large && !m.large && min(a, b) < minPage && a+b <= joinPage
 }
 
-// join joins child k with the next one.
+// join merges child k+1 into child k.
 func (l *List) join(in *inner, k int) {
 	a, b := &in.kids[k], &in.kids[k+1]
 	l.own(a)
@@ -258,8 +255,7 @@ func (l *List) join(in *inner, k int) {
 	in.counts = slices.Delete(in.counts, k+1, k+2)
 }
 
-// settle joins the leaf that has element i, and the nodes above it, with their neighbours
-// where they are small.
+// rebalance merges underfull nodes on the path to element i.
 func (l *List) settle(i int) {
 	l.own(&l.root)
 	l.settleBelow(&l.root, i, l.n)
@@ -277,14 +273,14 @@ func (l *List) settleBelow(n *node, i, size int) {
 	l.mend(n.in, k)
 }
 
-// lower removes roots with a single child.
+// collapseRoot removes roots that have a single child.
 func (l *List) lower() {
 	for l.root.in != nil && len(l.root.in.kids) == 1 {
 		l.root = l.root.in.kids[0]
 	}
 }
 
-// forget subtracts all elements in and below n from the list's totals.
+// unaccount subtracts the subtree's elements from the list's size totals.
 func (l *List) forget(n *node) {
 	if n.in == nil {
 		l.bytes -= n.used()
@@ -298,7 +294,7 @@ func (l *List) forget(n *node) {
 	}
 }
 
-// ascend calls fn for the elements from index i on, until fn returns false.
+// ascend calls fn for each element starting at index i, until fn returns false.
 func (n *node) ascend(i, size int, fn func(v []byte) bool) bool {
 	if n.in == nil {
 		at := n.offset(i)
@@ -320,8 +316,7 @@ func (n *node) ascend(i, size int, fn func(v []byte) bool) bool {
 	return true
 }
 
-// descend calls fn for the elements before index i, the nearest first, until fn returns
-// false.
+// descend calls fn for the elements before index i in reverse order, until fn returns false.
 func (n *node) descend(i, size int, fn func(v []byte) bool) bool {
 	if n.in == nil {
 		at := n.offset(i)
@@ -345,16 +340,16 @@ func (n *node) descend(i, size int, fn func(v []byte) bool) bool {
 	return true
 }
 
-// removeIn removes elements from the leaf that has element i, and returns how many.
+// removeIn applies r to the leaf that holds element i and returns the number of elements removed.
 func (l *List) removeIn(i int, r removal) (removed int) {
 	n, at := l.leaf(i, false)
-	start := i - at // of the leaf
+	start := i - at // index of the leaf's first element
 	r.most = min(r.most, n.count(r.v, r.from, r.to))
 	switch r.most {
 	case 0:
 	case int(n.n):
 		l.Delete(start, start+r.most)
-	case 1: // so the elements before it need not be written
+	case 1: // Delete moves only the shorter side
 		at := start + n.find(r)
 		l.Delete(at, at+1)
 	default:

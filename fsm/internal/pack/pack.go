@@ -1,6 +1,5 @@
-// Package pack is a sequence of byte strings in one piece of memory, for small
-// collections: each item is its length and its bytes. To find an item one has to pass all
-// items before it, so a sequence should be short. It does not know what the items mean.
+// Package pack implements a compact sequence of length-prefixed byte strings for small collections.
+// Searches are linear, so sequences should be short.
 package pack
 
 import (
@@ -11,31 +10,28 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// Seq is such a sequence. nil is an empty one. The slices that its methods return point
-// into it and are valid until the next change. Like append, methods that change a Seq
-// return the result and may reuse the receiver's memory.
+// Seq is a sequence of items; nil is empty. Returned slices alias the Seq and are valid until the
+// next write. Like append, mutating methods return the result and may reuse the receiver's array.
 type Seq []byte
 
-// Most is how many bytes a collection may keep in one Seq, and MostMembers how many
-// members (or fields with their values), whatever its configured limits are. Each change
-// searches the members one by one and moves the bytes after the change. At these bounds
-// that takes 0.1 to 0.2 ms.
+// MaxBytes and MaxMembers cap a collection's Seq regardless of its configured limits. A hash field
+// and its value count as one member. Every write is linear and takes 0.1 to 0.2 ms at these limits.
 const (
 	Most        = 1 << 20
 	MostMembers = 1 << 13
 )
 
-// Next returns the item at an offset, and the offset of the next one. The first item is
-// at offset 0. At offset len(s) there is none.
+// Next returns the item at offset at and the offset of the next item. Offsets run from 0 to len(s),
+// exclusive.
 func (s Seq) Next(at int) (item []byte, next int) {
-	if size := s[at]; size < 0x80 { // nearly all
+	if size := s[at]; size < 0x80 { // fast path
 		next = at + 1 + int(size)
 		return s[at+1 : next], next
 	}
 	return s.long(at)
 }
 
-// long is Next for an item whose length has more than one byte.
+// long is Next for an item with a multi-byte length.
 func (s Seq) long(at int) (item []byte, next int) {
 	size, n := binary.Uvarint(s[at:])
 	from := at + n
@@ -66,11 +62,11 @@ func (s Seq) Splice(from, to int, items ...[]byte) Seq {
 	return s[:from+size+tail]
 }
 
-// Find returns the offset of the first item that equals want, and the offset after it. It
-// compares only every stride-th item: with 1, all.
+// Find returns the start and end offsets of the first item that equals want. It examines only every
+// stride-th item.
 func (s Seq) Find(want []byte, stride int) (at, next int, ok bool) {
-	// Items of one length often begin alike, so the last bytes are compared first. That
-	// saves a call for each item, which would take most of the time.
+	// Items of equal length often share a prefix, so compare the last word first. This avoids a
+	// call per item, which would dominate.
 	const word = 8
 	if len(want) < word || len(want) >= 0x80 {
 		return s.find(want, stride)
@@ -91,7 +87,7 @@ func (s Seq) Find(want []byte, stride int) (at, next int, ok bool) {
 	return 0, 0, false
 }
 
-// find is Find for an item that is shorter than a word, or long.
+// find is the general case of Find.
 func (s Seq) find(want []byte, stride int) (at, next int, ok bool) {
 	for skip := 0; at < len(s); skip-- {
 		item, next := s.Next(at)
@@ -106,7 +102,7 @@ func (s Seq) find(want []byte, stride int) (at, next int, ok bool) {
 	return 0, 0, false
 }
 
-// Size is how many bytes an item of n bytes takes.
+// Size returns the encoded size of an n-byte item.
 func Size(n int) int {
 	size := n + 1
 	for ; n >= 0x80; n >>= 7 {
@@ -115,8 +111,7 @@ func Size(n int) int {
 	return size
 }
 
-// Count returns the number of items in bytes from anywhere. ok is false if they are not a
-// sequence.
+// Count validates an untrusted Seq and returns its number of items.
 func (s Seq) Count() (items int, ok bool) {
 	for at := 0; at < len(s); items++ {
 		size, n := binary.Uvarint(s[at:])
@@ -128,10 +123,9 @@ func (s Seq) Count() (items int, ok bool) {
 	return items, true
 }
 
-// Distinct reports whether every stride-th item differs from the others. The sequence must be valid,
-// and have n such items.
+// Distinct reports whether every stride-th item is unique. s must be valid and have n such items.
 func (s Seq) Distinct(n, stride int, hash func([]byte) uint64) bool {
-	const few = 8 // up to here, comparing all pairs is faster than hashing
+	const few = 8 // pairwise comparison beats hashing up to this size
 	if n <= few {
 		return s.distinctPairs(stride)
 	}
@@ -166,7 +160,7 @@ func (s Seq) distinctPairs(stride int) bool {
 	return true
 }
 
-// skip returns the offset that is n items after an offset.
+// skip returns the offset n items after at.
 func (s Seq) skip(at, n int) int {
 	for range n {
 		_, at = s.Next(at)

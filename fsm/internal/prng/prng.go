@@ -1,6 +1,5 @@
-// Package prng is the only source of random numbers in replicated state: a small
-// generator that gives every replica the same numbers from the same seed. It is not for
-// cryptography.
+// Package prng is the only source of randomness for replicated state. The same seed yields the same
+// sequence on every replica. It is not cryptographically secure.
 package prng
 
 import (
@@ -8,8 +7,8 @@ import (
 	"slices"
 )
 
-// Source is xoshiro256** (Blackman and Vigna, 2018). SplitMix64 makes its state from the
-// seed, as the authors advise. The zero value cannot be used.
+// Source is a xoshiro256** generator (Blackman and Vigna, 2018), seeded with SplitMix64 as the
+// authors recommend. The zero value is not usable.
 type Source struct{ s [4]uint64 }
 
 // New returns a generator for a seed; equal seeds give equal sequences.
@@ -39,9 +38,8 @@ func (r *Source) Uint64() uint64 {
 	return result
 }
 
-// Below returns a number from 0 to n-1, each with the same probability. n must not be 0.
-// It uses Lemire's method (2019), which discards the few products that would make some
-// numbers likelier.
+// Below returns a uniform value in [0, n) using Lemire's rejection method (2019). n must be
+// positive.
 func (r *Source) Below(n uint64) uint64 {
 	hi, lo := bits.Mul64(r.Uint64(), n)
 	if lo < n {
@@ -52,11 +50,11 @@ func (r *Source) Below(n uint64) uint64 {
 	return hi
 }
 
-// Distinct returns k different numbers from 0 to n-1 in ascending order. Every choice is
-// equally likely. k must not exceed n.
+// Distinct returns a uniform sample of k distinct values from [0, n) in ascending order. k must not
+// exceed n.
 func (r *Source) Distinct(k, n int) []int {
 	picked := make([]int, 0, max(k, 0))
-	if 2*k > n { // more than half: pick those to leave out
+	if 2*k > n { // sample the complement instead
 		out := r.Distinct(n-k, n)
 		for i := range n {
 			if len(out) > 0 && out[0] == i {
@@ -67,7 +65,7 @@ func (r *Source) Distinct(k, n int) []int {
 		}
 		return picked
 	}
-	for len(picked) < k { // stops at the k-th different one
+	for len(picked) < k { // redraw duplicates
 		for range k - len(picked) {
 			picked = append(picked, int(r.Below(uint64(n))))
 		}

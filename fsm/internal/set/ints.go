@@ -5,8 +5,8 @@ import (
 	"math"
 )
 
-// ints is a row of different integers in ascending order, in little-endian form. All have
-// the same width: what the widest integer so far has needed.
+// ints is a sorted array of distinct little-endian integers, like Redis's intset. The width is the
+// largest that any member has needed so far.
 type ints struct {
 	row   []byte
 	width uint8 // 2, 4 or 8 bytes
@@ -37,7 +37,7 @@ func (s ints) put(i int, n int64) {
 	}
 }
 
-// search returns the index of an integer, or the index where it belongs.
+// search returns the index of n, or its insertion point.
 func (s ints) search(n int64) (i int, ok bool) {
 	lo, hi := 0, s.len()
 	for lo < hi {
@@ -51,8 +51,7 @@ func (s ints) search(n int64) (i int, ok bool) {
 	return lo, lo < s.len() && s.at(lo) == n
 }
 
-// add returns the row with an integer added, and whether it is new. Like append, it may
-// reuse the receiver's memory.
+// add inserts n and reports whether it is new. Like append, it may reuse the receiver's array.
 func (s ints) add(n int64) (ints, bool) {
 	i, ok := s.search(n)
 	if ok {
@@ -68,7 +67,7 @@ func (s ints) add(n int64) (ints, bool) {
 	return s, true
 }
 
-// remove is the opposite of add.
+// remove deletes n and reports whether it was present.
 func (s ints) remove(n int64) (ints, bool) {
 	i, ok := s.search(n)
 	if ok {
@@ -78,7 +77,7 @@ func (s ints) remove(n int64) (ints, bool) {
 	return s, ok
 }
 
-// widen returns the same integers, each in width bytes.
+// widen re-encodes the integers with a larger width.
 func (s ints) widen(width uint8) ints {
 	wide := ints{row: make([]byte, s.len()*int(width), (s.len()+1)*int(width)), width: width}
 	for i := range s.len() {
@@ -87,7 +86,7 @@ func (s ints) widen(width uint8) ints {
 	return wide
 }
 
-// sound says whether a row from anywhere is valid.
+// valid reports whether an untrusted array is well formed.
 func (s ints) sound() bool {
 	if s.width != 2 && s.width != 4 && s.width != 8 || len(s.row)%int(s.width) != 0 {
 		return false
@@ -110,5 +109,5 @@ func widthOf(n int64) uint8 {
 	return 8
 }
 
-// longestInt is the length of the longest integer's text.
+// maxIntLen is the length of the longest formatted int64.
 const longestInt = 20

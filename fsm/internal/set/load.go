@@ -9,10 +9,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/pack"
 )
 
-// Parts calls fn with the pieces of the snapshot form, until fn returns an error, which
-// Parts returns. The first piece is the set's form, for a row of integers followed by its
-// width. Then come the members: one piece for each member of a large set, and a single
-// piece for all members of another one.
+// Parts calls fn with each part of the snapshot encoding and stops at the first error. The first
+// part is the form, followed by the width for an intset. A large set then has one part per member;
+// a small set has a single part.
 func (s *Set) Parts(fn func(part []byte) error) error {
 	head := []byte{s.form}
 	if s.form == formInts {
@@ -28,7 +27,7 @@ func (s *Set) Parts(fn func(part []byte) error) error {
 	var part pack.Seq
 	s.Each(func(member []byte) bool {
 		if err == nil {
-			part = part[:0].Append(member) // so an empty member is not an empty piece
+			part = part[:0].Append(member) // length prefix, so that the part is never empty
 			err = fn(part)
 		}
 		return err == nil
@@ -36,7 +35,7 @@ func (s *Set) Parts(fn func(part []byte) error) error {
 	return err
 }
 
-// Loader makes a set from the pieces of Parts. They may come from anywhere.
+// Loader rebuilds a set from the output of Parts. It validates its input.
 type Loader struct {
 	parser
 	s *Set
@@ -45,7 +44,7 @@ type Loader struct {
 // NewLoader returns a Loader.
 func NewLoader(kit *dict.Kit) *Loader { return &Loader{parser{hasher: kit.Hasher}, New(kit)} }
 
-// Add takes the next piece. It does not keep it.
+// Add consumes the next part without retaining it.
 func (l *Loader) Add(part []byte) error {
 	s, first := l.s, l.form == 0
 	member, err := l.parse(part)
@@ -74,8 +73,8 @@ func (l *Loader) Done() (*Set, error) {
 	return l.s, nil
 }
 
-// load is put for new members that usually come in the table's own order. They do not if
-// the cluster has a new hash.
+// load adds a member to a large set. Members arrive in table order unless the cluster's hash key
+// has changed.
 func (s *Set) load(member []byte) error {
 	c, pos := &s.kit.Cursor, s.kit.Position(member)
 	if !c.SeekEnd(s.large, pos, member) && c.Seek(s.large, pos, member, nil) {
@@ -86,7 +85,7 @@ func (s *Set) load(member []byte) error {
 	return nil
 }
 
-// Validator runs a Loader's checks on one set after another, without building them.
+// Validator applies a Loader's checks to a series of sets without building them.
 type Validator struct {
 	parser
 	seen dict.Duplicates
@@ -95,7 +94,7 @@ type Validator struct {
 // NewValidator returns a Validator.
 func NewValidator(hasher dict.Hasher) *Validator { return &Validator{parser: parser{hasher: hasher}} }
 
-// Add checks the next piece.
+// Add checks the next part.
 func (v *Validator) Add(part []byte) error {
 	isMember := v.form == formLarge
 	member, err := v.parse(part)
@@ -105,7 +104,7 @@ func (v *Validator) Add(part []byte) error {
 	return err
 }
 
-// Done ends a set.
+// Done finishes the current set and resets v.
 func (v *Validator) Done() error {
 	err := v.finish()
 	v.parser = parser{hasher: v.hasher}
@@ -117,14 +116,14 @@ func (v *Validator) Done() error {
 
 var errTwice = errors.New("set with the same member twice")
 
-// parser decodes and checks the pieces of one set.
+// parser decodes and validates the parts of one set.
 type parser struct {
 	hasher      dict.Hasher
-	form, width uint8 // 0 before the first piece
+	form, width uint8 // 0 before the first part
 	members     int
 }
 
-// parse checks the next piece. If that is a member of a large set, it returns the member.
+// parse validates the next part. For a large set it returns the decoded member.
 func (p *parser) parse(part pack.Seq) (member []byte, err error) {
 	switch {
 	case p.form == 0:

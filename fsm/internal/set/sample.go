@@ -2,10 +2,10 @@ package set
 
 import "github.com/raftkv/raftkv/fsm/internal/dict"
 
-// Sample calls fn with n different members, picked at random, in the set's order. The set
-// must have at least n. below returns random numbers from 0 to n-1, each equally likely.
+// Sample calls fn for n distinct random members, in set order. n must not exceed Len. below(k) must
+// return a uniform value in [0, k).
 func (s *Set) Sample(n int, below func(n uint64) uint64, fn func(member []byte)) {
-	const walk = 3 // a walk through all members is not worth it to pick fewer than one in this many
+	const walk = 3 // a full scan pays off only when picking more than one in this many
 	if n*walk <= s.Len() {
 		ranks(s.Len(), n, below).Ascend(0, func(rank uint64, _ dict.Record[dict.None]) bool {
 			fn(s.At(int(rank)))
@@ -24,8 +24,8 @@ func (s *Set) Sample(n int, below func(n uint64) uint64, fn func(member []byte))
 	})
 }
 
-// ranks picks n of the numbers 0 to of-1. Every choice is equally likely. The numbers are
-// the positions in the table. It is Floyd's algorithm (Bentley, 1987).
+// sampleRanks picks n distinct values uniformly from [0, total) with Floyd's algorithm (Bentley,
+// 1987). It returns them as the positions of a table.
 func ranks(of, n int, below func(uint64) uint64) *dict.Table[dict.None] {
 	picked := dict.New[dict.None]()
 	var c dict.Cursor[dict.None]

@@ -1,9 +1,7 @@
-// Package set is the value of a Redis set. It has three forms: integers in one sorted
-// row, like Redis's intset; a few members of any kind in one piece of memory, in the
-// order in which they were added; and a table, in the order of the members' hashes. The
-// form follows from the set's history, so it is part of the state: snapshots keep it, and
-// the order of members is the same on all replicas. It knows no keys, no commands and no
-// replies.
+// Package set implements the Redis set type. It has three forms: a sorted integer array like
+// Redis's intset, a packed sequence in insertion order, and a table in hash order. The form depends
+// on history, so it is replicated state: snapshots preserve it, and all replicas order members
+// alike. The package knows nothing about keys or commands.
 package set
 
 import (
@@ -15,40 +13,38 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// Limits say up to what size a set keeps a form. They are checked when it grows.
+// Limits bound the small forms. They are checked when a set grows.
 type Limits struct {
-	// Ints is how many members a set of integers may have: set-max-intset-entries.
+	// Ints is the maximum size of an intset (set-max-intset-entries).
 	Ints int
-	// Entries is how many members may be in one piece of memory, and Value how many bytes
-	// each may have.
+	// Entries and Value limit the member count and member length of a packed set.
 	Entries, Value int
 }
 
-// The forms of a set, which are part of the snapshot's format.
+// Set forms. The values are stored in snapshots.
 const (
 	formInts   = 1
 	formPacked = 2
 	formLarge  = 3
 )
 
-// Set is the value of a Redis set. The slices that its methods return are valid until the
-// next call.
+// Set is a Redis set. Slices returned by its methods are valid until the next call.
 type Set struct {
 	kit    *dict.Kit
 	form   uint8
-	width  uint8                  // of the row of integers
-	n      int                    // members of a packed set
-	bytes  int                    // of a large set: what its records take
-	memory []byte                 // a row of integers, or a pack.Seq of members
+	width  uint8                  // integer width of an intset
+	n      int                    // member count of a packed set
+	bytes  int                    // memory of the records of a large set
+	memory []byte                 // the intset array or the pack.Seq
 	large  *dict.Table[dict.None] // nil unless the set is large
 }
 
-// New returns an empty set. It has the form for integers.
+// New returns an empty intset.
 func New(kit *dict.Kit) *Set { return &Set{kit: kit, form: formInts, width: 2} }
 
 func (s *Set) ints() ints { return ints{s.memory, s.width} }
 
-// Len is the number of members.
+// Len returns the number of members.
 func (s *Set) Len() int {
 	switch s.form {
 	case formInts:
@@ -59,10 +55,10 @@ func (s *Set) Len() int {
 	return s.large.Len()
 }
 
-// Ints says whether the set is a sorted row of integers.
+// Ints reports whether the set is an intset.
 func (s *Set) Ints() bool { return s.form == formInts }
 
-// Small reports whether the set is in one piece of memory.
+// Small reports whether the set is an intset or packed.
 func (s *Set) Small() bool { return s.form != formLarge }
 
 // Size estimates the set's memory in bytes. It is the same on every replica.
@@ -71,11 +67,10 @@ func (s *Set) Size() int {
 	return self + len(s.memory) + s.bytes
 }
 
-// Lies returns where members are searched: the table of a large set, or the piece of
-// memory of a small one.
+// Storage returns the table of a large set or the bytes of a small set, for prefetching.
 func (s *Set) Lies() (large *dict.Table[dict.None], small []byte) { return s.large, s.memory }
 
-// Has says whether the set has a member.
+// Has reports whether the set contains member.
 func (s *Set) Has(member []byte) (ok bool) {
 	switch s.form {
 	case formInts:
@@ -91,7 +86,7 @@ func (s *Set) Has(member []byte) (ok bool) {
 	return ok
 }
 
-// Add adds a member and says whether it is new. member must not point into the set.
+// Add adds member and reports whether it is new. member must not alias the set.
 func (s *Set) Add(member []byte, limits Limits) (added bool) {
 	switch s.form {
 	case formInts:
@@ -129,8 +124,7 @@ func (s *Set) addToPacked(member []byte, limits Limits) (added bool) {
 	return true
 }
 
-// mostInts is how many integers a row may have, whatever the limit is: adding one moves
-// all after it.
+// maxInts caps an intset regardless of its configured limit, because inserts are linear.
 const mostInts = 1 << 16
 
 // put adds a member to a large set.
@@ -144,17 +138,17 @@ func (s *Set) put(member []byte) (added bool) {
 	return true
 }
 
-// cost is the memory that a member of a large set takes.
+// cost returns the memory used by a member of a large set.
 func cost(member int) int { return member + dict.RecordCost(member, 0) }
 
-// Mix turns a set of integers, even an empty one, into a set for members of any kind.
+// Mix converts an intset, even an empty one, to a form that accepts any member.
 func (s *Set) Mix(limits Limits) {
 	if s.form == formInts {
 		s.leaveInts(limits)
 	}
 }
 
-// leaveInts gives a set of integers another form.
+// leaveInts converts an intset to the packed or large form.
 func (s *Set) leaveInts(limits Limits) {
 	row := s.ints()
 	s.memory, s.width, s.form = nil, 0, formPacked
@@ -167,7 +161,7 @@ func (s *Set) leaveInts(limits Limits) {
 	}
 }
 
-// enlarge makes a packed set large.
+// enlarge converts a packed set to the large form.
 func (s *Set) enlarge() {
 	members := pack.Seq(s.memory)
 	s.form, s.large, s.memory, s.n = formLarge, dict.New[dict.None](), nil, 0
@@ -178,7 +172,7 @@ func (s *Set) enlarge() {
 	}
 }
 
-// Enlarging is how much the set's Size can grow when it changes its form.
+// ConversionGrowth bounds the increase in Size from changing form.
 func (s *Set) Enlarging() int {
 	switch s.form {
 	case formInts:
@@ -189,7 +183,7 @@ func (s *Set) Enlarging() int {
 	return 0
 }
 
-// Delete removes a member and says whether the set had it. The form stays.
+// Delete removes member and reports whether it was present. The form does not change.
 func (s *Set) Delete(member []byte) (ok bool) {
 	switch s.form {
 	case formInts:
@@ -239,10 +233,9 @@ func (s *Set) Each(fn func(member []byte) bool) {
 	}
 }
 
-// Scan calls fn for about count members from a cursor on, and returns the next cursor, 0
-// at the end. If the set is not large, it shows all members, as Redis does for an intset.
-// A cursor means the same on every node. Members that stay in the set during the whole
-// scan are seen.
+// Scan calls fn for about count members starting at cursor and returns the next cursor, or 0 when
+// done. A small set is returned in one call, as in Redis. Cursors are valid on every node. A member
+// that exists throughout the scan is always returned.
 func (s *Set) Scan(cursor uint64, count int, fn func(member []byte)) (next uint64) {
 	if s.form != formLarge {
 		s.Each(func(member []byte) bool {
@@ -264,9 +257,7 @@ func (s *Set) Scan(cursor uint64, count int, fn func(member []byte)) (next uint6
 	return next
 }
 
-// At returns the member of a rank in the set's order. Ranks count from 0, and the set
-// must have this one. With a random rank, every member is equally likely. It takes O(log
-// n) at most.
+// At returns the member with the given zero-based rank, which must be in range.
 func (s *Set) At(rank int) (member []byte) {
 	switch s.form {
 	case formInts:
@@ -281,11 +272,11 @@ func (s *Set) At(rank int) (member []byte) {
 	return r.Key
 }
 
-// Clear removes all members, at once.
+// Clear removes all members in constant time.
 func (s *Set) Clear() { *s = *New(s.kit) }
 
-// Clone returns an equal set that may be changed without affecting the receiver. The
-// receiver must not be changed any more. Of a large set nothing is copied.
+// Clone returns a writable copy. s must not be modified afterwards. A large set is cloned in
+// constant time.
 func (s *Set) Clone() *Set {
 	c := *s
 	if s.form == formLarge {
@@ -296,7 +287,7 @@ func (s *Set) Clone() *Set {
 	return &c
 }
 
-// Track has all changes from now on noted in a log that is on.
+// Track records all further changes in log, which must be active.
 func (s *Set) Track(log *dict.Log) {
 	before := *s
 	before.memory = log.Copy(s.memory)

@@ -6,18 +6,18 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
 
-// Node is a run of entries that Redis would store in one piece of memory.
+// Node is a run of entries that Redis would store in one listpack.
 type Node struct {
-	First ID       // of the entry that it began with, even if that was deleted
-	Last  ID       // of the entry that came last
-	Total int      // how many entries it ever had
-	Size  int      // bytes of Redis's listpack, without its two counts of entries
-	Names [][]byte // of the fields of the entry that it began with
-	// Entries are the entries that exist. Only EachNode sets them.
+	First ID       // ID of the first entry added, even if since deleted
+	Last  ID       // ID of the last entry added
+	Total int      // entries ever added
+	Size  int      // size of Redis's listpack, excluding the live and deleted counts
+	Names [][]byte // field names of the first entry
+	// Entries are the live entries. Only EachNode sets them.
 	Entries []Entry
 }
 
-// EachNode calls fn for every node, in order. A node is valid during the call.
+// EachNode calls fn for every node in order. The Node is valid only during the call.
 func (s *Stream) EachNode(fn func(Node)) {
 	at := 0
 	var entries []Entry
@@ -46,7 +46,7 @@ func (s *Stream) EachNode(fn func(Node)) {
 	}
 }
 
-// FilledNodes is how many nodes have an entry that exists.
+// FilledNodes returns the number of nodes that have live entries.
 func (s *Stream) FilledNodes() int {
 	n := min(s.tail.live, 1)
 	s.nodes.AscendAt(0, func(pos uint64, r dict.Record[dict.None]) bool {
@@ -56,8 +56,7 @@ func (s *Stream) FilledNodes() int {
 	return n
 }
 
-// Builder makes a stream from nodes and their entries. They may come from anywhere: it
-// refuses invalid ones.
+// Builder constructs a stream from nodes and their entries. It validates its input.
 type Builder struct {
 	s     *Stream
 	order nodeOrder
@@ -66,7 +65,7 @@ type Builder struct {
 // NewBuilder returns a Builder.
 func NewBuilder(kit *dict.Kit) *Builder { return &Builder{s: New(kit)} }
 
-// Node begins a node. Its entries come next. n is not kept.
+// Node starts a node, whose entries must follow. n is not retained.
 func (b *Builder) Node(n Node) error {
 	next := node{first: n.First, last: n.Last, total: n.Total, size: n.Size, n: len(n.Names)}
 	for _, name := range n.Names {
@@ -79,7 +78,7 @@ func (b *Builder) Node(n Node) error {
 	return nil
 }
 
-// Entry adds an entry. pairs are fields and values in turn, and are not kept.
+// Entry adds an entry. pairs holds alternating fields and values and is not retained.
 func (b *Builder) Entry(id ID, pairs [][]byte) error {
 	if len(pairs) == 0 || len(pairs)%2 != 0 {
 		return errors.New("an entry of a stream without fields")
@@ -91,8 +90,8 @@ func (b *Builder) Entry(id ID, pairs [][]byte) error {
 	return nil
 }
 
-// Done returns the stream. It gets this last ID, this highest deleted ID, and this count
-// of entries ever added.
+// Done sets the last ID, the highest deleted ID and the count of entries ever added, and returns
+// the stream.
 func (b *Builder) Done(last, maxDeleted ID, added uint64) (*Stream, error) {
 	s := b.s
 	s.last, s.maxDeleted, s.added = last, maxDeleted, added
@@ -104,13 +103,13 @@ func (b *Builder) Done(last, maxDeleted ID, added uint64) (*Stream, error) {
 
 var errAboveLast = errors.New("entries of a stream above its last ID")
 
-// nodeOrder checks a sequence of nodes and their entries.
+// nodeOrder validates the order of nodes and entries.
 type nodeOrder struct {
-	node  node // the current one; n is 0 before the first
-	live  int  // its entries so far
-	entry ID   // the latest entry
-	// repeated is set if the current node has the same first ID as the one before it. Only the
-	// last node can: see Stream.DropSuperseded.
+	node  node // current node; n is 0 before the first
+	live  int  // entries seen in the current node
+	entry ID   // most recent entry
+	// repeated is set if the current node has the same first ID as its predecessor, which is
+	// allowed only for the last node (see Stream.DropSuperseded).
 	repeated bool
 }
 
@@ -122,7 +121,7 @@ func (o *nodeOrder) nextNode(n node) error {
 		if o.repeated || n.first.Less(o.node.first) || !o.entry.Less(n.first) {
 			return errors.New("nodes of a stream out of order")
 		}
-		o.repeated = n.first == o.node.first // the earlier node has no entries, or they would not be below n
+		o.repeated = n.first == o.node.first // the checks above imply that the predecessor is empty
 	}
 	o.node, o.live = n, 0
 	return nil
@@ -139,14 +138,14 @@ func (o *nodeOrder) nextEntry(id ID) error {
 	return nil
 }
 
-// beginNode makes n, which has no entries yet, the last node.
+// beginNode appends the empty node n.
 func (s *Stream) beginNode(n node) {
 	s.closeTail()
 	s.tail = n
 	s.bytes += n.recordCost()
 }
 
-// putEntry adds an entry to the last node. Its ID must be the highest, and its data valid.
+// putEntry adds an entry to the last node. id must be the highest ID and data must be valid.
 func (s *Stream) putEntry(id ID, data []byte) {
 	var buf [maxKey]byte
 	key := id.key(&buf)

@@ -7,20 +7,20 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
 
-// Editor changes a group.
+// Editor modifies a consumer group.
 type Editor struct {
 	*Group
 	s *Stream
 }
 
-// Edit returns the Editor of a group.
+// Edit returns an Editor for the named group.
 func (s *Stream) Edit(name []byte) (e Editor, ok bool) {
 	g, ok := s.Group(name)
 	if !ok {
 		return e, false
 	}
 	s.share()
-	if g.epoch != s.epoch { // a clone of the stream shares it
+	if g.epoch != s.epoch { // shared with a clone
 		own := *g
 		own.epoch = s.epoch
 		own.consumers, own.names, own.pending = g.consumers.Fork(), g.names.Fork(), g.pending.Fork()
@@ -38,7 +38,7 @@ func (e Editor) grow(n int) {
 // SetLast sets Last and Read.
 func (e Editor) SetLast(id ID, read int64) { e.last, e.read = id, read }
 
-// Raise sets Last if the ID is above it. Read stays.
+// Raise advances Last to id if id is higher, and reports whether it did. Read is unchanged.
 func (e Editor) Raise(id ID) bool {
 	if !e.last.Less(id) {
 		return false
@@ -47,8 +47,8 @@ func (e Editor) Raise(id ID) bool {
 	return true
 }
 
-// Deliver notes that the group delivers an entry. If it is above Last, it becomes Last,
-// and Read goes up. Source: redis/src/t_stream.c:streamReplyWithRange (7.0).
+// Deliver records the delivery of an entry. An ID above Last advances Last and Read. Source:
+// redis/src/t_stream.c:streamReplyWithRange (7.0).
 func (e Editor) Deliver(id ID) {
 	if !e.last.Less(id) {
 		return
@@ -61,7 +61,7 @@ func (e Editor) Deliver(id ID) {
 	e.last = id
 }
 
-// Own returns a consumer of the group for changing it.
+// Own returns a writable version of c.
 func (e Editor) Own(c *Consumer) *Consumer {
 	if c.epoch == e.s.epoch {
 		return c
@@ -72,7 +72,7 @@ func (e Editor) Own(c *Consumer) *Consumer {
 	return &own
 }
 
-// Create makes a consumer that was last seen now. It must not exist yet.
+// Create adds a consumer with seen time now. The name must be unused.
 func (e Editor) Create(name []byte, now int64) *Consumer {
 	e.numbered++
 	c := &Consumer{
@@ -87,7 +87,7 @@ func (e Editor) Create(name []byte, now int64) *Consumer {
 	return c
 }
 
-// consumerCost is the memory that a consumer takes.
+// consumerCost returns the memory used by a consumer.
 func consumerCost(name []byte) int {
 	return ConsumerSize + 2*len(name) + dict.RecordCost(len(name), 8)
 }
@@ -100,8 +100,8 @@ func (e Editor) Remove(c *Consumer) {
 	e.grow(-consumerCost(c.name) - c.held)
 }
 
-// forget removes a consumer's pending entries from the group's. If these are most of
-// them, it is faster to build a new table from the rest.
+// dropPending removes c's entries from the group's pending table. If c owns most of them, it is
+// faster to rebuild the table from the others.
 func (e Editor) forget(c *Consumer) {
 	cursor := &e.s.kit.Cursor
 	if 2*c.own.Len() < e.pending.Len() {
@@ -124,11 +124,11 @@ func (e Editor) forget(c *Consumer) {
 	e.pending = left
 }
 
-// pendingCost is the memory that a pending entry with such a key takes.
+// pendingCost returns the memory used by a pending entry with the given key length.
 func pendingCost(key int) int { return entryCost(key, pendingData) + entryCost(key, 0) }
 
-// Assign gives a pending entry to a consumer, whether the entry was pending before or
-// not. The consumer must come from Own.
+// Assign makes p pending for a consumer, taking it from its previous owner if any. The consumer
+// must come from Own.
 func (e Editor) Assign(p Pending, to *Consumer) {
 	var buf [maxKey]byte
 	key := p.ID.key(&buf)
@@ -152,7 +152,7 @@ func (e Editor) Assign(p Pending, to *Consumer) {
 	}
 }
 
-// Update stores the time and count of a pending entry. It may be a new one.
+// Update inserts or updates the delivery time and count of a pending entry.
 func (e Editor) Update(p Pending) {
 	var buf [maxKey]byte
 	key := p.ID.key(&buf)
@@ -167,7 +167,7 @@ func (e Editor) Update(p Pending) {
 	c.Put(key, nil, b, nil)
 }
 
-// unlink removes an ID from those of a consumer.
+// unlink removes id from a consumer's pending IDs.
 func (e Editor) unlink(id ID, key []byte, consumer uint64) {
 	from := e.Own(e.numbers(consumer))
 	c := &e.s.kit.Cursor
@@ -176,7 +176,7 @@ func (e Editor) unlink(id ID, key []byte, consumer uint64) {
 	from.held -= pendingCost(len(key))
 }
 
-// Ack removes a pending entry and says whether there was one.
+// Ack removes a pending entry and reports whether it existed.
 func (e Editor) Ack(id ID) bool {
 	p, ok := e.Find(id)
 	if !ok {

@@ -7,16 +7,15 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
 
-// Group is a consumer group for reading. To change it, use an Editor. The zero value is
-// not a group.
+// Group is a read-only consumer group. Use an Editor to modify it. The zero value is not usable.
 type Group struct {
-	epoch     uint64 // the stream's when this was made
+	epoch     uint64 // stream epoch at creation
 	last      ID
-	read      int64                  // how many entries up to last were read, or Unknown
-	consumers *dict.Table[Consumer]  // by their numbers
-	names     *dict.Table[dict.None] // the numbers by names
-	pending   *dict.Table[dict.None] // entries that were delivered but not acknowledged, by ID
-	numbered  uint64                 // the last number given to a consumer
+	read      int64                  // entries read up to last, or Unknown
+	consumers *dict.Table[Consumer]  // by consumer number
+	names     *dict.Table[dict.None] // consumer numbers by name
+	pending   *dict.Table[dict.None] // delivered but unacknowledged entries, by ID
+	numbered  uint64                 // last consumer number assigned
 	bytes     int
 }
 
@@ -25,24 +24,23 @@ type Consumer struct {
 	epoch  uint64
 	number uint64
 	name   []byte
-	own    *dict.Table[dict.None] // the IDs of its pending entries
-	held   int                    // the memory that they take
+	own    *dict.Table[dict.None] // IDs of the consumer's pending entries
+	held   int                    // memory used by those entries
 
-	// Seen is when the consumer last asked for entries, even if it got none. Active is
-	// when it last got an entry that became pending, or Never. Both are in Unix
-	// milliseconds (Redis 7.2). They may only be changed in a consumer from Editor.Own.
+	// Seen is the time of the consumer's last request, even if it returned nothing. Active is when
+	// it last received an entry that became pending, or Never. Both are Unix milliseconds, as in
+	// Redis 7.2. Modify them only on a consumer returned by Editor.Own.
 	Seen, Active int64
 }
 
 const (
-	// Unknown is Group.Read if the number is not known.
+	// Unknown is the value of Group.Read when the count is not known.
 	Unknown = -1
-	// Never is Consumer.Active before the first entry.
+	// Never is the value of Consumer.Active before the first delivery.
 	Never = -1
-	// GroupSize and ConsumerSize are what an empty group and a consumer take, besides
-	// their names.
+	// GroupSize and ConsumerSize are the memory of an empty group and consumer, excluding the name.
 	GroupSize, ConsumerSize = 600, 300
-	// PendingSize is how much a pending entry can take.
+	// PendingSize bounds the memory of a pending entry.
 	PendingSize = 100
 )
 
@@ -50,22 +48,20 @@ const (
 type Pending struct {
 	ID       ID
 	consumer uint64
-	// Time is when the entry was last delivered, in Unix milliseconds. Count is how
-	// often.
+	// Time is the last delivery time in Unix milliseconds. Count is the number of deliveries.
 	Time, Count int64
 }
 
 const pendingData = 24
 
-// namePosition is a name's position in a table: its first eight bytes, so that names are
-// in order.
+// namePosition uses a name's first eight bytes as its table position, which keeps names sorted.
 func namePosition(name []byte) uint64 {
 	var b [8]byte
 	copy(b[:], name)
 	return binary.BigEndian.Uint64(b[:])
 }
 
-// Groups is the number of groups.
+// Groups returns the number of groups.
 func (s *Stream) Groups() int {
 	if s.groups == nil {
 		return 0
@@ -92,16 +88,16 @@ func (s *Stream) EachGroup(fn func(name []byte, g *Group)) {
 	}
 }
 
-// Last is the ID of the last entry that the group delivered.
+// Last returns the ID of the last delivered entry.
 func (g *Group) Last() ID { return g.last }
 
-// Read is how many entries the group has read, or Unknown.
+// Read returns the number of entries that the group has read, or Unknown.
 func (g *Group) Read() int64 { return g.read }
 
-// Consumers is the number of consumers.
+// Consumers returns the number of consumers.
 func (g *Group) Consumers() int { return g.consumers.Len() }
 
-// Pending is the number of pending entries.
+// Pending returns the number of pending entries.
 func (g *Group) Pending() int { return g.pending.Len() }
 
 // Consumer returns the consumer with this name.
@@ -113,7 +109,7 @@ func (g *Group) Consumer(name []byte) (c *Consumer, ok bool) {
 	return g.numbers(binary.LittleEndian.Uint64(r.Data)), true
 }
 
-// numbers returns the consumer with this number. It must exist.
+// byNumber returns the consumer with the given number, which must exist.
 func (g *Group) numbers(number uint64) *Consumer {
 	r, _ := g.consumers.Get(number, nil)
 	return r.Ref
@@ -127,13 +123,13 @@ func (g *Group) EachConsumer(fn func(c *Consumer) bool) {
 	})
 }
 
-// Name is the consumer's name.
+// Name returns the consumer's name.
 func (c *Consumer) Name() []byte { return c.name }
 
-// Pending is the number of the consumer's pending entries.
+// Pending returns the number of the consumer's pending entries.
 func (c *Consumer) Pending() int { return c.own.Len() }
 
-// PendingFrom is the number of its pending entries with this ID or a higher one.
+// PendingFrom returns the number of the consumer's pending entries whose ID is at least from.
 func (c *Consumer) PendingFrom(from ID) int { return c.own.Len() - rank(c.own, from) }
 
 // Find returns the pending entry with this ID.
@@ -153,10 +149,10 @@ func readPending(id ID, b []byte) Pending {
 	}
 }
 
-// Owner is the consumer of a pending entry.
+// Owner returns the consumer that owns p.
 func (g *Group) Owner(p Pending) *Consumer { return g.numbers(p.consumer) }
 
-// Edge is the ID of the first pending entry, or of the last one. There must be one.
+// Edge returns the ID of the first or last pending entry. The group must have pending entries.
 func (g *Group) Edge(last bool) ID {
 	rank := 0
 	if last {
@@ -166,15 +162,15 @@ func (g *Group) Edge(last bool) ID {
 	return idAt(pos, r.Key)
 }
 
-// Ascend calls fn for the pending entries from an ID on, until fn returns false.
+// Ascend calls fn for each pending entry starting at from, until fn returns false.
 func (g *Group) Ascend(from ID, fn func(Pending) bool) {
 	g.pending.AscendAt(rank(g.pending, from), func(pos uint64, r dict.Record[dict.None]) bool {
 		return fn(readPending(idAt(pos, r.Key), r.Data))
 	})
 }
 
-// AscendOf is Ascend for one consumer's entries. fn may change pending entries, but not
-// their owner.
+// AscendOf is like Ascend for a single consumer. fn may update pending entries but must not
+// reassign them.
 func (g *Group) AscendOf(c *Consumer, from ID, fn func(Pending) bool) {
 	c.own.AscendAt(rank(c.own, from), func(pos uint64, r dict.Record[dict.None]) bool {
 		p, _ := g.Find(idAt(pos, r.Key))
@@ -182,13 +178,13 @@ func (g *Group) AscendOf(c *Consumer, from ID, fn func(Pending) bool) {
 	})
 }
 
-// deletedFrom says whether an entry was deleted from this ID on, and after the first
-// entry that exists. Source: redis/src/t_stream.c:streamRangeHasTombstones (7.0.15).
+// deletedFrom reports whether an entry at or after both id and the first live entry has been
+// deleted. Source: redis/src/t_stream.c:streamRangeHasTombstones (7.0.15).
 func (s *Stream) deletedFrom(id ID) bool {
 	return s.Len() > 0 && s.maxDeleted != ID{} && !s.maxDeleted.Less(s.First()) && !s.maxDeleted.Less(id)
 }
 
-// ReadUpTo is how many entries were ever added up to this ID, or Unknown. Source:
+// ReadUpTo returns the number of entries ever added up to id, or Unknown. Source:
 // redis/src/t_stream.c:streamEstimateDistanceFromFirstEverEntry (7.0).
 func (s *Stream) ReadUpTo(id ID) int64 {
 	switch {
@@ -211,8 +207,8 @@ func (s *Stream) ReadUpTo(id ID) int64 {
 	return Unknown
 }
 
-// Lag is how many entries the group has not read yet. ok is false if that is not known.
-// Source: redis/src/t_stream.c:streamReplyWithCGLag (7.0).
+// Lag returns the number of entries that g has yet to read. ok is false if that is unknown. Source:
+// redis/src/t_stream.c:streamReplyWithCGLag (7.0).
 func (s *Stream) Lag(g *Group) (n int64, ok bool) {
 	if s.added == 0 {
 		return 0, true
@@ -226,21 +222,19 @@ func (s *Stream) Lag(g *Group) (n int64, ok bool) {
 	return 0, false
 }
 
-// put stores a record in a table.
 func put[P any](t *dict.Table[P], pos uint64, key []byte, ref *P) {
 	var c dict.Cursor[P]
 	c.Seek(t, pos, key, nil)
 	c.Put(key, nil, nil, ref)
 }
 
-// remove deletes a record from a table.
 func remove[P any](t *dict.Table[P], pos uint64, key []byte) {
 	var c dict.Cursor[P]
 	c.Seek(t, pos, key, nil)
 	c.Delete()
 }
 
-// Create makes a group. It returns false if there already is one with this name.
+// Create adds a group. It returns false if the name is taken.
 func (s *Stream) Create(name []byte, last ID, read int64) bool {
 	if _, ok := s.Group(name); ok {
 		return false
@@ -257,8 +251,8 @@ func (s *Stream) Create(name []byte, last ID, read int64) bool {
 	return true
 }
 
-// Destroy removes a group and says whether there was one. It takes the same time however
-// many entries are pending.
+// Destroy removes a group and reports whether it existed. Its cost does not depend on the number of
+// pending entries.
 func (s *Stream) Destroy(name []byte) bool {
 	g, ok := s.Group(name)
 	if ok {

@@ -8,14 +8,13 @@ import (
 	"strconv"
 )
 
-// ID names an entry: a time in Unix milliseconds, and a number for entries of the same
-// time. Entries are in the order of their IDs.
+// ID identifies and orders an entry: a time in Unix milliseconds and a sequence number.
 type ID struct{ MS, Seq uint64 }
 
-// MaxID is the highest ID. The zero ID is the lowest. No entry has it.
+// MaxID is the highest ID. The lowest is the zero ID, which no entry can have.
 var MaxID = ID{math.MaxUint64, math.MaxUint64}
 
-// Compare is negative if a is below b, and positive if a is above b.
+// Compare returns -1, 0 or +1 if a is less than, equal to or greater than b.
 func (a ID) Compare(b ID) int {
 	if a.MS != b.MS {
 		return cmp.Compare(a.MS, b.MS)
@@ -23,10 +22,10 @@ func (a ID) Compare(b ID) int {
 	return cmp.Compare(a.Seq, b.Seq)
 }
 
-// Less says whether a is below b.
+// Less reports whether a sorts before b.
 func (a ID) Less(b ID) bool { return a.Compare(b) < 0 }
 
-// Next is the ID after a. ok is false if there is none.
+// Next returns the successor of a. ok is false for MaxID.
 func (a ID) Next() (next ID, ok bool) {
 	switch {
 	case a.Seq < math.MaxUint64:
@@ -37,7 +36,7 @@ func (a ID) Next() (next ID, ok bool) {
 	return ID{}, false
 }
 
-// Prev is the ID before a. ok is false if there is none.
+// Prev returns the predecessor of a. ok is false for the zero ID.
 func (a ID) Prev() (prev ID, ok bool) {
 	switch {
 	case a.Seq > 0:
@@ -54,12 +53,12 @@ func (a ID) Append(b []byte) []byte {
 	return strconv.AppendUint(append(b, '-'), a.Seq, 10)
 }
 
-// maxKey is the longest key of an ID.
+// maxKey is the maximum length of an ID's table key.
 const maxKey = 9
 
-// key is an ID's key in a table. Its position there is MS. Seq is mostly small, so the
-// key is how many bytes Seq needs, and then only these bytes. For 0 it is empty. Keys
-// have the order of the numbers.
+// key returns the table key of an ID, whose position is MS. Seq is usually small, so the key is a
+// length byte followed by the significant bytes of Seq, or empty for 0. The encoding preserves
+// order.
 func (a ID) key(buf *[maxKey]byte) []byte {
 	n := (bits.Len64(a.Seq) + 7) / 8
 	if n == 0 {

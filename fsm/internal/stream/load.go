@@ -12,18 +12,18 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// Loader makes a stream from the pieces of Parts. They may come from anywhere.
+// Loader rebuilds a stream from the output of Parts. It validates its input.
 type Loader struct {
 	parser
 	s     *Stream
-	group Editor    // the current one
-	owner *Consumer // the current one
+	group Editor    // current group
+	owner *Consumer // current consumer
 }
 
 // NewLoader returns a Loader.
 func NewLoader(kit *dict.Kit) *Loader { return &Loader{s: New(kit)} }
 
-// Add takes the next piece. It does not keep it.
+// Add consumes the next part without retaining it.
 func (l *Loader) Add(part []byte) error {
 	if err := l.parse(part); err != nil {
 		return err
@@ -60,7 +60,7 @@ func (l *Loader) Done() (*Stream, error) {
 	return l.s, nil
 }
 
-// Validator runs a Loader's checks on one stream after another, without building them.
+// Validator applies a Loader's checks to a series of streams without building them.
 type Validator struct {
 	parser
 	hasher dict.Hasher
@@ -70,7 +70,7 @@ type Validator struct {
 // NewValidator returns a Validator.
 func NewValidator(hasher dict.Hasher) *Validator { return &Validator{hasher: hasher} }
 
-// Add checks the next piece.
+// Add checks the next part.
 func (v *Validator) Add(part []byte) error {
 	if err := v.parse(part); err != nil {
 		return err
@@ -87,7 +87,7 @@ func (v *Validator) Add(part []byte) error {
 	return nil
 }
 
-// Done ends a stream.
+// Done finishes the current stream and resets v.
 func (v *Validator) Done() error {
 	err := v.finish()
 	v.parser = parser{}
@@ -99,15 +99,16 @@ func (v *Validator) Done() error {
 
 var errPendingTwice = errors.New("entry of a stream that is pending twice")
 
-// parser decodes and checks the pieces of one stream. Its fields hold the latest piece of each kind.
+// parser decodes and validates the parts of one stream. Its fields hold the latest part of each
+// kind.
 type parser struct {
-	previous byte // the kind of the previous piece, 0 before the first
+	previous byte // kind of the previous part; 0 before the first
 
 	last, maxDeleted ID
 	added            uint64
 
 	order nodeOrder
-	data  []byte // a node's names or an entry's data; it points into the piece
+	data  []byte // a node's names or an entry's data; aliases the part
 
 	groupName []byte
 	delivered ID
@@ -119,7 +120,7 @@ type parser struct {
 	pending Pending
 }
 
-// parse checks the next piece.
+// parse validates the next part.
 func (p *parser) parse(part []byte) (err error) {
 	if len(part) == 0 || !mayFollow(p.previous, part[0]) {
 		return errors.New("piece of a stream in the wrong place")
@@ -147,7 +148,7 @@ func (p *parser) parse(part []byte) (err error) {
 	return err
 }
 
-// mayFollow reports whether a piece of one kind may come after a piece of another.
+// mayFollow reports whether a part of the given kind may follow previous.
 func mayFollow(previous, kind byte) bool {
 	switch kind {
 	case partStream:
@@ -189,7 +190,7 @@ func (p *parser) parseEntry(r *reader) error {
 	return p.order.nextEntry(id)
 }
 
-// decodable reports whether an entry's data is valid in a node with this many fields.
+// decodable reports whether data is a valid entry for a node with the given number of field names.
 func decodable(data []byte, names int) bool {
 	head, at := binary.Uvarint(data)
 	if at <= 0 || at > 1 && data[at-1] == 0 { // not the shortest encoding
@@ -204,7 +205,7 @@ func decodable(data []byte, names int) bool {
 }
 
 func (p *parser) parseGroup(r *reader) error {
-	p.delivered, p.read = r.id(), r.int() // read can be any number: it wraps around, as in Redis
+	p.delivered, p.read = r.id(), r.int() // any value is valid: read wraps around, as in Redis
 	if p.previous >= partGroup && bytes.Compare(p.groupName, r.b) >= 0 {
 		return errors.New("groups of a stream out of order")
 	}
@@ -231,7 +232,7 @@ func (p *parser) parsePending(r *reader) error {
 	return nil
 }
 
-// reader reads numbers. bad says that one was invalid.
+// reader decodes varints. bad is set after the first error.
 type reader struct {
 	b   []byte
 	bad bool

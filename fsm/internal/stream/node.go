@@ -12,23 +12,23 @@ import (
 
 // node is a run of entries that Redis would store in one listpack.
 type node struct {
-	first ID  // of the entry that it began with, even if that was deleted
-	last  ID  // of the entry that came last
-	live  int // entries that exist
-	total int // with deleted ones
-	size  int // bytes of Redis's listpack, without the counts of live and deleted entries
+	first ID // ID of the first entry added, even if since deleted
+	last  ID // ID of the last entry added
+	live  int
+	total int // including deleted entries
+	size  int // size of Redis's listpack, excluding the live and deleted counts
 	cost  int // memory of the live entries
-	n     int // number of fields of the entry that it began with
+	n     int // number of fields in the first entry
 	names pack.Seq
 }
 
-// nodeHead is how many bytes come before the names in a node's record.
+// nodeHead is the size of a node record before the names.
 const nodeHead = 44
 
-// newNode returns a node that is to begin with this entry, but does not have it yet.
+// newNode returns an empty node whose first entry will be (id, pairs).
 func newNode(id ID, pairs [][]byte) node {
 	n := node{first: id, n: len(pairs) / 2}
-	// The listpack's header and end, and what Redis calls the master entry.
+	// The listpack header and terminator, plus Redis's master entry.
 	n.size = 6 + 1 + listpackInt(int64(n.n)) + listpackInt(0)
 	for i := 0; i < len(pairs); i += 2 {
 		n.names = n.names.Append(pairs[i])
@@ -37,15 +37,15 @@ func newNode(id ID, pairs [][]byte) node {
 	return n
 }
 
-// sameNames says whether an entry has the fields of the node.
+// sameNames reports whether pairs has the node's field names.
 func (n *node) sameNames(pairs [][]byte) bool {
 	return len(pairs) == 2*n.n && equalNames(n.names, pairs)
 }
 
-// full says whether Redis would begin a new node for an entry. Source:
+// full reports whether Redis would start a new node for pairs. Source:
 // redis/src/t_stream.c:streamAppendItem.
 func (n *node) full(pairs [][]byte, limits Limits) bool {
-	const most = 1 << 30 // of a listpack
+	const most = 1 << 30
 	limit := limits.Bytes
 	if limit <= 0 || limit > most {
 		limit = most
@@ -58,13 +58,13 @@ func (n *node) full(pairs [][]byte, limits Limits) bool {
 	return size+add >= limit || limits.Entries > 0 && n.total >= limits.Entries
 }
 
-// recordCost is the memory of the node's record.
+// recordCost returns the memory used by the node's record.
 func (n *node) recordCost() int {
 	var buf [maxKey]byte
 	return entryCost(len(n.first.key(&buf)), nodeHead+len(n.names))
 }
 
-// storeNode writes a node to its record. The last node has none.
+// storeNode writes n to the node table, which holds every node except the tail.
 func (s *Stream) storeNode(n node) {
 	var buf [maxKey]byte
 	key := n.first.key(&buf)
@@ -80,10 +80,9 @@ func (s *Stream) storeNode(n node) {
 	b = binary.LittleEndian.AppendUint64(b, uint64(n.size))
 	b = binary.LittleEndian.AppendUint64(b, uint64(n.cost))
 	b = binary.LittleEndian.AppendUint32(b, uint32(n.n))
-	c.Put(key, b, bigcopy.Clone(n.names), nil) // names may point into the table
+	c.Put(key, b, bigcopy.Clone(n.names), nil) // names may alias the table
 }
 
-// readNode returns the node in a record.
 func readNode(pos uint64, r dict.Record[dict.None]) node {
 	b := r.Data
 	return node{
@@ -98,8 +97,8 @@ func readNode(pos uint64, r dict.Record[dict.None]) node {
 	}
 }
 
-// nodeOf returns the node of an entry that exists or was just deleted, and the ID that
-// the next node begins with, MaxID if there is none.
+// nodeOf returns the node of a live or just-deleted entry, and the first ID of the next node (MaxID
+// if none).
 func (s *Stream) nodeOf(id ID) (n node, next ID) {
 	if !id.Less(s.tail.first) {
 		return s.tail, MaxID
@@ -117,18 +116,18 @@ func (s *Stream) nodeOf(id ID) (n node, next ID) {
 	return n, next
 }
 
-// closeTail stores the last node, if there is one, with the others.
+// closeTail moves the tail node, if any, into the node table.
 func (s *Stream) closeTail() {
 	if s.tail.n > 0 {
-		s.dropSuperseded() // otherwise its record would be overwritten, and still count in Size
+		s.dropSuperseded() // or its record would be overwritten but still count in Size
 		s.storeNode(s.tail)
 	}
 	s.tail = node{}
 }
 
-// DropSuperseded removes the node that the last Append has superseded, if there is one. After Last
-// was set back, a new node can begin with the same ID as an empty node before it. Redis replaces
-// the empty node. Without this call it stays until the new node is full.
+// DropSuperseded removes the node superseded by the last Append, if any. After Last is moved
+// backwards, a new node can have the same first ID as an empty predecessor. Redis replaces the
+// empty node; without this call it remains until the new node is full.
 func (s *Stream) DropSuperseded() {
 	if s.tail.total == 1 {
 		s.dropSuperseded()
@@ -141,8 +140,8 @@ func (s *Stream) dropSuperseded() {
 	}
 }
 
-// dropTail removes the last node, which has no entries. The one before it becomes the
-// last: it gets new entries while it has room.
+// dropTail removes the empty tail node. Its predecessor becomes the tail and accepts entries until
+// it is full.
 func (s *Stream) dropTail() {
 	s.bytes -= s.tail.recordCost()
 	s.tail = node{}
@@ -154,13 +153,13 @@ func (s *Stream) dropTail() {
 	}
 }
 
-// dropNode removes a node without entries that is not the last one.
+// dropNode removes an empty node other than the tail.
 func (s *Stream) dropNode(n node) {
 	s.bytes -= n.recordCost()
 	s.forget(n)
 }
 
-// forget removes a node's record.
+// deleteRecord removes n from the node table.
 func (s *Stream) forget(n node) {
 	var buf [maxKey]byte
 	c := &s.kit.Cursor
@@ -168,7 +167,7 @@ func (s *Stream) forget(n node) {
 	c.Delete()
 }
 
-// Nodes is the number of nodes.
+// Nodes returns the number of nodes.
 func (s *Stream) Nodes() int {
 	if s.tail.n > 0 {
 		return s.nodes.Len() + 1
@@ -176,9 +175,9 @@ func (s *Stream) Nodes() int {
 	return 0
 }
 
-// listpackEntry is how many bytes an entry takes in Redis's listpack: flags, the
-// difference between its ID and the node's first, the fields if they are not the node's,
-// the values, and the number of items. Source: redis/src/t_stream.c:streamAppendItem.
+// listpackEntry returns the size of an entry in Redis's listpack: flags, ID delta, field names
+// unless they match the node's, values and item count. Source:
+// redis/src/t_stream.c:streamAppendItem.
 func listpackEntry(first, id ID, pairs [][]byte, same bool) int {
 	n := listpackInt(0) + listpackInt(int64(id.MS-first.MS)) + listpackInt(int64(id.Seq-first.Seq))
 	items := int64(len(pairs)/2 + 3)
@@ -194,10 +193,9 @@ func listpackEntry(first, id ID, pairs [][]byte, same bool) int {
 	return n + listpackInt(items)
 }
 
-// listpackInt is how many bytes an integer takes in a listpack. Source:
-// redis/src/listpack.c.
+// listpackInt returns the size of an integer in a listpack. Source: redis/src/listpack.c.
 func listpackInt(v int64) int {
-	const back = 1 // the length after it, for walking backwards
+	const back = 1 // trailing length, for reverse traversal
 	switch {
 	case 0 <= v && v <= 127:
 		return 1 + back
@@ -213,8 +211,8 @@ func listpackInt(v int64) int {
 	return 9 + back
 }
 
-// listpackString is how many bytes a string takes in a listpack, which stores the text of
-// an integer as an integer.
+// listpackString returns the size of a string in a listpack, which encodes numeric strings as
+// integers.
 func listpackString(b []byte) int {
 	if v, ok := decimal.ParseInt(b); ok {
 		return listpackInt(v)

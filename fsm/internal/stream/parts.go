@@ -7,9 +7,9 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// The first byte of a snapshot's piece says what it is. The stream comes first. Then
-// comes each node, followed by its entries. Then comes each group, followed by its
-// consumers, and each consumer is followed by its pending entries.
+// The first byte of a snapshot part is its kind. Parts appear in this order:
+//
+//	stream (node entry*)* (group (consumer pending*)*)*
 const (
 	partStream   = 1
 	partNode     = 2
@@ -19,8 +19,7 @@ const (
 	partPending  = 6
 )
 
-// Parts calls fn with the pieces of the snapshot form, until fn returns an error, which
-// Parts returns.
+// Parts calls fn with each part of the snapshot encoding and stops at the first error.
 func (s *Stream) Parts(fn func(part []byte) error) error {
 	b := appendID(appendID([]byte{partStream}, s.last), s.maxDeleted)
 	err := fn(binary.AppendUvarint(b, s.added))
@@ -54,7 +53,7 @@ func (n *node) part(b []byte) []byte {
 	return bigcopy.Append(b, n.names)
 }
 
-// entryParts is Parts for n entries from this rank on.
+// entryParts emits the parts of n entries starting at rank.
 func (s *Stream) entryParts(rank, n int, fn func(part []byte) error) (err error) {
 	if n == 0 {
 		return nil

@@ -1,12 +1,10 @@
-// Package stream is the value of a Redis stream: entries in the order of their IDs, each
-// with fields and values, and consumer groups with the entries that were delivered but
-// not acknowledged. It knows no keys, no commands, no replies and no clock.
+// Package stream implements the Redis stream type: entries ordered by ID, and consumer groups with
+// their pending entries. It knows nothing about keys, commands or clocks.
 //
-// Each entry is a record in a table. Entries are also grouped into nodes: runs of entries
-// that Redis would store in one piece of memory. Clients can see nodes in two ways, so
-// they must be the same as in Redis: trimming with "~" removes only whole nodes, and
-// XINFO tells their number. A node also has the field names of its first entry. Entries
-// with the same names store only their values.
+// Each entry is a table record. Entries are also grouped into nodes, the runs that Redis would
+// store in one listpack. Node boundaries must match Redis because clients can observe them:
+// trimming with "~" removes only whole nodes, and XINFO reports the node count. A node stores the
+// field names of its first entry, and entries with the same names store only their values.
 package stream
 
 import (
@@ -17,30 +15,28 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/pack"
 )
 
-// Limits say when a node is full: stream-node-max-bytes and stream-node-max-entries. 0
-// means no limit.
+// Limits bound a node: stream-node-max-bytes and stream-node-max-entries. 0 means no limit.
 type Limits struct{ Bytes, Entries int }
 
-// Stream is the value of a Redis stream. The slices that its methods return point into it
-// and are valid until the next change.
+// Stream is a Redis stream. Slices returned by its methods alias its storage and are valid until
+// the next write.
 type Stream struct {
 	kit     *dict.Kit
 	entries *dict.Table[dict.None]
-	nodes   *dict.Table[dict.None] // all except the last one, by the ID that they begin with
-	tail    node                   // the last one, which gets new entries; n is 0 if there is none
-	groups  *dict.Table[Group]     // by name; nil until there is one
-	// epoch counts how often the stream was cloned. Only this stream has groups and
-	// consumers of this epoch.
+	nodes   *dict.Table[dict.None] // all nodes except the tail, by first ID
+	tail    node                   // node that receives new entries; tail.n is 0 if there is none
+	groups  *dict.Table[Group]     // by name; nil until the first group is created
+	// epoch is incremented by each clone. Groups and consumers of the current epoch are not shared.
 	epoch uint64
 
-	last       ID     // the highest ID that an entry ever had, or that XSETID set
-	maxDeleted ID     // the highest ID that was deleted, but not by trimming
+	last       ID     // highest ID ever added, or the ID set by XSETID
+	maxDeleted ID     // highest ID deleted, excluding trimming
 	added      uint64 // entries ever added
 	bytes      int
 	scratch    []byte
 
-	log    *dict.Log // where changes are noted, or nil
-	shared bool      // since they are noted, the epoch has changed
+	log    *dict.Log // may be nil
+	shared bool      // the epoch has advanced since Track
 }
 
 // New returns an empty stream.
@@ -48,7 +44,7 @@ func New(kit *dict.Kit) *Stream {
 	return &Stream{kit: kit, entries: dict.New[dict.None](), nodes: dict.New[dict.None]()}
 }
 
-// Len is the number of entries.
+// Len returns the number of entries.
 func (s *Stream) Len() int { return s.entries.Len() }
 
 // Size estimates the stream's memory in bytes. It is the same on every replica.
@@ -57,17 +53,16 @@ func (s *Stream) Size() int { return EmptySize + s.bytes }
 // EmptySize is the Size of an empty stream.
 const EmptySize = 600
 
-// Entries returns the table to which entries are appended, so that its end can be loaded
-// into the processor's cache ahead.
+// Entries returns the entry table, for prefetching.
 func (s *Stream) Entries() *dict.Table[dict.None] { return s.entries }
 
-// Last is the highest ID that an entry ever had, or that SetLast set.
+// Last returns the highest ID ever added, or the ID set by SetLast.
 func (s *Stream) Last() ID { return s.last }
 
-// MaxDeleted is the highest ID that Delete ever removed, or the zero ID.
+// MaxDeleted returns the highest ID removed by Delete, or the zero ID.
 func (s *Stream) MaxDeleted() ID { return s.maxDeleted }
 
-// Added is how many entries were ever added.
+// Added returns the number of entries ever added.
 func (s *Stream) Added() uint64 { return s.added }
 
 // SetLast sets Last. No entry may have a higher ID.
@@ -79,22 +74,22 @@ func (s *Stream) SetMaxDeleted(id ID) { s.maxDeleted = id }
 // SetAdded sets Added.
 func (s *Stream) SetAdded(n uint64) { s.added = n }
 
-// First is the ID of the first entry, or the zero ID if there is none.
+// First returns the ID of the first entry, or the zero ID if the stream is empty.
 func (s *Stream) First() ID {
 	pos, r, _ := s.entries.Min()
 	return idAt(pos, r.Key)
 }
 
-// Top is the ID of the last entry, or the zero ID if there is none.
+// Top returns the ID of the last entry, or the zero ID if the stream is empty.
 func (s *Stream) Top() ID {
 	pos, r, _ := s.entries.At(s.entries.Len() - 1)
 	return idAt(pos, r.Key)
 }
 
-// Append adds an entry at the end. Its ID must be above Last. pairs are fields and values
-// in turn, at least one of each. They are copied.
+// Append copies an entry to the end of the stream. id must be above Last. pairs holds at least one
+// field and value, alternating.
 func (s *Stream) Append(id ID, pairs [][]byte, limits Limits) {
-	for s.tail.n > 0 && id.Less(s.tail.first) { // Last was set back after entries were deleted
+	for s.tail.n > 0 && id.Less(s.tail.first) { // Last was moved backwards after deletions
 		s.dropTail()
 	}
 	if s.tail.n == 0 || s.tail.full(pairs, limits) {
@@ -110,8 +105,8 @@ func (s *Stream) Append(id ID, pairs [][]byte, limits Limits) {
 	s.added++
 }
 
-// An entry's data begins with twice the number of its pairs, plus 1 if the names are the
-// node's. Then come the values, or fields and values in turn.
+// An entry's data starts with the varint pairs<<1 | sameNames. The values follow, interleaved with
+// the field names unless sameNames is set.
 const sameNames = 1
 
 func (s *Stream) encode(pairs [][]byte, same bool) []byte {
@@ -133,10 +128,10 @@ func (s *Stream) encode(pairs [][]byte, same bool) []byte {
 	return b
 }
 
-// entryCost is the memory that an entry takes.
+// entryCost returns the memory used by an entry.
 func entryCost(key, data int) int { return key + data + dict.RecordCost(key, data) }
 
-// Delete removes an entry and says whether there was one.
+// Delete removes an entry and reports whether it existed.
 func (s *Stream) Delete(id ID) bool {
 	var buf [maxKey]byte
 	c := &s.kit.Cursor
@@ -166,8 +161,7 @@ func (s *Stream) Delete(id ID) bool {
 	return true
 }
 
-// Clone returns an equal stream that may be changed without affecting the receiver. The
-// receiver must not be changed any more. It takes constant time.
+// Clone returns a writable copy in constant time. s must not be modified afterwards.
 func (s *Stream) Clone() *Stream {
 	c := *s
 	c.entries, c.nodes = s.entries.Fork(), s.nodes.Fork()
@@ -179,7 +173,7 @@ func (s *Stream) Clone() *Stream {
 	return &c
 }
 
-// Track has all changes from now on noted in a log that is on.
+// Track records all further changes in log, which must be active.
 func (s *Stream) Track(log *dict.Log) {
 	before := *s
 	s.entries.Track(log)
@@ -192,7 +186,7 @@ func (s *Stream) Track(log *dict.Log) {
 	})
 }
 
-// share has groups and consumers copied before they change, if changes are noted.
+// share starts a new epoch if the undo log is active, so groups and consumers are copied on write.
 func (s *Stream) share() {
 	if !s.shared && s.log.On() {
 		s.epoch++
@@ -200,7 +194,7 @@ func (s *Stream) share() {
 	}
 }
 
-// equalNames says whether the fields of pairs have these names.
+// equalNames reports whether the fields in pairs equal names.
 func equalNames(names pack.Seq, pairs [][]byte) bool {
 	at := 0
 	for i := 0; i < len(pairs); i += 2 {

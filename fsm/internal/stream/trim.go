@@ -5,21 +5,20 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// Trim says what Stream.Trim removes: the first entries until MaxLen are left, or the
-// entries below MinID.
+// Trim selects what Stream.Trim removes: the oldest entries beyond MaxLen, or the entries below
+// MinID.
 type Trim struct {
 	ByID   bool // use MinID, not MaxLen
 	MaxLen uint64
 	MinID  ID
-	// Whole removes only whole nodes, so more entries may be left. It removes at most
-	// Limit entries; 0 means no limit.
+	// Whole restricts trimming to whole nodes, which may leave extra entries. Limit caps the
+	// entries removed; 0 means no limit.
 	Whole bool
 	Limit int
 }
 
-// Trim removes entries and returns how many. A node disappears with its last entry,
-// except, as in Redis, if Trim removed some of its entries and Delete the others. Source:
-// redis/src/t_stream.c:streamTrim.
+// Trim removes entries and returns their number. A node is removed with its last entry except, as
+// in Redis, when Trim and Delete each removed part of it. Source: redis/src/t_stream.c:streamTrim.
 func (s *Stream) Trim(t Trim) (removed int) {
 	c := cut{Trim: t, left: uint64(s.Len())}
 	s.nodes.AscendAt(0, func(pos uint64, r dict.Record[dict.None]) bool { return c.take(readNode(pos, r)) })
@@ -40,17 +39,17 @@ func (s *Stream) Trim(t Trim) (removed int) {
 	return removed
 }
 
-// cut is what Trim has decided to remove so far.
+// trimPlan accumulates the nodes that Trim will remove.
 type cut struct {
 	Trim
-	left           uint64 // entries that stay
+	left           uint64 // remaining entries
 	nodes, entries int
 	cost           int
-	stopped        bool // at the first node that stays
-	first          node // that node
+	stopped        bool // reached a node that must be kept
+	first          node // the first node kept
 }
 
-// take looks at the next node and says whether to remove it.
+// take adds n to the plan and reports whether it is to be removed.
 func (c *cut) take(n node) bool {
 	switch {
 	case !c.ByID && c.left <= c.MaxLen,
@@ -58,7 +57,7 @@ func (c *cut) take(n node) bool {
 		!c.ByID && c.left-uint64(n.live) < c.MaxLen,
 		c.ByID && !n.last.Less(c.MinID):
 		c.stopped, c.first = true, n
-		c.first.names = bigcopy.Clone(n.names) // a copy: the table is about to change
+		c.first.names = bigcopy.Clone(n.names) // the table is about to change
 		return false
 	}
 	c.nodes++
@@ -68,7 +67,7 @@ func (c *cut) take(n node) bool {
 	return true
 }
 
-// trimWithin removes entries from the first node that stays.
+// trimWithin removes entries from the first node kept.
 func (s *Stream) trimWithin(c *cut) int {
 	n, k := c.first, 0
 	if c.ByID {

@@ -7,24 +7,24 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/pack"
 )
 
-// Entry is an entry of a stream.
+// Entry is a stream entry.
 type Entry struct {
 	ID    ID
 	pairs int
-	names pack.Seq // of the node; nil if items has the entry's own names
+	names pack.Seq // the node's field names; nil if items includes names
 	items pack.Seq
 }
 
-// Len is the number of fields.
+// Len returns the number of fields.
 func (e *Entry) Len() int { return e.pairs }
 
-// Size is about how many bytes the fields and values take.
+// Size returns the approximate size of the fields and values.
 func (e *Entry) Size() int { return len(e.names) + len(e.items) }
 
-// Same says whether the entry has the same fields as the first entry of its node.
+// Same reports whether the entry has the same field names as the first entry of its node.
 func (e *Entry) Same() bool { return e.names != nil }
 
-// Each calls fn for every field with its value, in the order in which they were given.
+// Each calls fn for every field and value in insertion order.
 func (e *Entry) Each(fn func(field, value []byte)) {
 	at, nameAt := 0, 0
 	for range e.pairs {
@@ -39,7 +39,6 @@ func (e *Entry) Each(fn func(field, value []byte)) {
 	}
 }
 
-// decode returns the entry in a record.
 func decode(id ID, data []byte, names pack.Seq) Entry {
 	head, n := binary.Uvarint(data)
 	e := Entry{ID: id, pairs: int(head >> 1), items: data[n:]}
@@ -49,7 +48,7 @@ func decode(id ID, data []byte, names pack.Seq) Entry {
 	return e
 }
 
-// Get returns an entry.
+// Get returns the entry with the given ID.
 func (s *Stream) Get(id ID) (e Entry, ok bool) {
 	var buf [maxKey]byte
 	r, ok := s.entries.Get(id.MS, id.key(&buf))
@@ -60,14 +59,14 @@ func (s *Stream) Get(id ID) (e Entry, ok bool) {
 	return decode(id, r.Data, n.names), true
 }
 
-// Has says whether there is such an entry.
+// Has reports whether the entry exists.
 func (s *Stream) Has(id ID) bool {
 	var buf [maxKey]byte
 	_, ok := s.entries.Get(id.MS, id.key(&buf))
 	return ok
 }
 
-// Count is the number of entries from one ID to another, both inclusive.
+// Count returns the number of entries in the inclusive range [from, to].
 func (s *Stream) Count(from, to ID) int {
 	if to.Less(from) {
 		return 0
@@ -75,7 +74,7 @@ func (s *Stream) Count(from, to ID) int {
 	return s.rankAbove(to) - s.rank(from)
 }
 
-// rank is the number of entries below an ID.
+// rank returns the number of entries below id.
 func (s *Stream) rank(id ID) int { return rank(s.entries, id) }
 
 func rank(t *dict.Table[dict.None], id ID) int {
@@ -84,7 +83,7 @@ func rank(t *dict.Table[dict.None], id ID) int {
 	return n
 }
 
-// rankAbove is the number of entries not above an ID.
+// rankAbove returns the number of entries at or below id.
 func (s *Stream) rankAbove(id ID) int {
 	if next, ok := id.Next(); ok {
 		return s.rank(next)
@@ -92,11 +91,11 @@ func (s *Stream) rankAbove(id ID) int {
 	return s.Len()
 }
 
-// Ascend calls fn for the entries from an ID on, until fn returns false. fn may change
-// the stream's groups, but nothing else in it.
+// Ascend calls fn for each entry starting at from, until fn returns false. fn may modify only the
+// stream's groups.
 func (s *Stream) Ascend(from ID, fn func(Entry) bool) {
 	var names pack.Seq
-	var end ID // where the next node begins
+	var end ID // first ID of the next node
 	known := false
 	s.entries.AscendAt(s.rank(from), func(pos uint64, r dict.Record[dict.None]) bool {
 		id := idAt(pos, r.Key)
@@ -109,8 +108,7 @@ func (s *Stream) Ascend(from ID, fn func(Entry) bool) {
 	})
 }
 
-// Descend is Ascend in reverse: it begins with the entry that has this ID, or with the
-// next one below it.
+// Descend is like Ascend in descending order, starting at or below from.
 func (s *Stream) Descend(from ID, fn func(Entry) bool) {
 	var n node
 	known := false

@@ -7,22 +7,21 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/pack"
 )
 
-// Builder makes a set from members that come in any order and whose scores may still
-// change, as in a union.
+// Builder constructs a set from unordered members whose scores may still change, as in a union.
 type Builder struct {
 	kit     *dict.Kit
-	scores  *dict.Table[dict.None] // by member, as Set.byMember
-	longest int                    // the longest member so far, deleted ones too
+	scores  *dict.Table[dict.None] // same layout as Set.byMember
+	longest int                    // longest member so far, including deleted members
 	bytes   int
 }
 
-// NewBuilder returns a Builder of an empty set. Nobody else may use the kit until Done.
+// NewBuilder returns an empty Builder, which has exclusive use of ws until Done.
 func NewBuilder(kit *dict.Kit) *Builder { return &Builder{kit: kit, scores: dict.New[dict.None]()} }
 
-// Len is the number of members.
+// Len returns the number of members.
 func (b *Builder) Len() int { return b.scores.Len() }
 
-// Score returns the score that a member has for now.
+// Score returns a member's current score.
 func (b *Builder) Score(member []byte) (score float64, ok bool) {
 	c := &b.kit.Cursor
 	if !c.Seek(b.scores, b.kit.Position(member), member, nil) {
@@ -32,7 +31,7 @@ func (b *Builder) Score(member []byte) (score float64, ok bool) {
 	return decode(data), true
 }
 
-// Set gives a member a score. member must not point into the Builder.
+// Set sets a member's score. member must not alias the Builder.
 func (b *Builder) Set(member []byte, score float64) {
 	c := &b.kit.Cursor
 	if !c.Seek(b.scores, b.kit.Position(member), member, nil) {
@@ -85,8 +84,7 @@ func (b *Builder) fill(s *Set) {
 	}
 }
 
-// packed is how many bytes a small set would take. It stops counting once that is too
-// much.
+// packedSize returns the size of the small encoding. It stops counting above pack.MaxBytes.
 func (b *Builder) packed() (n int) {
 	b.scores.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool {
 		n += smallSize(len(r.Key))
@@ -95,12 +93,12 @@ func (b *Builder) packed() (n int) {
 	return n
 }
 
-// within says whether no member is longer than n bytes.
+// within reports whether every member is at most n bytes long.
 func (b *Builder) within(n int) bool {
 	if b.longest <= n {
 		return true
 	}
-	longest := 0 // without deleted members
+	longest := 0 // excluding deleted members
 	b.scores.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool {
 		longest = max(longest, len(r.Key))
 		return longest <= n

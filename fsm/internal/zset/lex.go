@@ -2,15 +2,14 @@ package zset
 
 import "bytes"
 
-// LexBound is an end of a range of members. Edge is -1 before all members, 1 after all
-// members, and 0 at Member. Open means that Member itself is outside the range.
+// LexBound is one end of a lexicographic range. Edge is -1 for "-", 1 for "+", and 0 for a bound at
+// Member. Open excludes Member itself.
 type LexBound struct {
 	Edge   int
 	Member []byte
 	Open   bool
 }
 
-// compare compares the members of two bounds.
 func (b *LexBound) compare(c *LexBound) int {
 	if b.Edge != c.Edge {
 		return b.Edge - c.Edge
@@ -21,7 +20,7 @@ func (b *LexBound) compare(c *LexBound) int {
 	return bytes.Compare(b.Member, c.Member)
 }
 
-// above says whether a member is inside a range that begins at this bound.
+// above reports whether member satisfies b as a lower bound.
 func (b *LexBound) above(member []byte) bool {
 	if b.Edge != 0 {
 		return b.Edge < 0
@@ -30,7 +29,7 @@ func (b *LexBound) above(member []byte) bool {
 	return c > 0 || c == 0 && !b.Open
 }
 
-// below says whether a member is inside a range that ends at this bound.
+// below reports whether member satisfies b as an upper bound.
 func (b *LexBound) below(member []byte) bool {
 	if b.Edge != 0 {
 		return b.Edge > 0
@@ -39,9 +38,9 @@ func (b *LexBound) below(member []byte) bool {
 	return c < 0 || c == 0 && !b.Open
 }
 
-// BetweenLexBefore4 returns the ranks of the members between two bounds as clusters below
-// version 4 do. If not all scores are the same, a large set counts from the members with
-// the lowest score. It must stay, because what such clusters store depends on it.
+// BetweenLexBefore4 is BetweenLex for cluster versions below 4. If scores differ, a large set
+// locates the bounds among the members with the lowest score. The behavior must not change, because
+// old log entries depend on it.
 func (s *Set) BetweenLexBefore4(low, high *LexBound, reverse bool) (from, to int) {
 	if c := low.compare(high); c > 0 || c == 0 && (low.Open || high.Open) || s.Len() == 0 {
 		return 0, 0
@@ -53,8 +52,7 @@ func (s *Set) BetweenLexBefore4(low, high *LexBound, reverse bool) (from, to int
 	return s.scanLex(low, high, reverse)
 }
 
-// lexRank is the number of members before a bound. With next, a member that equals the
-// bound counts too.
+// lexRank returns the number of members before b, including an equal member if next is set.
 func (s *Set) lexRank(b *LexBound, next bool) int {
 	switch {
 	case b.Edge < 0:
@@ -70,7 +68,7 @@ func (s *Set) lexRank(b *LexBound, next bool) int {
 	return rank
 }
 
-// scanLex is BetweenLex for a small set. Source: redis/src/t_zset.c:zzlFirstInLexRange,
+// scanLex is BetweenLexBefore4 for a small set. Source: redis/src/t_zset.c:zzlFirstInLexRange,
 // zzlLastInLexRange.
 func (s *Set) scanLex(low, high *LexBound, reverse bool) (from, to int) {
 	first, _, _ := s.At(0)
@@ -107,22 +105,22 @@ func (s *Set) scanLex(low, high *LexBound, reverse bool) (from, to int) {
 	return from, to
 }
 
-// LexWalk says how to walk the members between two bounds.
+// LexWalk holds the direction and limits of a lexicographic range query.
 type LexWalk struct {
 	Reverse bool
-	// Skip is how many members to skip first, and Most how many to return after that. A
-	// negative Most means all.
+	// Skip is the number of members to skip and Limit the number to return. A negative Limit means
+	// no limit.
 	Skip, Most int
 }
 
-// BetweenLex returns the ranks of the members between two bounds, by their bytes: from up
-// to but not including to. Both are equal if there are none. This makes sense only if all
-// scores are the same. If they are not, the result is Redis's: it begins with a member
-// inside the range that comes after one outside, and ends before the next one outside.
-// Skipped members may be anywhere. There can be several such places if the members do not
-// rise with the scores. Then a small set takes the first one. In a large set Redis's
-// random levels decide; here it is a binary search. Source:
-// redis/src/t_zset.c:genericZrangebylexCommand.
+// BetweenLex returns the half-open rank range [from, to) of the members between two lexicographic
+// bounds.
+//
+// The query is well defined only if all scores are equal. Otherwise it mimics Redis: it starts at a
+// member inside the range whose predecessor is outside, skips members without checking them, and
+// stops at the next member outside the range. If there are several such starting points, a small
+// set uses the first. In a large set Redis's choice depends on its random skip list levels, and
+// ours on a binary search. Source: redis/src/t_zset.c:genericZrangebylexCommand.
 func (s *Set) BetweenLex(low, high *LexBound, w LexWalk) (from, to int) {
 	if none(low, high) || s.Len() == 0 || w.Skip < 0 {
 		return 0, 0
@@ -155,7 +153,7 @@ func (s *Set) BetweenLex(low, high *LexBound, w LexWalk) (from, to int) {
 	return from, from + n
 }
 
-// cut applies Skip and Most to a range of ranks.
+// cut applies Skip and Limit to a rank range.
 func (w *LexWalk) cut(from, to int) (int, int) {
 	n := to - from - w.Skip
 	if n <= 0 {
@@ -170,8 +168,8 @@ func (w *LexWalk) cut(from, to int) (int, int) {
 	return from + w.Skip, from + w.Skip + n
 }
 
-// CountLex is the number of members between two bounds. In a large set it follows from
-// the ranks of the first and the last one. Source: redis/src/t_zset.c:zlexcountCommand.
+// CountLex returns the number of members between two bounds. For a large set it is computed from
+// the ranks of the first and last. Source: redis/src/t_zset.c:zlexcountCommand.
 func (s *Set) CountLex(low, high *LexBound) int {
 	if s.byMember == nil || none(low, high) || s.evenScores() {
 		from, to := s.BetweenLex(low, high, LexWalk{Most: -1})
@@ -188,9 +186,8 @@ func (s *Set) CountLex(low, high *LexBound) int {
 	return max(last-first+1, 0)
 }
 
-// RemovedByLex returns the ranks of the members that ZREMRANGEBYLEX removes. Redis checks
-// less for it in a large set than for ZRANGEBYLEX. Source:
-// redis/src/t_zset.c:zslDeleteRangeByLex.
+// RemovedByLex returns the rank range that ZREMRANGEBYLEX removes. For a large set, Redis makes
+// fewer checks here than for ZRANGEBYLEX. Source: redis/src/t_zset.c:zslDeleteRangeByLex.
 func (s *Set) RemovedByLex(low, high *LexBound) (from, to int) {
 	if s.byMember == nil || s.evenScores() {
 		return s.BetweenLex(low, high, LexWalk{Most: -1})
@@ -207,21 +204,21 @@ func (s *Set) RemovedByLex(low, high *LexBound) (from, to int) {
 	return from, to
 }
 
-// none says whether no member can be between two bounds.
+// emptyRange reports whether the bounds exclude every possible member.
 func none(low, high *LexBound) bool {
 	c := low.compare(high)
 	return c > 0 || c == 0 && (low.Open || high.Open)
 }
 
-// evenScores says whether all members of a large set have the same score.
+// equalScores reports whether all members have the same score.
 func (s *Set) evenScores() bool {
 	_, least, _ := s.At(0)
 	_, most, _ := s.At(s.Len() - 1)
 	return least == most
 }
 
-// lexStart finds the rank where a walk between two bounds starts. Source:
-// redis/src/t_zset.c:zzlFirstInLexRange, zslFirstInLexRange and the like.
+// lexStart returns the rank at which a range query starts. Source:
+// redis/src/t_zset.c:zzlFirstInLexRange, zslFirstInLexRange and related functions.
 func (s *Set) lexStart(low, high *LexBound, reverse bool) (rank int, ok bool) {
 	first, _, _ := s.At(0)
 	belowHigh := high.below(first)
@@ -241,8 +238,8 @@ func (s *Set) lexStart(low, high *LexBound, reverse bool) (rank int, ok bool) {
 	return rank, ok && low.above(m) && high.below(m)
 }
 
-// border finds a rank whose member does not pass, while the one before it does. It
-// returns 0 if no member passes, and Len if all do.
+// partitionPoint binary-searches for a rank at which passed changes from true to false. It returns
+// 0 if no member passes and Len if all do.
 func (s *Set) border(passed func(member []byte) bool) int {
 	from, to := 0, s.Len()
 	for from < to {
@@ -256,8 +253,8 @@ func (s *Set) border(passed func(member []byte) bool) int {
 	return from
 }
 
-// nearest finds the first member of a small set that is not below the range, or with
-// reverse the last one that is not above it.
+// nearest returns the rank of the first member of a small set that satisfies low or, if reverse is
+// set, of the last that satisfies high.
 func (s *Set) nearest(low, high *LexBound, reverse bool) (rank int) {
 	if reverse {
 		rank = s.n - 1

@@ -6,7 +6,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
 
-// Rank returns a member's rank, counted from 0, and its score.
+// Rank returns a member's zero-based rank and its score.
 func (s *Set) Rank(member []byte) (rank int, score float64, ok bool) {
 	if s.byMember != nil {
 		if score, ok = s.Score(member); !ok {
@@ -26,7 +26,7 @@ func (s *Set) Rank(member []byte) (rank int, score float64, ok bool) {
 	return rank, score, ok
 }
 
-// At returns the member with this rank, counted from 0, and its score.
+// At returns the member with the given zero-based rank and its score.
 func (s *Set) At(rank int) (member []byte, score float64, ok bool) {
 	if s.byMember != nil {
 		pos, r, ok := s.byScore.At(rank)
@@ -46,8 +46,7 @@ func (s *Set) At(rank int) (member []byte, score float64, ok bool) {
 // Each calls fn for every member, in order, until fn returns false.
 func (s *Set) Each(fn func(member []byte, score float64) bool) { s.Ascend(0, s.Len(), fn) }
 
-// Ascend calls fn for the members from rank from up to but not including rank to, in
-// order, until fn returns false.
+// Ascend calls fn in order for the members with ranks in [from, to), until fn returns false.
 func (s *Set) Ascend(from, to int, fn func(member []byte, score float64) bool) {
 	from, to = max(from, 0), min(to, s.Len())
 	if from >= to {
@@ -72,8 +71,7 @@ func (s *Set) Ascend(from, to int, fn func(member []byte, score float64) bool) {
 	}
 }
 
-// Descend is Ascend in reverse: it begins with the member before to and ends with the one
-// at from.
+// Descend is like Ascend in descending order.
 func (s *Set) Descend(from, to int, fn func(member []byte, score float64) bool) {
 	from, to = max(from, 0), min(to, s.Len())
 	if from >= to {
@@ -102,22 +100,21 @@ func (s *Set) Descend(from, to int, fn func(member []byte, score float64) bool) 
 	}
 }
 
-// Bound is an end of a range of scores. Open means that the score itself is outside the
-// range.
+// Bound is one end of a score range. Open excludes Score itself.
 type Bound struct {
 	Score float64
 	Open  bool
 }
 
-// Between returns the ranks of the members with scores between two bounds: from up to but
-// not including to. Both are equal if there are none.
+// Between returns the half-open rank range [from, to) of the members with scores between two
+// bounds.
 func (s *Set) Between(low, high Bound) (from, to int) {
 	from, to = s.below(low.Score, low.Open), s.below(high.Score, !high.Open)
 	return from, max(from, to)
 }
 
-// below is the number of members with a lower score, or if orEqual is set, with a lower
-// or equal one.
+// below returns the number of members whose score is less than score, or also equal if orEqual is
+// set.
 func (s *Set) below(score float64, orEqual bool) (n int) {
 	if s.byMember != nil {
 		end := order(score)
@@ -136,9 +133,9 @@ func (s *Set) below(score float64, orEqual bool) (n int) {
 	return n
 }
 
-// Scan calls fn for about count members from a cursor on, and returns the next cursor, 0
-// at the end. If the set is small, it shows all members, as Redis does. A cursor means
-// the same on every node. Members that stay in the set during the whole scan are seen.
+// Scan calls fn for about count members starting at cursor and returns the next cursor, or 0 when
+// done. A small set is returned in one call, as in Redis. Cursors are valid on every node. A member
+// that exists throughout the scan is always returned.
 func (s *Set) Scan(cursor uint64, count int, fn func(member []byte, score float64)) (next uint64) {
 	if s.byMember == nil {
 		s.Each(func(member []byte, score float64) bool {

@@ -11,15 +11,15 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// The kinds of a sorted set in a snapshot.
+// Sorted set encodings in a snapshot.
 const (
 	kindSmall = 1
 	kindLarge = 2
 )
 
-// Parts calls fn with the pieces of the snapshot form, until fn returns an error, which
-// Parts returns. The first piece is the kind. Then come the members with their scores, in
-// order: a small set has one piece for all of them, a large one a piece for each.
+// Parts calls fn with each part of the snapshot encoding and stops at the first error. The first
+// part is the kind. The members and scores follow in order, in a single part for a small set and
+// one part each for a large set.
 func (s *Set) Parts(fn func(part []byte) error) error {
 	if s.byMember == nil {
 		if err := fn([]byte{kindSmall}); err != nil {
@@ -40,7 +40,7 @@ func (s *Set) Parts(fn func(part []byte) error) error {
 	return err
 }
 
-// Loader makes a sorted set from the pieces of Parts. They may come from anywhere.
+// Loader rebuilds a sorted set from the output of Parts. It validates its input.
 type Loader struct {
 	parser
 	s *Set
@@ -49,7 +49,7 @@ type Loader struct {
 // NewLoader returns a Loader.
 func NewLoader(kit *dict.Kit) *Loader { return &Loader{parser{hasher: kit.Hasher}, New(kit)} }
 
-// Add takes the next piece. It does not keep it.
+// Add consumes the next part without retaining it.
 func (l *Loader) Add(part []byte) error {
 	first := l.kind == 0
 	member, score, err := l.parse(part)
@@ -74,7 +74,7 @@ func (l *Loader) Done() (*Set, error) {
 	return l.s, nil
 }
 
-// load is put for new members that come in order.
+// load adds the next member to a large set.
 func (s *Set) load(member []byte, score float64) error {
 	c, pos, data := &s.kit.Cursor, s.kit.Position(member), encode(score)
 	if c.Seek(s.byMember, pos, member, nil) {
@@ -86,7 +86,7 @@ func (s *Set) load(member []byte, score float64) error {
 	return nil
 }
 
-// Validator runs a Loader's checks on one sorted set after another, without building them.
+// Validator applies a Loader's checks to a series of sorted sets without building them.
 type Validator struct {
 	parser
 	seen dict.Duplicates
@@ -95,7 +95,7 @@ type Validator struct {
 // NewValidator returns a Validator.
 func NewValidator(hasher dict.Hasher) *Validator { return &Validator{parser: parser{hasher: hasher}} }
 
-// Add checks the next piece.
+// Add checks the next part.
 func (v *Validator) Add(part []byte) error {
 	isMember := v.kind == kindLarge
 	member, _, err := v.parse(part)
@@ -105,7 +105,7 @@ func (v *Validator) Add(part []byte) error {
 	return err
 }
 
-// Done ends a sorted set.
+// Done finishes the current sorted set and resets v.
 func (v *Validator) Done() error {
 	err := v.finish()
 	v.parser = parser{hasher: v.hasher}
@@ -117,20 +117,20 @@ func (v *Validator) Done() error {
 
 var errTwice = errors.New("sorted set with the same member twice")
 
-// parser decodes and checks the pieces of one sorted set.
+// parser decodes and validates the parts of one sorted set.
 //
-// It accepts NaN as a score, because a geo search stored such a distance below cluster version 8.
-// NaN compares with nothing, so a small set that ever held it can be in any order.
+// It accepts NaN scores, which geo searches could store before cluster version 8. NaN is unordered,
+// so a small set that ever held a NaN can be in any order.
 type parser struct {
 	hasher  dict.Hasher
-	kind    byte // 0 before the first piece
+	kind    byte // 0 before the first part
 	members int
 
 	last      []byte // the previous member of a large set
-	lastOrder uint64 // and the order of its score
+	lastOrder uint64 // order() of its score
 }
 
-// parse checks the next piece. If that is a member of a large set, it returns the member.
+// parse validates the next part. For a large set it returns the decoded member.
 func (p *parser) parse(part []byte) (member []byte, score float64, err error) {
 	switch p.kind {
 	case 0:
@@ -168,7 +168,7 @@ func (p *parser) member(part pack.Seq) (member []byte, score float64, err error)
 	return member, score, nil
 }
 
-// small checks the piece that holds all members of a small set.
+// small validates the single part of a small set.
 func (p *parser) small(part pack.Seq) error {
 	if p.members > 0 {
 		return errors.New("small sorted set in two pieces")

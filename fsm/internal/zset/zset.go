@@ -1,8 +1,7 @@
-// Package zset is the value of a Redis sorted set: members with scores, ordered by score,
-// and by their bytes if the scores are equal. A small set is one piece of memory in that
-// order. A large one has two tables, one by member and one by score. Which of the two it
-// is follows from its history, so it is part of the state. It knows no keys, no commands
-// and no replies.
+// Package zset implements the Redis sorted set type. Members are ordered by score, then bytewise. A
+// small set is a packed sequence in that order; a large set has two tables, indexed by member and
+// by score. The encoding depends on history, so it is replicated state. The package knows nothing
+// about keys or commands.
 package zset
 
 import (
@@ -15,28 +14,27 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// Limits say up to what size a sorted set is small: zset-max-listpack-entries, and
-// zset-max-listpack-value in bytes. They are checked when it grows.
+// Limits bound a small sorted set: zset-max-listpack-entries, and zset-max-listpack-value in bytes.
+// They are checked when the set grows.
 type Limits struct{ Entries, Value int }
 
-// Set is the value of a Redis sorted set. No score is NaN. The slices that its methods
-// return point into it and are valid until the next change.
+// Set is a Redis sorted set. Scores are never NaN. Slices returned by its methods alias its storage
+// and are valid until the next write.
 type Set struct {
 	kit   *dict.Kit
-	small pack.Seq // member, score, member, score … in order; nil if the set is large
+	small pack.Seq // alternating members and scores, in order; nil if the set is large
 	n     int      // number of members if the set is small
 
-	// The tables of a large set. byMember has a member's score as data, at the position
-	// of the member's hash. byScore has the score as position and no data, except a mark
-	// for a negative zero, which has the position of 0.
+	// The tables of a large set. byMember maps the member's hash to its score. byScore uses the
+	// score as the position and has no data, except for a marker that distinguishes -0 from 0.
 	byMember, byScore *dict.Table[dict.None]
-	bytes             int // what the records take
+	bytes             int // memory of the records
 }
 
-// New returns an empty sorted set. It is small.
+// New returns an empty small sorted set.
 func New(kit *dict.Kit) *Set { return &Set{kit: kit} }
 
-// Len is the number of members.
+// Len returns the number of members.
 func (s *Set) Len() int {
 	if s.byMember != nil {
 		return s.byMember.Len()
@@ -44,7 +42,7 @@ func (s *Set) Len() int {
 	return s.n
 }
 
-// Small says whether the set is small.
+// Small reports whether the set uses the packed encoding.
 func (s *Set) Small() bool { return s.byMember == nil }
 
 // Size estimates the set's memory in bytes. It is the same on every replica.
@@ -52,8 +50,7 @@ func (s *Set) Size() int { return emptySize + len(s.small) + s.bytes }
 
 const emptySize = 128
 
-// Lies returns where members are searched: the table of a large set, or the memory of a
-// small one.
+// Storage returns the member table of a large set or the bytes of a small set, for prefetching.
 func (s *Set) Lies() (large *dict.Table[dict.None], small []byte) { return s.byMember, s.small }
 
 // Score returns the score of a member.
@@ -73,23 +70,22 @@ func (s *Set) Score(member []byte) (score float64, ok bool) {
 	return decode(data), true
 }
 
-// Set gives a member a score and says whether the member is new. The score must not be
-// NaN. If it equals the old one nothing changes: 0 does not replace -0. A small set
-// stores -0 as 0, as Redis does. member must not point into the set.
+// Set sets a member's score and reports whether the member is new. The score must not be NaN, and
+// member must not alias the set. An equal score is a no-op, so 0 does not replace -0. A small set
+// stores -0 as 0, as Redis does.
 func (s *Set) Set(member []byte, score float64, limits Limits) (created bool) {
 	return s.SetAt(s.Find(member), member, score, limits)
 }
 
-// Place says where a member is in a set, or that the set does not have it. It is valid
-// until the next change.
+// Location is the result of Find. It is valid until the next write.
 type Place struct {
-	Score    float64 // if the set has the member
+	Score    float64 // valid if Found
 	Found    bool
-	from, to int    // in a small set: the offsets of the member and of its score
-	pos      uint64 // in a large set
+	from, to int    // small set: offsets of the member and score
+	pos      uint64 // large set: table position
 }
 
-// Find looks for a member that is about to be changed. Only a writer may call it.
+// Find locates a member that is about to be modified. Only the writer may call it.
 func (s *Set) Find(member []byte) (p Place) {
 	if s.byMember == nil {
 		if p.from, p.to, p.Found = s.small.Find(member, 2); p.Found {
@@ -107,7 +103,7 @@ func (s *Set) Find(member []byte) (p Place) {
 	return p
 }
 
-// SetAt is Set for a member that Find has just searched.
+// SetAt is like Set but reuses the result of Find.
 func (s *Set) SetAt(p Place, member []byte, score float64, limits Limits) (created bool) {
 	switch {
 	case s.byMember != nil:
@@ -131,7 +127,7 @@ func (s *Set) insert(member []byte, score float64) {
 	at := 0
 	for at < len(s.small) {
 		m, next := s.small.Next(at)
-		data := s.small[next+1 : next+1+scoreSize] // its length takes one byte
+		data := s.small[next+1 : next+1+scoreSize] // skip the one-byte length
 		if other := decode(data); other > score || other == score && bytes.Compare(m, member) > 0 {
 			break
 		}
@@ -141,15 +137,15 @@ func (s *Set) insert(member []byte, score float64) {
 	s.small = s.small.Splice(at, at, member, data[:])
 }
 
-// append is insert for a member that comes after all others. It also counts the member.
+// append adds a member that sorts after all others to a small set, and updates the count.
 func (s *Set) append(member []byte, score float64) {
 	data := smallScore(score)
 	s.small = s.small.Append(member, data[:])
 	s.n++
 }
 
-// smallScore returns a score as small sets store it: without a negative zero. Redis's
-// small sets have none, because they store whole numbers as integers.
+// smallScore encodes a score for a small set, turning -0 into 0. Redis's listpack does the same,
+// because it stores whole numbers as integers.
 func smallScore(score float64) [scoreSize]byte {
 	if score == 0 {
 		score = 0
@@ -157,10 +153,10 @@ func smallScore(score float64) [scoreSize]byte {
 	return encode(score)
 }
 
-// smallSize is how many bytes a member of this length takes in a small set.
+// smallSize returns the encoded size in a small set of a member of the given length.
 func smallSize(member int) int { return pack.Size(member) + pack.Size(scoreSize) }
 
-// put gives a member of a large set a score. pos is the member's position.
+// put sets a member's score in a large set. pos is the member's position.
 func (s *Set) put(pos uint64, member []byte, score float64) (created bool) {
 	c := &s.kit.Cursor
 	if c.Seek(s.byMember, pos, member, nil) {
@@ -182,7 +178,7 @@ func (s *Set) put(pos uint64, member []byte, score float64) (created bool) {
 	return created
 }
 
-// putScore adds a member's record to byScore, which must not have one.
+// putScore adds a member to byScore, which must not contain it.
 func (s *Set) putScore(member []byte, score float64) {
 	c := &s.kit.Cursor
 	c.Seek(s.byScore, order(score), member, nil)
@@ -198,7 +194,7 @@ func (s *Set) dropScore(member []byte, score float64) {
 	s.bytes -= scoreCost(len(member), score)
 }
 
-// enlarge makes a small set large.
+// enlarge converts a small set to the large encoding.
 func (s *Set) enlarge() {
 	small := s.small
 	s.byMember, s.byScore = dict.New[dict.None](), dict.New[dict.None]()
@@ -211,7 +207,7 @@ func (s *Set) enlarge() {
 	}
 }
 
-// Delete removes a member and says whether the set had it. A large set stays large.
+// Delete removes member and reports whether it was present. A large set stays large.
 func (s *Set) Delete(member []byte) bool {
 	if s.byMember != nil {
 		c := &s.kit.Cursor
@@ -234,7 +230,7 @@ func (s *Set) Delete(member []byte) bool {
 	return ok
 }
 
-// DeleteRange removes the members from rank from up to but not including rank to.
+// DeleteRange removes the members with ranks in [from, to).
 func (s *Set) DeleteRange(from, to int) {
 	switch {
 	case s.byMember != nil && to-from == s.Len(): // in constant time
@@ -246,7 +242,7 @@ func (s *Set) DeleteRange(from, to int) {
 		s.n -= to - from
 		return
 	}
-	var member []byte // a copy: deleting moves the table's memory
+	var member []byte // copy, because Delete moves the table's bytes
 	for range to - from {
 		_, r, _ := s.byScore.At(from)
 		member = bigcopy.Append(member[:0], r.Key)
@@ -254,8 +250,7 @@ func (s *Set) DeleteRange(from, to int) {
 	}
 }
 
-// offset returns where a member of a small set begins: the one that is rank members after
-// the one at offset at.
+// offset returns the offset in a small set that is rank members after at.
 func (s *Set) offset(at, rank int) int {
 	for range 2 * rank {
 		_, at = s.small.Next(at)
@@ -263,8 +258,8 @@ func (s *Set) offset(at, rank int) int {
 	return at
 }
 
-// Clone returns an equal set that may be changed without affecting the receiver. The
-// receiver must not be changed any more. A small set is copied, of a large one nothing.
+// Clone returns a writable copy. s must not be modified afterwards. A large set is cloned in
+// constant time.
 func (s *Set) Clone() *Set {
 	c := *s
 	if s.byMember != nil {
@@ -275,7 +270,7 @@ func (s *Set) Clone() *Set {
 	return &c
 }
 
-// Track has all changes from now on noted in a log that is on.
+// Track records all further changes in log, which must be active.
 func (s *Set) Track(log *dict.Log) {
 	before := *s
 	before.small = log.Copy(s.small)
@@ -287,28 +282,26 @@ func (s *Set) Track(log *dict.Log) {
 	})
 }
 
-// Enlarging is how much the set's Size can grow when it becomes large.
+// ConversionGrowth bounds the increase in Size from converting to the large encoding.
 func (s *Set) Enlarging() int { return max(0, Cost(s.n, len(s.small))-len(s.small)) }
 
-// MaxCost is how much more than an empty set one with the same members can take.
+// MaxCost bounds the memory of any sorted set with the same members.
 func (s *Set) MaxCost() int { return s.Size() + s.Enlarging() }
 
-// Cost is how much more than an empty set one with this many members can take. size is
-// how many bytes the members have together.
+// Cost bounds the memory used by the given number of members, whose lengths add up to size.
 func Cost(members, size int) int {
 	return members*(memberCost(0)+scoreCost(0, math.Copysign(0, -1))+2) + 2*size + size/5
 }
 
-// memberCost is the memory that a member takes in byMember.
+// memberCost returns a member's memory in byMember.
 func memberCost(n int) int { return n + scoreSize + dict.RecordCost(n, scoreSize) }
 
-// scoreCost is the memory that a member takes in byScore.
+// scoreCost returns a member's memory in byScore.
 func scoreCost(n int, score float64) int {
 	data := len(sign(score))
 	return n + data + dict.RecordCost(n, data)
 }
 
-// scoreSize is how many bytes a stored score takes.
 const scoreSize = 8
 
 func encode(score float64) (data [scoreSize]byte) {
@@ -320,8 +313,7 @@ func decode(data []byte) float64 { return math.Float64frombits(binary.LittleEndi
 
 const signBit = 1 << 63
 
-// order returns a number for each score that sorts as the scores do. Both zeros have the
-// same.
+// order maps a score to a uint64 with the same ordering. 0 and -0 map to the same value.
 func order(score float64) uint64 {
 	bits := math.Float64bits(score)
 	switch {
@@ -333,8 +325,7 @@ func order(score float64) uint64 {
 	return bits | signBit
 }
 
-// negativeZero is the data of a record in byScore whose score is -0. Other records have
-// no data.
+// negativeZero is the data of a byScore record whose score is -0. Other records have no data.
 var negativeZero = []byte{1}
 
 func sign(score float64) []byte {
@@ -355,7 +346,7 @@ func scoreOf(pos uint64, data []byte) float64 {
 	return math.Float64frombits(^pos)
 }
 
-// compare compares two members: the result is negative if the first one comes first.
+// compare orders members by score, then bytewise.
 func compare(score float64, member []byte, other float64, otherMember []byte) int {
 	switch {
 	case score < other:
