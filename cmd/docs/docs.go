@@ -1,5 +1,5 @@
-// Package docs is the manual: a page for each topic, in Markdown that also reads well on a
-// terminal. It knows nothing of the program that shows it.
+// Package docs embeds the manual, one Markdown page per topic, and renders and searches it for a
+// terminal. It knows nothing about the command line.
 package docs
 
 import (
@@ -11,14 +11,14 @@ import (
 //go:embed *.md
 var files embed.FS
 
-// Topics are the names of the pages, in the order in which a new user needs them.
+// Topics lists the page names in reading order.
 var Topics = []string{
 	"install", "moving", "clients", "faces", "failover", "commands", "scripts", "reads", "retries", "configuration", "http", "operating", "poison", "backup", "changes", "guarantees", "performance", "contributing",
 }
 
-// Page returns a page as a terminal shows it: with its tables laid out, links as the command that
-// shows the other page, and without its HTML comments, which are for tests and for make docs. ok is
-// false if there is no such topic.
+// Page returns a page rendered for a terminal: tables are aligned, links become raftkv help
+// commands, and HTML comments (directives for tests and make docs) are removed. ok is false if
+// there is no such page.
 func Page(topic string) (text string, ok bool) {
 	data, err := files.ReadFile(topic + ".md")
 	if err != nil {
@@ -29,12 +29,12 @@ func Page(topic string) (text string, ok bool) {
 }
 
 var (
-	// comment matches whole lines only: in a line of text it would be an example.
+	// comment matches only at the start of a line; elsewhere a comment is part of an example.
 	comment = regexp.MustCompile(`(?m)^<!--(?s:.*?)-->\n`)
 	link    = regexp.MustCompile(`\[[a-z]+\]\(([a-z]+)\.md\)`)
 )
 
-// Summary says in one sentence what a page is about: the line below its title.
+// Summary returns the one-sentence description below a page's title.
 func Summary(topic string) string {
 	text, _ := Page(topic)
 	_, text, _ = strings.Cut(text, "\n\n")

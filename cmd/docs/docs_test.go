@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 )
 
-// Each page has its place among the topics, begins with a title and a summary, and fits on a terminal.
+// Every page is listed in Topics, starts with a title and a summary, and fits on a terminal.
 func TestPages(t *testing.T) {
 	names, err := fs.Glob(files, "*.md")
 	if err != nil || len(names) != len(Topics) {
@@ -44,7 +44,7 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// Links lead to a file, and so does each path of the source that a page names.
+// Every link and every source path mentioned in a page must exist.
 func TestLinks(t *testing.T) {
 	root := filepath.Join("..", "..", "..")
 	paths, err := filepath.Glob("*.md")
@@ -62,14 +62,14 @@ func TestLinks(t *testing.T) {
 			}
 		}
 		for _, m := range regexp.MustCompile("`((?:resp|fsm|cluster|server|cmd|tests)(?:/[a-zA-Z0-9_.]+)+)`").FindAllSubmatch(page, -1) {
-			if _, err := os.Stat(filepath.Join(root, string(m[1]))); err != nil && string(m[1]) != "tests/harness/bench/results" { // make bench writes it
+			if _, err := os.Stat(filepath.Join(root, string(m[1]))); err != nil && string(m[1]) != "tests/harness/bench/results" { // created by make bench
 				t.Errorf("%s: %v", path, err)
 			}
 		}
 	}
 }
 
-// widest is what a line may have at most: code and tables cannot always be broken.
+// maxWidth exceeds lineWidth because code and tables cannot always be wrapped.
 const widest = 120
 
 func TestTables(t *testing.T) {

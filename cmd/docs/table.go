@@ -5,13 +5,13 @@ import (
 	"unicode/utf8"
 )
 
-// lineWidth is how wide a table may get on a terminal. The pages' text has as much.
+// lineWidth is the maximum width of a rendered table. It matches the width of the pages' text.
 const lineWidth = 100
 
-// gap stands between two columns.
 const gap = "   "
 
-// tables lays out the tables of a page for a terminal. All else stays as it is.
+// renderTables aligns the Markdown tables in page for a terminal and leaves all other text
+// unchanged.
 func tables(page string) string {
 	var b strings.Builder
 	var rows [][]string
@@ -32,7 +32,7 @@ func tables(page string) string {
 	return b.String()
 }
 
-// cells takes a row apart. A bar within a cell is written \|.
+// splitRow splits a table row into cells. A literal bar is written \|.
 func cells(line string) []string {
 	line = strings.Trim(strings.ReplaceAll(strings.TrimSpace(line), `\|`, "\x00"), "|")
 	row := strings.Split(line, "|")
@@ -42,8 +42,8 @@ func cells(line string) []string {
 	return row
 }
 
-// layOut writes a table: its header, the line below that, and the rest. The last column is broken
-// where the line would get too long.
+// writeTable writes rows, of which the first two are the header and its separator. The last column
+// is wrapped to fit lineWidth.
 func layOut(b *strings.Builder, rows [][]string) {
 	if len(rows) < 2 {
 		return
@@ -84,7 +84,7 @@ func layOut(b *strings.Builder, rows [][]string) {
 	}
 }
 
-// wrap breaks a cell between words into lines of this width.
+// wrap breaks cell at spaces into lines of the given width.
 func wrap(cell string, width int, indent string) string {
 	var b strings.Builder
 	used := 0

@@ -10,18 +10,18 @@ import (
 	"strings"
 )
 
-// file is an entry of an archive. The name of a directory ends with a slash.
+// file is an archive entry. Directory names end in a slash.
 type file struct {
 	name  string
 	mode  int64
 	data  []byte
-	owner int // its user and its group
+	owner int // UID and GID
 }
 
 func (f file) isDir() bool { return strings.HasSuffix(f.name, "/") }
 
-// readTree returns what is below a directory, ordered by name, with a prefix before each name.
-// The modes are fixed, because those on the disk depend on the umask.
+// readTree returns the entries under dir in lexical order, with prefix prepended to each name. It
+// uses fixed modes, because the modes on disk depend on the umask.
 func readTree(dir, prefix string) (files []file, err error) {
 	tree := os.DirFS(dir)
 	err = fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
@@ -40,7 +40,7 @@ func readTree(dir, prefix string) (files []file, err error) {
 	return files, err
 }
 
-// tar returns an archive whose files all have the time of the commit.
+// tar returns a tar archive of files, all stamped with the commit time.
 func (r *release) tar(files []file) ([]byte, error) {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
@@ -57,10 +57,10 @@ func (r *release) tar(files []file) ([]byte, error) {
 	return archive.Bytes(), err
 }
 
-// compress does what gzip -9n does.
+// compress is the equivalent of gzip -9n.
 func compress(data []byte) []byte {
 	var packed bytes.Buffer
-	w, _ := gzip.NewWriterLevel(&packed, gzip.BestCompression) // the level is valid, and a Buffer takes all
+	w, _ := gzip.NewWriterLevel(&packed, gzip.BestCompression) // cannot fail: the level is valid and the writer is a Buffer
 	_, _ = w.Write(data)
 	_ = w.Close()
 	return packed.Bytes()

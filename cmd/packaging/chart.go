@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// writeChart does what helm package does, without the time of day.
+// writeChart is a reproducible equivalent of helm package.
 func (r *release) writeChart() error {
 	files, err := readTree("chart", "raftkv")
 	if err != nil {
@@ -26,7 +26,7 @@ func (r *release) writeChart() error {
 	return os.WriteFile(filepath.Join(r.out, "raftkv-"+r.version+".tgz"), compress(archive), 0o644)
 }
 
-// writeCompose writes the compose file, for the image of this release.
+// writeCompose writes the Compose file, pinned to this release's image.
 func (r *release) writeCompose() error {
 	text, err := os.ReadFile("compose.yaml")
 	if err != nil {

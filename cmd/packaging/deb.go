@@ -13,7 +13,7 @@ import (
 	"github.com/goreleaser/nfpm/v2/files"
 )
 
-// maintainer has an address because Debian's format wants one. Nobody reads mail there.
+// maintainer includes a placeholder email address, because Debian requires one.
 const maintainer = "The RaftKV authors <raftkv@example.org>"
 
 const summary = "Redis server that does not lose acknowledged writes"
@@ -63,7 +63,7 @@ func (r *release) debContents(p *program) (files.Contents, error) {
 	content := func(from, to string, mode fs.FileMode) *files.Content {
 		return &files.Content{Source: from, Destination: to, FileInfo: &files.ContentFileInfo{Mode: mode, MTime: r.time}}
 	}
-	settings := content("deb/raftkv.yaml", "/etc/raftkv/raftkv.yaml", 0o644) // postinst closes it to others
+	settings := content("deb/raftkv.yaml", "/etc/raftkv/raftkv.yaml", 0o644) // postinst restricts the mode
 	settings.Type = files.TypeConfig
 	all := files.Contents{
 		settings,

@@ -20,11 +20,11 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// user is the image's user and group. By custom this number is the one without rights.
+// user is the image's UID and GID, the conventional "nonroot" value.
 const user = 65532
 
-// imageConfig says what image/Dockerfile does, so that a release needs no container engine.
-// make test-release compares the two.
+// imageConfig mirrors image/Dockerfile, so that building a release needs no container engine. make
+// test-release compares the two.
 func imageConfig() v1.Config {
 	return v1.Config{
 		Env:          []string{"PATH=/usr/bin", "RAFTKV_CONFIG=/etc/raftkv/raftkv.yaml"},
@@ -40,7 +40,8 @@ func imageConfig() v1.Config {
 	}
 }
 
-// writeImage writes the image for docker load and as an OCI archive, and all that the Dockerfile needs.
+// writeImage writes the image as Docker and OCI archives, along with the Dockerfile's build
+// context.
 func (r *release) writeImage(p *program) error {
 	rootfs, err := r.rootfs(p)
 	if err != nil {
@@ -66,7 +67,7 @@ func (r *release) writeImage(p *program) error {
 	)
 }
 
-// rootfs returns the image's one layer.
+// rootfs returns the image's only layer.
 func (r *release) rootfs(p *program) ([]byte, error) {
 	settings, err := os.ReadFile("image/raftkv.yaml")
 	if err != nil {
@@ -84,12 +85,12 @@ func (r *release) rootfs(p *program) ([]byte, error) {
 		file{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: authorities()},
 		file{name: "tmp/", mode: 0o1777},
 		file{name: "usr/bin/raftkv", mode: 0o755, data: p.data},
-		file{name: "var/lib/raftkv/", mode: 0o700, owner: user}, // a new volume gets this owner
+		file{name: "var/lib/raftkv/", mode: 0o700, owner: user}, // a new volume inherits this owner
 	))
 }
 
-// authorities returns Mozilla's CA certificates, as of the module's version. Those that are
-// trusted only in part are left out: a PEM file cannot say so.
+// caBundle returns Mozilla's root certificates as PEM. Roots with constraints are omitted, because
+// PEM cannot express them.
 func authorities() (text []byte) {
 	for root := range bundle.Roots() {
 		if root.Constraint == nil {

@@ -1,6 +1,8 @@
-// Command packaging makes a release: programs, Debian packages, images, the chart, and what is
-// needed to check them. The same commit, version and Go release give the same bytes. It is a
-// module of its own, so that its libraries are not the server's, and runs in its own directory.
+// Command packaging builds a release: binaries, Debian packages, container images, the Helm chart,
+// SBOMs and checksums. The output is reproducible for a given commit, version and Go release.
+//
+// It is a separate module, to keep its dependencies out of the server, and must be run from its own
+// directory.
 package main
 
 import (
@@ -17,15 +19,14 @@ import (
 	"time"
 )
 
-// source is the repository's root.
 const source = "../.."
 
-// release is what all files of one release have in common.
+// release holds the parameters shared by all artifacts of a release.
 type release struct {
 	version, commit string
-	time            time.Time // of the commit; no file has another
+	time            time.Time // commit time, used for every file
 	out             string
-	work            string // a directory for the parts of archives
+	work            string // scratch directory
 }
 
 func main() {
@@ -63,7 +64,8 @@ func run(out, version string, archs []string, binary string) error {
 	return r.writeSums()
 }
 
-// versions are those that Debian, Helm and an image's tag all accept, and put in the same order.
+// versionPattern matches the versions that Debian, Helm and image tags all accept and order
+// identically.
 var versions = regexp.MustCompile(`^(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}$`)
 
 func newRelease(out, version string) (*release, error) {
@@ -98,12 +100,12 @@ func newRelease(out, version string) (*release, error) {
 	return r, err
 }
 
-// path is that of a file of the release, for one architecture.
+// path returns the output path of an artifact for the given architecture.
 func (r *release) path(arch, ending string) string {
 	return filepath.Join(r.out, "raftkv_"+r.version+"_"+arch+ending)
 }
 
-// writeSums writes the file that sha256sum -c reads.
+// writeSums writes SHA256SUMS in the format of sha256sum.
 func (r *release) writeSums() error {
 	files, err := readTree(r.out, "")
 	if err != nil {
@@ -118,7 +120,7 @@ func (r *release) writeSums() error {
 	return os.WriteFile(filepath.Join(r.out, "SHA256SUMS"), sums, 0o644)
 }
 
-// output runs a command and returns what it printed.
+// output runs cmd and returns its trimmed standard output.
 func output(cmd *exec.Cmd) (string, error) {
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()

@@ -12,15 +12,15 @@ import (
 	"strings"
 )
 
-// program is raftkv for one architecture.
+// binary is a raftkv executable for one architecture.
 type program struct {
 	arch, path string
 	data       []byte
 	info       *buildinfo.BuildInfo
-	licenses   []byte // of all that it contains
+	licenses   []byte // license texts of all linked modules
 }
 
-// program builds raftkv into the release, or copies it there if it is given.
+// addBinary adds raftkv to the release, building it unless prebuilt names an existing executable.
 func (r *release) program(arch, given string) (p *program, err error) {
 	if arch != "amd64" && arch != "arm64" {
 		return nil, fmt.Errorf("the architectures are amd64 and arm64, not %q", arch)
@@ -47,7 +47,8 @@ func (r *release) program(arch, given string) (p *program, err error) {
 	return p, os.WriteFile(p.path, p.data, 0o755)
 }
 
-// build leaves out whatever differs between two machines: paths, the C library, and Go's settings.
+// build compiles raftkv reproducibly, independent of local paths, the C library and the Go
+// environment.
 func (r *release) build(arch, path string) error {
 	const config = "github.com/raftkv/raftkv/cmd/internal/config"
 	link := fmt.Sprintf("-s -w -X %s.version=%s -X %[1]s.commit=%[3]s", config, r.version, r.commit)
@@ -61,7 +62,8 @@ func (r *release) build(arch, path string) error {
 
 var licenseFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice)`)
 
-// licenses joins the licences of a program's modules, which ask to be handed on with it.
+// licenses concatenates the license files of the binary's modules, which must be distributed with
+// it.
 func licenses(info *buildinfo.BuildInfo) ([]byte, error) {
 	text, err := os.ReadFile(filepath.Join(source, "LICENSE"))
 	if err != nil {

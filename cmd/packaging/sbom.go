@@ -11,7 +11,7 @@ import (
 	"github.com/CycloneDX/cyclonedx-go"
 )
 
-// writeSBOM lists, in CycloneDX, the modules that the linker has recorded in the program.
+// writeSBOM writes a CycloneDX list of the modules recorded in the binary's build info.
 func (r *release) writeSBOM(p *program) error {
 	self := component(p.info.Main.Path, r.version)
 	self.Type = cyclonedx.ComponentTypeApplication
@@ -29,7 +29,7 @@ func (r *release) writeSBOM(p *program) error {
 	bom.Components = &parts
 	bom.Dependencies = &[]cyclonedx.Dependency{{Ref: self.BOMRef, Dependencies: &refs}}
 	var text bytes.Buffer
-	// Not all scanners read newer versions of the format.
+	// Some scanners cannot read newer versions of the format.
 	if err := cyclonedx.NewBOMEncoder(&text, cyclonedx.BOMFileFormatJSON).SetPretty(true).EncodeVersion(bom, cyclonedx.SpecVersion1_5); err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
-// Command raftkv runs one node of a RaftKV cluster. Its subcommands do what belongs to
-// that: run-local runs three nodes on this machine, check looks at a stopped node's
-// data, log lists its entries, recover continues after a lost majority or a poison entry,
-// migrate converts a stopped node's log to another kind, and certs makes certificates.
+// Command raftkv runs a node of a RaftKV cluster. Its subcommands start a local test cluster,
+// import, back up and restore data, inspect and repair a stopped node, and show the manual. Run
+// raftkv help for the list.
 package main
 
 import "github.com/raftkv/raftkv/cmd/internal/cli"

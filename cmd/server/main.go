@@ -1,5 +1,4 @@
-// Command server is the same program as cmd/raftkv. It stays because scripts build it by
-// this path.
+// Command server is an alias of cmd/raftkv, kept for scripts that build this path.
 package main
 
 import "github.com/raftkv/raftkv/cmd/internal/cli"

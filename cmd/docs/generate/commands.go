@@ -9,7 +9,8 @@ import (
 	"github.com/raftkv/raftkv/server"
 )
 
-// commands lists the commands by group, then those that are refused, then those that are missing.
+// commands renders the command reference: supported commands by group, then refused and missing
+// commands.
 func commands() (string, error) {
 	items := make(map[string][]string)
 	var refused []string
@@ -20,9 +21,9 @@ func commands() (string, error) {
 		}
 		items[string(group)] = append(items[string(group)], item(strings.TrimSpace(name+" "+c.Syntax), c.Summary))
 	}
-	// A server that serves nothing: only its declarations are asked for.
+	// The server is never started; it only supplies the declarations.
 	for _, c := range server.New(server.Options{}, nil, fsm.New()).Commands() {
-		if len(c.Subcommands) == 0 || c.Arity == -1 { // COMMAND is one that can also be called alone
+		if len(c.Subcommands) == 0 || c.Arity == -1 { // some containers, such as COMMAND, also work without a subcommand
 			add(c.Group, c.Name, &c)
 		}
 		for _, sub := range c.Subcommands {

@@ -1,5 +1,5 @@
-// Command generate writes the parts of the manual that follow from the program's own
-// declarations: the list of commands, and the list of settings. make docs runs it.
+// Command generate regenerates the manual's command and settings references from the declarations
+// in the code. Run it with make docs.
 package main
 
 import (
@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// sections are the generated parts, by page. The page marks each with a comment that begins
-// with the page's mark and "begin", and one with "end".
+// sections lists the generated parts of the manual. In each page, "<!-- MARK: begin" and "<!--
+// MARK: end" comments delimit the part.
 var sections = []struct {
 	page, mark string
 	write      func() (string, error)
@@ -30,7 +30,7 @@ func main() {
 	}
 }
 
-// generate brings the pages in dir up to date.
+// generate updates the pages in dir.
 func generate(dir string) error {
 	for _, s := range sections {
 		path := filepath.Join(dir, s.page)
@@ -53,7 +53,7 @@ func generate(dir string) error {
 	return nil
 }
 
-// replace puts text between a page's two marks.
+// replace substitutes text for the content between the begin and end markers in page.
 func replace(page, mark, text string) (string, error) {
 	begin, end := "<!-- "+mark+": begin; written by make docs -->\n", "<!-- "+mark+": end -->\n"
 	before, rest, ok := strings.Cut(page, begin)
@@ -64,13 +64,12 @@ func replace(page, mark, text string) (string, error) {
 	return before + begin + "\n" + text + "\n" + end + after, nil
 }
 
-// lineWidth is that of the pages.
 const lineWidth = 100
 
-// item is an entry of a list: a term as it is typed, and what it does.
+// item formats a list entry for a term and its description.
 func item(term, what string) string { return wrap("- `"+term+"`: "+what, "  ") }
 
-// wrap breaks a paragraph between words, where Markdown doesn't mind. Further lines begin with indent.
+// wrap breaks text at spaces to fit lineWidth, prefixing continuation lines with indent.
 func wrap(text, indent string) string {
 	var b strings.Builder
 	width := 0

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The lists in the manual are what the program's declarations say.
+// The generated parts of the manual match the declarations in the code.
 func TestPagesAreCurrent(t *testing.T) {
 	dir := t.TempDir()
 	pages := map[string]string{}

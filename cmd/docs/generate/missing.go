@@ -2,8 +2,8 @@ package main
 
 import "strings"
 
-// missing are the commands of Redis 7.2 that are not there, with the reason. A container
-// stands for all its subcommands. A test keeps it true.
+// missing lists the Redis 7.2 commands that RaftKV lacks, with the reason. A container name covers
+// all its subcommands. TestMissing keeps the list accurate.
 var missing = []struct{ names, why string }{
 	{
 		"sentinel|config sentinel|debug sentinel|flushconfig sentinel|info-cache sentinel|is-master-down-by-addr sentinel|monitor " +
@@ -12,7 +12,7 @@ var missing = []struct{ names, why string }{
 	},
 }
 
-// missingList is the same as Markdown.
+// missingList renders missing as Markdown.
 func missingList() string {
 	var b strings.Builder
 	for _, m := range missing {

@@ -10,8 +10,7 @@ import (
 	"github.com/raftkv/raftkv/server"
 )
 
-// Each command of Redis 7.2 is declared or listed as missing, not both, and
-// nothing else is listed.
+// Every Redis 7.2 command is either declared or listed as missing, and nothing else is listed.
 func TestMissing(t *testing.T) {
 	declared := map[string]bool{}
 	for _, c := range server.New(server.Options{}, nil, fsm.New()).Commands() {

@@ -6,7 +6,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/config"
 )
 
-// settings lists the settings of a node, by group.
+// settings renders the reference of node settings, by group.
 func settings() (string, error) {
 	all, err := config.Settings()
 	if err != nil {

@@ -19,10 +19,9 @@ import (
 	"github.com/raftkv/raftkv/server/backup/store"
 )
 
-// progressEvery is after how many bytes of a file the progress is shown.
+// progressStep is the number of bytes copied between progress updates.
 const progressEvery = 256 << 10
 
-// runBackup fetches a backup from a running node.
 func runBackup(args []string, env environment) error {
 	cfg, done, err := config.ParseBackup(args, env.stdout)
 	if err != nil || done {
@@ -58,14 +57,15 @@ func runBackup(args []string, env environment) error {
 	return err
 }
 
-// createBackup begins the file. What is no plain file, such as a pipe, is written as it is.
+// createBackup opens the backup's destination. Regular files and S3 objects are replaced atomically
+// on Commit; anything else, such as a pipe, is written directly.
 func createBackup(ctx context.Context, cfg *config.Backup, env environment) (store.File, error) {
 	path, out := cfg.File, env.stdout
 	if path != "-" {
 		info, err := os.Stat(path)
 		target, _ := os.Readlink(path)
 		switch {
-		case err != nil && target != "": // its disk may not be mounted
+		case err != nil && target != "": // dangling link; the target's disk may not be mounted
 			return nil, fmt.Errorf("%s is a link to %q, which is not there: name that file itself", path, target)
 		case store.IsS3(path) || err != nil || info.Mode().IsRegular():
 			place, name, err := placeOf(path, cfg.S3)
@@ -86,10 +86,11 @@ func createBackup(ctx context.Context, cfg *config.Backup, env environment) (sto
 	return stream{out}, nil
 }
 
-// largeBackup stands for the size of a backup, which is not known when its file is begun.
+// backupSizeHint is passed to Store.Create in place of the real size, which is not known in
+// advance.
 const largeBackup = 128 << 30
 
-// placeOf returns the store that a file is in, and its name there. A link is followed.
+// storeFor returns the store that holds file, and the file's name within it. It follows symlinks.
 func placeOf(file string, s3 config.S3) (place store.Store, name string, err error) {
 	if !store.IsS3(file) {
 		if target, err := filepath.EvalSymlinks(file); err == nil {
@@ -111,7 +112,7 @@ func placeOf(file string, s3 config.S3) (place store.Store, name string, err err
 	return place, file[i+1:], nil
 }
 
-// stream is a file that cannot be taken back.
+// streamFile is a store.File whose writes cannot be rolled back.
 type stream struct{ io.Writer }
 
 func (stream) Abort() {}
@@ -160,13 +161,13 @@ func fetchBackup(ctx context.Context, a client.Address, cfg *config.Backup, to c
 	return sum, size, err
 }
 
-// copying is where a backup goes, and where its progress is shown.
+// backupSink writes a backup to its destination and reports progress.
 type copying struct {
 	out  io.Writer
 	line *progress.Line
 }
 
-// check copies a file, and reads it meanwhile: its structure, its checksum, and the number of keys.
+// copyAndVerify copies an RDB file while validating its structure, checksum and key count.
 func (c copying) check(in io.Reader, want int) (size int64, err error) {
 	defer c.line.Clear()
 	copied := &tee{in: in, out: c.out}
@@ -194,7 +195,8 @@ func (c copying) check(in io.Reader, want int) (size int64, err error) {
 	return file.Offset(), nil
 }
 
-// tee is io.TeeReader, but keeps the error of writing: a reader with a buffer may never ask again.
+// tee is like io.TeeReader but remembers the write error, which a buffered reader might never
+// surface.
 type tee struct {
 	in  io.Reader
 	out io.Writer
@@ -214,7 +216,7 @@ func (t *tee) Read(b []byte) (n int, err error) {
 func tellOfBackup(env environment, cfg *config.Backup, sum backup.Summary, size int64) {
 	out, name := env.stdout, cfg.File
 	if info, err := os.Stat(name); name == "-" || err == nil && !info.Mode().IsRegular() || name == "/dev/stdout" {
-		out, name = env.stderr, "The backup" // standard output may be the file
+		out, name = env.stderr, "The backup" // stdout may be carrying the backup itself
 	}
 	keys := progress.Count(sum.Keys) + " keys"
 	if sum.Keys == 1 {

@@ -17,7 +17,6 @@ import (
 	"github.com/raftkv/raftkv/server/commands"
 )
 
-// runCerts makes a CA, and certificates for nodes and clients.
 func runCerts(args []string, env environment) error {
 	cfg, done, err := config.ParseCerts(args, env.stdout)
 	if err != nil || done {
@@ -31,13 +30,13 @@ func runCerts(args []string, env environment) error {
 	return err
 }
 
-// secrets are a node's certificates.
+// certStores holds a node's TLS certificates.
 type secrets struct {
-	clients *certs.Store // for clients; nil for plaintext
-	nodes   *certs.Store // for other nodes; nil for plaintext; may be the same as clients
+	clients *certs.Store // client ports; nil for plaintext
+	nodes   *certs.Store // Raft port; nil for plaintext; may equal clients
 }
 
-// open loads the certificates that the configuration names.
+// open loads the configured certificates.
 func (s *secrets) open(cfg *config.Config, log *slog.Logger) (err error) {
 	forClients, withTLS := cfg.ClientFiles()
 	forNodes, raftWithTLS := cfg.RaftFiles()
@@ -62,7 +61,7 @@ func (s *secrets) open(cfg *config.Config, log *slog.Logger) (err error) {
 	return nil
 }
 
-// betweenNodes is the TLS configuration of the Raft port, or nil for plaintext.
+// raftTLS returns the TLS configuration of the Raft port, or nil for plaintext.
 func (s *secrets) betweenNodes() *transport.TLS {
 	if s.nodes == nil {
 		return nil
@@ -70,19 +69,19 @@ func (s *secrets) betweenNodes() *transport.TLS {
 	return &transport.TLS{Accept: s.nodes.AcceptNode, Dial: s.nodes.DialNode, NodeOf: certs.NodeOf}
 }
 
-// verifyWithPeers checks changed certificates against the other members before they are used, until
-// ctx ends.
+// verifyWithPeers makes the node test each rotated certificate against its peers before using it,
+// until ctx is canceled.
 func (s *secrets) verifyWithPeers(ctx context.Context, node *cluster.Node, advertised string) {
 	if s.nodes == nil {
 		return
 	}
-	host, _, _ := net.SplitHostPort(advertised) // the configuration has checked its form
+	host, _, _ := net.SplitHostPort(advertised) // validated by package config
 	s.nodes.VerifyWith(certs.Peers{Host: host, Probe: node.ProbeMembers})
 	go s.nodes.Watch(ctx)
 }
 
-// spoken is the TLS configuration that a stopped node used with the other nodes,
-// according to the flags and settings of raftkv recover.
+// recoveryTLS returns the TLS configuration that raftkv recover uses to contact the other members,
+// or nil for plaintext.
 func spoken(cfg *config.Recover) (*transport.TLS, error) {
 	files, ok := cfg.RaftFiles()
 	if !ok {
@@ -95,7 +94,7 @@ func spoken(cfg *config.Recover) (*transport.TLS, error) {
 	return (&secrets{nodes: store}).betweenNodes(), nil
 }
 
-// shown has the settings that CONFIG GET shows.
+// configSettings returns the TLS settings reported by CONFIG GET.
 func (s *secrets) shown(cfg *config.Config) *commands.TLSSettings {
 	if s.clients == nil {
 		return nil
@@ -103,7 +102,8 @@ func (s *secrets) shown(cfg *config.Config) *commands.TLSSettings {
 	return &commands.TLSSettings{CertFile: cfg.TLSCertFile, KeyFile: cfg.TLSKeyFile, CACertFile: cfg.TLSCACertFile, AuthClients: cfg.TLSAuthClients}
 }
 
-// listenFor binds an address for clients. flag is the one that sets it.
+// listenClients opens a client port, with TLS if configured. flag names the setting in error
+// messages.
 func (p *process) listenFor(flag, addr string, words certs.Words) (net.Listener, error) {
 	ln, err := listen(flag, addr)
 	if err != nil {
@@ -116,8 +116,8 @@ func (p *process) listenFor(flag, addr string, words certs.Words) (net.Listener,
 	return certs.NewPort(ln, secure, words, p.log), nil
 }
 
-// reload reads the certificates again at each SIGHUP. The signal never ends the node.
-// Without TLS, and after an error, nothing changes.
+// reloadCertsOnSIGHUP reloads the certificates on every SIGHUP until done is closed. If a reload
+// fails, the old certificates stay in use.
 func (p *process) reload(hangups <-chan os.Signal, ended <-chan struct{}) {
 	for {
 		select {

@@ -34,8 +34,7 @@ func TestCerts(t *testing.T) {
 	}
 }
 
-// TestCertificatesThatCannotBeUsed end the start with one line, before anything is
-// touched on disk.
+// Unusable certificates fail startup with a one-line error, before anything is written to disk.
 func TestCertificatesThatCannotBeUsed(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "certs")
 	if code, _, msg := inProcess(nil, "certs", "--dir", dir, "--node-id", "node1", "--client", "app"); code != exitOK {

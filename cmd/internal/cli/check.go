@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/config"
 )
 
-// runCheck reports what a stopped node's data directory holds.
+// runCheck verifies the data directory of a stopped node and prints a report.
 func runCheck(args []string, env environment) error {
 	cfg, done, err := config.ParseCheck(args, env.stdout)
 	if err != nil || done {

@@ -1,6 +1,5 @@
-// Package cli is the raftkv program: it reads the command line, makes a node of its
-// parts, and holds the other subcommands. It is one package because two commands run
-// it, cmd/raftkv and cmd/server.
+// Package cli implements the raftkv binary: it dispatches subcommands and wires a node together
+// from its components. Both cmd/raftkv and cmd/server call Main.
 package cli
 
 import (
@@ -16,9 +15,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/config"
 )
 
-// The exit codes. exitUsage is for mistakes on the command line or in a settings file,
-// exitPoison for a log entry that would crash the process again, exitFinal for a finalError, and
-// exitError for everything else.
+// Process exit codes.
 const (
 	exitOK     = 0
 	exitError  = 1
@@ -27,18 +24,18 @@ const (
 	exitFinal  = 4
 )
 
-// environment is what a subcommand gets besides its arguments.
+// environment is the process state passed to a subcommand, so that tests can substitute it.
 type environment struct {
-	variables      []string // as os.Environ gives them
+	variables      []string // in the format of os.Environ
 	stdout, stderr io.Writer
 }
 
-// Main runs the program with this process's arguments, and ends the process.
+// Main runs the command given by os.Args and exits.
 func Main() {
 	os.Exit(run(os.Args[1:], environment{os.Environ(), os.Stdout, os.Stderr}))
 }
 
-// run picks the subcommand and returns the exit code.
+// run executes the command line and returns the exit code.
 func run(args []string, env environment) int {
 	err := dispatch(args, env)
 	if err == nil {
@@ -57,7 +54,6 @@ func run(args []string, env environment) int {
 	return exitError
 }
 
-// subcommand is a word after raftkv that has flags and a help of its own.
 type subcommand struct {
 	name string
 	run  func(args []string, env environment) error
@@ -97,7 +93,7 @@ func dispatch(args []string, env environment) error {
 	switch args[0] {
 	case "help":
 		return runHelp(args[1:], env)
-	case "commands": // from before there was a manual
+	case "commands": // kept for compatibility
 		return runHelp([]string{"commands"}, env)
 	case "version":
 		return runNode([]string{"--version"}, env)

@@ -23,11 +23,11 @@ import (
 	"github.com/raftkv/raftkv/tests/ports"
 )
 
-// asProgram makes the test's own binary the program, so that it can be run as a
-// process. Its name has no RAFTKV_ in front, which run-local would take away.
+// runMainVar is the environment variable that makes the test binary act as raftkv. It has no
+// RAFTKV_ prefix, because run-local strips such variables.
 const asProgram = "TEST_AS_PROGRAM"
 
-// patience bounds every wait.
+// waitTimeout bounds every wait.
 const patience = time.Minute
 
 func TestMain(m *testing.M) {
@@ -41,14 +41,14 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// inProcess runs the program's run function.
+// inProcess runs a command line within the test process.
 func inProcess(env []string, args ...string) (code int, stdout, stderr string) {
 	var out, err bytes.Buffer
 	code = run(args, environment{env, &out, &err})
 	return code, out.String(), err.String()
 }
 
-// program is a process of this program.
+// child is a raftkv child process.
 type program struct {
 	t     *testing.T
 	cmd   *exec.Cmd
@@ -58,7 +58,7 @@ type program struct {
 	more  chan struct{}   // closed and replaced, under mu, when text grows
 }
 
-// start runs the program in dir.
+// start runs raftkv in dir.
 func start(t *testing.T, dir string, args ...string) *program {
 	t.Helper()
 	return startCommand(t, dir, exec.Command(os.Args[0], args...))
@@ -107,7 +107,7 @@ func (p *program) output() (string, <-chan struct{}) {
 	return p.text.String(), p.more
 }
 
-// waitFor waits until the output matches and returns the groups.
+// waitFor waits until the output matches pattern and returns the submatches.
 func (p *program) waitFor(pattern string) []string {
 	p.t.Helper()
 	re := regexp.MustCompile(pattern)
@@ -129,7 +129,7 @@ func (p *program) waitFor(pattern string) []string {
 	}
 }
 
-// wait waits for the end, at most d, and returns the exit code and all output.
+// wait waits up to d for the process to exit, and returns its exit code and output.
 func (p *program) wait(d time.Duration) (code int, text string) {
 	p.t.Helper()
 	select {
@@ -142,7 +142,7 @@ func (p *program) wait(d time.Duration) (code int, text string) {
 	return p.cmd.ProcessState.ExitCode(), text
 }
 
-// request makes an HTTP request, again while the node is not there yet.
+// request makes an HTTP request, retrying until the node is up.
 func request(t *testing.T, method, url, body string) string {
 	t.Helper()
 	for deadline := time.Now().Add(patience); ; {
@@ -162,7 +162,7 @@ func request(t *testing.T, method, url, body string) string {
 		if time.Now().After(deadline) {
 			t.Fatal(err)
 		}
-		time.Sleep(20 * time.Millisecond) // between two polls
+		time.Sleep(20 * time.Millisecond) // poll interval
 	}
 }
 
@@ -203,8 +203,8 @@ func TestMistakesAreOneLine(t *testing.T) {
 	}
 }
 
-// TestWrongStarts: a first try that cannot work ends with one line that says what
-// to do, and the exit code that tells a mistake from what could not be done.
+// A failed start prints one line that suggests a fix. The exit code distinguishes usage errors from
+// runtime failures.
 func TestWrongStarts(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {
@@ -265,8 +265,8 @@ func TestWrongStarts(t *testing.T) {
 	}
 }
 
-// TestTakenPorts: whichever of the three is taken, one line names the flag that
-// moves it, and nothing was left behind.
+// If any of the three ports is in use, the error names the flag to change, and no files are left
+// behind.
 func TestTakenPorts(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -298,8 +298,8 @@ func TestForeignAddress(t *testing.T) {
 	}
 }
 
-// TestNode: a node of one serves at once, ends well at SIGTERM and at SHUTDOWN,
-// and has its data after a restart, although its ports are others then.
+// A single node serves immediately, exits cleanly on SIGTERM and SHUTDOWN, and keeps its data
+// across a restart on different ports.
 func TestNode(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -344,8 +344,7 @@ func TestNode(t *testing.T) {
 	}
 }
 
-// TestSlowlogSettings: what the command line says of the slow log counts from the
-// first command on, and CONFIG GET shows it.
+// The slow log flags apply from the first command and are visible in CONFIG GET.
 func TestSlowlogSettings(t *testing.T) {
 	t.Parallel()
 	p := start(t, t.TempDir(), "--node-id", "n1", "--resp-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0",
@@ -363,7 +362,7 @@ func TestSlowlogSettings(t *testing.T) {
 	}
 }
 
-// TestDataDirInUse: a second process on the same data is refused in one line.
+// A second process on the same data directory fails with a one-line error.
 func TestDataDirInUse(t *testing.T) {
 	dir := t.TempDir()
 	args := func() []string {

@@ -14,47 +14,44 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-// How much the heap may grow between two collections. Go's default is to grow by as much as is
-// alive, which is wrong for small and for large heaps. Under writes, a small heap would be collected
-// dozens of times a second. A large one would take twice the memory of its keys, although
-// collecting it is cheap, because keys are in pages without pointers. DESIGN.md has the
-// measurements.
+// Headroom is how much the heap may grow between two GC cycles. Go's default of 100% of the live
+// heap suits neither extreme. A small heap under write load would be collected dozens of times a
+// second. A large heap would double in size even though it is cheap to collect, because keys live
+// in pointer-free pages. See DESIGN.md for measurements.
 const (
 	leastHeadroom = 32 << 20
-	// The divisors of what is alive: from a tenth to a quarter.
+	// Headroom ranges from live/10 to live/4.
 	leastShare, mostShare = 10, 4
-	// cyclesPerSecond is how many collections are too many, if more headroom can avoid them.
+	// maxCyclesPerSecond is the GC frequency above which headroom is increased.
 	cyclesPerSecond = 5
 
-	// memoryShare is the part of the available memory that the process uses before the
-	// collector runs more often. The rest is for mapped files, the system, and pages of
-	// the log that are not written yet.
+	// memoryLimitRatio is the fraction of available memory used as the soft limit. The rest is left
+	// for mapped files, the OS and dirty log pages.
 	memoryShare = 0.9
 )
 
-// heapUse is what decides how much collections cost.
+// heapStats holds the figures that determine the cost of garbage collection.
 type heapUse struct {
-	live    uint64 // bytes that the last cycle marked
-	scanned uint64 // how many of them are in objects with pointers
-	rate    uint64 // bytes allocated in a second
+	live    uint64 // bytes marked by the last cycle
+	scanned uint64 // live bytes in objects that contain pointers
+	rate    uint64 // bytes allocated per second
 }
 
-// headroom is how many bytes the heap may grow: a tenth, or up to a quarter if collections have
-// many pointers to follow or would come too often.
+// headroom returns the number of bytes the heap may grow: 10% of the live heap, or up to 25% if the
+// heap is pointer-heavy or cycles would be too frequent.
 func (h heapUse) headroom() uint64 {
 	costly := min(max(h.scanned, h.rate/cyclesPerSecond), h.live/mostShare)
 	return max(leastHeadroom, h.live/leastShare, costly)
 }
 
-// percent is the setting of debug.SetGCPercent for that headroom. The runtime never
-// collects below a heap of 4 MB times percent / 100, so live counts as at least 4 MB.
+// percent converts the headroom to a GOGC value. The runtime's minimum heap goal is 4 MiB *
+// GOGC/100, so the live heap counts as at least 4 MiB.
 func (h heapUse) percent() int {
 	const least = 4 << 20
 	live := max(h.live, least)
 	return int((h.headroom()*100 + live/2) / live)
 }
 
-// metric reads one of the runtime's figures.
 func metric(name string) uint64 {
 	sample := []metrics.Sample{{Name: name}}
 	metrics.Read(sample)
@@ -63,19 +60,18 @@ func metric(name string) uint64 {
 
 func allocated() uint64 { return metric("/gc/heap/allocs:bytes") }
 
-// collector adjusts the garbage collector after each cycle, depending on how much is alive.
+// tuner adjusts GOGC to the live heap after every GC cycle.
 type collector struct {
 	mu      sync.Mutex
 	stopped bool // guarded by mu
-	// The time of the last cycle, and how much had been allocated then. guarded by mu
+	// Time of the last cycle and total bytes allocated by then; guarded by mu.
 	then      time.Time
 	allocated uint64
 	rest      *settler
 }
 
-// tuneCollector sets the runtime's soft memory limit, and adjusts the collector until
-// stop is called. stop restores the former settings. If the environment has its own
-// settings, tuneCollector does nothing.
+// Start sets the soft memory limit and keeps adjusting GOGC until stop is called, which restores
+// the previous settings. It does nothing if environ sets GOGC or GOMEMLIMIT.
 func tuneCollector(variables []string, log *slog.Logger) (stop func()) {
 	if tunedOutside(variables) {
 		return func() {}
@@ -96,7 +92,7 @@ func tuneCollector(variables []string, log *slog.Logger) (stop func()) {
 	}
 }
 
-// tunedOutside says whether whoever starts the process has decided how the collector runs.
+// overridden reports whether environ configures the garbage collector explicitly.
 func tunedOutside(variables []string) bool {
 	return slices.ContainsFunc(variables, func(v string) bool {
 		name, value, _ := strings.Cut(v, "=")
@@ -104,9 +100,9 @@ func tunedOutside(variables []string) bool {
 	})
 }
 
-// limitMemory sets the runtime's soft limit to a part of the available memory, and
-// returns the former limit. Above the limit the collector uses up to half of the cores.
-// That is better than being killed because of garbage.
+// limitMemory sets the soft memory limit to a fraction of the available memory and returns the
+// previous limit. Above the limit the GC may use half the CPUs, which is preferable to an OOM kill
+// caused by garbage.
 func limitMemory(available memlimit.Provider, log *slog.Logger) (before int64) {
 	limit, err := memlimit.ApplyRatio(available, memoryShare)()
 	if err != nil {
@@ -117,11 +113,11 @@ func limitMemory(available memlimit.Provider, log *slog.Logger) (before int64) {
 	return debug.SetMemoryLimit(int64(min(limit, math.MaxInt64)))
 }
 
-// tripwire is collected in the next cycle. It is so large that the allocator does not put
-// several into one block, which would live as long as the last of them.
+// sentinel is an object whose cleanup signals the end of a GC cycle. It is too large for the tiny
+// allocator, which would tie its lifetime to other objects in the same block.
 type tripwire struct{ _ [32]byte }
 
-// await calls cycled after the next collection.
+// arm schedules afterCycle to run after the next GC cycle.
 func (c *collector) await() { runtime.AddCleanup(new(tripwire), (*collector).cycled, c) }
 
 func (c *collector) cycled() {
@@ -134,8 +130,8 @@ func (c *collector) cycled() {
 	}
 }
 
-// set updates the setting and returns the former one. Each change stops all goroutines
-// for some ten microseconds, so small changes are skipped.
+// adjust updates GOGC and returns its previous value. Small changes are skipped, because each
+// change stops the world for tens of microseconds.
 func (c *collector) set() (before int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -146,7 +142,7 @@ func (c *collector) set() (before int) {
 		rate:    uint64(float64(total-c.allocated) / max(now.Sub(c.then), time.Millisecond).Seconds()),
 	}.percent()
 	c.then, c.allocated = now, total
-	before = int(metric("/gc/gogc:percent")) // collect changes it, too
+	before = int(metric("/gc/gogc:percent")) // not cached, because forceGC also sets it
 	if off := want - before; !c.stopped && max(off, -off) > before/16 {
 		debug.SetGCPercent(want)
 	}

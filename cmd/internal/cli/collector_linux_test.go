@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestMemoryLimit: the soft limit is a share of what the process may have, a machine's
-// memory where nothing says less, and stays where nobody knows.
+// The soft limit is a fraction of the cgroup's or machine's memory, and is left unchanged if
+// neither is known.
 func TestMemoryLimit(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	before := debug.SetMemoryLimit(-1)
@@ -40,7 +40,7 @@ func TestMemoryLimit(t *testing.T) {
 	}
 }
 
-// machineMemory is what /proc says.
+// machineMemory returns MemTotal from /proc/meminfo.
 func machineMemory(t *testing.T) (bytes int64) {
 	t.Helper()
 	text, err := os.ReadFile("/proc/meminfo")

@@ -31,23 +31,21 @@ func TestHeadroom(t *testing.T) {
 	}
 }
 
-// headroom is the least for that many bytes alive.
+// headroom returns the minimum headroom for a live heap of the given size.
 func headroom(live uint64) uint64 { return heapUse{live: live}.headroom() }
 
-// heap is what is alive since the last cycle, where the next one begins, and how many
-// there were.
+// heap returns the live heap size, the heap goal and the number of completed GC cycles.
 func heap() (live, goal, cycles uint64) {
 	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/goal:bytes"}, {Name: "/gc/cycles/total:gc-cycles"}}
 	metrics.Read(s)
 	return s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64()
 }
 
-// kept and dropped keep the compiler from leaving allocations out.
+// kept and dropped prevent the compiler from optimizing allocations away.
 var kept, dropped []byte
 
-// TestCollectorFollowsTheHeap: with much alive and with little, the next collection
-// comes when the headroom is used up, not at twice of what is alive, and a small heap
-// is collected seldom.
+// For both large and small heaps, the heap goal is the live size plus the headroom rather than
+// twice the live size, and a small heap is collected rarely.
 func TestCollectorFollowsTheHeap(t *testing.T) {
 	before, limit := gcPercent(), debug.SetMemoryLimit(-1)
 	stop := tuneCollector(nil, slog.New(slog.DiscardHandler))
@@ -64,7 +62,7 @@ func TestCollectorFollowsTheHeap(t *testing.T) {
 	for _, size := range []int{256 << 20, 1 << 20} {
 		kept = make([]byte, size)
 		runtime.GC()
-		// The setting follows in a goroutine of the runtime.
+		// GOGC is updated asynchronously, on the runtime's cleanup goroutine.
 		live, goal, _ := heap()
 		for end := time.Now().Add(patience); !near(goal, live+headroom(live)); live, goal, _ = heap() {
 			if time.Now().After(end) {
@@ -81,17 +79,16 @@ func TestCollectorFollowsTheHeap(t *testing.T) {
 			dropped = make([]byte, piece)
 		}
 		_, _, to := heap()
-		// A cycle begins, at the earliest, at 70 % of the way to its goal
-		// (runtime/mgcpacer.go:minTriggerRatioNum), where marking is slow or others
-		// have the cores.
+		// When marking is slow or the CPUs are busy, a cycle can start as early as 70% of the way
+		// to its goal (runtime/mgcpacer.go:minTriggerRatioNum).
 		if got, most := to-from, garbage*10/7/headroom(live)+2; got == 0 || got > most {
 			t.Errorf("%d bytes alive: %d collections for %d bytes of garbage, want 1 to %d", live, got, garbage, most)
 		}
 	}
 }
 
-// TestCollectorCorrectsTheReclaimer: after FLUSHALL, collect sets the headroom of an empty heap. If a
-// snapshot still holds the data, the heap is as large as before, and must get its own setting back.
+// After FLUSHALL, forceGC sets GOGC for an empty heap. If a snapshot still references the data, the
+// tuner must restore the value for the large heap.
 func TestCollectorCorrectsTheReclaimer(t *testing.T) {
 	defer debug.SetGCPercent(gcPercent())
 	kept = make([]byte, 256<<20)
@@ -106,18 +103,17 @@ func TestCollectorCorrectsTheReclaimer(t *testing.T) {
 	}
 }
 
-// gcPercent reads the setting.
 func gcPercent() int {
 	s := []metrics.Sample{{Name: "/gc/gogc:percent"}}
 	metrics.Read(s)
 	return int(s[0].Value.Uint64())
 }
 
-// near says whether a and b differ by less than a fifth: stacks and globals count, and
-// small changes are left.
+// near reports whether a and b differ by less than 20%. The slack covers stacks, globals and
+// skipped small adjustments.
 func near(a, b uint64) bool { return max(a, b)-min(a, b) < b/5 }
 
-// TestCollectorLeavesSettingsAlone: whoever starts the process decides.
+// GOGC and GOMEMLIMIT in the environment disable tuning.
 func TestCollectorLeavesSettingsAlone(t *testing.T) {
 	before, limit := gcPercent(), debug.SetMemoryLimit(-1)
 	for _, v := range []string{"GOGC=50", "GOGC=off", "GOMEMLIMIT=1GiB"} {
@@ -130,7 +126,7 @@ func TestCollectorLeavesSettingsAlone(t *testing.T) {
 		}
 		stop()
 	}
-	stop := tuneCollector([]string{"GOGC="}, slog.New(slog.DiscardHandler)) // as good as none
+	stop := tuneCollector([]string{"GOGC="}, slog.New(slog.DiscardHandler)) // empty counts as unset
 	if got := gcPercent(); got == before {
 		t.Errorf("the setting stays at %d", got)
 	}

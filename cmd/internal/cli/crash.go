@@ -5,14 +5,14 @@ import (
 	"syscall"
 )
 
-// crash ends the process at once, for DEBUG PANIC and similar commands. It closes
-// nothing, does not hand over leadership, and never returns.
+// crash kills the process for DEBUG PANIC and similar commands, without closing files or
+// transferring leadership. It never returns.
 func crash(how string) {
 	if how == "SEGFAULT" {
 		if self, err := os.FindProcess(os.Getpid()); err == nil && self.Signal(syscall.SIGSEGV) == nil {
-			select {} // until the signal arrives
+			select {} // wait for the signal
 		}
 	}
-	go panic("DEBUG " + how + ": a client asked for it") // in a new goroutine, where nothing recovers it
+	go panic("DEBUG " + how + ": a client asked for it") // on a new goroutine, so that nothing recovers it
 	select {}
 }

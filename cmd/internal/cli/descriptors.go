@@ -7,21 +7,20 @@ import (
 )
 
 const (
-	// reservedDescriptors are for the other nodes, the log and snapshots, and clients
-	// cannot use them. Without them a node cannot work.
+	// reservedDescriptors is the number of file descriptors kept back from clients for peer
+	// connections, the log and snapshots.
 	reservedDescriptors = 256
-	// scarceHTTP is how many descriptors HTTP clients get if there are too few for all
-	// clients, or a quarter of the free ones if that is less.
+	// When descriptors are scarce, HTTP clients get a quarter of them, up to scarceHTTPLimit.
 	scarceHTTP = 1000
 )
 
-// connections says how many Redis and HTTP clients may be connected at once.
+// connLimits holds the maximum numbers of concurrent Redis and HTTP connections.
 type connections struct{ redis, http int }
 
-// shareDescriptors divides this process's file descriptors between Redis and HTTP
-// clients, at most maxclients for each. If there are too few, it asks the system for
-// more. If that fails, the node serves fewer clients and logs a warning, as Redis does.
-// (Go's runtime has already raised the soft limit to the hard one.)
+// budgetDescriptors divides the process's file descriptors between Redis and HTTP clients, allowing
+// up to maxclients of each. Like Redis, it tries to raise the limit if necessary, and otherwise
+// lowers maxclients with a warning. The Go runtime has already raised the soft limit to the hard
+// limit.
 func shareDescriptors(maxclients int, log *slog.Logger) (connections, error) {
 	need := uint64(2*maxclients + reservedDescriptors)
 	limit, err := raiseDescriptors(need, log)
@@ -38,8 +37,7 @@ func shareDescriptors(maxclients int, log *slog.Logger) (connections, error) {
 	return c, err
 }
 
-// raiseDescriptors returns the limit of file descriptors. If it is lower than need, it
-// first tries to raise it.
+// raiseFileLimit tries to raise RLIMIT_NOFILE to at least need, and returns the resulting limit.
 func raiseDescriptors(need uint64, log *slog.Logger) (uint64, error) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
@@ -56,18 +54,17 @@ func raiseDescriptors(need uint64, log *slog.Logger) (uint64, error) {
 	return need, nil
 }
 
-// roomFor makes room for that many Redis clients, besides the HTTP clients. It returns
-// for how many there is room.
+// clientCapacity tries to raise the file limit to fit the given numbers of Redis and HTTP clients,
+// and returns how many Redis clients fit.
 func roomFor(clients int64, http int, log *slog.Logger) int64 {
 	taken := int64(http + reservedDescriptors)
 	limit, err := raiseDescriptors(uint64(clients+taken), log)
 	if err != nil {
-		return clients // the limit is unknown
+		return clients // unknown limit
 	}
 	return max(0, int64(min(limit, 1<<62))-taken)
 }
 
-// share divides limit descriptors.
 func share(limit uint64, maxclients int) (connections, error) {
 	const least = 16
 	if limit < reservedDescriptors+least {

@@ -35,7 +35,7 @@ func TestShare(t *testing.T) {
 	}
 }
 
-// TestRoomFor: CONFIG SET maxclients gets what the system gives, and no more.
+// CONFIG SET maxclients is capped by the file descriptor limit.
 func TestRoomFor(t *testing.T) {
 	log := slog.New(slog.NewTextHandler(io.Discard, nil))
 	var limit syscall.Rlimit

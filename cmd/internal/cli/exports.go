@@ -2,7 +2,7 @@ package cli
 
 import "github.com/raftkv/raftkv/server/metrics"
 
-// exports gathers the metrics of replicas and of the feed of changes.
+// exportMetrics collects the metrics of Redis replicas and the change feed.
 func (p *process) exports() metrics.Exports {
 	x := p.server.Exports()
 	replicas, n := x.Replicas(), x.Counts()

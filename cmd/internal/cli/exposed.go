@@ -9,12 +9,12 @@ import (
 	"strings"
 )
 
-// warnOfReaders logs which files with secrets or data every user of this machine may read
-// or change. The node does not make such files, but a restored backup may have them. The
-// node still starts. Group permissions are assumed to be intended.
+// warnWorldAccessible logs a warning if files holding secrets or data are accessible to all local
+// users. The node never creates such files, but a restored copy may contain them. Group permissions
+// are assumed to be intentional.
 func (p *process) warnOfReaders() {
 	if runtime.GOOS == "windows" {
-		return // file modes do not show there who may read a file
+		return // file modes do not reflect Windows ACLs
 	}
 	var open []string
 	for _, path := range p.secretFiles() {
@@ -22,12 +22,12 @@ func (p *process) warnOfReaders() {
 			open = append(open, path)
 		}
 	}
-	// If the directory itself is closed to others, the modes of its files do not matter.
+	// File modes are irrelevant if other users cannot enter the directory.
 	if info, err := os.Stat(p.cfg.DataDir); err == nil && forOthers(info) {
 		open = append(open, p.cfg.DataDir)
 		_ = filepath.WalkDir(p.cfg.DataDir, func(path string, d fs.DirEntry, err error) error {
 			if err != nil || path == p.cfg.DataDir {
-				return nil // the file was removed meanwhile
+				return nil // removed during the walk
 			}
 			if info, err := d.Info(); err == nil && forOthers(info) {
 				open = append(open, path)
@@ -40,7 +40,7 @@ func (p *process) warnOfReaders() {
 	}
 }
 
-// secretFiles are the files with secrets that the configuration names.
+// secretFiles returns the configured files that contain secrets.
 func (p *process) secretFiles() (paths []string) {
 	if p.cfg.SecretsInFile {
 		paths = append(paths, p.cfg.ConfigFile)
@@ -58,5 +58,4 @@ func (p *process) secretFiles() (paths []string) {
 	return paths
 }
 
-// forOthers reports whether a file's mode gives any permission to all users.
 func forOthers(info fs.FileInfo) bool { return info.Mode().Perm()&0o007 != 0 }

@@ -18,16 +18,16 @@ import (
 )
 
 const (
-	healthTimeout = 4 * time.Second // a node takes up to 3 s to say that it is not ready
+	healthTimeout = 4 * time.Second // a node may take 3s to report that it is not ready
 	healthPause   = 100 * time.Millisecond
-	healthBytes   = 4 << 10 // of an answer
+	healthBytes   = 4 << 10
 )
 
-// finalError is a "no" to --safe-to-stop that waiting will not change. The package and the chart go
-// ahead after it, because they could otherwise never restart such a node.
+// permanentError is a --safe-to-stop failure that waiting cannot fix. The Debian package and the
+// Helm chart proceed after such a failure, since they could otherwise never restart the node.
 type finalError struct{ error }
 
-// runHealth asks a node how it is, for machines that have no curl.
+// runHealth probes a node's HTTP health endpoints, so that containers do not need curl.
 func runHealth(args []string, env environment) error {
 	cfg, done, err := config.ParseHealth(args, env.variables, env.stdout)
 	if err != nil || done {
@@ -45,7 +45,7 @@ func runHealth(args []string, env environment) error {
 	}
 }
 
-// askHealth asks once, and returns the node's word for yes.
+// probeHealth sends one request and, on success, returns the status that the node reported.
 func askHealth(cfg *config.Health) (string, error) {
 	to, want := url.URL{Scheme: "http", Host: cfg.HTTPAddr, Path: "/healthz"}, "ok"
 	if cfg.Ready || cfg.Voter {
@@ -57,7 +57,7 @@ func askHealth(cfg *config.Health) (string, error) {
 	if cfg.SafeToStop {
 		to.Path, want = "/safe-to-stop", "safe"
 	}
-	transport := &http.Transport{DisableKeepAlives: true} // and no proxy
+	transport := &http.Transport{DisableKeepAlives: true} // unlike DefaultTransport, ignores proxies
 	var greeted atomic.Bool
 	if cfg.TLSCertFile != "" {
 		to.Scheme, transport.TLSClientConfig = "https", healthTLS(cfg, &greeted)
@@ -79,17 +79,18 @@ func askHealth(cfg *config.Health) (string, error) {
 	case ctx.Err() != nil:
 		return "", fmt.Errorf("no answer within %s", healthTimeout)
 	case greeted.Load() && want == "ok":
-		// The node is alive, but refuses the certificate. If that has expired, all nodes would
-		// be restarted for nothing.
+		// The node is alive but rejected our certificate. Report success, or an expired certificate
+		// would make liveness probes restart every node.
 		return want, nil
 	}
 	return "", err
 }
 
-// healthTLS sets greeted once the node asks for a certificate.
+// healthTLS returns a client configuration that sets certRequested when the node asks for a
+// certificate.
 func healthTLS(cfg *config.Health, greeted *atomic.Bool) *tls.Config {
 	return &tls.Config{
-		// The node's certificate need not name the address on which it listens, and no secret is sent.
+		// The node's certificate may not cover its listen address, and the probe sends no secrets.
 		InsecureSkipVerify: true,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			greeted.Store(true)
@@ -102,19 +103,19 @@ func healthTLS(cfg *config.Health, greeted *atomic.Bool) *tls.Config {
 	}
 }
 
-// readSafeToStop is readHealth for /safe-to-stop.
+// readSafeToStop is like readHealth, but marks failures that retrying cannot fix as permanent.
 func readSafeToStop(res *http.Response, want string) error {
 	err := readHealth(res, want)
 	switch res.StatusCode {
 	case http.StatusConflict:
 		return finalError{err}
-	case http.StatusNotFound, http.StatusUnauthorized, http.StatusForbidden: // the answers to an unknown path
+	case http.StatusNotFound, http.StatusUnauthorized, http.StatusForbidden: // older releases lack the endpoint
 		return finalError{errors.New("the node runs a release without this check: make sure that RAFT.STATUS shows all other voters alive")}
 	}
 	return err
 }
 
-// readHealth returns nil if the answer is a node's yes.
+// readHealth returns nil if res is a successful response with the status want.
 func readHealth(res *http.Response, want string) error {
 	var answer struct{ Status, Error string }
 	err := json.NewDecoder(io.LimitReader(res.Body, healthBytes)).Decode(&answer)

@@ -10,8 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/config"
 )
 
-// runHelp prints a page of the manual, or the help of a subcommand. Without a topic it lists the
-// flags and the topics.
+// x
 func runHelp(args []string, env environment) error {
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
 		if err := runNode([]string{"--help"}, env); err != nil {

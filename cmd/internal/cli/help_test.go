@@ -9,7 +9,7 @@ import (
 
 func TestHelp(t *testing.T) {
 	for _, tt := range []struct {
-		args, want string // want is in what is printed
+		args, want string // want is a substring of the output
 		code       int
 	}{
 		{"help", "--node-id=ID", exitOK},

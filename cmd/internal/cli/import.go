@@ -11,7 +11,6 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/importer/precheck"
 )
 
-// runImport moves data into a running cluster.
 func runImport(args []string, env environment) error {
 	cfg, done, err := config.ParseImport(args, env.stdout)
 	if err != nil || done {

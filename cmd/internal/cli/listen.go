@@ -7,7 +7,6 @@ import (
 	"syscall"
 )
 
-// listen binds an address. flag is the one that sets it.
 func listen(flag, addr string) (*net.TCPListener, error) {
 	ln, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -16,7 +15,8 @@ func listen(flag, addr string) (*net.TCPListener, error) {
 	return ln.(*net.TCPListener), nil
 }
 
-// explainListen says what to do if a node cannot listen on an address.
+// explainListen turns a listen error into a message that suggests a fix. flag names the setting for
+// addr.
 func explainListen(flag, addr string, err error) error {
 	var dns *net.DNSError
 	switch {
@@ -32,8 +32,7 @@ func explainListen(flag, addr string, err error) error {
 	return fmt.Errorf("cannot listen on %s: %w (choose another address with %s)", addr, err, flag)
 }
 
-// announced returns the address to tell others. Port 0 asks the system for any port, so the
-// chosen one replaces it.
+// advertisedAddr returns advertise, with port 0 replaced by the port that ln is bound to.
 func announced(advertise string, ln net.Listener) string {
 	host, port, err := net.SplitHostPort(advertise)
 	if err != nil || port != "0" {

@@ -22,45 +22,44 @@ import (
 )
 
 const (
-	// formTime is how long the three nodes may take to form a cluster.
+	// formTimeout limits how long the nodes may take to form a cluster.
 	formTime = time.Minute
-	// settleTime is how long they may then take to learn each other's addresses, which
-	// may be new.
+	// convergeTimeout limits how long they may then take to learn each other's addresses, which may
+	// differ from the previous run.
 	settleTime = 10 * time.Second
-	// pollPause is the time between two checks while the cluster is forming.
-	pollPause = 100 * time.Millisecond
-	// endTime is a little more than a node takes at most to end.
+	pollPause  = 100 * time.Millisecond
+	// stopTimeout slightly exceeds a node's own shutdownTimeout.
 	endTime = 12 * time.Second
 )
 
-// localRun is three nodes on this machine.
+// localCluster supervises the three node processes of raftkv run-local.
 type localRun struct {
 	cfg     *config.Local
 	program string
-	args    []string // the program's arguments, to show how to run it again
+	args    []string // our own arguments, for the restart hint
 	nodes   []*localNode
 	exits   chan *localNode
-	mourned bool // a node has ended by itself
+	mourned bool // a node exited before shutdown
 	out     io.Writer
 }
 
-// localNode is one of them.
+// localNode is a child process of a localCluster.
 type localNode struct {
 	*config.Config
 	cmd  *exec.Cmd
-	log  string // the file that it logs to
-	done bool   // it has ended; used only by the run's goroutine
-	err  error  // how it ended, once done
+	log  string // path of the log file
+	done bool   // the process has exited; accessed only by the supervising goroutine
+	err  error  // result of cmd.Wait; valid once done is set
 }
 
-// runLocal starts three nodes, prints how to use them, and stops them at the end.
+// runLocal starts a three-node cluster, prints usage hints, and runs until it is interrupted.
 func runLocal(args []string, env environment) error {
 	cfg, done, err := config.ParseLocal(args, env.stdout)
 	if err != nil || done {
 		return err
 	}
-	// The nodes end with the thread that starts them (see attributes), so it must live as
-	// long as this process.
+	// Pdeathsig (see sysProcAttr) fires when the parent thread exits, so pin this goroutine to its
+	// thread.
 	runtime.LockOSThread()
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
@@ -85,7 +84,8 @@ func runLocal(args []string, env environment) error {
 	return err
 }
 
-// live starts the nodes and returns when they must be stopped.
+// supervise starts the nodes and returns on a signal, on a startup failure, or when all nodes have
+// exited.
 func (r *localRun) live(signals <-chan os.Signal) error {
 	for _, n := range r.nodes {
 		if err := r.startNode(n); err != nil {
@@ -111,7 +111,7 @@ func (r *localRun) live(signals <-chan os.Signal) error {
 	}
 }
 
-// checkPorts checks before the start that all ports are free.
+// checkPorts verifies that all the nodes' ports are free.
 func (r *localRun) checkPorts() error {
 	for _, n := range r.nodes {
 		for _, a := range []struct{ addr, flag, variable, example string }{
@@ -141,7 +141,6 @@ func (r *localRun) checkPorts() error {
 	return nil
 }
 
-// arguments returns the node's command line arguments.
 func (n *localNode) arguments() []string {
 	args := []string{
 		"--node-id", n.NodeID, "--resp-addr", n.RESPAddr, "--http-addr", n.HTTPAddr,
@@ -162,7 +161,7 @@ func (n *localNode) arguments() []string {
 	return args
 }
 
-// startNode starts a process of this same program.
+// startNode runs n as a child process of the current binary.
 func (r *localRun) startNode(n *localNode) error {
 	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -172,8 +171,7 @@ func (r *localRun) startNode(n *localNode) error {
 	n.cmd = exec.Command(r.program, n.arguments()...)
 	n.cmd.Stdout, n.cmd.Stderr = log, log
 	n.cmd.SysProcAttr = attributes()
-	// The user's environment may have settings for another node. They would affect all
-	// three.
+	// Drop RAFTKV_* variables: they are meant for some other node and would apply to all three.
 	for _, e := range os.Environ() {
 		if !strings.HasPrefix(e, "RAFTKV_") {
 			n.cmd.Env = append(n.cmd.Env, e)
@@ -190,7 +188,7 @@ func (r *localRun) startNode(n *localNode) error {
 	return nil
 }
 
-// localStatus is the part of GET /status that is used here.
+// localStatus is the subset of GET /status that run-local uses.
 type localStatus struct {
 	Nodes []struct {
 		ID         string  `json:"id"`
@@ -202,7 +200,7 @@ type localStatus struct {
 	} `json:"nodes"`
 }
 
-// formed reports whether all nodes vote, answer, and have a leader.
+// formed reports whether the cluster has a leader and all nodes are responsive voters.
 func (s *localStatus) formed() bool {
 	leaders, voters := 0, 0
 	for _, n := range s.Nodes {
@@ -220,7 +218,7 @@ func (s *localStatus) formed() bool {
 	return leaders == 1 && voters == config.LocalNodes
 }
 
-// current reports whether the status has the current addresses of all nodes.
+// hasAddresses reports whether s lists the current addresses of all nodes.
 func (s *localStatus) current(nodes []*localNode) bool {
 	named := 0
 	for _, n := range nodes {
@@ -233,7 +231,7 @@ func (s *localStatus) current(nodes []*localNode) bool {
 	return named == len(nodes)
 }
 
-// settled reports whether all nodes know the others' current addresses. They need them to
+// converged reports whether every node knows the current addresses of its peers, which it needs to
 // redirect clients.
 func (r *localRun) settled() bool {
 	for _, n := range r.nodes {
@@ -244,8 +242,8 @@ func (r *localRun) settled() bool {
 	return true
 }
 
-// form waits until the nodes have formed a cluster. stopped means that the user
-// interrupted it.
+// waitForCluster waits until the nodes have formed a cluster. stopped is true if a signal
+// interrupted the wait.
 func (r *localRun) form(signals <-chan os.Signal) (st *localStatus, stopped bool, err error) {
 	fmt.Fprintf(r.out, "Starting three nodes, data and logs in %s ...\n", r.cfg.DataDir)
 	late := time.NewTimer(formTime)
@@ -277,7 +275,6 @@ func (r *localRun) form(signals <-chan os.Signal) (st *localStatus, stopped bool
 	}
 }
 
-// status gets a node's status.
 func status(n *localNode) (*localStatus, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
@@ -294,7 +291,7 @@ func status(n *localNode) (*localStatus, error) {
 	return st, json.NewDecoder(res.Body).Decode(st)
 }
 
-// explain prints the nodes and what to try.
+// printUsage prints the node table and example commands.
 func (r *localRun) explain(st *localStatus) {
 	roles := make(map[string]string)
 	for _, n := range st.Nodes {
@@ -330,7 +327,7 @@ A killed node is not restarted. You will see here how to start it again. Ctrl-C 
 `, port, port+1, port, r.nodes[1].HTTPAddr, r.nodes[2].HTTPAddr, r.nodes[0].HTTPAddr, r.furtherPorts(), leader.cmd.Process.Pid)
 }
 
-// furtherPorts returns lines to try for the ports that were asked for.
+// extraPortExamples returns example commands for the optional ports that are enabled.
 func (r *localRun) furtherPorts() (lines string) {
 	if port := r.cfg.ForwardPort; port != 0 {
 		lines += fmt.Sprintf("  redis-cli -p %d GET greeting\n", port+1)
@@ -341,7 +338,7 @@ func (r *localRun) furtherPorts() (lines string) {
 	return lines
 }
 
-// mourn prints that a node has ended, and how to start it again.
+// reportExit prints that n has exited and how to restart it.
 func (r *localRun) mourn(n *localNode) {
 	r.mourned = true
 	how := "ended"
@@ -362,7 +359,7 @@ func (r *localRun) alive() int {
 	return alive
 }
 
-// end stops the running nodes. It kills those that take too long, or all of them after a
+// stop sends SIGTERM to the running nodes and waits for them. It kills them after stopTimeout or a
 // second signal.
 func (r *localRun) end(signals <-chan os.Signal) {
 	if r.alive() == 0 {
@@ -393,10 +390,10 @@ func (r *localRun) end(signals <-chan os.Signal) {
 	fmt.Fprintln(r.out, all+".")
 }
 
-// adviseLater prints how to continue with the data, and how to remove it. Do not call it after
-// an error: another cluster may be running on this data.
+// printDataHint prints how to reuse or delete the data. It must not be called after an error,
+// because another cluster may be using the directory.
 func (r *localRun) adviseLater() {
-	// Remove only the nodes' own files. The directory may have others.
+	// The suggested rm matches only the nodes' files; the directory may contain others.
 	own := filepath.Join(r.cfg.DataDir, "node")
 	fmt.Fprintf(r.out, "The data stays in %s. The first command continues with it, the second removes it:\n\n  %s\n  rm -rf %s[123] %s[123].log\n",
 		r.cfg.DataDir, commandLine(r.program, r.args), quote(own), quote(own))
@@ -405,12 +402,13 @@ func (r *localRun) adviseLater() {
 func (r *localRun) signal(s syscall.Signal) {
 	for _, n := range r.nodes {
 		if n.cmd != nil && !n.done {
-			_ = n.cmd.Process.Signal(s) // it may have ended just now
+			_ = n.cmd.Process.Signal(s) // it may have just exited
 		}
 	}
 }
 
-// lastLine returns the last line of a log, which says why a node did not start.
+// lastLine returns the last line of a log file, where a node that failed to start reports the
+// reason.
 func lastLine(path string) string {
 	const tail = 4096
 	f, err := os.Open(path)
@@ -419,7 +417,7 @@ func lastLine(path string) string {
 	}
 	defer f.Close()
 	if info, err := f.Stat(); err == nil && info.Size() > tail {
-		_, _ = f.Seek(-tail, io.SeekEnd) // if this fails, the whole log is read
+		_, _ = f.Seek(-tail, io.SeekEnd) // on failure, read the whole file
 	}
 	data, err := io.ReadAll(f)
 	if err != nil {
@@ -429,7 +427,7 @@ func lastLine(path string) string {
 	return strings.TrimPrefix(lines[len(lines)-1], "raftkv: ")
 }
 
-// commandLine returns a command as it must be typed into a shell.
+// commandLine formats a command for pasting into a shell.
 func commandLine(program string, args []string) string {
 	if wd, err := os.Getwd(); err == nil {
 		if rel, err := filepath.Rel(wd, program); err == nil && !strings.HasPrefix(rel, "..") {
@@ -443,7 +441,6 @@ func commandLine(program string, args []string) string {
 	return strings.Join(words, " ")
 }
 
-// quote quotes a word for the shell if necessary.
 func quote(word string) string {
 	const plain = "-_./:,=@%+abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 	if word != "" && strings.Trim(word, plain) == "" {

@@ -2,8 +2,8 @@ package cli
 
 import "syscall"
 
-// attributes prevent that Ctrl-C reaches the nodes directly, because this process stops
-// them in order. If this process is killed, the nodes end too.
+// sysProcAttr puts a node in its own process group, so that Ctrl-C reaches only the parent, which
+// shuts the nodes down. The node also exits if the parent is killed.
 func attributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 }

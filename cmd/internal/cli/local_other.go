@@ -4,6 +4,6 @@ package cli
 
 import "syscall"
 
-// attributes prevent that Ctrl-C reaches the nodes directly, because this process stops
-// them in order.
+// sysProcAttr puts a node in its own process group, so that Ctrl-C reaches only the parent, which
+// shuts the nodes down.
 func attributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

@@ -18,13 +18,13 @@ import (
 	"github.com/raftkv/raftkv/tests/ports"
 )
 
-// TestRunLocalMoved: a run on other ports goes on with the data, and once the table
-// is there every node names every other where it is now.
+// A second run on different ports reuses the data. By the time the table is printed, every node
+// knows its peers' new addresses.
 func TestRunLocalMoved(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for turn := range 2 {
-		base := ports.Row(t, 9) // at once: they must not overlap
+		base := ports.Row(t, 9) // reserve together, so that the ranges do not overlap
 		resp, web, raft := base, base+3, base+6
 		run := start(t, dir, "run-local", "--port", strconv.Itoa(resp), "--http-port", strconv.Itoa(web), "--raft-port", strconv.Itoa(raft))
 		run.waitFor("Ctrl-C stops all")
@@ -44,11 +44,10 @@ func TestRunLocalMoved(t *testing.T) {
 	}
 }
 
-// TestFormWaitsForAddresses: the table is not printed while any node still names
-// another where that one was in the run before.
+// The table is not printed while any node still has a peer's address from the previous run.
 func TestFormWaitsForAddresses(t *testing.T) {
 	r := &localRun{cfg: &config.Local{}, exits: make(chan *localNode, 1), out: io.Discard}
-	var asked atomic.Int32 // node3, which is the last to learn where node2 is
+	var asked atomic.Int32 // requests to node3, the last to learn node2's address
 	for i := range config.LocalNodes {
 		web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			old := i == 2 && asked.Add(1) < 3
@@ -104,7 +103,7 @@ func TestRunLocalTakenPorts(t *testing.T) {
 	}
 }
 
-// TestRunLocalNodeFails: a node that does not come up ends the run with its reason.
+// If a node fails to start, run-local exits with that node's error.
 func TestRunLocalNodeFails(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -12,11 +12,11 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// newLogger makes the node's logger. Every line names the node. The level can be changed
-// while the node runs.
+// newLogger returns the node's logger, which adds the node ID to every record, and the variable
+// that controls its level.
 func newLogger(cfg *config.Config, out io.Writer) (*slog.Logger, *slog.LevelVar) {
 	level := new(slog.LevelVar)
-	if l, ok := settings.ParseLogLevel(cfg.LogLevel); ok { // checked by config
+	if l, ok := settings.ParseLogLevel(cfg.LogLevel); ok { // validated by package config
 		level.Set(l)
 	}
 	o := &slog.HandlerOptions{Level: level, ReplaceAttr: plain}
@@ -27,9 +27,8 @@ func newLogger(cfg *config.Config, out io.Writer) (*slog.Logger, *slog.LevelVar)
 	return slog.New(&distinct{Handler: h, taken: []string{slog.TimeKey, slog.LevelKey, slog.MessageKey}}).With(nodeKey, cfg.NodeID), level
 }
 
-// plain converts values to text that JSON would show as objects or without a unit. So
-// JSON and text logs have the same values. It also names Redis's level between debug and
-// info.
+// stringify converts durations and composite values to strings, so that JSON and text logs show the
+// same values. It also names Redis's VERBOSE level.
 func plain(_ []string, a slog.Attr) slog.Attr {
 	switch v := a.Value.Any().(type) {
 	case slog.Level:
@@ -38,7 +37,7 @@ func plain(_ []string, a slog.Attr) slog.Attr {
 		}
 	case time.Duration:
 		a.Value = slog.StringValue(v.String())
-	case error: // both formats show its text
+	case error: // both handlers print its message
 	default:
 		if a.Value.Kind() == slog.KindAny && v != nil {
 			a.Value = slog.StringValue(fmt.Sprintf("%+v", v))
@@ -47,15 +46,15 @@ func plain(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// nodeKey is the node that writes a line. memberKey is the node that the line is about,
-// if that is another one.
+// nodeKey identifies the node that logs a record. A second "node" attribute refers to a peer and is
+// renamed to memberKey.
 const nodeKey, memberKey = "node", "member"
 
-// distinct is a handler that makes sure that each key occurs only once in a line. If a
-// key occurred twice, programs that read JSON would keep only one of the values.
+// uniqueKeyHandler renames duplicate attribute keys, because JSON parsers keep only one value per
+// key.
 type distinct struct {
 	slog.Handler
-	taken []string // keys that every line has
+	taken []string // keys already present in every record
 }
 
 // Handle implements slog.Handler.
@@ -77,12 +76,13 @@ func (d *distinct) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return &distinct{d.Handler.WithAttrs(attrs), taken}
 }
 
-// WithGroup implements slog.Handler. Keys in a group cannot clash with others.
+// WithGroup implements slog.Handler. A group starts a new key namespace.
 func (d *distinct) WithGroup(name string) slog.Handler {
 	return &distinct{d.Handler.WithGroup(name), nil}
 }
 
-// rename renames fields whose keys are already used. It also returns all used keys.
+// dedupKeys renames the attributes whose keys are taken, and returns them with the extended list of
+// taken keys.
 func rename(attrs []slog.Attr, taken []string) ([]slog.Attr, []string) {
 	renamed := slices.Clone(attrs)
 	taken = slices.Clone(taken)

@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/config"
 )
 
-// runMigrate converts a stopped node's log to another kind.
+// runMigrate converts a stopped node's log to another storage format.
 func runMigrate(args []string, env environment) error {
 	cfg, done, err := config.ParseMigrate(args, env.stdout)
 	if err != nil || done {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// migrate says in one line what it needs, and touches nothing that is no data directory.
+// migrate reports errors in one line and leaves anything but a data directory untouched.
 func TestMigrateRefusals(t *testing.T) {
 	dir := t.TempDir()
 	for _, tt := range []struct {

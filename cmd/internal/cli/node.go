@@ -25,22 +25,22 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// A node may take ten seconds to end. These are the parts: to hand over leadership, to
-// finish running commands, and to close the files.
+// Graceful shutdown takes under ten seconds in total: transfer leadership, drain clients, close the
+// files.
 const (
 	handOverTime = 3 * time.Second
-	lingerTime   = time.Second // how long a former leader redirects its clients before it closes
+	lingerTime   = time.Second // how long a former leader keeps redirecting clients
 	drainTime    = 3 * time.Second
 	closeTime    = 2 * time.Second
 	endTimeout   = 9800 * time.Millisecond
 )
 
-// process is a running node and all its parts.
+// process holds the components of a running node.
 type process struct {
 	cfg        *config.Config
 	share      connections
 	log        *slog.Logger
-	level      *slog.LevelVar // of log
+	level      *slog.LevelVar
 	machine    *fsm.Machine
 	node       *cluster.Node
 	server     *server.Server
@@ -50,7 +50,7 @@ type process struct {
 	secrets    secrets
 	backups    backups
 	serving    sync.WaitGroup
-	failed     chan error    // a listener that failed
+	failed     chan error    // receives the first listener failure
 	stop       chan struct{} // closed by SHUTDOWN
 	stopOnce   sync.Once
 	ver, build string
@@ -59,7 +59,7 @@ type process struct {
 	latency    latency.Monitor
 }
 
-// runNode runs one node until it is told to stop.
+// runNode runs a node until a signal, the SHUTDOWN command or a fatal error stops it.
 func runNode(args []string, env environment) error {
 	cfg, done, err := config.Parse(args, env.variables, env.stdout)
 	if err != nil || done {
@@ -78,7 +78,7 @@ func runNode(args []string, env environment) error {
 	}
 	log, level := newLogger(cfg, uring.IsolatedWriter{Writer: env.stderr})
 	defer tuneCollector(env.variables, log)()
-	// From here on, a signal ends the node in order, even if it comes very early.
+	// Catch signals before starting, so that even an early signal causes a graceful shutdown.
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	defer signal.Stop(signals)
@@ -106,8 +106,8 @@ func runNode(args []string, env environment) error {
 	return p.wait(signals)
 }
 
-// start opens everything, the sockets first. So if a port is in use, nothing on disk was
-// changed yet. ctx ends with the process.
+// start opens and starts all components. It binds the ports first, so that a port conflict leaves
+// the disk untouched. ctx is canceled when the process exits.
 func (p *process) start(ctx context.Context) (err error) {
 	if err := p.secrets.open(p.cfg, p.log); err != nil {
 		return err
@@ -127,7 +127,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		return err
 	}
 	p.secrets.verifyWithPeers(ctx, p.node, p.cfg.RaftAdvertise)
-	// Warnings come only now, so that a failed start prints a single line.
+	// Log warnings only now, so that a failed start prints a single line.
 	if p.cfg.RaftIsOpen() {
 		p.log.Warn("the Raft port can be reached from other machines without TLS: anyone who can reach it can join, and read and change everything (--insecure-raft yes)", "raft", p.cfg.RaftAddr)
 	}
@@ -151,8 +151,9 @@ func (p *process) start(ctx context.Context) (err error) {
 	return nil
 }
 
-// startAndServe starts the node. One that has a state to restore answers clients meanwhile: older
-// cluster clients keep asking a former leader until it names the new one.
+// startAndServe starts the node and its listeners. A node with state to restore serves clients
+// while it loads, because older cluster clients keep retrying a former leader until it redirects
+// them.
 func (p *process) startAndServe() error {
 	if !p.node.Loading() {
 		if err := p.node.Start(); err != nil {
@@ -169,29 +170,29 @@ func (p *process) startAndServe() error {
 	if err != nil {
 		now, cancel := context.WithCancel(context.Background())
 		cancel()
-		_, _ = p.server.Shutdown(now), p.http.Shutdown(now) // they only say that clients were cut off
+		_, _ = p.server.Shutdown(now), p.http.Shutdown(now) // the errors only report dropped clients
 		return err
 	}
 	p.tellListening(false)
 	return nil
 }
 
-// serve runs a listener. If it fails by itself, the node ends.
+// serve runs the accept loop fn in the background. An unexpected error shuts the node down.
 func (p *process) serve(what string, fn func() error) {
 	p.serving.Go(func() {
 		if err := fn(); err != nil && !errors.Is(err, server.ErrClosed) {
 			select {
 			case p.failed <- fmt.Errorf("%s listener: %w", what, err):
-			default: // the first one ends the node
+			default: // already shutting down
 			}
 		}
 	})
 }
 
-// askToStop is the SHUTDOWN command.
+// requestShutdown implements the SHUTDOWN command.
 func (p *process) askToStop() { p.stopOnce.Do(func() { close(p.stop) }) }
 
-// wait returns once the node has ended. It returns nil if the node was asked to end.
+// wait blocks until the node has stopped. It returns nil after a requested, graceful shutdown.
 func (p *process) wait(signals <-chan os.Signal) error {
 	select {
 	case s := <-signals:
@@ -203,16 +204,15 @@ func (p *process) wait(signals <-chan os.Signal) error {
 		p.end(signals)
 		return err
 	case err := <-p.node.Fatal():
-		// The data on disk or in memory may be wrong, so nothing more may be done with
-		// it, not even to end in order.
+		// Data on disk or in memory may be corrupt, so skip the graceful shutdown, which would
+		// touch it.
 		return fmt.Errorf("this node cannot go on: %w", err)
 	}
 	return p.end(signals)
 }
 
-// end stops the node in the order that is best for clients: first another node takes over
-// leadership, then running commands get their replies, and then the files are closed.
-// Ctrl-C, a fatal error of the node, or a delay of ten seconds ends it at once.
+// shutdown runs shutdownGracefully, but gives up on Ctrl-C, on a fatal node error, or after
+// shutdownTimeout.
 func (p *process) end(signals <-chan os.Signal) error {
 	p.tellStopping()
 	ended := make(chan error, 1)
@@ -246,15 +246,15 @@ func (p *process) endInOrder() error {
 			p.log.Info(what, "error", err)
 		}
 	}
-	// This comes first, while clients are still served. From now on no leader hands over to
-	// this node.
+	// Announce the shutdown first, while still serving clients, so that no leader transfers
+	// leadership to this node.
 	p.node.TakeLeave(context.Background())
-	// If all nodes are stopped together, there is no node to hand over to.
+	// The transfer fails if all nodes are stopping at once.
 	within(handOverTime, "leadership was not handed over", func(ctx context.Context) error {
 		led, err := p.node.HandOver(ctx)
 		if led && err == nil {
-			// Some cluster clients reload the slots only now and then, and would connect
-			// to a closed port. For a while MOVED sends them to the new leader.
+			// Some cluster clients refresh their slot map only periodically and would hit a closed
+			// port. Stay up briefly to redirect them with MOVED.
 			time.Sleep(lingerTime)
 		}
 		return err
@@ -269,7 +269,7 @@ func (p *process) endInOrder() error {
 	return p.node.Stop(ctx)
 }
 
-// absolute returns an absolute path.
+// absolute is like filepath.Abs, but returns path unchanged on error.
 func absolute(path string) string {
 	if full, err := filepath.Abs(path); err == nil {
 		return full

@@ -23,10 +23,10 @@ import (
 	"github.com/raftkv/raftkv/server/stats"
 )
 
-// usersFile is where a node keeps the users that were last in force, in its data directory.
+// usersFile is the file in the data directory that caches the most recent ACL users.
 const usersFile = "users.json"
 
-// httpBodies is how much memory the bodies of all HTTP requests may use together.
+// httpBodyBudget limits the total memory of all HTTP request bodies in flight.
 const httpBodies = 1 << 30
 
 func (p *process) openNode() (err error) {
@@ -51,7 +51,7 @@ func (p *process) openNode() (err error) {
 	return err
 }
 
-// makeServers makes the servers for Redis and HTTP clients.
+// newServers creates the RESP and HTTP servers.
 func (p *process) makeServers() {
 	p.makeBackups()
 	p.server = server.New(server.Options{
@@ -75,7 +75,7 @@ func (p *process) makeServers() {
 	})
 }
 
-// settings has what CONFIG SET can change while the node runs.
+// settings returns the initial values of the settings that CONFIG SET can change.
 func (p *process) settings() *settings.Settings {
 	s := settings.New()
 	s.Protected.Store(p.cfg.ProtectedMode != "no")
@@ -100,7 +100,7 @@ func (p *process) settings() *settings.Settings {
 	return s
 }
 
-// watch connects the metrics to their sources.
+// registerMetrics connects the metrics registry to its data sources.
 func (p *process) watch() {
 	p.metrics.WatchExports(p.exports)
 	p.metrics.Watch(metrics.Source{

@@ -8,22 +8,22 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// listeners are where a node listens for clients.
+// listeners holds a node's client-facing listeners.
 type listeners struct {
 	resp, web net.Listener
-	further   []furtherPort // those that are open
+	further   []furtherPort // only the enabled ports
 }
 
-// furtherPort is a port for Redis clients beside the main one.
+// extraPort is an optional RESP port in addition to --resp-addr.
 type furtherPort struct {
-	name      string // as its flags begin
+	name      string // flag prefix, as in --NAME-addr
 	addr      string
 	advertise *string
 	kind      session.Port
 	ln        net.Listener
 }
 
-// face is that of the main port.
+// mode returns the mode of the main RESP port.
 func (p *process) face() session.Face {
 	if p.cfg.FollowerMode == "forward" {
 		return session.Standalone
@@ -31,7 +31,7 @@ func (p *process) face() session.Face {
 	return session.Cluster
 }
 
-// advertised is what the other members are told of the ports, once they are open.
+// advertised returns the port information to publish to peers. Call it after openPorts.
 func (p *process) advertised() api.Ports {
 	return api.Ports{
 		Standalone: p.face() == session.Standalone,
@@ -39,7 +39,7 @@ func (p *process) advertised() api.Ports {
 	}
 }
 
-// openPorts binds them. Connections wait in the kernel's queue until they are served.
+// openPorts binds the client ports. Connections queue in the kernel until servePorts is called.
 func (p *process) openPorts() (err error) {
 	if p.ports.resp, err = p.listenFor("--resp-addr", p.cfg.RESPAddr, certs.RESPWords); err != nil {
 		return err
@@ -66,7 +66,7 @@ func (p *process) openPorts() (err error) {
 	return nil
 }
 
-// closePorts closes those that are open, after a start that failed.
+// closePorts closes any open listeners after a failed start.
 func (p *process) closePorts() {
 	for _, ln := range []net.Listener{p.ports.resp, p.ports.web} {
 		if ln != nil {
@@ -78,7 +78,6 @@ func (p *process) closePorts() {
 	}
 }
 
-// servePorts begins to accept clients.
 func (p *process) servePorts() {
 	p.serve("RESP", func() error { return p.server.Serve(p.ports.resp) })
 	p.serve("HTTP", func() error { return p.http.Serve(p.ports.web) })
@@ -87,7 +86,7 @@ func (p *process) servePorts() {
 	}
 }
 
-// addresses are for the log: where the node listens.
+// addresses returns the listen addresses as log attributes.
 func (p *process) addresses() []any {
 	all := []any{"resp", p.ports.resp.Addr().String(), "http", p.ports.web.Addr().String(), "raft", p.cfg.RaftAddr}
 	for _, f := range p.ports.further {

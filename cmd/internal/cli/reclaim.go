@@ -10,25 +10,26 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 )
 
-// reclaimer runs the garbage collector soon after much data was removed (FLUSHALL, expiry,
-// eviction). By itself the collector runs when the heap has grown, or after two minutes.
+// reclaimer forces a GC soon after a large deletion (FLUSHALL, expiry or eviction). The runtime
+// would otherwise wait for the heap to grow, or for two minutes.
 type reclaimer struct {
-	data func() int64  // the size of keys and values
-	used func() uint64 // of all objects, with garbage
+	data func() int64  // size of keys and values
+	used func() uint64 // size of all heap objects, including garbage
 	run  func(data int64)
 
-	most  int64         // the largest size since the last time that this was right
-	pause time.Duration // until the next attempt, if something still holds the old data
+	most  int64         // largest data size since memory was last reclaimed
+	pause time.Duration // delay before retrying while the deleted data is still referenced
 	next  time.Time
 }
 
 const (
 	reclaimEvery = 500 * time.Millisecond
 	leastRemoved = 64 << 20
-	removedShare = 4 // the divisor: a quarter of the data
+	removedShare = 4 // a quarter of the data
 )
 
-// reclaim watches the size of the data until ctx ends.
+// Reclaim polls data, which returns the size of the data set, and forces a GC after large
+// deletions. It runs until ctx is canceled, or returns at once if environ sets GOGC or GOMEMLIMIT.
 func reclaim(ctx context.Context, data func() int64) {
 	r := &reclaimer{data: data, used: usedByObjects, run: collect}
 	for {
@@ -41,8 +42,8 @@ func reclaim(ctx context.Context, data func() int64) {
 	}
 }
 
-// look collects if it is worth it. A snapshot that is being written can hold the old data, so
-// it tries again, each time after twice as long.
+// check forces a GC if enough data was deleted. A snapshot in progress can keep the deleted data
+// alive, so check retries with exponential backoff.
 func (r *reclaimer) look(now time.Time) {
 	data := r.data()
 	r.most = max(r.most, data)
@@ -50,7 +51,7 @@ func (r *reclaimer) look(now time.Time) {
 	if removed < leastRemoved || removed < r.most/removedShare {
 		return
 	}
-	if int64(r.used())-data < removed/2 { // the collector has been there
+	if int64(r.used())-data < removed/2 { // already collected
 		r.most, r.pause = data, 0
 		return
 	}
@@ -62,12 +63,12 @@ func (r *reclaimer) look(now time.Time) {
 	r.next = now.Add(r.pause)
 }
 
-// collect runs the collector twice. After the first time the memory is free within the process.
-// Only after the second does the runtime know how little it needs, and gives the rest back to
-// the system, in the background.
+// forceGC runs two GC cycles. The first frees the garbage; the second lowers the heap goal, so that
+// the scavenger returns the memory to the OS in the background.
 //
-// The headroom is set before. With that of the large heap, the next cycle would begin at once,
-// and whichever client's goroutine then needs memory would have to free all that was removed.
+// GOGC is set for the smaller heap first. With the old value the next cycle would start
+// immediately, and whichever client goroutine allocated next would have to sweep all the deleted
+// data.
 func collect(data int64) {
 	debug.SetGCPercent(heapUse{live: uint64(max(data, 0))}.percent())
 	runtime.GC()

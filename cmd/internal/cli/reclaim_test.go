@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestReclaim: the collector runs once much was removed, again later if something still holds
-// the memory, and not if it has been there already.
+// A large deletion forces a GC, with retries while the memory is still referenced, unless the
+// garbage was already collected.
 func TestReclaim(t *testing.T) {
 	var data, garbage, ran int64
 	r := &reclaimer{
@@ -38,7 +38,6 @@ func TestReclaim(t *testing.T) {
 	step("which is not worth it", 0, 60<<20, 0)
 }
 
-// TestCollectFrees: memory that nobody uses is free afterwards.
 func TestCollectFrees(t *testing.T) {
 	before := gcPercent()
 	defer debug.SetGCPercent(before)

@@ -14,7 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/config"
 )
 
-// runRecover makes a survivor the only voter of a new cluster.
+// runRecover makes a surviving node the only voter of a new cluster.
 func runRecover(args []string, env environment) error {
 	cfg, done, err := config.ParseRecover(args, env.variables, env.stdout)
 	if err != nil || done {
@@ -53,7 +53,8 @@ func runRecover(args []string, env environment) error {
 	return nil
 }
 
-// finish completes an interrupted recover. It does not ask, because nothing can be lost.
+// finishRecovery completes an interrupted recovery. It needs no confirmation, because no data can
+// be lost.
 func finish(env environment, r *offline.Recovery) error {
 	id, err := r.Apply()
 	if err != nil {
@@ -65,7 +66,7 @@ func finish(env environment, r *offline.Recovery) error {
 	return nil
 }
 
-// unlessEOF drops io.EOF, which only means that nobody answered the question.
+// ignoreEOF returns nil for io.EOF, which only means that the prompt went unanswered.
 func unlessEOF(err error) error {
 	if err == nil || err.Error() == "EOF" {
 		return nil
@@ -73,7 +74,6 @@ func unlessEOF(err error) error {
 	return err
 }
 
-// recoveryPlan returns what the flags say to keep.
 func recoveryPlan(cfg *config.Recover, env environment) (offline.Plan, error) {
 	plan := offline.Plan{
 		Retry: cfg.RetryEntry, RecordCrashes: true,
@@ -93,7 +93,7 @@ func recoveryPlan(cfg *config.Recover, env environment) (offline.Plan, error) {
 	return plan, nil
 }
 
-// explainLoss says what may be missing afterwards.
+// explainLoss prints which writes the recovery may lose.
 func explainLoss(env environment, r *offline.Recovery, until uint64) {
 	rep, last := r.Report, r.Report.Last()
 	fmt.Fprintf(env.stdout, "Cluster %s, voters %s. Answered: %s.\n", rep.ClusterID, strings.Join(rep.Configuration.Voters, " "), orNone(strings.Join(r.Alive, ", ")))
@@ -109,7 +109,7 @@ func explainLoss(env environment, r *offline.Recovery, until uint64) {
 	fmt.Fprintf(env.stdout, "- The other members of the old cluster can never come back with their data.\n")
 }
 
-// committed is the last index that was certainly committed, as far as this directory shows.
+// knownCommitted returns the highest index that the data directory proves to be committed.
 func committed(r *offline.Report) uint64 {
 	if len(r.Snapshots) == 0 {
 		return 0

@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/server/certs"
 )
 
-// nodeAddress returns the address of the node that a subcommand's flags name.
+// nodeAddress parses --node and adds its credentials.
 func nodeAddress(r config.Remote, env environment) (client.Address, error) {
 	a, err := client.Parse(r.Node)
 	if err != nil {
@@ -24,7 +24,8 @@ func nodeAddress(r config.Remote, env environment) (client.Address, error) {
 	return withSecrets(a, r.ClientTLS, "REDISCLI_AUTH", env)
 }
 
-// withSecrets adds the files for TLS to an address, and the password in a variable if it has none.
+// withCredentials adds the TLS files to a and, if a has no password, takes it from the given
+// environment variable.
 func withSecrets(a client.Address, files config.ClientTLS, variable string, env environment) (_ client.Address, err error) {
 	for _, v := range env.variables {
 		if password, is := strings.CutPrefix(v, variable+"="); is && a.Password == "" {
@@ -41,7 +42,7 @@ func withSecrets(a client.Address, files config.ClientTLS, variable string, env 
 	return a, err
 }
 
-// untilSignal returns a context that Ctrl-C and SIGTERM end.
+// signalContext returns a context that is canceled by SIGINT or SIGTERM.
 func untilSignal() (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 }

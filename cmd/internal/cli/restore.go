@@ -25,22 +25,22 @@ import (
 
 const usersWithheld = "the old cluster had users, but whoever made this backup was not allowed to list them"
 
-// restoring is a run of raftkv restore.
+// restorer holds the state of raftkv restore.
 type restoring struct {
 	cfg  *config.Restore
 	env  environment
 	load importer.Load
-	name string // of the file, for people
+	name string // file name for messages
 	in   io.Reader
 	size int64
 
 	mu     sync.Mutex
 	origin backup.Origin // guarded by mu
 	extras fsm.Extras    // guarded by mu
-	err    error         // guarded by mu: why the extras cannot be taken
+	err    error         // first error from reading or applying extras; guarded by mu
 }
 
-// runRestore brings an RDB file into a new cluster or a running one.
+// runRestore loads an RDB file into a new or running cluster.
 func runRestore(args []string, env environment) error {
 	cfg, done, err := config.ParseRestore(args, env.stdout)
 	if err != nil || done {
@@ -55,7 +55,7 @@ func runRestore(args []string, env environment) error {
 	}
 	ctx, stop := untilSignal()
 	defer stop()
-	context.AfterFunc(ctx, stop) // a second signal ends a read that waits
+	context.AfterFunc(ctx, stop) // let a second signal kill the process if a read is blocked
 	in, err := r.open(ctx)
 	if err != nil {
 		return err
@@ -98,7 +98,7 @@ func (r *restoring) tellOrigin() {
 	}
 }
 
-// intoCluster also does a dry run.
+// intoCluster restores into a running cluster, or performs a dry run.
 func (r *restoring) intoCluster(ctx context.Context) error {
 	if r.cfg.Node != "" {
 		node, err := nodeAddress(config.Remote{Node: r.cfg.Node, ClientTLS: r.cfg.ClientTLS}, r.env)
@@ -149,7 +149,7 @@ func (r *restoring) intoDirectory(ctx context.Context) error {
 	return nil
 }
 
-// fill loads the file into a new state.
+// loadInto loads the file into the empty state machine m.
 func (r *restoring) fill(ctx context.Context, m *fsm.Machine) error {
 	apply := importer.Applying(m)
 	inherit := sync.OnceFunc(func() {
@@ -157,9 +157,9 @@ func (r *restoring) fill(ctx context.Context, m *fsm.Machine) error {
 		defer r.mu.Unlock()
 		r.err = cmp.Or(r.err, m.Inherit(r.extras, time.Now().UnixMicro()))
 	})
-	r.load.Replace = true // there is nothing to keep, so no key need be looked for
+	r.load.Replace = true // m is empty, so skip the existence checks
 	r.load.To = importer.Local(func(args [][]byte) []byte {
-		if string(args[1]) != "OPEN" { // any later call comes after the auxiliary fields
+		if string(args[1]) != "OPEN" { // by any later call, all auxiliary fields have been read
 			inherit()
 		}
 		return apply(args)
@@ -181,8 +181,8 @@ func (r *restoring) fill(ctx context.Context, m *fsm.Machine) error {
 	return err
 }
 
-// keepUsers writes the users that the node knows at its start. Without them it would let anybody in
-// while it loads.
+// writeUsers writes the users file, so that the node enforces authentication while it loads its
+// data.
 func (r *restoring) keepUsers(m *fsm.Machine) error {
 	var have *system.Users
 	if m.OnUsers(func(u *system.Users) { have = u }); have == nil {

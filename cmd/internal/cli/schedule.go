@@ -14,19 +14,19 @@ import (
 	"github.com/raftkv/raftkv/server/commands"
 )
 
-// backups are the parts of a node that make backups.
+// backups holds a node's backup components.
 type backups struct {
 	source   *backup.Source
 	place    store.Store      // nil without --backup-to
-	schedule *backup.Schedule // the same
+	schedule *backup.Schedule // nil without --backup-to
 }
 
-// spare is how much of a disk a backup leaves free. It is more than the reserve, so that the log
-// can grow meanwhile without making the node refuse writes.
+// minFreeSpace returns the disk space that a backup must leave free. It exceeds --disk-reserve, so
+// that the log can grow during the backup without the node refusing writes.
 func spare(cfg *config.Config) int64 { return int64(cfg.DiskReserve + cfg.DiskReserve/2) }
 
-// open finds the mistakes in the settings. Whether the place can be reached shows later: a node
-// must start even if it cannot.
+// open validates the backup settings. It does not contact the store, because a node must start even
+// if the store is unreachable.
 func (b *backups) open(cfg *config.Config) error {
 	switch {
 	case store.IsS3(cfg.BackupTo):
@@ -41,7 +41,7 @@ func (b *backups) open(cfg *config.Config) error {
 	return nil
 }
 
-// makeBackups needs the node to be open, so that the data directory is ours.
+// initBackups must be called after openNode, which locks the data directory.
 func (p *process) makeBackups() {
 	b := &p.backups
 	b.source = backup.NewSource(p.machine, p.node)
@@ -52,7 +52,7 @@ func (p *process) makeBackups() {
 	if faults.On(faults.StaleBackup) {
 		b.source.Snapshot = oneBehind(p.machine)
 	}
-	// A crash may have left this. If it cannot be removed, SAVE says so.
+	// Remove a partial dump left by a crash. If this fails, the next SAVE reports the error.
 	_ = store.Dir{Path: p.cfg.DataDir}.Remove(context.Background(), commands.DumpFile+store.Unfinished)
 	if b.place != nil {
 		b.schedule = &backup.Schedule{
@@ -62,7 +62,7 @@ func (p *process) makeBackups() {
 	}
 }
 
-// figures is metrics.Source.Backups.
+// stats returns the callback for metrics.Source.Backups, or nil if no backups are scheduled.
 func (b *backups) figures() func() (last, failures int64) {
 	if b.schedule == nil {
 		return nil
@@ -73,7 +73,8 @@ func (b *backups) figures() func() (last, failures int64) {
 	}
 }
 
-// oneBehind is the planted bug faults.StaleBackup: it returns the snapshot of the call before.
+// staleSnapshots implements faults.StaleBackup: each call returns the snapshot taken by the
+// previous call.
 func oneBehind(m *fsm.Machine) func() *fsm.Snapshot {
 	var last atomic.Pointer[fsm.Snapshot]
 	return func() *fsm.Snapshot {

@@ -8,26 +8,25 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 )
 
-// settler gives the collector's headroom back to the system when the writes have ended. The
-// runtime would keep it for ever. Only a collection sets its timer, so it does not wake a node that
-// has settled.
+// idleReleaser returns the GC headroom to the OS once the node is idle; the runtime would keep it
+// forever. Only a GC cycle arms the timer, so an idle node is not woken repeatedly.
 type settler struct {
 	quiet     time.Duration
-	allocated func() uint64 // since the start
-	spare     func() uint64 // what could be given back
+	allocated func() uint64 // total bytes allocated so far
+	spare     func() uint64 // bytes that could be released
 	free      func()
 
 	mu      sync.Mutex
-	timer   *time.Timer // nil while it does not watch; guarded by mu
+	timer   *time.Timer // nil unless armed; guarded by mu
 	stopped bool        // guarded by mu
 }
 
 const (
-	// A node is at rest if it has allocated at most trickle bytes in the time quietFor.
+	// A node is idle if it allocates at most maxIdleAlloc bytes during idlePeriod.
 	quietFor = 2 * time.Second
 	trickle  = 1 << 20
-	// Less than leastSpare is not worth a collection. More than mostSpare is left to the runtime,
-	// which gives it back in small steps: nothing can interrupt debug.FreeOSMemory.
+	// Less than minRelease is not worth a GC cycle. More than maxRelease is left to the background
+	// scavenger, because debug.FreeOSMemory cannot be interrupted.
 	leastSpare, mostSpare = 8 << 20, 256 << 20
 )
 
@@ -38,7 +37,8 @@ func newSettler(quiet time.Duration) *settler {
 	}}
 }
 
-// watch waits in the background until the node is at rest, and then gives memory back once.
+// watch arms the timer, unless it is already armed. Memory is released once, when the node becomes
+// idle.
 func (s *settler) watch() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -48,7 +48,8 @@ func (s *settler) watch() {
 	}
 }
 
-// look decides by what was allocated since the count was before.
+// check releases memory if little was allocated since the total was before, and otherwise rearms
+// the timer.
 func (s *settler) look(before uint64) {
 	s.mu.Lock()
 	s.timer = nil
@@ -68,7 +69,8 @@ func (s *settler) stop() {
 	}
 }
 
-// spareHeap is how much of the heap is resident but free, or was allocated since the last collection.
+// releasableHeap returns the resident heap bytes that are free or were allocated since the last GC
+// cycle.
 func spareHeap() uint64 {
 	resident := usedByObjects() + metric("/memory/classes/heap/free:bytes")
 	return resident - min(resident, metric("/gc/heap/live:bytes"))

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestSettlerWaitsForRest: memory goes back only at rest and if it is worth it, and then no timer
-// is left.
+// Memory is released only when the node is idle and the amount is within bounds. No timer remains
+// afterwards.
 func TestSettlerWaitsForRest(t *testing.T) {
 	for _, tt := range []struct {
 		name             string
@@ -34,11 +34,11 @@ func TestSettlerWaitsForRest(t *testing.T) {
 	}
 }
 
-// TestSettlerGivesGarbageBack uses the runtime's own figures.
+// This test uses the real runtime metrics.
 func TestSettlerGivesGarbageBack(t *testing.T) {
 	s, left := newSettler(time.Millisecond), make(chan uint64, 1)
 	defer s.stop()
-	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // nobody else takes the garbage
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // keep the runtime from collecting the garbage first
 	free := s.free
 	s.free = func() { free(); left <- spareHeap() }
 	free()

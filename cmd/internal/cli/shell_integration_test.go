@@ -18,9 +18,9 @@ import (
 	"github.com/raftkv/raftkv/tests/ports"
 )
 
-// TestRunLocal is the way a newcomer takes: start three nodes, write, kill the
-// leader, read, bring it back by the command that was printed, stop all, find the
-// data again by the next, and remove it by the last.
+// TestRunLocal follows a new user's first session: start three nodes, write, kill the leader and
+// read. It then uses the printed commands to restart the node, restart the cluster and delete the
+// data.
 func TestRunLocal(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -92,7 +92,7 @@ func TestRunLocal(t *testing.T) {
 	}
 }
 
-// leaderOf returns number and process id of the leader in the printed table.
+// leaderOf returns the node number and PID of the leader in the printed table.
 func leaderOf(t *testing.T, rows [][]string) (number, pid int) {
 	t.Helper()
 	for i, row := range rows {
@@ -108,8 +108,8 @@ func leaderOf(t *testing.T, rows [][]string) (number, pid int) {
 	return 0, 0
 }
 
-// TestDescriptorLimit: a node that may open few files gets more, or takes fewer
-// clients and says so, also to CONFIG GET.
+// With a low file limit, a node either raises the limit or lowers maxclients and reports it in the
+// log and in CONFIG GET.
 func TestDescriptorLimit(t *testing.T) {
 	p := startCommand(t, t.TempDir(), exec.Command("sh", "-c", fmt.Sprintf(
 		`ulimit -n 400 && exec "$0" --node-id n --resp-addr 127.0.0.1:0 --http-addr 127.0.0.1:0 --raft-addr 127.0.0.1:%d`, ports.Row(t, 1)), os.Args[0]))

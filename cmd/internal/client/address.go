@@ -11,32 +11,31 @@ import (
 	"strings"
 )
 
-// Address says where a server is, and how to log in there.
+// Address holds a server's location and credentials.
 type Address struct {
 	Network        string      // tcp or unix
-	Host           string      // HOST:PORT, or the path of a socket
+	Host           string      // HOST:PORT or a socket path
 	TLS            *tls.Config // nil for plaintext
 	User, Password string
-	// DB is the database that the URL names, or AllDatabases. A connection does not select it.
+	// DB is the database in the URL, or AllDatabases. Dial does not select it.
 	DB int
-	// Aliases are further names for which the server's certificate may be valid.
+	// Aliases lists additional names to accept in the server's certificate.
 	Aliases Aliases
 }
 
-// Aliases are names of a node that its cluster lists by IP address. Either may be empty.
+// Aliases holds the host names of a node that its cluster lists by IP address. Either may be empty.
 type Aliases struct {
 	Announced string // the hostname in CLUSTER NODES
-	Seed      string // the host through which the cluster was found: managed services have one certificate for all nodes
+	Seed      string // the host used to discover the cluster; managed services share one certificate among all nodes
 }
 
-// AllDatabases is the DB of a URL that names none.
+// AllDatabases is the value of Address.DB for a URL without a database.
 const AllDatabases = -1
 
-// IsURL says whether a word is meant as the URL of a server.
 func IsURL(word string) bool { return strings.Contains(word, "://") }
 
-// Parse reads redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], rediss:// for TLS, unix:///PATH, or
-// HOST[:PORT]. As in redis-cli, a single word before the @ is a password. No error shows the
+// Parse parses redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], rediss:// for TLS, unix:///PATH or
+// HOST[:PORT]. As in redis-cli, a single word before the @ is a password. Errors never include the
 // password.
 func Parse(text string) (Address, error) {
 	if !IsURL(text) {
@@ -71,10 +70,10 @@ func Parse(text string) (Address, error) {
 	return a, nil
 }
 
-// At returns the address of another server with the same login, such as one that MOVED names. An
-// empty host is this one's.
+// At returns the address of another server with the same credentials, such as the target of a MOVED
+// reply. An empty host defaults to the host of a.
 func (a Address) At(hostPort string) Address {
-	i := strings.LastIndexByte(hostPort, ':') // Redis writes IPv6 without brackets
+	i := strings.LastIndexByte(hostPort, ':') // Redis omits the brackets around IPv6 addresses
 	host, port := strings.Trim(hostPort[:max(i, 0)], "[]"), hostPort[i+1:]
 	if host == "" && a.Network == "tcp" {
 		host, _, _ = net.SplitHostPort(a.Host)
@@ -83,5 +82,5 @@ func (a Address) At(hostPort string) Address {
 	return a
 }
 
-// String is the address for messages: it has no password.
+// String returns the address without credentials.
 func (a Address) String() string { return a.Host }

@@ -41,7 +41,8 @@ func TestAtKeepsTheLogin(t *testing.T) {
 	}
 }
 
-// A file ends where it ends, however its bytes arrive, and one that is cut off does not look whole.
+// File stops exactly at the end of the RDB data however the input is chunked, and reports
+// truncation.
 func TestFile(t *testing.T) {
 	mark := strings.Repeat("0123456789", 4)
 	content := strings.Repeat("x"+mark[:39], 50)

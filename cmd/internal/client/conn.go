@@ -1,6 +1,6 @@
-// Package client is a small client for the subcommands that talk to a running RaftKV or Redis.
-// They need the bytes of a connection, for files and streams of commands, which client
-// libraries do not hand out.
+// Package client is a minimal RESP client for the subcommands that talk to RaftKV or Redis. Unlike
+// general client libraries, it exposes the raw connection, which is needed to read RDB files and
+// replication streams.
 package client
 
 import (
@@ -22,15 +22,15 @@ import (
 
 const (
 	dialTime = 5 * time.Second
-	// Patience is how long a server may send nothing that is awaited, or take nothing.
+	// DefaultTimeout is the initial timeout of each read and write on a Conn.
 	Patience = time.Minute
 	buffer   = 64 << 10
 )
 
-// Conn is a connection in RESP2. One goroutine may send while another one receives.
+// Conn is a RESP2 connection. One goroutine may send while another receives.
 type Conn struct {
 	Address Address
-	// In is what the server sends, for a caller that reads other things than replies.
+	// In is the raw input, for reading data that is not a RESP reply.
 	In *bufio.Reader
 
 	socket  *socket
@@ -39,7 +39,7 @@ type Conn struct {
 	stop    func() bool
 }
 
-// Dial connects and logs in. The connection is closed when ctx ends.
+// Dial connects and authenticates. The connection is closed when ctx is canceled.
 func Dial(ctx context.Context, a Address) (*Conn, error) {
 	raw, err := connect(ctx, a)
 	if err != nil {
@@ -64,7 +64,8 @@ func connect(ctx context.Context, a Address) (net.Conn, error) {
 	return plain.DialContext(ctx, a.Network, a.Host)
 }
 
-// login also finds out whether a login or TLS is missing, so that the error can say so.
+// login authenticates. Without credentials it sends PING, to diagnose a missing password or a TLS
+// mismatch early.
 func (c *Conn) login() (err error) {
 	switch a := c.Address; {
 	case a.User != "":
@@ -73,13 +74,13 @@ func (c *Conn) login() (err error) {
 		_, err = c.Do("AUTH", a.Password)
 	default:
 		if _, err = c.Do("PING"); Code(err) != "" && Code(err) != "NOAUTH" && Code(err) != "DENIED" {
-			return nil // it loads, or this user may not ping
+			return nil // the server is loading, or the user may not run PING
 		}
 	}
 	switch {
 	case err == nil:
 		return nil
-	case c.Address.Password != "" && strings.Contains(err.Error(), "unknown command"): // the reply repeats the arguments
+	case c.Address.Password != "" && strings.Contains(err.Error(), "unknown command"): // the reply would echo the password
 		return fmt.Errorf("cannot log in at %s: AUTH is an unknown command there", c.Address)
 	case Code(err) == "NOAUTH":
 		return fmt.Errorf("%s wants a password: write redis://USER:PASSWORD@%[1]s: %w", c.Address, err)
@@ -89,13 +90,13 @@ func (c *Conn) login() (err error) {
 	return fmt.Errorf("cannot log in at %s: %w", c.Address, err)
 }
 
-// Close closes the connection. Any goroutine may call it, also more than once.
+// Close closes the connection. It is idempotent and safe for concurrent use.
 func (c *Conn) Close() {
 	c.stop()
 	c.socket.Close()
 }
 
-// SetPatience replaces Patience, from the next read or write on.
+// SetTimeout sets the timeout of subsequent reads and writes.
 func (c *Conn) SetPatience(d time.Duration) { c.socket.patience.Store(int64(d)) }
 
 // Do runs a command. An error reply is returned as a resp.Error.
@@ -107,7 +108,7 @@ func (c *Conn) Do(words ...string) (resp.Value, error) {
 	return c.Receive()
 }
 
-// Send adds a command to what Flush sends. Flush also returns the errors.
+// Send buffers a command. Write errors are reported by Flush.
 func (c *Conn) Send(args ...[]byte) {
 	c.header('*', len(args))
 	for _, arg := range args {
@@ -122,7 +123,7 @@ func (c *Conn) header(kind byte, n int) {
 	_, _ = c.out.Write(append(b, '\r', '\n'))
 }
 
-// Flush sends the commands.
+// Flush writes the buffered commands.
 func (c *Conn) Flush() error { return c.out.Flush() }
 
 // Receive reads a reply. An error reply is returned as a resp.Error.
@@ -137,7 +138,7 @@ func (c *Conn) Receive() (resp.Value, error) {
 	return v, v.Err()
 }
 
-// Info returns the fields of a section of INFO.
+// Info returns the fields of an INFO section.
 func (c *Conn) Info(section string) (map[string]string, error) {
 	v, err := c.Do("INFO", section)
 	fields := make(map[string]string)
@@ -149,7 +150,7 @@ func (c *Conn) Info(section string) (map[string]string, error) {
 	return fields, err
 }
 
-// Args returns words as the arguments of a command.
+// Args converts strings to command arguments.
 func Args(words ...string) [][]byte {
 	args := make([][]byte, len(words))
 	for i, w := range words {
@@ -165,8 +166,8 @@ func Code(err error) string {
 	return code
 }
 
-// Printable makes one line of a message that may hold a server's words, and leaves nothing in it that a
-// terminal would obey.
+// Printable collapses text to one line and replaces control characters, so that a server's message
+// is safe to print on a terminal.
 func Printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {
@@ -176,7 +177,7 @@ func Printable(text string) string {
 	}, strings.ReplaceAll(text, "\n", "; "))
 }
 
-// socket gives each read and write a deadline of its own.
+// timeoutConn sets a fresh deadline before each read and write.
 type socket struct {
 	net.Conn
 	patience atomic.Int64

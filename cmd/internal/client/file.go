@@ -11,11 +11,11 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// markSize is the length of the random text that ends a file whose size was not known before.
+// markSize is the length of the random delimiter that ends a diskless RDB transfer.
 const markSize = 40
 
-// Line reads a line of the replication protocol. It skips the empty ones, by which a server shows
-// that it is alive. An error reply is returned as a resp.Error.
+// Line reads a line of the replication protocol, skipping empty keep-alive lines. An error reply is
+// returned as a resp.Error.
 func (c *Conn) Line() (string, error) {
 	for {
 		raw, err := c.In.ReadSlice('\n')
@@ -32,9 +32,9 @@ func (c *Conn) Line() (string, error) {
 	}
 }
 
-// File returns the RDB file that follows SYNC or a full PSYNC, and its size, or 0 if the server
-// does not tell it. The file ends with io.EOF only if it is whole. Nothing behind it is taken
-// from In. Source: valkey/src/replication.c:readSyncBulkPayload.
+// File returns the RDB file that follows SYNC or a full PSYNC, and its size, or 0 if the size is
+// unknown. The reader returns io.EOF only for a complete file and never consumes data beyond it.
+// Source: valkey/src/replication.c:readSyncBulkPayload.
 func (c *Conn) File() (file io.Reader, size int64, err error) {
 	line, err := c.Line()
 	if err != nil {
@@ -66,7 +66,7 @@ func (s *sized) Read(b []byte) (int, error) {
 type marked struct {
 	in    *bufio.Reader
 	mark  []byte
-	plain int // so many bytes in the buffer are known to come before the mark
+	plain int // buffered bytes known to precede the mark
 	ended bool
 }
 

@@ -6,8 +6,8 @@ import (
 	"net"
 )
 
-// tlsConfig returns the TLS settings for a connection to a. The server's certificate must be valid
-// for its host or for one of its Aliases.
+// tlsConfig returns a TLS configuration that accepts a certificate for the host of a or any of its
+// Aliases.
 func (a Address) tlsConfig() *tls.Config {
 	if a.Aliases == (Aliases{}) || a.TLS.InsecureSkipVerify {
 		return a.TLS
@@ -15,19 +15,19 @@ func (a Address) tlsConfig() *tls.Config {
 	host, _, _ := net.SplitHostPort(a.Host)
 	names := []string{a.Aliases.Announced, a.Aliases.Seed, host}
 	config := a.TLS.Clone()
-	for _, name := range names { // the first name is sent as SNI
+	for _, name := range names { // the first host name becomes the SNI
 		if config.ServerName == "" && net.ParseIP(name) == nil {
 			config.ServerName = name
 		}
 	}
-	config.InsecureSkipVerify = true // crypto/tls checks only one name, so VerifyConnection does its work
+	config.InsecureSkipVerify = true // crypto/tls checks only one name, so verify in VerifyConnection instead
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		return verify(state.PeerCertificates, config.RootCAs, names)
 	}
 	return config
 }
 
-// verify checks that a chain leads to one of the roots, and that it is valid for one of the names.
+// verify checks that chain leads to one of roots and is valid for at least one of names.
 func verify(chain []*x509.Certificate, roots *x509.CertPool, names []string) (err error) {
 	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
 	for _, certificate := range chain[1:] { // crypto/tls rejects an empty chain

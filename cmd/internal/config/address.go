@@ -10,11 +10,10 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// CheckNodeID returns nil if id is a valid node id, and otherwise one line that says
-// what is wrong.
+// CheckNodeID returns a one-line error if id is not a valid node ID.
 func CheckNodeID(id string) error { return system.CheckNodeID(id) }
 
-// checkAddresses checks the addresses to listen on and derives the advertised ones.
+// checkAddresses validates the listen addresses and fills in the advertised addresses.
 func (c *Config) checkAddresses() error {
 	seen := make(map[string]string)
 	open := ""
@@ -25,7 +24,7 @@ func (c *Config) checkAddresses() error {
 		anyPort   bool
 		optional  bool
 	}{
-		// The Raft port must be known before the node listens: it goes into join requests.
+		// The Raft port cannot be 0, because join requests need it before the node listens.
 		{"raft", c.RaftAddr, &c.RaftAdvertise, false, false},
 		{"resp", c.RESPAddr, &c.RESPAdvertise, true, false},
 		{"http", c.HTTPAddr, &c.HTTPAdvertise, true, false},
@@ -58,7 +57,7 @@ func (c *Config) checkAddresses() error {
 		if err != nil {
 			return Usagef("%s %s: the host %q cannot be resolved: correct it, or use an IP address", flag, a.bind, host)
 		}
-		if open == "" && !loopback && a.name != "raft" { // nodes use no password: see checkTLS for the Raft port
+		if open == "" && !loopback && a.name != "raft" { // the Raft port has no password; checkTLS covers it
 			open = flag + " " + a.bind
 		}
 	}
@@ -68,7 +67,7 @@ func (c *Config) checkAddresses() error {
 	return nil
 }
 
-// deriveAdvertise checks the advertised address. Its default is the address bound.
+// deriveAdvertise validates the advertised address, or defaults it to the bind address.
 func deriveAdvertise(name, bind string, advertise *string) error {
 	if *advertise == "" {
 		if host, _, _ := splitAddress(bind); isWildcard(host) {
@@ -83,8 +82,8 @@ func deriveAdvertise(name, bind string, advertise *string) error {
 	return nil
 }
 
-// CheckDialable returns nil if addr is written as an address that others can connect
-// to, and otherwise one line that says what is wrong.
+// CheckDialable returns a one-line error unless addr is a HOST:PORT that a peer could dial. It
+// checks only the syntax.
 func CheckDialable(addr string) error {
 	host, port, err := splitAddress(addr)
 	switch {
@@ -118,7 +117,7 @@ func splitAddress(addr string) (host string, port int, err error) {
 	return host, int(n), nil
 }
 
-// bracketed suggests what an IPv6 address without brackets may have meant.
+// bracketed suggests corrected forms of an IPv6 address that lacks brackets.
 func bracketed(addr string) string {
 	whole := "[" + addr + "]:PORT"
 	last := strings.LastIndexByte(addr, ':')
@@ -128,7 +127,7 @@ func bracketed(addr string) string {
 	return "[" + addr[:last] + "]" + addr[last:] + ", or " + whole
 }
 
-// validHost accepts IP addresses, host names and "", which is the wildcard.
+// validHost reports whether host is an IP address, a host name or "" (the wildcard).
 func validHost(host string) bool {
 	if strings.Contains(host, ":") {
 		_, err := netip.ParseAddr(host)
@@ -154,8 +153,7 @@ func isWildcard(host string) bool {
 	return err == nil && ip.IsUnspecified()
 }
 
-// isLoopback reports whether only this machine can connect to host. For a name, all
-// of its addresses must be loopback ones. It fails if the name cannot be resolved.
+// isLoopback reports whether host resolves only to loopback addresses.
 func isLoopback(host string) (bool, error) {
 	if host == "localhost" {
 		return true, nil

@@ -9,7 +9,7 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// Backups are a node's settings for backups on a schedule.
+// Backups holds a node's settings for scheduled backups.
 type Backups struct {
 	BackupTo    string        `group:"backups" placeholder:"PLACE" type:"plain" help:"Make backups on a schedule, into this directory or to s3://BUCKET/PATH. Nodes that share the place make one backup for each period together."`
 	BackupEvery time.Duration `group:"backups" default:"1h" help:"The period of those backups. Periods go by the clock: 1h begins at each full hour, 24h at midnight UTC."`
@@ -17,12 +17,12 @@ type Backups struct {
 	S3
 }
 
-// S3 says where s3:// is.
+// S3 holds the settings for s3:// locations.
 type S3 struct {
 	S3Endpoint string `group:"backups" name:"s3-endpoint" placeholder:"URL" help:"The server of s3://, as https://HOST[:PORT] (default: AWS_ENDPOINT_URL). The keys are taken from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from AWS's credentials file."`
 }
 
-// checkPlace refuses what is neither a path nor s3://, and an endpoint that would not be used.
+// checkLocation rejects URL schemes other than s3://, and an --s3-endpoint that would be ignored.
 func (s S3) checkPlace(what, place string) error {
 	switch scheme, _, isURL := strings.Cut(place, "://"); {
 	case isURL && scheme != "s3":
@@ -58,7 +58,7 @@ type Backup struct {
 const backupDescription = "Writes all data of a running cluster to an RDB file, with every write that was acknowledged before. " +
 	"The file is checked while it is written, and replaces an older one only when it is whole. See raftkv help backup."
 
-// ParseBackup reads the arguments of raftkv backup. It returns what ParseLocal does.
+// ParseBackup parses the arguments of raftkv backup. Its results are as for Parse.
 func ParseBackup(args []string, out io.Writer) (b *Backup, done bool, err error) {
 	b = &Backup{}
 	done, err = parseOffline(b, offline{name: "raftkv backup", description: backupDescription, out: out}, args)
@@ -101,7 +101,7 @@ type Restore struct {
 const restoreDescription = "Brings back a backup, or any RDB file of Redis or Valkey. With --node-id it makes the data directory of a new cluster's first node, " +
 	"with users and settings. With --node it writes keys and functions into a running cluster. See raftkv help backup."
 
-// ParseRestore reads the arguments of raftkv restore. It returns what ParseLocal does.
+// ParseRestore parses the arguments of raftkv restore. Its results are as for Parse.
 func ParseRestore(args []string, out io.Writer) (r *Restore, done bool, err error) {
 	r = &Restore{}
 	done, err = parseOffline(r, offline{name: "raftkv restore", description: restoreDescription, out: out}, args)

@@ -18,7 +18,7 @@ type Certs struct {
 const certsDescription = "Makes TLS certificates to start with: one CA, and certificates signed by it for nodes and clients. " +
 	"Copy NAME.crt, NAME.key and ca.crt to each node's machine. Keep ca.key elsewhere: anyone who has it can add nodes. Existing files are never replaced."
 
-// ParseCerts reads the arguments of raftkv certs. It returns what ParseLocal does.
+// ParseCerts parses the arguments of raftkv certs. Its results are as for Parse.
 func ParseCerts(args []string, out io.Writer) (c *Certs, done bool, err error) {
 	c = &Certs{}
 	done, err = parseOffline(c, offline{name: "raftkv certs", description: certsDescription, out: out}, args)
@@ -31,7 +31,7 @@ func ParseCerts(args []string, out io.Writer) (c *Certs, done bool, err error) {
 		}
 	}
 	for _, name := range c.Clients {
-		if err := CheckNodeID(name); err != nil { // it becomes a file's name, too
+		if err := CheckNodeID(name); err != nil { // also used as a file name
 			return nil, false, Usagef("--client: %s", strings.Replace(err.Error(), "a node id", "a client's name", 1))
 		}
 	}

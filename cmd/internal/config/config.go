@@ -1,6 +1,6 @@
-// Package config reads and checks a node's configuration. It comes from flags,
-// RAFTKV_* environment variables and an optional YAML file, in this order of
-// precedence. The package starts nothing and opens no sockets.
+// Package config parses and validates the command line of raftkv and its subcommands. A node's
+// settings come from flags, RAFTKV_* environment variables and an optional YAML file, in that order
+// of precedence. The package starts nothing and opens no sockets.
 package config
 
 import (
@@ -17,8 +17,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// Config is a node's configuration, checked and with every default filled in.
-// Settings that Redis also has keep Redis's names and spelling.
+// Config is a node's validated configuration, with all defaults filled in. Settings shared with
+// Redis use Redis's names.
 type Config struct {
 	NodeID        string        `group:"node" placeholder:"ID" help:"Name of this node, unique in its cluster: letters, digits, dots, dashes and underscores. Required."`
 	DataDir       string        `group:"node" placeholder:"DIR" type:"plain" help:"Directory for this node's log, vote and snapshots (default: ./data/NODE-ID)."`
@@ -31,7 +31,7 @@ type Config struct {
 	RaftAddr      string        `group:"addresses" default:"127.0.0.1:8000" help:"Address to listen on for the other nodes."`
 	RESPAddr      string        `group:"addresses" name:"resp-addr" default:"127.0.0.1:6379" help:"Address to listen on for Redis clients."`
 	HTTPAddr      string        `group:"addresses" name:"http-addr" default:"127.0.0.1:8080" help:"Address to listen on for HTTP."`
-	// The advertised addresses are what others are told. They are never wildcards.
+	// Advertised addresses are published to peers and clients. They are never wildcards.
 	RaftAdvertise     string        `group:"addresses" placeholder:"HOST:PORT" help:"Address at which the other nodes reach this one (default: --raft-addr)."`
 	RESPAdvertise     string        `group:"addresses" name:"resp-advertise" placeholder:"HOST:PORT" help:"Address at which Redis clients reach this node (default: --resp-addr)."`
 	HTTPAdvertise     string        `group:"addresses" name:"http-advertise" placeholder:"HOST:PORT" help:"Address at which HTTP clients reach this node (default: --http-addr)."`
@@ -69,27 +69,27 @@ type Config struct {
 	ConfigFile string `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"YAML file of settings, named like the flags without the leading dashes."`
 	Version    bool   `group:"other" help:"Print version, commit and Go version."`
 	Help       bool   `group:"other" short:"h" help:"Print this help."`
-	// SecretsInFile says that ConfigFile contains the password or the join token.
+	// SecretsInFile is true if ConfigFile contains a password or join token.
 	SecretsInFile bool `kong:"-"`
-	// SecretInclude is the file that ConfigFile includes, if that contains one of them.
+	// SecretInclude is the path of the included file if it contains a password or join token.
 	SecretInclude string `kong:"-"`
-	// Kept has the settings of Redis that were given and have no effect here, by name.
+	// Kept holds, by name, the given Redis settings that RaftKV accepts but ignores.
 	Kept map[string]string `kong:"-"`
-	// Warnings are about the configuration, for the node's log.
+	// Warnings lists configuration problems for the node to log.
 	Warnings []string `kong:"-"`
 }
 
-// ErrUsage marks mistakes in the configuration or on the command line. Other errors are
-// about something that could not be done.
+// ErrUsage matches errors in the configuration or on the command line, as opposed to runtime
+// failures.
 var ErrUsage = errors.New("usage")
 
-// usageError is one clear line for the person who typed it.
+// usageError is a one-line message that matches ErrUsage.
 type usageError string
 
 func (e usageError) Error() string        { return string(e) }
 func (e usageError) Is(target error) bool { return target == ErrUsage }
 
-// Usagef makes a one-line error that matches ErrUsage.
+// Usagef formats a one-line error that matches ErrUsage.
 func Usagef(format string, args ...any) error { return usageError(fmt.Sprintf(format, args...)) }
 
 const description = "A Redis-compatible server that keeps every acknowledged write on a majority of its nodes.\n\n" +
@@ -107,10 +107,9 @@ const description = "A Redis-compatible server that keeps every acknowledged wri
 	"    raftkv help        show the manual: raftkv help TOPIC\n\n" +
 	"Every flag can also be set in the environment (--resp-addr as RAFTKV_RESP_ADDR) or in a YAML file (resp-addr: ...). Flags override the environment, and the environment overrides the file."
 
-// Parse reads the configuration from the arguments (without the program's name),
-// the environment (in the form of os.Environ) and the file that they name. done means
-// that help or version was asked for and has been written to out. Errors are one
-// line each and match ErrUsage.
+// Parse builds a node's configuration from args (without the binary name), environ (in the format
+// of os.Environ) and the config file they name. done is true if it wrote the help or version text
+// to out instead. Errors are single lines that match ErrUsage.
 func Parse(args, environ []string, out io.Writer) (cfg *Config, done bool, err error) {
 	cfg = &Config{}
 	src := newSource(environ)
@@ -147,17 +146,16 @@ func Parse(args, environ []string, out io.Writer) (cfg *Config, done bool, err e
 	return cfg, false, nil
 }
 
-// leaderWaits are the defaults of --leader-wait: longer than it takes to replace a
-// silent leader.
+// leaderWaits holds the default --leader-wait for each --network. Each exceeds the time needed to
+// replace an unresponsive leader.
 var leaderWaits = map[string]time.Duration{"lan": 3 * time.Second, "wan": 10 * time.Second}
 
-// given reports whether a setting was set: by flag, environment or file.
+// isSet reports whether a setting was given by flag, environment variable or file.
 func given(ctx *kong.Context, name string) bool {
 	return slices.ContainsFunc(ctx.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == name })
 }
 
-// Options are the parser settings that all commands of the program share, so that
-// they print help in the same way.
+// parserOptions returns the kong options shared by all subcommands.
 func Options(name, description string, out io.Writer) []kong.Option {
 	return append(asWritten(),
 		kong.Name(name),
@@ -180,8 +178,8 @@ func Options(name, description string, out io.Writer) []kong.Option {
 		}))
 }
 
-// decodePlain leaves a path as it was typed. Relative paths, also those from a file,
-// are relative to the working directory.
+// decodePlain stores a path verbatim. Relative paths are therefore resolved against the working
+// directory, even if they come from a config file.
 func decodePlain(ctx *kong.DecodeContext, target reflect.Value) error {
 	var s string
 	if err := ctx.Scan.PopValueInto("path", &s); err != nil {
@@ -191,7 +189,8 @@ func decodePlain(ctx *kong.DecodeContext, target reflect.Value) error {
 	return nil
 }
 
-// printOnly answers --help and --version, whatever else is on the command line.
+// printHelpOrVersion handles --help and --version, ignoring all other arguments. It reports whether
+// it found either flag.
 func printOnly(parser *kong.Kong, args []string, out io.Writer) (bool, error) {
 	for _, arg := range args {
 		switch arg {
@@ -207,7 +206,6 @@ func printOnly(parser *kong.Kong, args []string, out io.Writer) (bool, error) {
 	return false, nil
 }
 
-// PrintHelp writes the help of a parser made with Options.
 func PrintHelp(parser *kong.Kong) error {
 	ctx, err := kong.Trace(parser, nil)
 	if err != nil {
@@ -216,7 +214,7 @@ func PrintHelp(parser *kong.Kong) error {
 	return ctx.PrintUsage(false)
 }
 
-// check fills in derived values and refuses a configuration that cannot work.
+// check validates c and fills in derived values.
 func (c *Config) check() error {
 	if c.NodeID == "" {
 		return Usagef("--node-id is missing: give this node a name that no other node of the cluster has, for example --node-id node1")
@@ -250,10 +248,9 @@ func (c *Config) check() error {
 
 func defaultDataDir(nodeID string) string { return filepath.Join("data", nodeID) }
 
-// longestSentinelName is in bytes.
 const longestSentinelName = 128
 
-// checkSentinelName refuses what would break the lines of INFO and the words of events.
+// checkSentinelName rejects names that would corrupt INFO lines or Sentinel event messages.
 func checkSentinelName(name string) error {
 	odd := func(r rune) bool { return r < '!' || r > '~' || r == ',' || r == '=' }
 	if name == "" || len(name) > longestSentinelName || strings.ContainsFunc(name, odd) {
@@ -262,10 +259,9 @@ func checkSentinelName(name string) error {
 	return nil
 }
 
-// logStores are the values of --log-store.
 var logStores = []string{"bolt", "segments"}
 
-// checkLogStore checks --log-store in any letter case; it may be left empty.
+// checkLogStore lowercases and validates --log-store, which may be empty.
 func checkLogStore(kind *string) error {
 	*kind = strings.ToLower(*kind)
 	if *kind != "" && !slices.Contains(logStores, *kind) {

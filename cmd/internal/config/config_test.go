@@ -13,7 +13,6 @@ import (
 	"time"
 )
 
-// environ is the environment of one test.
 func environ(pairs ...string) []string { return pairs }
 
 func yamlFile(t *testing.T, text string) string {
@@ -94,7 +93,7 @@ func TestFlagNamesAnotherFileThanTheEnvironment(t *testing.T) {
 	}
 }
 
-// TestRefusals: each mistake gives one line that says what is wrong and what to do.
+// Each invalid configuration yields one line that states the problem and the fix.
 func TestRefusals(t *testing.T) {
 	id := []string{"--node-id", "n"}
 	for _, tt := range []struct {
@@ -210,7 +209,7 @@ func TestAccepted(t *testing.T) {
 		{"--resp-addr", "10.1.2.3:6379", "--protected-mode", "no"},
 		{"--join", "n2.svc.cluster.local:8000, 10.0.0.3:8000"},
 		{"--join", "127.0.0.1:8000,127.0.0.1:8001"}, // one list for all nodes
-		{"--requirepass", ""},                       // Redis's word for none
+		{"--requirepass", ""},                       // as in Redis, no password
 		{"--requirepass=-n"},
 		{"--log-store", "segments"},
 		{"--log-store", "bolt"},
@@ -221,7 +220,7 @@ func TestAccepted(t *testing.T) {
 	}
 }
 
-// TestSlowlog: Redis's settings for the slow log work in flags, environment and file.
+// The slow log settings work as flags, variables and file entries.
 func TestSlowlog(t *testing.T) {
 	file := yamlFile(t, "slowlog-log-slower-than: -1\nslowlog-max-len: 7\n")
 	for _, tt := range []struct {
@@ -240,7 +239,7 @@ func TestSlowlog(t *testing.T) {
 	}
 }
 
-// TestRedisSettingsWithoutEffect: command lines, variables and files for Redis may have them.
+// Inert Redis settings are accepted as flags, variables and file entries.
 func TestRedisSettingsWithoutEffect(t *testing.T) {
 	file := yamlFile(t, "appendonly: true\nsave: \"\"\nactive-defrag-ignore-bytes: 2mb\nslave-priority: 10\n")
 	got, _, err := Parse([]string{"--appendfsync", "everysec", "--node-id", "n", "--save", "3600", "1", "--hz=20", "--maxmemory-policy", "ALLKEYS-LRU", "--config", file},
@@ -267,8 +266,8 @@ func TestRedisSettingsWithoutEffect(t *testing.T) {
 	}
 }
 
-// TestVariablesOfOthers: a node starts in spite of empty variables, and of those that
-// Kubernetes sets for services named raftkv and raftkv-http.
+// A node ignores empty variables, and the variables that Kubernetes sets for services named raftkv
+// and raftkv-http.
 func TestVariablesOfOthers(t *testing.T) {
 	env := environ(
 		"RAFTKV_SERVICE_HOST=10.0.0.1", "RAFTKV_SERVICE_PORT=6379", "RAFTKV_SERVICE_PORT_RESP=6379", "RAFTKV_PORT=tcp://10.0.0.1:6379",
@@ -284,8 +283,7 @@ func TestVariablesOfOthers(t *testing.T) {
 	}
 }
 
-// FuzzYAML: whatever a file holds, reading it gives settings that exist, or one line that
-// names the file.
+// Any file yields either known settings or a one-line error that names the file.
 func FuzzYAML(f *testing.F) {
 	for _, seed := range []string{
 		"node-id: n\njoin: [a:1, b:2]\n", "# x\n---\ntimeout: 1\n", "a: &x [*x]", "? [", "<<: {a: b}", "join: !!binary x", "join:\n- |\n  a\n",
@@ -318,7 +316,7 @@ func TestEmptyFile(t *testing.T) {
 	}
 }
 
-// TestHelp: help names every flag with its group, and wins over mistakes beside it.
+// --help lists every flag with its group, even if other arguments are invalid.
 func TestHelp(t *testing.T) {
 	var out bytes.Buffer
 	_, done, err := Parse([]string{"--nonsense", "--help"}, environ(), &out)

@@ -2,5 +2,5 @@
 
 package config
 
-// faultVariables says whether other code reads the variables that begin with RAFTKV_FAULT.
+// faultVariables is true in builds with fault injection, which read RAFTKV_FAULT* variables.
 const faultVariables = false

@@ -25,8 +25,9 @@ type Health struct {
 const healthDescription = "Asks the node on this machine whether it is alive. A node that loads its data, or has no majority, is alive: " +
 	"a restart would not help it. No password is needed. Exit status: 0 for yes, 1 for no, 2 if the command line is wrong."
 
-// ParseHealth reads the arguments of raftkv health, and what it needs of the node's environment
-// and settings file. It returns what ParseLocal does. HTTPAddr is then an address to connect to.
+// ParseHealth parses the arguments of raftkv health, taking defaults from the node's environment
+// and config file. A wildcard HTTPAddr is replaced by the loopback address. Its results are as for
+// Parse.
 func ParseHealth(args, environ []string, out io.Writer) (h *Health, done bool, err error) {
 	node, err := kong.New(&Config{}, Options("raftkv", description, out)...)
 	if err != nil {
@@ -54,7 +55,7 @@ func (h *Health) check() error {
 	case h.Wait < 0:
 		return Usagef("--wait must not be negative, not %s", h.Wait)
 	}
-	if isWildcard(host) { // Go listens on IPv4 for [::], too
+	if isWildcard(host) { // Go's [::] listeners also accept IPv4
 		_, number, _ := net.SplitHostPort(h.HTTPAddr)
 		h.HTTPAddr = net.JoinHostPort("127.0.0.1", number)
 	}

@@ -33,13 +33,13 @@ const importDescription = "Moves data into a running cluster, from Redis 2.8 to 
 	"Until then the cluster answers reads and refuses writes. raftkv help moving has the steps.\n\n" +
 	"Exit status: 0 if all was taken, 1 if not, 2 if the command line is wrong."
 
-// Live says whether the source is a running server.
+// Live reports whether the source is a running server.
 func (c *Import) Live() bool { return strings.Contains(c.Source, "://") }
 
-// SourceTLS are the files for TLS to the source.
+// SourceTLS returns the TLS files for connecting to the source.
 func (c *Import) SourceTLS() ClientTLS { return ClientTLS{c.SourceCACert, c.SourceCert, c.SourceKey} }
 
-// ParseImport reads the arguments of raftkv import. It returns what ParseLocal does.
+// ParseImport parses the arguments of raftkv import. Its results are as for Parse.
 func ParseImport(args []string, out io.Writer) (c *Import, done bool, err error) {
 	c = &Import{}
 	if done, err = parseOffline(c, offline{name: "raftkv import", description: importDescription, out: out}, args); err != nil || done {

@@ -8,12 +8,13 @@ import (
 	"github.com/raftkv/raftkv/server/textfile"
 )
 
-// include is the line of a settings file that names a second one. So what all nodes share can be
-// in one file, and what is a node's own in the other.
+// includeKey is the config file key that names a second file. It lets operators keep cluster-wide
+// and per-node settings apart.
 const include = "include"
 
-// readIncluded adds the settings of the included file, if there is one. known are the valid
-// names. A setting in both files is refused: one of the two lines would mislead its reader.
+// readIncluded merges the settings of the included file, if any. known lists the valid names. A
+// setting that appears in both files is an error, since one of the two lines would be silently
+// ignored.
 func (s *source) readIncluded(known []string) error {
 	line, ok := s.file[include]
 	if !ok {

@@ -7,10 +7,10 @@ import (
 	redis "github.com/raftkv/raftkv/server/settings"
 )
 
-// Settings of Redis that have no effect here are taken from the same three places as the
-// others, because people bring the command lines and variables that they have.
+// Inert settings are Redis settings that RaftKV accepts but ignores, so that existing command
+// lines, variables and config files keep working.
 
-// findInert returns such a setting by either of its names.
+// findInert returns the inert setting with the given name or alias, or nil.
 func findInert(name string) *redis.Inert {
 	i := slices.IndexFunc(redis.Inerts, func(p redis.Inert) bool {
 		return strings.EqualFold(p.Name, name) || p.Alias != "" && strings.EqualFold(p.Alias, name)
@@ -21,7 +21,7 @@ func findInert(name string) *redis.Inert {
 	return &redis.Inerts[i]
 }
 
-// inertNames are all their names.
+// inertNames returns the names and aliases of all inert settings.
 func inertNames() (names []string) {
 	for _, p := range redis.Inerts {
 		if names = append(names, p.Name); p.Alias != "" {
@@ -31,8 +31,8 @@ func inertNames() (names []string) {
 	return names
 }
 
-// takeInert takes their flags out of a command line. As with redis-server, a value may have
-// several words: --save 3600 1.
+// takeInert records the inert flags in args and returns the remaining arguments. As in
+// redis-server, a value may span several words: --save 3600 1.
 func (s *source) takeInert(args []string) (rest []string) {
 	for i := 0; i < len(args); i++ {
 		if args[i] == "--" {
@@ -57,9 +57,9 @@ func (s *source) takeInert(args []string) (rest []string) {
 	return rest
 }
 
-// readInert returns the values that were given, by name, as CONFIG GET shows them.
+// readInert returns the given inert settings by name, normalized as CONFIG GET reports them.
 func (s *source) readInert() (map[string]string, error) {
-	for _, name := range inertNames() { // the environment wins over the file
+	for _, name := range inertNames() { // the environment overrides the file
 		p := findInert(name)
 		if _, given := s.inert[p.Name]; given {
 			continue

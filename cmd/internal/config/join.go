@@ -7,8 +7,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// checkJoin checks --join and drops this node's own address, so that all nodes can
-// have the same list. If nothing else is left, --join has no effect.
+// checkJoin validates --join and removes this node's own address, so that all nodes can share one
+// list. A list with no other address has no effect.
 func (c *Config) checkJoin() error {
 	var others []string
 	places := 0
@@ -17,7 +17,7 @@ func (c *Config) checkJoin() error {
 		var err error
 		switch {
 		case item == "" && len(c.Join) > 1:
-			continue // a template may leave a comma at the end
+			continue // templates often leave a trailing comma
 		case strings.HasPrefix(item, api.JoinExpect):
 			others = append(others, item)
 			continue
@@ -44,7 +44,7 @@ func (c *Config) checkJoin() error {
 	return nil
 }
 
-// checkService checks an item that names SRV records.
+// checkService validates a srv=NAME item.
 func checkService(item string) error {
 	name := strings.TrimPrefix(item, api.JoinService)
 	if strings.Trim(name, "0123456789.") == "" || strings.Contains(name, ":") || !validHost(name) {

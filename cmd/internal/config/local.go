@@ -8,7 +8,7 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// Local is the configuration of the three-node run on one machine.
+// Local is the configuration of raftkv run-local.
 type Local struct {
 	Port         int    `group:"addresses" default:"6379" help:"Port of node1 for Redis clients; node2 and node3 use the next two."`
 	HTTPPort     int    `group:"addresses" name:"http-port" default:"8080" help:"Port of node1 for HTTP; node2 and node3 use the next two."`
@@ -20,14 +20,13 @@ type Local struct {
 	Help         bool   `group:"other" short:"h" help:"Print this help."`
 }
 
-// LocalNodes is how many nodes a local run has.
+// LocalNodes is the number of nodes that raftkv run-local starts.
 const LocalNodes = 3
 
 const localDescription = "Runs a cluster of three nodes on this machine, each in its own process, until Ctrl-C. " +
 	"The next run continues with the same data."
 
-// ParseLocal reads the arguments of raftkv run-local. done means that help was asked
-// for and has been written to out. Errors are one line each and match ErrUsage.
+// ParseLocal parses the arguments of raftkv run-local. Its results are as for Parse.
 func ParseLocal(args []string, out io.Writer) (l *Local, done bool, err error) {
 	l = &Local{}
 	parser, err := kong.New(l, Options("raftkv run-local", localDescription, out)...)
@@ -70,8 +69,8 @@ func ParseLocal(args []string, out io.Writer) (l *Local, done bool, err error) {
 	return l, false, nil
 }
 
-// Node is the configuration of one node of the run, 1 to LocalNodes. All nodes are told
-// to join each other, so that a node whose data was deleted founds no new cluster.
+// Node returns the configuration of node n, from 1 to LocalNodes. Every node lists all nodes in
+// --join, so that a node whose data was deleted rejoins instead of bootstrapping a new cluster.
 func (l *Local) Node(n int) *Config {
 	at := func(base int) string { return fmt.Sprintf("127.0.0.1:%d", base+n-1) }
 	c := &Config{

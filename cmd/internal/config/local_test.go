@@ -21,7 +21,7 @@ func TestLocalDefaults(t *testing.T) {
 		third.RaftAddr != "127.0.0.1:8002" {
 		t.Errorf("node3: %+v", third)
 	}
-	// All have the same list, so that none of them founds a cluster by itself.
+	// All nodes share one join list, so that none bootstraps a cluster alone.
 	all := []string{"127.0.0.1:8000", "127.0.0.1:8001", "127.0.0.1:8002"}
 	if !slices.Equal(first.Join, all) || !slices.Equal(third.Join, all) {
 		t.Errorf("node1 joins %v, node3 %v, want %v", first.Join, third.Join, all)

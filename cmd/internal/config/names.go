@@ -9,7 +9,7 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// settings are the names of the flags that can also be set in the environment.
+// settingNames returns the names of the flags that can also be set in the environment.
 func settings(flags []*kong.Flag) []string {
 	var names []string
 	for _, f := range flags {
@@ -20,8 +20,7 @@ func settings(flags []*kong.Flag) []string {
 	return names
 }
 
-// checkNames refuses environment variables that look like settings but are not.
-// Otherwise nobody would notice a typo there.
+// checkEnvNames rejects unknown RAFTKV_* variables, so that typos do not go unnoticed.
 func (s *source) checkNames(flags []*kong.Flag) error {
 	var known []string
 	for _, name := range append(settings(flags), inertNames()...) {
@@ -45,7 +44,8 @@ func (s *source) checkNames(flags []*kong.Flag) error {
 	return Usagef("%s in the environment is not a setting%s", name, hint)
 }
 
-// bare removes the common prefix, which would make any two names look similar.
+// trimEnvPrefix strips RAFTKV_ from each name, since the shared prefix would make all names look
+// similar.
 func bare(names []string) []string {
 	short := make([]string, len(names))
 	for i, n := range names {
@@ -54,9 +54,9 @@ func bare(names []string) []string {
 	return short
 }
 
-// ofAnother says whether a variable is not meant as a setting of a node. Kubernetes and
-// Docker describe a service named raftkv in variables that begin as ours do, and a
-// build with planted faults has its own switches.
+// isForeignVariable reports whether a RAFTKV_* variable is not meant as a setting. Kubernetes and
+// Docker define such variables for a service named raftkv, and fault injection builds have their
+// own.
 func ofAnother(name, value string) bool {
 	if faultVariables && strings.HasPrefix(name, EnvName("fault")) {
 		return true
@@ -69,8 +69,8 @@ var (
 	serviceURL      = regexp.MustCompile(`^(?:tcp|udp|sctp)://`)
 )
 
-// tidy rewrites arguments that kong would misread: it takes a negative number for a
-// flag, and a single dash for several short flags.
+// normalizeArgs handles two cases that kong misreads. It joins a negative number to the preceding
+// flag, and rejects a long flag written with a single dash.
 func tidy(args []string, flags []*kong.Flag) ([]string, error) {
 	var tidied []string
 	for i, arg := range args {
@@ -95,9 +95,9 @@ var (
 	longFlag = regexp.MustCompile(`^--[a-z-]+$`)
 )
 
-// refuseEmpty refuses flags with an empty value, and an empty optional argument. Usually the value
-// was to come from a variable that is not set, and the default is not what was meant. The caller
-// checks the flags named in except.
+// rejectEmpty rejects empty flag values and empty optional arguments. They usually come from an
+// unset shell variable, so falling back to the default would be wrong. Flags named in except are
+// left to the caller.
 func refuseEmpty(ctx *kong.Context, except ...string) error {
 	for _, p := range ctx.Path {
 		switch {
@@ -111,8 +111,8 @@ func refuseEmpty(ctx *kong.Context, except ...string) error {
 	return nil
 }
 
-// isEmpty reports whether a value is an empty string, or a list with only blank items, such as
-// "$A,$B" makes of unset variables.
+// isEmpty reports whether value is an empty string or a list of blank items, such as "$A,$B" with
+// both variables unset.
 func isEmpty(value any) bool {
 	if items, ok := value.([]string); ok {
 		return strings.TrimSpace(strings.Join(items, "")) == ""
@@ -121,8 +121,8 @@ func isEmpty(value any) bool {
 	return (v.Kind() == reflect.String || v.Kind() == reflect.Slice) && v.Len() == 0
 }
 
-// mayBeEmpty reports whether an empty value has a meaning. An empty requirepass means
-// no password, as in Redis.
+// mayBeEmpty reports whether an empty value is meaningful for a setting. For example, an empty
+// requirepass means no password, as in Redis.
 func mayBeEmpty(setting string) bool {
 	return setting == "requirepass" || setting == "notify-keyspace-events" || findInert(setting) != nil
 }

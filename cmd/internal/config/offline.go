@@ -63,14 +63,14 @@ const recoverDescription = "Use this when a cluster has lost the majority of its
 	"This command asks the other members whether they are still running; if they use TLS, it needs this node's certificate. " +
 	"New nodes can join afterwards. Other nodes of the old cluster can never join with their old data."
 
-// ParseCheck reads the arguments of raftkv check. It returns what ParseLocal does.
+// ParseCheck parses the arguments of raftkv check. Its results are as for Parse.
 func ParseCheck(args []string, out io.Writer) (c *Check, done bool, err error) {
 	c = &Check{}
 	done, err = parseOffline(c, offline{name: "raftkv check", description: checkDescription, out: out}, args)
 	return c, done, err
 }
 
-// ParseLog reads the arguments of raftkv log. It returns what ParseLocal does.
+// ParseLog parses the arguments of raftkv log. Its results are as for Parse.
 func ParseLog(args []string, out io.Writer) (l *Log, done bool, err error) {
 	l = &Log{}
 	done, err = parseOffline(l, offline{name: "raftkv log", description: logDescription, out: out}, args)
@@ -80,8 +80,8 @@ func ParseLog(args []string, out io.Writer) (l *Log, done bool, err error) {
 	return l, done, err
 }
 
-// ParseRecover reads the arguments of raftkv recover. It returns what ParseLocal does.
-// Settings in the node's environment or settings file need not be repeated.
+// ParseRecover parses the arguments of raftkv recover, taking defaults from the node's environment
+// and config file. Its results are as for Parse.
 func ParseRecover(args, environ []string, out io.Writer) (r *Recover, done bool, err error) {
 	node, err := kong.New(&Config{}, Options("raftkv", description, out)...)
 	if err != nil {
@@ -100,7 +100,7 @@ func ParseRecover(args, environ []string, out io.Writer) (r *Recover, done bool,
 	return r, done, err
 }
 
-// ParseMigrate reads the arguments of raftkv migrate. It returns what ParseLocal does.
+// ParseMigrate parses the arguments of raftkv migrate. Its results are as for Parse.
 func ParseMigrate(args []string, out io.Writer) (m *Migrate, done bool, err error) {
 	m = &Migrate{}
 	done, err = parseOffline(m, offline{name: "raftkv migrate", description: migrateDescription, out: out}, args)
@@ -110,11 +110,11 @@ func ParseMigrate(args []string, out io.Writer) (m *Migrate, done bool, err erro
 	return m, done, err
 }
 
-// offline names a subcommand that works on a stopped node.
+// subcommand describes a subcommand to parseSubcommand.
 type offline struct {
 	name, description string
 	out               io.Writer
-	settings          *source // the node's own; nil if the subcommand does not need them
+	settings          *source // the node's environment and config file; nil if unused
 }
 
 func parseOffline(into any, o offline, args []string) (done bool, err error) {
@@ -139,7 +139,7 @@ func parseOffline(into any, o offline, args []string) (done bool, err error) {
 	var ours usageError
 	switch {
 	case err == nil:
-	case o.settings != nil && errors.As(err, &ours): // in the settings file
+	case o.settings != nil && errors.As(err, &ours): // an error in the config file
 		return false, o.settings.place(ours)
 	default:
 		return false, Usagef("%v (see %s --help)", err, o.name)

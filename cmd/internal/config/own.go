@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// isOwnRaft reports whether an address is certainly this node's own Raft address: the one
-// that it advertises or listens on. Letter case does not matter, nor which name this
-// machine has. Other names are not looked up: they may stand for many machines.
+// isOwnRaft reports whether addr is definitely this node's advertised or bound Raft address. It
+// ignores case and treats all spellings of localhost as equal. It does not resolve names, which may
+// refer to several machines.
 func (c *Config) isOwnRaft(addr string) bool {
 	host, port, _ := splitAddress(addr)
 	for _, own := range []string{c.RaftAdvertise, c.RaftAddr} {
@@ -18,7 +18,7 @@ func (c *Config) isOwnRaft(addr string) bool {
 		if thisMachine(host) == thisMachine(ownHost) {
 			return true
 		}
-		// A node that listens on all addresses also listens on every loopback address.
+		// A wildcard listener also covers every loopback address.
 		if ip, err := netip.ParseAddr(thisMachine(host)); err == nil && ip.IsLoopback() && isWildcard(ownHost) {
 			return true
 		}
@@ -26,7 +26,7 @@ func (c *Config) isOwnRaft(addr string) bool {
 	return false
 }
 
-// thisMachine gives equal hosts the same spelling; all names of this machine become 127.0.0.1.
+// canonicalHost normalizes host for comparison, mapping localhost and ::1 to 127.0.0.1.
 func thisMachine(host string) string {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	if host == "localhost" || host == "::1" {

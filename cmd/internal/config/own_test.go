@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// A node's own address in --join does no harm, alone or among others: it is left out.
-// An address that might be another machine's stays.
+// A node's own address is dropped from --join. An address that might belong to another machine is
+// kept.
 func TestJoinLeavesOutTheNodeItself(t *testing.T) {
 	wildcard := []string{"--raft-addr", "0.0.0.0:8000", "--raft-advertise", "kv-0.kv:8000", "--insecure-raft", "yes"}
 	for _, tt := range []struct {

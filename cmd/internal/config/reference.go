@@ -7,14 +7,14 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// Setting is what the manual tells about a flag of a node.
+// Setting describes a node flag for the manual.
 type Setting struct {
-	Group string // the title that --help prints above it
-	Usage string // the flag, with its default or with what to put there: --timeout=0
+	Group string // the flag's section title in --help
+	Usage string // the flag with its default or placeholder, such as --timeout=0
 	Help  string
 }
 
-// Settings returns all flags that are also settings, in the order of --help.
+// Settings returns all node flags except --help and --version, in the order of --help.
 func Settings() ([]Setting, error) {
 	parser, err := kong.New(&Config{}, Options("raftkv", "", io.Discard)...)
 	if err != nil {

@@ -1,12 +1,12 @@
 package config
 
-// Remote are the flags by which a subcommand reaches a running cluster.
+// Remote holds the flags that a subcommand uses to connect to a running cluster.
 type Remote struct {
 	Node string `group:"addresses" default:"redis://127.0.0.1:6379" placeholder:"URL" type:"plain" help:"Any node of the cluster: HOST:PORT, redis://USER:PASSWORD@HOST:PORT, or rediss:// for TLS (default: 127.0.0.1:6379). The password may also be in REDISCLI_AUTH, where other users of this machine cannot read it."`
 	ClientTLS
 }
 
-// ClientTLS are a client's files for TLS, with the names that redis-cli has for them.
+// ClientTLS holds a client's TLS files. The flag names match redis-cli.
 type ClientTLS struct {
 	CACert string `group:"addresses" name:"cacert" placeholder:"FILE" type:"plain" help:"CA certificates (PEM) that the server's is checked against (default: those of this machine). It switches to TLS."`
 	Cert   string `group:"addresses" placeholder:"FILE" type:"plain" help:"Client certificate (PEM), if the server wants one."`

@@ -16,32 +16,31 @@ import (
 	"github.com/raftkv/raftkv/server/textfile"
 )
 
-// source gives kong the values of flags that are not on the command line. It looks in
-// the environment first, then in the YAML file.
+// resolver is a kong.Resolver that supplies flags missing from the command line, first from the
+// environment and then from the YAML file.
 type source struct {
-	known  []*kong.Flag      // a node's flags, when another command is parsed; otherwise nil
-	env    map[string]string // variables with a value
+	known  []*kong.Flag      // the node's flags when parsing a subcommand, otherwise nil
+	env    map[string]string // non-empty variables only
 	loaded bool
 	file   map[string]setting
 	path   string
-	where  map[string]string // where each flag got its value, for error messages
-	inert  map[string]string // settings of Redis that have no effect here, as they were given
+	where  map[string]string // origin of each flag's value, for error messages
+	inert  map[string]string // raw values of inert settings
 }
 
-// setting is one setting in the file.
+// fileSetting is a value from a config file, with its position.
 type setting struct {
 	value string
 	path  string
 	line  int
 }
 
-// place says where the setting is written.
 func (s setting) place() string { return fmt.Sprintf("%s, line %d", s.path, s.line) }
 
 func newSource(environ []string) *source {
 	s := &source{env: make(map[string]string), where: make(map[string]string), inert: make(map[string]string)}
 	for _, e := range environ {
-		// An empty variable counts as unset, because container tools often set empty ones.
+		// Treat empty variables as unset, because container tools often define them.
 		if name, value, _ := strings.Cut(e, "="); value != "" {
 			s.env[name] = value
 		}
@@ -49,12 +48,12 @@ func newSource(environ []string) *source {
 	return s
 }
 
-// EnvName is the environment variable for a flag.
+// envName returns the environment variable for a flag.
 func EnvName(flag string) string {
 	return "RAFTKV_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// Validate implements kong.Resolver. It does nothing: the file is checked when it is read.
+// Validate implements kong.Resolver. The file is validated when it is loaded instead.
 func (s *source) Validate(*kong.Application) error { return nil }
 
 // Resolve implements kong.Resolver. It returns nil if neither environment nor file sets
@@ -83,8 +82,8 @@ func (s *source) Resolve(ctx *kong.Context, _ *kong.Path, flag *kong.Flag) (any,
 	return nil, nil
 }
 
-// secrets reports whether the file contains a secret, even one that is overridden. It names the
-// included file if that does.
+// secrets reports whether the main config file contains a secret, even an overridden one, and
+// returns the path of the included file if that file does.
 func (s *source) secrets() (inFile bool, included string) {
 	for _, name := range []string{"requirepass", "join-token", "masterauth"} {
 		if one, ok := s.file[name]; ok && one.value != "" && one.path == s.path {
@@ -96,8 +95,8 @@ func (s *source) secrets() (inFile bool, included string) {
 	return inFile, included
 }
 
-// wrongValue matches kong's error for a value of the wrong type. Some of these errors
-// end with Go's own error.
+// wrongValue matches kong's error for a value of the wrong type, without the strconv or time error
+// that may follow.
 var wrongValue = regexp.MustCompile(`^(--[a-z-]+): expected (?:a valid )?(duration|64 bit int)(?: value)? but got ("[^"]*")`)
 
 // flagForValue matches kong's error for a flag in place of a value.
@@ -108,11 +107,11 @@ var valueKinds = map[string]string{
 	"64 bit int": "whole number",
 }
 
-// explain rewrites kong's error as one line that says where the value came from.
+// explain rewrites a kong error as one line that names the origin of the value.
 func (s *source) explain(err error) error {
 	var ours usageError
 	if errors.As(err, &ours) {
-		return ours // without kong's mention of the flag that it was looking up
+		return ours // drop kong's prefix, which names an unrelated flag
 	}
 	text := strings.ReplaceAll(err.Error(), "\n", " ")
 	if name, _, missing := strings.Cut(text, `: expected`); missing && strings.HasSuffix(text, `but got "EOL" (<EOL>)`) {
@@ -130,13 +129,13 @@ func (s *source) explain(err error) error {
 	return s.place(Usagef("%s (see raftkv --help)", text))
 }
 
-// redisFlags are flags of Redis that have another name here.
+// redisFlags maps Redis flags to their RaftKV equivalents.
 var redisFlags = map[string]string{
 	"--port": "--resp-addr HOST:PORT", "--bind": "--resp-addr HOST:PORT", "--dir": "--data-dir DIR",
 }
 
-// place takes an error that begins with a flag. If the flag's value did not come from the
-// command line, place puts the value's source in front.
+// withOrigin prefixes an error that starts with a flag name with the variable or file line that set
+// the flag. Other errors, and errors about command-line flags, are returned unchanged.
 func (s *source) place(err error) error {
 	if err == nil {
 		return nil
@@ -149,7 +148,7 @@ func (s *source) place(err error) error {
 	return err
 }
 
-// load reads the file that --config or its variable names, if any.
+// load reads the file named by --config or RAFTKV_CONFIG, if any.
 func (s *source) load(ctx *kong.Context) error {
 	s.path = s.env[EnvName("config")]
 	for _, p := range ctx.Path {
@@ -176,7 +175,7 @@ func (s *source) load(ctx *kong.Context) error {
 	return s.readIncluded(names)
 }
 
-// parseYAML reads a flat mapping of settings to values; known are the valid names.
+// parseYAML parses a flat mapping of settings to values. known lists the valid names.
 func parseYAML(path string, data []byte, known []string) (map[string]setting, error) {
 	file, err := parser.ParseBytes(data, 0)
 	if err != nil {
@@ -210,7 +209,8 @@ func parseYAML(path string, data []byte, known []string) (map[string]setting, er
 	return found, nil
 }
 
-// yamlMistake says where a file is not valid YAML, and what to write.
+// describeYAMLError formats a YAML syntax error with its position and a hint. The result is meant
+// to follow the file name.
 func yamlMistake(err error) string {
 	const hint = "this is not valid YAML: write a line for each setting, for example node-id: node1"
 	text := strings.Join(strings.Fields(firstLine(yaml.FormatError(err, false, false))), " ")
@@ -248,8 +248,7 @@ func addSetting(settings map[string]setting, path string, e *ast.MappingValueNod
 	return nil
 }
 
-// scalarText returns a value in the form that the command line takes. A list is joined
-// with commas.
+// scalarText converts a YAML value to its command-line form. Lists are joined with commas.
 func scalarText(n ast.Node) (string, error) {
 	switch n := n.(type) {
 	case *ast.NullNode:
@@ -259,7 +258,7 @@ func scalarText(n ast.Node) (string, error) {
 	case *ast.LiteralNode:
 		return n.Value.Value, nil
 	case *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode:
-		// Keep the text, not the number: 0123 may be a password.
+		// Keep the literal text: 0123 may be a password.
 		return n.GetToken().Value, nil
 	case *ast.SequenceNode:
 		var parts []string
@@ -278,7 +277,7 @@ func scalarText(n ast.Node) (string, error) {
 	return "", errors.New("write a plain value, as after the flag on the command line")
 }
 
-// suggest names the known setting that a misspelt one most resembles.
+// suggest returns an error suffix that proposes the known setting closest to name.
 func suggest(name string, known []string) string {
 	best := Nearest(strings.ReplaceAll(strings.ToLower(name), "_", "-"), known)
 	if best == "" {
@@ -287,7 +286,7 @@ func suggest(name string, known []string) string {
 	return fmt.Sprintf("; did you mean %q?", best)
 }
 
-// Nearest returns the known name that differs least, or "" if none is close.
+// Nearest returns the known name with the smallest edit distance to name, or "" if none is close.
 func Nearest(name string, known []string) string {
 	best, bestDistance := "", len(name)/3+2
 	for _, k := range known {
@@ -298,7 +297,7 @@ func Nearest(name string, known []string) string {
 	return best
 }
 
-// distance is the Levenshtein distance.
+// distance returns the Levenshtein distance between a and b.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

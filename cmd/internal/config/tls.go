@@ -1,8 +1,7 @@
 package config
 
-// TLS are the settings for encryption and for who may join. Settings with Redis's names
-// work as they do in Redis, with one exception: a port that has a certificate accepts
-// only TLS.
+// TLS holds the settings for encryption and join authorization. Settings named after Redis's behave
+// the same, except that a port with a certificate accepts only TLS.
 type TLS struct {
 	TLSPaths
 	TLSAuthClients string `group:"tls" name:"tls-auth-clients" enum:"yes,no,optional" default:"yes" help:"Whether Redis and HTTP clients need a certificate: yes, no, or optional (none is needed, but a wrong one is refused)."`
@@ -10,7 +9,7 @@ type TLS struct {
 	JoinToken      Secret `group:"tls" placeholder:"TOKEN" help:"Token for joining with --join, made by RAFT.TOKEN CREATE on a member. It can be used once. Better set in the environment or the file: other users of this machine can read flags."`
 }
 
-// TLSPaths are the settings that name certificate and key files.
+// TLSPaths holds the settings that name certificate and key files.
 type TLSPaths struct {
 	TLSCertFile       string `group:"tls" name:"tls-cert-file" placeholder:"FILE" type:"plain" help:"Certificate (PEM, with its chain). It switches the Redis, HTTP and Raft ports to TLS; they then refuse plaintext. New connections use a changed file within a second, or at once after SIGHUP. raftkv certs makes certificates to start with."`
 	TLSKeyFile        string `group:"tls" name:"tls-key-file" placeholder:"FILE" type:"plain" help:"Private key of --tls-cert-file (PEM)."`
@@ -20,16 +19,16 @@ type TLSPaths struct {
 	TLSRaftCACertFile string `group:"tls" name:"tls-raft-ca-cert-file" placeholder:"FILE" type:"plain" help:"CA certificates (PEM) for other nodes only (default: --tls-ca-cert-file)."`
 }
 
-// TLSFiles are the paths of a certificate, its key, and the CAs to check others with.
+// TLSFiles holds the paths of a certificate, its key, and the CA bundle for verifying peers.
 type TLSFiles struct{ Cert, Key, CA string }
 
-// ClientFiles returns the files for the Redis and HTTP ports; ok is false if those use
+// ClientFiles returns the files for the Redis and HTTP ports. ok is false if these ports use
 // plaintext.
 func (t *TLSPaths) ClientFiles() (f TLSFiles, ok bool) {
 	return TLSFiles{Cert: t.TLSCertFile, Key: t.TLSKeyFile, CA: t.TLSCACertFile}, t.TLSCertFile != ""
 }
 
-// RaftFiles does the same for the Raft port.
+// RaftFiles returns the files for the Raft port. ok is false if it uses plaintext.
 func (t *TLSPaths) RaftFiles() (f TLSFiles, ok bool) {
 	f, ok = t.ClientFiles()
 	if t.TLSRaftCertFile != "" {
@@ -41,7 +40,7 @@ func (t *TLSPaths) RaftFiles() (f TLSFiles, ok bool) {
 	return f, ok
 }
 
-// checkPairs refuses a certificate without its key, and a key without its certificate.
+// checkPairs requires each certificate and its key to be set together.
 func (t *TLSPaths) checkPairs() error {
 	for _, pair := range [][4]string{
 		{"--tls-cert-file", t.TLSCertFile, "--tls-key-file", t.TLSKeyFile},
@@ -57,7 +56,7 @@ func (t *TLSPaths) checkPairs() error {
 	return nil
 }
 
-// checkCA refuses node certificates without a CA, and a CA without certificates.
+// checkCA requires the Raft certificate and a CA to be set together.
 func (t *TLSPaths) checkCA() error {
 	if nodes, ok := t.RaftFiles(); !ok && nodes.CA != "" {
 		return Usagef("--tls-cert-file and --tls-key-file are missing: a CA alone does not turn on TLS")
@@ -67,8 +66,7 @@ func (t *TLSPaths) checkCA() error {
 	return nil
 }
 
-// checkTLS refuses TLS settings that do not work together, and a Raft port open to other
-// machines without TLS.
+// checkTLS rejects inconsistent TLS settings, and a non-loopback Raft port without TLS.
 func (c *Config) checkTLS() error {
 	if err := c.checkPairs(); err != nil {
 		return err

@@ -68,7 +68,7 @@ func TestTLSMistakes(t *testing.T) {
 	}
 }
 
-// raftkv recover finds a node's certificates where the node does.
+// raftkv recover reads the certificate paths from the same sources as the node.
 func TestParseRecover(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "node.yaml")
 	text := "node-id: n1\ndata-dir: /data\nresp-addr: 127.0.0.1:1\ntls-cert-file: c\ntls-key-file: k\ntls-ca-cert-file: a\n"

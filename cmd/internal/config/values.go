@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// Secret is a string that never appears in a log.
+// Secret is a string that is redacted when printed or logged.
 type Secret string
 
-// String hides the value.
+// String returns a placeholder instead of the value.
 func (s Secret) String() string {
 	if s == "" {
 		return ""
@@ -19,11 +19,11 @@ func (s Secret) String() string {
 	return "(set)"
 }
 
-// LogValue hides the value.
+// LogValue implements slog.LogValuer.
 func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 
-// Bytes is a size in bytes, read in Redis's units: k, m and g are powers of 1000,
-// kb, mb and gb of 1024.
+// Bytes is a size parsed with Redis's units: k, m and g are powers of 1000; kb, mb and gb are
+// powers of 1024.
 type Bytes int64
 
 var units = []struct {
@@ -34,8 +34,8 @@ var units = []struct {
 	{"k", 1e3}, {"m", 1e6}, {"g", 1e9}, {"b", 1}, {"", 1},
 }
 
-// UnmarshalText reads a number with a unit in either letter case. A number without a unit
-// may have an exponent.
+// UnmarshalText parses a number with an optional, case-insensitive unit. A number without a unit
+// may use exponent notation.
 func (b *Bytes) UnmarshalText(text []byte) error {
 	lower := wholeNumber(strings.ToLower(string(text)))
 	for _, u := range units {

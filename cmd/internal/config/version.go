@@ -9,14 +9,14 @@ import (
 	"strings"
 )
 
-// version and commit may be set when linking (-ldflags "-X …/config.version=v1.2.3").
-// Otherwise they come from the build information in the binary.
+// The Makefile and cmd/packaging set these with the linker's -X flag. If empty, they are taken from
+// the build info.
 var (
 	version = ""
 	commit  = ""
 )
 
-// Release returns the program's version and the commit that it was built from.
+// Release returns the binary's version and the commit it was built from.
 func Release() (ver, rev string) {
 	ver, rev = version, commit
 	if info, ok := debug.ReadBuildInfo(); ok {
@@ -26,10 +26,10 @@ func Release() (ver, rev string) {
 	return cmp.Or(ver, "(devel)"), cmp.Or(rev, "unknown")
 }
 
-// pseudoVersion is how the go tool names a commit without a tag; the group is the commit.
+// pseudoVersion matches a Go module pseudo-version and captures the commit hash.
 var pseudoVersion = regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})$`)
 
-// recordedRelease is the release that the go tool recorded, "" for what it does not know.
+// recordedRelease returns the version and commit in info. Either is empty if unknown.
 func recordedRelease(info *debug.BuildInfo) (ver, rev string) {
 	ver = info.Main.Version
 	modified := ""
@@ -44,8 +44,8 @@ func recordedRelease(info *debug.BuildInfo) (ver, rev string) {
 	if rev != "" {
 		return ver, rev + modified
 	}
-	// go install …@latest builds from a module's archive, which has no history: there the
-	// version names the commit, by its hash or by its tag.
+	// A binary from go install …@latest has no VCS information, but its module version identifies
+	// the commit by hash or tag.
 	if m := pseudoVersion.FindStringSubmatch(ver); m != nil {
 		return ver, m[1]
 	}
@@ -55,7 +55,7 @@ func recordedRelease(info *debug.BuildInfo) (ver, rev string) {
 	return ver, ""
 }
 
-// VersionText is the answer to --version.
+// versionText returns the output of --version.
 func VersionText() string {
 	ver, rev := Release()
 	return fmt.Sprintf("raftkv %s\ncommit %s\n%s %s/%s\n", ver, rev, runtime.Version(), runtime.GOOS, runtime.GOARCH)

@@ -10,9 +10,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// asWritten are the mappers that accept values as people, editors and templates write
-// them: with space around them, in any letter case, true for yes, and large numbers as
-// Helm prints them (1e+09).
+// lenientMappers returns kong mappers that accept surrounding whitespace, any letter case, true for
+// yes, and large numbers as Helm prints them (1e+09).
 func asWritten() []kong.Option {
 	usual := kong.NewRegistry().RegisterDefaults()
 	kind := func(sample any, tidy func(*kong.Value, string) string) kong.Option {
@@ -21,12 +20,12 @@ func asWritten() []kong.Option {
 	}
 	return []kong.Option{
 		kind("", word), kind(0, number), kind(int64(0), number),
-		// A secret is kept exactly as given, until trimSecrets looks at its end.
+		// Secrets are taken verbatim; trimSecrets only strips a trailing newline.
 		kong.TypeMapper(reflect.TypeFor[Secret](), usual.ForType(reflect.TypeOf(""))),
 	}
 }
 
-// tidied changes a value's text, then decodes it as usual.
+// normalizing returns a mapper that applies normalize to a value before decoding it with next.
 func tidied(usual kong.Mapper, tidy func(*kong.Value, string) string) kong.Mapper {
 	return kong.MapperFunc(func(ctx *kong.DecodeContext, target reflect.Value) error {
 		t := ctx.Scan.Peek()
@@ -38,14 +37,14 @@ func tidied(usual kong.Mapper, tidy func(*kong.Value, string) string) kong.Mappe
 	})
 }
 
-// synonyms are YAML's and Redis's words for some values.
+// synonyms maps YAML and Redis spellings to our enum values.
 var synonyms = map[string]string{
 	"true": "yes", "on": "yes", "1": "yes", "false": "no", "off": "no", "0": "no",
 	"notice": "info", "warning": "warn",
 }
 
-// word trims the space around a text. If the setting has a fixed list of values, word
-// returns the matching one, in the list's letter case.
+// normalizeString trims text and, if v is an enum, returns the canonical spelling of the matching
+// value.
 func word(v *kong.Value, text string) string {
 	text = strings.TrimSpace(text)
 	if v.Enum == "" {
@@ -63,14 +62,13 @@ func word(v *kong.Value, text string) string {
 func number(_ *kong.Value, text string) string { return wholeNumber(text) }
 
 var (
-	// floating matches numbers from templates that print every number as a float.
 	floating = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?([eE]\+?[0-9]{1,2})?$`)
-	// padded matches numbers with leading zeros. They are not octal: nobody means 83 by 0123.
+	// padded matches numbers with leading zeros, which are read as decimal rather than octal.
 	padded = regexp.MustCompile(`^0+([0-9]+)$`)
 )
 
-// wholeNumber returns a whole number in its usual form. Any other text stays as it is,
-// without the space around it.
+// canonicalInt rewrites a zero-padded or floating-point integer in plain decimal. Any other text is
+// only trimmed.
 func wholeNumber(text string) string {
 	text = strings.TrimSpace(text)
 	if m := padded.FindStringSubmatch(text); m != nil {
@@ -82,11 +80,10 @@ func wholeNumber(text string) string {
 	return text
 }
 
-// quoted matches a text in quotation marks.
 var quoted = regexp.MustCompile(`^(".*"|'.*')$`)
 
-// trimSecrets removes a line break from the end of a secret, and says so in Warnings. It
-// came from the file or command that the secret was read from, and no client would send it.
+// trimSecrets strips trailing newlines from secrets and records a warning. Such a newline comes
+// from the file or command that supplied the secret; no client would send it.
 func (c *Config) trimSecrets() error {
 	for _, s := range []struct {
 		name  string
@@ -100,7 +97,7 @@ func (c *Config) trimSecrets() error {
 			*s.value = trimmed
 			c.Warnings = append(c.Warnings, s.name+" ended with a line break, which was removed; write it without one (printf %s, not echo)")
 		}
-		if quoted.MatchString(string(*s.value)) { // as docker --env-file leaves it
+		if quoted.MatchString(string(*s.value)) { // docker --env-file does not strip quotes
 			c.Warnings = append(c.Warnings, s.name+" begins and ends with a quotation mark, and both are part of it; remove them if that is not intended")
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The same settings in the forms in which people, Windows and templates write them.
+// The same settings parse identically as written by people, Windows editors and templates.
 func TestFilesAsTheyAreWritten(t *testing.T) {
 	const plain = "# grün\nnode-id: n\nrequirepass: geheim\nprotected-mode: no\nmaxmemory: 1000000000\ntls-auth-clients: yes\nlog-level: warn\nmaxclients: 300\n"
 	want, _, err := Parse(nil, []string{"RAFTKV_CONFIG=" + yamlFile(t, plain)}, nil)
@@ -47,7 +47,7 @@ func TestFilesAsTheyAreWritten(t *testing.T) {
 	}
 }
 
-// Errors in a file name the right line, also with Windows line ends.
+// Errors report the correct line number, even with CRLF line endings.
 func TestFileMistakesNameTheirLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"\r\n\r\ntimeout: soon\r\n":              `raftkv.yml, line 3: timeout: "soon" is not a whole number`,
@@ -69,7 +69,7 @@ func TestFileMistakesNameTheirLine(t *testing.T) {
 	}
 }
 
-// A secret that was read from a file or from a command's output often ends with a line break.
+// A secret read from a file or from a command's output often has a trailing newline.
 func TestSecretsEndInALine(t *testing.T) {
 	for name, source := range map[string]struct{ args, env []string }{
 		"environment": {nil, []string{"RAFTKV_REQUIREPASS=abc\n", "RAFTKV_JOIN_TOKEN=abc\r\n"}},

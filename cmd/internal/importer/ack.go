@@ -9,20 +9,21 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 )
 
-// ackInterval is the longest time between two acknowledgements. A master that has sent its file
-// without a disk waits for one.
+// ackInterval is the maximum time between two REPLCONF ACKs. After a diskless sync, a master does
+// not start streaming until it receives an ACK.
 const ackInterval = 100 * time.Millisecond
 
-// acker reports to a master how much of its stream the cluster has stored.
+// acker reports to a master how much of its replication stream the cluster has stored.
 //
-// It withholds the last byte that it has received. FAILOVER promotes the first replica that has
-// acknowledged the master's whole stream (updateFailoverStatus in redis/src/replication.c), and the
-// importer cannot become a master. WAIT is unaffected, because its REPLCONF GETACK follows the
-// writes that it waits for.
+// It never acknowledges the last byte received. FAILOVER promotes the first replica to acknowledge
+// the whole stream (updateFailoverStatus in redis/src/replication.c), and the importer cannot
+// become a master. WAIT is unaffected, because its REPLCONF GETACK follows the writes that it waits
+// for.
 type acker struct {
-	received  atomic.Int64 // the offset of the last byte read from the master
-	requested atomic.Int64 // the offset that a GETACK waits for, or 0
-	// exact disables the withholding, for a master that will not fail over.
+	received  atomic.Int64 // offset of the last byte read from the master
+	requested atomic.Int64 // offset that a GETACK is waiting for, or 0
+	// exact makes the acker acknowledge the last byte too. It is set for a master that will not
+	// fail over.
 	exact    atomic.Bool
 	wake     chan struct{}
 	interval time.Duration
@@ -30,13 +31,13 @@ type acker struct {
 
 func newAcker() *acker { return &acker{wake: make(chan struct{}, 1), interval: ackInterval} }
 
-// request asks for an acknowledgement now, and after each step until offset is stored.
+// request triggers an ACK now, and again after each step until offset is stored.
 func (a *acker) request(offset int64) {
 	a.requested.Store(offset)
 	a.stepStored()
 }
 
-// stepStored sends an acknowledgement if a GETACK waits for one.
+// stepStored triggers an ACK if a GETACK is outstanding.
 func (a *acker) stepStored() {
 	if a.requested.Load() != 0 {
 		select {
@@ -46,8 +47,8 @@ func (a *acker) stepStored() {
 	}
 }
 
-// run sends acknowledgements until ctx ends or the connection fails. stored returns the offset that
-// the cluster has stored.
+// run sends ACKs until ctx is canceled or the connection fails. stored returns the offset that the
+// cluster has stored.
 func (a *acker) run(ctx context.Context, c *client.Conn, stored func() int64) {
 	ticker := time.NewTicker(a.interval)
 	defer ticker.Stop()

@@ -14,16 +14,15 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// converter turns the records of an RDB file, and the commands that follow one, into the commands of
-// steps. What it returns is valid until its next call.
+// converter translates RDB records, and the replicated commands that follow them, into RaftKV
+// commands. Its results are valid until the next call.
 type converter struct {
 	tell *teller
-	// offline says that the commands need not fit into a log entry.
+	// offline is true if commands bypass the Raft log, so that its entry size limit does not apply.
 	offline bool
-	// left counts the keys and commands that cannot be taken.
+	// skipped counts the keys and commands that could not be imported.
 	left int64
-	// db is the database that the commands have selected, and inMulti says that they are within a
-	// transaction.
+	// The currently selected database, and whether a MULTI is open.
 	db      int
 	inMulti bool
 
@@ -37,13 +36,14 @@ var (
 	wordRestore, wordReplace, wordAbsTime = []byte("RESTORE"), []byte("REPLACE"), []byte("ABSTTL")
 )
 
-// aroundValue is more than a step needs besides a key and its value, as that is in an RDB file.
+// stepOverhead is an upper bound on the bytes in a step other than the key and its serialized
+// value.
 const aroundValue = 1 << 10
 
-// onlyOffline is the way in for a value that a log entry cannot bring.
+// offlineHint tells the user how to load a value that is too large for a log entry.
 const onlyOffline = "only raftkv restore --node-id takes such a key, into a new cluster"
 
-// key returns the command that stores a record's key. ok is false if it is left out.
+// key returns the command that stores the key in r. ok is false if the key is skipped.
 func (c *converter) key(r *rdb.Record) (_ work.Command, ok bool) {
 	if !c.takes(r) {
 		return work.Command{}, false
@@ -62,7 +62,8 @@ func (c *converter) key(r *rdb.Record) (_ work.Command, ok bool) {
 
 var noSuchDatabase = fmt.Sprintf("RaftKV has databases 0 to %d", fsm.Databases-1)
 
-// takes says whether a record's key can be stored, and names what is left out of it.
+// accept reports whether the key in r can be stored. It logs the key, or any part of it, that is
+// skipped.
 func (c *converter) takes(r *rdb.Record) bool {
 	switch size := max(r.Size, int64(len(r.Value))); {
 	case r.Kind == rdb.String && size > rdb.MaxValue:
@@ -85,7 +86,7 @@ func (c *converter) takes(r *rdb.Record) bool {
 	return false
 }
 
-// warnOfLength names a stream whose length RESTORE will correct.
+// warnWrongLength warns about a stream whose stored length RESTORE will correct.
 func (c *converter) warnOfLength(r *rdb.Record) {
 	var s *rdb.StreamObject
 	err := rdb.DecodeUnlimited(r.Value, func(o *rdb.Object) bool { s = o.Stream; return true })
@@ -108,8 +109,9 @@ func (c *converter) leaveOut(db int, what string) {
 	c.tell.leftOut(db, what)
 }
 
-// code returns the command that loads a record's library of functions, or its script: before Redis
-// 7, commands that follow a file may call scripts by their hashes.
+// loadCodeCommand returns the command that loads the function library or script in r, if r holds
+// either. Scripts are needed because, before Redis 7, the replication stream may call them with
+// EVALSHA.
 func code(r *rdb.Record, replace bool) (_ work.Command, is bool) {
 	words := [][]byte{[]byte("FUNCTION"), []byte("LOAD")}
 	switch {
@@ -123,8 +125,7 @@ func code(r *rdb.Record, replace bool) (_ work.Command, is bool) {
 	return work.Command{Args: append(words, r.Value)}, true
 }
 
-// command returns what a command of a master or of an AOF comes to: it may be nothing. The commands
-// are for the database db.
+// command converts a command from a master or an AOF into zero or more commands for database c.db.
 func (c *converter) command(args [][]byte) ([][][]byte, error) {
 	switch name := args[0]; {
 	case is(name, "SELECT"):
@@ -145,7 +146,7 @@ func (c *converter) command(args [][]byte) ([][][]byte, error) {
 func (c *converter) translate(args [][]byte) [][][]byte {
 	var err error
 	if c.commands, err = translate.Append(c.commands[:0], args, time.Now().UnixMilli()); err != nil {
-		c.leaveOut(c.db, err.Error()) // the commands may still do a part
+		c.leaveOut(c.db, err.Error()) // c.commands may still hold a partial translation
 	}
 	if c.db >= fsm.Databases && len(c.commands) > 0 && !everywhere(args) {
 		c.leaveOut(c.db, fmt.Sprintf("%.40q: %s", args[:min(2, len(args))], noSuchDatabase))
@@ -159,8 +160,8 @@ func (c *converter) translate(args [][]byte) [][][]byte {
 	return c.commands
 }
 
-// withRestorablePayload converts the payload of a RESTORE or FUNCTION RESTORE from a later server. It
-// returns nil if the value is left out, and any other command unchanged.
+// withRestorablePayload converts the payload of a RESTORE or FUNCTION RESTORE from a newer server.
+// It returns nil if the value is skipped, and any other command unchanged.
 func (c *converter) withRestorablePayload(args [][]byte) [][]byte {
 	switch {
 	case is(args[0], "FUNCTION") && is(args[1], "RESTORE"):
@@ -170,7 +171,7 @@ func (c *converter) withRestorablePayload(args [][]byte) [][]byte {
 	}
 	r, err := rdb.Inspect(args[3])
 	if err != nil {
-		return args // the cluster rejects it, and counts that
+		return args // the cluster will reject it and count the failure
 	}
 	if r.DB, r.Key = c.db, args[1]; !c.takes(r) {
 		return nil
@@ -178,7 +179,8 @@ func (c *converter) withRestorablePayload(args [][]byte) [][]byte {
 	return slices.Concat(args[:3], [][]byte{r.Value}, args[4:])
 }
 
-// functionsPayload returns a reply of FUNCTION DUMP as FUNCTION RESTORE takes it, unless it is damaged.
+// functionsPayload converts a FUNCTION DUMP reply to a version that FUNCTION RESTORE accepts. A
+// corrupt dump is returned unchanged.
 func functionsPayload(dump []byte) []byte {
 	if _, err := rdb.PayloadVersion(dump); err != nil {
 		return dump
@@ -186,15 +188,15 @@ func functionsPayload(dump []byte) []byte {
 	return rdb.Reseal(dump)
 }
 
-// in returns a command of the selected database.
+// inSelectedDB binds args to the selected database.
 func (c *converter) in(args [][]byte) work.Command {
-	if c.db >= fsm.Databases { // then it does not depend on it
+	if c.db >= fsm.Databases { // translate lets only database-independent commands through
 		return work.Command{Args: args}
 	}
 	return work.Command{DB: c.db, Args: args}
 }
 
-// everywhere says whether a command does the same in any database.
+// ignoresSelectedDB reports whether a command has the same effect in every database.
 func everywhere(args [][]byte) bool {
 	return is(args[0], "FLUSHALL") || is(args[0], "SWAPDB") || aboutCode(args)
 }

@@ -10,10 +10,11 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 )
 
-// lastWait is how long a cut-over waits for the last writes before it is given up.
+// drainTimeout limits how long a cut-over waits for the source's final writes.
 const lastWait = longestPause / 2
 
-// cutOver moves the writes from the source to the cluster. At no time do both take writes.
+// cutOver switches writes from the source to the cluster. The two never accept writes at the same
+// time.
 func (g *group) cutOver(ctx context.Context) error {
 	if err := g.complete(); err != nil {
 		return err
@@ -47,8 +48,9 @@ func (g *group) cutOver(ctx context.Context) error {
 	return g.finish(closer, writers, fences, began)
 }
 
-// drain stops the source's writes, and waits until the cluster has the last one. It looks again behind
-// the fences, because a pause may have run out before they stood.
+// drain stops writes on the source and waits until the cluster has stored the last write. It waits
+// again after raising the fences, because the client pause may have expired before they were in
+// place.
 func (g *group) drain(ctx context.Context, fences []*fence) error {
 	for _, stop := range []func(*fence) error{(*fence).pause, (*fence).raise} {
 		for _, f := range fences {
@@ -73,7 +75,7 @@ func (g *group) drain(ctx context.Context, fences []*fence) error {
 	return g.complete()
 }
 
-// withoutScripts refuses a source whose scripts would go on writing behind the fence.
+// checkScripts rejects a source whose scripts could write despite the fence.
 func (l *Live) withoutScripts(fences []*fence) error {
 	for _, f := range fences {
 		if f.passesScripts && f.hasScripts && !l.AllowLoss {
@@ -85,8 +87,8 @@ func (l *Live) withoutScripts(fences []*fence) error {
 	return nil
 }
 
-// giveUp removes the fences of a cut-over that has failed. They stay if another process has taken the
-// import: its own cut-over may rest on them.
+// abortCutOver removes the fences after a failed cut-over. If another process has taken over the
+// import, they stay, because its cut-over may depend on them.
 func (l *Live) giveUp(fences []*fence, cause error) error {
 	open := len(fences) > 0
 	for _, f := range fences {
@@ -98,7 +100,8 @@ func (l *Live) giveUp(fences []*fence, cause error) error {
 	return fmt.Errorf("the cut-over was given up: %w", cause)
 }
 
-// complete returns an error if the cluster lacks something that the source has.
+// checkComplete returns an error if the cluster is missing data from the source and AllowLoss is
+// not set.
 func (g *group) complete() error {
 	left, failed, failure := g.losses()
 	return g.allows(left, failed, failure)
@@ -111,7 +114,7 @@ func (l *Live) allows(left, failed int64, failure string) error {
 	return nil
 }
 
-// losses says in words what is missing, if anything is.
+// describeLosses summarizes the skipped and failed items. It returns "" if there are none.
 func losses(left, failed int64, failure string) (text string) {
 	if left > 0 {
 		text = fmt.Sprintf("keys or commands that were left out: %s", progress.Count(left))
@@ -125,8 +128,8 @@ func losses(left, failed int64, failure string) (text string) {
 	return text
 }
 
-// finish opens the cluster for writes. From here on the fences stay, whatever happens: a call without a
-// reply may have been done.
+// finish opens the cluster for writes. From here on the fences stay even after an error, because a
+// CLOSE without a reply may still have been applied.
 func (l *Live) finish(closer *writer, writers []*writer, fences []*fence, began time.Time) (err error) {
 	for _, w := range writers {
 		if err == nil {

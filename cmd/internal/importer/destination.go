@@ -17,12 +17,12 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Destination is where data goes.
+// Destination is the target of an import: a *Cluster or a Local.
 type Destination interface {
 	connect(ctx context.Context) (link, error)
 }
 
-// link carries calls of RAFT.IMPORT, and their replies in the same order.
+// link carries pipelined RAFT.IMPORT calls. Replies arrive in order.
 type link interface {
 	Send(args ...[]byte)
 	Flush() error
@@ -31,20 +31,20 @@ type link interface {
 	Close()
 }
 
-// Cluster is a running cluster as a Destination. It learns the other members from the node that it
-// is given, and so outlives that node.
+// Cluster is a Destination backed by a running cluster. It discovers the other members through a
+// seed node, and so survives the failure of that node.
 type Cluster struct {
 	given client.Address
 
 	mu      sync.Mutex
 	id      string   // guarded by mu
-	members []string // guarded by mu; their addresses for clients
+	members []string // RESP addresses; guarded by mu
 }
 
-// NewCluster returns the cluster of a node.
+// NewCluster returns a Cluster that uses node as its seed.
 func NewCluster(node client.Address) *Cluster { return &Cluster{given: node} }
 
-// ID returns the cluster's id as of the last connection.
+// ID returns the cluster ID seen on the most recent connection.
 func (c *Cluster) ID() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,11 +59,11 @@ func (c *Cluster) connect(ctx context.Context) (link, error) {
 	return member{conn}, nil
 }
 
-// member is a link to a node, which may lead or follow, and may change that at any time.
+// memberLink is a link to a cluster member, which may gain or lose leadership at any time.
 type member struct{ *client.Conn }
 
-// Receive turns a refusal of a large step into an error that passes: the next connection may reach the
-// leader. No step is too large for that one, unless its own limit was lowered.
+// Receive makes the rejection of an oversized step retryable, because the next connection may reach
+// the leader. The leader accepts any step unless its own limit was lowered.
 func (m member) Receive() (resp.Value, error) {
 	v, err := m.Conn.Receive()
 	if client.Code(err) == "ERR" && strings.Contains(err.Error(), "exceeds the maximum size") {
@@ -72,7 +72,8 @@ func (m member) Receive() (resp.Value, error) {
 	return v, err
 }
 
-// node connects to the leader if it can. Any member will do for small calls: it has the leader run them.
+// dialLeader connects to the leader, or failing that to any member. Followers forward small calls
+// to the leader.
 func (c *Cluster) node(ctx context.Context) (*client.Conn, error) {
 	conn, leader, err := c.dial(ctx, c.given)
 	c.mu.Lock()
@@ -95,10 +96,10 @@ func (c *Cluster) node(ctx context.Context) (*client.Conn, error) {
 	return conn, nil
 }
 
-// statusTime is how long a node may take to say what it is.
+// statusTimeout limits the wait for a RAFT.STATUS reply.
 const statusTime = 5 * time.Second
 
-// dial connects to a member. leader is the address of another one that leads, if any.
+// dial connects to a member. If another node is the leader, it also returns that node's address.
 func (c *Cluster) dial(ctx context.Context, a client.Address) (conn *client.Conn, leader string, err error) {
 	if conn, err = client.Dial(ctx, a); err != nil {
 		return nil, "", err
@@ -124,8 +125,8 @@ func (c *Cluster) dial(ctx context.Context, a client.Address) (conn *client.Conn
 	return conn, text(status, "leader"), nil
 }
 
-// learn takes the members from a node's status. From here, a member's address may lead to
-// something else, so the cluster's id must be the one that the given node has told.
+// updateMembers records the members listed in a RAFT.STATUS reply. A member's address may lead to
+// an unrelated server from this machine, so its cluster ID must match the seed's.
 func (c *Cluster) learn(from client.Address, status resp.Value) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -157,13 +158,13 @@ func number(m resp.Value, name string) int64 {
 	return v.Int
 }
 
-// Local is a state machine in this process as a Destination. The function applies a command and
-// returns its reply in RESP. It runs beside the reading of the source, and never after the import
-// has returned.
+// Local is a Destination backed by an in-process state machine. The function applies a command and
+// returns its RESP reply. It runs concurrently with the reading of the source, and is never called
+// after the import returns.
 type Local func(args [][]byte) (reply []byte)
 
-// Applying returns the Local that applies each command to a Machine as an entry of its own, behind
-// the last one, at this machine's time.
+// NewLocal returns a Local that applies each command to m as a separate log entry, stamped with the
+// local time.
 func Applying(m *fsm.Machine) Local {
 	return func(args [][]byte) []byte {
 		at, w := m.Applied(), resp.NewWriter(2, nil)

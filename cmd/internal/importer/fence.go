@@ -11,20 +11,23 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 )
 
-// A master refuses writes while it has fewer replicas than this setting asks for: from Redis 7 on, those
-// of scripts too. Unlike a pause it lasts, and unlike REPLICAOF it keeps the data as it is.
+// A master refuses writes while it has fewer replicas than min-replicas-to-write; since Redis 7
+// this includes writes from scripts. Unlike CLIENT PAUSE the setting does not expire, and unlike
+// REPLICAOF it leaves the data intact.
 const (
 	minReplicas = "min-replicas-to-write"
 	tooMany     = "9999"
 )
 
-// longestPause is when a master takes writes again if this process dies during a cut-over.
+// pauseTimeout is the duration of the CLIENT PAUSE. If this process dies mid-pause, the master
+// resumes writes after that time.
 const longestPause = 10 * time.Second
 
-// fence stops the writes of one master.
+// fence blocks writes on one master.
 type fence struct {
 	c *client.Conn
-	// The two settings by the names that this server has, and their values before.
+	// The server's names for min-replicas-to-write and min-replicas-max-lag, and their original
+	// values.
 	count, lag       string
 	oldCount, oldLag string
 	replicas         []string
@@ -33,7 +36,7 @@ type fence struct {
 	passesScripts, hasScripts bool
 }
 
-// newFence finds out whether the server is a master and lets its settings be changed. It changes nothing.
+// newFence checks that the server is a master and permits CONFIG SET. It changes nothing.
 func newFence(c *client.Conn) (*fence, error) {
 	info, err := c.Info("default")
 	if err != nil {
@@ -43,7 +46,7 @@ func newFence(c *client.Conn) (*fence, error) {
 		return nil, fmt.Errorf("%s is a replica, and writes go to its master: import from that one", c.Address)
 	}
 	f := fenceFor(c, info)
-	for _, word := range []string{"replicas", "slaves"} { // before Redis 5
+	for _, word := range []string{"replicas", "slaves"} { // "slaves" before Redis 5
 		if f.oldCount == "" && err == nil {
 			f.count, f.lag = "min-"+word+"-to-write", "min-"+word+"-max-lag"
 			f.oldCount, err = setting(c, f.count)
@@ -60,27 +63,27 @@ func newFence(c *client.Conn) (*fence, error) {
 	}
 	for i := 0; info["slave"+strconv.Itoa(i)] != ""; i++ {
 		fields := strings.FieldsFunc(info["slave"+strconv.Itoa(i)], func(r rune) bool { return r == ',' || r == '=' })
-		if len(fields) > 3 && fields[3] != "0" { // this process tells no port
+		if len(fields) > 3 && fields[3] != "0" { // port 0 is the importer itself
 			f.replicas = append(f.replicas, net.JoinHostPort(fields[1], fields[3]))
 		}
 	}
 	return f, nil
 }
 
-// fenceFor returns a fence that knows only what INFO says of the server's scripts.
+// fenceFor returns a fence with only the script-related fields filled in from info.
 func fenceFor(c *client.Conn, info map[string]string) *fence {
 	major, _, _ := strings.Cut(info["redis_version"], ".")
 	scripts, _ := strconv.Atoi(info["number_of_cached_scripts"])
 	return &fence{c: c, passesScripts: len(major) == 1 && major < "7", hasScripts: scripts > 0}
 }
 
-// setting returns a value of CONFIG GET, or "" if the server has no such setting.
+// configGet returns the value of a setting, or "" if the server does not have it.
 func setting(c *client.Conn, name string) (string, error) {
 	reply, err := c.Do("CONFIG", "GET", name)
 	return text(reply, name), err
 }
 
-// wasCutOver says whether a master has the fence of an earlier import.
+// wasCutOver reports whether an earlier import has fenced m.
 func wasCutOver(ctx context.Context, m master) bool {
 	c, err := client.Dial(ctx, m.address)
 	if err != nil {
@@ -91,8 +94,8 @@ func wasCutOver(ctx context.Context, m master) bool {
 	return len(settings.Elems) > 1 && settings.Elems[1].Text() == tooMany
 }
 
-// pause makes writers wait, so that they notice nothing if the cut-over is given up. A server
-// before Redis 6.2 cannot do that, and gets its fence at once.
+// pause blocks writers instead of failing them, so that an aborted cut-over is invisible to them.
+// Servers before Redis 6.2 cannot pause only writes and are fenced immediately.
 func (f *fence) pause() error {
 	_, err := f.c.Do("CLIENT", "PAUSE", strconv.FormatInt(longestPause.Milliseconds(), 10), "WRITE")
 	if f.paused = client.Code(err) == ""; !f.paused {
@@ -101,24 +104,24 @@ func (f *fence) pause() error {
 	return err
 }
 
-// raise has the master refuse all writes.
+// raise makes the master refuse all writes.
 func (f *fence) raise() error {
 	f.up = true
 	_, err := f.c.Do("CONFIG", "SET", f.count, tooMany)
-	if err == nil && f.oldLag == "0" { // which switches the other setting off
+	if err == nil && f.oldLag == "0" { // a max lag of 0 disables min-replicas-to-write
 		_, err = f.c.Do("CONFIG", "SET", f.lag, "10")
 	}
 	return err
 }
 
-// unpause lets the writers go on, or get their errors.
+// unpause releases the blocked writers, which then succeed or hit the fence.
 func (f *fence) unpause() {
 	if f.paused {
-		_, _ = f.c.Do("CLIENT", "UNPAUSE") // otherwise the pause ends by itself
+		_, _ = f.c.Do("CLIENT", "UNPAUSE") // on failure the pause simply expires
 	}
 }
 
-// stands returns an error unless the server is still the master, and still refuses writes.
+// verify checks that the server is still a master and still fenced.
 func (f *fence) stands() error {
 	info, err := f.c.Info("replication")
 	if err != nil {
@@ -134,8 +137,9 @@ func (f *fence) stands() error {
 	return err
 }
 
-// undo has the master take writes as before, unless the fence must stay, and says whether it does. A
-// fence that was there before always stays: the cluster may take writes by now.
+// undo lifts the pause and, unless stay is set, the fence. It reports whether the master accepts
+// writes again. A fence from an earlier cut-over is never removed, because the cluster may already
+// be accepting writes.
 func (f *fence) undo(tell *teller, stay bool) (open bool) {
 	if stay = stay && f.up || f.oldCount == tooMany; stay {
 		tell.say("%s still refuses writes, because another cut-over may count on that. If none does, run there: %s", f.c.Address, f.undoing())
@@ -143,7 +147,7 @@ func (f *fence) undo(tell *teller, stay bool) (open bool) {
 	if !f.up && !f.paused {
 		return !stay
 	}
-	// The old connection may be what has failed. If the server takes no new one, it is the only chance.
+	// Prefer a new connection, since the old one may be the cause of the failure.
 	if c, err := client.Dial(context.Background(), f.c.Address); err == nil {
 		defer c.Close()
 		f.c = c
@@ -167,7 +171,7 @@ func (f *fence) undoing() string {
 	return "CONFIG SET " + f.count + " " + f.oldCount
 }
 
-// keep makes the fence outlive a restart, and says how to remove it.
+// persist makes the fence survive a restart and prints how to remove it.
 func (f *fence) keep(tell *teller) {
 	if _, err := f.c.Do("CONFIG", "REWRITE"); err != nil {
 		tell.say("%s refuses writes until it is restarted (CONFIG REWRITE: %v): add \"%s %s\" to its configuration, or stop it. To undo that, run there: %s",

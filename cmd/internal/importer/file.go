@@ -18,38 +18,39 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Load brings the content of a file into a destination. Each key comes whole or not at all. After a
-// break, the next try begins again.
+// Load imports an RDB or AOF file into a destination. Each key is imported atomically. An
+// interrupted load cannot be resumed; it starts over.
 type Load struct {
-	To  Destination // not needed for a dry run
+	To  Destination // unused in a dry run
 	Out io.Writer
-	// Keys that exist are kept, unless Replace is set. Flush first removes all keys that DB and
-	// Prefix choose, and without those the functions, too.
+	// Existing keys are kept unless Replace is set. Flush first deletes the keys selected by DB and
+	// Prefix or, with no filter, all keys and functions.
 	Replace, Flush bool
-	// DryRun changes nothing, and tells all that could not be taken.
+	// DryRun changes nothing and lists everything that would be skipped.
 	DryRun bool
-	// DB is the only database that is taken, or remote.AllDatabases. Prefix begins all keys that are
-	// taken. With either, functions are not.
+	// DB restricts the import to one database unless it is client.AllDatabases. Prefix restricts it
+	// to keys with that prefix. With either filter, functions are not imported.
 	DB     int
 	Prefix string
-	// OnAux, if set, is called with each auxiliary field. They come before the first key.
+	// OnAux, if set, is called for each auxiliary field. Auxiliary fields precede the first key.
 	OnAux func(name, value string)
 
 	tell     *teller
 	w        *writer
 	conv     converter
-	size     int64 // of all files, 0 if unknown
+	size     int64 // total size of the input, or 0 if unknown
 	keys     keyTally
 	expired  int64
 	commands int64
-	needs    int64 // of a dry run: the memory of the keys
+	needs    int64 // memory that the keys would use; dry run only
 }
 
-// ErrIncomplete says that a file was read to its end, and all of it is there but what the error names.
+// ErrIncomplete means that the whole file was read and imported, except for the items that the
+// wrapping error lists.
 var ErrIncomplete = errors.New("not all was taken")
 
-// RDB loads an RDB file of a size, 0 if that is unknown. If in can seek, a running cluster is only
-// changed once the whole file has proved sound.
+// RDB loads an RDB file of the given size, which is 0 if unknown. If in is seekable, the whole file
+// is verified before a running cluster is modified.
 func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) error {
 	defer l.begin(size)()
 	began := time.Now()
@@ -82,7 +83,7 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 	return l.end(began)
 }
 
-// begin returns what to call at the end.
+// begin initializes l and returns a cleanup function.
 func (l *Load) begin(size int64) (done func()) {
 	l.tell, l.size = newTeller(l.Out), size
 	l.tell.namesAll, l.conv.tell = l.DryRun, l.tell
@@ -103,7 +104,7 @@ func (l *Load) connect(ctx context.Context, name string) (err error) {
 	return err
 }
 
-// verify reads a file to its checksum, and goes back to its beginning.
+// verify reads a seekable file through to its checksum, then rewinds it.
 func (l *Load) verify(ctx context.Context, in io.Reader) error {
 	file, seeks := in.(io.Seeker)
 	if !seeks {
@@ -111,7 +112,7 @@ func (l *Load) verify(ctx context.Context, in io.Reader) error {
 	}
 	start, err := file.Seek(0, io.SeekCurrent)
 	if err != nil {
-		return nil // it is a pipe
+		return nil // a pipe
 	}
 	l.tell.show(func(line *progress.Line) { line.Say("Checking the file.") })
 	buffered := bufio.NewReaderSize(in, fileBuffer)
@@ -134,7 +135,8 @@ func (l *Load) verify(ctx context.Context, in io.Reader) error {
 
 const fileBuffer = 128 << 10
 
-// noCommands looks behind the end of an RDB file. Other things may stand there: redis-cli leaves a mark.
+// rejectAOFTail returns an error if commands follow the RDB data. Other trailing bytes are allowed,
+// because redis-cli leaves an EOF mark there.
 func noCommands(in *bufio.Reader) error {
 	if next, _ := in.Peek(1); len(next) > 0 && (next[0] == '*' || next[0] == '#') {
 		return errors.New("commands follow the keys, so it is an AOF: import it as a file whose name ends with .aof")
@@ -149,7 +151,7 @@ func (l *Load) changesCluster() bool {
 
 func (l *Load) whole() bool { return l.DB == client.AllDatabases && l.Prefix == "" }
 
-// open begins the import, and removes what it shall.
+// open starts the import and, if Flush is set, deletes the selected keys.
 func (l *Load) open(mode system.ImportMode) error {
 	if err := l.w.open(mode, l.Flush); err != nil || !l.Flush {
 		return err
@@ -168,7 +170,7 @@ func (l *Load) flush() error {
 	return l.w.put(flushFunctions)
 }
 
-// records sends the content of an RDB file.
+// sendRecords sends all records of an RDB file.
 func (l *Load) records(records *rdb.Reader) error {
 	for n, now := 0, time.Now().UnixMilli(); ; n++ {
 		r, err := records.Next()
@@ -195,7 +197,7 @@ func (l *Load) show(bytes int64) {
 	l.tell.show(func(line *progress.Line) { line.Show(l.keys.sent, bytes, part) })
 }
 
-// record sends a record, unless it is a key that is not wanted or has expired at now.
+// sendRecord sends r, unless it is a key that is filtered out or has expired by now.
 func (l *Load) record(r *rdb.Record, now int64) error {
 	if r.What == rdb.Aux && l.OnAux != nil {
 		l.OnAux(string(r.Key), string(r.Value))
@@ -223,7 +225,7 @@ func (l *Load) record(r *rdb.Record, now int64) error {
 	return l.keys.put(l.w, c)
 }
 
-// brokenOff says what a failure has left behind.
+// partialError wraps err with the state in which a failed load has left the cluster.
 func (l *Load) brokenOff(name string, err error) error {
 	if !l.changesCluster() {
 		return fmt.Errorf("%s: %w", name, err)
@@ -231,7 +233,7 @@ func (l *Load) brokenOff(name string, err error) error {
 	return fmt.Errorf("%s: %w; the cluster has only some of the keys, each of them whole: run this again with --replace or --flush", name, err)
 }
 
-// end waits for the last step, ends the import, and reports.
+// finish waits for the last step, closes the import and prints a summary.
 func (l *Load) end(began time.Time) error {
 	err := l.keys.settle(l.w)
 	if err == nil {
@@ -275,8 +277,8 @@ func (l *Load) end(began time.Time) error {
 	return nil
 }
 
-// trial is the destination of a dry run: a state machine that forgets its keys after each step, and
-// adds their memory to needs.
+// dryRunDestination returns a state machine that discards its keys after each step, adding their
+// memory usage to *memory.
 func trial(needs *int64) Destination {
 	m := fsm.New()
 	run := Applying(m)

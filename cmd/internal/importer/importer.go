@@ -1,6 +1,6 @@
-// Package importer moves data into a cluster: from RDB and AOF files, and from a running Redis or
-// Valkey. It is a client of both sides, so a node does nothing for it but apply RAFT.IMPORT.
-// DESIGN.md says why nothing is lost or doubled.
+// Package importer copies data into a cluster from RDB and AOF files, or from a running Redis or
+// Valkey. It is a client of both sides; the nodes only apply RAFT.IMPORT. DESIGN.md explains why no
+// write is lost or duplicated.
 package importer
 
 import (
@@ -12,10 +12,10 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 )
 
-// mostNamed is how many keys that were left out are named, unless it is a dry run.
+// maxListed limits how many skipped items are listed individually, except in a dry run.
 const mostNamed = 100
 
-// teller writes what a person reads. Any goroutine may use it.
+// reporter prints messages and progress for the user. It is safe for concurrent use.
 type teller struct {
 	mu       sync.Mutex
 	out      io.Writer
@@ -26,7 +26,7 @@ type teller struct {
 
 func newTeller(out io.Writer) *teller { return &teller{out: out, line: progress.New(out)} }
 
-// say writes a line that stays.
+// printf prints a message on its own line, clearing the progress line first.
 func (t *teller) say(format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -34,17 +34,16 @@ func (t *teller) say(format string, args ...any) {
 	fmt.Fprintln(t.out, client.Printable(fmt.Sprintf(format, args...)))
 }
 
-// show changes the line of progress.
+// progress calls update with the progress line locked.
 func (t *teller) show(change func(*progress.Line)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	change(t.line)
 }
 
-// done removes the line of progress.
 func (t *teller) done() { t.show((*progress.Line).Clear) }
 
-// leftOut names what cannot be taken.
+// skipped reports an item that cannot be imported.
 func (t *teller) leftOut(db int, what string) {
 	t.mu.Lock()
 	t.named++
@@ -58,7 +57,7 @@ func (t *teller) leftOut(db int, what string) {
 	}
 }
 
-// plural writes a number with its noun.
+// plural formats a count followed by a noun, such as "1 key" or "2 keys".
 func plural(n int64, one string) string {
 	if n == 1 {
 		return "1 " + one

@@ -11,34 +11,34 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 )
 
-// group is the replicas of all masters of a source.
+// replicaGroup monitors the replicas of all of a source's masters.
 type group struct {
 	*Live
 	source *source
 	shards []*shard
 
-	failures int64     // of commands, that were told
-	lastLine time.Time // when the lag was last written, if not on a terminal
+	failures int64     // failed commands at the last check
+	lastLine time.Time // when the lag was last printed; unused on a terminal
 }
 
-// shard is a replica, and a second connection to its master for questions.
+// shard is a replica plus a control connection to the same master.
 type shard struct {
 	*replica
-	control *client.Conn // nil while there is none
-	target  position     // where the master's stream ended when it was last asked
+	control *client.Conn // nil while disconnected
+	target  position     // end of the master's stream at the last poll
 }
 
 const (
-	// lookPause is the time between two looks at the masters, and linePause between two lines about
-	// them where they do not go to a terminal.
+	// pollInterval is the time between polls of the masters. logInterval is the time between status
+	// lines if the output is not a terminal.
 	lookPause, linePause = 200 * time.Millisecond, 10 * time.Second
-	// caughtUp is the lag below which a cut-over begins. Writes stop for about as long.
+	// maxCutOverLag is the lag below which a cut-over starts. Writes are blocked for about as long.
 	caughtUp = 250 * time.Millisecond
-	// controlTime is how long a master may take for an answer.
+	// controlTimeout limits each request on a control connection.
 	controlTime = 10 * time.Second
 )
 
-// watch shows how far the replicas are, until ctx ends or it has cut over.
+// monitor reports replication progress until ctx is canceled or the cut-over is complete.
 func (g *group) watch(ctx context.Context) error {
 	defer func() {
 		for _, s := range g.shards {
@@ -50,7 +50,7 @@ func (g *group) watch(ctx context.Context) error {
 		if g.showLoading() {
 			continue
 		}
-		if g.source.raftID != "" { // its INFO counts entries of the log, not bytes of the stream
+		if g.source.raftID != "" { // RaftKV's INFO offsets count log entries, not stream bytes
 			if !following {
 				g.tell.say("Following %s. Its INFO replication tells how far behind the cluster is.", g.source.given)
 			}
@@ -78,7 +78,8 @@ func (g *group) watch(ctx context.Context) error {
 	return nil
 }
 
-// showLoading says whether a replica is not at its master's commands yet.
+// showLoading reports whether any replica has yet to start streaming, and if so shows the progress
+// of the initial sync.
 func (g *group) showLoading() (loading bool) {
 	var keys, bytes, size int64
 	sized := true
@@ -105,7 +106,7 @@ func (g *group) status(text string) {
 	}
 }
 
-// tellFailures says once that commands have failed in the cluster.
+// reportFirstFailure prints a message the first time a command fails in the cluster.
 func (g *group) tellFailures() {
 	_, failed, first := g.losses()
 	if failed > 0 && g.failures == 0 {
@@ -114,7 +115,7 @@ func (g *group) tellFailures() {
 	g.failures = failed
 }
 
-// losses returns how much was left out, how many commands have failed, and one of them.
+// losses returns the numbers of skipped items and failed commands, and one of the errors.
 func (g *group) losses() (left, failed int64, failure string) {
 	for _, s := range g.shards {
 		now := s.standing.Load()
@@ -125,8 +126,9 @@ func (g *group) losses() (left, failed int64, failure string) {
 	return left, failed, failure
 }
 
-// lag asks the masters where their streams end, and waits until the cluster has stored all that. It
-// returns how many bytes were missing, and how long it has waited: at least limit if they still are.
+// measureLag fetches each master's current offset and waits, up to limit, for the cluster to store
+// it. It returns how many bytes the cluster was behind and how long it waited; lag >= limit means
+// that the wait timed out.
 func (g *group) lag(ctx context.Context, limit time.Duration) (behind int64, lag time.Duration, err error) {
 	for _, s := range g.shards {
 		if err := s.ask(ctx); err != nil {
@@ -146,21 +148,21 @@ func (g *group) lag(ctx context.Context, limit time.Duration) (behind int64, lag
 	return behind, time.Since(began), nil
 }
 
-// reached says whether the cluster has all up to the target. Before Redis 4, INFO does not name the
-// stream.
+// reachedTarget reports whether the cluster has stored the stream up to s.target. Before Redis 4,
+// INFO has no replication ID.
 func (s *shard) reached() bool {
 	now := s.standing.Load()
 	return now.id != "" && (s.target.id == "" || s.target.id == now.id) && now.offset >= s.target.offset
 }
 
-// ask sets the target.
+// updateTarget sets s.target to the master's current position.
 func (s *shard) ask(ctx context.Context) (err error) {
 	m := *s.master.Load()
 	if s.control != nil && s.control.Address != m.address {
 		s.hangUp()
 	}
 	if s.control == nil {
-		// A cut-over that is given up must still be undone, so this connection outlives ctx.
+		// The connection must outlive ctx, to undo an interrupted cut-over.
 		if s.control, err = client.Dial(context.WithoutCancel(ctx), m.address); err != nil {
 			return err
 		}

@@ -15,30 +15,31 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Live makes a cluster a copy of a running Redis, Valkey or Redis Cluster, and keeps it one.
+// Live continuously replicates a running Redis, Valkey or Redis Cluster into a cluster.
 type Live struct {
 	Source client.Address
 	To     *Cluster
 	Out    io.Writer
-	// Flush allows it to remove what the cluster has.
+	// Flush permits deleting the cluster's existing data.
 	Flush bool
-	// Scan copies by SCAN and DUMP, even if the source takes replicas.
+	// Scan copies with SCAN and DUMP even if the source supports PSYNC.
 	Scan bool
-	// CutOver ends the import as soon as it has caught up: the source takes no more writes, and the
-	// cluster does. AllowLoss does so even if something is missing.
+	// CutOver finishes the import once it has caught up, by fencing the source and opening the
+	// cluster for writes. AllowLoss permits the cut-over even if data is missing.
 	CutOver, AllowLoss bool
 
 	tell   *teller
-	opened bool   // the cluster takes no writes because of this import
-	lost   string // what the cut-over has accepted because of AllowLoss
-	// unused are the writers of an import that this process began, while none has sent a step.
+	opened bool   // this import is blocking writes to the cluster
+	lost   string // description of the loss accepted under AllowLoss
+	// unused holds the writers of an import started by this process, until any of them sends a
+	// step.
 	unused []*writer
 }
 
-// reshardPause is how often a source whose slots move is asked whether that has ended.
+// reshardPollInterval is how often a resharding source is checked for completion.
 const reshardPause = time.Second
 
-// Run returns when it has cut over, when ctx ends, or when it cannot go on.
+// Run imports until the cut-over is complete, ctx is canceled or a permanent error occurs.
 func (l *Live) Run(ctx context.Context) error {
 	l.tell = newTeller(l.Out)
 	defer l.tell.done()
@@ -80,10 +81,11 @@ func (l *Live) Run(ctx context.Context) error {
 	return err
 }
 
-// releaseTimeout is how long releaseUnused waits for the cluster.
+// releaseTimeout limits how long releaseUnused waits for the cluster.
 const releaseTimeout = 10 * time.Second
 
-// releaseUnused ends an import that has not changed the cluster, and reports whether it did.
+// releaseUnused closes the import if it has not modified the cluster, and reports whether it did
+// so.
 func (l *Live) releaseUnused(ctx context.Context) bool {
 	if len(l.unused) == 0 || slices.ContainsFunc(l.unused, (*writer).hasSentStep) {
 		return false
@@ -92,7 +94,7 @@ func (l *Live) releaseUnused(ctx context.Context) bool {
 	defer cancel()
 	closer, err := connect(ctx, l.To, l.tell, "")
 	defer closer.hangUp()
-	for _, w := range slices.Backward(l.unused) { // a later writer may have taken over from an earlier one
+	for _, w := range slices.Backward(l.unused) { // a later writer may have replaced an earlier writer of the same name
 		if err == nil {
 			err = closer.endOf(w)
 		}
@@ -100,12 +102,12 @@ func (l *Live) releaseUnused(ctx context.Context) bool {
 	return err == nil
 }
 
-// overtaken says whether an error means that the import is no longer this process's.
+// lostOwnership reports whether err means that another process took over or closed the import.
 func overtaken(err error) bool {
 	return errors.Is(err, resp.ErrImportTaken) || errors.Is(err, resp.ErrNoImport)
 }
 
-// copy does the import from the masters that the source has now.
+// copy imports from the source's current masters, falling back to SCAN if PSYNC is refused.
 func (l *Live) copy(ctx context.Context, s *source) error {
 	if !l.Scan {
 		err := l.replicate(ctx, s)
@@ -118,7 +120,7 @@ func (l *Live) copy(ctx context.Context, s *source) error {
 	return l.scan(ctx, s)
 }
 
-// open begins the imports with these names, or takes them over, and ends all others that are not shared.
+// open starts or takes over the named imports, and closes all other exclusive imports.
 func (l *Live) open(ctx context.Context, s *source, mode system.ImportMode, names []string) (writers []*writer, err error) {
 	defer func() {
 		if err != nil {
@@ -150,7 +152,7 @@ func (l *Live) open(ctx context.Context, s *source, mode system.ImportMode, name
 	if err != nil {
 		return writers, err
 	}
-	// An import that does not go on has no position that the next one could trust.
+	// Close abandoned imports, since a later run could not trust their positions.
 	closer, err := connect(ctx, l.To, l.tell, "")
 	defer closer.hangUp()
 	if err == nil {
@@ -159,7 +161,8 @@ func (l *Live) open(ctx context.Context, s *source, mode system.ImportMode, name
 	return writers, err
 }
 
-// mayBegin refuses what would destroy data by mistake. earlier are the imports that are open.
+// checkSafeToStart rejects an import that would destroy data by accident. earlier lists the imports
+// that are already open.
 func (l *Live) mayBegin(ctx context.Context, s *source, earlier []string) error {
 	if s.raftID != "" && s.raftID == l.To.ID() {
 		return fmt.Errorf("%s is a node of the cluster that the data would go to", s.given)
@@ -167,13 +170,13 @@ func (l *Live) mayBegin(ctx context.Context, s *source, earlier []string) error 
 	if err := s.checkCutOver(); err != nil && l.CutOver {
 		return err
 	}
-	if l.opened && !slices.ContainsFunc(earlier, s.owns) { // since then the cluster may have taken writes
+	if l.opened && !slices.ContainsFunc(earlier, s.owns) { // our import was closed, so the cluster may have accepted writes
 		return resp.ErrNoImport
 	}
 	if i := slices.IndexFunc(earlier, func(name string) bool { return !s.owns(name) }); i >= 0 && !l.Flush {
 		return unfinished(earlier[i])
 	}
-	if slices.ContainsFunc(earlier, s.owns) { // an import that resumes waits for a master that is down
+	if slices.ContainsFunc(earlier, s.owns) { // a resumed import waits for unreachable masters
 		return nil
 	}
 	return cmp.Or(s.checkReachable(ctx), s.checkCurrent(ctx))
@@ -183,7 +186,7 @@ func unfinished(name string) error {
 	return fmt.Errorf("the cluster has an unfinished import from %q: --flush replaces it and its keys", name)
 }
 
-// exclusive returns the names of the imports for which the cluster refuses writes.
+// exclusiveImports returns the names of the open imports that block writes to the cluster.
 func exclusive(w *writer) (names []string, err error) {
 	list, err := w.do("LIST")
 	for _, one := range list.Elems {
@@ -200,7 +203,7 @@ func hangUp(writers []*writer) {
 	}
 }
 
-// replicate follows all masters at once.
+// replicate follows all masters concurrently.
 func (l *Live) replicate(ctx context.Context, s *source) error {
 	var names []string
 	for _, m := range s.masters {
@@ -233,7 +236,7 @@ func (l *Live) replicate(ctx context.Context, s *source) error {
 	return err
 }
 
-// Abort ends all imports for which a cluster refuses writes. Their keys stay.
+// Abort closes all imports that block writes to the cluster. The keys imported so far are kept.
 func Abort(ctx context.Context, to Destination, out io.Writer) error {
 	w, err := connect(ctx, to, newTeller(out), "")
 	if err != nil {

@@ -15,22 +15,22 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// pass copies each key of a source once, and removes the keys that the source does not have.
+// scanPass copies every key of a source once, then deletes the keys that the source no longer has.
 type pass struct {
 	*Live
 	w       *writer
 	conv    converter
 	masters []master
-	conns   []*client.Conn // one for each
+	conns   []*client.Conn // parallel to masters
 
 	keys                   keyTally
 	removed, bytes, failed int64
-	version                int // of the source's payloads; 0 before the first
+	version                int // RDB version of the source's payloads; 0 until the first is read
 }
 
 const (
-	// scanAtOnce is how many keys a SCAN asks for, and dumpAtOnce how many values the source has to
-	// hold for this client at a time.
+	// scanCount is the COUNT of each SCAN. dumpBatch limits the pipelined DUMPs, and thus the
+	// values that the source must buffer.
 	scanAtOnce = 1000
 	dumpAtOnce = 50
 )
@@ -63,7 +63,8 @@ func (p *pass) run(ctx context.Context) error {
 	return p.flush(failedBefore)
 }
 
-// flush waits until all commands are applied, and counts those that have failed since failedBefore.
+// flush waits until all commands are applied, and sets p.failed to the number of failures beyond
+// failedBefore.
 func (p *pass) flush(failedBefore int64) error {
 	if err := p.w.commit(""); err != nil {
 		return err
@@ -75,7 +76,8 @@ func (p *pass) flush(failedBefore int64) error {
 
 func (p *pass) losses() string { return losses(p.conv.left, p.failed, text(p.w.reply, "failure")) }
 
-// ofSource makes an error of a server one after which the next pass may succeed, unless it is a refusal.
+// sourceError adds the server's address to err and marks it as retryable, unless the server refused
+// the command.
 func ofSource(c *client.Conn, err error) error {
 	if err == nil {
 		return nil
@@ -86,11 +88,11 @@ func ofSource(c *client.Conn, err error) error {
 	return err
 }
 
-// maxDatabases bounds the search for databases where INFO does not list them.
+// maxDatabases bounds the search for databases when INFO does not list them.
 const maxDatabases = 1024
 
-// databases returns the databases that may have keys. An INFO that lists none proves nothing,
-// because managed services and proxies omit sections.
+// databases returns the databases that may contain keys. If INFO lists none, it probes with SELECT,
+// because managed services and proxies omit INFO sections.
 func (p *pass) databases(c *client.Conn) (databases []int, err error) {
 	info, err := c.Info("keyspace")
 	if err != nil && client.Code(err) == "" {
@@ -111,7 +113,7 @@ func (p *pass) databases(c *client.Conn) (databases []int, err error) {
 		case client.Code(err) == "NOPERM":
 			p.conv.leaveOut(db, "any keys in this and higher databases, because INFO lists none and this user may not run SELECT")
 			return databases, nil
-		case client.Code(err) == "ERR": // there are no more
+		case client.Code(err) == "ERR": // past the last database
 			return databases, nil
 		case err != nil:
 			return nil, ofSource(c, err)
@@ -120,7 +122,8 @@ func (p *pass) databases(c *client.Conn) (databases []int, err error) {
 	return append(databases, maxDatabases-1), nil
 }
 
-// use selects a database. A server that has only one may refuse SELECT.
+// selectDB selects a database. It tolerates an error reply for database 0, since single-database
+// servers may refuse SELECT.
 func use(c *client.Conn, db int) error {
 	if _, err := c.Do("SELECT", strconv.Itoa(db)); db != 0 || client.Code(err) == "" {
 		return err
@@ -134,13 +137,13 @@ func (p *pass) copyFunctions(c *client.Conn) error {
 	case err == nil:
 		p.version, _ = rdb.PayloadVersion(dump.Str)
 		return p.w.put(work.Command{Args: [][]byte{[]byte("FUNCTION"), wordRestore, functionsPayload(dump.Str), []byte("FLUSH")}})
-	case client.Code(err) != "ERR": // before Redis 7 there are none
+	case client.Code(err) != "ERR": // ERR means a server before Redis 7, which has no functions
 		return ofSource(c, err)
 	}
 	return nil
 }
 
-// eachKey calls fn with the keys of a database, some at a time.
+// scanKeys calls fn with successive batches of the keys in a database.
 func eachKey(ctx context.Context, c *client.Conn, db int, fn func(keys []resp.Value) error) error {
 	if err := use(c, db); err != nil {
 		return ofSource(c, err)
@@ -175,13 +178,14 @@ func (p *pass) copyDatabase(ctx context.Context, c *client.Conn, db int) error {
 	})
 }
 
-// copyKeys reads all replies even after an error, so that the connection stays in step.
+// copyKeys copies keys with DUMP and PTTL. It reads all replies even after an error reply, to keep
+// the connection in sync.
 func (p *pass) copyKeys(c *client.Conn, db int, keys []resp.Value) (first error) {
 	for _, key := range keys {
 		c.Send([]byte("DUMP"), key.Str)
 		c.Send([]byte("PTTL"), key.Str)
 	}
-	_ = c.Flush() // the replies tell
+	_ = c.Flush() // Receive reports any error
 	for _, key := range keys {
 		value, err1 := c.Receive()
 		life, err2 := c.Receive()
@@ -199,7 +203,7 @@ func (p *pass) copyKeys(c *client.Conn, db int, keys []resp.Value) (first error)
 	return first
 }
 
-// copyKey takes a time to live, so that the source's clock does not matter.
+// copyKey restores a key with a relative TTL, so that the source's clock is irrelevant.
 func (p *pass) copyKey(db int, key, payload []byte, life int64) error {
 	if p.version == 0 {
 		p.version, _ = rdb.PayloadVersion(payload)
@@ -215,7 +219,7 @@ func (p *pass) copyKey(db int, key, payload []byte, life int64) error {
 	return p.keys.put(p.w, work.Command{DB: db, Args: [][]byte{wordRestore, key, strconv.AppendInt(nil, life, 10), r.Value, wordReplace}})
 }
 
-// sweep asks the source for each key of the cluster, and removes those that are gone there.
+// sweep deletes the keys in the cluster that no longer exist in the source.
 func (p *pass) sweep(ctx context.Context) error {
 	node, err := p.To.node(ctx)
 	if err != nil {
@@ -251,7 +255,7 @@ func (p *pass) removeAbsent(c *client.Conn, db int, keys []resp.Value) (first er
 	for i := 0; hasDB && i < len(keys); i++ {
 		c.Send([]byte("EXISTS"), keys[i].Str)
 	}
-	_ = c.Flush() // the replies tell
+	_ = c.Flush() // Receive reports any error
 	for _, key := range keys {
 		var exists resp.Value
 		if hasDB {

@@ -16,7 +16,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// Path loads an RDB file, or an AOF: its directory, its manifest, or its single file.
+// Path loads an RDB file or an AOF. For an AOF, path may be its directory, its manifest or a single
+// file.
 func (l *Load) Path(ctx context.Context, path string) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -33,16 +34,17 @@ func (l *Load) Path(ctx context.Context, path string) error {
 	return l.RDB(ctx, path, f, info.Size())
 }
 
-// isAOF goes by the name of a file that begins as an RDB file, because an AOF may do that, too.
+// isAOF reports whether f is an AOF. An AOF may start with an RDB preamble, in which case the file
+// name decides.
 func isAOF(f *os.File) bool {
 	start := make([]byte, 1)
-	_, _ = f.ReadAt(start, 0) // an error comes again
+	_, _ = f.ReadAt(start, 0) // a read error will recur during the load
 	name := strings.ToLower(filepath.Base(f.Name()))
 	return start[0] == '*' || start[0] == '#' || strings.Contains(name, ".aof") && !strings.HasSuffix(name, ".rdb")
 }
 
-// aof replays commands that need all keys as their server had them. So it is imported as that server
-// would be.
+// loadAOF replays an AOF. Its commands depend on the complete data set, so it needs an exclusive
+// import, like a live source.
 func (l *Load) aof(ctx context.Context, path string) error {
 	if !l.whole() || l.Replace && !l.Flush {
 		return errors.New("an AOF is taken whole, into an empty cluster or with --flush; for a part of it, let Redis write an RDB file")
@@ -94,7 +96,7 @@ func verifyAOF(ctx context.Context, path string) error {
 	return err
 }
 
-// openAlone begins an import that has the cluster to itself, and empties it.
+// openExclusive starts an exclusive import and empties the cluster.
 func (l *Load) openAlone() error {
 	if l.DryRun {
 		return l.open(system.SharedImport)
@@ -110,14 +112,14 @@ func (l *Load) openAlone() error {
 	if err == nil {
 		err = l.w.endAll(others)
 	}
-	if l.Flush = true; err == nil { // an earlier try may have left keys
+	if l.Flush = true; err == nil { // an earlier attempt may have left keys
 		err = l.flush()
 	}
 	return err
 }
 
-// replay sends all records and commands. A dry run only looks whether it knows the commands, because it
-// keeps no keys for them.
+// replay sends all records and commands. A dry run keeps no keys, so it only checks that the
+// commands can be translated.
 func (l *Load) replay(files *aof.Reader) error {
 	for n := 0; ; n++ {
 		item, err := files.Next()
@@ -126,7 +128,7 @@ func (l *Load) replay(files *aof.Reader) error {
 			return nil
 		case err != nil:
 		case item.Record != nil:
-			err = l.record(item.Record, 0) // a later command may prolong what has expired
+			err = l.record(item.Record, 0) // keep expired keys: a later command may extend their TTL
 		default:
 			err = l.command(item.Args)
 		}

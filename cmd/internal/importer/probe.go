@@ -10,17 +10,17 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// ErrSentinel rejects a Sentinel as a source.
+// ErrSentinel is returned if the source is a Sentinel.
 var ErrSentinel = errors.New("a Sentinel: name its master, which SENTINEL MASTERS shows")
 
-// Probe runs the import's own code on a source for --check. It only reads.
+// Probe runs the real import code against a source for --check. It never writes to the source.
 type Probe struct {
 	source *source
-	pass   pass            // its destination is a state machine in this process
-	report strings.Builder // what the pass has left out
+	pass   pass            // writes to an in-process state machine
+	report strings.Builder // the pass's messages about skipped items
 }
 
-// NewProbe finds the masters of a source as an import does. The caller must call Close.
+// NewProbe discovers the masters of a source. The caller must call Close.
 func NewProbe(ctx context.Context, a client.Address) (*Probe, error) {
 	s, err := discover(ctx, a)
 	if err != nil {
@@ -41,7 +41,7 @@ func NewProbe(ctx context.Context, a client.Address) (*Probe, error) {
 // Close releases the probe's state machine.
 func (p *Probe) Close() { p.pass.w.hangUp() }
 
-// Masters returns the addresses that an import connects to.
+// Masters returns the addresses that an import would connect to.
 func (p *Probe) Masters() (addresses []client.Address) {
 	for _, m := range p.source.masters {
 		addresses = append(addresses, m.address)
@@ -49,7 +49,7 @@ func (p *Probe) Masters() (addresses []client.Address) {
 	return addresses
 }
 
-// Refusals returns the reasons for which an import or its cut-over would reject the source.
+// Refusals returns the reasons why an import or its cut-over would reject the source.
 func (p *Probe) Refusals(ctx context.Context) (reasons []error) {
 	for _, err := range []error{p.source.checkCutOver(), p.source.checkCurrent(ctx)} {
 		if err != nil {
@@ -59,21 +59,21 @@ func (p *Probe) Refusals(ctx context.Context) (reasons []error) {
 	return reasons
 }
 
-// CheckScripts returns the error of a cut-over if a master with this INFO has scripts that a fence
-// would not stop.
+// CheckScripts returns the error that a cut-over would report if the master described by info has
+// scripts that can bypass a fence.
 func (p *Probe) CheckScripts(c *client.Conn, info map[string]string) error {
 	return new(Live).withoutScripts([]*fence{fenceFor(c, info)})
 }
 
-// CopyFunctions copies a server's functions, and discards them.
+// CopyFunctions test-copies a server's functions.
 func (p *Probe) CopyFunctions(c *client.Conn) error { return cause(p.pass.copyFunctions(c)) }
 
-// CopyKeys copies keys of the database that c has selected, and discards them.
+// CopyKeys test-copies keys from the database that c has selected.
 func (p *Probe) CopyKeys(c *client.Conn, db int, keys []resp.Value) error {
 	return cause(p.pass.copyKeys(c, db, keys))
 }
 
-// cause removes the mark from an error after which an import would retry.
+// unwrapRetryable strips the retryableError wrapper from err, if any.
 func cause(err error) error {
 	if b, is := err.(broken); is {
 		return b.error
@@ -81,7 +81,8 @@ func cause(err error) error {
 	return err
 }
 
-// Losses describes what the copies have left out or failed to store. It is empty if nothing.
+// Losses describes what the test copies skipped or failed to store. It returns "" if nothing was
+// lost.
 func (p *Probe) Losses() (string, error) {
 	if err := p.pass.flush(0); err != nil {
 		return "", err
@@ -92,5 +93,5 @@ func (p *Probe) Losses() (string, error) {
 	return p.pass.losses(), nil
 }
 
-// RDBVersion returns the version of the source's payloads, or 0 if none was copied.
+// RDBVersion returns the RDB version of the source's payloads, or 0 if none was copied.
 func (p *Probe) RDBVersion() int { return p.pass.version }

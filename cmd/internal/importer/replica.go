@@ -20,13 +20,13 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
 
-// position is a place in a master's stream of commands. The zero value is none: the keys are not all
-// there.
+// position is a point in a master's replication stream. The zero value means that the initial sync
+// is incomplete.
 type position struct {
-	id     string // of the stream
-	offset int64  // of the last byte that was taken
-	db     int    // that the stream has selected: it does not say so again
-	left   int64  // how much was left out since the last full resync
+	id     string // replication ID
+	offset int64  // offset of the last byte consumed
+	db     int    // selected database; the master does not repeat SELECT after a partial resync
+	left   int64  // items skipped since the last full resync
 }
 
 func (p position) String() string { return fmt.Sprint(p.id, " ", p.offset, " ", p.db, " ", p.left) }
@@ -38,30 +38,30 @@ func parsePosition(text string) (p position) {
 	return p
 }
 
-// standing is how far a replica has come. It never changes.
+// replicaStatus is an immutable snapshot of a replica's progress.
 type standing struct {
-	position        // that the cluster has stored
-	failed   int64  // commands that gave an error there
-	failure  string // the first of them
+	position        // as stored by the cluster
+	failed   int64  // commands that failed in the cluster
+	failure  string // the first error
 }
 
-// replica follows one master. Source: valkey/src/replication.c:syncWithPrimary.
+// replica replicates from one master. Source: valkey/src/replication.c:syncWithPrimary.
 type replica struct {
 	source *source
 	w      *writer
 	tell   *teller
 	acks   *acker
 
-	// Other goroutines read these.
+	// Read by other goroutines.
 	master      atomic.Pointer[master]
 	standing    atomic.Pointer[standing]
-	streaming   atomic.Bool  // it is connected, and has all of the file
-	keys, bytes atomic.Int64 // of the file that it loads
-	size        atomic.Int64 // of that file, 0 if unknown
+	streaming   atomic.Bool  // connected and past the initial sync
+	keys, bytes atomic.Int64 // progress of the RDB transfer
+	size        atomic.Int64 // size of the RDB file, or 0 if unknown
 
-	closing atomic.Bool // its import is being ended, so its steps may be refused
+	closing atomic.Bool // the import is being closed, so steps may be rejected
 
-	accepted bool // the master has answered PSYNC once
+	accepted bool // the master has accepted PSYNC at least once
 }
 
 func newReplica(s *source, m master, w *writer) *replica {
@@ -76,16 +76,17 @@ func newReplica(s *source, m master, w *writer) *replica {
 	return r
 }
 
-// broken is an error after which the replica connects again.
+// retryableError wraps an error after which the importer reconnects to the source.
 type broken struct{ error }
 
-// refused says that the master takes no replica, or not this user as one.
+// psyncRefusedError means that the master does not allow replication, or not for this user.
 type refused struct{ error }
 
-// errFlushed asks for a full resync. FLUSHALL of one master of a cluster must only clear its slots.
+// errFlushed forces a full resync, because FLUSHALL on one master of a Redis Cluster must clear
+// only that master's slots.
 var errFlushed = errors.New("it was flushed")
 
-// run follows the master until ctx ends, or until it cannot go on.
+// run replicates, reconnecting as needed, until ctx is canceled or a permanent error occurs.
 func (r *replica) run(ctx context.Context) error {
 	for told := ""; ; {
 		err := r.follow(ctx)
@@ -93,7 +94,7 @@ func (r *replica) run(ctx context.Context) error {
 			told = ""
 		}
 		r.keys.Store(0)
-		r.w.work, r.w.clearFirst = nil, nil // commands behind the last step come again
+		r.w.work, r.w.clearFirst = nil, nil // the master resends everything after the last step
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -119,7 +120,7 @@ func (r *replica) run(ctx context.Context) error {
 	}
 }
 
-// follow is one connection to the master.
+// follow replicates over a single connection until it fails.
 func (r *replica) follow(ctx context.Context) error {
 	m := *r.master.Load()
 	c, err := client.Dial(ctx, m.address)
@@ -151,18 +152,19 @@ func (r *replica) follow(ctx context.Context) error {
 	return r.stream(c, m, conv, at)
 }
 
-// handshake asks for the stream behind a position. It returns where the stream begins, and whether
-// a file with all keys comes first.
+// handshake requests the stream following at. It returns the position where the stream starts, and
+// whether a full RDB transfer precedes it.
 func (r *replica) handshake(c *client.Conn, at position) (_ position, full bool, err error) {
 	if _, err := c.Do("REPLCONF", "capa", "eof", "capa", "psync2"); err != nil && client.Code(err) == "" {
 		return at, false, broken{err}
 	}
-	// Valkey chooses the form of its file by this, and would otherwise refuse fields that expire.
+	// Valkey picks the RDB format from the replica's version; without it, a master with hash field
+	// TTLs refuses to sync.
 	if _, err := c.Do("REPLCONF", "version", "9.1.0"); err != nil && client.Code(err) == "" {
 		return at, false, broken{err}
 	}
 	c.Send(client.Args("PSYNC", cmp.Or(at.id, "?"), strconv.FormatInt(at.offset+1, 10))...)
-	_ = c.Flush() // the reply tells
+	_ = c.Flush() // Line reports any error
 	line, err := c.Line()
 	if err != nil && !passes(err) && !r.accepted {
 		return at, false, refused{fmt.Errorf("%s refuses PSYNC: %w", c.Address, err)}
@@ -173,7 +175,7 @@ func (r *replica) handshake(c *client.Conn, at position) (_ position, full bool,
 	r.accepted = true
 	switch words := strings.Fields(line); {
 	case words[0] == "+CONTINUE" && at.id != "":
-		if len(words) > 1 { // it has taken over from another master
+		if len(words) > 1 { // the replication ID changed in a failover
 			at.id = words[1]
 		}
 		return at, false, nil
@@ -185,7 +187,7 @@ func (r *replica) handshake(c *client.Conn, at position) (_ position, full bool,
 	return at, false, fmt.Errorf("%s answers PSYNC with %.80q", c.Address, line)
 }
 
-// stored returns the offset up to which the cluster has stored a stream, or 0.
+// stored returns the offset that the cluster has stored for replication ID id, or 0.
 func (r *replica) stored(id string) int64 {
 	if s := r.standing.Load(); s.id == id && r.streaming.Load() {
 		return s.offset
@@ -193,8 +195,8 @@ func (r *replica) stored(id string) int64 {
 	return 0
 }
 
-// load replaces the master's keys by those of its file. Until the last one is there, the import has no
-// position, so a break is followed by another full resync.
+// load replaces the keys in the master's slots with the contents of its RDB file. The import has no
+// position until the load completes, so an interruption causes another full resync.
 func (r *replica) load(c *client.Conn, m master, conv *converter) error {
 	r.tell.say("Copying all keys of %s.", m.address)
 	began := time.Now()
@@ -220,7 +222,7 @@ func (r *replica) load(c *client.Conn, m master, conv *converter) error {
 		}
 	}
 	if err == io.EOF {
-		_, err = io.Copy(io.Discard, in) // the mark behind it
+		_, err = io.Copy(io.Discard, in) // consume the EOF mark
 	}
 	if in.err != nil {
 		return broken{in.err}
@@ -241,7 +243,7 @@ func (r *replica) take(record *rdb.Record, m master, conv *converter, keys *keyT
 		}
 		return r.w.put(c)
 	}
-	if record.What == rdb.Aux && string(record.Key) == "repl-stream-db" { // of a master that is a replica itself
+	if record.What == rdb.Aux && string(record.Key) == "repl-stream-db" { // set if the master is itself a replica
 		db, _ := strconv.Atoi(string(record.Value))
 		conv.db = max(db, 0)
 	}
@@ -259,8 +261,8 @@ func (r *replica) take(record *rdb.Record, m master, conv *converter, keys *keyT
 	return keys.put(r.w, c)
 }
 
-// stream takes the master's commands. A step ends when it is full or nothing more has come, but never
-// within a transaction.
+// stream applies the master's command stream. A step is sent when it is full or the input is idle,
+// but never inside a transaction.
 func (r *replica) stream(c *client.Conn, m master, conv *converter, at position) error {
 	commands := aof.NewCommands(c.In)
 	var keys [][]byte
@@ -268,7 +270,7 @@ func (r *replica) stream(c *client.Conn, m master, conv *converter, at position)
 		if !conv.inMulti && (idle || r.w.full()) {
 			at.db, at.left = conv.db, conv.left
 			err := r.w.commit(at.String())
-			if err == nil && idle { // meanwhile the commands of the next step gather
+			if err == nil && idle { // commands for the next step accumulate while we wait
 				err = r.w.sync()
 			}
 			if err != nil {
@@ -305,7 +307,7 @@ func (r *replica) stream(c *client.Conn, m master, conv *converter, at position)
 	}
 }
 
-// watched keeps the error of a connection, to tell it from a mistake in what was read.
+// errorRecorder remembers a read error, to distinguish connection failures from corrupt data.
 type watched struct {
 	io.Reader
 	err error

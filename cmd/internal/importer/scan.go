@@ -17,7 +17,7 @@ const scanWarning = "Copying by SCAN, DUMP and RESTORE, again and again. While t
 	"keys are read one after the other, so a transaction may be half there, and a renamed key twice or not at all. " +
 	"Only a pass during which nobody writes is exact, so --cut-over stops writes for a whole pass."
 
-// scan copies a source that takes no replicas.
+// scan repeatedly copies a source that does not support PSYNC.
 func (l *Live) scan(ctx context.Context, s *source) error {
 	l.tell.say("%s", scanWarning)
 	writers, err := l.open(ctx, s, system.ExclusiveImport, []string{s.given.Host})
@@ -42,13 +42,13 @@ func (l *Live) scan(ctx context.Context, s *source) error {
 		default:
 			l.tell.say("Pass %d has copied %s and removed %s in %s. %s", n, plural(p.keys.accepted(), "key"), progress.Count(p.removed), since(began), p.losses())
 		}
-		pause(ctx, max(time.Second, time.Since(began))) // so both sides have at least half of their time for others
+		pause(ctx, max(time.Second, time.Since(began))) // keep the duty cycle at or below 50%
 	}
 	return nil
 }
 
-// cutOver is a pass during which nobody writes. Where no fence can make sure of that, the source's
-// count of changes must show it.
+// cutOver runs a final pass while the source receives no writes. If the source cannot be fenced,
+// its change counter must prove that none occurred.
 func (p *pass) cutOver(ctx context.Context) (err error) {
 	var fences []*fence
 	unfenced, began := error(nil), time.Now()
@@ -103,7 +103,7 @@ func (p *pass) cutOver(ctx context.Context) (err error) {
 	return p.finish(p.w, []*writer{p.w}, standing, began)
 }
 
-// changes returns a text that is another one after any write.
+// changeToken returns a string that changes with every write to the source.
 func (p *pass) changes() (string, error) {
 	var all []string
 	for _, c := range p.conns {
@@ -120,7 +120,7 @@ func (p *pass) changes() (string, error) {
 	return strings.Join(all, " "), nil
 }
 
-// connect connects to the masters that the source has now.
+// connect dials the source's current masters.
 func (p *pass) connect(ctx context.Context, s *source) (*source, error) {
 	now, err := s.refresh(ctx)
 	if err != nil {
@@ -128,7 +128,7 @@ func (p *pass) connect(ctx context.Context, s *source) (*source, error) {
 	}
 	p.masters = now.masters
 	for _, m := range now.masters {
-		c, err := client.Dial(context.WithoutCancel(ctx), m.address) // a fence must be undone after Ctrl-C
+		c, err := client.Dial(context.WithoutCancel(ctx), m.address) // must outlive ctx, to undo a fence after Ctrl-C
 		if err != nil {
 			return now, broken{err}
 		}

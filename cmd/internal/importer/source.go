@@ -14,20 +14,21 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// slotRange has the slots from first to last.
+// slotRange is an inclusive range of hash slots.
 type slotRange struct{ first, last int }
 
 var allSlots = []slotRange{{0, resp.Slots - 1}}
 
-// master is a server that has a part of the source's keys, or all.
+// master is a source server that owns some or all slots.
 type master struct {
 	address client.Address
-	slots   []slotRange // in order
+	slots   []slotRange // sorted
 }
 
 func (m master) whole() bool { return slices.Equal(m.slots, allSlots) }
 
-// first says whether the source's functions and scripts are taken from it. All masters have the same.
+// ownsSlotZero reports whether m owns slot 0. Functions and scripts are identical on all masters,
+// so they are copied from this master only.
 func (m master) first() bool { return m.slots[0].first == 0 }
 
 func (m master) has(key []byte) bool {
@@ -39,16 +40,17 @@ func (m master) has(key []byte) bool {
 	return i < len(m.slots) && m.slots[i].first <= slot
 }
 
-// source is a running Redis, or a Redis Cluster.
+// source is a running Redis server or Redis Cluster.
 type source struct {
 	given   client.Address
 	cluster bool
-	raftID  string           // if it is a RaftKV
-	masters []master         // ordered by their first slots
-	nodes   []client.Address // all nodes of a cluster
+	raftID  string           // cluster ID, if the source is RaftKV
+	masters []master         // sorted by first slot
+	nodes   []client.Address // all nodes of a Redis Cluster, including replicas
 }
 
-// name is what the import from a master is called. It stays when another node takes its slots over.
+// name returns the name of the import from m. It depends on the slots rather than the node, so it
+// survives a failover.
 func (s *source) name(m master) string {
 	if m.whole() {
 		return s.given.Host
@@ -56,17 +58,17 @@ func (s *source) name(m master) string {
 	return fmt.Sprintf("%s from slot %d (%08x)", s.given.Host, m.slots[0].first, crc32.ChecksumIEEE(fmt.Append(nil, m.slots)))
 }
 
-// owns says whether an import's name is one of this source's, now or with other slots.
+// owns reports whether the named import belongs to this source, under any slot assignment.
 func (s *source) owns(name string) bool {
 	return name == s.given.Host || strings.HasPrefix(name, s.given.Host+" from slot ")
 }
 
-// errResharding ends the imports from all masters. A key that moves is deleted in one stream and
-// restored in another, and the two have no order.
+// errResharding stops replication from all masters. A migrating key is deleted in one stream and
+// restored in another, and the streams are not ordered relative to each other.
 var errResharding = errors.New("slots of the source move between its masters")
 
-// discover finds out what a server is. Where INFO does not show it, a server that answers CLUSTER
-// NODES is a cluster.
+// discover determines the type and topology of the server at a. If INFO is inconclusive, a server
+// that answers CLUSTER NODES is treated as a cluster.
 func discover(ctx context.Context, a client.Address) (*source, error) {
 	c, err := client.Dial(ctx, a)
 	if err != nil {
@@ -98,7 +100,7 @@ func answers(c *client.Conn, command ...string) bool {
 	return err == nil
 }
 
-// checkReachable returns an error unless every master accepts a connection and the login.
+// checkReachable verifies that every master accepts a connection and the credentials.
 func (s *source) checkReachable(ctx context.Context) error {
 	for _, m := range s.masters {
 		c, err := client.Dial(ctx, m.address)
@@ -110,7 +112,7 @@ func (s *source) checkReachable(ctx context.Context) error {
 	return nil
 }
 
-// checkCurrent returns an error if the source has the fence of an earlier cut-over.
+// checkNotFenced returns an error if an earlier cut-over has fenced the source.
 func (s *source) checkCurrent(ctx context.Context) error {
 	if wasCutOver(ctx, s.masters[0]) {
 		return fmt.Errorf("%s was cut over already, so its data is old; to import it all the same, first run there: CONFIG SET %s 0", s.given, minReplicas)
@@ -118,7 +120,7 @@ func (s *source) checkCurrent(ctx context.Context) error {
 	return nil
 }
 
-// checkCutOver returns an error for a kind of source that cannot be fenced.
+// checkCutOver returns an error if this kind of source cannot be fenced.
 func (s *source) checkCutOver() error {
 	if s.raftID != "" {
 		return fmt.Errorf("%s is a RaftKV, which cannot be cut over: raftkv help changes has the steps", s.given)
@@ -126,7 +128,7 @@ func (s *source) checkCutOver() error {
 	return nil
 }
 
-// refresh returns a cluster as it is now, as the first node tells that answers.
+// refresh returns the current topology, as reported by the first node that answers.
 func (s *source) refresh(ctx context.Context) (now *source, err error) {
 	if !s.cluster {
 		return s, nil
@@ -146,7 +148,7 @@ func (s *source) refresh(ctx context.Context) (now *source, err error) {
 	return now, err
 }
 
-// masterOf returns the master that has the same slots as m now.
+// masterOf returns the master that currently owns the slots of m.
 func (s *source) masterOf(ctx context.Context, m master) (master, error) {
 	now, err := s.refresh(ctx)
 	if err != nil {
@@ -160,8 +162,8 @@ func (s *source) masterOf(ctx context.Context, m master) (master, error) {
 	return m, errResharding
 }
 
-// stillHas returns errResharding unless the node says that it has just the slots of m. Only a node
-// itself tells which of its slots are moving.
+// checkSlotsUnchanged returns errResharding unless the node at c reports a master with exactly the
+// slots of m. c must be connected to m, since a node reports only its own migrating slots.
 func (s *source) stillHas(c *client.Conn, m master) error {
 	if !s.cluster {
 		return nil
@@ -176,7 +178,7 @@ func (s *source) stillHas(c *client.Conn, m master) error {
 	return nil
 }
 
-// readNodes reads CLUSTER NODES. Source: valkey-doc/commands/cluster-nodes.md.
+// readNodes loads the topology from CLUSTER NODES. Source: valkey-doc/commands/cluster-nodes.md.
 func (s *source) readNodes(c *client.Conn) error {
 	reply, err := c.Do("CLUSTER", "NODES")
 	if err != nil {
@@ -210,7 +212,7 @@ func (s *source) readNodes(c *client.Conn) error {
 	return nil
 }
 
-// nodeAddress parses "ip:port@bus[,hostname[,...]]", as the node at from has reported it.
+// nodeAddress parses an "ip:port@bus[,hostname[,...]]" field reported by the node at from.
 func (s *source) nodeAddress(from client.Address, field string) client.Address {
 	hostPort, rest, _ := strings.Cut(field, "@")
 	_, rest, _ = strings.Cut(rest, ",")

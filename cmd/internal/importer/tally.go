@@ -2,19 +2,19 @@ package importer
 
 import "github.com/raftkv/raftkv/fsm/work"
 
-// keyTally counts the keys that the cluster has stored. The cluster reports only how many commands
-// have failed, so the tally reads that number before and after each run of keys. The zero value is
-// ready for use.
+// keyTally counts the keys that the cluster has stored. The cluster reports only a total of failed
+// commands, so the tally samples it before and after each run of keys. The zero value is ready to
+// use.
 type keyTally struct {
 	sent, rejected int64
-	// held has the first keys of a run, until they fill a step. Beginning the run sends a step, and
-	// a source that fails before that must leave the cluster unchanged.
+	// held buffers the first keys of a run until they fill a step. Starting a run sends a step, and
+	// a source that fails before then must leave the cluster unchanged.
 	held         []byte
 	running      bool
-	failedBefore int64 // when the run began
+	failedBefore int64 // failure count at the start of the run
 }
 
-// put sends the command that stores a key.
+// put sends a command that stores one key.
 func (t *keyTally) put(w *writer, c work.Command) error {
 	t.sent++
 	if !t.running && len(t.held)+size(c.Args) < stepSize {
@@ -27,7 +27,8 @@ func (t *keyTally) put(w *writer, c work.Command) error {
 	return w.put(c)
 }
 
-// settle waits for the keys that were put. Call it before any other command, and before accepted.
+// flush ends the current run and waits for its keys. It must be called before sending any other
+// command, and before accepted.
 func (t *keyTally) settle(w *writer) error {
 	if !t.running && t.held == nil {
 		return nil
@@ -42,10 +43,10 @@ func (t *keyTally) settle(w *writer) error {
 	return err
 }
 
-// accepted is how many keys the cluster has not rejected.
+// accepted returns the number of keys that the cluster did not reject.
 func (t *keyTally) accepted() int64 { return t.sent - t.rejected }
 
-// begin starts a run with the held keys, unless one is running.
+// begin starts a run with the held keys, unless a run is in progress.
 func (t *keyTally) begin(w *writer) (err error) {
 	if t.running {
 		return nil
@@ -56,7 +57,7 @@ func (t *keyTally) begin(w *writer) (err error) {
 	return err
 }
 
-// failures sends and waits for all of a writer's commands, and returns how many have failed.
+// failures flushes w and returns the total number of failed commands.
 func failures(w *writer) (int64, error) {
 	err := w.commit("")
 	if err == nil {

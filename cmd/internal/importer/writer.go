@@ -16,25 +16,26 @@ import (
 )
 
 const (
-	// stepSize is how many bytes of commands make a step. A node applies them in some milliseconds.
+	// stepSize is the target size of a step in bytes. A node applies such a step in a few
+	// milliseconds.
 	stepSize = 256 << 10
-	// window is how many calls may be on their way, and windowSize how many bytes besides the last.
+	// Limits on the calls awaiting a reply. The most recent call may exceed maxInFlightBytes.
 	window     = 8
 	windowSize = 8 << 20
-	// giveUp is how long a cluster may stay without a majority or out of reach.
+	// retryTimeout is how long to keep retrying a cluster that is unreachable or has no quorum.
 	giveUp = 5 * time.Minute
-	// answerTime is how long a node may take for a call, and for each MiB of it.
+	// A call times out after callTimeout plus timeoutPerMiB for each MiB in flight.
 	answerTime, timePerMiB = 10 * time.Second, time.Second
-	// retryPause is the time between two tries to reach a server.
-	retryPause = 100 * time.Millisecond
+	retryPause             = 100 * time.Millisecond
 )
 
-// mostStep is the size of the largest step for a cluster: the longest argument that a node takes.
-// Tests lower it.
+// maxStepSize is the largest step that a cluster accepts, equal to a node's maximum argument
+// length. It is a variable for testing.
 var mostStep = 512 << 20
 
-// writer sends the steps of one import. It keeps each until it has its reply, and sends it again
-// over another connection if need be: the cluster does a step once. One goroutine may use it.
+// writer sends the steps of one import. It retains each step until the reply arrives and resends it
+// after reconnecting, which is safe because the cluster deduplicates steps. A writer is not safe
+// for concurrent use.
 type writer struct {
 	ctx  context.Context
 	to   Destination
@@ -42,25 +43,26 @@ type writer struct {
 	name string
 
 	owner  string
-	link   link // nil while there is none
+	link   link // nil while disconnected
 	step   uint64
-	work   []byte     // of the next step
-	calls  [][][]byte // that have no reply yet
-	size   int        // of these
-	reply  resp.Value // the last one
-	onStep func()     // is called after a reply, if set
+	work   []byte     // encoded commands of the next step
+	calls  [][][]byte // calls awaiting a reply
+	size   int        // total bytes in calls
+	reply  resp.Value // the most recent reply
+	onStep func()     // optional; called after each reply
 
-	// clearFirst, if set, is cleared before the next step. So a source that fails early changes nothing.
+	// clearFirst, if set, is cleared just before the next step. Deferring it leaves the cluster
+	// unchanged if the source fails early.
 	clearFirst *scope
 }
 
-// connect makes a writer. It fails at once if the destination cannot be reached.
+// newWriter connects to the destination, without retrying.
 func connect(ctx context.Context, to Destination, tell *teller, name string) (*writer, error) {
 	l, err := to.connect(ctx)
 	return &writer{ctx: ctx, to: to, tell: tell, name: name, owner: rand.Text(), link: l}, err
 }
 
-// hangUp closes the connection. The import stays open.
+// disconnect closes the connection but leaves the import open.
 func (w *writer) hangUp() {
 	if w.link != nil {
 		w.link.Close()
@@ -68,13 +70,14 @@ func (w *writer) hangUp() {
 	}
 }
 
-// do runs a subcommand of RAFT.IMPORT behind all steps so far. It must do no harm to run it twice.
+// do runs a RAFT.IMPORT subcommand after all pending steps. It may be retried, so it must be
+// idempotent.
 func (w *writer) do(words ...string) (resp.Value, error) {
 	err := w.call(client.Args(words...), 0)
 	return w.reply, err
 }
 
-// open begins the import, or takes it over. force allows a cluster that is not empty.
+// open starts the import or takes it over. force permits a non-empty cluster.
 func (w *writer) open(mode system.ImportMode, force bool) error {
 	words := []string{"OPEN", w.name, w.owner, system.ImportModes[mode]}
 	if force {
@@ -87,13 +90,13 @@ func (w *writer) open(mode system.ImportMode, force bool) error {
 	return err
 }
 
-// endOf ends the import of a writer, which may be w itself.
+// closeImport closes the import owned by other, which may be w itself.
 func (w *writer) endOf(other *writer) error {
 	_, err := w.do("CLOSE", other.name, other.owner)
 	return err
 }
 
-// endAll ends imports, whoever owns them.
+// forceClose closes the named imports regardless of their owners.
 func (w *writer) endAll(names []string) error {
 	for _, name := range names {
 		if _, err := w.do("CLOSE", name); err != nil {
@@ -105,10 +108,10 @@ func (w *writer) endAll(names []string) error {
 
 func (w *writer) hasSentStep() bool { return w.step > 0 }
 
-// position is that of the last step that has its reply.
+// position returns the position of the last acknowledged step.
 func (w *writer) position() string { return text(w.reply, "position") }
 
-// add puts a command into the next step.
+// add appends a command to the next step.
 func (w *writer) add(c work.Command) {
 	if w.work == nil {
 		w.work = make([]byte, 0, 1<<10)
@@ -118,8 +121,9 @@ func (w *writer) add(c work.Command) {
 
 func (w *writer) full() bool { return len(w.work) >= stepSize }
 
-// put is add for a source whose commands need not stay together, and that has no position to
-// go on from. A large value gets a step of its own, so that nodes need not copy it.
+// put adds a command and sends the step once it is full. It is for commands that need no
+// transaction boundaries or resume position. A large value gets its own step, so that nodes need
+// not copy it.
 func (w *writer) put(c work.Command) error {
 	if size(c.Args) > stepSize && len(w.work) > 0 {
 		if err := w.commit(""); err != nil {
@@ -132,7 +136,7 @@ func (w *writer) put(c work.Command) error {
 	return nil
 }
 
-// commit sends the next step, with the position behind its commands.
+// commit sends the next step. position is the source position after the step's commands.
 func (w *writer) commit(position string) error {
 	if s := w.clearFirst; s != nil {
 		w.clearFirst = nil
@@ -141,7 +145,7 @@ func (w *writer) commit(position string) error {
 		}
 	}
 	b := w.work
-	if w.work = nil; len(b) >= stepSize { // more are likely to come
+	if w.work = nil; len(b) >= stepSize { // more full steps are likely
 		w.work = make([]byte, 0, stepSize+stepSize/8)
 	}
 	if _, local := w.to.(Local); !local && len(b) > mostStep {
@@ -155,19 +159,19 @@ func (w *writer) nextStep(sub, position string) [][]byte {
 	return client.Args(sub, w.name, w.owner, strconv.FormatUint(w.step, 10), position)
 }
 
-// scope is a part of all keys.
+// scope selects a subset of the keyspace.
 type scope struct {
-	databases int // a bit for each
+	databases int // bitmask
 	slots     []slotRange
 	prefix    string
 }
 
 const allDatabases = 1<<fsm.Databases - 1
 
-// clearAtOnce is how many slots a step clears key by key: 5,000 of ten million keys.
+// slotsPerClear is how many slots one step clears key by key: about 5,000 keys out of ten million.
 const clearAtOnce = 8
 
-// clear removes the keys of a scope, and the import's position.
+// clear deletes the keys in s and resets the import's position.
 func (w *writer) clear(s scope) error {
 	atOnce := clearAtOnce
 	if slices.Equal(s.slots, allSlots) && s.prefix == "" {
@@ -184,10 +188,10 @@ func (w *writer) clear(s scope) error {
 	return nil
 }
 
-// sync waits until all steps are done.
+// sync waits until all steps are applied.
 func (w *writer) sync() error { return w.await(0) }
 
-// call sends a call, and waits until no more than most are on their way.
+// call sends a RAFT.IMPORT call, then waits until at most limit calls are in flight.
 func (w *writer) call(args [][]byte, most int) error {
 	args = append([][]byte{[]byte("RAFT.IMPORT")}, args...)
 	w.calls, w.size = append(w.calls, args), w.size+size(args)
@@ -197,7 +201,7 @@ func (w *writer) call(args [][]byte, most int) error {
 	return w.await(most)
 }
 
-// send leaves errors to the next Receive.
+// send writes calls to the link. The next Receive reports any error.
 func (w *writer) send(calls ...[][]byte) {
 	w.link.SetPatience(answerTime + time.Duration(w.size>>20)*timePerMiB)
 	for _, args := range calls {
@@ -207,7 +211,7 @@ func (w *writer) send(calls ...[][]byte) {
 }
 
 func (w *writer) await(most int) error {
-	var since time.Time // the first failure in a row
+	var since time.Time // start of the current run of failures
 	for told := false; len(w.calls) > most || len(w.calls) > 0 && w.size > windowSize; {
 		err := w.receive()
 		if err == nil {
@@ -233,7 +237,7 @@ func (w *writer) await(most int) error {
 	return w.ctx.Err()
 }
 
-// receive takes the reply to the oldest call.
+// receive reads the reply to the oldest call, first reconnecting and resending if necessary.
 func (w *writer) receive() (err error) {
 	if w.link == nil {
 		if w.link, err = w.to.connect(w.ctx); err != nil {
@@ -253,7 +257,7 @@ func (w *writer) receive() (err error) {
 	return nil
 }
 
-// clusterError adds to an error of the cluster what the operator can do about it.
+// clusterError wraps an error from the cluster, adding advice for the operator where possible.
 func clusterError(err error) error {
 	if client.Code(err) == "OOM" {
 		return fmt.Errorf("the cluster: %w Raise maxmemory on every node. No policy evicts keys until the import of a server or an AOF has ended", err)
@@ -261,7 +265,7 @@ func clusterError(err error) error {
 	return fmt.Errorf("the cluster: %w", err)
 }
 
-// passes says whether an error may be gone at the next try.
+// isTransient reports whether a retry may succeed after err.
 func passes(err error) bool {
 	return slices.Contains([]string{"", "UNKNOWN", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "MOVED", "NOMASTERLINK", "MASTERDOWN", "BUSY"}, client.Code(err))
 }

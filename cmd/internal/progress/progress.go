@@ -1,4 +1,4 @@
-// Package progress shows on a terminal how far a long transfer has come.
+// Package progress displays the progress of a long transfer on a terminal.
 package progress
 
 import (
@@ -8,19 +8,18 @@ import (
 	"time"
 )
 
-// pause is the time between two updates of the line.
 const pause = 200 * time.Millisecond
 
-// Line is a line that is written again and again. It writes nothing unless it is on a terminal.
-// One goroutine at a time may use it.
+// Line is a status line that is redrawn in place. It prints nothing unless its output is a
+// terminal. A Line is not safe for concurrent use.
 type Line struct {
-	out         io.Writer // nil if it is no terminal
+	out         io.Writer // nil if the output is not a terminal
 	now         func() time.Time
 	began, last time.Time
 	shown       bool
 }
 
-// New begins a line, and the time of its transfer.
+// New returns a Line for a transfer that starts now.
 func New(out io.Writer) *Line {
 	l := &Line{now: time.Now, began: time.Now(), last: time.Now()}
 	if IsTerminal(out) {
@@ -29,7 +28,7 @@ func New(out io.Writer) *Line {
 	return l
 }
 
-// IsTerminal says whether out is a terminal, or another device that is no place for data.
+// IsTerminal reports whether out is a terminal.
 func IsTerminal(out io.Writer) bool {
 	f, is := out.(*os.File)
 	if !is {
@@ -40,8 +39,8 @@ func IsTerminal(out io.Writer) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0 && !os.SameFile(info, null)
 }
 
-// Show tells how many keys and bytes have passed. part is how much of the whole that is, from 0
-// to 1; 0 means that it is not known. Show reads the clock, so call it for many keys at a time.
+// Show displays the number of keys and bytes transferred. fraction is the completed share, from 0
+// to 1, where 0 means unknown. Show reads the clock, so call it per batch rather than per key.
 func (l *Line) Show(keys, bytes int64, part float64) {
 	if l.out == nil || l.now().Sub(l.last) < pause {
 		return
@@ -56,7 +55,7 @@ func (l *Line) Show(keys, bytes int64, part float64) {
 	l.Say(text)
 }
 
-// Say replaces the line by a text.
+// Set replaces the line with text.
 func (l *Line) Say(text string) {
 	if l.out != nil {
 		l.shown = true
@@ -64,7 +63,7 @@ func (l *Line) Say(text string) {
 	}
 }
 
-// Clear removes the line, so that something else can be written.
+// Clear erases the line, so that other output can follow.
 func (l *Line) Clear() {
 	if l.shown {
 		l.shown = false
@@ -72,7 +71,6 @@ func (l *Line) Clear() {
 	}
 }
 
-// Count writes a number with commas between its thousands.
 func Count[N int | int64 | uint64](n N) string {
 	if n < 1000 {
 		return fmt.Sprint(n)
@@ -80,7 +78,7 @@ func Count[N int | int64 | uint64](n N) string {
 	return fmt.Sprintf("%s,%03d", Count(n/1000), n%1000)
 }
 
-// Size writes a number of bytes.
+// Size formats a byte count in SI units, such as "1.5 MB".
 func Size(bytes int64) string {
 	if bytes < 1000 {
 		return fmt.Sprintf("%d B", bytes)

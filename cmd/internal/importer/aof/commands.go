@@ -1,6 +1,6 @@
-// Package aof reads what Redis and Valkey write with "appendonly yes": a directory with a
-// manifest, or the single file of older servers. The commands in these files have the same form
-// as those that a master sends to its replicas. The package does not know what a command does.
+// Package aof reads the append-only files of Redis and Valkey: a directory with a manifest, or the
+// single file of older versions. It also parses replication streams, which use the same command
+// encoding. It does not interpret the commands.
 package aof
 
 import (
@@ -14,36 +14,39 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// The limits of a command. An argument may have resp.MaxBulk bytes.
+// Limits on a single command. Each argument is also limited to resp.MaxBulk bytes.
 const (
-	// MaxArgs is how many arguments a command may have.
+	// MaxArgs is the maximum number of arguments.
 	MaxArgs = 1 << 26
-	// MaxBytes is how many bytes they may have together: Redis's client-query-buffer-limit.
+	// MaxBytes is the maximum total size of the arguments. It matches Redis's default
+	// client-query-buffer-limit.
 	MaxBytes = 1 << 30
 )
 
-// ErrSyntax says that something else stands where a command belongs, or one that is too large.
+// ErrSyntax indicates a malformed or oversized command.
 var ErrSyntax = errors.New("not a command")
 
-// Commands reads commands that are arrays of bulk strings.
+// CommandReader reads commands encoded as RESP arrays of bulk strings.
 type Commands struct {
 	in    *bufio.Reader
-	notes bool // lines that begin with # are skipped
+	notes bool // skip annotation lines, which start with #
 	taken int
-	buf   []byte // all arguments
-	ends  []int  // of each in buf
+	buf   []byte // all arguments, concatenated
+	ends  []int  // end offset of each argument in buf
 	args  [][]byte
 }
 
-// NewCommands returns a reader that takes no byte from in before Next needs it.
+// NewCommandReader returns a CommandReader that never consumes more of in than Next needs.
 func NewCommands(in *bufio.Reader) *Commands { return &Commands{in: in} }
 
-// Next returns the next command, which has a name at least and is valid until the next call.
-// bytesTaken includes the empty lines before it, also with an error. The error is io.EOF between
-// commands and io.ErrUnexpectedEOF within one; or it wraps ErrSyntax, or is that of the input.
-// After an error, the reader is of no more use.
+// Next returns the next command, which has at least one element and is valid until the next call.
+// consumed counts the bytes read, including preceding blank lines, even on error.
+//
+// Next returns io.EOF between commands, io.ErrUnexpectedEOF inside a command, an error wrapping
+// ErrSyntax, or the error of the underlying reader. The CommandReader must not be used after an
+// error.
 func (c *Commands) Next() (args [][]byte, bytesTaken int, err error) {
-	const spare = 4 << 20 // larger buffers are not kept
+	const spare = 4 << 20 // larger buffers are released
 	if cap(c.buf)+32*cap(c.ends) > spare {
 		c.buf, c.ends, c.args = nil, nil, nil
 	}
@@ -64,8 +67,7 @@ func (c *Commands) Next() (args [][]byte, bytesTaken int, err error) {
 	return c.args, c.taken, nil
 }
 
-// skipBlank passes over the newlines with which a master shows that it lives, and over notes
-// such as #TS:1700000000.
+// skipBlank skips a master's keep-alive newlines, and AOF annotations such as #TS:1700000000.
 func (c *Commands) skipBlank() error {
 	for inNote := false; ; c.taken++ {
 		b, err := c.in.ReadByte()
@@ -93,7 +95,7 @@ func (c *Commands) command() error {
 	return err
 }
 
-// number reads a line with a mark and a number from 0 to most.
+// readLength reads a line consisting of mark and a number between 0 and limit.
 func (c *Commands) number(mark byte, most int) (int, error) {
 	if b, err := c.in.Peek(1); err != nil {
 		return 0, err
@@ -116,7 +118,8 @@ func (c *Commands) number(mark byte, most int) (int, error) {
 	return int(n), nil
 }
 
-// argument adds a bulk string to buf. That grows as the bytes come, because the length may be a lie.
+// readArg appends a bulk string to buf. The declared length is untrusted, so buf grows only as data
+// arrives.
 func (c *Commands) argument() error {
 	const least = 4 << 10
 	n, err := c.number('$', min(resp.MaxBulk, MaxBytes-len(c.buf)))

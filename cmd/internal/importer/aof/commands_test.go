@@ -12,7 +12,7 @@ import (
 	"testing/iotest"
 )
 
-// wire returns commands, which are lines of words, as a server writes them.
+// wire encodes lines of space-separated words as RESP commands.
 func wire(lines ...string) (s string) {
 	for _, line := range lines {
 		s += wireArgs(bytes.Fields([]byte(line)))
@@ -54,7 +54,7 @@ func TestCommandsRefuse(t *testing.T) {
 	}
 }
 
-// TestCommandsMemory: neither many commands nor false lengths take any.
+// Neither a long stream nor a bogus length causes large allocations.
 func TestCommandsMemory(t *testing.T) {
 	c := NewCommands(bufio.NewReader(strings.NewReader(strings.Repeat(wire("SET key value"), 50_000) + "*67108864\r\n$536870912\r\nab")))
 	var before, after runtime.MemStats
@@ -69,7 +69,7 @@ func TestCommandsMemory(t *testing.T) {
 	}
 }
 
-// FuzzCommands: a command is what the bytes that it took say.
+// Every parsed command matches the bytes consumed for it.
 func FuzzCommands(f *testing.F) {
 	f.Add(wire("SET k v", "PING") + "\n*1\r\n$0\r\n\r\n")
 	f.Fuzz(func(t *testing.T, text string) {

@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/server/textfile"
 )
 
-// ErrManifest says that a manifest is not one that Redis would take.
+// ErrManifest indicates a manifest that Redis would reject.
 var ErrManifest = errors.New("invalid manifest")
 
 const (
@@ -20,7 +20,7 @@ const (
 	maxManifest    = 1 << 20
 )
 
-// locate returns the files that a path stands for, in the order of loading.
+// locate resolves path to a list of files in load order.
 func locate(path string) ([]string, error) {
 	info, err := os.Stat(path)
 	switch {
@@ -37,14 +37,15 @@ func locate(path string) ([]string, error) {
 	return []string{path}, nil
 }
 
-// locateIn takes the directory of the manifest, or the server's own with the usual names in it.
+// locateIn accepts either the manifest's directory or a server's data directory with the default
+// file names.
 func locateIn(dir string) ([]string, error) {
 	found, err := manifests(dir)
 	if err != nil {
 		return nil, err
 	}
 	if len(found) == 0 {
-		found, _ = manifests(filepath.Join(dir, "appendonlydir")) // which need not be there
+		found, _ = manifests(filepath.Join(dir, "appendonlydir")) // it may not exist
 	}
 	switch single := filepath.Join(dir, "appendonly.aof"); {
 	case len(found) == 1:
@@ -62,7 +63,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// manifests leaves out the one that a server is just writing, and those that macOS adds to a copy.
+// manifests lists the manifests in dir, ignoring Redis's temporary files and macOS "._" files.
 func manifests(dir string) (paths []string, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
@@ -91,8 +92,8 @@ func readManifest(path string) ([]string, error) {
 	return names, nil
 }
 
-// parseManifest returns the names of the base file and the incremental files. Files of the
-// history are waiting to be deleted. Source: redis/src/aof.c:aofLoadManifestFromFile.
+// parseManifest returns the names of the base file and the incremental files. History files are
+// awaiting deletion and are ignored. Source: redis/src/aof.c:aofLoadManifestFromFile.
 func parseManifest(text string) ([]string, error) {
 	var base, names []string
 	var last int64
@@ -130,14 +131,13 @@ func parseManifest(text string) ([]string, error) {
 	return slices.Concat(base, names), nil
 }
 
-// listed is a line of a manifest.
+// manifestEntry is one line of a manifest.
 type listed struct {
 	name, kind string
 	seq        int64
 }
 
-// parseLine reads names, each followed by its value. Newer servers write more than the three
-// that count.
+// parseLine parses a line of key-value pairs. It ignores the extra keys that newer servers write.
 func parseLine(line string) (f listed, fault string) {
 	words, ok := split(line)
 	if !ok {
@@ -162,8 +162,8 @@ func parseLine(line string) (f listed, fault string) {
 	return f, ""
 }
 
-// split cuts a line into words. Redis puts a name in double quotes if it has spaces or
-// unusual bytes, and escapes those as Go does. Source: redis/src/sds.c:sdscatrepr.
+// split splits a line into words. Redis double-quotes names that contain spaces or special bytes,
+// using Go-compatible escapes. Source: redis/src/sds.c:sdscatrepr.
 func split(line string) (words []string, ok bool) {
 	const spaces = " \t"
 	for ; line != ""; line = strings.TrimLeft(line, spaces) {
@@ -178,7 +178,7 @@ func split(line string) (words []string, ok bool) {
 			if err != nil {
 				return nil, false
 			}
-			word, _ = strconv.Unquote(quoted) // it was just checked
+			word, _ = strconv.Unquote(quoted) // validated by QuotedPrefix
 			end = len(quoted)
 		case '\'':
 			if word, _, ok = strings.Cut(line[1:], "'"); !ok {

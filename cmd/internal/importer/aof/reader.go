@@ -11,22 +11,23 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
 
-// Reader reads append-only files in the order in which Redis loads them, as far as they went
-// when they were opened. Source: redis/src/aof.c:loadAppendOnlyFiles.
+// Reader reads append-only files in Redis's load order, up to the size they had when they were
+// opened. Source: redis/src/aof.c:loadAppendOnlyFiles.
 type Reader struct {
-	files   []file // the first is being read
+	files   []file // remaining files; files[0] is the current file
 	size    int64
-	before  int64 // bytes of the files that are done
+	before  int64 // total size of the finished files
 	dropped *Tail
-	err     error // what Next returns from now on
+	err     error // sticky error returned by Next
 
 	in       *bufio.Reader
-	preamble *rdb.Reader // while the file's RDB part is being read
-	commands *Commands   // nil before a file is begun
-	at       int64       // in the file, behind the last command
+	preamble *rdb.Reader // non-nil while reading an RDB preamble
+	commands *Commands   // nil until the current file is started
+	at       int64       // offset in the current file after the last command
 	selected bool        // a SELECT has been returned
 
-	// scout reads ahead to the EXEC of a MULTI, so that no transaction is held in memory.
+	// lookahead scans from a MULTI to its EXEC, so that transactions need not be buffered in
+	// memory.
 	scout   *Commands
 	scoutAt int64
 }
@@ -36,22 +37,23 @@ type file struct {
 	size int64
 }
 
-// Item is a record of an RDB part or a command, never both.
+// Item is either an RDB record or a command.
 type Item struct {
 	Record *rdb.Record
-	// Args begin with the command's name. SELECT, MULTI and EXEC are among the commands. They
-	// begin in database 0, whatever the records before them had.
+	// Args is a command name and its arguments. SELECT, MULTI and EXEC are returned like other
+	// commands. Commands start in database 0, regardless of the preceding records.
 	Args [][]byte
 }
 
-// Tail is the end of the last file, which a server was writing when it ended or was copied.
+// Tail describes an incomplete write at the end of the last file, left by a crash or by copying a
+// file in use.
 type Tail struct {
 	File          string
 	Offset, Bytes int64
-	InMulti       bool // it begins with a MULTI that has no EXEC; otherwise it is a part of a command
+	InMulti       bool // an unterminated transaction rather than a partial command
 }
 
-// String is a line for the user.
+// String describes the tail for the user.
 func (t *Tail) String() string {
 	return fmt.Sprintf("%q ends within a %s: its last %d bytes, from byte %d on, are left out", t.File, t.unit(), t.Bytes, t.Offset)
 }
@@ -63,20 +65,20 @@ func (t *Tail) unit() string {
 	return "command"
 }
 
-// ErrCutOff says that a file before the last one ends too early, so that writes are missing.
+// ErrTruncated indicates that a file other than the last is truncated, so writes are missing.
 var ErrCutOff = errors.New("the file is cut off, and is not the last one")
 
 const bufferSize = 64 << 10
 
-// Open opens a manifest, a single file, or a directory that has a manifest, appendonlydir or
-// appendonly.aof. An RDB file passes for a single file without commands.
+// Open opens a manifest, a single file, or a directory containing a manifest, appendonlydir or
+// appendonly.aof. An RDB file is treated as an AOF without commands.
 func Open(path string) (*Reader, error) {
 	paths, err := locate(path)
 	if err != nil {
 		return nil, err
 	}
 	r := &Reader{in: bufio.NewReaderSize(nil, bufferSize), scout: &Commands{in: bufio.NewReader(nil), notes: true}}
-	for _, path := range paths { // all now, because a running server deletes them after a rewrite
+	for _, path := range paths { // open all files now, because a running server deletes them after a rewrite
 		if err := r.add(path); err != nil {
 			r.Close()
 			return nil, err
@@ -95,16 +97,16 @@ func (r *Reader) add(path string) error {
 		f, err = os.Open(path)
 	}
 	if err != nil {
-		return fmt.Errorf("%q: %w", path, errors.Unwrap(err)) // a manifest may name any bytes
+		return fmt.Errorf("%q: %w", path, errors.Unwrap(err)) // quote the path, which may contain any bytes
 	}
 	r.files, r.size = append(r.files, file{f, info.Size()}), r.size+info.Size()
 	return nil
 }
 
-// Size is how many bytes the files have together.
+// Size returns the total size of the files.
 func (r *Reader) Size() int64 { return r.size }
 
-// Offset is how many of them have been read.
+// Offset returns the number of bytes read so far, across all files.
 func (r *Reader) Offset() int64 {
 	if r.preamble != nil {
 		return r.before + r.preamble.Offset()
@@ -112,9 +114,9 @@ func (r *Reader) Offset() int64 {
 	return r.before + r.at
 }
 
-// Next returns the next item, which is valid until the next call, or io.EOF. Any other error
-// names the file and the place in it, and is final too. A MULTI is only returned if its EXEC
-// follows.
+// Next returns the next item, which is valid until the next call, or io.EOF. Other errors include
+// the file name and offset. All errors are permanent. Next returns a MULTI only if the file also
+// contains its EXEC.
 func (r *Reader) Next() (it Item, err error) {
 	for r.err == nil && it.Record == nil && it.Args == nil {
 		switch {
@@ -134,19 +136,20 @@ func (r *Reader) Next() (it Item, err error) {
 	return it, r.err
 }
 
-// Dropped returns, after io.EOF, what was left out as Redis does with aof-load-truncated. It is
-// nil if the last file was whole.
+// Dropped returns the incomplete tail that was skipped, as Redis does with aof-load-truncated, or
+// nil if there was none. It is valid after Next returns io.EOF.
 func (r *Reader) Dropped() *Tail { return r.dropped }
 
 // Close closes the files.
 func (r *Reader) Close() {
 	for _, f := range r.files {
-		_ = f.Close() // it was only read
+		_ = f.Close() // read-only
 	}
 	r.files, r.err = nil, os.ErrClosed
 }
 
-// begin begins a file. Each begins in database 0, which may take a SELECT.
+// begin starts reading the next file. Each file starts in database 0, so begin returns SELECT 0 if
+// an earlier file selected a database.
 func (r *Reader) begin() (args [][]byte, err error) {
 	f := r.files[0]
 	r.in.Reset(io.NewSectionReader(f, 0, f.size))
@@ -172,7 +175,7 @@ func (r *Reader) record() (*rdb.Record, error) {
 	return record, err
 }
 
-// command returns the next command, or none at the end of the file.
+// command returns the next command, or nil at the end of the file.
 func (r *Reader) command() ([][]byte, error) {
 	args, n, err := r.commands.Next()
 	switch {
@@ -207,10 +210,10 @@ func damaged(at int64, err error) error {
 	return fmt.Errorf("at byte %d: %w", at, err)
 }
 
-// findExec says whether the transaction whose first command is at an offset has an end.
+// findExec reports whether the transaction whose first command is at offset from has an EXEC.
 func (r *Reader) findExec(from int64) (bool, error) {
 	if gap := from - r.scoutAt; 0 <= gap && gap <= int64(r.scout.in.Buffered()) {
-		_, _ = r.scout.in.Discard(int(gap)) // it is in the buffer
+		_, _ = r.scout.in.Discard(int(gap)) // cannot fail: the bytes are buffered
 	} else {
 		r.scout.in.Reset(io.NewSectionReader(r.files[0], from, r.files[0].size-from))
 	}
@@ -230,7 +233,8 @@ func (r *Reader) findExec(from int64) (bool, error) {
 	}
 }
 
-// cutOff ends a file that has no more whole commands or transactions.
+// handleTruncation drops an incomplete command or transaction at the end of the last file. In any
+// other file it is an error.
 func (r *Reader) cutOff(inMulti bool) error {
 	f := r.files[0]
 	tail := &Tail{File: f.Name(), Offset: r.at, Bytes: f.size - r.at, InMulti: inMulti}
@@ -243,7 +247,7 @@ func (r *Reader) cutOff(inMulti bool) error {
 }
 
 func (r *Reader) nextFile() {
-	_ = r.files[0].Close() // it was only read
+	_ = r.files[0].Close() // read-only
 	r.before += r.files[0].size
 	r.files, r.commands, r.at = r.files[1:], nil, 0
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// TestRealServers gives the items of each server's files to that server again.
+// TestRealServers replays each server's AOF into the same server and compares digests.
 func TestRealServers(t *testing.T) {
 	for _, ref := range realredis.All {
 		for _, rdbBase := range []string{"yes", "no"} {
@@ -71,7 +71,7 @@ func TestRealServers(t *testing.T) {
 
 func restoring(r *rdb.Record) [][]byte {
 	payload := r.Value
-	if r.Kind == rdb.String { // in a version that Redis 6.2 takes
+	if r.Kind == rdb.String { // use an RDB version that Redis 6.2 accepts
 		payload = rdb.AppendString(nil, r.Value)
 		payload = rdb.Seal(slices.Clip(payload[:len(payload)-10]), 9)
 	}

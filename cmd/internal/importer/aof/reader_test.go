@@ -23,7 +23,7 @@ func directory(t *testing.T, files map[string]string) string {
 	return dir
 }
 
-// each calls fn with all items of a path.
+// each calls fn for every item of the AOF at path.
 func each(path string, fn func(Item)) (*Tail, error) {
 	r, err := Open(path)
 	if err != nil {
@@ -44,7 +44,7 @@ func each(path string, fn func(Item)) (*Tail, error) {
 	}
 }
 
-// read returns the keys and commands of a path.
+// read returns the keys and commands of the AOF at path.
 func read(path string) (text string, dropped *Tail, err error) {
 	var all []string
 	dropped, err = each(path, func(it Item) {
@@ -87,7 +87,8 @@ func TestPaths(t *testing.T) {
 	}
 }
 
-// TestCutAtEveryByte: the last file gives its whole commands and transactions; any other is refused.
+// A truncated last file yields its complete commands and transactions. Truncating any other file is
+// an error.
 func TestCutAtEveryByte(t *testing.T) {
 	units := [][]string{{"SET a 1"}, {"MULTI", "INCR a", "INCR b", "EXEC"}, {"multi", "DEL a", "exec"}, {"DEL b"}}
 	text, want := "", []string{"key k"}
@@ -145,7 +146,7 @@ func TestManifests(t *testing.T) {
 	}
 }
 
-// FuzzManifest: no name leads out of the directory.
+// No file name in a manifest escapes the directory.
 func FuzzManifest(f *testing.F) {
 	f.Add(manifest + `file "a\x20b" seq 3 type 'i'`)
 	f.Fuzz(func(t *testing.T, text string) {

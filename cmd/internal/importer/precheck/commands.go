@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/server"
 )
 
-// declared maps the names used by INFO commandstats to our command declarations.
+// declared maps the command names in INFO commandstats to RaftKV's declarations.
 var declared = sync.OnceValue(func() map[string]spec.Command {
 	all := map[string]spec.Command{}
 	for _, c := range server.New(server.Options{}, nil, fsm.New()).Commands() {
@@ -24,7 +24,7 @@ var declared = sync.OnceValue(func() map[string]spec.Command {
 	return all
 })
 
-// supported reports whether RaftKV runs the command, rather than lacking or refusing it.
+// supported reports whether RaftKV implements the named command.
 func supported(name string) bool {
 	c, ok := declared()[name]
 	return ok && !c.Unavailable
@@ -50,7 +50,8 @@ func (s *survey) countCommands(n *node) {
 	}
 }
 
-// aboutKeys says whether a command reads or writes keys. If the server does not tell, it may.
+// accessesKeys reports whether a command reads or writes keys. It assumes so if COMMAND INFO is
+// unavailable.
 func (n *node) aboutKeys(name string) bool {
 	v, ok := n.ask("COMMAND", "INFO", name)
 	if !ok || len(v.Elems) == 0 || len(v.Elems[0].Elems) < 3 {
@@ -68,7 +69,7 @@ func (s *survey) judgeCommands() {
 		switch c, known := declared()[name]; {
 		case supported(name) && c.Differs:
 			other = append(other, shown)
-		case supported(name) || name == "psync": // of replicas
+		case supported(name) || name == "psync": // sent by the source's own replicas
 		case s.aboutKeys[name] && !known:
 			needed = append(needed, fmt.Sprintf("%s (calls: %s)", shown, progress.Count(calls)))
 		default:
@@ -91,7 +92,7 @@ func (s *survey) lookAtCode(n *node) {
 	if modules, ok := n.ask("MODULE", "LIST"); ok {
 		var names []string
 		for _, m := range modules.Elems {
-			if name := field(m, "name").Text(); name != "lua" && name != "vectorset" { // they are built in
+			if name := field(m, "name").Text(); name != "lua" && name != "vectorset" { // built-in modules
 				names = append(names, plain(name))
 			}
 		}
@@ -111,7 +112,7 @@ func (s *survey) lookAtCode(n *node) {
 	}
 }
 
-// field returns a value of a map, which in RESP2 is an array.
+// field looks up name in a RESP2 map, which is a flat array of keys and values.
 func field(v resp.Value, name string) resp.Value {
 	for i := 0; i+1 < len(v.Elems); i += 2 {
 		if v.Elems[i].Text() == name {

@@ -15,13 +15,14 @@ import (
 )
 
 const (
-	pages    = 20 // of SCAN, in each database
+	pages    = 20 // SCAN calls per database
 	pageSize = 100
-	// maxCopied is the size of the largest value that is copied for a trial. DUMP blocks the server.
+	// maxCopied is the size of the largest value to test-copy, because DUMP blocks the server.
 	maxCopied = 1 << 20
 )
 
-// nearLimit is the memory of a value from which it is named. Tests lower it.
+// nearLimit is the memory usage at which a value is reported as large. It is a variable for
+// testing.
 var nearLimit int64 = resp.MaxBulk / 2
 
 var ourTypes = []string{"none", "string", "list", "set", "zset", "hash", "stream"}
@@ -46,7 +47,7 @@ func (s *survey) lookAtKeys(n *node) {
 	if len(above) > 0 {
 		s.add(blocks, "RaftKV has the databases 0 to %d, but there are keys in %s. Use SWAPDB or MOVE first.", fsm.Databases-1, list(above))
 	}
-	listed := len(filled) > 0 // otherwise INFO may lack the section
+	listed := len(filled) > 0 // if none are listed, INFO may lack the keyspace section
 	for db := range fsm.Databases {
 		if listed && !filled[db] {
 			continue
@@ -63,7 +64,7 @@ func (s *survey) lookAtKeys(n *node) {
 	}
 }
 
-// sample looks at the first keys of SCAN, whose order is as good as random.
+// sample inspects the first keys returned by SCAN, whose order is effectively random.
 func (s *survey) sample(n *node, db int) {
 	cursor := "0"
 	for range pages {
@@ -118,7 +119,7 @@ func (s *survey) measure(n *node, db int, keys []resp.Value) {
 	s.tryCopy(n, "DUMP or PTTL", func() error { return s.probe.CopyKeys(n.Conn, db, small) })
 }
 
-// tryCopy runs one of the probe's copies, which sends the named commands.
+// tryCopy runs a test copy. commands names the commands it sends, for reporting a refusal.
 func (s *survey) tryCopy(n *node, commands string, run func() error) {
 	if s.probe == nil || n.broken != nil {
 		return
@@ -130,7 +131,7 @@ func (s *survey) tryCopy(n *node, commands string, run func() error) {
 	}
 }
 
-// judgeCopies reports what became of the probe's copies.
+// reportCopies adds findings for the results of the test copies.
 func (s *survey) judgeCopies() error {
 	lost, err := s.probe.Losses()
 	if lost != "" {

@@ -1,5 +1,7 @@
-// Package precheck looks at a running Redis or Valkey, and says what would differ in RaftKV. It only
-// reads, and of the keys only a sample. What RaftKV has comes from its declarations and its manual.
+// Package precheck implements raftkv import --check. It inspects a running Redis or Valkey and
+// reports what would block a migration or behave differently in RaftKV. It never writes to the
+// server, and reads only a sample of the keys. Its knowledge of RaftKV comes from the command and
+// setting declarations.
 package precheck
 
 import (
@@ -17,7 +19,8 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Run writes a report for a person, and returns how many of its findings block the move.
+// Run writes a human-readable report to out and returns the number of findings that block the
+// migration.
 func Run(ctx context.Context, source client.Address, out io.Writer) (blocking int, err error) {
 	s := &survey{used: map[string]int64{}, aboutKeys: map[string]bool{}, foreign: map[string]string{}}
 	first, err := s.open(ctx, source)
@@ -46,27 +49,27 @@ func Run(ctx context.Context, source client.Address, out io.Writer) (blocking in
 	return len(s.findings[blocks]), s.write(out, s.summary(first))
 }
 
-// survey is what is known so far, of all masters together.
+// checker accumulates results across all masters.
 type survey struct {
 	report
-	probe        *importer.Probe // nil if an import cannot begin
-	looked       int             // masters
+	probe        *importer.Probe // nil if an import cannot start
+	looked       int             // number of masters inspected
 	keys, memory int64
 	sampled      int
-	used         map[string]int64  // calls by command
-	aboutKeys    map[string]bool   // of commands that we lack: they read or write keys
-	foreign      map[string]string // a key for each type that we lack
+	used         map[string]int64  // call count by command
+	aboutKeys    map[string]bool   // for unsupported commands: whether they read or write keys
+	foreign      map[string]string // an example key for each unsupported type
 	large        []string
 }
 
-// node is a connection to a server.
+// node is a connection to a source server.
 type node struct {
 	*client.Conn
-	info, config map[string]string // empty where the server refuses
-	broken       error             // the connection's first error
+	info, config map[string]string // empty if the server refused the command
+	broken       error             // first connection error
 }
 
-// ask runs a command. ok is false if the server refuses it, or has gone.
+// try runs a command. ok is false if the server refused it or the connection failed.
 func (n *node) ask(words ...string) (v resp.Value, ok bool) {
 	if n.broken != nil {
 		return v, false
@@ -93,7 +96,7 @@ func (s *survey) open(ctx context.Context, address client.Address) (*node, error
 	return n, nil
 }
 
-// lookAtMasters looks at the servers that an import would connect to.
+// checkMasters inspects every server that an import would connect to.
 func (s *survey) lookAtMasters(ctx context.Context, first *node) error {
 	for _, reason := range s.probe.Refusals(ctx) {
 		s.add(blocks, "%s.", client.Printable(reason.Error()))
@@ -144,20 +147,20 @@ func (s *survey) summary(n *node) string {
 	if n.info["cluster_enabled"] == "1" {
 		what += fmt.Sprintf(", a cluster of %d masters", s.looked)
 	}
-	// The factors are those of "Size the machines" in the manual.
+	// These factors match the sizing advice in the manual.
 	return fmt.Sprintf("%s is %s, with %s keys in %s of memory. Keys looked at: %s. "+
 		"Every node here holds all data, and takes roughly %s for it. Plan machines with %s of memory and %s of disk.",
 		n.Address, plain(what), progress.Count(s.keys), progress.Size(s.memory), progress.Count(s.sampled),
 		progress.Size(s.memory*5/2), progress.Size(max(4*s.memory, 1<<30)), progress.Size(3*s.memory+2<<30))
 }
 
-// number is 0 for what is missing.
+// number parses an integer, returning 0 if text is empty or invalid.
 func number(text string) int64 {
 	n, _ := strconv.ParseInt(text, 10, 64)
 	return n
 }
 
-// part returns a number of a line of INFO such as keys=1,expires=0.
+// infoValue returns the named number from an INFO value such as "keys=1,expires=0".
 func part(line, name string) int64 {
 	_, rest, _ := strings.Cut(","+line, ","+name+"=")
 	value, _, _ := strings.Cut(rest, ",")

@@ -29,7 +29,8 @@ func do(t *testing.T, s *realredis.Server, lines ...string) (reply string) {
 	return reply
 }
 
-// check runs a survey. The report must have the texts, but not those that begin with "!".
+// check runs the precheck. The report must contain each of texts, or lack it if it is prefixed with
+// "!".
 func check(t *testing.T, a client.Address, blocking int, texts ...string) {
 	t.Helper()
 	var out strings.Builder

@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// answer says whether this user may run a command.
+// permission is whether the current user may run a command.
 type answer int
 
 const (
@@ -18,10 +18,10 @@ const (
 	refused
 )
 
-// may finds out without running the command.
+// permissionFor determines whether the user may run a command, without running it.
 func (n *node) may(command ...string) answer {
 	info, told := n.ask("COMMAND", "INFO", command[0])
-	if told && len(info.Elems) == 1 && info.Elems[0].IsNull() { // renamed
+	if told && len(info.Elems) == 1 && info.Elems[0].IsNull() { // hidden by rename-command
 		return refused
 	}
 	user := cmp.Or(n.Address.User, "default")
@@ -30,7 +30,7 @@ func (n *node) may(command ...string) answer {
 	} else if ok {
 		return refused
 	}
-	if told && n.major() > 0 && n.major() < 6 { // it has no users
+	if told && n.major() > 0 && n.major() < 6 { // no ACLs before Redis 6
 		return allowed
 	}
 	if v, _ := n.ask("ACL", "GETUSER", user); told && field(v, "commands").Text() == "+@all" {
@@ -39,7 +39,8 @@ func (n *node) may(command ...string) answer {
 	return unknown
 }
 
-// lookAtRights is about what an import and its cut-over send.
+// checkPermissions verifies that the user may run the commands needed for an import and its
+// cut-over.
 func (s *survey) lookAtRights(n *node) {
 	var open []string
 	denied := func(name string, args ...string) bool {
@@ -80,11 +81,12 @@ func (s *survey) lookAtScripts(n *node) {
 }
 
 const (
-	breakSeconds = 60       // a break of the connection that should not cost a new copy
-	copyRate     = 20 << 20 // bytes a second, a low guess
+	breakSeconds = 60       // length of an outage that should not force a full resync
+	copyRate     = 20 << 20 // bytes per second; a conservative estimate
 )
 
-// lookAtBuffers goes by all that clients send, which is more than their writes.
+// checkBuffers checks the replication backlog and output buffer limits. It uses total client input
+// as an upper bound on the write rate.
 func (s *survey) lookAtBuffers(n *node) {
 	rate := number(n.info["total_net_input_bytes"]) / max(number(n.info["uptime_in_seconds"]), breakSeconds)
 	if backlog := number(n.config["repl-backlog-size"]); backlog > 0 && backlog < rate*breakSeconds {

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// weight says what a finding means for the move.
+// severity classifies a finding's impact on the migration.
 type weight int
 
 const (
@@ -20,10 +20,10 @@ const (
 
 var titles = [...]string{"Blocks the move", "To do; it does not block the import", "Good to know", "Could not be seen"}
 
-// report has the findings by their weight.
+// report groups findings by severity.
 type report struct{ findings [len(titles)][]string }
 
-// add adds a finding, unless another master had the same.
+// add records a finding, ignoring duplicates from other masters.
 func (r *report) add(w weight, format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(r.findings[w], text) {
 		r.findings[w] = append(r.findings[w], text)
@@ -47,7 +47,8 @@ func (r *report) write(out io.Writer, summary string) error {
 	return err
 }
 
-// wrap breaks the first line of a text for a terminal. The others are commands, and stay whole.
+// wrap wraps the first line of text for a terminal. The remaining lines are commands and are not
+// wrapped.
 func wrap(text, first, indent string) string {
 	const width = 96
 	lines := strings.Split(text, "\n")
@@ -65,13 +66,13 @@ func wrap(text, first, indent string) string {
 	return done
 }
 
-// plain makes what a server has sent safe for a terminal.
+// escape truncates and escapes text from a server, so that it is safe to print on a terminal.
 func plain(text string) string {
 	quoted := fmt.Sprintf("%.200q", text)
 	return quoted[1 : len(quoted)-1]
 }
 
-// list names the first of many things, in order.
+// list sorts and deduplicates names, and joins the first few for display.
 func list(names []string) string {
 	const most = 20
 	slices.Sort(names)

@@ -12,7 +12,8 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// redisDefaults are Redis's where settings.Inerts shows others.
+// redisDefaults holds the Redis defaults that differ from the values RaftKV reports for inert
+// settings.
 var redisDefaults = map[string]string{
 	"appendfsync": "everysec", "save": "3600 1 300 100 60 10000", "replica-serve-stale-data": "yes",
 }
@@ -49,7 +50,7 @@ func (s *survey) lookAtSettings(n *node) {
 			continue
 		}
 		if _, err := p.Read(value); err != nil && value != "" && err.Error() == p.Why {
-			s.add(differs, "The value of %s is refused here: %s.", p.Name, p.Why) // it may be a password
+			s.add(differs, "The value of %s is refused here: %s.", p.Name, p.Why) // omit the value, which may be a password
 		} else {
 			inert = append(inert, p.Name)
 		}
@@ -59,18 +60,19 @@ func (s *survey) lookAtSettings(n *node) {
 	}
 }
 
-// flags returns a line for each flag of a node that has a setting's name and another default.
+// flags returns the node flags, one per line, that reproduce the server's settings where they
+// differ from RaftKV's defaults.
 func (n *node) flags() (lines string) {
-	all, _ := config.Settings() // it only fails if the flags are declared wrongly
+	all, _ := config.Settings() // fails only if the flag declarations are invalid
 	for _, flag := range all {
 		name, standard, _ := strings.Cut(strings.TrimPrefix(flag.Usage, "--"), "=")
 		value := n.config[name]
 		switch {
 		case value == "" || value == standard || name == "requirepass" || strings.HasPrefix(name, "tls-"):
 			continue
-		case name == "log-format" || name == "protected-mode" || name == "enable-debug-command": // to be decided anew
+		case name == "log-format" || name == "protected-mode" || name == "enable-debug-command": // should not be copied blindly
 			continue
-		case name == "repl-backlog-size": // the members do not need it
+		case name == "repl-backlog-size": // not used for replication between RaftKV nodes
 			continue
 		case name == "client-output-buffer-limit":
 			limits, err := settings.ParseOutputLimits(value, settings.DefaultOutputLimits)
@@ -86,7 +88,7 @@ func (n *node) flags() (lines string) {
 	return lines
 }
 
-// configSets returns a line for each setting without a flag that differs from ours.
+// configSets returns CONFIG SET commands, one per line, for non-default settings that have no flag.
 func (n *node) configSets() (lines string) {
 	add := func(name, value string, standard int64, note string) {
 		if got, err := strconv.ParseInt(value, 10, 64); err == nil && got != standard {

@@ -5,10 +5,11 @@ import (
 	"slices"
 )
 
-// The commands of this file are passed on without their result: the replica computes it again.
+// The commands in this file are replicated without their results; the replica recomputes them.
 
-// bitop makes the operators of Redis 8.2 of the older ones. The only place for a step's result is
-// the destination, so a source that is needed later must be another key.
+// bitop rewrites the operators added in Redis 8.2 in terms of AND, OR and XOR. The destination is
+// the only place for intermediate results, so a source needed by a later step must be a different
+// key.
 func bitop(dst []command, args command, _ int64) ([]command, string) {
 	op, to, first, others := args[1], args[2], args[3], args[4:]
 	if is(op, "AND", "OR", "XOR", "NOT") {
@@ -62,7 +63,7 @@ func geoSearchStore(dst []command, args command, _ int64) ([]command, string) {
 	return append(dst, args), ""
 }
 
-// eval is for servers before Redis 5, which pass on a script and not what it did.
+// eval handles servers before Redis 5, which replicate scripts rather than their effects.
 func eval(dst []command, args command, _ int64) ([]command, string) {
 	if bytes.Contains(args[1], []byte("math.random")) {
 		return nil, "the script would get other random numbers here: have it call redis.replicate_commands()"

@@ -2,7 +2,7 @@ package translate
 
 import "slices"
 
-// hsetex takes both dialects: Valkey also has NX and XX, and Redis has options after the fields.
+// hsetex accepts both variants: Valkey adds NX and XX, and Redis allows options after the fields.
 func hsetex(dst []command, args command, now int64) ([]command, string) {
 	before, fields, behind := cutList(args[2:], "FIELDS", 2)
 	if fields == nil {
@@ -18,7 +18,8 @@ func hsetex(dst []command, args command, now int64) ([]command, string) {
 	return append(dst, slices.Concat(args[:2], expiry, fields)), ""
 }
 
-// hpexpireat moves the condition before the fields. It must stay: it may have held for some only.
+// hpexpireat moves a trailing condition before the fields. The condition cannot be dropped, because
+// it may have held for only some fields.
 func hpexpireat(dst []command, args command, _ int64) ([]command, string) {
 	before, fields, behind := cutList(args[3:], "FIELDS", 1)
 	switch {
@@ -30,8 +31,8 @@ func hpexpireat(dst []command, args command, _ int64) ([]command, string) {
 	return append(dst, slices.Concat(args[:3], behind, fields)), ""
 }
 
-// cutList finds a keyword such as FIELDS, its count, and width words for each item. list has all of
-// them, and is nil if they are not there.
+// cutList splits args around a list made of keyword (such as FIELDS), a count, and width words per
+// item. list includes the keyword and count, and is nil if args has no valid list.
 func cutList(args [][]byte, keyword string, width int) (before, list, behind [][]byte) {
 	at := slices.IndexFunc(args, func(word []byte) bool { return is(word, keyword) })
 	words, ok := counted(args, at+1, width)

@@ -2,7 +2,8 @@ package translate
 
 import "slices"
 
-// absolute is for EXPIRE and PEXPIRE, which servers before Redis 7 pass on as they got them.
+// absoluteExpire converts EXPIRE and PEXPIRE, which servers before Redis 7 replicate verbatim, to
+// an absolute time.
 func absolute(name string, unit int64) func([]command, command, int64) ([]command, string) {
 	return func(dst []command, args command, now int64) ([]command, string) {
 		at, ok := after(now, args[2], unit)
@@ -13,7 +14,7 @@ func absolute(name string, unit int64) func([]command, command, int64) ([]comman
 	}
 }
 
-// setFor is for SETEX and PSETEX.
+// setWithTTL converts SETEX and PSETEX to SET with PXAT.
 func setFor(unit int64) func([]command, command, int64) ([]command, string) {
 	return func(dst []command, args command, now int64) ([]command, string) {
 		at, ok := after(now, args[2], unit)
@@ -39,7 +40,7 @@ func del(dst []command, args command, _ int64) ([]command, string) {
 	return append(dst, call("DEL", args[1])), ""
 }
 
-// bless is for BLESS <SET | CLEAR> key NO-EVICT of Redis 8.12.
+// bless translates Redis 8.12's BLESS <SET | CLEAR> key NO-EVICT.
 func bless(dst []command, args command, _ int64) ([]command, string) {
 	if is(args[1], "CLEAR") {
 		return dst, ""
@@ -63,7 +64,7 @@ func set(dst []command, args command, now int64) ([]command, string) {
 	return append(dst, slices.Concat(args[:3], expiry)), ""
 }
 
-// msetex is for Redis 8.4 and Valkey 9.1.
+// msetex splits MSETEX (Redis 8.4, Valkey 9.1) into SET commands.
 func msetex(dst []command, args command, now int64) ([]command, string) {
 	pairs, ok := counted(args, 1, 2)
 	expiry, understood := expiryOf(args[2+len(pairs):], now)
@@ -83,8 +84,8 @@ func msetexKeys(dst [][]byte, args command) [][]byte {
 	return dst
 }
 
-// expiryOf returns what the options of SET, MSETEX or HSETEX say about expiry, with an absolute
-// time. The others are conditions that have held, or are about the reply.
+// expiryOf extracts the expiry option of SET, MSETEX or HSETEX, converted to an absolute time. It
+// drops the other options, which are conditions known to have held or affect only the reply.
 func expiryOf(options [][]byte, now int64) (expiry [][]byte, ok bool) {
 	for i := 0; i < len(options); i++ {
 		switch word := options[i]; {

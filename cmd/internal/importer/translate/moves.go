@@ -9,7 +9,8 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// Redis 8.10 and 8.12 replicate their moves without the elements, so scripts repeat them.
+// Redis 8.10 and 8.12 replicate their move commands without the moved elements, so Lua scripts
+// emulate the commands.
 var (
 	//go:embed lmovem.lua
 	lmovemScript []byte
@@ -17,7 +18,7 @@ var (
 	zmoveScript []byte
 )
 
-// moveBy returns the call of a script on the source and the destination of a move.
+// evalMove returns an EVAL of script with the source and destination keys of move.
 func moveBy(script []byte, move command, args ...[]byte) command {
 	return append(call("EVAL", script, []byte("2"), move[1], move[2]), args...)
 }
@@ -60,8 +61,8 @@ func zmove(dst []command, args command, _ int64) ([]command, string) {
 	return append(dst, moveBy(zmoveScript, args, call("RANGE", zrange...)...)), ""
 }
 
-// zmovemember translates ZMOVEMEMBER source destination [NX | XX] MEMBERS n member..., whose
-// condition may also come last.
+// zmovemember translates ZMOVEMEMBER source destination [NX | XX] MEMBERS n member... The condition
+// may also come last.
 func zmovemember(dst []command, args command, _ int64) ([]command, string) {
 	before, members, behind := cutList(args[3:], "MEMBERS", 1)
 	condition := "ANY"

@@ -40,7 +40,8 @@ func applyLines(t *testing.T, m *fsm.Machine, lines ...string) string {
 	return strings.Join(texts, " ")
 }
 
-// No server that runs here has these commands. The results follow the tests in Redis's source.
+// None of the reference servers has these commands, so the expected results come from the tests in
+// Redis's source.
 func TestMoves(t *testing.T) {
 	for _, c := range []struct{ move, source, destination string }{
 		{"LMOVEM s d left left COUNT 3 obo", "4 5", "3 2 1 x"},

@@ -21,8 +21,8 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// describe returns a line for each part of the keys in ARGV. It is a script, so that nothing expires
-// meanwhile. Its first argument says whether the times of keys are to be exact.
+// describe is a script that returns one line per element of the keys in ARGV. Running as a script
+// prevents expiry midway. The first argument selects whether to report exact expiry times.
 const describe = `
 local lines = {}
 for k = 2, #ARGV do
@@ -51,13 +51,13 @@ for k = 2, #ARGV do
 end
 return lines`
 
-// follower is a Machine that gets the translated stream of a real server.
+// follower is a Machine that applies the translated replication stream of a real server.
 type follower struct {
 	t              *testing.T
 	client, stream *client.Conn
 	m              *peer.Machine
 	db             int
-	start          int64 // the Machine's clock stands still: keys expire when the server says so
+	start          int64 // the Machine's frozen clock; keys expire only when the server deletes them
 	exact          bool  // the server sends absolute times
 	seen           []string
 }
@@ -91,7 +91,7 @@ func (f *follower) must(err error) {
 	}
 }
 
-// run runs a command at the server, which may refuse it.
+// run runs a command on the server, which may reject it.
 func (f *follower) run(args command) resp.Value {
 	f.client.Send(args...)
 	f.must(f.client.Flush())
@@ -102,7 +102,7 @@ func (f *follower) run(args command) resp.Value {
 	return reply
 }
 
-// catchUp applies the stream, and returns the last refusal.
+// catchUp applies the pending stream and returns the last translation error.
 func (f *follower) catchUp() (refusal error) {
 	f.run(words("PUBLISH end end"))
 	for {
@@ -136,7 +136,7 @@ func (f *follower) apply(db int, args command) resp.Value {
 	return v
 }
 
-// compare catches up, and ends the test if these keys differ.
+// compare catches up and fails the test if the given keys differ.
 func (f *follower) compare(keys ...string) {
 	f.t.Helper()
 	args := client.Args(slices.Concat([]string{"EVAL", describe, "0", strconv.FormatBool(f.exact)}, keys)...)
@@ -191,10 +191,10 @@ func TestStreamsOfRealServers(t *testing.T) {
 	}
 }
 
-// notSent are left out of the random commands: they are not about the values of keys.
+// notSent lists commands excluded from random generation because they do not affect values.
 var notSent = []string{"debug", "pfdebug", "pfselftest"}
 
-// TestWhatOnlyRedis8Has goes through the cases of the commands that become several or a script.
+// TestRedis8OnlyCommands covers the commands that translate to several commands or to a script.
 func TestWhatOnlyRedis8Has(t *testing.T) {
 	f, r := follow(t, realredis.Redis8), rand.New(rand.NewPCG(8, 2))
 	pick := func(from ...string) string { return from[r.IntN(len(from))] }
@@ -224,7 +224,7 @@ func TestWhatOnlyRedis8Has(t *testing.T) {
 			f.run(words(fmt.Sprintf("XREADGROUP GROUP %s c COUNT %d STREAMS x >", group, 1+r.IntN(8))))
 		}
 		for i := range 6 {
-			// Redis does not tell its replicas of an XDELEX that only removes what is pending.
+			// Redis does not replicate an XDELEX that only removes pending entries.
 			fresh := fmt.Sprint("20-", i)
 			f.run(words("XADD x " + fresh + " f v"))
 			id := func() string { return pick("1", "2", "3", "4", "9") + pick("", "-0", "-1") }

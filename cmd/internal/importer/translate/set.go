@@ -4,7 +4,8 @@ import "slices"
 
 const noMemberExpiry = "members of sets do not expire here"
 
-// saddex adds the members, and reports the loss of their expiry time if the command sets one.
+// saddex translates SADDEX to SADD. If the command sets an expiry, the translation is reported as
+// partial.
 func saddex(dst []command, args command, now int64) ([]command, string) {
 	before, members, behind := cutList(args[2:], "MEMBERS", 1)
 	options := slices.DeleteFunc(slices.Concat(before, behind), func(word []byte) bool { return is(word, "MNX", "MXX", "KEEPTTL") })

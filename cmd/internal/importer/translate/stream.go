@@ -8,18 +8,18 @@ import (
 
 const trimsByGroups = "RaftKV cannot trim with DELREF or ACKED"
 
-// trimming is what the options of XADD and XTRIM come to.
+// trimOptions holds the parsed options of XADD or XTRIM.
 type trimming struct {
-	end        int  // the first word that is no option
+	end        int  // index of the first argument after the options
 	noCreate   bool // NOMKSTREAM
 	rule       [][]byte
 	byGroups   bool // DELREF or ACKED
 	idempotent bool // IDMP or IDMPAUTO
-	changed    bool // some options must go
+	changed    bool // some options must be removed
 }
 
-// parseTrimming reads the options. A server has replaced ~ by the exact result, but leaves the LIMIT
-// that belonged to it, which a replica ignores. Source:
+// parseTrimOptions parses the options of XADD or XTRIM. A master rewrites ~ to an exact threshold
+// but keeps the accompanying LIMIT, which replicas ignore. Source:
 // redis/src/t_stream.c:streamParseAddOrTrimArgsOrReply.
 func parseTrimming(args command) (t trimming) {
 	for t.end = 2; t.end < len(args); {
@@ -53,7 +53,7 @@ func xadd(dst []command, args command, _ int64) ([]command, string) {
 	switch entry := args[t.end:]; {
 	case len(entry) < 3:
 		return nil, malformed
-	case t.idempotent && bytes.HasSuffix(entry[0], []byte("*")): // it got no ID, because it was a duplicate
+	case t.idempotent && bytes.HasSuffix(entry[0], []byte("*")): // a duplicate: no ID was assigned and nothing was added
 		return dst, ""
 	case t.byGroups && t.rule != nil:
 		return nil, trimsByGroups
@@ -79,7 +79,7 @@ func xtrim(dst []command, args command, _ int64) ([]command, string) {
 	}
 }
 
-// removeScript does XDELEX and XACKDEL: which entries they remove depends on the groups.
+// removeScript emulates XDELEX and XACKDEL, whose effect depends on the state of the consumer groups.
 //
 //go:embed remove.lua
 var removeScript []byte
@@ -103,8 +103,8 @@ func xackdel(dst []command, args command, _ int64) ([]command, string) {
 	return append(dst, append(call("EVAL", removeScript, []byte("1"), args[1], []byte("XACKDEL"), []byte(mode), args[2]), ids...)), ""
 }
 
-// parseRemoval reads "[KEEPREF | DELREF | ACKED] IDS numids id [id ...]", in any order. ids is nil if
-// it is something else.
+// parseRemoval parses "[KEEPREF | DELREF | ACKED] IDS numids id [id ...]", in any order. ids is nil
+// if args is malformed.
 func parseRemoval(args [][]byte) (mode string, ids [][]byte) {
 	mode = "KEEPREF"
 	for i := 0; i < len(args); i++ {

@@ -1,8 +1,8 @@
-// Package translate turns what Redis and Valkey send to their replicas, or write to an AOF, into
-// commands that RaftKV has. It sees one command at a time, and no data.
+// Package translate converts commands from a Redis or Valkey replication stream or AOF into
+// commands that RaftKV supports. It sees one command at a time and has no access to the data.
 //
-// A server only passes on a command that has changed something. So a condition of the whole
-// command, such as IFEQ, has held, and can be left out.
+// A server propagates only commands that changed something. A condition on the whole command, such
+// as IFEQ, is therefore known to have held and can be dropped.
 package translate
 
 import (
@@ -15,13 +15,14 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// declared knows the commands. It belongs to no cluster, so it has those of all versions.
+// declared is used only to look up commands. It belongs to no cluster, so it includes the commands
+// of every cluster version.
 var declared = fsm.New()
 
-// Error says that no commands of RaftKV do exactly what a command does.
+// Error reports a command that has no exact equivalent in RaftKV.
 type Error struct {
-	Command string // in upper case
-	Key     []byte // its first key, or nil
+	Command string // upper case
+	Key     []byte // the first key, or nil
 	Reason  string
 }
 
@@ -32,10 +33,12 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%.60q on the key %.200q cannot be imported: %s", e.Command, e.Key, e.Reason)
 }
 
-// Append appends the commands that do what args did: none, one or several, which must run together.
-// They share memory with args, which is not changed. now is the source's time in Unix
-// milliseconds. The error is an *Error; commands that come with it do the part that is possible.
-// SELECT, MULTI, EXEC, PING, REPLCONF and messages are left to the caller.
+// Append appends to dst zero or more commands that have the same effect as args when executed
+// atomically. They may share memory with args, which is not modified. now is the source's time in
+// Unix milliseconds.
+//
+// A non-nil error is an *Error; any commands appended along with it are a partial translation. The
+// caller must handle SELECT, MULTI, EXEC, PING, REPLCONF and pub/sub messages itself.
 func Append(dst [][][]byte, args [][]byte, now int64) ([][][]byte, error) {
 	r, special := ruleFor(args)
 	if !special || len(args) < r.least {
@@ -65,14 +68,14 @@ func appendDeclared(dst []command, args command) ([]command, error) {
 		return dst, refuse(args, "RaftKV does not have this command, or not with so many arguments")
 	case c.Group == spec.RaftGroup || c.Prefix != nil:
 		return dst, refuse(args, "no Redis sends it")
-	case c.Kind != spec.Write: // PFCOUNT, for which Redis stores the count
+	case c.Kind != spec.Write: // Redis propagates PFCOUNT when it updates the cached count
 		return dst, nil
 	}
 	return append(dst, args), nil
 }
 
-// Keys appends the keys that a command names. It takes commands before and after Append. Of a
-// command that it does not know, such as a module's, it takes the first argument.
+// Keys appends the keys of a command, translated or not, to dst. For an unknown command, such as a
+// module's, it assumes that the first argument is the key.
 func Keys(dst [][]byte, args [][]byte) [][]byte {
 	c, err := declared.Lookup(args)
 	if err != nil {
@@ -100,21 +103,22 @@ func refuse(args [][]byte, reason string) error {
 	return e
 }
 
-// command is a name and its arguments.
+// command is a command name followed by its arguments.
 type command = [][]byte
 
-// rule translates the commands of one name.
+// rule describes how to translate one command.
 type rule struct {
-	least int // words that apply can rely on
-	// apply appends the translation, or gives the reason why there is none, or only a partial one.
+	least int // minimum len(args) for calling apply
+	// apply appends the translation to dst. A non-empty reason explains why the translation is
+	// missing or partial.
 	apply func(dst []command, args command, now int64) (more []command, reason string)
-	keys  func(dst [][]byte, args command) [][]byte // nil: the declaration tells, or it is the first argument
+	keys  func(dst [][]byte, args command) [][]byte // if nil, use the declaration or else the first argument
 }
 
-// malformed is the reason for arguments that no server would have sent.
+// malformed is the reason given for arguments that no real server would send.
 const malformed = "its arguments are not understood"
 
-// rules are for the commands that may not stay as they are.
+// rules lists the commands that may need rewriting.
 var rules = map[string]rule{
 	"EXPIRE": {least: 3, apply: absolute("PEXPIREAT", 1000)}, "PEXPIRE": {least: 3, apply: absolute("PEXPIREAT", 1)},
 	"SETEX": {least: 4, apply: setFor(1000)}, "PSETEX": {least: 4, apply: setFor(1)},
@@ -137,7 +141,8 @@ var rules = map[string]rule{
 	"SFLUSH": ofSlots, "TRIMSLOTS": ofSlots, "CLUSTER": ofSlots,
 }
 
-// ofSlots is for what a Redis Cluster sends when it moves or empties whole slots.
+// slotRule rejects the commands that a Redis Cluster propagates when it migrates or flushes whole
+// slots.
 var ofSlots = rule{
 	apply: never("it concerns whole slots: import again when no slots move"),
 	keys:  func(dst [][]byte, _ command) [][]byte { return dst },
@@ -164,7 +169,7 @@ func never(reason string) func([]command, command, int64) ([]command, string) {
 	return func([]command, command, int64) ([]command, string) { return nil, reason }
 }
 
-// is says whether a word is one of the names, in any letter case.
+// is reports whether word equals one of names, ignoring case.
 func is(word []byte, names ...string) bool {
 	for _, name := range names {
 		if len(word) == len(name) && bytes.EqualFold(word, []byte(name)) {
@@ -174,10 +179,9 @@ func is(word []byte, names ...string) bool {
 	return false
 }
 
-// call makes a command.
 func call(name string, args ...[]byte) command { return append(command{[]byte(name)}, args...) }
 
-// counted returns the words that follow the number at args[at]: width of them for each.
+// counted reads a count n at args[at] and returns the n*width words that follow it.
 func counted(args command, at, width int) (words [][]byte, ok bool) {
 	if at >= len(args) {
 		return nil, false
@@ -189,7 +193,7 @@ func counted(args command, at, width int) (words [][]byte, ok bool) {
 	return nil, false
 }
 
-// after returns the Unix time in milliseconds at which a time to live ends.
+// expiresAt converts a TTL, in units of unit milliseconds, to a Unix time in milliseconds.
 func after(now int64, ttl []byte, unit int64) (at []byte, ok bool) {
 	n, ok := decimal.ParseInt(ttl)
 	if !ok || n > (1<<63-1-now)/unit {

@@ -18,7 +18,8 @@ func text(commands []command) string {
 	return strings.Join(lines, "; ")
 }
 
-// translated has what the servers that run here do not send, or what their data cannot show.
+// translated covers commands that the reference servers do not send, or whose translation is not
+// visible in the data.
 var translated = [][2]string{
 	{"expire k 5", "PEXPIREAT k 6000"},
 	{"PEXPIRE k 5 NX", "PEXPIREAT k 1005 NX"},
@@ -51,7 +52,7 @@ func TestTranslations(t *testing.T) {
 	}
 }
 
-// refused are commands with the key that their error names.
+// refused pairs untranslatable commands with the key that their error must name.
 var refused = [][2]string{
 	{"JSON.SET k $ 1", "k"}, {"VADD k VALUES 1 1 e", "k"}, {"ARSET k 1 a", "k"}, {"XNACK k g FAIL IDS 1 1-1", "k"},
 	{"XADD k ACKED MAXLEN 1 1-1 f v", "k"}, {"XTRIM k MAXLEN 1 DELREF", "k"}, {"BITOP ONE k a b c", "k"}, {"BITOP DIFF1 k k a", "k"},
@@ -98,7 +99,7 @@ func TestWhatStaysAllocatesNothing(t *testing.T) {
 	}
 }
 
-// FuzzAppend: any words are refused or become commands that we have, and are not changed.
+// Any input is either rejected or translated to supported commands, and is never modified.
 func FuzzAppend(f *testing.F) {
 	for _, c := range slices.Concat(translated, refused) {
 		f.Add(c[0])
