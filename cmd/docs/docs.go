@@ -25,7 +25,7 @@ func Page(topic string) (text string, ok bool) {
 		return "", false
 	}
 	text = strings.ReplaceAll(comment.ReplaceAllString(string(data), ""), "\n\n\n", "\n\n")
-	return tables(link.ReplaceAllString(text, "`raftkv help $1`")), true
+	return renderTables(link.ReplaceAllString(text, "`raftkv help $1`")), true
 }
 
 var (

@@ -34,7 +34,7 @@ func TestPages(t *testing.T) {
 			if strings.HasPrefix(line, "## ") && lines[i-1] != "" {
 				t.Errorf("%s, line %d: no empty line before %q", topic, i+1, line)
 			}
-			if width := utf8.RuneCountInString(line); width > widest {
+			if width := utf8.RuneCountInString(line); width > maxWidth {
 				t.Errorf("%s, line %d: %d columns: %s", topic, i+1, width, line)
 			}
 		}
@@ -70,10 +70,10 @@ func TestLinks(t *testing.T) {
 }
 
 // maxWidth exceeds lineWidth because code and tables cannot always be wrapped.
-const widest = 120
+const maxWidth = 120
 
 func TestTables(t *testing.T) {
-	got := tables("a\n| b | c |\n|---|--:|\n| `x\\|y` | 1 |\n| z | " + strings.Repeat("word ", 30) + "|\n\n```\n| code |\n```\n")
+	got := renderTables("a\n| b | c |\n|---|--:|\n| `x\\|y` | 1 |\n| z | " + strings.Repeat("word ", 30) + "|\n\n```\n| code |\n```\n")
 	lines := strings.Split(got, "\n")
 	if want := []string{"a", "b      " + strings.Repeat(" ", 92) + "c"}; !slices.Equal(lines[:2], want) {
 		t.Errorf("got %q, want %q", lines[:2], want)

@@ -8,11 +8,11 @@ import (
 // lineWidth is the maximum width of a rendered table. It matches the width of the pages' text.
 const lineWidth = 100
 
-const gap = "   "
+const columnGap = "   "
 
 // renderTables aligns the Markdown tables in page for a terminal and leaves all other text
 // unchanged.
-func tables(page string) string {
+func renderTables(page string) string {
 	var b strings.Builder
 	var rows [][]string
 	inCode := false
@@ -21,19 +21,19 @@ func tables(page string) string {
 			inCode = !inCode
 		}
 		if !inCode && strings.HasPrefix(line, "| ") || strings.HasPrefix(line, "|-") {
-			rows = append(rows, cells(line))
+			rows = append(rows, splitRow(line))
 			continue
 		}
-		layOut(&b, rows)
+		writeTable(&b, rows)
 		rows = nil
 		b.WriteString(line)
 	}
-	layOut(&b, rows)
+	writeTable(&b, rows)
 	return b.String()
 }
 
 // splitRow splits a table row into cells. A literal bar is written \|.
-func cells(line string) []string {
+func splitRow(line string) []string {
 	line = strings.Trim(strings.ReplaceAll(strings.TrimSpace(line), `\|`, "\x00"), "|")
 	row := strings.Split(line, "|")
 	for i := range row {
@@ -44,7 +44,7 @@ func cells(line string) []string {
 
 // writeTable writes rows, of which the first two are the header and its separator. The last column
 // is wrapped to fit lineWidth.
-func layOut(b *strings.Builder, rows [][]string) {
+func writeTable(b *strings.Builder, rows [][]string) {
 	if len(rows) < 2 {
 		return
 	}
@@ -61,7 +61,7 @@ func layOut(b *strings.Builder, rows [][]string) {
 	}
 	indent := 0
 	for _, width := range widths[:last] {
-		indent += width + len(gap)
+		indent += width + len(columnGap)
 	}
 	widths[last] = min(widths[last], max(lineWidth-indent, lineWidth/4))
 	for n, row := range rows {
@@ -75,9 +75,9 @@ func layOut(b *strings.Builder, rows [][]string) {
 			}
 			padding := strings.Repeat(" ", max(0, widths[i]-utf8.RuneCountInString(cell)))
 			if right[i] {
-				line.WriteString(padding + cell + gap)
+				line.WriteString(padding + cell + columnGap)
 			} else {
-				line.WriteString(cell + padding + gap)
+				line.WriteString(cell + padding + columnGap)
 			}
 		}
 		b.WriteString(strings.TrimRight(line.String(), " ") + "\n")

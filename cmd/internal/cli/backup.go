@@ -20,7 +20,7 @@ import (
 )
 
 // progressStep is the number of bytes copied between progress updates.
-const progressEvery = 256 << 10
+const progressStep = 256 << 10
 
 func runBackup(args []string, env environment) error {
 	cfg, done, err := config.ParseBackup(args, env.stdout)
@@ -34,25 +34,25 @@ func runBackup(args []string, env environment) error {
 	if err != nil {
 		return err
 	}
-	ctx, stop := untilSignal()
+	ctx, stop := signalContext()
 	defer stop()
 	out, err := createBackup(ctx, cfg, env)
 	if err != nil {
 		return err
 	}
 	defer out.Abort()
-	sum, size, err := fetchBackup(ctx, address, cfg, copying{out, progress.New(env.stderr)})
+	sum, size, err := fetchBackup(ctx, address, cfg, backupSink{out, progress.New(env.stderr)})
 	if err == nil {
 		err = out.Commit()
 	}
 	if err != nil && ctx.Err() != nil {
 		err = errors.New("interrupted")
 	}
-	if _, direct := out.(stream); err != nil && !direct {
+	if _, direct := out.(streamFile); err != nil && !direct {
 		err = fmt.Errorf("%w; %s was not written", err, cfg.File)
 	}
 	if err == nil {
-		tellOfBackup(env, cfg, sum, size)
+		printBackupSummary(env, cfg, sum, size)
 	}
 	return err
 }
@@ -68,11 +68,11 @@ func createBackup(ctx context.Context, cfg *config.Backup, env environment) (sto
 		case err != nil && target != "": // dangling link; the target's disk may not be mounted
 			return nil, fmt.Errorf("%s is a link to %q, which is not there: name that file itself", path, target)
 		case store.IsS3(path) || err != nil || info.Mode().IsRegular():
-			place, name, err := placeOf(path, cfg.S3)
+			location, name, err := storeFor(path, cfg.S3)
 			if err != nil {
 				return nil, err
 			}
-			return place.Create(ctx, name, largeBackup)
+			return location.Create(ctx, name, backupSizeHint)
 		case info.IsDir():
 			return nil, config.Usagef("%s is a directory: name a file in it", path)
 		}
@@ -83,15 +83,15 @@ func createBackup(ctx context.Context, cfg *config.Backup, env environment) (sto
 	if progress.IsTerminal(out) {
 		return nil, config.Usagef("a backup is not written to a terminal: name a file, or redirect the output")
 	}
-	return stream{out}, nil
+	return streamFile{out}, nil
 }
 
 // backupSizeHint is passed to Store.Create in place of the real size, which is not known in
 // advance.
-const largeBackup = 128 << 30
+const backupSizeHint = 128 << 30
 
 // storeFor returns the store that holds file, and the file's name within it. It follows symlinks.
-func placeOf(file string, s3 config.S3) (place store.Store, name string, err error) {
+func storeFor(file string, s3 config.S3) (location store.Store, name string, err error) {
 	if !store.IsS3(file) {
 		if target, err := filepath.EvalSymlinks(file); err == nil {
 			file = target
@@ -106,18 +106,18 @@ func placeOf(file string, s3 config.S3) (place store.Store, name string, err err
 	if strings.Count(file, "/") < len("///") || i == len(file)-1 {
 		return nil, "", config.Usagef("the URL names no file: write s3://BUCKET/NAME")
 	}
-	if place, err = store.NewS3(file[:i], s3.S3Endpoint); err != nil {
+	if location, err = store.NewS3(file[:i], s3.S3Endpoint); err != nil {
 		return nil, "", config.Usagef("%v", err)
 	}
-	return place, file[i+1:], nil
+	return location, file[i+1:], nil
 }
 
 // streamFile is a store.File whose writes cannot be rolled back.
-type stream struct{ io.Writer }
+type streamFile struct{ io.Writer }
 
-func (stream) Abort() {}
+func (streamFile) Abort() {}
 
-func (s stream) Commit() error {
+func (s streamFile) Commit() error {
 	if f, is := s.Writer.(*os.File); is {
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
 			return f.Sync()
@@ -126,7 +126,7 @@ func (s stream) Commit() error {
 	return nil
 }
 
-func fetchBackup(ctx context.Context, a client.Address, cfg *config.Backup, to copying) (sum backup.Summary, size int64, err error) {
+func fetchBackup(ctx context.Context, a client.Address, cfg *config.Backup, to backupSink) (sum backup.Summary, size int64, err error) {
 	conn, err := client.Dial(ctx, a)
 	if err != nil {
 		return sum, 0, err
@@ -157,18 +157,18 @@ func fetchBackup(ctx context.Context, a client.Address, cfg *config.Backup, to c
 	if json.Unmarshal([]byte(line[1:]), &sum) != nil {
 		return sum, 0, fmt.Errorf("%s sends %.60q in place of a backup", a, line)
 	}
-	size, err = to.check(conn.In, sum.Keys)
+	size, err = to.copyAndVerify(conn.In, sum.Keys)
 	return sum, size, err
 }
 
 // backupSink writes a backup to its destination and reports progress.
-type copying struct {
+type backupSink struct {
 	out  io.Writer
 	line *progress.Line
 }
 
 // copyAndVerify copies an RDB file while validating its structure, checksum and key count.
-func (c copying) check(in io.Reader, want int) (size int64, err error) {
+func (c backupSink) copyAndVerify(in io.Reader, want int) (size int64, err error) {
 	defer c.line.Clear()
 	copied := &tee{in: in, out: c.out}
 	file, err := fsm.NewRDBReader(copied)
@@ -179,7 +179,7 @@ func (c copying) check(in io.Reader, want int) (size int64, err error) {
 		if rec, err = file.Next(); err == nil && rec.What == fsm.RecordValue {
 			keys++
 		}
-		if file.Offset()-shown >= progressEvery {
+		if file.Offset()-shown >= progressStep {
 			shown = file.Offset()
 			c.line.Show(int64(keys), shown, float64(keys)/float64(max(want, 1)))
 		}
@@ -213,7 +213,7 @@ func (t *tee) Read(b []byte) (n int, err error) {
 	return n, err
 }
 
-func tellOfBackup(env environment, cfg *config.Backup, sum backup.Summary, size int64) {
+func printBackupSummary(env environment, cfg *config.Backup, sum backup.Summary, size int64) {
 	out, name := env.stdout, cfg.File
 	if info, err := os.Stat(name); name == "-" || err == nil && !info.Mode().IsRegular() || name == "/dev/stdout" {
 		out, name = env.stderr, "The backup" // stdout may be carrying the backup itself

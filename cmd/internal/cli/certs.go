@@ -31,13 +31,13 @@ func runCerts(args []string, env environment) error {
 }
 
 // certStores holds a node's TLS certificates.
-type secrets struct {
+type certStores struct {
 	clients *certs.Store // client ports; nil for plaintext
 	nodes   *certs.Store // Raft port; nil for plaintext; may equal clients
 }
 
 // open loads the configured certificates.
-func (s *secrets) open(cfg *config.Config, log *slog.Logger) (err error) {
+func (s *certStores) open(cfg *config.Config, log *slog.Logger) (err error) {
 	forClients, withTLS := cfg.ClientFiles()
 	forNodes, raftWithTLS := cfg.RaftFiles()
 	if withTLS {
@@ -62,7 +62,7 @@ func (s *secrets) open(cfg *config.Config, log *slog.Logger) (err error) {
 }
 
 // raftTLS returns the TLS configuration of the Raft port, or nil for plaintext.
-func (s *secrets) betweenNodes() *transport.TLS {
+func (s *certStores) raftTLS() *transport.TLS {
 	if s.nodes == nil {
 		return nil
 	}
@@ -71,7 +71,7 @@ func (s *secrets) betweenNodes() *transport.TLS {
 
 // verifyWithPeers makes the node test each rotated certificate against its peers before using it,
 // until ctx is canceled.
-func (s *secrets) verifyWithPeers(ctx context.Context, node *cluster.Node, advertised string) {
+func (s *certStores) verifyWithPeers(ctx context.Context, node *cluster.Node, advertised string) {
 	if s.nodes == nil {
 		return
 	}
@@ -82,7 +82,7 @@ func (s *secrets) verifyWithPeers(ctx context.Context, node *cluster.Node, adver
 
 // recoveryTLS returns the TLS configuration that raftkv recover uses to contact the other members,
 // or nil for plaintext.
-func spoken(cfg *config.Recover) (*transport.TLS, error) {
+func recoveryTLS(cfg *config.Recover) (*transport.TLS, error) {
 	files, ok := cfg.RaftFiles()
 	if !ok {
 		return nil, nil
@@ -91,11 +91,11 @@ func spoken(cfg *config.Recover) (*transport.TLS, error) {
 	if err != nil {
 		return nil, fmt.Errorf("TLS between nodes: %w", err)
 	}
-	return (&secrets{nodes: store}).betweenNodes(), nil
+	return (&certStores{nodes: store}).raftTLS(), nil
 }
 
 // configSettings returns the TLS settings reported by CONFIG GET.
-func (s *secrets) shown(cfg *config.Config) *commands.TLSSettings {
+func (s *certStores) configSettings(cfg *config.Config) *commands.TLSSettings {
 	if s.clients == nil {
 		return nil
 	}
@@ -104,28 +104,28 @@ func (s *secrets) shown(cfg *config.Config) *commands.TLSSettings {
 
 // listenClients opens a client port, with TLS if configured. flag names the setting in error
 // messages.
-func (p *process) listenFor(flag, addr string, words certs.Words) (net.Listener, error) {
+func (p *process) listenClients(flag, addr string, words certs.Words) (net.Listener, error) {
 	ln, err := listen(flag, addr)
 	if err != nil {
 		return nil, err
 	}
 	var secure *tls.Config
-	if p.secrets.clients != nil {
-		secure = p.secrets.clients.Clients()
+	if p.certs.clients != nil {
+		secure = p.certs.clients.Clients()
 	}
 	return certs.NewPort(ln, secure, words, p.log), nil
 }
 
 // reloadCertsOnSIGHUP reloads the certificates on every SIGHUP until done is closed. If a reload
 // fails, the old certificates stay in use.
-func (p *process) reload(hangups <-chan os.Signal, ended <-chan struct{}) {
+func (p *process) reloadCertsOnSIGHUP(hangups <-chan os.Signal, done <-chan struct{}) {
 	for {
 		select {
 		case <-hangups:
-		case <-ended:
+		case <-done:
 			return
 		}
-		stores := map[*certs.Store]bool{p.secrets.clients: true, p.secrets.nodes: true}
+		stores := map[*certs.Store]bool{p.certs.clients: true, p.certs.nodes: true}
 		delete(stores, nil)
 		if len(stores) == 0 {
 			p.log.Info("SIGHUP: there are no certificates to load")

@@ -35,7 +35,7 @@ func TestCerts(t *testing.T) {
 }
 
 // Unusable certificates fail startup with a one-line error, before anything is written to disk.
-func TestCertificatesThatCannotBeUsed(t *testing.T) {
+func TestUnusableCertificates(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "certs")
 	if code, _, msg := inProcess(nil, "certs", "--dir", dir, "--node-id", "node1", "--client", "app"); code != exitOK {
 		t.Fatal(msg)

@@ -17,16 +17,16 @@ import (
 
 // Process exit codes.
 const (
-	exitOK     = 0
-	exitError  = 1
-	exitUsage  = 2
-	exitPoison = 3
-	exitFinal  = 4
+	exitOK        = 0
+	exitError     = 1
+	exitUsage     = 2
+	exitPoison    = 3
+	exitPermanent = 4
 )
 
 // environment is the process state passed to a subcommand, so that tests can substitute it.
 type environment struct {
-	variables      []string // in the format of os.Environ
+	environ        []string // in the format of os.Environ
 	stdout, stderr io.Writer
 }
 
@@ -48,8 +48,8 @@ func run(args []string, env environment) int {
 	if _, ok := errors.AsType[*poison.Error](err); ok {
 		return exitPoison
 	}
-	if errors.As(err, new(finalError)) {
-		return exitFinal
+	if errors.As(err, new(permanentError)) {
+		return exitPermanent
 	}
 	return exitError
 }

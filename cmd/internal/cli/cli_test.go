@@ -25,13 +25,13 @@ import (
 
 // runMainVar is the environment variable that makes the test binary act as raftkv. It has no
 // RAFTKV_ prefix, because run-local strips such variables.
-const asProgram = "TEST_AS_PROGRAM"
+const runMainVar = "TEST_AS_PROGRAM"
 
 // waitTimeout bounds every wait.
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 func TestMain(m *testing.M) {
-	if os.Getenv(asProgram) != "" {
+	if os.Getenv(runMainVar) != "" {
 		Main()
 	}
 	// Without DNS, unknown names fail at once on any network.
@@ -49,7 +49,7 @@ func inProcess(env []string, args ...string) (code int, stdout, stderr string) {
 }
 
 // child is a raftkv child process.
-type program struct {
+type child struct {
 	t     *testing.T
 	cmd   *exec.Cmd
 	ended chan struct{}
@@ -59,19 +59,19 @@ type program struct {
 }
 
 // start runs raftkv in dir.
-func start(t *testing.T, dir string, args ...string) *program {
+func start(t *testing.T, dir string, args ...string) *child {
 	t.Helper()
 	return startCommand(t, dir, exec.Command(os.Args[0], args...))
 }
 
-func startCommand(t *testing.T, dir string, cmd *exec.Cmd) *program {
+func startCommand(t *testing.T, dir string, cmd *exec.Cmd) *child {
 	t.Helper()
-	p := &program{t: t, cmd: cmd, ended: make(chan struct{}), more: make(chan struct{})}
+	p := &child{t: t, cmd: cmd, ended: make(chan struct{}), more: make(chan struct{})}
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, p, p
 	// Variables such as RAFTKV_TEST_BINARY are for the tests, and a node rejects unknown settings.
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "RAFTKV_") })
-	cmd.Env = append(env, asProgram+"=1")
-	cmd.WaitDelay = patience
+	cmd.Env = append(env, runMainVar+"=1")
+	cmd.WaitDelay = waitTimeout
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func startCommand(t *testing.T, dir string, cmd *exec.Cmd) *program {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		select {
 		case <-p.ended:
-		case <-time.After(patience):
+		case <-time.After(waitTimeout):
 			_ = cmd.Process.Kill()
 			<-p.ended
 		}
@@ -92,7 +92,7 @@ func startCommand(t *testing.T, dir string, cmd *exec.Cmd) *program {
 }
 
 // Write collects the output.
-func (p *program) Write(b []byte) (int, error) {
+func (p *child) Write(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.text.Write(b)
@@ -101,17 +101,17 @@ func (p *program) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (p *program) output() (string, <-chan struct{}) {
+func (p *child) output() (string, <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.text.String(), p.more
 }
 
 // waitFor waits until the output matches pattern and returns the submatches.
-func (p *program) waitFor(pattern string) []string {
+func (p *child) waitFor(pattern string) []string {
 	p.t.Helper()
 	re := regexp.MustCompile(pattern)
-	late := time.After(patience)
+	timeout := time.After(waitTimeout)
 	for {
 		text, more := p.output()
 		if m := re.FindStringSubmatch(text); m != nil {
@@ -123,14 +123,14 @@ func (p *program) waitFor(pattern string) []string {
 			if text, _ = p.output(); re.FindString(text) == "" {
 				p.t.Fatalf("ended (%v) without %q:\n%s", p.cmd.ProcessState, pattern, text)
 			}
-		case <-late:
+		case <-timeout:
 			p.t.Fatalf("no %q in:\n%s", pattern, text)
 		}
 	}
 }
 
 // wait waits up to d for the process to exit, and returns its exit code and output.
-func (p *program) wait(d time.Duration) (code int, text string) {
+func (p *child) wait(d time.Duration) (code int, text string) {
 	p.t.Helper()
 	select {
 	case <-p.ended:
@@ -145,7 +145,7 @@ func (p *program) wait(d time.Duration) (code int, text string) {
 // request makes an HTTP request, retrying until the node is up.
 func request(t *testing.T, method, url, body string) string {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(waitTimeout); ; {
 		req, err := http.NewRequest(method, url, strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
@@ -179,7 +179,7 @@ func TestVersionAndHelp(t *testing.T) {
 	}
 }
 
-func TestMistakesAreOneLine(t *testing.T) {
+func TestUsageErrorsAreOneLine(t *testing.T) {
 	for _, tt := range []struct {
 		args string
 		want string
@@ -205,7 +205,7 @@ func TestMistakesAreOneLine(t *testing.T) {
 
 // A failed start prints one line that suggests a fix. The exit code distinguishes usage errors from
 // runtime failures.
-func TestWrongStarts(t *testing.T) {
+func TestStartupErrors(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {
 		path := filepath.Join(dir, name)
@@ -267,7 +267,7 @@ func TestWrongStarts(t *testing.T) {
 
 // If any of the three ports is in use, the error names the flag to change, and no files are left
 // behind.
-func TestTakenPorts(t *testing.T) {
+func TestPortsInUse(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -290,7 +290,7 @@ func TestTakenPorts(t *testing.T) {
 	}
 }
 
-func TestForeignAddress(t *testing.T) {
+func TestNonLocalAddress(t *testing.T) {
 	code, _, msg := inProcess(nil, "--node-id", "n", "--resp-addr", "192.0.2.1:6379", "--protected-mode", "no", "--data-dir", t.TempDir(),
 		"--http-addr", "127.0.0.1:0", "--raft-addr", ports.Free(t))
 	if code != exitError || !strings.Contains(msg, "192.0.2.1:6379 is not an address of this machine") || !strings.Contains(msg, "--resp-addr") {
@@ -303,7 +303,7 @@ func TestForeignAddress(t *testing.T) {
 func TestNode(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	launch := func() (p *program, resp, http string) {
+	launch := func() (p *child, resp, http string) {
 		p = start(t, dir, "--node-id", "n1", "--resp-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0",
 			"--raft-addr", ports.Free(t), "--log-format", "json")
 		m := p.waitFor(`"msg":"node started".*"resp":"([^"]+)","http":"([^"]+)"`)
@@ -321,7 +321,7 @@ func TestNode(t *testing.T) {
 		}
 	}
 	_ = p.cmd.Process.Signal(syscall.SIGTERM)
-	if code, text := p.wait(patience); code != exitOK {
+	if code, text := p.wait(waitTimeout); code != exitOK {
 		t.Fatalf("SIGTERM: exit code %d\n%s", code, text)
 	}
 
@@ -339,7 +339,7 @@ func TestNode(t *testing.T) {
 	if err == nil {
 		t.Errorf("SHUTDOWN answered %q", line)
 	}
-	if code, text := p.wait(patience); code != exitOK {
+	if code, text := p.wait(waitTimeout); code != exitOK {
 		t.Errorf("SHUTDOWN: exit code %d\n%s", code, text)
 	}
 }

@@ -35,7 +35,7 @@ func TestMemoryLimit(t *testing.T) {
 	stop := tuneCollector(nil, log)
 	got, total := debug.SetMemoryLimit(-1), machineMemory(t)
 	stop()
-	if got <= 0 || got > int64(float64(total)*memoryShare) {
+	if got <= 0 || got > int64(float64(total)*memoryLimitRatio) {
 		t.Errorf("of %d bytes of the machine the limit is %d", total, got)
 	}
 }

@@ -11,19 +11,19 @@ import (
 
 func TestHeadroom(t *testing.T) {
 	for _, tt := range []struct {
-		use      heapUse
+		use      heapStats
 		headroom uint64
 		percent  int
 	}{
-		{heapUse{}, leastHeadroom, leastHeadroom * 100 >> 22},
-		{heapUse{live: leastHeadroom}, leastHeadroom, 100},
-		{heapUse{live: 2 * leastHeadroom, rate: 1 << 30}, leastHeadroom, 50},
-		{heapUse{live: 1000 << 20, scanned: 30 << 20, rate: 100 << 20}, 100 << 20, 10},
-		{heapUse{live: 1000 << 20, scanned: 150 << 20}, 150 << 20, 15},
-		{heapUse{live: 1000 << 20, scanned: 900 << 20}, 250 << 20, 25},
-		{heapUse{live: 1000 << 20, rate: 1000 << 20}, 200 << 20, 20},
-		{heapUse{live: 1000 << 20, rate: 1 << 40}, 250 << 20, 25},
-		{heapUse{live: 10 << 40}, 1 << 40, 10},
+		{heapStats{}, minHeadroom, minHeadroom * 100 >> 22},
+		{heapStats{live: minHeadroom}, minHeadroom, 100},
+		{heapStats{live: 2 * minHeadroom, allocRate: 1 << 30}, minHeadroom, 50},
+		{heapStats{live: 1000 << 20, scanned: 30 << 20, allocRate: 100 << 20}, 100 << 20, 10},
+		{heapStats{live: 1000 << 20, scanned: 150 << 20}, 150 << 20, 15},
+		{heapStats{live: 1000 << 20, scanned: 900 << 20}, 250 << 20, 25},
+		{heapStats{live: 1000 << 20, allocRate: 1000 << 20}, 200 << 20, 20},
+		{heapStats{live: 1000 << 20, allocRate: 1 << 40}, 250 << 20, 25},
+		{heapStats{live: 10 << 40}, 1 << 40, 10},
 	} {
 		if h, p := tt.use.headroom(), tt.use.percent(); h != tt.headroom || p != tt.percent {
 			t.Errorf("%+v: headroom %d, %d %%; want %d, %d %%", tt.use, h, p, tt.headroom, tt.percent)
@@ -32,7 +32,7 @@ func TestHeadroom(t *testing.T) {
 }
 
 // headroom returns the minimum headroom for a live heap of the given size.
-func headroom(live uint64) uint64 { return heapUse{live: live}.headroom() }
+func headroom(live uint64) uint64 { return heapStats{live: live}.headroom() }
 
 // heap returns the live heap size, the heap goal and the number of completed GC cycles.
 func heap() (live, goal, cycles uint64) {
@@ -46,7 +46,7 @@ var kept, dropped []byte
 
 // For both large and small heaps, the heap goal is the live size plus the headroom rather than
 // twice the live size, and a small heap is collected rarely.
-func TestCollectorFollowsTheHeap(t *testing.T) {
+func TestTunerTracksLiveHeap(t *testing.T) {
 	before, limit := gcPercent(), debug.SetMemoryLimit(-1)
 	stop := tuneCollector(nil, slog.New(slog.DiscardHandler))
 	defer func() {
@@ -64,42 +64,42 @@ func TestCollectorFollowsTheHeap(t *testing.T) {
 		runtime.GC()
 		// GOGC is updated asynchronously, on the runtime's cleanup goroutine.
 		live, goal, _ := heap()
-		for end := time.Now().Add(patience); !near(goal, live+headroom(live)); live, goal, _ = heap() {
+		for end := time.Now().Add(waitTimeout); !near(goal, live+headroom(live)); live, goal, _ = heap() {
 			if time.Now().After(end) {
 				t.Fatalf("%d bytes kept, %d alive: the goal stays at %d, want about %d", size, live, goal, live+headroom(live))
 			}
 			runtime.Gosched()
 		}
-		if size > leastHeadroom && goal > live*3/2 {
+		if size > minHeadroom && goal > live*3/2 {
 			t.Errorf("%d bytes alive, the next collection comes at %d only", live, goal)
 		}
 		_, _, from := heap()
-		const garbage, piece = 400 << 20, 16 << 10
-		for range garbage / piece {
-			dropped = make([]byte, piece)
+		const garbage, chunk = 400 << 20, 16 << 10
+		for range garbage / chunk {
+			dropped = make([]byte, chunk)
 		}
 		_, _, to := heap()
 		// When marking is slow or the CPUs are busy, a cycle can start as early as 70% of the way
 		// to its goal (runtime/mgcpacer.go:minTriggerRatioNum).
-		if got, most := to-from, garbage*10/7/headroom(live)+2; got == 0 || got > most {
-			t.Errorf("%d bytes alive: %d collections for %d bytes of garbage, want 1 to %d", live, got, garbage, most)
+		if got, limit := to-from, garbage*10/7/headroom(live)+2; got == 0 || got > limit {
+			t.Errorf("%d bytes alive: %d collections for %d bytes of garbage, want 1 to %d", live, got, garbage, limit)
 		}
 	}
 }
 
 // After FLUSHALL, forceGC sets GOGC for an empty heap. If a snapshot still references the data, the
 // tuner must restore the value for the large heap.
-func TestCollectorCorrectsTheReclaimer(t *testing.T) {
+func TestTunerOverridesForceGC(t *testing.T) {
 	defer debug.SetGCPercent(gcPercent())
 	kept = make([]byte, 256<<20)
 	defer func() { kept = nil }()
 	runtime.GC()
-	c := &collector{then: time.Now(), allocated: allocated()}
-	c.set()
-	collect(0)
-	c.set()
-	if got, most := gcPercent(), 100/mostShare; got > most {
-		t.Errorf("a heap of 256 MiB may grow by %d %%, want %d at most", got, most)
+	c := &tuner{lastCycle: time.Now(), allocated: allocated()}
+	c.adjust()
+	forceGC(0)
+	c.adjust()
+	if got, limit := gcPercent(), 100/maxHeadroomDivisor; got > limit {
+		t.Errorf("a heap of 256 MiB may grow by %d %%, want %d at most", got, limit)
 	}
 }
 
@@ -114,7 +114,7 @@ func gcPercent() int {
 func near(a, b uint64) bool { return max(a, b)-min(a, b) < b/5 }
 
 // GOGC and GOMEMLIMIT in the environment disable tuning.
-func TestCollectorLeavesSettingsAlone(t *testing.T) {
+func TestEnvironmentDisablesTuning(t *testing.T) {
 	before, limit := gcPercent(), debug.SetMemoryLimit(-1)
 	for _, v := range []string{"GOGC=50", "GOGC=off", "GOMEMLIMIT=1GiB"} {
 		stop := tuneCollector([]string{"A=b", v}, slog.New(slog.DiscardHandler))

@@ -11,24 +11,24 @@ const (
 	// connections, the log and snapshots.
 	reservedDescriptors = 256
 	// When descriptors are scarce, HTTP clients get a quarter of them, up to scarceHTTPLimit.
-	scarceHTTP = 1000
+	scarceHTTPLimit = 1000
 )
 
 // connLimits holds the maximum numbers of concurrent Redis and HTTP connections.
-type connections struct{ redis, http int }
+type connLimits struct{ redis, http int }
 
 // budgetDescriptors divides the process's file descriptors between Redis and HTTP clients, allowing
 // up to maxclients of each. Like Redis, it tries to raise the limit if necessary, and otherwise
 // lowers maxclients with a warning. The Go runtime has already raised the soft limit to the hard
 // limit.
-func shareDescriptors(maxclients int, log *slog.Logger) (connections, error) {
+func budgetDescriptors(maxclients int, log *slog.Logger) (connLimits, error) {
 	need := uint64(2*maxclients + reservedDescriptors)
-	limit, err := raiseDescriptors(need, log)
+	limit, err := raiseFileLimit(need, log)
 	if err != nil {
 		log.Warn("cannot read the limit of file descriptors", "error", err)
-		return connections{maxclients, maxclients}, nil
+		return connLimits{maxclients, maxclients}, nil
 	}
-	c, err := share(limit, maxclients)
+	c, err := splitDescriptors(limit, maxclients)
 	if err == nil && c.redis < maxclients {
 		log.Warn(fmt.Sprintf("You requested maxclients of %d requiring at least %d max file descriptors.", maxclients, need))
 		log.Warn(fmt.Sprintf("Current maximum open files is %d. maxclients has been reduced to %d to compensate for low ulimit. "+
@@ -38,7 +38,7 @@ func shareDescriptors(maxclients int, log *slog.Logger) (connections, error) {
 }
 
 // raiseFileLimit tries to raise RLIMIT_NOFILE to at least need, and returns the resulting limit.
-func raiseDescriptors(need uint64, log *slog.Logger) (uint64, error) {
+func raiseFileLimit(need uint64, log *slog.Logger) (uint64, error) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		return 0, err
@@ -56,26 +56,26 @@ func raiseDescriptors(need uint64, log *slog.Logger) (uint64, error) {
 
 // clientCapacity tries to raise the file limit to fit the given numbers of Redis and HTTP clients,
 // and returns how many Redis clients fit.
-func roomFor(clients int64, http int, log *slog.Logger) int64 {
+func clientCapacity(clients int64, http int, log *slog.Logger) int64 {
 	taken := int64(http + reservedDescriptors)
-	limit, err := raiseDescriptors(uint64(clients+taken), log)
+	limit, err := raiseFileLimit(uint64(clients+taken), log)
 	if err != nil {
 		return clients // unknown limit
 	}
 	return max(0, int64(min(limit, 1<<62))-taken)
 }
 
-func share(limit uint64, maxclients int) (connections, error) {
-	const least = 16
-	if limit < reservedDescriptors+least {
-		return connections{}, fmt.Errorf("this process may open only %d files, but a node needs %d: raise the limit (ulimit -n, or LimitNOFILE= in systemd)",
-			limit, reservedDescriptors+least)
+func splitDescriptors(limit uint64, maxclients int) (connLimits, error) {
+	const minFree = 16
+	if limit < reservedDescriptors+minFree {
+		return connLimits{}, fmt.Errorf("this process may open only %d files, but a node needs %d: raise the limit (ulimit -n, or LimitNOFILE= in systemd)",
+			limit, reservedDescriptors+minFree)
 	}
 	free := int(min(limit, 1<<30)) - reservedDescriptors
 	if free >= 2*maxclients {
-		return connections{maxclients, maxclients}, nil
+		return connLimits{maxclients, maxclients}, nil
 	}
-	c := connections{redis: min(maxclients, free-min(free/4, scarceHTTP))}
+	c := connLimits{redis: min(maxclients, free-min(free/4, scarceHTTPLimit))}
 	c.http = min(maxclients, free-c.redis)
 	return c, nil
 }

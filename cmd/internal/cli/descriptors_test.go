@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestShare(t *testing.T) {
+func TestSplitDescriptors(t *testing.T) {
 	for _, tt := range []struct {
 		limit       uint64
 		maxclients  int
@@ -25,28 +25,28 @@ func TestShare(t *testing.T) {
 		{272, 10000, 12, 4},
 		{272, 1, 1, 1},
 	} {
-		got, err := share(tt.limit, tt.maxclients)
-		if err != nil || got != (connections{tt.redis, tt.http}) {
+		got, err := splitDescriptors(tt.limit, tt.maxclients)
+		if err != nil || got != (connLimits{tt.redis, tt.http}) {
 			t.Errorf("limit %d, maxclients %d: got %+v, %v; want %d and %d", tt.limit, tt.maxclients, got, err, tt.redis, tt.http)
 		}
 	}
-	if _, err := share(271, 1); err == nil || !strings.Contains(err.Error(), "ulimit -n") {
+	if _, err := splitDescriptors(271, 1); err == nil || !strings.Contains(err.Error(), "ulimit -n") {
 		t.Errorf("limit 271: %v", err)
 	}
 }
 
 // CONFIG SET maxclients is capped by the file descriptor limit.
-func TestRoomFor(t *testing.T) {
+func TestClientCapacity(t *testing.T) {
 	log := slog.New(slog.NewTextHandler(io.Discard, nil))
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		t.Fatal(err)
 	}
-	if got := roomFor(10, 20, log); got < 10 {
+	if got := clientCapacity(10, 20, log); got < 10 {
 		t.Errorf("room for %d clients, want 10 at least", got)
 	}
 	const absurd = 1 << 40 // above fs.nr_open everywhere
-	if got, want := roomFor(absurd, 20, log), int64(limit.Cur)-20-reservedDescriptors; got != want {
+	if got, want := clientCapacity(absurd, 20, log), int64(limit.Cur)-20-reservedDescriptors; got != want {
 		t.Errorf("room for %d clients of %d, want %d", got, int64(absurd), want)
 	}
 }

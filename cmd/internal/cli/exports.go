@@ -3,7 +3,7 @@ package cli
 import "github.com/raftkv/raftkv/server/metrics"
 
 // exportMetrics collects the metrics of Redis replicas and the change feed.
-func (p *process) exports() metrics.Exports {
+func (p *process) exportMetrics() metrics.Exports {
 	x := p.server.Exports()
 	replicas, n := x.Replicas(), x.Counts()
 	e := metrics.Exports{

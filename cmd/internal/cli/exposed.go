@@ -12,31 +12,31 @@ import (
 // warnWorldAccessible logs a warning if files holding secrets or data are accessible to all local
 // users. The node never creates such files, but a restored copy may contain them. Group permissions
 // are assumed to be intentional.
-func (p *process) warnOfReaders() {
+func (p *process) warnWorldAccessible() {
 	if runtime.GOOS == "windows" {
 		return // file modes do not reflect Windows ACLs
 	}
-	var open []string
+	var exposed []string
 	for _, path := range p.secretFiles() {
-		if info, err := os.Stat(path); err == nil && forOthers(info) {
-			open = append(open, path)
+		if info, err := os.Stat(path); err == nil && worldAccessible(info) {
+			exposed = append(exposed, path)
 		}
 	}
 	// File modes are irrelevant if other users cannot enter the directory.
-	if info, err := os.Stat(p.cfg.DataDir); err == nil && forOthers(info) {
-		open = append(open, p.cfg.DataDir)
+	if info, err := os.Stat(p.cfg.DataDir); err == nil && worldAccessible(info) {
+		exposed = append(exposed, p.cfg.DataDir)
 		_ = filepath.WalkDir(p.cfg.DataDir, func(path string, d fs.DirEntry, err error) error {
 			if err != nil || path == p.cfg.DataDir {
 				return nil // removed during the walk
 			}
-			if info, err := d.Info(); err == nil && forOthers(info) {
-				open = append(open, path)
+			if info, err := d.Info(); err == nil && worldAccessible(info) {
+				exposed = append(exposed, path)
 			}
 			return nil
 		})
 	}
-	if len(open) > 0 {
-		p.log.Warn("every user of this machine can read or change secret files; run chmod o-rwx on them", "files", strings.Join(open, " "))
+	if len(exposed) > 0 {
+		p.log.Warn("every user of this machine can read or change secret files; run chmod o-rwx on them", "files", strings.Join(exposed, " "))
 	}
 }
 
@@ -58,4 +58,4 @@ func (p *process) secretFiles() (paths []string) {
 	return paths
 }
 
-func forOthers(info fs.FileInfo) bool { return info.Mode().Perm()&0o007 != 0 }
+func worldAccessible(info fs.FileInfo) bool { return info.Mode().Perm()&0o007 != 0 }

@@ -18,35 +18,35 @@ import (
 )
 
 const (
-	healthTimeout = 4 * time.Second // a node may take 3s to report that it is not ready
-	healthPause   = 100 * time.Millisecond
-	healthBytes   = 4 << 10
+	healthTimeout      = 4 * time.Second // a node may take 3s to report that it is not ready
+	healthPollInterval = 100 * time.Millisecond
+	maxHealthBody      = 4 << 10
 )
 
 // permanentError is a --safe-to-stop failure that waiting cannot fix. The Debian package and the
 // Helm chart proceed after such a failure, since they could otherwise never restart the node.
-type finalError struct{ error }
+type permanentError struct{ error }
 
 // runHealth probes a node's HTTP health endpoints, so that containers do not need curl.
 func runHealth(args []string, env environment) error {
-	cfg, done, err := config.ParseHealth(args, env.variables, env.stdout)
+	cfg, done, err := config.ParseHealth(args, env.environ, env.stdout)
 	if err != nil || done {
 		return err
 	}
-	for end := time.Now().Add(cfg.Wait); ; time.Sleep(healthPause) {
-		status, err := askHealth(cfg)
+	for end := time.Now().Add(cfg.Wait); ; time.Sleep(healthPollInterval) {
+		status, err := probeHealth(cfg)
 		if err == nil {
 			_, err = fmt.Fprintln(env.stdout, status)
 			return err
 		}
-		if !time.Now().Before(end) || errors.As(err, new(finalError)) {
+		if !time.Now().Before(end) || errors.As(err, new(permanentError)) {
 			return fmt.Errorf("%s: %w", cfg.HTTPAddr, err)
 		}
 	}
 }
 
 // probeHealth sends one request and, on success, returns the status that the node reported.
-func askHealth(cfg *config.Health) (string, error) {
+func probeHealth(cfg *config.Health) (string, error) {
 	to, want := url.URL{Scheme: "http", Host: cfg.HTTPAddr, Path: "/healthz"}, "ok"
 	if cfg.Ready || cfg.Voter {
 		to.Path, want = "/readyz", "ready"
@@ -58,9 +58,9 @@ func askHealth(cfg *config.Health) (string, error) {
 		to.Path, want = "/safe-to-stop", "safe"
 	}
 	transport := &http.Transport{DisableKeepAlives: true} // unlike DefaultTransport, ignores proxies
-	var greeted atomic.Bool
+	var certRequested atomic.Bool
 	if cfg.TLSCertFile != "" {
-		to.Scheme, transport.TLSClientConfig = "https", healthTLS(cfg, &greeted)
+		to.Scheme, transport.TLSClientConfig = "https", healthTLS(cfg, &certRequested)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), healthTimeout)
 	defer cancel()
@@ -78,7 +78,7 @@ func askHealth(cfg *config.Health) (string, error) {
 		return want, readHealth(res, want)
 	case ctx.Err() != nil:
 		return "", fmt.Errorf("no answer within %s", healthTimeout)
-	case greeted.Load() && want == "ok":
+	case certRequested.Load() && want == "ok":
 		// The node is alive but rejected our certificate. Report success, or an expired certificate
 		// would make liveness probes restart every node.
 		return want, nil
@@ -88,12 +88,12 @@ func askHealth(cfg *config.Health) (string, error) {
 
 // healthTLS returns a client configuration that sets certRequested when the node asks for a
 // certificate.
-func healthTLS(cfg *config.Health, greeted *atomic.Bool) *tls.Config {
+func healthTLS(cfg *config.Health, certRequested *atomic.Bool) *tls.Config {
 	return &tls.Config{
 		// The node's certificate may not cover its listen address, and the probe sends no secrets.
 		InsecureSkipVerify: true,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			greeted.Store(true)
+			certRequested.Store(true)
 			if cfg.TLSAuthClients != "yes" {
 				return &tls.Certificate{}, nil
 			}
@@ -108,9 +108,9 @@ func readSafeToStop(res *http.Response, want string) error {
 	err := readHealth(res, want)
 	switch res.StatusCode {
 	case http.StatusConflict:
-		return finalError{err}
+		return permanentError{err}
 	case http.StatusNotFound, http.StatusUnauthorized, http.StatusForbidden: // older releases lack the endpoint
-		return finalError{errors.New("the node runs a release without this check: make sure that RAFT.STATUS shows all other voters alive")}
+		return permanentError{errors.New("the node runs a release without this check: make sure that RAFT.STATUS shows all other voters alive")}
 	}
 	return err
 }
@@ -118,7 +118,7 @@ func readSafeToStop(res *http.Response, want string) error {
 // readHealth returns nil if res is a successful response with the status want.
 func readHealth(res *http.Response, want string) error {
 	var answer struct{ Status, Error string }
-	err := json.NewDecoder(io.LimitReader(res.Body, healthBytes)).Decode(&answer)
+	err := json.NewDecoder(io.LimitReader(res.Body, maxHealthBody)).Decode(&answer)
 	switch {
 	case err == nil && res.StatusCode == http.StatusOK && answer.Status == want:
 		return nil

@@ -20,7 +20,7 @@ func runImport(args []string, env environment) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := untilSignal()
+	ctx, cancel := signalContext()
 	defer cancel()
 	to := importer.NewCluster(node)
 	switch {
@@ -49,7 +49,7 @@ func importLive(ctx context.Context, cfg *config.Import, to *importer.Cluster, e
 	if source.DB > 0 {
 		return config.Usagef("the source's URL names a database, but a running server is copied whole; of an RDB file, --db takes one")
 	}
-	if source, err = withSecrets(source, cfg.SourceTLS(), "SOURCE_REDISCLI_AUTH", env); err != nil {
+	if source, err = withCredentials(source, cfg.SourceTLS(), "SOURCE_REDISCLI_AUTH", env); err != nil {
 		return err
 	}
 	if cfg.Check {

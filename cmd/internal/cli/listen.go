@@ -33,7 +33,7 @@ func explainListen(flag, addr string, err error) error {
 }
 
 // advertisedAddr returns advertise, with port 0 replaced by the port that ln is bound to.
-func announced(advertise string, ln net.Listener) string {
+func advertisedAddr(advertise string, ln net.Listener) string {
 	host, port, err := net.SplitHostPort(advertise)
 	if err != nil || port != "0" {
 		return advertise

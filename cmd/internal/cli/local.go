@@ -23,24 +23,24 @@ import (
 
 const (
 	// formTimeout limits how long the nodes may take to form a cluster.
-	formTime = time.Minute
+	formTimeout = time.Minute
 	// convergeTimeout limits how long they may then take to learn each other's addresses, which may
 	// differ from the previous run.
-	settleTime = 10 * time.Second
-	pollPause  = 100 * time.Millisecond
+	convergeTimeout = 10 * time.Second
+	pollInterval    = 100 * time.Millisecond
 	// stopTimeout slightly exceeds a node's own shutdownTimeout.
-	endTime = 12 * time.Second
+	stopTimeout = 12 * time.Second
 )
 
 // localCluster supervises the three node processes of raftkv run-local.
-type localRun struct {
-	cfg     *config.Local
-	program string
-	args    []string // our own arguments, for the restart hint
-	nodes   []*localNode
-	exits   chan *localNode
-	mourned bool // a node exited before shutdown
-	out     io.Writer
+type localCluster struct {
+	cfg      *config.Local
+	binary   string
+	args     []string // our own arguments, for the restart hint
+	nodes    []*localNode
+	exits    chan *localNode
+	lostNode bool // a node exited before shutdown
+	out      io.Writer
 }
 
 // localNode is a child process of a localCluster.
@@ -64,8 +64,8 @@ func runLocal(args []string, env environment) error {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	defer signal.Stop(signals)
-	r := &localRun{cfg: cfg, args: append([]string{"run-local"}, args...), exits: make(chan *localNode, config.LocalNodes), out: env.stdout}
-	if r.program, err = os.Executable(); err != nil {
+	r := &localCluster{cfg: cfg, args: append([]string{"run-local"}, args...), exits: make(chan *localNode, config.LocalNodes), out: env.stdout}
+	if r.binary, err = os.Executable(); err != nil {
 		return err
 	}
 	for n := 1; n <= config.LocalNodes; n++ {
@@ -77,33 +77,33 @@ func runLocal(args []string, env environment) error {
 	if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
 		return fmt.Errorf("--data-dir %s cannot be used: %w: choose another", cfg.DataDir, err)
 	}
-	err = r.live(signals)
-	if r.end(signals); err == nil {
-		r.adviseLater()
+	err = r.supervise(signals)
+	if r.stop(signals); err == nil {
+		r.printDataHint()
 	}
 	return err
 }
 
 // supervise starts the nodes and returns on a signal, on a startup failure, or when all nodes have
 // exited.
-func (r *localRun) live(signals <-chan os.Signal) error {
+func (r *localCluster) supervise(signals <-chan os.Signal) error {
 	for _, n := range r.nodes {
 		if err := r.startNode(n); err != nil {
 			return err
 		}
 	}
-	st, stopped, err := r.form(signals)
+	st, stopped, err := r.waitForCluster(signals)
 	if err != nil || stopped {
 		return err
 	}
-	r.explain(st)
+	r.printUsage(st)
 	for {
 		select {
 		case <-signals:
 			return nil
 		case n := <-r.exits:
 			n.done = true
-			r.mourn(n)
+			r.reportExit(n)
 			if r.alive() == 0 {
 				return errors.New("all three nodes have ended")
 			}
@@ -112,7 +112,7 @@ func (r *localRun) live(signals <-chan os.Signal) error {
 }
 
 // checkPorts verifies that all the nodes' ports are free.
-func (r *localRun) checkPorts() error {
+func (r *localCluster) checkPorts() error {
 	for _, n := range r.nodes {
 		for _, a := range []struct{ addr, flag, variable, example string }{
 			{n.RESPAddr, "--port", "PORT", "7379"},
@@ -162,15 +162,15 @@ func (n *localNode) arguments() []string {
 }
 
 // startNode runs n as a child process of the current binary.
-func (r *localRun) startNode(n *localNode) error {
+func (r *localCluster) startNode(n *localNode) error {
 	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
-	n.cmd = exec.Command(r.program, n.arguments()...)
+	n.cmd = exec.Command(r.binary, n.arguments()...)
 	n.cmd.Stdout, n.cmd.Stderr = log, log
-	n.cmd.SysProcAttr = attributes()
+	n.cmd.SysProcAttr = sysProcAttr()
 	// Drop RAFTKV_* variables: they are meant for some other node and would apply to all three.
 	for _, e := range os.Environ() {
 		if !strings.HasPrefix(e, "RAFTKV_") {
@@ -219,7 +219,7 @@ func (s *localStatus) formed() bool {
 }
 
 // hasAddresses reports whether s lists the current addresses of all nodes.
-func (s *localStatus) current(nodes []*localNode) bool {
+func (s *localStatus) hasAddresses(nodes []*localNode) bool {
 	named := 0
 	for _, n := range nodes {
 		for _, m := range s.Nodes {
@@ -233,9 +233,9 @@ func (s *localStatus) current(nodes []*localNode) bool {
 
 // converged reports whether every node knows the current addresses of its peers, which it needs to
 // redirect clients.
-func (r *localRun) settled() bool {
+func (r *localCluster) converged() bool {
 	for _, n := range r.nodes {
-		if st, err := status(n); err != nil || !st.formed() || !st.current(r.nodes) {
+		if st, err := fetchStatus(n); err != nil || !st.formed() || !st.hasAddresses(r.nodes) {
 			return false
 		}
 	}
@@ -244,11 +244,11 @@ func (r *localRun) settled() bool {
 
 // waitForCluster waits until the nodes have formed a cluster. stopped is true if a signal
 // interrupted the wait.
-func (r *localRun) form(signals <-chan os.Signal) (st *localStatus, stopped bool, err error) {
+func (r *localCluster) waitForCluster(signals <-chan os.Signal) (st *localStatus, stopped bool, err error) {
 	fmt.Fprintf(r.out, "Starting three nodes, data and logs in %s ...\n", r.cfg.DataDir)
-	late := time.NewTimer(formTime)
-	defer late.Stop()
-	poll := time.NewTicker(pollPause)
+	timeout := time.NewTimer(formTimeout)
+	defer timeout.Stop()
+	poll := time.NewTicker(pollInterval)
 	defer poll.Stop()
 	var formed time.Time
 	for {
@@ -258,24 +258,24 @@ func (r *localRun) form(signals <-chan os.Signal) (st *localStatus, stopped bool
 		case n := <-r.exits:
 			n.done = true
 			return nil, false, fmt.Errorf("%s did not start: %s", n.NodeID, lastLine(n.log))
-		case <-late.C:
-			return nil, false, fmt.Errorf("the nodes did not form a cluster within %s: see %s/node*.log", formTime, r.cfg.DataDir)
+		case <-timeout.C:
+			return nil, false, fmt.Errorf("the nodes did not form a cluster within %s: see %s/node*.log", formTimeout, r.cfg.DataDir)
 		case <-poll.C:
-			st, err := status(r.nodes[0])
+			st, err := fetchStatus(r.nodes[0])
 			if err != nil || !st.formed() {
 				continue
 			}
 			if formed.IsZero() {
 				formed = time.Now()
 			}
-			if r.settled() || time.Since(formed) > settleTime {
+			if r.converged() || time.Since(formed) > convergeTimeout {
 				return st, false, nil
 			}
 		}
 	}
 }
 
-func status(n *localNode) (*localStatus, error) {
+func fetchStatus(n *localNode) (*localStatus, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.HTTPAddr+"/status", nil)
@@ -292,7 +292,7 @@ func status(n *localNode) (*localStatus, error) {
 }
 
 // printUsage prints the node table and example commands.
-func (r *localRun) explain(st *localStatus) {
+func (r *localCluster) printUsage(st *localStatus) {
 	roles := make(map[string]string)
 	for _, n := range st.Nodes {
 		roles[n.ID] = n.Role
@@ -324,11 +324,11 @@ Kill the leader, then read again from another node:
   kill -9 %d
 
 A killed node is not restarted. You will see here how to start it again. Ctrl-C stops all nodes.
-`, port, port+1, port, r.nodes[1].HTTPAddr, r.nodes[2].HTTPAddr, r.nodes[0].HTTPAddr, r.furtherPorts(), leader.cmd.Process.Pid)
+`, port, port+1, port, r.nodes[1].HTTPAddr, r.nodes[2].HTTPAddr, r.nodes[0].HTTPAddr, r.extraPortExamples(), leader.cmd.Process.Pid)
 }
 
 // extraPortExamples returns example commands for the optional ports that are enabled.
-func (r *localRun) furtherPorts() (lines string) {
+func (r *localCluster) extraPortExamples() (lines string) {
 	if port := r.cfg.ForwardPort; port != 0 {
 		lines += fmt.Sprintf("  redis-cli -p %d GET greeting\n", port+1)
 	}
@@ -339,17 +339,17 @@ func (r *localRun) furtherPorts() (lines string) {
 }
 
 // reportExit prints that n has exited and how to restart it.
-func (r *localRun) mourn(n *localNode) {
-	r.mourned = true
+func (r *localCluster) reportExit(n *localNode) {
+	r.lostNode = true
 	how := "ended"
 	if n.err != nil {
 		how = "ended (" + n.err.Error() + ")"
 	}
 	fmt.Fprintf(r.out, "\n%s (process %d) has %s. To start it again, run this in another shell in the same directory. Stop it there with Ctrl-C:\n\n  %s\n",
-		n.NodeID, n.cmd.Process.Pid, how, commandLine(r.program, n.arguments()))
+		n.NodeID, n.cmd.Process.Pid, how, commandLine(r.binary, n.arguments()))
 }
 
-func (r *localRun) alive() int {
+func (r *localCluster) alive() int {
 	alive := 0
 	for _, n := range r.nodes {
 		if n.cmd != nil && !n.done {
@@ -361,14 +361,14 @@ func (r *localRun) alive() int {
 
 // stop sends SIGTERM to the running nodes and waits for them. It kills them after stopTimeout or a
 // second signal.
-func (r *localRun) end(signals <-chan os.Signal) {
+func (r *localCluster) stop(signals <-chan os.Signal) {
 	if r.alive() == 0 {
 		return
 	}
 	fmt.Fprintln(r.out, "\nStopping the nodes ...")
 	r.signal(syscall.SIGTERM)
-	late := time.NewTimer(endTime)
-	defer late.Stop()
+	timeout := time.NewTimer(stopTimeout)
+	defer timeout.Stop()
 	for r.alive() > 0 {
 		select {
 		case n := <-r.exits:
@@ -378,13 +378,13 @@ func (r *localRun) end(signals <-chan os.Signal) {
 			}
 		case <-signals:
 			r.signal(syscall.SIGKILL)
-		case <-late.C:
+		case <-timeout.C:
 			fmt.Fprintln(r.out, "Some nodes take too long to end; killing them.")
 			r.signal(syscall.SIGKILL)
 		}
 	}
 	all := "All stopped"
-	if r.mourned {
+	if r.lostNode {
 		all += ", except nodes that you started again yourself"
 	}
 	fmt.Fprintln(r.out, all+".")
@@ -392,14 +392,14 @@ func (r *localRun) end(signals <-chan os.Signal) {
 
 // printDataHint prints how to reuse or delete the data. It must not be called after an error,
 // because another cluster may be using the directory.
-func (r *localRun) adviseLater() {
+func (r *localCluster) printDataHint() {
 	// The suggested rm matches only the nodes' files; the directory may contain others.
 	own := filepath.Join(r.cfg.DataDir, "node")
 	fmt.Fprintf(r.out, "The data stays in %s. The first command continues with it, the second removes it:\n\n  %s\n  rm -rf %s[123] %s[123].log\n",
-		r.cfg.DataDir, commandLine(r.program, r.args), quote(own), quote(own))
+		r.cfg.DataDir, commandLine(r.binary, r.args), shellQuote(own), shellQuote(own))
 }
 
-func (r *localRun) signal(s syscall.Signal) {
+func (r *localCluster) signal(s syscall.Signal) {
 	for _, n := range r.nodes {
 		if n.cmd != nil && !n.done {
 			_ = n.cmd.Process.Signal(s) // it may have just exited
@@ -428,20 +428,20 @@ func lastLine(path string) string {
 }
 
 // commandLine formats a command for pasting into a shell.
-func commandLine(program string, args []string) string {
+func commandLine(binary string, args []string) string {
 	if wd, err := os.Getwd(); err == nil {
-		if rel, err := filepath.Rel(wd, program); err == nil && !strings.HasPrefix(rel, "..") {
-			program = "./" + rel
+		if rel, err := filepath.Rel(wd, binary); err == nil && !strings.HasPrefix(rel, "..") {
+			binary = "./" + rel
 		}
 	}
-	words := []string{quote(program)}
+	words := []string{shellQuote(binary)}
 	for _, a := range args {
-		words = append(words, quote(a))
+		words = append(words, shellQuote(a))
 	}
 	return strings.Join(words, " ")
 }
 
-func quote(word string) string {
+func shellQuote(word string) string {
 	const plain = "-_./:,=@%+abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 	if word != "" && strings.Trim(word, plain) == "" {
 		return word

@@ -6,4 +6,4 @@ import "syscall"
 
 // sysProcAttr puts a node in its own process group, so that Ctrl-C reaches only the parent, which
 // shuts the nodes down.
-func attributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
+func sysProcAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

@@ -20,7 +20,7 @@ import (
 
 // A second run on different ports reuses the data. By the time the table is printed, every node
 // knows its peers' new addresses.
-func TestRunLocalMoved(t *testing.T) {
+func TestRunLocalOnNewPorts(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for turn := range 2 {
@@ -38,7 +38,7 @@ func TestRunLocalMoved(t *testing.T) {
 			}
 		}
 		_ = run.cmd.Process.Signal(syscall.SIGINT)
-		if code, text := run.wait(patience); code != exitOK {
+		if code, text := run.wait(waitTimeout); code != exitOK {
 			t.Fatalf("exit code %d\n%s", code, text)
 		}
 	}
@@ -46,7 +46,7 @@ func TestRunLocalMoved(t *testing.T) {
 
 // The table is not printed while any node still has a peer's address from the previous run.
 func TestFormWaitsForAddresses(t *testing.T) {
-	r := &localRun{cfg: &config.Local{}, exits: make(chan *localNode, 1), out: io.Discard}
+	r := &localCluster{cfg: &config.Local{}, exits: make(chan *localNode, 1), out: io.Discard}
 	var asked atomic.Int32 // requests to node3, the last to learn node2's address
 	for i := range config.LocalNodes {
 		web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -70,7 +70,7 @@ func TestFormWaitsForAddresses(t *testing.T) {
 			RESPAddr: fmt.Sprintf("127.0.0.1:%d", 6379+i), RaftAddr: fmt.Sprintf("127.0.0.1:%d", 8000+i),
 		}})
 	}
-	st, stopped, err := r.form(nil)
+	st, stopped, err := r.waitForCluster(nil)
 	if err != nil || stopped || st == nil {
 		t.Fatal(st, stopped, err)
 	}
@@ -79,7 +79,7 @@ func TestFormWaitsForAddresses(t *testing.T) {
 	}
 }
 
-func TestRunLocalTakenPorts(t *testing.T) {
+func TestRunLocalPortsInUse(t *testing.T) {
 	base := map[string]int{"--port": ports.Row(t, 3), "--http-port": ports.Row(t, 3), "--raft-port": ports.Row(t, 3)}
 	dir := filepath.Join(t.TempDir(), "run")
 	for flag, hint := range map[string]string{"--port": "make run PORT=", "--http-port": "make run HTTP_PORT=", "--raft-port": "make run RAFT_PORT="} {
@@ -114,7 +114,7 @@ func TestRunLocalNodeFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	run := start(t, dir, "run-local", "--port", strconv.Itoa(ports.Row(t, 3)), "--http-port", strconv.Itoa(ports.Row(t, 3)), "--raft-port", strconv.Itoa(ports.Row(t, 3)))
-	code, text := run.wait(patience)
+	code, text := run.wait(waitTimeout)
 	if code != exitError || !strings.Contains(text, "node2 did not start: ") || !strings.Contains(text, "All stopped") || strings.Contains(text, "rm -rf") {
 		t.Errorf("exit code %d:\n%s", code, text)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/config"
 )
 
-func TestRunLocalHandsOnItsFaces(t *testing.T) {
+func TestRunLocalPassesModeFlags(t *testing.T) {
 	l, _, err := config.ParseLocal(strings.Fields("--forward-port 7379 --sentinel-port 26379 --follower-mode forward"), nil)
 	if err != nil {
 		t.Fatal(err)

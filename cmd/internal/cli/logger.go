@@ -19,17 +19,17 @@ func newLogger(cfg *config.Config, out io.Writer) (*slog.Logger, *slog.LevelVar)
 	if l, ok := settings.ParseLogLevel(cfg.LogLevel); ok { // validated by package config
 		level.Set(l)
 	}
-	o := &slog.HandlerOptions{Level: level, ReplaceAttr: plain}
+	o := &slog.HandlerOptions{Level: level, ReplaceAttr: stringify}
 	var h slog.Handler = slog.NewTextHandler(out, o)
 	if cfg.LogFormat == "json" {
 		h = slog.NewJSONHandler(out, o)
 	}
-	return slog.New(&distinct{Handler: h, taken: []string{slog.TimeKey, slog.LevelKey, slog.MessageKey}}).With(nodeKey, cfg.NodeID), level
+	return slog.New(&uniqueKeyHandler{Handler: h, taken: []string{slog.TimeKey, slog.LevelKey, slog.MessageKey}}).With(nodeKey, cfg.NodeID), level
 }
 
 // stringify converts durations and composite values to strings, so that JSON and text logs show the
 // same values. It also names Redis's VERBOSE level.
-func plain(_ []string, a slog.Attr) slog.Attr {
+func stringify(_ []string, a slog.Attr) slog.Attr {
 	switch v := a.Value.Any().(type) {
 	case slog.Level:
 		if v == settings.LevelVerbose {
@@ -52,38 +52,38 @@ const nodeKey, memberKey = "node", "member"
 
 // uniqueKeyHandler renames duplicate attribute keys, because JSON parsers keep only one value per
 // key.
-type distinct struct {
+type uniqueKeyHandler struct {
 	slog.Handler
 	taken []string // keys already present in every record
 }
 
 // Handle implements slog.Handler.
-func (d *distinct) Handle(ctx context.Context, r slog.Record) error {
+func (d *uniqueKeyHandler) Handle(ctx context.Context, r slog.Record) error {
 	attrs := make([]slog.Attr, 0, r.NumAttrs())
 	r.Attrs(func(a slog.Attr) bool {
 		attrs = append(attrs, a)
 		return true
 	})
 	own := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
-	attrs, _ = rename(attrs, d.taken)
+	attrs, _ = dedupKeys(attrs, d.taken)
 	own.AddAttrs(attrs...)
 	return d.Handler.Handle(ctx, own)
 }
 
 // WithAttrs implements slog.Handler.
-func (d *distinct) WithAttrs(attrs []slog.Attr) slog.Handler {
-	attrs, taken := rename(attrs, d.taken)
-	return &distinct{d.Handler.WithAttrs(attrs), taken}
+func (d *uniqueKeyHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	attrs, taken := dedupKeys(attrs, d.taken)
+	return &uniqueKeyHandler{d.Handler.WithAttrs(attrs), taken}
 }
 
 // WithGroup implements slog.Handler. A group starts a new key namespace.
-func (d *distinct) WithGroup(name string) slog.Handler {
-	return &distinct{d.Handler.WithGroup(name), nil}
+func (d *uniqueKeyHandler) WithGroup(name string) slog.Handler {
+	return &uniqueKeyHandler{d.Handler.WithGroup(name), nil}
 }
 
 // dedupKeys renames the attributes whose keys are taken, and returns them with the extended list of
 // taken keys.
-func rename(attrs []slog.Attr, taken []string) ([]slog.Attr, []string) {
+func dedupKeys(attrs []slog.Attr, taken []string) ([]slog.Attr, []string) {
 	renamed := slices.Clone(attrs)
 	taken = slices.Clone(taken)
 	for i := range renamed {

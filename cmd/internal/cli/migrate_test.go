@@ -20,9 +20,9 @@ func TestMigrateRefusals(t *testing.T) {
 		{[]string{"--data-dir", dir + "/none", "--log-store", "segments"}, exitError, "none"},
 		{[]string{"--help"}, exitOK, ""},
 	} {
-		code, out, said := inProcess(nil, append([]string{"migrate"}, tt.args...)...)
-		if code != tt.code || !strings.Contains(said, tt.want) || strings.Count(said, "\n") > 1 {
-			t.Errorf("%v: exit code %d, %q, %q; want %d and %q", tt.args, code, out, said, tt.code, tt.want)
+		code, out, stderr := inProcess(nil, append([]string{"migrate"}, tt.args...)...)
+		if code != tt.code || !strings.Contains(stderr, tt.want) || strings.Count(stderr, "\n") > 1 {
+			t.Errorf("%v: exit code %d, %q, %q; want %d and %q", tt.args, code, out, stderr, tt.code, tt.want)
 		}
 	}
 }

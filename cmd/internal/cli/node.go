@@ -28,40 +28,40 @@ import (
 // Graceful shutdown takes under ten seconds in total: transfer leadership, drain clients, close the
 // files.
 const (
-	handOverTime = 3 * time.Second
-	lingerTime   = time.Second // how long a former leader keeps redirecting clients
-	drainTime    = 3 * time.Second
-	closeTime    = 2 * time.Second
-	endTimeout   = 9800 * time.Millisecond
+	transferTimeout = 3 * time.Second
+	lingerTime      = time.Second // how long a former leader keeps redirecting clients
+	drainTimeout    = 3 * time.Second
+	closeTimeout    = 2 * time.Second
+	shutdownTimeout = 9800 * time.Millisecond
 )
 
 // process holds the components of a running node.
 type process struct {
-	cfg        *config.Config
-	share      connections
-	log        *slog.Logger
-	level      *slog.LevelVar
-	machine    *fsm.Machine
-	node       *cluster.Node
-	server     *server.Server
-	http       *httpapi.Server
-	metrics    *metrics.Registry
-	ports      listeners
-	secrets    secrets
-	backups    backups
-	serving    sync.WaitGroup
-	failed     chan error    // receives the first listener failure
-	stop       chan struct{} // closed by SHUTDOWN
-	stopOnce   sync.Once
-	ver, build string
-	output     settings.OutputLimits
-	notify     fsm.Class
-	latency    latency.Monitor
+	cfg             *config.Config
+	limits          connLimits
+	log             *slog.Logger
+	level           *slog.LevelVar
+	machine         *fsm.Machine
+	node            *cluster.Node
+	server          *server.Server
+	http            *httpapi.Server
+	metrics         *metrics.Registry
+	ports           listeners
+	certs           certStores
+	backups         backups
+	serving         sync.WaitGroup
+	failed          chan error    // receives the first listener failure
+	stop            chan struct{} // closed by SHUTDOWN
+	stopOnce        sync.Once
+	version, commit string
+	output          settings.OutputLimits
+	notify          fsm.Class
+	latency         latency.Monitor
 }
 
 // runNode runs a node until a signal, the SHUTDOWN command or a fatal error stops it.
 func runNode(args []string, env environment) error {
-	cfg, done, err := config.Parse(args, env.variables, env.stdout)
+	cfg, done, err := config.Parse(args, env.environ, env.stdout)
 	if err != nil || done {
 		return err
 	}
@@ -77,7 +77,7 @@ func runNode(args []string, env environment) error {
 		return config.Usagef("--export-target: %v", err)
 	}
 	log, level := newLogger(cfg, uring.IsolatedWriter{Writer: env.stderr})
-	defer tuneCollector(env.variables, log)()
+	defer tuneCollector(env.environ, log)()
 	// Catch signals before starting, so that even an early signal causes a graceful shutdown.
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
@@ -89,7 +89,7 @@ func runNode(args []string, env environment) error {
 		cfg: cfg, log: log, level: level, machine: fsm.New(), metrics: metrics.New(),
 		failed: make(chan error, 1), stop: make(chan struct{}), output: output, notify: notify,
 	}
-	p.ver, p.build = config.Release()
+	p.version, p.commit = config.Release()
 	uring.Allow(cfg.IOUring != "no")
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -97,19 +97,19 @@ func runNode(args []string, env environment) error {
 		return err
 	}
 	go maxprocs.Govern(ctx)
-	if !tunedOutside(env.variables) {
+	if !overridden(env.environ) {
 		go reclaim(ctx, p.machine.Bytes)
 	}
-	ended := make(chan struct{})
-	defer close(ended)
-	go p.reload(hangups, ended)
+	finished := make(chan struct{})
+	defer close(finished)
+	go p.reloadCertsOnSIGHUP(hangups, finished)
 	return p.wait(signals)
 }
 
 // start opens and starts all components. It binds the ports first, so that a port conflict leaves
 // the disk untouched. ctx is canceled when the process exits.
 func (p *process) start(ctx context.Context) (err error) {
-	if err := p.secrets.open(p.cfg, p.log); err != nil {
+	if err := p.certs.open(p.cfg, p.log); err != nil {
 		return err
 	}
 	if err := p.backups.open(p.cfg); err != nil {
@@ -126,7 +126,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	if err := p.openNode(); err != nil {
 		return err
 	}
-	p.secrets.verifyWithPeers(ctx, p.node, p.cfg.RaftAdvertise)
+	p.certs.verifyWithPeers(ctx, p.node, p.cfg.RaftAdvertise)
 	// Log warnings only now, so that a failed start prints a single line.
 	if p.cfg.RaftIsOpen() {
 		p.log.Warn("the Raft port can be reached from other machines without TLS: anyone who can reach it can join, and read and change everything (--insecure-raft yes)", "raft", p.cfg.RaftAddr)
@@ -134,20 +134,20 @@ func (p *process) start(ctx context.Context) (err error) {
 	for _, warning := range p.cfg.Warnings {
 		p.log.Warn(warning)
 	}
-	p.warnOfReaders()
-	if p.share, err = shareDescriptors(p.cfg.MaxClients, p.log); err == nil {
-		p.makeServers()
+	p.warnWorldAccessible()
+	if p.limits, err = budgetDescriptors(p.cfg.MaxClients, p.log); err == nil {
+		p.newServers()
 		p.node.OnForward(p.server.RunForwarded)
 		p.node.OnMessage(p.server.Deliver, p.server.Listening)
 		p.node.EvictBy(p.server.Evictor())
 		err = p.startAndServe()
 	}
 	if err != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), closeTime)
+		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 		defer cancel()
 		return errors.Join(err, p.node.Stop(ctx))
 	}
-	p.log.With("version", p.ver, "commit", p.build, "data-dir", p.cfg.DataDir).Info("node started", p.addresses()...)
+	p.log.With("version", p.version, "commit", p.commit, "data-dir", p.cfg.DataDir).Info("node started", p.addresses()...)
 	return nil
 }
 
@@ -160,12 +160,12 @@ func (p *process) startAndServe() error {
 			return err
 		}
 		p.servePorts()
-		p.tellListening(false)
+		p.notifyListening(false)
 		return nil
 	}
 	p.server.ServeWhile(p.node)
 	p.servePorts()
-	p.tellListening(true)
+	p.notifyListening(true)
 	err := p.node.Start()
 	if err != nil {
 		now, cancel := context.WithCancel(context.Background())
@@ -173,7 +173,7 @@ func (p *process) startAndServe() error {
 		_, _ = p.server.Shutdown(now), p.http.Shutdown(now) // the errors only report dropped clients
 		return err
 	}
-	p.tellListening(false)
+	p.notifyListening(false)
 	return nil
 }
 
@@ -190,7 +190,7 @@ func (p *process) serve(what string, fn func() error) {
 }
 
 // requestShutdown implements the SHUTDOWN command.
-func (p *process) askToStop() { p.stopOnce.Do(func() { close(p.stop) }) }
+func (p *process) requestShutdown() { p.stopOnce.Do(func() { close(p.stop) }) }
 
 // wait blocks until the node has stopped. It returns nil after a requested, graceful shutdown.
 func (p *process) wait(signals <-chan os.Signal) error {
@@ -201,27 +201,27 @@ func (p *process) wait(signals <-chan os.Signal) error {
 		p.log.Info("stopping", "command", "SHUTDOWN")
 	case err := <-p.failed:
 		p.log.Error("stopping", "error", err)
-		p.end(signals)
+		p.shutdown(signals)
 		return err
 	case err := <-p.node.Fatal():
 		// Data on disk or in memory may be corrupt, so skip the graceful shutdown, which would
 		// touch it.
 		return fmt.Errorf("this node cannot go on: %w", err)
 	}
-	return p.end(signals)
+	return p.shutdown(signals)
 }
 
 // shutdown runs shutdownGracefully, but gives up on Ctrl-C, on a fatal node error, or after
 // shutdownTimeout.
-func (p *process) end(signals <-chan os.Signal) error {
-	p.tellStopping()
-	ended := make(chan error, 1)
-	go func() { ended <- p.endInOrder() }()
-	late := time.NewTimer(endTimeout)
-	defer late.Stop()
+func (p *process) shutdown(signals <-chan os.Signal) error {
+	p.notifyStopping()
+	finished := make(chan error, 1)
+	go func() { finished <- p.shutdownGracefully() }()
+	timeout := time.NewTimer(shutdownTimeout)
+	defer timeout.Stop()
 	for {
 		select {
-		case err := <-ended:
+		case err := <-finished:
 			if err == nil {
 				p.log.Info("stopped")
 			}
@@ -232,13 +232,13 @@ func (p *process) end(signals <-chan os.Signal) error {
 			if s == syscall.SIGINT {
 				return errors.New("ended at once by Ctrl-C")
 			}
-		case <-late.C:
+		case <-timeout.C:
 			return errors.New("ended at once: it took too long to end in order")
 		}
 	}
 }
 
-func (p *process) endInOrder() error {
+func (p *process) shutdownGracefully() error {
 	within := func(d time.Duration, what string, fn func(context.Context) error) {
 		ctx, cancel := context.WithTimeout(context.Background(), d)
 		defer cancel()
@@ -250,7 +250,7 @@ func (p *process) endInOrder() error {
 	// leadership to this node.
 	p.node.TakeLeave(context.Background())
 	// The transfer fails if all nodes are stopping at once.
-	within(handOverTime, "leadership was not handed over", func(ctx context.Context) error {
+	within(transferTimeout, "leadership was not handed over", func(ctx context.Context) error {
 		led, err := p.node.HandOver(ctx)
 		if led && err == nil {
 			// Some cluster clients refresh their slot map only periodically and would hit a closed
@@ -260,11 +260,11 @@ func (p *process) endInOrder() error {
 		return err
 	})
 	var drained sync.WaitGroup
-	drained.Go(func() { within(drainTime, "clients were cut off", p.server.Shutdown) })
-	drained.Go(func() { within(drainTime, "HTTP clients were cut off", p.http.Shutdown) })
+	drained.Go(func() { within(drainTimeout, "clients were cut off", p.server.Shutdown) })
+	drained.Go(func() { within(drainTimeout, "HTTP clients were cut off", p.http.Shutdown) })
 	drained.Wait()
 	p.serving.Wait()
-	ctx, cancel := context.WithTimeout(context.Background(), closeTime)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	return p.node.Stop(ctx)
 }

@@ -27,7 +27,7 @@ import (
 const usersFile = "users.json"
 
 // httpBodyBudget limits the total memory of all HTTP request bodies in flight.
-const httpBodies = 1 << 30
+const httpBodyBudget = 1 << 30
 
 func (p *process) openNode() (err error) {
 	p.node, err = cluster.Open(cluster.Config{
@@ -37,41 +37,41 @@ func (p *process) openNode() (err error) {
 		OnBatch: p.metrics.Batch, OnDiskWrite: func(took time.Duration) { p.latency.Observe(latency.DiskWrite, took) },
 		DiskReserve: int64(p.cfg.DiskReserve), AuditInterval: p.cfg.AuditInterval,
 		LogStore: logstore.Kind(p.cfg.LogStore), Network: cluster.Network(p.cfg.Network),
-		TLS: p.secrets.betweenNodes(), JoinToken: string(p.cfg.JoinToken),
+		TLS: p.certs.raftTLS(), JoinToken: string(p.cfg.JoinToken),
 		RetryEntry: p.cfg.RetryEntry, OwnsProcess: true, DescribeClient: func(id int64) string { return p.server.DescribeClient(id) },
 	}, p.machine)
-	var onAddress *net.OpError
-	if errors.Is(err, syscall.EADDRINUSE) || errors.As(err, &onAddress) {
+	var netErr *net.OpError
+	if errors.Is(err, syscall.EADDRINUSE) || errors.As(err, &netErr) {
 		return explainListen("--raft-addr", p.cfg.RaftAddr, err)
 	}
-	var onPath *fs.PathError
-	if errors.As(err, &onPath) {
-		return fmt.Errorf("data dir %s cannot be used: %w: correct that, or choose another --data-dir", p.cfg.DataDir, onPath)
+	var pathErr *fs.PathError
+	if errors.As(err, &pathErr) {
+		return fmt.Errorf("data dir %s cannot be used: %w: correct that, or choose another --data-dir", p.cfg.DataDir, pathErr)
 	}
 	return err
 }
 
 // newServers creates the RESP and HTTP servers.
-func (p *process) makeServers() {
-	p.makeBackups()
+func (p *process) newServers() {
+	p.initBackups()
 	p.server = server.New(server.Options{
-		Face: p.face(), NodeID: p.cfg.NodeID, Settings: p.settings(), Notify: p.notify, Slowlog: slowlog.New(p.cfg.SlowlogSlower, p.cfg.SlowlogLen), Latency: &p.latency,
+		Face: p.mode(), NodeID: p.cfg.NodeID, Settings: p.settings(), Notify: p.notify, Slowlog: slowlog.New(p.cfg.SlowlogSlower, p.cfg.SlowlogLen), Latency: &p.latency,
 		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absolute(p.cfg.DataDir), usersFile),
 		DebugCommand: p.cfg.DebugCommand, Wrote: p.metrics.Write, Logger: p.log,
 		Process: commands.Process{
-			Version: p.ver, Commit: p.build, ConfigFile: p.cfg.ConfigFile, DataDir: absolute(p.cfg.DataDir), TLS: p.secrets.shown(p.cfg),
-			RoomFor: func(clients int64) int64 { return roomFor(clients, p.share.http, p.log) },
-			Crash:   crash, Stop: p.askToStop, LogLevel: p.level, Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
+			Version: p.version, Commit: p.commit, ConfigFile: p.cfg.ConfigFile, DataDir: absolute(p.cfg.DataDir), TLS: p.certs.configSettings(p.cfg),
+			RoomFor: func(clients int64) int64 { return clientCapacity(clients, p.limits.http, p.log) },
+			Crash:   crash, Stop: p.requestShutdown, LogLevel: p.level, Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
 			Backups: p.backups.source, Schedule: p.backups.schedule, Await: ticker.Await,
 		},
 	}, p.node, p.machine)
-	p.watch()
+	p.registerMetrics()
 	local := p.server.NewLocal()
 	p.http = httpapi.New(httpapi.Options{
 		Executor: local, Cluster: p.node, Backups: p.backups.source, Metrics: p.metrics.Handler(),
 		Denies: p.server.Denies, Users: p.server, Feeds: p.server,
 		MaxValue: local.MaxValue, CheckID: config.CheckNodeID, CheckAddress: config.CheckDialable,
-		Secure: p.secrets.clients != nil, MaxConnections: p.share.http, MaxBodies: httpBodies, Logger: p.log,
+		Secure: p.certs.clients != nil, MaxConnections: p.limits.http, MaxBodies: httpBodyBudget, Logger: p.log,
 	})
 }
 
@@ -79,7 +79,7 @@ func (p *process) makeServers() {
 func (p *process) settings() *settings.Settings {
 	s := settings.New()
 	s.Protected.Store(p.cfg.ProtectedMode != "no")
-	s.MaxClients.Store(int64(p.share.redis))
+	s.MaxClients.Store(int64(p.limits.redis))
 	s.Timeout.Store(int64(p.cfg.Timeout))
 	s.KeepAlive.Store(int64(p.cfg.TCPKeepAlive))
 	s.MaxBulk.Store(min(int64(p.cfg.MaxBulk), settings.LargestBulk))
@@ -87,9 +87,9 @@ func (p *process) settings() *settings.Settings {
 	s.MaxMemory.Store(int64(p.cfg.MaxMemory))
 	s.Policy = p.cfg.Policy
 	for i := range settings.Inerts {
-		one := &settings.Inerts[i]
-		if value, given := p.cfg.Kept[one.Name]; given && s.Kept.Set(one, value) {
-			one.Tell(p.log)
+		inert := &settings.Inerts[i]
+		if value, given := p.cfg.Kept[inert.Name]; given && s.Kept.Set(inert, value) {
+			inert.Tell(p.log)
 		}
 	}
 	s.MaxQuery.Store(int64(p.cfg.QueryLimit))
@@ -101,8 +101,8 @@ func (p *process) settings() *settings.Settings {
 }
 
 // registerMetrics connects the metrics registry to its data sources.
-func (p *process) watch() {
-	p.metrics.WatchExports(p.exports)
+func (p *process) registerMetrics() {
+	p.metrics.WatchExports(p.exportMetrics)
 	p.metrics.Watch(metrics.Source{
 		Connections: func() (c metrics.Connections) {
 			c.Open, c.Accepted, c.Rejected = p.server.Connections()
@@ -122,7 +122,7 @@ func (p *process) watch() {
 		LastSnapshot: p.node.LastSnapshot,
 
 		SnapshotUnloadable: func() bool { return p.node.Local().Snapshots.Unloadable },
-		Backups:            p.backups.figures(),
-		Version:            p.ver, Commit: p.build,
+		Backups:            p.backups.stats(),
+		Version:            p.version, Commit: p.commit,
 	})
 }

@@ -10,12 +10,12 @@ import (
 
 // listeners holds a node's client-facing listeners.
 type listeners struct {
-	resp, web net.Listener
-	further   []furtherPort // only the enabled ports
+	resp, http net.Listener
+	extra      []extraPort // only the enabled ports
 }
 
 // extraPort is an optional RESP port in addition to --resp-addr.
-type furtherPort struct {
+type extraPort struct {
 	name      string // flag prefix, as in --NAME-addr
 	addr      string
 	advertise *string
@@ -24,7 +24,7 @@ type furtherPort struct {
 }
 
 // mode returns the mode of the main RESP port.
-func (p *process) face() session.Face {
+func (p *process) mode() session.Face {
 	if p.cfg.FollowerMode == "forward" {
 		return session.Standalone
 	}
@@ -34,62 +34,62 @@ func (p *process) face() session.Face {
 // advertised returns the port information to publish to peers. Call it after openPorts.
 func (p *process) advertised() api.Ports {
 	return api.Ports{
-		Standalone: p.face() == session.Standalone,
+		Standalone: p.mode() == session.Standalone,
 		Forward:    p.cfg.ForwardAdvertise, Sentinel: p.cfg.SentinelAdvertise, Outside: p.cfg.OutsideAdvertise,
 	}
 }
 
 // openPorts binds the client ports. Connections queue in the kernel until servePorts is called.
 func (p *process) openPorts() (err error) {
-	if p.ports.resp, err = p.listenFor("--resp-addr", p.cfg.RESPAddr, certs.RESPWords); err != nil {
+	if p.ports.resp, err = p.listenClients("--resp-addr", p.cfg.RESPAddr, certs.RESPWords); err != nil {
 		return err
 	}
-	if p.ports.web, err = p.listenFor("--http-addr", p.cfg.HTTPAddr, certs.HTTPWords); err != nil {
+	if p.ports.http, err = p.listenClients("--http-addr", p.cfg.HTTPAddr, certs.HTTPWords); err != nil {
 		return err
 	}
-	p.cfg.RESPAdvertise = announced(p.cfg.RESPAdvertise, p.ports.resp)
-	p.cfg.HTTPAdvertise = announced(p.cfg.HTTPAdvertise, p.ports.web)
-	for _, f := range []furtherPort{
+	p.cfg.RESPAdvertise = advertisedAddr(p.cfg.RESPAdvertise, p.ports.resp)
+	p.cfg.HTTPAdvertise = advertisedAddr(p.cfg.HTTPAdvertise, p.ports.http)
+	for _, f := range []extraPort{
 		{name: "forward", addr: p.cfg.ForwardAddr, advertise: &p.cfg.ForwardAdvertise, kind: session.Port{Face: session.Standalone}},
 		{name: "sentinel", addr: p.cfg.SentinelAddr, advertise: &p.cfg.SentinelAdvertise, kind: session.Port{Face: session.Sentinel}},
-		{name: "outside", addr: p.cfg.OutsideAddr, advertise: &p.cfg.OutsideAdvertise, kind: session.Port{Face: p.face(), Outside: true}},
+		{name: "outside", addr: p.cfg.OutsideAddr, advertise: &p.cfg.OutsideAdvertise, kind: session.Port{Face: p.mode(), Outside: true}},
 	} {
 		if f.addr == "" {
 			continue
 		}
-		if f.ln, err = p.listenFor("--"+f.name+"-addr", f.addr, certs.RESPWords); err != nil {
+		if f.ln, err = p.listenClients("--"+f.name+"-addr", f.addr, certs.RESPWords); err != nil {
 			return err
 		}
-		*f.advertise = announced(*f.advertise, f.ln)
-		p.ports.further = append(p.ports.further, f)
+		*f.advertise = advertisedAddr(*f.advertise, f.ln)
+		p.ports.extra = append(p.ports.extra, f)
 	}
 	return nil
 }
 
 // closePorts closes any open listeners after a failed start.
 func (p *process) closePorts() {
-	for _, ln := range []net.Listener{p.ports.resp, p.ports.web} {
+	for _, ln := range []net.Listener{p.ports.resp, p.ports.http} {
 		if ln != nil {
 			ln.Close()
 		}
 	}
-	for _, f := range p.ports.further {
+	for _, f := range p.ports.extra {
 		f.ln.Close()
 	}
 }
 
 func (p *process) servePorts() {
 	p.serve("RESP", func() error { return p.server.Serve(p.ports.resp) })
-	p.serve("HTTP", func() error { return p.http.Serve(p.ports.web) })
-	for _, f := range p.ports.further {
+	p.serve("HTTP", func() error { return p.http.Serve(p.ports.http) })
+	for _, f := range p.ports.extra {
 		p.serve(f.name, func() error { return p.server.ServeAt(f.kind, f.ln) })
 	}
 }
 
 // addresses returns the listen addresses as log attributes.
 func (p *process) addresses() []any {
-	all := []any{"resp", p.ports.resp.Addr().String(), "http", p.ports.web.Addr().String(), "raft", p.cfg.RaftAddr}
-	for _, f := range p.ports.further {
+	all := []any{"resp", p.ports.resp.Addr().String(), "http", p.ports.http.Addr().String(), "raft", p.cfg.RaftAddr}
+	for _, f := range p.ports.extra {
 		all = append(all, f.name, f.ln.Addr().String())
 	}
 	return all

@@ -17,25 +17,25 @@ type reclaimer struct {
 	used func() uint64 // size of all heap objects, including garbage
 	run  func(data int64)
 
-	most  int64         // largest data size since memory was last reclaimed
-	pause time.Duration // delay before retrying while the deleted data is still referenced
-	next  time.Time
+	peak    int64         // largest data size since memory was last reclaimed
+	backoff time.Duration // delay before retrying while the deleted data is still referenced
+	next    time.Time
 }
 
 const (
-	reclaimEvery = 500 * time.Millisecond
-	leastRemoved = 64 << 20
-	removedShare = 4 // a quarter of the data
+	reclaimInterval = 500 * time.Millisecond
+	minRemoved      = 64 << 20
+	removedDivisor  = 4 // a quarter of the data
 )
 
 // Reclaim polls data, which returns the size of the data set, and forces a GC after large
 // deletions. It runs until ctx is canceled, or returns at once if environ sets GOGC or GOMEMLIMIT.
 func reclaim(ctx context.Context, data func() int64) {
-	r := &reclaimer{data: data, used: usedByObjects, run: collect}
+	r := &reclaimer{data: data, used: heapObjectBytes, run: forceGC}
 	for {
 		select {
-		case <-ticker.Next(reclaimEvery):
-			r.look(time.Now())
+		case <-ticker.Next(reclaimInterval):
+			r.check(time.Now())
 		case <-ctx.Done():
 			return
 		}
@@ -44,23 +44,23 @@ func reclaim(ctx context.Context, data func() int64) {
 
 // check forces a GC if enough data was deleted. A snapshot in progress can keep the deleted data
 // alive, so check retries with exponential backoff.
-func (r *reclaimer) look(now time.Time) {
+func (r *reclaimer) check(now time.Time) {
 	data := r.data()
-	r.most = max(r.most, data)
-	removed := r.most - data
-	if removed < leastRemoved || removed < r.most/removedShare {
+	r.peak = max(r.peak, data)
+	removed := r.peak - data
+	if removed < minRemoved || removed < r.peak/removedDivisor {
 		return
 	}
 	if int64(r.used())-data < removed/2 { // already collected
-		r.most, r.pause = data, 0
+		r.peak, r.backoff = data, 0
 		return
 	}
 	if now.Before(r.next) {
 		return
 	}
 	r.run(data)
-	r.pause = max(2*r.pause, time.Second)
-	r.next = now.Add(r.pause)
+	r.backoff = max(2*r.backoff, time.Second)
+	r.next = now.Add(r.backoff)
 }
 
 // forceGC runs two GC cycles. The first frees the garbage; the second lowers the heap goal, so that
@@ -69,13 +69,13 @@ func (r *reclaimer) look(now time.Time) {
 // GOGC is set for the smaller heap first. With the old value the next cycle would start
 // immediately, and whichever client goroutine allocated next would have to sweep all the deleted
 // data.
-func collect(data int64) {
-	debug.SetGCPercent(heapUse{live: uint64(max(data, 0))}.percent())
+func forceGC(data int64) {
+	debug.SetGCPercent(heapStats{live: uint64(max(data, 0))}.percent())
 	runtime.GC()
 	runtime.GC()
 }
 
-func usedByObjects() uint64 {
+func heapObjectBytes() uint64 {
 	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(sample)
 	return sample[0].Value.Uint64()

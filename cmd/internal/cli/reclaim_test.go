@@ -19,8 +19,8 @@ func TestReclaim(t *testing.T) {
 	step := func(what string, size, dead int64, want int64) {
 		t.Helper()
 		data, garbage, ran = size, dead, 0
-		r.look(now)
-		now = now.Add(reclaimEvery)
+		r.check(now)
+		now = now.Add(reclaimInterval)
 		if ran != want {
 			t.Errorf("%s: the collector ran %d times, want %d", what, ran, want)
 		}
@@ -38,17 +38,17 @@ func TestReclaim(t *testing.T) {
 	step("which is not worth it", 0, 60<<20, 0)
 }
 
-func TestCollectFrees(t *testing.T) {
+func TestForceGCFreesMemory(t *testing.T) {
 	before := gcPercent()
 	defer debug.SetGCPercent(before)
 	kept = make([]byte, 200<<20)
-	with := usedByObjects()
+	with := heapObjectBytes()
 	kept = nil
-	collect(0)
-	if after := usedByObjects(); with-min(after, with) < 190<<20 {
+	forceGC(0)
+	if after := heapObjectBytes(); with-min(after, with) < 190<<20 {
 		t.Errorf("%d bytes in use before, %d after", with, after)
 	}
-	if got, want := gcPercent(), (heapUse{}).percent(); got != want {
+	if got, want := gcPercent(), (heapStats{}).percent(); got != want {
 		t.Errorf("the headroom is %d %%, want %d", got, want)
 	}
 }

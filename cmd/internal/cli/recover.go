@@ -16,7 +16,7 @@ import (
 
 // runRecover makes a surviving node the only voter of a new cluster.
 func runRecover(args []string, env environment) error {
-	cfg, done, err := config.ParseRecover(args, env.variables, env.stdout)
+	cfg, done, err := config.ParseRecover(args, env.environ, env.stdout)
 	if err != nil || done {
 		return err
 	}
@@ -25,7 +25,7 @@ func runRecover(args []string, env environment) error {
 		return err
 	}
 	around := offline.Around{Ask: cfg.Ask, Foreign: cfg.Foreign, Compare: cfg.Compare}
-	if around.TLS, err = spoken(cfg); err != nil {
+	if around.TLS, err = recoveryTLS(cfg); err != nil {
 		return err
 	}
 	r, err := offline.OpenRecovery(context.Background(), cfg.DataDir, around, plan)
@@ -34,14 +34,14 @@ func runRecover(args []string, env environment) error {
 	}
 	defer r.Close()
 	if r.Unfinished != "" {
-		return finish(env, r)
+		return finishRecovery(env, r)
 	}
 	explainLoss(env, r, plan.Until)
 	if !cfg.Yes {
 		fmt.Fprintf(env.stdout, "\nTo continue, type the old cluster's id (%s): ", r.Report.ClusterID)
 		line, err := bufio.NewReader(os.Stdin).ReadString('\n')
 		if strings.TrimSpace(line) != r.Report.ClusterID {
-			return errors.Join(errors.New("not confirmed; nothing was changed (--yes skips this question)"), unlessEOF(err))
+			return errors.Join(errors.New("not confirmed; nothing was changed (--yes skips this question)"), ignoreEOF(err))
 		}
 	}
 	id, err := r.Apply()
@@ -55,7 +55,7 @@ func runRecover(args []string, env environment) error {
 
 // finishRecovery completes an interrupted recovery. It needs no confirmation, because no data can
 // be lost.
-func finish(env environment, r *offline.Recovery) error {
+func finishRecovery(env environment, r *offline.Recovery) error {
 	id, err := r.Apply()
 	if err != nil {
 		return fmt.Errorf("%w (run recover again)", err)
@@ -67,7 +67,7 @@ func finish(env environment, r *offline.Recovery) error {
 }
 
 // ignoreEOF returns nil for io.EOF, which only means that the prompt went unanswered.
-func unlessEOF(err error) error {
+func ignoreEOF(err error) error {
 	if err == nil || err.Error() == "EOF" {
 		return nil
 	}
@@ -102,7 +102,7 @@ func explainLoss(env environment, r *offline.Recovery, until uint64) {
 		fmt.Fprintf(env.stdout, "- %s\n", note)
 	}
 	fmt.Fprintf(env.stdout, "- Writes after index %d are lost, even if other nodes acknowledged them.\n", last.Index)
-	if known, kept := committed(rep), cmp.Or(until, last.Index); known < kept {
+	if known, kept := knownCommitted(rep), cmp.Or(until, last.Index); known < kept {
 		fmt.Fprintf(env.stdout, "- Entries %d to %d may contain writes that were never acknowledged. They will be kept.\n", known+1, kept)
 	}
 	fmt.Fprintf(env.stdout, "- First run raftkv check on every surviving data directory, and recover the one whose last entry has the highest (term, index). Or name the others with --compare.\n")
@@ -110,7 +110,7 @@ func explainLoss(env environment, r *offline.Recovery, until uint64) {
 }
 
 // knownCommitted returns the highest index that the data directory proves to be committed.
-func committed(r *offline.Report) uint64 {
+func knownCommitted(r *offline.Report) uint64 {
 	if len(r.Snapshots) == 0 {
 		return 0
 	}

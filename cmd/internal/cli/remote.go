@@ -21,13 +21,13 @@ func nodeAddress(r config.Remote, env environment) (client.Address, error) {
 	if a.DB > 0 {
 		return a, config.Usagef("--node: it stands for the whole cluster, and cannot name a database")
 	}
-	return withSecrets(a, r.ClientTLS, "REDISCLI_AUTH", env)
+	return withCredentials(a, r.ClientTLS, "REDISCLI_AUTH", env)
 }
 
 // withCredentials adds the TLS files to a and, if a has no password, takes it from the given
 // environment variable.
-func withSecrets(a client.Address, files config.ClientTLS, variable string, env environment) (_ client.Address, err error) {
-	for _, v := range env.variables {
+func withCredentials(a client.Address, files config.ClientTLS, variable string, env environment) (_ client.Address, err error) {
+	for _, v := range env.environ {
 		if password, is := strings.CutPrefix(v, variable+"="); is && a.Password == "" {
 			a.Password = password
 		}
@@ -43,6 +43,6 @@ func withSecrets(a client.Address, files config.ClientTLS, variable string, env 
 }
 
 // signalContext returns a context that is canceled by SIGINT or SIGTERM.
-func untilSignal() (context.Context, context.CancelFunc) {
+func signalContext() (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 }

@@ -26,7 +26,7 @@ import (
 const usersWithheld = "the old cluster had users, but whoever made this backup was not allowed to list them"
 
 // restorer holds the state of raftkv restore.
-type restoring struct {
+type restorer struct {
 	cfg  *config.Restore
 	env  environment
 	load importer.Load
@@ -46,14 +46,14 @@ func runRestore(args []string, env environment) error {
 	if err != nil || done {
 		return err
 	}
-	r := &restoring{cfg: cfg, env: env}
+	r := &restorer{cfg: cfg, env: env}
 	r.load = importer.Load{
 		Out: env.stdout, Replace: cfg.Replace, Flush: cfg.Flush, DryRun: cfg.DryRun, DB: client.AllDatabases, Prefix: cfg.Prefix, OnAux: r.aux,
 	}
 	if cfg.DB != nil {
 		r.load.DB = *cfg.DB
 	}
-	ctx, stop := untilSignal()
+	ctx, stop := signalContext()
 	defer stop()
 	context.AfterFunc(ctx, stop) // let a second signal kill the process if a read is blocked
 	in, err := r.open(ctx)
@@ -67,39 +67,41 @@ func runRestore(args []string, env environment) error {
 	return r.intoCluster(ctx)
 }
 
-func (r *restoring) open(ctx context.Context) (io.ReadCloser, error) {
+func (r *restorer) open(ctx context.Context) (io.ReadCloser, error) {
 	if r.name = r.cfg.File; r.name == "-" {
 		if r.name = "standard input"; progress.IsTerminal(os.Stdin) {
 			return nil, config.Usagef("a backup is not read from a terminal: name a file, or redirect the input")
 		}
 		return os.Stdin, nil
 	}
-	place, name, err := placeOf(r.cfg.File, r.cfg.S3)
+	location, name, err := storeFor(r.cfg.File, r.cfg.S3)
 	if err != nil {
 		return nil, err
 	}
-	in, size, err := place.Open(ctx, name)
+	in, size, err := location.Open(ctx, name)
 	r.size = size
 	return in, err
 }
 
-func (r *restoring) aux(name, value string) {
+func (r *restorer) aux(name, value string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.origin.Take(name, value)
 	r.err = cmp.Or(r.err, r.extras.Take(name, value))
 }
 
-func (r *restoring) say(format string, args ...any) { fmt.Fprintf(r.env.stdout, format+"\n", args...) }
+func (r *restorer) printf(format string, args ...any) {
+	fmt.Fprintf(r.env.stdout, format+"\n", args...)
+}
 
-func (r *restoring) tellOrigin() {
+func (r *restorer) printOrigin() {
 	if r.origin.Cluster != "" {
-		r.say("The file is of cluster %s, as of index %d, %s.", r.origin.Cluster, r.origin.Index, r.origin.Time.Format(time.RFC3339))
+		r.printf("The file is of cluster %s, as of index %d, %s.", r.origin.Cluster, r.origin.Index, r.origin.Time.Format(time.RFC3339))
 	}
 }
 
 // intoCluster restores into a running cluster, or performs a dry run.
-func (r *restoring) intoCluster(ctx context.Context) error {
+func (r *restorer) intoCluster(ctx context.Context) error {
 	if r.cfg.Node != "" {
 		node, err := nodeAddress(config.Remote{Node: r.cfg.Node, ClientTLS: r.cfg.ClientTLS}, r.env)
 		if err != nil {
@@ -111,14 +113,14 @@ func (r *restoring) intoCluster(ctx context.Context) error {
 	if err != nil && !errors.Is(err, importer.ErrIncomplete) {
 		return err
 	}
-	r.tellOrigin()
+	r.printOrigin()
 	if n, m := len(r.extras.Users), len(r.extras.Settings); n+m > 0 {
-		r.say("Its users (%d) and settings (%d) only come back in a new cluster; a running one keeps its own.", n, m)
+		r.printf("Its users (%d) and settings (%d) only come back in a new cluster; a running one keeps its own.", n, m)
 	}
 	return err
 }
 
-func (r *restoring) intoDirectory(ctx context.Context) error {
+func (r *restorer) intoDirectory(ctx context.Context) error {
 	dir, err := offline.OpenRestore(r.cfg.DataDir, r.cfg.NodeID, usersFile, logstore.Kind(r.cfg.LogStore))
 	if err != nil {
 		return err
@@ -128,8 +130,8 @@ func (r *restoring) intoDirectory(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err = r.fill(ctx, m); err == nil {
-		err = r.keepUsers(m)
+	if err = r.loadInto(ctx, m); err == nil {
+		err = r.writeUsers(m)
 	}
 	if ctx.Err() != nil {
 		err = errors.New("interrupted")
@@ -140,9 +142,9 @@ func (r *restoring) intoDirectory(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w; nothing was restored", err)
 	}
-	r.tellOrigin()
-	r.say("%s is now the only node of the new cluster %s. Users from the file: %d, settings: %d.", r.cfg.NodeID, dir.ClusterID(), len(r.extras.Users), len(r.extras.Settings))
-	r.say("Start it with --node-id %s --data-dir %s. Then let the others join, each with an empty data directory.", r.cfg.NodeID, r.cfg.DataDir)
+	r.printOrigin()
+	r.printf("%s is now the only node of the new cluster %s. Users from the file: %d, settings: %d.", r.cfg.NodeID, dir.ClusterID(), len(r.extras.Users), len(r.extras.Settings))
+	r.printf("Start it with --node-id %s --data-dir %s. Then let the others join, each with an empty data directory.", r.cfg.NodeID, r.cfg.DataDir)
 	if r.extras.UsersWithheld {
 		fmt.Fprintf(r.env.stderr, "Warning: %s. The new one has none: set a password.\n", usersWithheld)
 	}
@@ -150,8 +152,8 @@ func (r *restoring) intoDirectory(ctx context.Context) error {
 }
 
 // loadInto loads the file into the empty state machine m.
-func (r *restoring) fill(ctx context.Context, m *fsm.Machine) error {
-	apply := importer.Applying(m)
+func (r *restorer) loadInto(ctx context.Context, m *fsm.Machine) error {
+	apply := importer.NewLocal(m)
 	inherit := sync.OnceFunc(func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -183,7 +185,7 @@ func (r *restoring) fill(ctx context.Context, m *fsm.Machine) error {
 
 // writeUsers writes the users file, so that the node enforces authentication while it loads its
 // data.
-func (r *restoring) keepUsers(m *fsm.Machine) error {
+func (r *restorer) writeUsers(m *fsm.Machine) error {
 	var have *system.Users
 	if m.OnUsers(func(u *system.Users) { have = u }); have == nil {
 		return nil

@@ -17,13 +17,13 @@ import (
 // backups holds a node's backup components.
 type backups struct {
 	source   *backup.Source
-	place    store.Store      // nil without --backup-to
+	store    store.Store      // nil without --backup-to
 	schedule *backup.Schedule // nil without --backup-to
 }
 
 // minFreeSpace returns the disk space that a backup must leave free. It exceeds --disk-reserve, so
 // that the log can grow during the backup without the node refusing writes.
-func spare(cfg *config.Config) int64 { return int64(cfg.DiskReserve + cfg.DiskReserve/2) }
+func minFreeSpace(cfg *config.Config) int64 { return int64(cfg.DiskReserve + cfg.DiskReserve/2) }
 
 // open validates the backup settings. It does not contact the store, because a node must start even
 // if the store is unreachable.
@@ -34,36 +34,36 @@ func (b *backups) open(cfg *config.Config) error {
 		if err != nil {
 			return config.Usagef("--backup-to: %v", err)
 		}
-		b.place = s3
+		b.store = s3
 	case cfg.BackupTo != "":
-		b.place = store.Dir{Path: absolute(cfg.BackupTo), Make: true, Spare: spare(cfg)}
+		b.store = store.Dir{Path: absolute(cfg.BackupTo), Make: true, Spare: minFreeSpace(cfg)}
 	}
 	return nil
 }
 
 // initBackups must be called after openNode, which locks the data directory.
-func (p *process) makeBackups() {
+func (p *process) initBackups() {
 	b := &p.backups
 	b.source = backup.NewSource(p.machine, p.node)
-	b.source.Spare = spare(p.cfg)
-	b.source.Pace = func(ctx context.Context, w io.Writer, haste func() float64) io.Writer {
-		return throttle.NewWriter(ctx, w, haste)
+	b.source.Spare = minFreeSpace(p.cfg)
+	b.source.Pace = func(ctx context.Context, w io.Writer, urgency func() float64) io.Writer {
+		return throttle.NewWriter(ctx, w, urgency)
 	}
 	if faults.On(faults.StaleBackup) {
-		b.source.Snapshot = oneBehind(p.machine)
+		b.source.Snapshot = staleSnapshots(p.machine)
 	}
 	// Remove a partial dump left by a crash. If this fails, the next SAVE reports the error.
 	_ = store.Dir{Path: p.cfg.DataDir}.Remove(context.Background(), commands.DumpFile+store.Unfinished)
-	if b.place != nil {
+	if b.store != nil {
 		b.schedule = &backup.Schedule{
-			Source: b.source, Store: b.place, Every: p.cfg.BackupEvery, Keep: p.cfg.BackupKeep,
+			Source: b.source, Store: b.store, Every: p.cfg.BackupEvery, Keep: p.cfg.BackupKeep,
 			NodeID: p.cfg.NodeID, Members: p.node.Members, Wall: p.node.Wall, Log: p.log,
 		}
 	}
 }
 
 // stats returns the callback for metrics.Source.Backups, or nil if no backups are scheduled.
-func (b *backups) figures() func() (last, failures int64) {
+func (b *backups) stats() func() (last, failures int64) {
 	if b.schedule == nil {
 		return nil
 	}
@@ -75,7 +75,7 @@ func (b *backups) figures() func() (last, failures int64) {
 
 // staleSnapshots implements faults.StaleBackup: each call returns the snapshot taken by the
 // previous call.
-func oneBehind(m *fsm.Machine) func() *fsm.Snapshot {
+func staleSnapshots(m *fsm.Machine) func() *fsm.Snapshot {
 	var last atomic.Pointer[fsm.Snapshot]
 	return func() *fsm.Snapshot {
 		if before := last.Swap(m.Snapshot()); before != nil {

@@ -51,7 +51,7 @@ func TestRunLocal(t *testing.T) {
 		t.Errorf("from the node that came back: %s", got)
 	}
 	_ = run.cmd.Process.Signal(syscall.SIGINT)
-	code, text := run.wait(patience)
+	code, text := run.wait(waitTimeout)
 	if code != exitOK {
 		t.Errorf("Ctrl-C: exit code %d\n%s", code, text)
 	}
@@ -65,7 +65,7 @@ func TestRunLocal(t *testing.T) {
 		}
 	}
 	_ = back.cmd.Process.Signal(syscall.SIGTERM)
-	if code, text := back.wait(patience); code != exitOK {
+	if code, text := back.wait(waitTimeout); code != exitOK {
 		t.Errorf("the node that came back: exit code %d\n%s", code, text)
 	}
 
@@ -75,7 +75,7 @@ func TestRunLocal(t *testing.T) {
 		t.Errorf("after a restart of all: %s", got)
 	}
 	_ = run.cmd.Process.Signal(syscall.SIGTERM)
-	if code, text := run.wait(patience); code != exitOK {
+	if code, text := run.wait(waitTimeout); code != exitOK {
 		t.Errorf("SIGTERM: exit code %d\n%s", code, text)
 	}
 	other := filepath.Join(dir, "my data/run/other")
@@ -113,19 +113,19 @@ func leaderOf(t *testing.T, rows [][]string) (number, pid int) {
 func TestDescriptorLimit(t *testing.T) {
 	p := startCommand(t, t.TempDir(), exec.Command("sh", "-c", fmt.Sprintf(
 		`ulimit -n 400 && exec "$0" --node-id n --resp-addr 127.0.0.1:0 --http-addr 127.0.0.1:0 --raft-addr 127.0.0.1:%d`, ports.Row(t, 1)), os.Args[0]))
-	said := p.waitFor(`(raised the limit of file descriptors|maxclients has been reduced)(?:.* maxclients=(\d+))?`)
-	most := "108"
-	if strings.HasPrefix(said[1], "raised") {
-		most = "10000"
-	} else if said[2] != most {
-		t.Errorf("%s: maxclients %s, want %s", said[1], said[2], most)
+	stderr := p.waitFor(`(raised the limit of file descriptors|maxclients has been reduced)(?:.* maxclients=(\d+))?`)
+	maxClients := "108"
+	if strings.HasPrefix(stderr[1], "raised") {
+		maxClients = "10000"
+	} else if stderr[2] != maxClients {
+		t.Errorf("%s: maxclients %s, want %s", stderr[1], stderr[2], maxClients)
 	}
 	conn, err := net.Dial("tcp", p.waitFor(`node started.* resp=(\S+)`)[1])
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	want := fmt.Sprintf("*2\r\n$10\r\nmaxclients\r\n$%d\r\n%s\r\n", len(most), most)
+	want := fmt.Sprintf("*2\r\n$10\r\nmaxclients\r\n$%d\r\n%s\r\n", len(maxClients), maxClients)
 	got := make([]byte, len(want))
 	_, _ = io.WriteString(conn, "CONFIG GET maxclients\r\n")
 	if _, err := io.ReadFull(conn, got); err != nil || string(got) != want {

@@ -32,11 +32,11 @@ func TestParse(t *testing.T) {
 	}
 }
 
-func TestAtKeepsTheLogin(t *testing.T) {
+func TestAtKeepsCredentials(t *testing.T) {
 	a, _ := Parse("redis://me:secret@host")
-	for told, want := range map[string]string{"other:1": "other:1", ":2": "host:2", "::1:3": "[::1]:3", "[::1]:4": "[::1]:4"} {
-		if got := a.At(told); got.Host != want || got.Password != "secret" {
-			t.Errorf("%s: %s", told, got)
+	for target, want := range map[string]string{"other:1": "other:1", ":2": "host:2", "::1:3": "[::1]:3", "[::1]:4": "[::1]:4"} {
+		if got := a.At(target); got.Host != want || got.Password != "secret" {
+			t.Errorf("%s: %s", target, got)
 		}
 	}
 }

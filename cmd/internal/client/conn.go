@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	dialTime = 5 * time.Second
+	dialTimeout = 5 * time.Second
 	// DefaultTimeout is the initial timeout of each read and write on a Conn.
-	Patience = time.Minute
-	buffer   = 64 << 10
+	DefaultTimeout = time.Minute
+	bufferSize     = 64 << 10
 )
 
 // Conn is a RESP2 connection. One goroutine may send while another receives.
@@ -33,7 +33,7 @@ type Conn struct {
 	// In is the raw input, for reading data that is not a RESP reply.
 	In *bufio.Reader
 
-	socket  *socket
+	socket  *timeoutConn
 	out     *bufio.Writer
 	replies *resp.Reader
 	stop    func() bool
@@ -45,9 +45,9 @@ func Dial(ctx context.Context, a Address) (*Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect to %s: %w", a, err)
 	}
-	c := &Conn{Address: a, socket: &socket{Conn: raw}, stop: context.AfterFunc(ctx, func() { raw.Close() })}
-	c.SetPatience(Patience)
-	c.In, c.out = bufio.NewReaderSize(c.socket, buffer), bufio.NewWriterSize(c.socket, buffer)
+	c := &Conn{Address: a, socket: &timeoutConn{Conn: raw}, stop: context.AfterFunc(ctx, func() { raw.Close() })}
+	c.SetTimeout(DefaultTimeout)
+	c.In, c.out = bufio.NewReaderSize(c.socket, bufferSize), bufio.NewWriterSize(c.socket, bufferSize)
 	c.replies = resp.NewReader(c.In)
 	if err := c.login(); err != nil {
 		c.Close()
@@ -57,7 +57,7 @@ func Dial(ctx context.Context, a Address) (*Conn, error) {
 }
 
 func connect(ctx context.Context, a Address) (net.Conn, error) {
-	plain := &net.Dialer{Timeout: dialTime}
+	plain := &net.Dialer{Timeout: dialTimeout}
 	if a.TLS != nil {
 		return (&tls.Dialer{NetDialer: plain, Config: a.tlsConfig()}).DialContext(ctx, a.Network, a.Host)
 	}
@@ -97,7 +97,7 @@ func (c *Conn) Close() {
 }
 
 // SetTimeout sets the timeout of subsequent reads and writes.
-func (c *Conn) SetPatience(d time.Duration) { c.socket.patience.Store(int64(d)) }
+func (c *Conn) SetTimeout(d time.Duration) { c.socket.timeout.Store(int64(d)) }
 
 // Do runs a command. An error reply is returned as a resp.Error.
 func (c *Conn) Do(words ...string) (resp.Value, error) {
@@ -178,19 +178,19 @@ func Printable(text string) string {
 }
 
 // timeoutConn sets a fresh deadline before each read and write.
-type socket struct {
+type timeoutConn struct {
 	net.Conn
-	patience atomic.Int64
+	timeout atomic.Int64
 }
 
-func (s *socket) deadline() time.Time { return time.Now().Add(time.Duration(s.patience.Load())) }
+func (s *timeoutConn) deadline() time.Time { return time.Now().Add(time.Duration(s.timeout.Load())) }
 
-func (s *socket) Read(b []byte) (int, error) {
+func (s *timeoutConn) Read(b []byte) (int, error) {
 	_ = s.SetReadDeadline(s.deadline())
 	return s.Conn.Read(b)
 }
 
-func (s *socket) Write(b []byte) (done int, err error) {
+func (s *timeoutConn) Write(b []byte) (done int, err error) {
 	for n := 0; done < len(b) && err == nil; done += n {
 		_ = s.SetWriteDeadline(s.deadline())
 		n, err = s.Conn.Write(b[done:min(len(b), done+1<<20)])

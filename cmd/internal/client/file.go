@@ -41,59 +41,59 @@ func (c *Conn) File() (file io.Reader, size int64, err error) {
 		return nil, 0, err
 	}
 	if mark, is := strings.CutPrefix(line, "$EOF:"); is && len(mark) == markSize {
-		return &marked{in: c.In, mark: []byte(mark)}, 0, nil
+		return &markedReader{in: c.In, mark: []byte(mark)}, 0, nil
 	}
 	if size, err = strconv.ParseInt(line[1:], 10, 64); line[0] != '$' || err != nil || size < 0 {
 		return nil, 0, fmt.Errorf("%s sends %.60q in place of an RDB file", c.Address, line)
 	}
-	return &sized{in: c.In, left: size}, size, nil
+	return &sizedReader{in: c.In, left: size}, size, nil
 }
 
-type sized struct {
+type sizedReader struct {
 	in   io.Reader
 	left int64
 }
 
-func (s *sized) Read(b []byte) (int, error) {
+func (s *sizedReader) Read(b []byte) (int, error) {
 	if s.left == 0 {
 		return 0, io.EOF
 	}
 	n, err := s.in.Read(b[:min(int64(len(b)), s.left)])
 	s.left -= int64(n)
-	return n, unexpected(err)
+	return n, noEOF(err)
 }
 
-type marked struct {
+type markedReader struct {
 	in    *bufio.Reader
 	mark  []byte
-	plain int // buffered bytes known to precede the mark
+	safe  int // buffered bytes known to precede the mark
 	ended bool
 }
 
-func (m *marked) Read(b []byte) (int, error) {
+func (m *markedReader) Read(b []byte) (int, error) {
 	if m.ended {
 		return 0, io.EOF
 	}
-	if m.plain == 0 {
+	if m.safe == 0 {
 		if _, err := m.in.Peek(markSize); err != nil {
-			return 0, unexpected(err)
+			return 0, noEOF(err)
 		}
 		seen, _ := m.in.Peek(m.in.Buffered())
-		switch m.plain = bytes.Index(seen, m.mark); m.plain {
+		switch m.safe = bytes.Index(seen, m.mark); m.safe {
 		case 0:
 			_, _ = m.in.Discard(markSize)
 			m.ended = true
 			return 0, io.EOF
 		case -1:
-			m.plain = len(seen) - markSize + 1
+			m.safe = len(seen) - markSize + 1
 		}
 	}
-	n, err := m.in.Read(b[:min(len(b), m.plain)])
-	m.plain -= n
+	n, err := m.in.Read(b[:min(len(b), m.safe)])
+	m.safe -= n
 	return n, err
 }
 
-func unexpected(err error) error {
+func noEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
 	}

@@ -23,8 +23,8 @@ type S3 struct {
 }
 
 // checkLocation rejects URL schemes other than s3://, and an --s3-endpoint that would be ignored.
-func (s S3) checkPlace(what, place string) error {
-	switch scheme, _, isURL := strings.Cut(place, "://"); {
+func (s S3) checkLocation(what, location string) error {
+	switch scheme, _, isURL := strings.Cut(location, "://"); {
 	case isURL && scheme != "s3":
 		return Usagef("%s must be a path or s3://BUCKET/PATH, not %.20s://", what, scheme)
 	case !isURL && s.S3Endpoint != "":
@@ -35,14 +35,14 @@ func (s S3) checkPlace(what, place string) error {
 
 func (b *Backups) checkBackups(ctx *kong.Context) error {
 	switch {
-	case b.BackupTo == "" && (given(ctx, "backup-every") || given(ctx, "backup-keep")):
+	case b.BackupTo == "" && (isSet(ctx, "backup-every") || isSet(ctx, "backup-keep")):
 		return Usagef("--backup-every and --backup-keep need --backup-to, which says where the backups go")
 	case b.BackupEvery < time.Second || b.BackupEvery%time.Second != 0:
 		return Usagef("--backup-every must be whole seconds, and at least 1s, not %s", b.BackupEvery)
 	case b.BackupKeep < 0:
 		return Usagef("--backup-keep must be 0 (all) or more, not %d", b.BackupKeep)
 	}
-	return b.checkPlace("--backup-to", b.BackupTo)
+	return b.checkLocation("--backup-to", b.BackupTo)
 }
 
 // Backup is the configuration of raftkv backup.
@@ -61,7 +61,7 @@ const backupDescription = "Writes all data of a running cluster to an RDB file, 
 // ParseBackup parses the arguments of raftkv backup. Its results are as for Parse.
 func ParseBackup(args []string, out io.Writer) (b *Backup, done bool, err error) {
 	b = &Backup{}
-	done, err = parseOffline(b, offline{name: "raftkv backup", description: backupDescription, out: out}, args)
+	done, err = parseSubcommand(b, subcommand{name: "raftkv backup", description: backupDescription, out: out}, args)
 	switch {
 	case err != nil || done:
 	case b.DropFieldExpiry && b.For == "":
@@ -76,7 +76,7 @@ func (s S3) checkFile(file string) error {
 	if file == "" {
 		return Usagef("the name of the file is empty")
 	}
-	return s.checkPlace("the file", file)
+	return s.checkLocation("the file", file)
 }
 
 // Restore is the configuration of raftkv restore.
@@ -104,7 +104,7 @@ const restoreDescription = "Brings back a backup, or any RDB file of Redis or Va
 // ParseRestore parses the arguments of raftkv restore. Its results are as for Parse.
 func ParseRestore(args []string, out io.Writer) (r *Restore, done bool, err error) {
 	r = &Restore{}
-	done, err = parseOffline(r, offline{name: "raftkv restore", description: restoreDescription, out: out}, args)
+	done, err = parseSubcommand(r, subcommand{name: "raftkv restore", description: restoreDescription, out: out}, args)
 	if err == nil && !done {
 		err = cmp.Or(r.checkFile(r.File), r.check())
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestMistakesAboutBackups(t *testing.T) {
+func TestBackupUsageErrors(t *testing.T) {
 	for line, want := range map[string]string{
 		"node --backup-keep 3":                           "need --backup-to",
 		"node --backup-to d --backup-every 1500ms":       "whole seconds",

@@ -21,7 +21,7 @@ const certsDescription = "Makes TLS certificates to start with: one CA, and cert
 // ParseCerts parses the arguments of raftkv certs. Its results are as for Parse.
 func ParseCerts(args []string, out io.Writer) (c *Certs, done bool, err error) {
 	c = &Certs{}
-	done, err = parseOffline(c, offline{name: "raftkv certs", description: certsDescription, out: out}, args)
+	done, err = parseSubcommand(c, subcommand{name: "raftkv certs", description: certsDescription, out: out}, args)
 	if err != nil || done {
 		return c, done, err
 	}

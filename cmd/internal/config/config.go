@@ -112,36 +112,36 @@ const description = "A Redis-compatible server that keeps every acknowledged wri
 // to out instead. Errors are single lines that match ErrUsage.
 func Parse(args, environ []string, out io.Writer) (cfg *Config, done bool, err error) {
 	cfg = &Config{}
-	src := newSource(environ)
-	parser, err := kong.New(cfg, append(Options("raftkv", description, out), kong.Resolvers(src))...)
+	src := newResolver(environ)
+	parser, err := kong.New(cfg, append(parserOptions("raftkv", description, out), kong.Resolvers(src))...)
 	if err != nil {
 		return nil, false, err
 	}
-	if done, err := printOnly(parser, args, out); done || err != nil {
+	if done, err := printHelpOrVersion(parser, args, out); done || err != nil {
 		return nil, done, err
 	}
-	if err := src.checkNames(parser.Model.Flags); err != nil {
+	if err := src.checkEnvNames(parser.Model.Flags); err != nil {
 		return nil, false, err
 	}
-	if args, err = tidy(args, parser.Model.Flags); err != nil {
+	if args, err = normalizeArgs(args, parser.Model.Flags); err != nil {
 		return nil, false, err
 	}
 	ctx, err := parser.Parse(src.takeInert(args))
 	if err != nil {
 		return nil, false, src.explain(err)
 	}
-	if err := refuseEmpty(ctx, "node-id"); err != nil {
-		return nil, false, src.place(err)
+	if err := rejectEmpty(ctx, "node-id"); err != nil {
+		return nil, false, src.withOrigin(err)
 	}
 	if cfg.Kept, err = src.readInert(); err != nil {
 		return nil, false, err
 	}
 	cfg.SecretsInFile, cfg.SecretInclude = src.secrets()
-	if !given(ctx, "leader-wait") {
+	if !isSet(ctx, "leader-wait") {
 		cfg.LeaderWait = leaderWaits[cfg.Network]
 	}
 	if err := cmp.Or(cfg.check(), cfg.checkBackups(ctx)); err != nil {
-		return nil, false, src.place(err)
+		return nil, false, src.withOrigin(err)
 	}
 	return cfg, false, nil
 }
@@ -151,13 +151,13 @@ func Parse(args, environ []string, out io.Writer) (cfg *Config, done bool, err e
 var leaderWaits = map[string]time.Duration{"lan": 3 * time.Second, "wan": 10 * time.Second}
 
 // isSet reports whether a setting was given by flag, environment variable or file.
-func given(ctx *kong.Context, name string) bool {
+func isSet(ctx *kong.Context, name string) bool {
 	return slices.ContainsFunc(ctx.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == name })
 }
 
 // parserOptions returns the kong options shared by all subcommands.
-func Options(name, description string, out io.Writer) []kong.Option {
-	return append(asWritten(),
+func parserOptions(name, description string, out io.Writer) []kong.Option {
+	return append(lenientMappers(),
 		kong.Name(name),
 		kong.Description(description),
 		kong.Writers(out, out),
@@ -191,13 +191,13 @@ func decodePlain(ctx *kong.DecodeContext, target reflect.Value) error {
 
 // printHelpOrVersion handles --help and --version, ignoring all other arguments. It reports whether
 // it found either flag.
-func printOnly(parser *kong.Kong, args []string, out io.Writer) (bool, error) {
+func printHelpOrVersion(parser *kong.Kong, args []string, out io.Writer) (bool, error) {
 	for _, arg := range args {
 		switch arg {
 		case "--help", "-h":
-			return true, PrintHelp(parser)
+			return true, printHelp(parser)
 		case "--version":
-			_, err := io.WriteString(out, VersionText())
+			_, err := io.WriteString(out, versionText())
 			return true, err
 		case "--":
 			return false, nil
@@ -206,7 +206,7 @@ func printOnly(parser *kong.Kong, args []string, out io.Writer) (bool, error) {
 	return false, nil
 }
 
-func PrintHelp(parser *kong.Kong) error {
+func printHelp(parser *kong.Kong) error {
 	ctx, err := kong.Trace(parser, nil)
 	if err != nil {
 		return err
@@ -248,13 +248,13 @@ func (c *Config) check() error {
 
 func defaultDataDir(nodeID string) string { return filepath.Join("data", nodeID) }
 
-const longestSentinelName = 128
+const maxSentinelNameLen = 128
 
 // checkSentinelName rejects names that would corrupt INFO lines or Sentinel event messages.
 func checkSentinelName(name string) error {
 	odd := func(r rune) bool { return r < '!' || r > '~' || r == ',' || r == '=' }
-	if name == "" || len(name) > longestSentinelName || strings.ContainsFunc(name, odd) {
-		return Usagef("--sentinel-name must be 1 to %d ASCII characters without blanks, commas and equal signs, not %q", longestSentinelName, name)
+	if name == "" || len(name) > maxSentinelNameLen || strings.ContainsFunc(name, odd) {
+		return Usagef("--sentinel-name must be 1 to %d ASCII characters without blanks, commas and equal signs, not %q", maxSentinelNameLen, name)
 	}
 	return nil
 }

@@ -85,7 +85,7 @@ func TestLeaderWaitFollowsTheNetwork(t *testing.T) {
 	}
 }
 
-func TestFlagNamesAnotherFileThanTheEnvironment(t *testing.T) {
+func TestConfigFlagOverridesEnvironment(t *testing.T) {
 	env := environ("RAFTKV_CONFIG=" + yamlFile(t, "node-id: one"))
 	got, _, err := Parse([]string{"--config", yamlFile(t, "node-id: two")}, env, nil)
 	if err != nil || got.NodeID != "two" {
@@ -94,7 +94,7 @@ func TestFlagNamesAnotherFileThanTheEnvironment(t *testing.T) {
 }
 
 // Each invalid configuration yields one line that states the problem and the fix.
-func TestRefusals(t *testing.T) {
+func TestUsageErrors(t *testing.T) {
 	id := []string{"--node-id", "n"}
 	for _, tt := range []struct {
 		name string
@@ -240,7 +240,7 @@ func TestSlowlog(t *testing.T) {
 }
 
 // Inert Redis settings are accepted as flags, variables and file entries.
-func TestRedisSettingsWithoutEffect(t *testing.T) {
+func TestInertSettings(t *testing.T) {
 	file := yamlFile(t, "appendonly: true\nsave: \"\"\nactive-defrag-ignore-bytes: 2mb\nslave-priority: 10\n")
 	got, _, err := Parse([]string{"--appendfsync", "everysec", "--node-id", "n", "--save", "3600", "1", "--hz=20", "--maxmemory-policy", "ALLKEYS-LRU", "--config", file},
 		environ("RAFTKV_ACTIVE_DEFRAG_IGNORE_BYTES=1mb", "RAFTKV_HZ=5"), nil)
@@ -268,7 +268,7 @@ func TestRedisSettingsWithoutEffect(t *testing.T) {
 
 // A node ignores empty variables, and the variables that Kubernetes sets for services named raftkv
 // and raftkv-http.
-func TestVariablesOfOthers(t *testing.T) {
+func TestForeignVariables(t *testing.T) {
 	env := environ(
 		"RAFTKV_SERVICE_HOST=10.0.0.1", "RAFTKV_SERVICE_PORT=6379", "RAFTKV_SERVICE_PORT_RESP=6379", "RAFTKV_PORT=tcp://10.0.0.1:6379",
 		"RAFTKV_PORT_6379_TCP=tcp://10.0.0.1:6379", "RAFTKV_PORT_6379_TCP_PROTO=tcp", "RAFTKV_PORT_6379_TCP_PORT=6379",
@@ -346,7 +346,7 @@ func TestVersion(t *testing.T) {
 	}
 }
 
-func TestSecretHides(t *testing.T) {
+func TestSecretIsRedacted(t *testing.T) {
 	if got := Secret("hunter2").String() + Secret("hunter2").LogValue().String(); strings.Contains(got, "hunter2") {
 		t.Errorf("got %q", got)
 	}

@@ -29,16 +29,16 @@ const healthDescription = "Asks the node on this machine whether it is alive. A 
 // and config file. A wildcard HTTPAddr is replaced by the loopback address. Its results are as for
 // Parse.
 func ParseHealth(args, environ []string, out io.Writer) (h *Health, done bool, err error) {
-	node, err := kong.New(&Config{}, Options("raftkv", description, out)...)
+	node, err := kong.New(&Config{}, parserOptions("raftkv", description, out)...)
 	if err != nil {
 		return nil, false, err
 	}
 	h = &Health{}
-	settings := newSource(environ)
-	settings.known = node.Model.Flags
-	done, err = parseOffline(h, offline{"raftkv health", healthDescription, out, settings}, args)
+	settings := newResolver(environ)
+	settings.nodeFlags = node.Model.Flags
+	done, err = parseSubcommand(h, subcommand{"raftkv health", healthDescription, out, settings}, args)
 	if err == nil && !done {
-		err = settings.place(h.check())
+		err = settings.withOrigin(h.check())
 	}
 	return h, done, err
 }

@@ -42,7 +42,7 @@ func (c *Import) SourceTLS() ClientTLS { return ClientTLS{c.SourceCACert, c.Sour
 // ParseImport parses the arguments of raftkv import. Its results are as for Parse.
 func ParseImport(args []string, out io.Writer) (c *Import, done bool, err error) {
 	c = &Import{}
-	if done, err = parseOffline(c, offline{name: "raftkv import", description: importDescription, out: out}, args); err != nil || done {
+	if done, err = parseSubcommand(c, subcommand{name: "raftkv import", description: importDescription, out: out}, args); err != nil || done {
 		return c, done, err
 	}
 	forFiles := c.Replace || c.DB != nil || c.Prefix != "" || c.DryRun

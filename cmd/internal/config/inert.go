@@ -33,7 +33,7 @@ func inertNames() (names []string) {
 
 // takeInert records the inert flags in args and returns the remaining arguments. As in
 // redis-server, a value may span several words: --save 3600 1.
-func (s *source) takeInert(args []string) (rest []string) {
+func (s *resolver) takeInert(args []string) (rest []string) {
 	for i := 0; i < len(args); i++ {
 		if args[i] == "--" {
 			return append(rest, args[i:]...)
@@ -52,22 +52,22 @@ func (s *source) takeInert(args []string) (rest []string) {
 		if !joined {
 			value = strings.Join(args[from:i+1], " ")
 		}
-		s.inert[p.Name], s.where[p.Name] = value, ""
+		s.inert[p.Name], s.origin[p.Name] = value, ""
 	}
 	return rest
 }
 
 // readInert returns the given inert settings by name, normalized as CONFIG GET reports them.
-func (s *source) readInert() (map[string]string, error) {
+func (s *resolver) readInert() (map[string]string, error) {
 	for _, name := range inertNames() { // the environment overrides the file
 		p := findInert(name)
 		if _, given := s.inert[p.Name]; given {
 			continue
 		}
-		if v, ok := s.env[EnvName(name)]; ok {
-			s.inert[p.Name], s.where[p.Name] = v, EnvName(name)+" in the environment"
+		if v, ok := s.env[envName(name)]; ok {
+			s.inert[p.Name], s.origin[p.Name] = v, envName(name)+" in the environment"
 		} else if v, ok := s.file[name]; ok {
-			s.inert[p.Name], s.where[p.Name] = v.value, v.place()
+			s.inert[p.Name], s.origin[p.Name] = v.value, v.position()
 		}
 	}
 	if len(s.inert) == 0 {
@@ -80,7 +80,7 @@ func (s *source) readInert() (map[string]string, error) {
 			shown, err = findInert(name).Read(other)
 		}
 		if err != nil {
-			return nil, s.place(Usagef("--%s: %v", name, err))
+			return nil, s.withOrigin(Usagef("--%s: %v", name, err))
 		}
 		kept[name] = shown
 	}

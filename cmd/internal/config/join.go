@@ -11,7 +11,7 @@ import (
 // list. A list with no other address has no effect.
 func (c *Config) checkJoin() error {
 	var others []string
-	places := 0
+	addrs := 0
 	for _, item := range c.Join {
 		item = strings.TrimSpace(item)
 		var err error
@@ -29,7 +29,7 @@ func (c *Config) checkJoin() error {
 		if err != nil {
 			return Usagef("--join: %v", err)
 		}
-		if places++; !c.isOwnRaft(item) {
+		if addrs++; !c.isOwnRaft(item) {
 			others = append(others, item)
 		}
 	}
@@ -37,7 +37,7 @@ func (c *Config) checkJoin() error {
 	if err != nil {
 		return Usagef("--join: %v", err)
 	}
-	if nodes > 0 && places == 0 {
+	if nodes > 0 && addrs == 0 {
 		return Usagef("--join: say where the %d nodes are, for example --join kv.example:8000,expect=%[1]d", nodes)
 	}
 	c.Join = others

@@ -29,19 +29,19 @@ const localDescription = "Runs a cluster of three nodes on this machine, each in
 // ParseLocal parses the arguments of raftkv run-local. Its results are as for Parse.
 func ParseLocal(args []string, out io.Writer) (l *Local, done bool, err error) {
 	l = &Local{}
-	parser, err := kong.New(l, Options("raftkv run-local", localDescription, out)...)
+	parser, err := kong.New(l, parserOptions("raftkv run-local", localDescription, out)...)
 	if err != nil {
 		return nil, false, err
 	}
-	if done, err := printOnly(parser, args, out); done || err != nil {
+	if done, err := printHelpOrVersion(parser, args, out); done || err != nil {
 		return nil, done, err
 	}
-	if args, err = tidy(args, parser.Model.Flags); err != nil {
+	if args, err = normalizeArgs(args, parser.Model.Flags); err != nil {
 		return nil, false, err
 	}
 	ctx, err := parser.Parse(args)
 	if err == nil {
-		err = refuseEmpty(ctx)
+		err = rejectEmpty(ctx)
 	}
 	if err != nil {
 		return nil, false, Usagef("%v (see raftkv run-local --help)", err)

@@ -28,7 +28,7 @@ func TestLocalDefaults(t *testing.T) {
 	}
 }
 
-func TestLocalRefusals(t *testing.T) {
+func TestLocalUsageErrors(t *testing.T) {
 	for _, tt := range []struct{ args, want string }{
 		{"--port 0", "--port must be between"},
 		{"--raft-port 65534", "--raft-port must be between"},

@@ -10,7 +10,7 @@ import (
 )
 
 // settingNames returns the names of the flags that can also be set in the environment.
-func settings(flags []*kong.Flag) []string {
+func settingNames(flags []*kong.Flag) []string {
 	var names []string
 	for _, f := range flags {
 		if f.Name != "help" && f.Name != "version" {
@@ -21,35 +21,35 @@ func settings(flags []*kong.Flag) []string {
 }
 
 // checkEnvNames rejects unknown RAFTKV_* variables, so that typos do not go unnoticed.
-func (s *source) checkNames(flags []*kong.Flag) error {
+func (s *resolver) checkEnvNames(flags []*kong.Flag) error {
 	var known []string
-	for _, name := range append(settings(flags), inertNames()...) {
-		known = append(known, EnvName(name))
+	for _, name := range append(settingNames(flags), inertNames()...) {
+		known = append(known, envName(name))
 	}
-	var strangers []string
+	var unknown []string
 	for name, value := range s.env {
-		if strings.HasPrefix(name, EnvName("")) && !slices.Contains(known, name) && !ofAnother(name, value) {
-			strangers = append(strangers, name)
+		if strings.HasPrefix(name, envName("")) && !slices.Contains(known, name) && !isForeignVariable(name, value) {
+			unknown = append(unknown, name)
 		}
 	}
-	if len(strangers) == 0 {
+	if len(unknown) == 0 {
 		return nil
 	}
-	name := slices.Min(strangers)
-	best := Nearest(strings.TrimPrefix(strings.ToUpper(name), EnvName("")), bare(known))
+	name := slices.Min(unknown)
+	best := Nearest(strings.TrimPrefix(strings.ToUpper(name), envName("")), trimEnvPrefix(known))
 	hint := ": unset it (raftkv --help lists the settings)"
 	if best != "" {
-		hint = ": did you mean " + EnvName(best) + "? Otherwise unset it"
+		hint = ": did you mean " + envName(best) + "? Otherwise unset it"
 	}
 	return Usagef("%s in the environment is not a setting%s", name, hint)
 }
 
 // trimEnvPrefix strips RAFTKV_ from each name, since the shared prefix would make all names look
 // similar.
-func bare(names []string) []string {
+func trimEnvPrefix(names []string) []string {
 	short := make([]string, len(names))
 	for i, n := range names {
-		short[i] = strings.TrimPrefix(n, EnvName(""))
+		short[i] = strings.TrimPrefix(n, envName(""))
 	}
 	return short
 }
@@ -57,8 +57,8 @@ func bare(names []string) []string {
 // isForeignVariable reports whether a RAFTKV_* variable is not meant as a setting. Kubernetes and
 // Docker define such variables for a service named raftkv, and fault injection builds have their
 // own.
-func ofAnother(name, value string) bool {
-	if faultVariables && strings.HasPrefix(name, EnvName("fault")) {
+func isForeignVariable(name, value string) bool {
+	if faultVariables && strings.HasPrefix(name, envName("fault")) {
 		return true
 	}
 	return serviceVariable.MatchString(name) || strings.HasSuffix(name, "_PORT") && serviceURL.MatchString(value)
@@ -71,23 +71,23 @@ var (
 
 // normalizeArgs handles two cases that kong misreads. It joins a negative number to the preceding
 // flag, and rejects a long flag written with a single dash.
-func tidy(args []string, flags []*kong.Flag) ([]string, error) {
-	var tidied []string
+func normalizeArgs(args []string, flags []*kong.Flag) ([]string, error) {
+	var normalized []string
 	for i, arg := range args {
 		if arg == "--" {
-			return append(tidied, args[i:]...), nil
+			return append(normalized, args[i:]...), nil
 		}
 		name, _, _ := strings.Cut(strings.TrimPrefix(arg, "-"), "=")
 		if slices.ContainsFunc(flags, func(f *kong.Flag) bool { return f.Name == name }) {
 			return nil, Usagef("-%s: flags begin with two dashes: write --%s (see raftkv --help)", name, name)
 		}
-		if last := len(tidied) - 1; last >= 0 && negative.MatchString(arg) && longFlag.MatchString(tidied[last]) {
-			tidied[last] += "=" + arg
+		if last := len(normalized) - 1; last >= 0 && negative.MatchString(arg) && longFlag.MatchString(normalized[last]) {
+			normalized[last] += "=" + arg
 			continue
 		}
-		tidied = append(tidied, arg)
+		normalized = append(normalized, arg)
 	}
-	return tidied, nil
+	return normalized, nil
 }
 
 var (
@@ -98,7 +98,7 @@ var (
 // rejectEmpty rejects empty flag values and empty optional arguments. They usually come from an
 // unset shell variable, so falling back to the default would be wrong. Flags named in except are
 // left to the caller.
-func refuseEmpty(ctx *kong.Context, except ...string) error {
+func rejectEmpty(ctx *kong.Context, except ...string) error {
 	for _, p := range ctx.Path {
 		switch {
 		case p.Positional != nil && !p.Positional.Required && isEmpty(ctx.Value(p).Interface()):

@@ -66,14 +66,14 @@ const recoverDescription = "Use this when a cluster has lost the majority of its
 // ParseCheck parses the arguments of raftkv check. Its results are as for Parse.
 func ParseCheck(args []string, out io.Writer) (c *Check, done bool, err error) {
 	c = &Check{}
-	done, err = parseOffline(c, offline{name: "raftkv check", description: checkDescription, out: out}, args)
+	done, err = parseSubcommand(c, subcommand{name: "raftkv check", description: checkDescription, out: out}, args)
 	return c, done, err
 }
 
 // ParseLog parses the arguments of raftkv log. Its results are as for Parse.
 func ParseLog(args []string, out io.Writer) (l *Log, done bool, err error) {
 	l = &Log{}
-	done, err = parseOffline(l, offline{name: "raftkv log", description: logDescription, out: out}, args)
+	done, err = parseSubcommand(l, subcommand{name: "raftkv log", description: logDescription, out: out}, args)
 	if err == nil && l.To > 0 && l.From > l.To {
 		err = Usagef("--from %d is after --to %d", l.From, l.To)
 	}
@@ -83,16 +83,16 @@ func ParseLog(args []string, out io.Writer) (l *Log, done bool, err error) {
 // ParseRecover parses the arguments of raftkv recover, taking defaults from the node's environment
 // and config file. Its results are as for Parse.
 func ParseRecover(args, environ []string, out io.Writer) (r *Recover, done bool, err error) {
-	node, err := kong.New(&Config{}, Options("raftkv", description, out)...)
+	node, err := kong.New(&Config{}, parserOptions("raftkv", description, out)...)
 	if err != nil {
 		return nil, false, err
 	}
 	r = &Recover{}
-	settings := newSource(environ)
-	settings.known = node.Model.Flags
-	done, err = parseOffline(r, offline{"raftkv recover", recoverDescription, out, settings}, args)
+	settings := newResolver(environ)
+	settings.nodeFlags = node.Model.Flags
+	done, err = parseSubcommand(r, subcommand{"raftkv recover", recoverDescription, out, settings}, args)
 	if err == nil && !done {
-		err = settings.place(cmp.Or(r.checkPairs(), r.checkCA()))
+		err = settings.withOrigin(cmp.Or(r.checkPairs(), r.checkCA()))
 	}
 	if err == nil && r.Until != nil && *r.Until == 0 {
 		err = Usagef("--until: the first log index is 1")
@@ -103,7 +103,7 @@ func ParseRecover(args, environ []string, out io.Writer) (r *Recover, done bool,
 // ParseMigrate parses the arguments of raftkv migrate. Its results are as for Parse.
 func ParseMigrate(args []string, out io.Writer) (m *Migrate, done bool, err error) {
 	m = &Migrate{}
-	done, err = parseOffline(m, offline{name: "raftkv migrate", description: migrateDescription, out: out}, args)
+	done, err = parseSubcommand(m, subcommand{name: "raftkv migrate", description: migrateDescription, out: out}, args)
 	if err == nil && !done {
 		err = checkLogStore(&m.LogStore)
 	}
@@ -111,14 +111,14 @@ func ParseMigrate(args []string, out io.Writer) (m *Migrate, done bool, err erro
 }
 
 // subcommand describes a subcommand to parseSubcommand.
-type offline struct {
+type subcommand struct {
 	name, description string
 	out               io.Writer
-	settings          *source // the node's environment and config file; nil if unused
+	settings          *resolver // the node's environment and config file; nil if unused
 }
 
-func parseOffline(into any, o offline, args []string) (done bool, err error) {
-	options := Options(o.name, o.description, o.out)
+func parseSubcommand(into any, o subcommand, args []string) (done bool, err error) {
+	options := parserOptions(o.name, o.description, o.out)
 	if o.settings != nil {
 		options = append(options, kong.Resolvers(o.settings))
 	}
@@ -126,21 +126,21 @@ func parseOffline(into any, o offline, args []string) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if done, err := printOnly(parser, args, o.out); done || err != nil {
+	if done, err := printHelpOrVersion(parser, args, o.out); done || err != nil {
 		return done, err
 	}
-	if args, err = tidy(args, parser.Model.Flags); err != nil {
+	if args, err = normalizeArgs(args, parser.Model.Flags); err != nil {
 		return false, err
 	}
 	ctx, err := parser.Parse(args)
 	if err == nil {
-		err = refuseEmpty(ctx)
+		err = rejectEmpty(ctx)
 	}
-	var ours usageError
+	var usage usageError
 	switch {
 	case err == nil:
-	case o.settings != nil && errors.As(err, &ours): // an error in the config file
-		return false, o.settings.place(ours)
+	case o.settings != nil && errors.As(err, &usage): // an error in the config file
+		return false, o.settings.withOrigin(usage)
 	default:
 		return false, Usagef("%v (see %s --help)", err, o.name)
 	}

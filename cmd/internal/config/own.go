@@ -15,11 +15,11 @@ func (c *Config) isOwnRaft(addr string) bool {
 		if err != nil || port != ownPort {
 			continue
 		}
-		if thisMachine(host) == thisMachine(ownHost) {
+		if canonicalHost(host) == canonicalHost(ownHost) {
 			return true
 		}
 		// A wildcard listener also covers every loopback address.
-		if ip, err := netip.ParseAddr(thisMachine(host)); err == nil && ip.IsLoopback() && isWildcard(ownHost) {
+		if ip, err := netip.ParseAddr(canonicalHost(host)); err == nil && ip.IsLoopback() && isWildcard(ownHost) {
 			return true
 		}
 	}
@@ -27,7 +27,7 @@ func (c *Config) isOwnRaft(addr string) bool {
 }
 
 // canonicalHost normalizes host for comparison, mapping localhost and ::1 to 127.0.0.1.
-func thisMachine(host string) string {
+func canonicalHost(host string) string {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	if host == "localhost" || host == "::1" {
 		return "127.0.0.1"

@@ -9,7 +9,7 @@ import (
 
 // A node's own address is dropped from --join. An address that might belong to another machine is
 // kept.
-func TestJoinLeavesOutTheNodeItself(t *testing.T) {
+func TestJoinDropsOwnAddress(t *testing.T) {
 	wildcard := []string{"--raft-addr", "0.0.0.0:8000", "--raft-advertise", "kv-0.kv:8000", "--insecure-raft", "yes"}
 	for _, tt := range []struct {
 		join  string

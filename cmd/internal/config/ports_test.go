@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestFurtherPorts(t *testing.T) {
+func TestExtraPorts(t *testing.T) {
 	parse := func(args string) (*Config, error) {
 		c, _, err := Parse(strings.Split("--node-id n "+args, " "), environ(), nil)
 		return c, err
@@ -23,7 +23,7 @@ func TestFurtherPorts(t *testing.T) {
 		{"--outside-addr :7000 --outside-advertise db:7000", "no password is set"},
 		{"--forward-addr :7000 --forward-advertise db:7000", "no password is set"},
 		{"--sentinel-name a,b", "--sentinel-name must be"},
-		{"--sentinel-name " + strings.Repeat("x", longestSentinelName+1), "1 to 128"},
+		{"--sentinel-name " + strings.Repeat("x", maxSentinelNameLen+1), "1 to 128"},
 		{"--cluster-announce-ip 10.0.0.1", "--outside-advertise"},
 		{"--cluster-announce-hostname db", "--resp-advertise"},
 		{"--cluster-announce-bus-port 16379", "--raft-advertise"},

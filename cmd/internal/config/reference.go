@@ -16,7 +16,7 @@ type Setting struct {
 
 // Settings returns all node flags except --help and --version, in the order of --help.
 func Settings() ([]Setting, error) {
-	parser, err := kong.New(&Config{}, Options("raftkv", "", io.Discard)...)
+	parser, err := kong.New(&Config{}, parserOptions("raftkv", "", io.Discard)...)
 	if err != nil {
 		return nil, err
 	}

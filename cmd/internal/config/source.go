@@ -18,27 +18,27 @@ import (
 
 // resolver is a kong.Resolver that supplies flags missing from the command line, first from the
 // environment and then from the YAML file.
-type source struct {
-	known  []*kong.Flag      // the node's flags when parsing a subcommand, otherwise nil
-	env    map[string]string // non-empty variables only
-	loaded bool
-	file   map[string]setting
-	path   string
-	where  map[string]string // origin of each flag's value, for error messages
-	inert  map[string]string // raw values of inert settings
+type resolver struct {
+	nodeFlags []*kong.Flag      // the node's flags when parsing a subcommand, otherwise nil
+	env       map[string]string // non-empty variables only
+	loaded    bool
+	file      map[string]fileSetting
+	path      string
+	origin    map[string]string // origin of each flag's value, for error messages
+	inert     map[string]string // raw values of inert settings
 }
 
 // fileSetting is a value from a config file, with its position.
-type setting struct {
+type fileSetting struct {
 	value string
 	path  string
 	line  int
 }
 
-func (s setting) place() string { return fmt.Sprintf("%s, line %d", s.path, s.line) }
+func (s fileSetting) position() string { return fmt.Sprintf("%s, line %d", s.path, s.line) }
 
-func newSource(environ []string) *source {
-	s := &source{env: make(map[string]string), where: make(map[string]string), inert: make(map[string]string)}
+func newResolver(environ []string) *resolver {
+	s := &resolver{env: make(map[string]string), origin: make(map[string]string), inert: make(map[string]string)}
 	for _, e := range environ {
 		// Treat empty variables as unset, because container tools often define them.
 		if name, value, _ := strings.Cut(e, "="); value != "" {
@@ -49,20 +49,20 @@ func newSource(environ []string) *source {
 }
 
 // envName returns the environment variable for a flag.
-func EnvName(flag string) string {
+func envName(flag string) string {
 	return "RAFTKV_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
 // Validate implements kong.Resolver. The file is validated when it is loaded instead.
-func (s *source) Validate(*kong.Application) error { return nil }
+func (s *resolver) Validate(*kong.Application) error { return nil }
 
 // Resolve implements kong.Resolver. It returns nil if neither environment nor file sets
 // the flag.
-func (s *source) Resolve(ctx *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
+func (s *resolver) Resolve(ctx *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
 	if flag.Name == "help" || flag.Name == "version" {
 		return nil, nil
 	}
-	if s.known != nil && !slices.Contains(settings(s.known), flag.Name) {
+	if s.nodeFlags != nil && !slices.Contains(settingNames(s.nodeFlags), flag.Name) {
 		return nil, nil
 	}
 	if !s.loaded {
@@ -71,12 +71,12 @@ func (s *source) Resolve(ctx *kong.Context, _ *kong.Path, flag *kong.Flag) (any,
 			return nil, err
 		}
 	}
-	if v, ok := s.env[EnvName(flag.Name)]; ok {
-		s.where[flag.Name] = EnvName(flag.Name) + " in the environment"
+	if v, ok := s.env[envName(flag.Name)]; ok {
+		s.origin[flag.Name] = envName(flag.Name) + " in the environment"
 		return v, nil
 	}
 	if v, ok := s.file[flag.Name]; ok {
-		s.where[flag.Name] = v.place()
+		s.origin[flag.Name] = v.position()
 		return v.value, nil
 	}
 	return nil, nil
@@ -84,7 +84,7 @@ func (s *source) Resolve(ctx *kong.Context, _ *kong.Path, flag *kong.Flag) (any,
 
 // secrets reports whether the main config file contains a secret, even an overridden one, and
 // returns the path of the included file if that file does.
-func (s *source) secrets() (inFile bool, included string) {
+func (s *resolver) secrets() (inFile bool, included string) {
 	for _, name := range []string{"requirepass", "join-token", "masterauth"} {
 		if one, ok := s.file[name]; ok && one.value != "" && one.path == s.path {
 			inFile = true
@@ -108,10 +108,10 @@ var valueKinds = map[string]string{
 }
 
 // explain rewrites a kong error as one line that names the origin of the value.
-func (s *source) explain(err error) error {
-	var ours usageError
-	if errors.As(err, &ours) {
-		return ours // drop kong's prefix, which names an unrelated flag
+func (s *resolver) explain(err error) error {
+	var usage usageError
+	if errors.As(err, &usage) {
+		return usage // drop kong's prefix, which names an unrelated flag
 	}
 	text := strings.ReplaceAll(err.Error(), "\n", " ")
 	if name, _, missing := strings.Cut(text, `: expected`); missing && strings.HasSuffix(text, `but got "EOL" (<EOL>)`) {
@@ -126,7 +126,7 @@ func (s *source) explain(err error) error {
 	if name, unknown := strings.CutPrefix(text, "unknown flag "); unknown && redisFlags[name] != "" {
 		text = "unknown flag " + name + ": use " + redisFlags[name]
 	}
-	return s.place(Usagef("%s (see raftkv --help)", text))
+	return s.withOrigin(Usagef("%s (see raftkv --help)", text))
 }
 
 // redisFlags maps Redis flags to their RaftKV equivalents.
@@ -136,21 +136,21 @@ var redisFlags = map[string]string{
 
 // withOrigin prefixes an error that starts with a flag name with the variable or file line that set
 // the flag. Other errors, and errors about command-line flags, are returned unchanged.
-func (s *source) place(err error) error {
+func (s *resolver) withOrigin(err error) error {
 	if err == nil {
 		return nil
 	}
 	text, ok := strings.CutPrefix(err.Error(), "--")
 	name, _, _ := strings.Cut(strings.ReplaceAll(text, ":", " "), " ")
-	if where := s.where[name]; ok && where != "" {
+	if where := s.origin[name]; ok && where != "" {
 		return Usagef("%s: %s", where, text)
 	}
 	return err
 }
 
 // load reads the file named by --config or RAFTKV_CONFIG, if any.
-func (s *source) load(ctx *kong.Context) error {
-	s.path = s.env[EnvName("config")]
+func (s *resolver) load(ctx *kong.Context) error {
+	s.path = s.env[envName("config")]
 	for _, p := range ctx.Path {
 		if p.Flag != nil && p.Flag.Name == "config" {
 			s.path, _ = ctx.FlagValue(p.Flag).(string)
@@ -164,11 +164,11 @@ func (s *source) load(ctx *kong.Context) error {
 		return Usagef("--config %s: %v: name a YAML file that can be read", s.path, err)
 	}
 	flags := ctx.Model.Flags
-	if s.known != nil {
-		flags = s.known
+	if s.nodeFlags != nil {
+		flags = s.nodeFlags
 	}
-	names := slices.DeleteFunc(settings(flags), func(name string) bool { return name == "config" })
-	names = slices.Concat(names, inertNames(), []string{include})
+	names := slices.DeleteFunc(settingNames(flags), func(name string) bool { return name == "config" })
+	names = slices.Concat(names, inertNames(), []string{includeKey})
 	if s.file, err = parseYAML(s.path, data, names); err != nil {
 		return err
 	}
@@ -176,16 +176,16 @@ func (s *source) load(ctx *kong.Context) error {
 }
 
 // parseYAML parses a flat mapping of settings to values. known lists the valid names.
-func parseYAML(path string, data []byte, known []string) (map[string]setting, error) {
+func parseYAML(path string, data []byte, known []string) (map[string]fileSetting, error) {
 	file, err := parser.ParseBytes(data, 0)
 	if err != nil {
 		line, what, plain := textfile.Stray(data)
 		if _, otherwise := parser.ParseBytes(plain, 0); what != "" && otherwise == nil {
 			return nil, Usagef("%s, line %d: there is %s: replace it by an ordinary space, or remove it", path, line, what)
 		}
-		return nil, Usagef("%s%s", path, yamlMistake(err))
+		return nil, Usagef("%s%s", path, describeYAMLError(err))
 	}
-	found := make(map[string]setting)
+	found := make(map[string]fileSetting)
 	if len(file.Docs) > 1 {
 		return nil, Usagef("%s: the file must hold one YAML document, not %d", path, len(file.Docs))
 	}
@@ -211,7 +211,7 @@ func parseYAML(path string, data []byte, known []string) (map[string]setting, er
 
 // describeYAMLError formats a YAML syntax error with its position and a hint. The result is meant
 // to follow the file name.
-func yamlMistake(err error) string {
+func describeYAMLError(err error) string {
 	const hint = "this is not valid YAML: write a line for each setting, for example node-id: node1"
 	text := strings.Join(strings.Fields(firstLine(yaml.FormatError(err, false, false))), " ")
 	m := yamlPosition.FindStringSubmatch(text)
@@ -223,7 +223,7 @@ func yamlMistake(err error) string {
 
 var yamlPosition = regexp.MustCompile(`^\[(\d+):(\d+)\] (.*)$`)
 
-func addSetting(settings map[string]setting, path string, e *ast.MappingValueNode, known []string) error {
+func addSetting(settings map[string]fileSetting, path string, e *ast.MappingValueNode, known []string) error {
 	name := e.Key.GetToken().Value
 	line := e.Key.GetToken().Position.Line
 	i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, name) })
@@ -244,7 +244,7 @@ func addSetting(settings map[string]setting, path string, e *ast.MappingValueNod
 	if _, list := e.Value.(*ast.SequenceNode); value == "" && !list && !mayBeEmpty(name) {
 		return Usagef("%s, line %d: %s: the value is empty: leave the line out to use the default", path, line, name)
 	}
-	settings[name] = setting{value: value, path: path, line: line}
+	settings[name] = fileSetting{value: value, path: path, line: line}
 	return nil
 }
 

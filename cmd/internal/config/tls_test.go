@@ -42,7 +42,7 @@ func TestTLSSettings(t *testing.T) {
 	}
 }
 
-func TestTLSMistakes(t *testing.T) {
+func TestTLSUsageErrors(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"--tls-cert-file c", "--tls-key-file is missing"},
 		{"--tls-key-file k", "--tls-cert-file is missing"},
@@ -110,7 +110,7 @@ func TestParseRecover(t *testing.T) {
 	}
 }
 
-func TestATokenIsShownNowhere(t *testing.T) {
+func TestJoinTokenIsRedacted(t *testing.T) {
 	cfg, _, err := Parse([]string{"--node-id", "n", "--join", "h:1"}, environ("RAFTKV_JOIN_TOKEN=s3cret"), nil)
 	if err != nil || string(cfg.JoinToken) != "s3cret" || cfg.JoinToken.String() != "(set)" {
 		t.Errorf("%v: %q shows as %q", err, string(cfg.JoinToken), cfg.JoinToken)

@@ -37,7 +37,7 @@ var units = []struct {
 // UnmarshalText parses a number with an optional, case-insensitive unit. A number without a unit
 // may use exponent notation.
 func (b *Bytes) UnmarshalText(text []byte) error {
-	lower := wholeNumber(strings.ToLower(string(text)))
+	lower := canonicalInt(strings.ToLower(string(text)))
 	for _, u := range units {
 		digits, ok := strings.CutSuffix(lower, u.suffix)
 		if !ok {

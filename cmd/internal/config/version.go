@@ -56,7 +56,7 @@ func recordedRelease(info *debug.BuildInfo) (ver, rev string) {
 }
 
 // versionText returns the output of --version.
-func VersionText() string {
+func versionText() string {
 	ver, rev := Release()
 	return fmt.Sprintf("raftkv %s\ncommit %s\n%s %s/%s\n", ver, rev, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }

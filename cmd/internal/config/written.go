@@ -12,28 +12,28 @@ import (
 
 // lenientMappers returns kong mappers that accept surrounding whitespace, any letter case, true for
 // yes, and large numbers as Helm prints them (1e+09).
-func asWritten() []kong.Option {
-	usual := kong.NewRegistry().RegisterDefaults()
-	kind := func(sample any, tidy func(*kong.Value, string) string) kong.Option {
+func lenientMappers() []kong.Option {
+	next := kong.NewRegistry().RegisterDefaults()
+	kind := func(sample any, normalize func(*kong.Value, string) string) kong.Option {
 		typ := reflect.TypeOf(sample)
-		return kong.KindMapper(typ.Kind(), tidied(usual.ForType(typ), tidy))
+		return kong.KindMapper(typ.Kind(), normalizing(next.ForType(typ), normalize))
 	}
 	return []kong.Option{
-		kind("", word), kind(0, number), kind(int64(0), number),
+		kind("", normalizeString), kind(0, normalizeInt), kind(int64(0), normalizeInt),
 		// Secrets are taken verbatim; trimSecrets only strips a trailing newline.
-		kong.TypeMapper(reflect.TypeFor[Secret](), usual.ForType(reflect.TypeOf(""))),
+		kong.TypeMapper(reflect.TypeFor[Secret](), next.ForType(reflect.TypeOf(""))),
 	}
 }
 
 // normalizing returns a mapper that applies normalize to a value before decoding it with next.
-func tidied(usual kong.Mapper, tidy func(*kong.Value, string) string) kong.Mapper {
+func normalizing(next kong.Mapper, normalize func(*kong.Value, string) string) kong.Mapper {
 	return kong.MapperFunc(func(ctx *kong.DecodeContext, target reflect.Value) error {
 		t := ctx.Scan.Peek()
 		if text, ok := t.Value.(string); ok && t.IsValue() {
 			ctx.Scan.Pop()
-			ctx.Scan.PushTyped(tidy(ctx.Value, text), t.Type)
+			ctx.Scan.PushTyped(normalize(ctx.Value, text), t.Type)
 		}
-		return usual.Decode(ctx, target)
+		return next.Decode(ctx, target)
 	})
 }
 
@@ -45,21 +45,21 @@ var synonyms = map[string]string{
 
 // normalizeString trims text and, if v is an enum, returns the canonical spelling of the matching
 // value.
-func word(v *kong.Value, text string) string {
+func normalizeString(v *kong.Value, text string) string {
 	text = strings.TrimSpace(text)
 	if v.Enum == "" {
 		return text
 	}
-	among := v.EnumSlice()
-	for _, said := range []string{text, synonyms[strings.ToLower(text)]} {
-		if i := slices.IndexFunc(among, func(w string) bool { return strings.EqualFold(w, said) }); i >= 0 {
-			return among[i]
+	values := v.EnumSlice()
+	for _, candidate := range []string{text, synonyms[strings.ToLower(text)]} {
+		if i := slices.IndexFunc(values, func(w string) bool { return strings.EqualFold(w, candidate) }); i >= 0 {
+			return values[i]
 		}
 	}
 	return text
 }
 
-func number(_ *kong.Value, text string) string { return wholeNumber(text) }
+func normalizeInt(_ *kong.Value, text string) string { return canonicalInt(text) }
 
 var (
 	floating = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?([eE]\+?[0-9]{1,2})?$`)
@@ -69,7 +69,7 @@ var (
 
 // canonicalInt rewrites a zero-padded or floating-point integer in plain decimal. Any other text is
 // only trimmed.
-func wholeNumber(text string) string {
+func canonicalInt(text string) string {
 	text = strings.TrimSpace(text)
 	if m := padded.FindStringSubmatch(text); m != nil {
 		return m[1]

@@ -8,7 +8,7 @@ import (
 )
 
 // The same settings parse identically as written by people, Windows editors and templates.
-func TestFilesAsTheyAreWritten(t *testing.T) {
+func TestLenientFileSyntax(t *testing.T) {
 	const plain = "# grün\nnode-id: n\nrequirepass: geheim\nprotected-mode: no\nmaxmemory: 1000000000\ntls-auth-clients: yes\nlog-level: warn\nmaxclients: 300\n"
 	want, _, err := Parse(nil, []string{"RAFTKV_CONFIG=" + yamlFile(t, plain)}, nil)
 	if err != nil {
@@ -48,7 +48,7 @@ func TestFilesAsTheyAreWritten(t *testing.T) {
 }
 
 // Errors report the correct line number, even with CRLF line endings.
-func TestFileMistakesNameTheirLine(t *testing.T) {
+func TestFileErrorsReportLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"\r\n\r\ntimeout: soon\r\n":              `raftkv.yml, line 3: timeout: "soon" is not a whole number`,
 		"# a\r\n\r\n\r\nquux: 1\r\n":             "raftkv.yml, line 4: unknown setting",
@@ -70,7 +70,7 @@ func TestFileMistakesNameTheirLine(t *testing.T) {
 }
 
 // A secret read from a file or from a command's output often has a trailing newline.
-func TestSecretsEndInALine(t *testing.T) {
+func TestSecretsWithTrailingNewline(t *testing.T) {
 	for name, source := range map[string]struct{ args, env []string }{
 		"environment": {nil, []string{"RAFTKV_REQUIREPASS=abc\n", "RAFTKV_JOIN_TOKEN=abc\r\n"}},
 		"flags":       {[]string{"--requirepass", "abc\r\n", "--join-token=abc\n"}, nil},
@@ -99,7 +99,7 @@ func TestSecretsEndInALine(t *testing.T) {
 }
 
 // Flags and the environment accept the same forms as the file, for all commands.
-func TestFlagsAsTheyAreWritten(t *testing.T) {
+func TestLenientFlagSyntax(t *testing.T) {
 	got, _, err := Parse([]string{"--node-id", "n\n", "--protected-mode=FALSE", "--join", " a:1 , b:2\n", "--log-store", "Segments"}, []string{"RAFTKV_MAXMEMORY=2e+09\n", "RAFTKV_TIMEOUT=1e+06"}, nil)
 	if err != nil {
 		t.Fatal(err)

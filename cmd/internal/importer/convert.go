@@ -17,11 +17,11 @@ import (
 // converter translates RDB records, and the replicated commands that follow them, into RaftKV
 // commands. Its results are valid until the next call.
 type converter struct {
-	tell *teller
+	out *reporter
 	// offline is true if commands bypass the Raft log, so that its entry size limit does not apply.
 	offline bool
 	// skipped counts the keys and commands that could not be imported.
-	left int64
+	skipped int64
 	// The currently selected database, and whether a MULTI is open.
 	db      int
 	inMulti bool
@@ -38,14 +38,14 @@ var (
 
 // stepOverhead is an upper bound on the bytes in a step other than the key and its serialized
 // value.
-const aroundValue = 1 << 10
+const stepOverhead = 1 << 10
 
 // offlineHint tells the user how to load a value that is too large for a log entry.
-const onlyOffline = "only raftkv restore --node-id takes such a key, into a new cluster"
+const offlineHint = "only raftkv restore --node-id takes such a key, into a new cluster"
 
 // key returns the command that stores the key in r. ok is false if the key is skipped.
 func (c *converter) key(r *rdb.Record) (_ work.Command, ok bool) {
-	if !c.takes(r) {
+	if !c.accept(r) {
 		return work.Command{}, false
 	}
 	c.time = strconv.AppendInt(c.time[:0], r.Expires, 10)
@@ -64,22 +64,22 @@ var noSuchDatabase = fmt.Sprintf("RaftKV has databases 0 to %d", fsm.Databases-1
 
 // accept reports whether the key in r can be stored. It logs the key, or any part of it, that is
 // skipped.
-func (c *converter) takes(r *rdb.Record) bool {
+func (c *converter) accept(r *rdb.Record) bool {
 	switch size := max(r.Size, int64(len(r.Value))); {
 	case r.Kind == rdb.String && size > rdb.MaxValue:
-		c.leaveOutKey(r.DB, r.Key, fmt.Sprintf("it is a string of more than %d MB", rdb.MaxValue>>20))
-	case !c.offline && size > int64(mostStep-aroundValue-len(r.Key)):
-		c.leaveOutKey(r.DB, r.Key, fmt.Sprintf("it has more than %d MB; %s", mostStep>>20, onlyOffline))
+		c.skipKey(r.DB, r.Key, fmt.Sprintf("it is a string of more than %d MB", rdb.MaxValue>>20))
+	case !c.offline && size > int64(maxStepSize-stepOverhead-len(r.Key)):
+		c.skipKey(r.DB, r.Key, fmt.Sprintf("it has more than %d MB; %s", maxStepSize>>20, offlineHint))
 	case r.What == rdb.Foreign:
-		c.leaveOutKey(r.DB, r.Key, r.Why)
+		c.skipKey(r.DB, r.Key, r.Why)
 	case r.DB >= fsm.Databases:
-		c.leaveOutKey(r.DB, r.Key, noSuchDatabase)
+		c.skipKey(r.DB, r.Key, noSuchDatabase)
 	default:
 		for _, part := range r.Lost {
-			c.leaveOut(r.DB, fmt.Sprintf("a part of the key %.200q: %s", r.Key, part))
+			c.skip(r.DB, fmt.Sprintf("a part of the key %.200q: %s", r.Key, part))
 		}
 		if r.Kind == rdb.Stream {
-			c.warnOfLength(r)
+			c.warnWrongLength(r)
 		}
 		return true
 	}
@@ -87,32 +87,32 @@ func (c *converter) takes(r *rdb.Record) bool {
 }
 
 // warnWrongLength warns about a stream whose stored length RESTORE will correct.
-func (c *converter) warnOfLength(r *rdb.Record) {
+func (c *converter) warnWrongLength(r *rdb.Record) {
 	var s *rdb.StreamObject
 	err := rdb.DecodeUnlimited(r.Value, func(o *rdb.Object) bool { s = o.Stream; return true })
 	if err == nil && s.WrongLength() {
-		c.tell.say("Warning: the stream %.200q in database %d has a stored length of %d, but its entries count %d. It gets the length %[4]d.",
+		c.out.printf("Warning: the stream %.200q in database %d has a stored length of %d, but its entries count %d. It gets the length %[4]d.",
 			r.Key, r.DB, s.StoredLength, s.Length)
 	}
 }
 
-func (c *converter) leaveOutKey(db int, key []byte, why string) {
+func (c *converter) skipKey(db int, key []byte, why string) {
 	if key == nil {
-		c.leaveOut(db, why)
+		c.skip(db, why)
 	} else {
-		c.leaveOut(db, fmt.Sprintf("the key %.200q: %s", key, why))
+		c.skip(db, fmt.Sprintf("the key %.200q: %s", key, why))
 	}
 }
 
-func (c *converter) leaveOut(db int, what string) {
-	c.left++
-	c.tell.leftOut(db, what)
+func (c *converter) skip(db int, what string) {
+	c.skipped++
+	c.out.skipped(db, what)
 }
 
 // loadCodeCommand returns the command that loads the function library or script in r, if r holds
 // either. Scripts are needed because, before Redis 7, the replication stream may call them with
 // EVALSHA.
-func code(r *rdb.Record, replace bool) (_ work.Command, is bool) {
+func loadCodeCommand(r *rdb.Record, replace bool) (_ work.Command, is bool) {
 	words := [][]byte{[]byte("FUNCTION"), []byte("LOAD")}
 	switch {
 	case r.What == rdb.Aux && string(r.Key) == "lua":
@@ -146,10 +146,10 @@ func (c *converter) command(args [][]byte) ([][][]byte, error) {
 func (c *converter) translate(args [][]byte) [][][]byte {
 	var err error
 	if c.commands, err = translate.Append(c.commands[:0], args, time.Now().UnixMilli()); err != nil {
-		c.leaveOut(c.db, err.Error()) // c.commands may still hold a partial translation
+		c.skip(c.db, err.Error()) // c.commands may still hold a partial translation
 	}
-	if c.db >= fsm.Databases && len(c.commands) > 0 && !everywhere(args) {
-		c.leaveOut(c.db, fmt.Sprintf("%.40q: %s", args[:min(2, len(args))], noSuchDatabase))
+	if c.db >= fsm.Databases && len(c.commands) > 0 && !ignoresSelectedDB(args) {
+		c.skip(c.db, fmt.Sprintf("%.40q: %s", args[:min(2, len(args))], noSuchDatabase))
 		return nil
 	}
 	if len(c.commands) == 1 {
@@ -173,7 +173,7 @@ func (c *converter) withRestorablePayload(args [][]byte) [][]byte {
 	if err != nil {
 		return args // the cluster will reject it and count the failure
 	}
-	if r.DB, r.Key = c.db, args[1]; !c.takes(r) {
+	if r.DB, r.Key = c.db, args[1]; !c.accept(r) {
 		return nil
 	}
 	return slices.Concat(args[:3], [][]byte{r.Value}, args[4:])
@@ -189,7 +189,7 @@ func functionsPayload(dump []byte) []byte {
 }
 
 // inSelectedDB binds args to the selected database.
-func (c *converter) in(args [][]byte) work.Command {
+func (c *converter) inSelectedDB(args [][]byte) work.Command {
 	if c.db >= fsm.Databases { // translate lets only database-independent commands through
 		return work.Command{Args: args}
 	}
@@ -197,15 +197,15 @@ func (c *converter) in(args [][]byte) work.Command {
 }
 
 // ignoresSelectedDB reports whether a command has the same effect in every database.
-func everywhere(args [][]byte) bool {
-	return is(args[0], "FLUSHALL") || is(args[0], "SWAPDB") || aboutCode(args)
+func ignoresSelectedDB(args [][]byte) bool {
+	return is(args[0], "FLUSHALL") || is(args[0], "SWAPDB") || isCodeCommand(args)
 }
 
 func changesNothing(args [][]byte) bool {
 	return is(args[0], "PING") || is(args[0], "REPLCONF") || is(args[0], "PUBLISH") || is(args[0], "SPUBLISH")
 }
 
-func aboutCode(args [][]byte) bool { return is(args[0], "FUNCTION") || is(args[0], "SCRIPT") }
+func isCodeCommand(args [][]byte) bool { return is(args[0], "FUNCTION") || is(args[0], "SCRIPT") }
 
 func is(word []byte, name string) bool {
 	return len(word) == len(name) && bytes.EqualFold(word, []byte(name))

@@ -11,12 +11,12 @@ import (
 )
 
 // drainTimeout limits how long a cut-over waits for the source's final writes.
-const lastWait = longestPause / 2
+const drainTimeout = pauseTimeout / 2
 
 // cutOver switches writes from the source to the cluster. The two never accept writes at the same
 // time.
-func (g *group) cutOver(ctx context.Context) error {
-	if err := g.complete(); err != nil {
+func (g *replicaGroup) cutOver(ctx context.Context) error {
+	if err := g.checkComplete(); err != nil {
 		return err
 	}
 	var fences []*fence
@@ -27,58 +27,58 @@ func (g *group) cutOver(ctx context.Context) error {
 		}
 		fences = append(fences, f)
 	}
-	if err := g.withoutScripts(fences); err != nil {
+	if err := g.checkScripts(fences); err != nil {
 		return err
 	}
-	closer, err := connect(context.WithoutCancel(ctx), g.To, g.tell, "")
+	closer, err := newWriter(context.WithoutCancel(ctx), g.To, g.out, "")
 	if err != nil {
 		return err
 	}
-	defer closer.hangUp()
-	began := time.Now()
+	defer closer.disconnect()
+	start := time.Now()
 	if err := g.drain(ctx, fences); err != nil {
-		return g.giveUp(fences, cmp.Or(context.Cause(ctx), err))
+		return g.abortCutOver(fences, cmp.Or(context.Cause(ctx), err))
 	}
 	var writers []*writer
 	for _, s := range g.shards {
 		s.closing.Store(true)
 		writers = append(writers, s.w)
 	}
-	g.lost = losses(g.losses())
-	return g.finish(closer, writers, fences, began)
+	g.lost = describeLosses(g.losses())
+	return g.finish(closer, writers, fences, start)
 }
 
 // drain stops writes on the source and waits until the cluster has stored the last write. It waits
 // again after raising the fences, because the client pause may have expired before they were in
 // place.
-func (g *group) drain(ctx context.Context, fences []*fence) error {
+func (g *replicaGroup) drain(ctx context.Context, fences []*fence) error {
 	for _, stop := range []func(*fence) error{(*fence).pause, (*fence).raise} {
 		for _, f := range fences {
 			if err := stop(f); err != nil {
 				return err
 			}
 		}
-		if _, lag, err := g.lag(ctx, lastWait); err != nil {
+		if _, lag, err := g.measureLag(ctx, drainTimeout); err != nil {
 			return err
-		} else if lag >= lastWait {
-			return fmt.Errorf("the last writes have not come within %s", lastWait)
+		} else if lag >= drainTimeout {
+			return fmt.Errorf("the last writes have not come within %s", drainTimeout)
 		}
 	}
 	for i, s := range g.shards {
 		if s.control != fences[i].c {
 			return errors.New("the source has failed over")
 		}
-		if err := fences[i].stands(); err != nil {
+		if err := fences[i].verify(); err != nil {
 			return err
 		}
 	}
-	return g.complete()
+	return g.checkComplete()
 }
 
 // checkScripts rejects a source whose scripts could write despite the fence.
-func (l *Live) withoutScripts(fences []*fence) error {
+func (l *Live) checkScripts(fences []*fence) error {
 	for _, f := range fences {
-		if f.passesScripts && f.hasScripts && !l.AllowLoss {
+		if f.scriptsBypass && f.hasScripts && !l.AllowLoss {
 			return fmt.Errorf("%s is older than Redis 7, so its scripts could still write there after the cut-over: "+
 				"stop the programs that run them, or forbid it (ACL SETUSER default -eval -evalsha), and then run SCRIPT FLUSH there; "+
 				"--allow-loss cuts over all the same", f.c.Address)
@@ -89,10 +89,10 @@ func (l *Live) withoutScripts(fences []*fence) error {
 
 // abortCutOver removes the fences after a failed cut-over. If another process has taken over the
 // import, they stay, because its cut-over may depend on them.
-func (l *Live) giveUp(fences []*fence, cause error) error {
+func (l *Live) abortCutOver(fences []*fence, cause error) error {
 	open := len(fences) > 0
 	for _, f := range fences {
-		open = f.undo(l.tell, overtaken(cause)) && open
+		open = f.undo(l.out, lostOwnership(cause)) && open
 	}
 	if open {
 		return fmt.Errorf("the cut-over was given up, and the source takes writes as before: %w", cause)
@@ -102,24 +102,24 @@ func (l *Live) giveUp(fences []*fence, cause error) error {
 
 // checkComplete returns an error if the cluster is missing data from the source and AllowLoss is
 // not set.
-func (g *group) complete() error {
-	left, failed, failure := g.losses()
-	return g.allows(left, failed, failure)
+func (g *replicaGroup) checkComplete() error {
+	skipped, failed, failure := g.losses()
+	return g.checkLosses(skipped, failed, failure)
 }
 
-func (l *Live) allows(left, failed int64, failure string) error {
-	if lost := losses(left, failed, failure); lost != "" && !l.AllowLoss {
+func (l *Live) checkLosses(skipped, failed int64, failure string) error {
+	if lost := describeLosses(skipped, failed, failure); lost != "" && !l.AllowLoss {
 		return fmt.Errorf("the cluster is no whole copy of the source: %s; --allow-loss cuts over all the same", lost)
 	}
 	return nil
 }
 
 // describeLosses summarizes the skipped and failed items. It returns "" if there are none.
-func losses(left, failed int64, failure string) (text string) {
-	if left > 0 {
-		text = fmt.Sprintf("keys or commands that were left out: %s", progress.Count(left))
+func describeLosses(skipped, failed int64, failure string) (text string) {
+	if skipped > 0 {
+		text = fmt.Sprintf("keys or commands that were left out: %s", progress.Count(skipped))
 	}
-	if left > 0 && failed > 0 {
+	if skipped > 0 && failed > 0 {
 		text += "; "
 	}
 	if failed > 0 {
@@ -130,19 +130,19 @@ func losses(left, failed int64, failure string) (text string) {
 
 // finish opens the cluster for writes. From here on the fences stay even after an error, because a
 // CLOSE without a reply may still have been applied.
-func (l *Live) finish(closer *writer, writers []*writer, fences []*fence, began time.Time) (err error) {
+func (l *Live) finish(closer *writer, writers []*writer, fences []*fence, start time.Time) (err error) {
 	for _, w := range writers {
 		if err == nil {
-			err = closer.endOf(w)
+			err = closer.closeImport(w)
 		}
 	}
-	took := since(began)
+	took := since(start)
 	for _, f := range fences {
 		f.unpause()
 	}
 	var others []string
 	if err == nil {
-		others, err = exclusive(closer)
+		others, err = exclusiveImports(closer)
 	}
 	if len(others) > 0 {
 		err = fmt.Errorf("meanwhile another process has begun the import %q", others[0])
@@ -153,10 +153,10 @@ func (l *Live) finish(closer *writer, writers []*writer, fences []*fence, began 
 		if l.lost != "" {
 			state = "takes writes, but may lack data (" + l.lost + ")"
 		}
-		l.tell.say("Cut over: the cluster %s. Neither side took any for %s. Point your programs at the cluster now.", state, took)
+		l.out.printf("Cut over: the cluster %s. Neither side took any for %s. Point your programs at the cluster now.", state, took)
 	}
 	for _, f := range fences {
-		f.keep(l.tell)
+		f.persist(l.out)
 	}
 	return err
 }

@@ -27,14 +27,14 @@ type link interface {
 	Send(args ...[]byte)
 	Flush() error
 	Receive() (resp.Value, error)
-	SetPatience(time.Duration)
+	SetTimeout(time.Duration)
 	Close()
 }
 
 // Cluster is a Destination backed by a running cluster. It discovers the other members through a
 // seed node, and so survives the failure of that node.
 type Cluster struct {
-	given client.Address
+	seed client.Address
 
 	mu      sync.Mutex
 	id      string   // guarded by mu
@@ -42,7 +42,7 @@ type Cluster struct {
 }
 
 // NewCluster returns a Cluster that uses node as its seed.
-func NewCluster(node client.Address) *Cluster { return &Cluster{given: node} }
+func NewCluster(node client.Address) *Cluster { return &Cluster{seed: node} }
 
 // ID returns the cluster ID seen on the most recent connection.
 func (c *Cluster) ID() string {
@@ -52,19 +52,19 @@ func (c *Cluster) ID() string {
 }
 
 func (c *Cluster) connect(ctx context.Context) (link, error) {
-	conn, err := c.node(ctx)
+	conn, err := c.dialLeader(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return member{conn}, nil
+	return memberLink{conn}, nil
 }
 
 // memberLink is a link to a cluster member, which may gain or lose leadership at any time.
-type member struct{ *client.Conn }
+type memberLink struct{ *client.Conn }
 
 // Receive makes the rejection of an oversized step retryable, because the next connection may reach
 // the leader. The leader accepts any step unless its own limit was lowered.
-func (m member) Receive() (resp.Value, error) {
+func (m memberLink) Receive() (resp.Value, error) {
 	v, err := m.Conn.Receive()
 	if client.Code(err) == "ERR" && strings.Contains(err.Error(), "exceeds the maximum size") {
 		err = fmt.Errorf("%s does not take a large value (%v). A follower passes on 32 MB at most: the leader's own address must be reachable from here", m.Address, err)
@@ -74,13 +74,13 @@ func (m member) Receive() (resp.Value, error) {
 
 // dialLeader connects to the leader, or failing that to any member. Followers forward small calls
 // to the leader.
-func (c *Cluster) node(ctx context.Context) (*client.Conn, error) {
-	conn, leader, err := c.dial(ctx, c.given)
+func (c *Cluster) dialLeader(ctx context.Context) (*client.Conn, error) {
+	conn, leader, err := c.dial(ctx, c.seed)
 	c.mu.Lock()
 	members := c.members
 	c.mu.Unlock()
 	for i := 0; err != nil && i < len(members); i++ {
-		if other, itsLeader, failed := c.dial(ctx, c.given.At(members[i])); failed == nil {
+		if other, itsLeader, failed := c.dial(ctx, c.seed.At(members[i])); failed == nil {
 			conn, leader, err = other, itsLeader, nil
 		}
 	}
@@ -88,7 +88,7 @@ func (c *Cluster) node(ctx context.Context) (*client.Conn, error) {
 		return nil, err
 	}
 	if leader != "" {
-		if better, _, err := c.dial(ctx, c.given.At(leader)); err == nil {
+		if better, _, err := c.dial(ctx, c.seed.At(leader)); err == nil {
 			conn.Close()
 			conn = better
 		}
@@ -97,63 +97,63 @@ func (c *Cluster) node(ctx context.Context) (*client.Conn, error) {
 }
 
 // statusTimeout limits the wait for a RAFT.STATUS reply.
-const statusTime = 5 * time.Second
+const statusTimeout = 5 * time.Second
 
 // dial connects to a member. If another node is the leader, it also returns that node's address.
 func (c *Cluster) dial(ctx context.Context, a client.Address) (conn *client.Conn, leader string, err error) {
 	if conn, err = client.Dial(ctx, a); err != nil {
 		return nil, "", err
 	}
-	conn.SetPatience(statusTime)
+	conn.SetTimeout(statusTimeout)
 	status, err := conn.Do("RAFT.STATUS")
 	switch code := client.Code(err); {
-	case code == "NOPERM" && a == c.given:
+	case code == "NOPERM" && a == c.seed:
 		return conn, "", nil
 	case code == "ERR":
 		err = fmt.Errorf("%s is not a node of RaftKV: name one with --node", a)
 	case err == nil:
-		err = c.learn(a, status)
+		err = c.updateMembers(a, status)
 	}
 	if err != nil {
 		conn.Close()
 		return nil, "", err
 	}
-	conn.SetPatience(client.Patience)
-	if text(status, "leader-id") == text(status, "node-id") {
+	conn.SetTimeout(client.DefaultTimeout)
+	if stringField(status, "leader-id") == stringField(status, "node-id") {
 		return conn, "", nil
 	}
-	return conn, text(status, "leader"), nil
+	return conn, stringField(status, "leader"), nil
 }
 
 // updateMembers records the members listed in a RAFT.STATUS reply. A member's address may lead to
 // an unrelated server from this machine, so its cluster ID must match the seed's.
-func (c *Cluster) learn(from client.Address, status resp.Value) error {
+func (c *Cluster) updateMembers(from client.Address, status resp.Value) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	id := text(status, "cluster-id")
-	if from != c.given && (id != c.id || id == "") {
+	id := stringField(status, "cluster-id")
+	if from != c.seed && (id != c.id || id == "") {
 		return fmt.Errorf("%s belongs to another cluster", from)
 	}
-	if slices.Contains([]string{"removed", "diverged"}, text(status, "role")) {
-		return fmt.Errorf("%s serves no data: it is %s", from, text(status, "role"))
+	if slices.Contains([]string{"removed", "diverged"}, stringField(status, "role")) {
+		return fmt.Errorf("%s serves no data: it is %s", from, stringField(status, "role"))
 	}
-	if version := number(status, "cluster-version"); version > 0 && version < feature.Import {
+	if version := intField(status, "cluster-version"); version > 0 && version < feature.Import {
 		return fmt.Errorf("imports need cluster version %d, and this cluster has %d: upgrade all its nodes first", feature.Import, version)
 	}
 	c.id, c.members = id, nil
 	nodes, _ := status.Lookup("nodes")
 	for _, n := range nodes.Elems {
-		c.members = append(c.members, text(n, "resp"))
+		c.members = append(c.members, stringField(n, "resp"))
 	}
 	return nil
 }
 
-func text(m resp.Value, name string) string {
+func stringField(m resp.Value, name string) string {
 	v, _ := m.Lookup(name)
 	return v.Text()
 }
 
-func number(m resp.Value, name string) int64 {
+func intField(m resp.Value, name string) int64 {
 	v, _ := m.Lookup(name)
 	return v.Int
 }
@@ -165,7 +165,7 @@ type Local func(args [][]byte) (reply []byte)
 
 // NewLocal returns a Local that applies each command to m as a separate log entry, stamped with the
 // local time.
-func Applying(m *fsm.Machine) Local {
+func NewLocal(m *fsm.Machine) Local {
 	return func(args [][]byte) []byte {
 		at, w := m.Applied(), resp.NewWriter(2, nil)
 		at.Index++
@@ -177,7 +177,7 @@ func Applying(m *fsm.Machine) Local {
 }
 
 func (run Local) connect(context.Context) (link, error) {
-	l := &localLink{calls: make(chan [][]byte, window+1), replies: make(chan []byte, window+1)}
+	l := &localLink{calls: make(chan [][]byte, maxInFlight+1), replies: make(chan []byte, maxInFlight+1)}
 	go func() {
 		defer close(l.replies)
 		for args := range l.calls {
@@ -192,9 +192,9 @@ type localLink struct {
 	replies chan []byte
 }
 
-func (l *localLink) Send(args ...[]byte)       { l.calls <- args }
-func (l *localLink) Flush() error              { return nil }
-func (l *localLink) SetPatience(time.Duration) {}
+func (l *localLink) Send(args ...[]byte)      { l.calls <- args }
+func (l *localLink) Flush() error             { return nil }
+func (l *localLink) SetTimeout(time.Duration) {}
 
 func (l *localLink) Receive() (resp.Value, error) {
 	v, err := resp.Parse(<-l.replies)

@@ -16,12 +16,12 @@ import (
 // REPLICAOF it leaves the data intact.
 const (
 	minReplicas = "min-replicas-to-write"
-	tooMany     = "9999"
+	fenceValue  = "9999"
 )
 
 // pauseTimeout is the duration of the CLIENT PAUSE. If this process dies mid-pause, the master
 // resumes writes after that time.
-const longestPause = 10 * time.Second
+const pauseTimeout = 10 * time.Second
 
 // fence blocks writes on one master.
 type fence struct {
@@ -31,9 +31,9 @@ type fence struct {
 	count, lag       string
 	oldCount, oldLag string
 	replicas         []string
-	paused, up       bool
+	paused, raised   bool
 
-	passesScripts, hasScripts bool
+	scriptsBypass, hasScripts bool
 }
 
 // newFence checks that the server is a master and permits CONFIG SET. It changes nothing.
@@ -49,11 +49,11 @@ func newFence(c *client.Conn) (*fence, error) {
 	for _, word := range []string{"replicas", "slaves"} { // "slaves" before Redis 5
 		if f.oldCount == "" && err == nil {
 			f.count, f.lag = "min-"+word+"-to-write", "min-"+word+"-max-lag"
-			f.oldCount, err = setting(c, f.count)
+			f.oldCount, err = configGet(c, f.count)
 		}
 	}
 	if err == nil {
-		f.oldLag, err = setting(c, f.lag)
+		f.oldLag, err = configGet(c, f.lag)
 	}
 	if err == nil {
 		_, err = c.Do("CONFIG", "SET", f.count, f.oldCount)
@@ -74,13 +74,13 @@ func newFence(c *client.Conn) (*fence, error) {
 func fenceFor(c *client.Conn, info map[string]string) *fence {
 	major, _, _ := strings.Cut(info["redis_version"], ".")
 	scripts, _ := strconv.Atoi(info["number_of_cached_scripts"])
-	return &fence{c: c, passesScripts: len(major) == 1 && major < "7", hasScripts: scripts > 0}
+	return &fence{c: c, scriptsBypass: len(major) == 1 && major < "7", hasScripts: scripts > 0}
 }
 
 // configGet returns the value of a setting, or "" if the server does not have it.
-func setting(c *client.Conn, name string) (string, error) {
+func configGet(c *client.Conn, name string) (string, error) {
 	reply, err := c.Do("CONFIG", "GET", name)
-	return text(reply, name), err
+	return stringField(reply, name), err
 }
 
 // wasCutOver reports whether an earlier import has fenced m.
@@ -91,13 +91,13 @@ func wasCutOver(ctx context.Context, m master) bool {
 	}
 	defer c.Close()
 	settings, _ := c.Do("CONFIG", "GET", "min-*-to-write")
-	return len(settings.Elems) > 1 && settings.Elems[1].Text() == tooMany
+	return len(settings.Elems) > 1 && settings.Elems[1].Text() == fenceValue
 }
 
 // pause blocks writers instead of failing them, so that an aborted cut-over is invisible to them.
 // Servers before Redis 6.2 cannot pause only writes and are fenced immediately.
 func (f *fence) pause() error {
-	_, err := f.c.Do("CLIENT", "PAUSE", strconv.FormatInt(longestPause.Milliseconds(), 10), "WRITE")
+	_, err := f.c.Do("CLIENT", "PAUSE", strconv.FormatInt(pauseTimeout.Milliseconds(), 10), "WRITE")
 	if f.paused = client.Code(err) == ""; !f.paused {
 		return f.raise()
 	}
@@ -106,8 +106,8 @@ func (f *fence) pause() error {
 
 // raise makes the master refuse all writes.
 func (f *fence) raise() error {
-	f.up = true
-	_, err := f.c.Do("CONFIG", "SET", f.count, tooMany)
+	f.raised = true
+	_, err := f.c.Do("CONFIG", "SET", f.count, fenceValue)
 	if err == nil && f.oldLag == "0" { // a max lag of 0 disables min-replicas-to-write
 		_, err = f.c.Do("CONFIG", "SET", f.lag, "10")
 	}
@@ -122,7 +122,7 @@ func (f *fence) unpause() {
 }
 
 // verify checks that the server is still a master and still fenced.
-func (f *fence) stands() error {
+func (f *fence) verify() error {
 	info, err := f.c.Info("replication")
 	if err != nil {
 		return err
@@ -130,8 +130,8 @@ func (f *fence) stands() error {
 	if info["role"] != "master" {
 		return fmt.Errorf("%s has failed over", f.c.Address)
 	}
-	count, err := setting(f.c, f.count)
-	if err == nil && count != tooMany {
+	count, err := configGet(f.c, f.count)
+	if err == nil && count != fenceValue {
 		return fmt.Errorf("%s takes writes again: somebody has changed %s", f.c.Address, f.count)
 	}
 	return err
@@ -140,11 +140,11 @@ func (f *fence) stands() error {
 // undo lifts the pause and, unless stay is set, the fence. It reports whether the master accepts
 // writes again. A fence from an earlier cut-over is never removed, because the cluster may already
 // be accepting writes.
-func (f *fence) undo(tell *teller, stay bool) (open bool) {
-	if stay = stay && f.up || f.oldCount == tooMany; stay {
-		tell.say("%s still refuses writes, because another cut-over may count on that. If none does, run there: %s", f.c.Address, f.undoing())
+func (f *fence) undo(out *reporter, stay bool) (open bool) {
+	if stay = stay && f.raised || f.oldCount == fenceValue; stay {
+		out.printf("%s still refuses writes, because another cut-over may count on that. If none does, run there: %s", f.c.Address, f.undoCommand())
 	}
-	if !f.up && !f.paused {
+	if !f.raised && !f.paused {
 		return !stay
 	}
 	// Prefer a new connection, since the old one may be the cause of the failure.
@@ -153,36 +153,36 @@ func (f *fence) undo(tell *teller, stay bool) (open bool) {
 		f.c = c
 	}
 	var err error
-	if f.up && !stay {
+	if f.raised && !stay {
 		if _, err = f.c.Do("CONFIG", "SET", f.count, f.oldCount); err == nil {
 			_, err = f.c.Do("CONFIG", "SET", f.lag, f.oldLag)
 		}
 	}
 	if f.unpause(); err != nil {
-		tell.say("%s may still refuse writes (%v). To end that, run there: %s", f.c.Address, err, f.undoing())
+		out.printf("%s may still refuse writes (%v). To end that, run there: %s", f.c.Address, err, f.undoCommand())
 	}
 	return err == nil && !stay
 }
 
-func (f *fence) undoing() string {
-	if f.oldCount == tooMany {
+func (f *fence) undoCommand() string {
+	if f.oldCount == fenceValue {
 		return "CONFIG SET " + f.count + " 0"
 	}
 	return "CONFIG SET " + f.count + " " + f.oldCount
 }
 
 // persist makes the fence survive a restart and prints how to remove it.
-func (f *fence) keep(tell *teller) {
+func (f *fence) persist(out *reporter) {
 	if _, err := f.c.Do("CONFIG", "REWRITE"); err != nil {
-		tell.say("%s refuses writes until it is restarted (CONFIG REWRITE: %v): add \"%s %s\" to its configuration, or stop it. To undo that, run there: %s",
-			f.c.Address, err, f.count, tooMany, f.undoing())
+		out.printf("%s refuses writes until it is restarted (CONFIG REWRITE: %v): add \"%s %s\" to its configuration, or stop it. To undo that, run there: %s",
+			f.c.Address, err, f.count, fenceValue, f.undoCommand())
 	} else {
-		tell.say("%s refuses writes for good. To undo that, run there: %s, then CONFIG REWRITE", f.c.Address, f.undoing())
+		out.printf("%s refuses writes for good. To undo that, run there: %s, then CONFIG REWRITE", f.c.Address, f.undoCommand())
 	}
-	if f.passesScripts {
-		tell.say("It is older than Redis 7, so scripts can still write there: stop it once no program reads it.")
+	if f.scriptsBypass {
+		out.printf("It is older than Redis 7, so scripts can still write there: stop it once no program reads it.")
 	}
 	if len(f.replicas) > 0 {
-		tell.say("Its replicas would take writes after a failover: stop them, or set the same there: %s", strings.Join(f.replicas, ", "))
+		out.printf("Its replicas would take writes after a failover: stop them, or set the same there: %s", strings.Join(f.replicas, ", "))
 	}
 }

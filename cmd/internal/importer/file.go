@@ -35,14 +35,14 @@ type Load struct {
 	// OnAux, if set, is called for each auxiliary field. Auxiliary fields precede the first key.
 	OnAux func(name, value string)
 
-	tell     *teller
+	out      *reporter
 	w        *writer
 	conv     converter
 	size     int64 // total size of the input, or 0 if unknown
 	keys     keyTally
 	expired  int64
 	commands int64
-	needs    int64 // memory that the keys would use; dry run only
+	memory   int64 // memory that the keys would use; dry run only
 }
 
 // ErrIncomplete means that the whole file was read and imported, except for the items that the
@@ -53,7 +53,7 @@ var ErrIncomplete = errors.New("not all was taken")
 // is verified before a running cluster is modified.
 func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) error {
 	defer l.begin(size)()
-	began := time.Now()
+	start := time.Now()
 	if err := l.connect(ctx, "file "+name); err != nil {
 		return err
 	}
@@ -67,30 +67,30 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	records.MaxValue = mostStep
+	records.MaxValue = maxStepSize
 	if _, l.conv.offline = l.To.(Local); l.conv.offline {
 		records.MaxValue = math.MaxInt
 	}
 	if err := l.open(system.SharedImport); err != nil {
 		return err
 	}
-	if err = l.records(records); err == nil {
-		err = noCommands(buffered)
+	if err = l.sendRecords(records); err == nil {
+		err = rejectAOFTail(buffered)
 	}
 	if err != nil {
-		return l.brokenOff(name, err)
+		return l.partialError(name, err)
 	}
-	return l.end(began)
+	return l.finish(start)
 }
 
 // begin initializes l and returns a cleanup function.
 func (l *Load) begin(size int64) (done func()) {
-	l.tell, l.size = newTeller(l.Out), size
-	l.tell.namesAll, l.conv.tell = l.DryRun, l.tell
+	l.out, l.size = newReporter(l.Out), size
+	l.out.listAll, l.conv.out = l.DryRun, l.out
 	return func() {
-		l.tell.done()
+		l.out.done()
 		if l.w != nil {
-			l.w.hangUp()
+			l.w.disconnect()
 		}
 	}
 }
@@ -98,9 +98,9 @@ func (l *Load) begin(size int64) (done func()) {
 func (l *Load) connect(ctx context.Context, name string) (err error) {
 	to := l.To
 	if l.DryRun {
-		to = trial(&l.needs)
+		to = dryRunDestination(&l.memory)
 	}
-	l.w, err = connect(ctx, to, l.tell, name[:min(len(name), system.MostImportText)])
+	l.w, err = newWriter(ctx, to, l.out, name[:min(len(name), system.MostImportText)])
 	return err
 }
 
@@ -114,7 +114,7 @@ func (l *Load) verify(ctx context.Context, in io.Reader) error {
 	if err != nil {
 		return nil // a pipe
 	}
-	l.tell.show(func(line *progress.Line) { line.Say("Checking the file.") })
+	l.out.progress(func(line *progress.Line) { line.Set("Checking the file.") })
 	buffered := bufio.NewReaderSize(in, fileBuffer)
 	records, err := rdb.NewReader(buffered)
 	for err == nil {
@@ -126,7 +126,7 @@ func (l *Load) verify(ctx context.Context, in io.Reader) error {
 	if err != io.EOF {
 		return err
 	}
-	if err := noCommands(buffered); err != nil {
+	if err := rejectAOFTail(buffered); err != nil {
 		return err
 	}
 	_, err = file.Seek(start, io.SeekStart)
@@ -137,7 +137,7 @@ const fileBuffer = 128 << 10
 
 // rejectAOFTail returns an error if commands follow the RDB data. Other trailing bytes are allowed,
 // because redis-cli leaves an EOF mark there.
-func noCommands(in *bufio.Reader) error {
+func rejectAOFTail(in *bufio.Reader) error {
 	if next, _ := in.Peek(1); len(next) > 0 && (next[0] == '*' || next[0] == '#') {
 		return errors.New("commands follow the keys, so it is an AOF: import it as a file whose name ends with .aof")
 	}
@@ -149,7 +149,7 @@ func (l *Load) changesCluster() bool {
 	return running && !l.DryRun
 }
 
-func (l *Load) whole() bool { return l.DB == client.AllDatabases && l.Prefix == "" }
+func (l *Load) unfiltered() bool { return l.DB == client.AllDatabases && l.Prefix == "" }
 
 // open starts the import and, if Flush is set, deletes the selected keys.
 func (l *Load) open(mode system.ImportMode) error {
@@ -164,21 +164,21 @@ func (l *Load) flush() error {
 	if l.DB != client.AllDatabases {
 		s.databases &= 1 << l.DB
 	}
-	if err := l.w.clear(s); err != nil || !l.whole() {
+	if err := l.w.clear(s); err != nil || !l.unfiltered() {
 		return err
 	}
 	return l.w.put(flushFunctions)
 }
 
 // sendRecords sends all records of an RDB file.
-func (l *Load) records(records *rdb.Reader) error {
+func (l *Load) sendRecords(records *rdb.Reader) error {
 	for n, now := 0, time.Now().UnixMilli(); ; n++ {
 		r, err := records.Next()
 		if err == io.EOF {
 			return nil
 		}
 		if err == nil {
-			err = l.record(r, now)
+			err = l.sendRecord(r, now)
 		}
 		if err != nil {
 			return err
@@ -194,16 +194,16 @@ func (l *Load) show(bytes int64) {
 	if l.size > 0 {
 		part = float64(bytes) / float64(l.size)
 	}
-	l.tell.show(func(line *progress.Line) { line.Show(l.keys.sent, bytes, part) })
+	l.out.progress(func(line *progress.Line) { line.Show(l.keys.sent, bytes, part) })
 }
 
 // sendRecord sends r, unless it is a key that is filtered out or has expired by now.
-func (l *Load) record(r *rdb.Record, now int64) error {
+func (l *Load) sendRecord(r *rdb.Record, now int64) error {
 	if r.What == rdb.Aux && l.OnAux != nil {
 		l.OnAux(string(r.Key), string(r.Value))
 	}
-	if c, is := code(r, l.Replace || l.Flush); is && l.whole() {
-		if err := l.keys.settle(l.w); err != nil {
+	if c, is := loadCodeCommand(r, l.Replace || l.Flush); is && l.unfiltered() {
+		if err := l.keys.flush(l.w); err != nil {
 			return err
 		}
 		return l.w.put(c)
@@ -211,7 +211,7 @@ func (l *Load) record(r *rdb.Record, now int64) error {
 	switch {
 	case r.What != rdb.Value && r.What != rdb.Foreign:
 		return nil
-	case !l.whole() && (r.Key == nil || l.DB != client.AllDatabases && r.DB != l.DB || !strings.HasPrefix(string(r.Key), l.Prefix)):
+	case !l.unfiltered() && (r.Key == nil || l.DB != client.AllDatabases && r.DB != l.DB || !strings.HasPrefix(string(r.Key), l.Prefix)):
 		return nil
 	case r.Expires != 0 && r.Expires <= now:
 		l.expired++
@@ -226,7 +226,7 @@ func (l *Load) record(r *rdb.Record, now int64) error {
 }
 
 // partialError wraps err with the state in which a failed load has left the cluster.
-func (l *Load) brokenOff(name string, err error) error {
+func (l *Load) partialError(name string, err error) error {
 	if !l.changesCluster() {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -234,39 +234,39 @@ func (l *Load) brokenOff(name string, err error) error {
 }
 
 // finish waits for the last step, closes the import and prints a summary.
-func (l *Load) end(began time.Time) error {
-	err := l.keys.settle(l.w)
+func (l *Load) finish(start time.Time) error {
+	err := l.keys.flush(l.w)
 	if err == nil {
 		err = l.w.commit("")
 	}
 	if err == nil {
 		err = l.w.sync()
 	}
-	kept, failed, failure := number(l.w.reply, "kept"), number(l.w.reply, "failed"), text(l.w.reply, "failure")
+	kept, failed, failure := intField(l.w.reply, "kept"), intField(l.w.reply, "failed"), stringField(l.w.reply, "failure")
 	if err == nil {
-		err = l.w.endOf(l.w)
+		err = l.w.closeImport(l.w)
 	}
 	if err != nil {
-		return l.brokenOff("the last step", err)
+		return l.partialError("the last step", err)
 	}
 	what := plural(l.keys.accepted()-kept, "key")
 	if l.commands > 0 {
 		what += " and " + plural(l.commands, "command")
 	}
 	if l.DryRun {
-		l.tell.say("Nothing was changed. The file has %s; the keys count for %s of maxmemory.", what, progress.Size(l.needs))
+		l.out.printf("Nothing was changed. The file has %s; the keys count for %s of maxmemory.", what, progress.Size(l.memory))
 	} else {
-		l.tell.say("Loaded %s in %s.", what, since(began))
+		l.out.printf("Loaded %s in %s.", what, since(start))
 	}
 	if l.expired > 0 {
-		l.tell.say("%s in it had expired.", plural(l.expired, "key"))
+		l.out.printf("%s in it had expired.", plural(l.expired, "key"))
 	}
 	var missing []string
-	if lost := losses(l.conv.left, failed, failure); lost != "" {
+	if lost := describeLosses(l.conv.skipped, failed, failure); lost != "" {
 		missing = append(missing, lost)
 	}
 	if !l.conv.offline && strings.HasSuffix(failure, string(resp.ErrBadFormat)) {
-		missing = append(missing, fmt.Sprintf("that value is damaged, or unpacks to more than %d GB: %s", rdb.Room>>30, onlyOffline))
+		missing = append(missing, fmt.Sprintf("that value is damaged, or unpacks to more than %d GB: %s", rdb.Room>>30, offlineHint))
 	}
 	if kept > 0 {
 		missing = append(missing, fmt.Sprintf("the cluster had %s already and has kept its own (--replace takes those of the file)", plural(kept, "key")))
@@ -279,12 +279,12 @@ func (l *Load) end(began time.Time) error {
 
 // dryRunDestination returns a state machine that discards its keys after each step, adding their
 // memory usage to *memory.
-func trial(needs *int64) Destination {
+func dryRunDestination(memory *int64) Destination {
 	m := fsm.New()
-	run := Applying(m)
+	run := NewLocal(m)
 	return Local(func(args [][]byte) []byte {
 		reply := run(args)
-		*needs += m.Bytes()
+		*memory += m.Bytes()
 		run(client.Args("FLUSHALL"))
 		return reply
 	})

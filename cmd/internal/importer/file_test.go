@@ -12,14 +12,14 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
 
-func TestOnlyALocalDestinationTakesMoreThanAStep(t *testing.T) {
-	defer func(was int) { mostStep = was }(mostStep)
-	mostStep = 1 << 20
-	element := make([]byte, mostStep)
+func TestOnlyLocalAcceptsOversizedValues(t *testing.T) {
+	defer func(was int) { maxStepSize = was }(maxStepSize)
+	maxStepSize = 1 << 20
+	element := make([]byte, maxStepSize)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(element)
 	var file bytes.Buffer
 	m := fsm.New()
-	Applying(m)([][]byte{[]byte("RPUSH"), []byte("large"), element, element})
+	NewLocal(m)([][]byte{[]byte("RPUSH"), []byte("large"), element, element})
 	backup, err := m.Snapshot().RDB(fsm.RDBOptions{Content: fsm.RDBAll})
 	if err == nil {
 		_, err = backup.WriteTo(&file)
@@ -33,7 +33,7 @@ func TestOnlyALocalDestinationTakesMoreThanAStep(t *testing.T) {
 	if err := dry.RDB(t.Context(), "file", bytes.NewReader(file.Bytes()), 0); !errors.Is(err, ErrIncomplete) || !strings.Contains(out.String(), "restore --node-id") {
 		t.Errorf("for a running cluster: %v, %s", err, &out)
 	}
-	run := Applying(fsm.New())
+	run := NewLocal(fsm.New())
 	local := Load{Out: &out, To: run, DB: client.AllDatabases}
 	if err := local.RDB(t.Context(), "file", &file, 0); err != nil {
 		t.Fatal(err)
@@ -43,10 +43,10 @@ func TestOnlyALocalDestinationTakesMoreThanAStep(t *testing.T) {
 	}
 }
 
-func TestNoDestinationTakesTooLongAString(t *testing.T) {
+func TestOversizedStringIsSkipped(t *testing.T) {
 	var out strings.Builder
-	c := converter{tell: newTeller(&out), offline: true}
-	if c.takes(&rdb.Record{What: rdb.Value, Kind: rdb.String, Key: []byte("k"), Size: rdb.MaxValue + 1}) || !strings.Contains(out.String(), "512 MB") {
+	c := converter{out: newReporter(&out), offline: true}
+	if c.accept(&rdb.Record{What: rdb.Value, Kind: rdb.String, Key: []byte("k"), Size: rdb.MaxValue + 1}) || !strings.Contains(out.String(), "512 MB") {
 		t.Errorf("it says %q", &out)
 	}
 }

@@ -13,21 +13,21 @@ import (
 )
 
 // maxListed limits how many skipped items are listed individually, except in a dry run.
-const mostNamed = 100
+const maxListed = 100
 
 // reporter prints messages and progress for the user. It is safe for concurrent use.
-type teller struct {
-	mu       sync.Mutex
-	out      io.Writer
-	line     *progress.Line // guarded by mu
-	named    int            // guarded by mu
-	namesAll bool
+type reporter struct {
+	mu      sync.Mutex
+	out     io.Writer
+	line    *progress.Line // guarded by mu
+	listed  int            // guarded by mu
+	listAll bool
 }
 
-func newTeller(out io.Writer) *teller { return &teller{out: out, line: progress.New(out)} }
+func newReporter(out io.Writer) *reporter { return &reporter{out: out, line: progress.New(out)} }
 
 // printf prints a message on its own line, clearing the progress line first.
-func (t *teller) say(format string, args ...any) {
+func (t *reporter) printf(format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.line.Clear()
@@ -35,32 +35,32 @@ func (t *teller) say(format string, args ...any) {
 }
 
 // progress calls update with the progress line locked.
-func (t *teller) show(change func(*progress.Line)) {
+func (t *reporter) progress(update func(*progress.Line)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	change(t.line)
+	update(t.line)
 }
 
-func (t *teller) done() { t.show((*progress.Line).Clear) }
+func (t *reporter) done() { t.progress((*progress.Line).Clear) }
 
 // skipped reports an item that cannot be imported.
-func (t *teller) leftOut(db int, what string) {
+func (t *reporter) skipped(db int, what string) {
 	t.mu.Lock()
-	t.named++
-	n := t.named
+	t.listed++
+	n := t.listed
 	t.mu.Unlock()
 	switch {
-	case n <= mostNamed || t.namesAll:
-		t.say("Left out in database %d: %s", db, what)
-	case n == mostNamed+1:
-		t.say("More is left out, and only counted. A dry run of an RDB file names all.")
+	case n <= maxListed || t.listAll:
+		t.printf("Left out in database %d: %s", db, what)
+	case n == maxListed+1:
+		t.printf("More is left out, and only counted. A dry run of an RDB file names all.")
 	}
 }
 
 // plural formats a count followed by a noun, such as "1 key" or "2 keys".
-func plural(n int64, one string) string {
+func plural(n int64, noun string) string {
 	if n == 1 {
-		return "1 " + one
+		return "1 " + noun
 	}
-	return progress.Count(n) + " " + one + "s"
+	return progress.Count(n) + " " + noun + "s"
 }

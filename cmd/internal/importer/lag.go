@@ -12,7 +12,7 @@ import (
 )
 
 // replicaGroup monitors the replicas of all of a source's masters.
-type group struct {
+type replicaGroup struct {
 	*Live
 	source *source
 	shards []*shard
@@ -31,45 +31,45 @@ type shard struct {
 const (
 	// pollInterval is the time between polls of the masters. logInterval is the time between status
 	// lines if the output is not a terminal.
-	lookPause, linePause = 200 * time.Millisecond, 10 * time.Second
+	pollInterval, logInterval = 200 * time.Millisecond, 10 * time.Second
 	// maxCutOverLag is the lag below which a cut-over starts. Writes are blocked for about as long.
-	caughtUp = 250 * time.Millisecond
+	maxCutOverLag = 250 * time.Millisecond
 	// controlTimeout limits each request on a control connection.
-	controlTime = 10 * time.Second
+	controlTimeout = 10 * time.Second
 )
 
 // monitor reports replication progress until ctx is canceled or the cut-over is complete.
-func (g *group) watch(ctx context.Context) error {
+func (g *replicaGroup) monitor(ctx context.Context) error {
 	defer func() {
 		for _, s := range g.shards {
-			s.hangUp()
+			s.disconnect()
 		}
 	}()
-	for following := false; ctx.Err() == nil; pause(ctx, lookPause) {
-		g.tellFailures()
+	for following := false; ctx.Err() == nil; sleep(ctx, pollInterval) {
+		g.reportFirstFailure()
 		if g.showLoading() {
 			continue
 		}
 		if g.source.raftID != "" { // RaftKV's INFO offsets count log entries, not stream bytes
 			if !following {
-				g.tell.say("Following %s. Its INFO replication tells how far behind the cluster is.", g.source.given)
+				g.out.printf("Following %s. Its INFO replication tells how far behind the cluster is.", g.source.seed)
 			}
 			following = true
 			continue
 		}
 		if !following && !g.CutOver {
-			g.tell.say("Following %s. Its clients go on as they are; reads here see their writes. Finish with --cut-over.", g.source.given)
+			g.out.printf("Following %s. Its clients go on as they are; reads here see their writes. Finish with --cut-over.", g.source.seed)
 		}
 		following = true
-		behind, lag, err := g.lag(ctx, linePause)
+		behind, lag, err := g.measureLag(ctx, logInterval)
 		switch {
 		case errors.Is(err, errResharding):
 			return err
-		case err != nil && g.CutOver && !passes(err):
+		case err != nil && g.CutOver && !isTransient(err):
 			return fmt.Errorf("a cut-over must ask the source how far it is: %w", err)
 		case err != nil:
 			g.status("It is not known how far behind the cluster is: " + err.Error())
-		case g.CutOver && lag < caughtUp:
+		case g.CutOver && lag < maxCutOverLag:
 			return g.cutOver(ctx)
 		default:
 			g.status(fmt.Sprintf("Behind by %s, %s.", progress.Size(behind), lag.Round(time.Millisecond)))
@@ -80,7 +80,7 @@ func (g *group) watch(ctx context.Context) error {
 
 // showLoading reports whether any replica has yet to start streaming, and if so shows the progress
 // of the initial sync.
-func (g *group) showLoading() (loading bool) {
+func (g *replicaGroup) showLoading() (loading bool) {
 	var keys, bytes, size int64
 	sized := true
 	for _, s := range g.shards {
@@ -92,83 +92,83 @@ func (g *group) showLoading() (loading bool) {
 		if sized {
 			part = float64(bytes) / float64(size)
 		}
-		g.tell.show(func(l *progress.Line) { l.Show(keys, bytes, part) })
+		g.out.progress(func(l *progress.Line) { l.Show(keys, bytes, part) })
 	}
 	return loading
 }
 
-func (g *group) status(text string) {
+func (g *replicaGroup) status(text string) {
 	if progress.IsTerminal(g.Out) {
-		g.tell.show(func(l *progress.Line) { l.Say(client.Printable(text)) })
-	} else if time.Since(g.lastLine) >= linePause {
+		g.out.progress(func(l *progress.Line) { l.Set(client.Printable(text)) })
+	} else if time.Since(g.lastLine) >= logInterval {
 		g.lastLine = time.Now()
-		g.tell.say("%s", text)
+		g.out.printf("%s", text)
 	}
 }
 
 // reportFirstFailure prints a message the first time a command fails in the cluster.
-func (g *group) tellFailures() {
+func (g *replicaGroup) reportFirstFailure() {
 	_, failed, first := g.losses()
 	if failed > 0 && g.failures == 0 {
-		g.tell.say("A command of the source has failed here: %s", first)
+		g.out.printf("A command of the source has failed here: %s", first)
 	}
 	g.failures = failed
 }
 
 // losses returns the numbers of skipped items and failed commands, and one of the errors.
-func (g *group) losses() (left, failed int64, failure string) {
+func (g *replicaGroup) losses() (skipped, failed int64, failure string) {
 	for _, s := range g.shards {
-		now := s.standing.Load()
-		if left, failed = left+now.left, failed+now.failed; now.failed > 0 {
+		now := s.status.Load()
+		if skipped, failed = skipped+now.skipped, failed+now.failed; now.failed > 0 {
 			failure = now.failure
 		}
 	}
-	return left, failed, failure
+	return skipped, failed, failure
 }
 
 // measureLag fetches each master's current offset and waits, up to limit, for the cluster to store
 // it. It returns how many bytes the cluster was behind and how long it waited; lag >= limit means
 // that the wait timed out.
-func (g *group) lag(ctx context.Context, limit time.Duration) (behind int64, lag time.Duration, err error) {
+func (g *replicaGroup) measureLag(ctx context.Context, limit time.Duration) (behind int64, lag time.Duration, err error) {
 	for _, s := range g.shards {
-		if err := s.ask(ctx); err != nil {
-			s.hangUp()
+		if err := s.updateTarget(ctx); err != nil {
+			s.disconnect()
 			return 0, 0, err
 		}
-		behind += max(0, s.target.offset-s.standing.Load().offset)
+		behind += max(0, s.target.offset-s.status.Load().offset)
 	}
-	began := time.Now()
+	start := time.Now()
 	for _, s := range g.shards {
-		for !s.reached() && time.Since(began) < limit {
-			if pause(ctx, max(time.Millisecond, time.Since(began)/20)); ctx.Err() != nil {
+		for !s.reachedTarget() && time.Since(start) < limit {
+			if sleep(ctx, max(time.Millisecond, time.Since(start)/20)); ctx.Err() != nil {
 				return 0, 0, context.Cause(ctx)
 			}
 		}
 	}
-	return behind, time.Since(began), nil
+	return behind, time.Since(start), nil
 }
 
 // reachedTarget reports whether the cluster has stored the stream up to s.target. Before Redis 4,
 // INFO has no replication ID.
-func (s *shard) reached() bool {
-	now := s.standing.Load()
+func (s *shard) reachedTarget() bool {
+	now := s.status.Load()
 	return now.id != "" && (s.target.id == "" || s.target.id == now.id) && now.offset >= s.target.offset
 }
 
 // updateTarget sets s.target to the master's current position.
-func (s *shard) ask(ctx context.Context) (err error) {
+func (s *shard) updateTarget(ctx context.Context) (err error) {
 	m := *s.master.Load()
 	if s.control != nil && s.control.Address != m.address {
-		s.hangUp()
+		s.disconnect()
 	}
 	if s.control == nil {
 		// The connection must outlive ctx, to undo an interrupted cut-over.
 		if s.control, err = client.Dial(context.WithoutCancel(ctx), m.address); err != nil {
 			return err
 		}
-		s.control.SetPatience(controlTime)
+		s.control.SetTimeout(controlTimeout)
 	}
-	if err := s.source.stillHas(s.control, m); err != nil {
+	if err := s.source.checkSlotsUnchanged(s.control, m); err != nil {
 		return err
 	}
 	info, err := s.control.Info("default")
@@ -182,7 +182,7 @@ func (s *shard) ask(ctx context.Context) (err error) {
 	return err
 }
 
-func (s *shard) hangUp() {
+func (s *shard) disconnect() {
 	if s.control != nil {
 		s.control.Close()
 		s.control = nil

@@ -28,7 +28,7 @@ type Live struct {
 	// cluster for writes. AllowLoss permits the cut-over even if data is missing.
 	CutOver, AllowLoss bool
 
-	tell   *teller
+	out    *reporter
 	opened bool   // this import is blocking writes to the cluster
 	lost   string // description of the loss accepted under AllowLoss
 	// unused holds the writers of an import started by this process, until any of them sends a
@@ -37,40 +37,40 @@ type Live struct {
 }
 
 // reshardPollInterval is how often a resharding source is checked for completion.
-const reshardPause = time.Second
+const reshardPollInterval = time.Second
 
 // Run imports until the cut-over is complete, ctx is canceled or a permanent error occurs.
 func (l *Live) Run(ctx context.Context) error {
-	l.tell = newTeller(l.Out)
-	defer l.tell.done()
+	l.out = newReporter(l.Out)
+	defer l.out.done()
 	s, err := discover(ctx, l.Source)
 	if err == nil {
 		err = l.copy(ctx, s)
 	}
-	for told := false; s != nil && errors.Is(err, errResharding); told = true {
-		if !told {
-			l.tell.say("Waiting, because %v. Then their keys are copied again.", err)
+	for logged := false; s != nil && errors.Is(err, errResharding); logged = true {
+		if !logged {
+			l.out.printf("Waiting, because %v. Then their keys are copied again.", err)
 		}
-		pause(ctx, reshardPause)
+		sleep(ctx, reshardPollInterval)
 		var now *source
 		if now, err = s.refresh(ctx); err == nil {
 			s, err = now, l.copy(ctx, now)
 		}
 	}
-	released := l.opened && !overtaken(err) && l.releaseUnused(ctx)
+	released := l.opened && !lostOwnership(err) && l.releaseUnused(ctx)
 	switch {
 	case released:
-		l.tell.say("Nothing was imported. The cluster is unchanged, and takes writes.")
-	case overtaken(err) && l.CutOver:
+		l.out.printf("Nothing was imported. The cluster is unchanged, and takes writes.")
+	case lostOwnership(err) && l.CutOver:
 		return errors.New("another process has taken the import over, or ended it, so this one has not cut over")
 	case errors.Is(err, resp.ErrImportTaken):
-		l.tell.say("Another process has taken the import over.")
+		l.out.printf("Another process has taken the import over.")
 		return nil
 	case errors.Is(err, resp.ErrNoImport):
-		l.tell.say("Another process has ended the import.")
+		l.out.printf("Another process has ended the import.")
 		return nil
 	case l.opened:
-		l.tell.say("The import is not finished, so the cluster takes no writes. Run this command again to go on, with --cut-over to finish; raftkv import --abort gives it up.")
+		l.out.printf("The import is not finished, so the cluster takes no writes. Run this command again to go on, with --cut-over to finish; raftkv import --abort gives it up.")
 	}
 	if ctx.Err() != nil && !l.CutOver {
 		return nil
@@ -92,18 +92,18 @@ func (l *Live) releaseUnused(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	closer, err := connect(ctx, l.To, l.tell, "")
-	defer closer.hangUp()
+	closer, err := newWriter(ctx, l.To, l.out, "")
+	defer closer.disconnect()
 	for _, w := range slices.Backward(l.unused) { // a later writer may have replaced an earlier writer of the same name
 		if err == nil {
-			err = closer.endOf(w)
+			err = closer.closeImport(w)
 		}
 	}
 	return err == nil
 }
 
 // lostOwnership reports whether err means that another process took over or closed the import.
-func overtaken(err error) bool {
+func lostOwnership(err error) bool {
 	return errors.Is(err, resp.ErrImportTaken) || errors.Is(err, resp.ErrNoImport)
 }
 
@@ -111,10 +111,10 @@ func overtaken(err error) bool {
 func (l *Live) copy(ctx context.Context, s *source) error {
 	if !l.Scan {
 		err := l.replicate(ctx, s)
-		if _, is := errors.AsType[refused](err); !is {
+		if _, is := errors.AsType[psyncRefusedError](err); !is {
 			return err
 		}
-		l.tell.say("%v", err)
+		l.out.printf("%v", err)
 		l.Scan = true
 	}
 	return l.scan(ctx, s)
@@ -124,19 +124,19 @@ func (l *Live) copy(ctx context.Context, s *source) error {
 func (l *Live) open(ctx context.Context, s *source, mode system.ImportMode, names []string) (writers []*writer, err error) {
 	defer func() {
 		if err != nil {
-			hangUp(writers)
+			disconnectAll(writers)
 		}
 	}()
 	for _, name := range names {
-		w, err := connect(ctx, l.To, l.tell, name)
+		w, err := newWriter(ctx, l.To, l.out, name)
 		if err != nil {
 			return writers, err
 		}
 		writers = append(writers, w)
 	}
-	earlier, err := exclusive(writers[0])
+	earlier, err := exclusiveImports(writers[0])
 	if err == nil {
-		err = l.mayBegin(ctx, s, earlier)
+		err = l.checkSafeToStart(ctx, s, earlier)
 	}
 	if slices.ContainsFunc(l.unused, (*writer).hasSentStep) {
 		l.unused = nil
@@ -153,19 +153,19 @@ func (l *Live) open(ctx context.Context, s *source, mode system.ImportMode, name
 		return writers, err
 	}
 	// Close abandoned imports, since a later run could not trust their positions.
-	closer, err := connect(ctx, l.To, l.tell, "")
-	defer closer.hangUp()
+	closer, err := newWriter(ctx, l.To, l.out, "")
+	defer closer.disconnect()
 	if err == nil {
-		err = closer.endAll(slices.DeleteFunc(earlier, func(name string) bool { return slices.Contains(names, name) }))
+		err = closer.forceClose(slices.DeleteFunc(earlier, func(name string) bool { return slices.Contains(names, name) }))
 	}
 	return writers, err
 }
 
 // checkSafeToStart rejects an import that would destroy data by accident. earlier lists the imports
 // that are already open.
-func (l *Live) mayBegin(ctx context.Context, s *source, earlier []string) error {
+func (l *Live) checkSafeToStart(ctx context.Context, s *source, earlier []string) error {
 	if s.raftID != "" && s.raftID == l.To.ID() {
-		return fmt.Errorf("%s is a node of the cluster that the data would go to", s.given)
+		return fmt.Errorf("%s is a node of the cluster that the data would go to", s.seed)
 	}
 	if err := s.checkCutOver(); err != nil && l.CutOver {
 		return err
@@ -174,32 +174,32 @@ func (l *Live) mayBegin(ctx context.Context, s *source, earlier []string) error 
 		return resp.ErrNoImport
 	}
 	if i := slices.IndexFunc(earlier, func(name string) bool { return !s.owns(name) }); i >= 0 && !l.Flush {
-		return unfinished(earlier[i])
+		return unfinishedImportError(earlier[i])
 	}
 	if slices.ContainsFunc(earlier, s.owns) { // a resumed import waits for unreachable masters
 		return nil
 	}
-	return cmp.Or(s.checkReachable(ctx), s.checkCurrent(ctx))
+	return cmp.Or(s.checkReachable(ctx), s.checkNotFenced(ctx))
 }
 
-func unfinished(name string) error {
+func unfinishedImportError(name string) error {
 	return fmt.Errorf("the cluster has an unfinished import from %q: --flush replaces it and its keys", name)
 }
 
 // exclusiveImports returns the names of the open imports that block writes to the cluster.
-func exclusive(w *writer) (names []string, err error) {
+func exclusiveImports(w *writer) (names []string, err error) {
 	list, err := w.do("LIST")
-	for _, one := range list.Elems {
-		if err == nil && text(one, "mode") != system.ImportModes[system.SharedImport] {
-			names = append(names, text(one, "name"))
+	for _, entry := range list.Elems {
+		if err == nil && stringField(entry, "mode") != system.ImportModes[system.SharedImport] {
+			names = append(names, stringField(entry, "name"))
 		}
 	}
 	return names, err
 }
 
-func hangUp(writers []*writer) {
+func disconnectAll(writers []*writer) {
 	for _, w := range writers {
-		w.hangUp()
+		w.disconnect()
 	}
 }
 
@@ -215,7 +215,7 @@ func (l *Live) replicate(ctx context.Context, s *source) error {
 	if err != nil {
 		return err
 	}
-	g := &group{Live: l, source: s}
+	g := &replicaGroup{Live: l, source: s}
 	var running sync.WaitGroup
 	for i, w := range writers {
 		r := newReplica(s, s.masters[i], w)
@@ -226,34 +226,34 @@ func (l *Live) replicate(ctx context.Context, s *source) error {
 			}
 		})
 	}
-	err = g.watch(following)
+	err = g.monitor(following)
 	if following.Err() != nil && l.opened {
 		err = context.Cause(following)
 	}
 	stop(nil)
 	running.Wait()
-	hangUp(writers)
+	disconnectAll(writers)
 	return err
 }
 
 // Abort closes all imports that block writes to the cluster. The keys imported so far are kept.
 func Abort(ctx context.Context, to Destination, out io.Writer) error {
-	w, err := connect(ctx, to, newTeller(out), "")
+	w, err := newWriter(ctx, to, newReporter(out), "")
 	if err != nil {
 		return err
 	}
-	defer w.hangUp()
-	names, err := exclusive(w)
+	defer w.disconnect()
+	names, err := exclusiveImports(w)
 	if err != nil {
 		return err
 	}
-	if err := w.endAll(names); err != nil {
+	if err := w.forceClose(names); err != nil {
 		return err
 	}
 	if len(names) == 0 {
-		w.tell.say("No import keeps the cluster from taking writes.")
+		w.out.printf("No import keeps the cluster from taking writes.")
 	} else {
-		w.tell.say("Gave up %q. The cluster takes writes again. It keeps the keys that have come, which may not be all.", names)
+		w.out.printf("Gave up %q. The cluster takes writes again. It keeps the keys that have come, which may not be all.", names)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // scanPass copies every key of a source once, then deletes the keys that the source no longer has.
-type pass struct {
+type scanPass struct {
 	*Live
 	w       *writer
 	conv    converter
@@ -31,17 +31,17 @@ type pass struct {
 const (
 	// scanCount is the COUNT of each SCAN. dumpBatch limits the pipelined DUMPs, and thus the
 	// values that the source must buffer.
-	scanAtOnce = 1000
-	dumpAtOnce = 50
+	scanCount = 1000
+	dumpBatch = 50
 )
 
-func (p *pass) run(ctx context.Context) error {
-	failedBefore := number(p.w.reply, "failed")
+func (p *scanPass) run(ctx context.Context) error {
+	failedBefore := intField(p.w.reply, "failed")
 	for i, c := range p.conns {
 		databases, err := p.databases(c)
-		if err == nil && p.masters[i].first() {
+		if err == nil && p.masters[i].ownsSlotZero() {
 			if err = p.copyFunctions(c); client.Code(err) == "NOPERM" {
-				p.conv.leaveOut(0, "the functions, because this user may not run FUNCTION DUMP")
+				p.conv.skip(0, "the functions, because this user may not run FUNCTION DUMP")
 				err = nil
 			}
 		}
@@ -51,7 +51,7 @@ func (p *pass) run(ctx context.Context) error {
 			}
 		}
 		if err == nil {
-			err = p.keys.settle(p.w)
+			err = p.keys.flush(p.w)
 		}
 		if err != nil {
 			return err
@@ -65,25 +65,27 @@ func (p *pass) run(ctx context.Context) error {
 
 // flush waits until all commands are applied, and sets p.failed to the number of failures beyond
 // failedBefore.
-func (p *pass) flush(failedBefore int64) error {
+func (p *scanPass) flush(failedBefore int64) error {
 	if err := p.w.commit(""); err != nil {
 		return err
 	}
 	err := p.w.sync()
-	p.failed = number(p.w.reply, "failed") - failedBefore
+	p.failed = intField(p.w.reply, "failed") - failedBefore
 	return err
 }
 
-func (p *pass) losses() string { return losses(p.conv.left, p.failed, text(p.w.reply, "failure")) }
+func (p *scanPass) losses() string {
+	return describeLosses(p.conv.skipped, p.failed, stringField(p.w.reply, "failure"))
+}
 
 // sourceError adds the server's address to err and marks it as retryable, unless the server refused
 // the command.
-func ofSource(c *client.Conn, err error) error {
+func sourceError(c *client.Conn, err error) error {
 	if err == nil {
 		return nil
 	}
-	if err = fmt.Errorf("%s: %w", c.Address, err); passes(err) || client.Code(err) == "ASK" {
-		return broken{err}
+	if err = fmt.Errorf("%s: %w", c.Address, err); isTransient(err) || client.Code(err) == "ASK" {
+		return retryableError{err}
 	}
 	return err
 }
@@ -93,10 +95,10 @@ const maxDatabases = 1024
 
 // databases returns the databases that may contain keys. If INFO lists none, it probes with SELECT,
 // because managed services and proxies omit INFO sections.
-func (p *pass) databases(c *client.Conn) (databases []int, err error) {
+func (p *scanPass) databases(c *client.Conn) (databases []int, err error) {
 	info, err := c.Info("keyspace")
 	if err != nil && client.Code(err) == "" {
-		return nil, ofSource(c, err)
+		return nil, sourceError(c, err)
 	}
 	for name := range info {
 		if db, err := strconv.Atoi(strings.TrimPrefix(name, "db")); err == nil {
@@ -111,12 +113,12 @@ func (p *pass) databases(c *client.Conn) (databases []int, err error) {
 		databases = append(databases, db-1)
 		switch _, err := c.Do("SELECT", strconv.Itoa(db)); {
 		case client.Code(err) == "NOPERM":
-			p.conv.leaveOut(db, "any keys in this and higher databases, because INFO lists none and this user may not run SELECT")
+			p.conv.skip(db, "any keys in this and higher databases, because INFO lists none and this user may not run SELECT")
 			return databases, nil
 		case client.Code(err) == "ERR": // past the last database
 			return databases, nil
 		case err != nil:
-			return nil, ofSource(c, err)
+			return nil, sourceError(c, err)
 		}
 	}
 	return append(databases, maxDatabases-1), nil
@@ -124,37 +126,37 @@ func (p *pass) databases(c *client.Conn) (databases []int, err error) {
 
 // selectDB selects a database. It tolerates an error reply for database 0, since single-database
 // servers may refuse SELECT.
-func use(c *client.Conn, db int) error {
+func selectDB(c *client.Conn, db int) error {
 	if _, err := c.Do("SELECT", strconv.Itoa(db)); db != 0 || client.Code(err) == "" {
 		return err
 	}
 	return nil
 }
 
-func (p *pass) copyFunctions(c *client.Conn) error {
+func (p *scanPass) copyFunctions(c *client.Conn) error {
 	dump, err := c.Do("FUNCTION", "DUMP")
 	switch {
 	case err == nil:
 		p.version, _ = rdb.PayloadVersion(dump.Str)
 		return p.w.put(work.Command{Args: [][]byte{[]byte("FUNCTION"), wordRestore, functionsPayload(dump.Str), []byte("FLUSH")}})
 	case client.Code(err) != "ERR": // ERR means a server before Redis 7, which has no functions
-		return ofSource(c, err)
+		return sourceError(c, err)
 	}
 	return nil
 }
 
 // scanKeys calls fn with successive batches of the keys in a database.
-func eachKey(ctx context.Context, c *client.Conn, db int, fn func(keys []resp.Value) error) error {
-	if err := use(c, db); err != nil {
-		return ofSource(c, err)
+func scanKeys(ctx context.Context, c *client.Conn, db int, fn func(keys []resp.Value) error) error {
+	if err := selectDB(c, db); err != nil {
+		return sourceError(c, err)
 	}
 	for cursor := "0"; ctx.Err() == nil; {
-		reply, err := c.Do("SCAN", cursor, "COUNT", strconv.Itoa(scanAtOnce))
+		reply, err := c.Do("SCAN", cursor, "COUNT", strconv.Itoa(scanCount))
 		if err == nil && len(reply.Elems) != 2 {
 			err = resp.ErrProtocol
 		}
 		if err != nil {
-			return ofSource(c, err)
+			return sourceError(c, err)
 		}
 		if err := fn(reply.Elems[1].Elems); err != nil {
 			return err
@@ -166,21 +168,21 @@ func eachKey(ctx context.Context, c *client.Conn, db int, fn func(keys []resp.Va
 	return ctx.Err()
 }
 
-func (p *pass) copyDatabase(ctx context.Context, c *client.Conn, db int) error {
-	return eachKey(ctx, c, db, func(keys []resp.Value) error {
-		for some := range slices.Chunk(keys, dumpAtOnce) {
-			if err := p.copyKeys(c, db, some); err != nil {
+func (p *scanPass) copyDatabase(ctx context.Context, c *client.Conn, db int) error {
+	return scanKeys(ctx, c, db, func(keys []resp.Value) error {
+		for batch := range slices.Chunk(keys, dumpBatch) {
+			if err := p.copyKeys(c, db, batch); err != nil {
 				return err
 			}
 		}
-		p.tell.show(func(l *progress.Line) { l.Show(p.keys.sent, p.bytes, 0) })
+		p.out.progress(func(l *progress.Line) { l.Show(p.keys.sent, p.bytes, 0) })
 		return nil
 	})
 }
 
 // copyKeys copies keys with DUMP and PTTL. It reads all replies even after an error reply, to keep
 // the connection in sync.
-func (p *pass) copyKeys(c *client.Conn, db int, keys []resp.Value) (first error) {
+func (p *scanPass) copyKeys(c *client.Conn, db int, keys []resp.Value) (first error) {
 	for _, key := range keys {
 		c.Send([]byte("DUMP"), key.Str)
 		c.Send([]byte("PTTL"), key.Str)
@@ -188,23 +190,23 @@ func (p *pass) copyKeys(c *client.Conn, db int, keys []resp.Value) (first error)
 	_ = c.Flush() // Receive reports any error
 	for _, key := range keys {
 		value, err1 := c.Receive()
-		life, err2 := c.Receive()
+		ttl, err2 := c.Receive()
 		for _, err := range []error{err1, err2} {
 			if err != nil && client.Code(err) == "" {
-				return ofSource(c, err)
+				return sourceError(c, err)
 			} else if first == nil {
-				first = ofSource(c, err)
+				first = sourceError(c, err)
 			}
 		}
-		if first == nil && !value.IsNull() && life.Int != -2 && life.Int != 0 {
-			first = p.copyKey(db, key.Str, value.Str, max(life.Int, 0))
+		if first == nil && !value.IsNull() && ttl.Int != -2 && ttl.Int != 0 {
+			first = p.copyKey(db, key.Str, value.Str, max(ttl.Int, 0))
 		}
 	}
 	return first
 }
 
 // copyKey restores a key with a relative TTL, so that the source's clock is irrelevant.
-func (p *pass) copyKey(db int, key, payload []byte, life int64) error {
+func (p *scanPass) copyKey(db int, key, payload []byte, ttl int64) error {
 	if p.version == 0 {
 		p.version, _ = rdb.PayloadVersion(payload)
 	}
@@ -212,25 +214,25 @@ func (p *pass) copyKey(db int, key, payload []byte, life int64) error {
 	if err != nil {
 		r = &rdb.Record{What: rdb.Foreign, Why: "its DUMP cannot be read: " + err.Error()}
 	}
-	if r.DB, r.Key = db, key; !p.conv.takes(r) {
+	if r.DB, r.Key = db, key; !p.conv.accept(r) {
 		return nil
 	}
 	p.bytes += int64(len(key) + len(payload))
-	return p.keys.put(p.w, work.Command{DB: db, Args: [][]byte{wordRestore, key, strconv.AppendInt(nil, life, 10), r.Value, wordReplace}})
+	return p.keys.put(p.w, work.Command{DB: db, Args: [][]byte{wordRestore, key, strconv.AppendInt(nil, ttl, 10), r.Value, wordReplace}})
 }
 
 // sweep deletes the keys in the cluster that no longer exist in the source.
-func (p *pass) sweep(ctx context.Context) error {
-	node, err := p.To.node(ctx)
+func (p *scanPass) sweep(ctx context.Context) error {
+	node, err := p.To.dialLeader(ctx)
 	if err != nil {
-		return broken{err}
+		return retryableError{err}
 	}
 	defer node.Close()
 	for db := range fsm.Databases {
-		err := eachKey(ctx, node, db, func(keys []resp.Value) error {
+		err := scanKeys(ctx, node, db, func(keys []resp.Value) error {
 			for i, m := range p.masters {
-				its := slices.DeleteFunc(slices.Clone(keys), func(key resp.Value) bool { return !m.has(key.Str) })
-				if err := p.removeAbsent(p.conns[i], db, its); err != nil {
+				owned := slices.DeleteFunc(slices.Clone(keys), func(key resp.Value) bool { return !m.ownsKey(key.Str) })
+				if err := p.removeAbsent(p.conns[i], db, owned); err != nil {
 					return err
 				}
 			}
@@ -243,14 +245,14 @@ func (p *pass) sweep(ctx context.Context) error {
 	return nil
 }
 
-func (p *pass) removeAbsent(c *client.Conn, db int, keys []resp.Value) (first error) {
+func (p *scanPass) removeAbsent(c *client.Conn, db int, keys []resp.Value) (first error) {
 	if len(keys) == 0 {
 		return nil
 	}
-	err := use(c, db)
+	err := selectDB(c, db)
 	hasDB := err == nil
 	if !hasDB && client.Code(err) != "ERR" {
-		return ofSource(c, err)
+		return sourceError(c, err)
 	}
 	for i := 0; hasDB && i < len(keys); i++ {
 		c.Send([]byte("EXISTS"), keys[i].Str)
@@ -260,9 +262,9 @@ func (p *pass) removeAbsent(c *client.Conn, db int, keys []resp.Value) (first er
 		var exists resp.Value
 		if hasDB {
 			if exists, err = c.Receive(); err != nil && client.Code(err) == "" {
-				return ofSource(c, err)
+				return sourceError(c, err)
 			} else if first == nil {
-				first = ofSource(c, err)
+				first = sourceError(c, err)
 			}
 		}
 		if first == nil && exists.Int == 0 {

@@ -29,7 +29,7 @@ func (l *Load) Path(ctx context.Context, path string) error {
 		return err
 	}
 	if info.IsDir() || info.Mode().IsRegular() && isAOF(f) {
-		return l.aof(ctx, path)
+		return l.loadAOF(ctx, path)
 	}
 	return l.RDB(ctx, path, f, info.Size())
 }
@@ -45,8 +45,8 @@ func isAOF(f *os.File) bool {
 
 // loadAOF replays an AOF. Its commands depend on the complete data set, so it needs an exclusive
 // import, like a live source.
-func (l *Load) aof(ctx context.Context, path string) error {
-	if !l.whole() || l.Replace && !l.Flush {
+func (l *Load) loadAOF(ctx context.Context, path string) error {
+	if !l.unfiltered() || l.Replace && !l.Flush {
 		return errors.New("an AOF is taken whole, into an empty cluster or with --flush; for a part of it, let Redis write an RDB file")
 	}
 	files, err := aof.Open(path)
@@ -55,17 +55,17 @@ func (l *Load) aof(ctx context.Context, path string) error {
 	}
 	defer files.Close()
 	defer l.begin(files.Size())()
-	began := time.Now()
+	start := time.Now()
 	if err := l.connect(ctx, "AOF"); err != nil {
 		return err
 	}
 	if l.changesCluster() {
-		l.tell.show(func(line *progress.Line) { line.Say("Checking the files.") })
+		l.out.progress(func(line *progress.Line) { line.Set("Checking the files.") })
 		if err := verifyAOF(ctx, path); err != nil {
 			return fmt.Errorf("%w; nothing was changed", err)
 		}
 	}
-	if err := l.openAlone(); err != nil {
+	if err := l.openExclusive(); err != nil {
 		return err
 	}
 	if err := l.replay(files); err != nil && l.changesCluster() {
@@ -74,9 +74,9 @@ func (l *Load) aof(ctx context.Context, path string) error {
 		return err
 	}
 	if tail := files.Dropped(); tail != nil {
-		l.tell.say("%s, as Redis does.", tail)
+		l.out.printf("%s, as Redis does.", tail)
 	}
-	return l.end(began)
+	return l.finish(start)
 }
 
 func verifyAOF(ctx context.Context, path string) error {
@@ -97,20 +97,20 @@ func verifyAOF(ctx context.Context, path string) error {
 }
 
 // openExclusive starts an exclusive import and empties the cluster.
-func (l *Load) openAlone() error {
+func (l *Load) openExclusive() error {
 	if l.DryRun {
 		return l.open(system.SharedImport)
 	}
-	earlier, err := exclusive(l.w)
+	earlier, err := exclusiveImports(l.w)
 	others := slices.DeleteFunc(earlier, func(name string) bool { return name == l.w.name })
 	if err == nil && len(others) > 0 && !l.Flush {
-		err = unfinished(others[0])
+		err = unfinishedImportError(others[0])
 	}
 	if err == nil {
 		err = l.w.open(system.ReplicaImport, l.Flush)
 	}
 	if err == nil {
-		err = l.w.endAll(others)
+		err = l.w.forceClose(others)
 	}
 	if l.Flush = true; err == nil { // an earlier attempt may have left keys
 		err = l.flush()
@@ -128,7 +128,7 @@ func (l *Load) replay(files *aof.Reader) error {
 			return nil
 		case err != nil:
 		case item.Record != nil:
-			err = l.record(item.Record, 0) // keep expired keys: a later command may extend their TTL
+			err = l.sendRecord(item.Record, 0) // keep expired keys: a later command may extend their TTL
 		default:
 			err = l.command(item.Args)
 		}
@@ -142,7 +142,7 @@ func (l *Load) replay(files *aof.Reader) error {
 }
 
 func (l *Load) command(args [][]byte) error {
-	if err := l.keys.settle(l.w); err != nil {
+	if err := l.keys.flush(l.w); err != nil {
 		return err
 	}
 	translated, err := l.conv.command(args)
@@ -150,7 +150,7 @@ func (l *Load) command(args [][]byte) error {
 		return err
 	}
 	for _, args := range translated {
-		l.w.add(l.conv.in(args))
+		l.w.add(l.conv.inSelectedDB(args))
 	}
 	if l.w.full() && !l.conv.inMulti {
 		return l.w.commit("")

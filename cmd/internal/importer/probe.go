@@ -16,7 +16,7 @@ var ErrSentinel = errors.New("a Sentinel: name its master, which SENTINEL MASTER
 // Probe runs the real import code against a source for --check. It never writes to the source.
 type Probe struct {
 	source *source
-	pass   pass            // writes to an in-process state machine
+	pass   scanPass        // writes to an in-process state machine
 	report strings.Builder // the pass's messages about skipped items
 }
 
@@ -27,8 +27,8 @@ func NewProbe(ctx context.Context, a client.Address) (*Probe, error) {
 		return nil, err
 	}
 	p := &Probe{source: s}
-	p.pass.conv.tell = newTeller(&p.report)
-	if p.pass.w, err = connect(ctx, trial(new(int64)), p.pass.conv.tell, "probe"); err != nil {
+	p.pass.conv.out = newReporter(&p.report)
+	if p.pass.w, err = newWriter(ctx, dryRunDestination(new(int64)), p.pass.conv.out, "probe"); err != nil {
 		return nil, err
 	}
 	if err := p.pass.w.open(system.SharedImport, false); err != nil {
@@ -39,7 +39,7 @@ func NewProbe(ctx context.Context, a client.Address) (*Probe, error) {
 }
 
 // Close releases the probe's state machine.
-func (p *Probe) Close() { p.pass.w.hangUp() }
+func (p *Probe) Close() { p.pass.w.disconnect() }
 
 // Masters returns the addresses that an import would connect to.
 func (p *Probe) Masters() (addresses []client.Address) {
@@ -51,7 +51,7 @@ func (p *Probe) Masters() (addresses []client.Address) {
 
 // Refusals returns the reasons why an import or its cut-over would reject the source.
 func (p *Probe) Refusals(ctx context.Context) (reasons []error) {
-	for _, err := range []error{p.source.checkCutOver(), p.source.checkCurrent(ctx)} {
+	for _, err := range []error{p.source.checkCutOver(), p.source.checkNotFenced(ctx)} {
 		if err != nil {
 			reasons = append(reasons, err)
 		}
@@ -62,20 +62,20 @@ func (p *Probe) Refusals(ctx context.Context) (reasons []error) {
 // CheckScripts returns the error that a cut-over would report if the master described by info has
 // scripts that can bypass a fence.
 func (p *Probe) CheckScripts(c *client.Conn, info map[string]string) error {
-	return new(Live).withoutScripts([]*fence{fenceFor(c, info)})
+	return new(Live).checkScripts([]*fence{fenceFor(c, info)})
 }
 
 // CopyFunctions test-copies a server's functions.
-func (p *Probe) CopyFunctions(c *client.Conn) error { return cause(p.pass.copyFunctions(c)) }
+func (p *Probe) CopyFunctions(c *client.Conn) error { return unwrapRetryable(p.pass.copyFunctions(c)) }
 
 // CopyKeys test-copies keys from the database that c has selected.
 func (p *Probe) CopyKeys(c *client.Conn, db int, keys []resp.Value) error {
-	return cause(p.pass.copyKeys(c, db, keys))
+	return unwrapRetryable(p.pass.copyKeys(c, db, keys))
 }
 
 // unwrapRetryable strips the retryableError wrapper from err, if any.
-func cause(err error) error {
-	if b, is := err.(broken); is {
+func unwrapRetryable(err error) error {
+	if b, is := err.(retryableError); is {
 		return b.error
 	}
 	return err

@@ -23,23 +23,23 @@ import (
 // position is a point in a master's replication stream. The zero value means that the initial sync
 // is incomplete.
 type position struct {
-	id     string // replication ID
-	offset int64  // offset of the last byte consumed
-	db     int    // selected database; the master does not repeat SELECT after a partial resync
-	left   int64  // items skipped since the last full resync
+	id      string // replication ID
+	offset  int64  // offset of the last byte consumed
+	db      int    // selected database; the master does not repeat SELECT after a partial resync
+	skipped int64  // items skipped since the last full resync
 }
 
-func (p position) String() string { return fmt.Sprint(p.id, " ", p.offset, " ", p.db, " ", p.left) }
+func (p position) String() string { return fmt.Sprint(p.id, " ", p.offset, " ", p.db, " ", p.skipped) }
 
 func parsePosition(text string) (p position) {
-	if _, err := fmt.Sscan(text, &p.id, &p.offset, &p.db, &p.left); err != nil {
+	if _, err := fmt.Sscan(text, &p.id, &p.offset, &p.db, &p.skipped); err != nil {
 		return position{}
 	}
 	return p
 }
 
 // replicaStatus is an immutable snapshot of a replica's progress.
-type standing struct {
+type replicaStatus struct {
 	position        // as stored by the cluster
 	failed   int64  // commands that failed in the cluster
 	failure  string // the first error
@@ -49,12 +49,12 @@ type standing struct {
 type replica struct {
 	source *source
 	w      *writer
-	tell   *teller
+	out    *reporter
 	acks   *acker
 
 	// Read by other goroutines.
 	master      atomic.Pointer[master]
-	standing    atomic.Pointer[standing]
+	status      atomic.Pointer[replicaStatus]
 	streaming   atomic.Bool  // connected and past the initial sync
 	keys, bytes atomic.Int64 // progress of the RDB transfer
 	size        atomic.Int64 // size of the RDB file, or 0 if unknown
@@ -65,11 +65,11 @@ type replica struct {
 }
 
 func newReplica(s *source, m master, w *writer) *replica {
-	r := &replica{source: s, w: w, tell: w.tell, acks: newAcker()}
+	r := &replica{source: s, w: w, out: w.out, acks: newAcker()}
 	r.acks.exact.Store(s.raftID != "")
 	r.master.Store(&m)
 	w.onStep = func() {
-		r.standing.Store(&standing{parsePosition(w.position()), number(w.reply, "failed"), text(w.reply, "failure")})
+		r.status.Store(&replicaStatus{parsePosition(w.position()), intField(w.reply, "failed"), stringField(w.reply, "failure")})
 		r.acks.stepStored()
 	}
 	w.onStep()
@@ -77,10 +77,10 @@ func newReplica(s *source, m master, w *writer) *replica {
 }
 
 // retryableError wraps an error after which the importer reconnects to the source.
-type broken struct{ error }
+type retryableError struct{ error }
 
 // psyncRefusedError means that the master does not allow replication, or not for this user.
-type refused struct{ error }
+type psyncRefusedError struct{ error }
 
 // errFlushed forces a full resync, because FLUSHALL on one master of a Redis Cluster must clear
 // only that master's slots.
@@ -88,10 +88,10 @@ var errFlushed = errors.New("it was flushed")
 
 // run replicates, reconnecting as needed, until ctx is canceled or a permanent error occurs.
 func (r *replica) run(ctx context.Context) error {
-	for told := ""; ; {
+	for logged := ""; ; {
 		err := r.follow(ctx)
 		if r.streaming.Swap(false) {
-			told = ""
+			logged = ""
 		}
 		r.keys.Store(0)
 		r.w.work, r.w.clearFirst = nil, nil // the master resends everything after the last step
@@ -101,18 +101,18 @@ func (r *replica) run(ctx context.Context) error {
 		if errors.Is(err, errResharding) || errors.Is(err, errFlushed) {
 			err = cmp.Or(r.w.commit(""), err)
 		}
-		if _, again := err.(broken); !again && !errors.Is(err, errFlushed) {
+		if _, again := err.(retryableError); !again && !errors.Is(err, errFlushed) {
 			return cmp.Or(r.w.sync(), err)
 		}
 		if err := r.w.sync(); err != nil {
 			return err
 		}
 		m := *r.master.Load()
-		if told == "" {
-			told = err.Error()
-			r.tell.say("Connecting to %s again: %v", m.address, err)
+		if logged == "" {
+			logged = err.Error()
+			r.out.printf("Connecting to %s again: %v", m.address, err)
 		}
-		pause(ctx, retryPause)
+		sleep(ctx, retryInterval)
 		if m, err = r.source.masterOf(ctx, m); errors.Is(err, errResharding) {
 			return err
 		}
@@ -125,14 +125,14 @@ func (r *replica) follow(ctx context.Context) error {
 	m := *r.master.Load()
 	c, err := client.Dial(ctx, m.address)
 	if err != nil {
-		return broken{err}
+		return retryableError{err}
 	}
 	var acks sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
 	defer acks.Wait()
 	defer c.Close()
 	defer cancel()
-	at := r.standing.Load().position
+	at := r.status.Load().position
 	at, full, err := r.handshake(c, at)
 	if err != nil {
 		return err
@@ -140,11 +140,11 @@ func (r *replica) follow(ctx context.Context) error {
 	r.acks.received.Store(at.offset)
 	r.acks.requested.Store(0)
 	acks.Go(func() { r.acks.run(ctx, c, func() int64 { return r.stored(at.id) }) })
-	conv := &converter{tell: r.tell, db: at.db, left: at.left}
+	conv := &converter{out: r.out, db: at.db, skipped: at.skipped}
 	if full {
 		err = r.load(c, m, conv)
 	} else {
-		r.tell.say("Going on with %s at offset %d.", m.address, at.offset)
+		r.out.printf("Going on with %s at offset %d.", m.address, at.offset)
 	}
 	if err != nil {
 		return err
@@ -156,21 +156,21 @@ func (r *replica) follow(ctx context.Context) error {
 // whether a full RDB transfer precedes it.
 func (r *replica) handshake(c *client.Conn, at position) (_ position, full bool, err error) {
 	if _, err := c.Do("REPLCONF", "capa", "eof", "capa", "psync2"); err != nil && client.Code(err) == "" {
-		return at, false, broken{err}
+		return at, false, retryableError{err}
 	}
 	// Valkey picks the RDB format from the replica's version; without it, a master with hash field
 	// TTLs refuses to sync.
 	if _, err := c.Do("REPLCONF", "version", "9.1.0"); err != nil && client.Code(err) == "" {
-		return at, false, broken{err}
+		return at, false, retryableError{err}
 	}
 	c.Send(client.Args("PSYNC", cmp.Or(at.id, "?"), strconv.FormatInt(at.offset+1, 10))...)
 	_ = c.Flush() // Line reports any error
 	line, err := c.Line()
-	if err != nil && !passes(err) && !r.accepted {
-		return at, false, refused{fmt.Errorf("%s refuses PSYNC: %w", c.Address, err)}
+	if err != nil && !isTransient(err) && !r.accepted {
+		return at, false, psyncRefusedError{fmt.Errorf("%s refuses PSYNC: %w", c.Address, err)}
 	}
 	if err != nil {
-		return at, false, broken{err}
+		return at, false, retryableError{err}
 	}
 	r.accepted = true
 	switch words := strings.Fields(line); {
@@ -189,7 +189,7 @@ func (r *replica) handshake(c *client.Conn, at position) (_ position, full bool,
 
 // stored returns the offset that the cluster has stored for replication ID id, or 0.
 func (r *replica) stored(id string) int64 {
-	if s := r.standing.Load(); s.id == id && r.streaming.Load() {
+	if s := r.status.Load(); s.id == id && r.streaming.Load() {
 		return s.offset
 	}
 	return 0
@@ -198,26 +198,26 @@ func (r *replica) stored(id string) int64 {
 // load replaces the keys in the master's slots with the contents of its RDB file. The import has no
 // position until the load completes, so an interruption causes another full resync.
 func (r *replica) load(c *client.Conn, m master, conv *converter) error {
-	r.tell.say("Copying all keys of %s.", m.address)
-	began := time.Now()
+	r.out.printf("Copying all keys of %s.", m.address)
+	start := time.Now()
 	file, size, err := c.File()
 	if err != nil {
-		return broken{err}
+		return retryableError{err}
 	}
-	in := &watched{Reader: file}
+	in := &errorRecorder{Reader: file}
 	records, err := rdb.NewReader(in)
 	if err == nil {
 		r.size.Store(size)
 		r.w.clearFirst = &scope{databases: allDatabases, slots: m.slots}
 	}
-	if err == nil && m.first() {
+	if err == nil && m.ownsSlotZero() {
 		r.w.add(flushFunctions)
 	}
 	var keys keyTally
 	for err == nil {
 		var record *rdb.Record
 		if record, err = records.Next(); err == nil {
-			err = r.take(record, m, conv, &keys)
+			err = r.sendRecord(record, m, conv, &keys)
 			r.bytes.Store(records.Offset())
 		}
 	}
@@ -225,20 +225,20 @@ func (r *replica) load(c *client.Conn, m master, conv *converter) error {
 		_, err = io.Copy(io.Discard, in) // consume the EOF mark
 	}
 	if in.err != nil {
-		return broken{in.err}
+		return retryableError{in.err}
 	}
 	if err == nil {
-		err = keys.settle(r.w)
+		err = keys.flush(r.w)
 	}
 	if err == nil {
-		r.tell.say("Copied %s of %s, %s, in %s.", plural(keys.accepted(), "key"), m.address, progress.Size(r.bytes.Load()), since(began))
+		r.out.printf("Copied %s of %s, %s, in %s.", plural(keys.accepted(), "key"), m.address, progress.Size(r.bytes.Load()), since(start))
 	}
 	return err
 }
 
-func (r *replica) take(record *rdb.Record, m master, conv *converter, keys *keyTally) error {
-	if c, is := code(record, true); is && m.first() {
-		if err := keys.settle(r.w); err != nil {
+func (r *replica) sendRecord(record *rdb.Record, m master, conv *converter, keys *keyTally) error {
+	if c, is := loadCodeCommand(record, true); is && m.ownsSlotZero() {
+		if err := keys.flush(r.w); err != nil {
 			return err
 		}
 		return r.w.put(c)
@@ -254,7 +254,7 @@ func (r *replica) take(record *rdb.Record, m master, conv *converter, keys *keyT
 	if !ok {
 		return nil
 	}
-	if !m.has(record.Key) {
+	if !m.ownsKey(record.Key) {
 		return errResharding
 	}
 	r.keys.Add(1)
@@ -264,11 +264,11 @@ func (r *replica) take(record *rdb.Record, m master, conv *converter, keys *keyT
 // stream applies the master's command stream. A step is sent when it is full or the input is idle,
 // but never inside a transaction.
 func (r *replica) stream(c *client.Conn, m master, conv *converter, at position) error {
-	commands := aof.NewCommands(c.In)
+	commands := aof.NewCommandReader(c.In)
 	var keys [][]byte
 	for idle := true; ; idle = c.In.Buffered() == 0 {
 		if !conv.inMulti && (idle || r.w.full()) {
-			at.db, at.left = conv.db, conv.left
+			at.db, at.skipped = conv.db, conv.skipped
 			err := r.w.commit(at.String())
 			if err == nil && idle { // commands for the next step accumulate while we wait
 				err = r.w.sync()
@@ -280,20 +280,20 @@ func (r *replica) stream(c *client.Conn, m master, conv *converter, at position)
 		}
 		args, n, err := commands.Next()
 		if err != nil {
-			return broken{err}
+			return retryableError{err}
 		}
 		at.offset += int64(n)
 		if r.acks.received.Store(at.offset); isGetAck(args) {
 			r.acks.request(at.offset - int64(n))
 		}
-		if !m.whole() && !is(args[0], "SELECT") && !changesNothing(args) {
+		if !m.ownsAllSlots() && !is(args[0], "SELECT") && !changesNothing(args) {
 			keys = translate.Keys(keys[:0], args)
 			switch {
-			case slices.ContainsFunc(keys, func(key []byte) bool { return !m.has(key) }):
+			case slices.ContainsFunc(keys, func(key []byte) bool { return !m.ownsKey(key) }):
 				return errResharding
 			case is(args[0], "FLUSHALL"), is(args[0], "FLUSHDB"):
 				return errFlushed
-			case aboutCode(args) && !m.first():
+			case isCodeCommand(args) && !m.ownsSlotZero():
 				continue
 			}
 		}
@@ -302,18 +302,18 @@ func (r *replica) stream(c *client.Conn, m master, conv *converter, at position)
 			return err
 		}
 		for _, args := range translated {
-			r.w.add(conv.in(args))
+			r.w.add(conv.inSelectedDB(args))
 		}
 	}
 }
 
 // errorRecorder remembers a read error, to distinguish connection failures from corrupt data.
-type watched struct {
+type errorRecorder struct {
 	io.Reader
 	err error
 }
 
-func (w *watched) Read(b []byte) (int, error) {
+func (w *errorRecorder) Read(b []byte) (int, error) {
 	n, err := w.Reader.Read(b)
 	if err != nil && err != io.EOF {
 		w.err = err

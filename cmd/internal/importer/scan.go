@@ -19,42 +19,42 @@ const scanWarning = "Copying by SCAN, DUMP and RESTORE, again and again. While t
 
 // scan repeatedly copies a source that does not support PSYNC.
 func (l *Live) scan(ctx context.Context, s *source) error {
-	l.tell.say("%s", scanWarning)
-	writers, err := l.open(ctx, s, system.ExclusiveImport, []string{s.given.Host})
+	l.out.printf("%s", scanWarning)
+	writers, err := l.open(ctx, s, system.ExclusiveImport, []string{s.seed.Host})
 	if err != nil {
 		return err
 	}
-	defer hangUp(writers)
+	defer disconnectAll(writers)
 	for n := 1; ctx.Err() == nil; n++ {
-		began := time.Now()
-		p := &pass{Live: l, w: writers[0], conv: converter{tell: l.tell}}
+		start := time.Now()
+		p := &scanPass{Live: l, w: writers[0], conv: converter{out: l.out}}
 		if s, err = p.connect(ctx, s); err == nil && l.CutOver {
 			err = p.cutOver(ctx)
 		} else if err == nil {
 			err = p.run(ctx)
 		}
-		p.hangUp()
-		switch _, again := errors.AsType[broken](err); {
+		p.disconnect()
+		switch _, again := errors.AsType[retryableError](err); {
 		case again && !l.CutOver:
-			l.tell.say("Pass %d was broken off: %v", n, err)
+			l.out.printf("Pass %d was broken off: %v", n, err)
 		case err != nil || l.CutOver:
 			return err
 		default:
-			l.tell.say("Pass %d has copied %s and removed %s in %s. %s", n, plural(p.keys.accepted(), "key"), progress.Count(p.removed), since(began), p.losses())
+			l.out.printf("Pass %d has copied %s and removed %s in %s. %s", n, plural(p.keys.accepted(), "key"), progress.Count(p.removed), since(start), p.losses())
 		}
-		pause(ctx, max(time.Second, time.Since(began))) // keep the duty cycle at or below 50%
+		sleep(ctx, max(time.Second, time.Since(start))) // keep the duty cycle at or below 50%
 	}
 	return nil
 }
 
 // cutOver runs a final pass while the source receives no writes. If the source cannot be fenced,
 // its change counter must prove that none occurred.
-func (p *pass) cutOver(ctx context.Context) (err error) {
+func (p *scanPass) cutOver(ctx context.Context) (err error) {
 	var fences []*fence
-	unfenced, began := error(nil), time.Now()
+	unfenced, start := error(nil), time.Now()
 	defer func() {
 		if err != nil && len(fences) > 0 {
-			err = p.giveUp(fences, err)
+			err = p.abortCutOver(fences, err)
 		}
 	}()
 	for _, c := range p.conns {
@@ -65,9 +65,9 @@ func (p *pass) cutOver(ctx context.Context) (err error) {
 	}
 	if unfenced != nil {
 		fences = nil
-		p.tell.say("The source cannot be made to refuse writes (%v). All its writers must be stopped, and stay so.", unfenced)
+		p.out.printf("The source cannot be made to refuse writes (%v). All its writers must be stopped, and stay so.", unfenced)
 	}
-	if err := p.withoutScripts(fences); err != nil {
+	if err := p.checkScripts(fences); err != nil {
 		return err
 	}
 	for _, f := range fences {
@@ -75,17 +75,17 @@ func (p *pass) cutOver(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	before, unknown := p.changes()
+	before, unknown := p.changeToken()
 	if err := p.run(ctx); err != nil {
 		return err
 	}
 	for _, f := range fences {
-		if err := f.stands(); err != nil {
+		if err := f.verify(); err != nil {
 			return err
 		}
 	}
 	p.lost = p.losses()
-	switch after, _ := p.changes(); {
+	switch after, _ := p.changeToken(); {
 	case unfenced == nil || unknown == nil && before == after:
 	case p.AllowLoss:
 		p.lost = strings.TrimPrefix(p.lost+"; writes to the source during the pass", "; ")
@@ -94,17 +94,17 @@ func (p *pass) cutOver(ctx context.Context) (err error) {
 	default:
 		return errors.New("the source was written during the pass: stop all its writers, and run this command again")
 	}
-	if err := p.allows(p.conv.left, p.failed, text(p.w.reply, "failure")); err != nil {
+	if err := p.checkLosses(p.conv.skipped, p.failed, stringField(p.w.reply, "failure")); err != nil {
 		return err
 	}
-	standing := fences
+	raised := fences
 	fences = nil
 	p.w.ctx = context.WithoutCancel(ctx)
-	return p.finish(p.w, []*writer{p.w}, standing, began)
+	return p.finish(p.w, []*writer{p.w}, raised, start)
 }
 
 // changeToken returns a string that changes with every write to the source.
-func (p *pass) changes() (string, error) {
+func (p *scanPass) changeToken() (string, error) {
 	var all []string
 	for _, c := range p.conns {
 		info, err := c.Info("persistence")
@@ -121,23 +121,23 @@ func (p *pass) changes() (string, error) {
 }
 
 // connect dials the source's current masters.
-func (p *pass) connect(ctx context.Context, s *source) (*source, error) {
+func (p *scanPass) connect(ctx context.Context, s *source) (*source, error) {
 	now, err := s.refresh(ctx)
 	if err != nil {
-		return s, broken{err}
+		return s, retryableError{err}
 	}
 	p.masters = now.masters
 	for _, m := range now.masters {
 		c, err := client.Dial(context.WithoutCancel(ctx), m.address) // must outlive ctx, to undo a fence after Ctrl-C
 		if err != nil {
-			return now, broken{err}
+			return now, retryableError{err}
 		}
 		p.conns = append(p.conns, c)
 	}
 	return now, nil
 }
 
-func (p *pass) hangUp() {
+func (p *scanPass) disconnect() {
 	for _, c := range p.conns {
 		c.Close()
 	}

@@ -25,14 +25,14 @@ type master struct {
 	slots   []slotRange // sorted
 }
 
-func (m master) whole() bool { return slices.Equal(m.slots, allSlots) }
+func (m master) ownsAllSlots() bool { return slices.Equal(m.slots, allSlots) }
 
 // ownsSlotZero reports whether m owns slot 0. Functions and scripts are identical on all masters,
 // so they are copied from this master only.
-func (m master) first() bool { return m.slots[0].first == 0 }
+func (m master) ownsSlotZero() bool { return m.slots[0].first == 0 }
 
-func (m master) has(key []byte) bool {
-	if m.whole() {
+func (m master) ownsKey(key []byte) bool {
+	if m.ownsAllSlots() {
 		return true
 	}
 	slot := resp.Slot(key)
@@ -42,7 +42,7 @@ func (m master) has(key []byte) bool {
 
 // source is a running Redis server or Redis Cluster.
 type source struct {
-	given   client.Address
+	seed    client.Address
 	cluster bool
 	raftID  string           // cluster ID, if the source is RaftKV
 	masters []master         // sorted by first slot
@@ -52,15 +52,15 @@ type source struct {
 // name returns the name of the import from m. It depends on the slots rather than the node, so it
 // survives a failover.
 func (s *source) name(m master) string {
-	if m.whole() {
-		return s.given.Host
+	if m.ownsAllSlots() {
+		return s.seed.Host
 	}
-	return fmt.Sprintf("%s from slot %d (%08x)", s.given.Host, m.slots[0].first, crc32.ChecksumIEEE(fmt.Append(nil, m.slots)))
+	return fmt.Sprintf("%s from slot %d (%08x)", s.seed.Host, m.slots[0].first, crc32.ChecksumIEEE(fmt.Append(nil, m.slots)))
 }
 
 // owns reports whether the named import belongs to this source, under any slot assignment.
 func (s *source) owns(name string) bool {
-	return name == s.given.Host || strings.HasPrefix(name, s.given.Host+" from slot ")
+	return name == s.seed.Host || strings.HasPrefix(name, s.seed.Host+" from slot ")
 }
 
 // errResharding stops replication from all masters. A migrating key is deleted in one stream and
@@ -79,7 +79,7 @@ func discover(ctx context.Context, a client.Address) (*source, error) {
 	if err != nil && client.Code(err) == "" {
 		return nil, err
 	}
-	s := &source{given: a, masters: []master{{a, allSlots}}}
+	s := &source{seed: a, masters: []master{{a, allSlots}}}
 	switch {
 	case info["redis_mode"] == "sentinel" || info["server_mode"] == "sentinel":
 		return nil, fmt.Errorf("%s is %w", a, ErrSentinel)
@@ -113,9 +113,9 @@ func (s *source) checkReachable(ctx context.Context) error {
 }
 
 // checkNotFenced returns an error if an earlier cut-over has fenced the source.
-func (s *source) checkCurrent(ctx context.Context) error {
+func (s *source) checkNotFenced(ctx context.Context) error {
 	if wasCutOver(ctx, s.masters[0]) {
-		return fmt.Errorf("%s was cut over already, so its data is old; to import it all the same, first run there: CONFIG SET %s 0", s.given, minReplicas)
+		return fmt.Errorf("%s was cut over already, so its data is old; to import it all the same, first run there: CONFIG SET %s 0", s.seed, minReplicas)
 	}
 	return nil
 }
@@ -123,7 +123,7 @@ func (s *source) checkCurrent(ctx context.Context) error {
 // checkCutOver returns an error if this kind of source cannot be fenced.
 func (s *source) checkCutOver() error {
 	if s.raftID != "" {
-		return fmt.Errorf("%s is a RaftKV, which cannot be cut over: raftkv help changes has the steps", s.given)
+		return fmt.Errorf("%s is a RaftKV, which cannot be cut over: raftkv help changes has the steps", s.seed)
 	}
 	return nil
 }
@@ -133,12 +133,12 @@ func (s *source) refresh(ctx context.Context) (now *source, err error) {
 	if !s.cluster {
 		return s, nil
 	}
-	for _, node := range append([]client.Address{s.given}, s.nodes...) {
+	for _, node := range append([]client.Address{s.seed}, s.nodes...) {
 		var c *client.Conn
 		if c, err = client.Dial(ctx, node); err != nil {
 			continue
 		}
-		now = &source{given: s.given, cluster: true}
+		now = &source{seed: s.seed, cluster: true}
 		err = now.readNodes(c)
 		c.Close()
 		if err == nil || errors.Is(err, errResharding) {
@@ -164,11 +164,11 @@ func (s *source) masterOf(ctx context.Context, m master) (master, error) {
 
 // checkSlotsUnchanged returns errResharding unless the node at c reports a master with exactly the
 // slots of m. c must be connected to m, since a node reports only its own migrating slots.
-func (s *source) stillHas(c *client.Conn, m master) error {
+func (s *source) checkSlotsUnchanged(c *client.Conn, m master) error {
 	if !s.cluster {
 		return nil
 	}
-	now := &source{given: s.given}
+	now := &source{seed: s.seed}
 	if err := now.readNodes(c); err != nil {
 		return err
 	}
@@ -218,7 +218,7 @@ func (s *source) nodeAddress(from client.Address, field string) client.Address {
 	_, rest, _ = strings.Cut(rest, ",")
 	a := from.At(hostPort)
 	a.Aliases.Announced, _, _ = strings.Cut(rest, ",")
-	a.Aliases.Seed, _, _ = net.SplitHostPort(s.given.Host)
+	a.Aliases.Seed, _, _ = net.SplitHostPort(s.seed.Host)
 	return a
 }
 

@@ -29,7 +29,7 @@ func (t *keyTally) put(w *writer, c work.Command) error {
 
 // flush ends the current run and waits for its keys. It must be called before sending any other
 // command, and before accepted.
-func (t *keyTally) settle(w *writer) error {
+func (t *keyTally) flush(w *writer) error {
 	if !t.running && t.held == nil {
 		return nil
 	}
@@ -63,5 +63,5 @@ func failures(w *writer) (int64, error) {
 	if err == nil {
 		err = w.sync()
 	}
-	return number(w.reply, "failed"), err
+	return intField(w.reply, "failed"), err
 }

@@ -30,7 +30,7 @@ func TestLoadRepairsStreamsAndCountsOnlyStoredKeys(t *testing.T) {
 	}
 
 	var out strings.Builder
-	run := Applying(fsm.New())
+	run := NewLocal(fsm.New())
 	load := Load{Out: &out, To: run, DB: client.AllDatabases}
 	if err := load.RDB(t.Context(), "file", &file, 0); !errors.Is(err, ErrIncomplete) || !strings.Contains(err.Error(), "failed: 3") {
 		t.Errorf("got error %v, want three failed commands", err)

@@ -20,18 +20,18 @@ const (
 	// milliseconds.
 	stepSize = 256 << 10
 	// Limits on the calls awaiting a reply. The most recent call may exceed maxInFlightBytes.
-	window     = 8
-	windowSize = 8 << 20
+	maxInFlight      = 8
+	maxInFlightBytes = 8 << 20
 	// retryTimeout is how long to keep retrying a cluster that is unreachable or has no quorum.
-	giveUp = 5 * time.Minute
+	retryTimeout = 5 * time.Minute
 	// A call times out after callTimeout plus timeoutPerMiB for each MiB in flight.
-	answerTime, timePerMiB = 10 * time.Second, time.Second
-	retryPause             = 100 * time.Millisecond
+	callTimeout, timeoutPerMiB = 10 * time.Second, time.Second
+	retryInterval              = 100 * time.Millisecond
 )
 
 // maxStepSize is the largest step that a cluster accepts, equal to a node's maximum argument
 // length. It is a variable for testing.
-var mostStep = 512 << 20
+var maxStepSize = 512 << 20
 
 // writer sends the steps of one import. It retains each step until the reply arrives and resends it
 // after reconnecting, which is safe because the cluster deduplicates steps. A writer is not safe
@@ -39,7 +39,7 @@ var mostStep = 512 << 20
 type writer struct {
 	ctx  context.Context
 	to   Destination
-	tell *teller
+	out  *reporter
 	name string
 
 	owner  string
@@ -57,13 +57,13 @@ type writer struct {
 }
 
 // newWriter connects to the destination, without retrying.
-func connect(ctx context.Context, to Destination, tell *teller, name string) (*writer, error) {
+func newWriter(ctx context.Context, to Destination, out *reporter, name string) (*writer, error) {
 	l, err := to.connect(ctx)
-	return &writer{ctx: ctx, to: to, tell: tell, name: name, owner: rand.Text(), link: l}, err
+	return &writer{ctx: ctx, to: to, out: out, name: name, owner: rand.Text(), link: l}, err
 }
 
 // disconnect closes the connection but leaves the import open.
-func (w *writer) hangUp() {
+func (w *writer) disconnect() {
 	if w.link != nil {
 		w.link.Close()
 		w.link = nil
@@ -91,13 +91,13 @@ func (w *writer) open(mode system.ImportMode, force bool) error {
 }
 
 // closeImport closes the import owned by other, which may be w itself.
-func (w *writer) endOf(other *writer) error {
+func (w *writer) closeImport(other *writer) error {
 	_, err := w.do("CLOSE", other.name, other.owner)
 	return err
 }
 
 // forceClose closes the named imports regardless of their owners.
-func (w *writer) endAll(names []string) error {
+func (w *writer) forceClose(names []string) error {
 	for _, name := range names {
 		if _, err := w.do("CLOSE", name); err != nil {
 			return err
@@ -109,7 +109,7 @@ func (w *writer) endAll(names []string) error {
 func (w *writer) hasSentStep() bool { return w.step > 0 }
 
 // position returns the position of the last acknowledged step.
-func (w *writer) position() string { return text(w.reply, "position") }
+func (w *writer) position() string { return stringField(w.reply, "position") }
 
 // add appends a command to the next step.
 func (w *writer) add(c work.Command) {
@@ -148,10 +148,10 @@ func (w *writer) commit(position string) error {
 	if w.work = nil; len(b) >= stepSize { // more full steps are likely
 		w.work = make([]byte, 0, stepSize+stepSize/8)
 	}
-	if _, local := w.to.(Local); !local && len(b) > mostStep {
-		return fmt.Errorf("the source has a transaction of more than %d MB", mostStep>>20)
+	if _, local := w.to.(Local); !local && len(b) > maxStepSize {
+		return fmt.Errorf("the source has a transaction of more than %d MB", maxStepSize>>20)
 	}
-	return w.call(append(w.nextStep("RUN", position), b), window)
+	return w.call(append(w.nextStep("RUN", position), b), maxInFlight)
 }
 
 func (w *writer) nextStep(sub, position string) [][]byte {
@@ -169,18 +169,18 @@ type scope struct {
 const allDatabases = 1<<fsm.Databases - 1
 
 // slotsPerClear is how many slots one step clears key by key: about 5,000 keys out of ten million.
-const clearAtOnce = 8
+const slotsPerClear = 8
 
 // clear deletes the keys in s and resets the import's position.
 func (w *writer) clear(s scope) error {
-	atOnce := clearAtOnce
+	atOnce := slotsPerClear
 	if slices.Equal(s.slots, allSlots) && s.prefix == "" {
 		atOnce = resp.Slots
 	}
 	for _, r := range s.slots {
 		for first := r.first; first <= r.last; first += atOnce {
 			what := client.Args(strconv.Itoa(s.databases), strconv.Itoa(first), strconv.Itoa(min(r.last, first+atOnce-1)), s.prefix)
-			if err := w.call(append(w.nextStep("CLEAR", ""), what...), window); err != nil {
+			if err := w.call(append(w.nextStep("CLEAR", ""), what...), maxInFlight); err != nil {
 				return err
 			}
 		}
@@ -192,47 +192,47 @@ func (w *writer) clear(s scope) error {
 func (w *writer) sync() error { return w.await(0) }
 
 // call sends a RAFT.IMPORT call, then waits until at most limit calls are in flight.
-func (w *writer) call(args [][]byte, most int) error {
+func (w *writer) call(args [][]byte, limit int) error {
 	args = append([][]byte{[]byte("RAFT.IMPORT")}, args...)
 	w.calls, w.size = append(w.calls, args), w.size+size(args)
 	if w.link != nil {
 		w.send(args)
 	}
-	return w.await(most)
+	return w.await(limit)
 }
 
 // send writes calls to the link. The next Receive reports any error.
 func (w *writer) send(calls ...[][]byte) {
-	w.link.SetPatience(answerTime + time.Duration(w.size>>20)*timePerMiB)
+	w.link.SetTimeout(callTimeout + time.Duration(w.size>>20)*timeoutPerMiB)
 	for _, args := range calls {
 		w.link.Send(args...)
 	}
 	_ = w.link.Flush()
 }
 
-func (w *writer) await(most int) error {
+func (w *writer) await(limit int) error {
 	var since time.Time // start of the current run of failures
-	for told := false; len(w.calls) > most || len(w.calls) > 0 && w.size > windowSize; {
+	for logged := false; len(w.calls) > limit || len(w.calls) > 0 && w.size > maxInFlightBytes; {
 		err := w.receive()
 		if err == nil {
 			since = time.Time{}
 			continue
 		}
-		w.hangUp()
+		w.disconnect()
 		if since.IsZero() {
 			since = time.Now()
 		}
 		switch waited := time.Since(since); {
 		case w.ctx.Err() != nil:
 			return context.Cause(w.ctx)
-		case !passes(err) || waited > giveUp:
+		case !isTransient(err) || waited > retryTimeout:
 			w.calls, w.size = nil, 0
 			return clusterError(err)
-		case waited > time.Second && !told:
-			told = true
-			w.tell.say("Waiting for the cluster: %v", err)
+		case waited > time.Second && !logged:
+			logged = true
+			w.out.printf("Waiting for the cluster: %v", err)
 		}
-		pause(w.ctx, retryPause)
+		sleep(w.ctx, retryInterval)
 	}
 	return w.ctx.Err()
 }
@@ -266,11 +266,11 @@ func clusterError(err error) error {
 }
 
 // isTransient reports whether a retry may succeed after err.
-func passes(err error) bool {
+func isTransient(err error) bool {
 	return slices.Contains([]string{"", "UNKNOWN", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "MOVED", "NOMASTERLINK", "MASTERDOWN", "BUSY"}, client.Code(err))
 }
 
-func pause(ctx context.Context, d time.Duration) {
+func sleep(ctx context.Context, d time.Duration) {
 	select {
 	case <-ctx.Done():
 	case <-time.After(d):

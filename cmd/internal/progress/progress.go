@@ -8,20 +8,20 @@ import (
 	"time"
 )
 
-const pause = 200 * time.Millisecond
+const redrawInterval = 200 * time.Millisecond
 
 // Line is a status line that is redrawn in place. It prints nothing unless its output is a
 // terminal. A Line is not safe for concurrent use.
 type Line struct {
 	out         io.Writer // nil if the output is not a terminal
 	now         func() time.Time
-	began, last time.Time
+	start, last time.Time
 	shown       bool
 }
 
 // New returns a Line for a transfer that starts now.
 func New(out io.Writer) *Line {
-	l := &Line{now: time.Now, began: time.Now(), last: time.Now()}
+	l := &Line{now: time.Now, start: time.Now(), last: time.Now()}
 	if IsTerminal(out) {
 		l.out = out
 	}
@@ -41,22 +41,22 @@ func IsTerminal(out io.Writer) bool {
 
 // Show displays the number of keys and bytes transferred. fraction is the completed share, from 0
 // to 1, where 0 means unknown. Show reads the clock, so call it per batch rather than per key.
-func (l *Line) Show(keys, bytes int64, part float64) {
-	if l.out == nil || l.now().Sub(l.last) < pause {
+func (l *Line) Show(keys, bytes int64, fraction float64) {
+	if l.out == nil || l.now().Sub(l.last) < redrawInterval {
 		return
 	}
 	l.last = l.now()
-	took := l.last.Sub(l.began)
+	took := l.last.Sub(l.start)
 	text := fmt.Sprintf("%s keys, %s, %s/s", Count(keys), Size(bytes), Size(int64(float64(bytes)/took.Seconds())))
-	if part > 0 && part <= 1 {
-		left := time.Duration(float64(took) * (1 - part) / part)
-		text += fmt.Sprintf(", %.0f %%, %s left", 100*part, left.Round(time.Second))
+	if fraction > 0 && fraction <= 1 {
+		left := time.Duration(float64(took) * (1 - fraction) / fraction)
+		text += fmt.Sprintf(", %.0f %%, %s left", 100*fraction, left.Round(time.Second))
 	}
-	l.Say(text)
+	l.Set(text)
 }
 
 // Set replaces the line with text.
-func (l *Line) Say(text string) {
+func (l *Line) Set(text string) {
 	if l.out != nil {
 		l.shown = true
 		fmt.Fprint(l.out, "\r\x1b[K"+text)

@@ -10,7 +10,7 @@ func TestLineShowsRateAndTimeLeft(t *testing.T) {
 	var out strings.Builder
 	began := time.Unix(1000, 0)
 	now := began.Add(2 * time.Second)
-	l := &Line{out: &out, now: func() time.Time { return now }, began: began, last: began}
+	l := &Line{out: &out, now: func() time.Time { return now }, start: began, last: began}
 	l.Show(1_234_005, 50_000_000, 0.25)
 	l.Show(2_000_000, 60_000_000, 0.3) // too soon
 	now = now.Add(time.Second)
@@ -26,7 +26,7 @@ func TestLineShowsRateAndTimeLeft(t *testing.T) {
 func TestLineIsOnlyForATerminal(t *testing.T) {
 	var out strings.Builder
 	l := New(&out)
-	l.Say("text")
+	l.Set("text")
 	l.Clear()
 	if out.Len() > 0 {
 		t.Errorf("it wrote %q", out.String())

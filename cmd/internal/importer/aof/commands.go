@@ -27,17 +27,17 @@ const (
 var ErrSyntax = errors.New("not a command")
 
 // CommandReader reads commands encoded as RESP arrays of bulk strings.
-type Commands struct {
-	in    *bufio.Reader
-	notes bool // skip annotation lines, which start with #
-	taken int
-	buf   []byte // all arguments, concatenated
-	ends  []int  // end offset of each argument in buf
-	args  [][]byte
+type CommandReader struct {
+	in          *bufio.Reader
+	annotations bool // skip annotation lines, which start with #
+	consumed    int
+	buf         []byte // all arguments, concatenated
+	ends        []int  // end offset of each argument in buf
+	args        [][]byte
 }
 
 // NewCommandReader returns a CommandReader that never consumes more of in than Next needs.
-func NewCommands(in *bufio.Reader) *Commands { return &Commands{in: in} }
+func NewCommandReader(in *bufio.Reader) *CommandReader { return &CommandReader{in: in} }
 
 // Next returns the next command, which has at least one element and is valid until the next call.
 // consumed counts the bytes read, including preceding blank lines, even on error.
@@ -45,38 +45,38 @@ func NewCommands(in *bufio.Reader) *Commands { return &Commands{in: in} }
 // Next returns io.EOF between commands, io.ErrUnexpectedEOF inside a command, an error wrapping
 // ErrSyntax, or the error of the underlying reader. The CommandReader must not be used after an
 // error.
-func (c *Commands) Next() (args [][]byte, bytesTaken int, err error) {
-	const spare = 4 << 20 // larger buffers are released
-	if cap(c.buf)+32*cap(c.ends) > spare {
+func (c *CommandReader) Next() (args [][]byte, consumed int, err error) {
+	const maxRetained = 4 << 20 // larger buffers are released
+	if cap(c.buf)+32*cap(c.ends) > maxRetained {
 		c.buf, c.ends, c.args = nil, nil, nil
 	}
-	c.taken, c.buf, c.ends, c.args = 0, c.buf[:0], c.ends[:0], c.args[:0]
+	c.consumed, c.buf, c.ends, c.args = 0, c.buf[:0], c.ends[:0], c.args[:0]
 	if err := c.skipBlank(); err != nil {
-		return nil, c.taken, err
+		return nil, c.consumed, err
 	}
-	if err := c.command(); err != nil {
+	if err := c.readCommand(); err != nil {
 		if err == io.EOF {
 			err = io.ErrUnexpectedEOF
 		}
-		return nil, c.taken, err
+		return nil, c.consumed, err
 	}
 	start := 0
 	for _, end := range c.ends {
 		c.args, start = append(c.args, c.buf[start:end:end]), end
 	}
-	return c.args, c.taken, nil
+	return c.args, c.consumed, nil
 }
 
 // skipBlank skips a master's keep-alive newlines, and AOF annotations such as #TS:1700000000.
-func (c *Commands) skipBlank() error {
-	for inNote := false; ; c.taken++ {
+func (c *CommandReader) skipBlank() error {
+	for inNote := false; ; c.consumed++ {
 		b, err := c.in.ReadByte()
 		switch {
 		case err != nil:
 			return err
 		case b == '\n':
 			inNote = false
-		case b == '#' && c.notes:
+		case b == '#' && c.annotations:
 			inNote = true
 		case b != '\r' && !inNote:
 			return c.in.UnreadByte()
@@ -84,19 +84,19 @@ func (c *Commands) skipBlank() error {
 	}
 }
 
-func (c *Commands) command() error {
-	n, err := c.number('*', MaxArgs)
+func (c *CommandReader) readCommand() error {
+	n, err := c.readLength('*', MaxArgs)
 	if err == nil && n == 0 {
 		return fmt.Errorf("%w: it has no name", ErrSyntax)
 	}
 	for ; n > 0 && err == nil; n-- {
-		err = c.argument()
+		err = c.readArg()
 	}
 	return err
 }
 
 // readLength reads a line consisting of mark and a number between 0 and limit.
-func (c *Commands) number(mark byte, most int) (int, error) {
+func (c *CommandReader) readLength(mark byte, limit int) (int, error) {
 	if b, err := c.in.Peek(1); err != nil {
 		return 0, err
 	} else if b[0] != mark {
@@ -104,35 +104,35 @@ func (c *Commands) number(mark byte, most int) (int, error) {
 	}
 	line, err := c.in.ReadSlice('\n')
 	if err != nil && err != bufio.ErrBufferFull {
-		c.taken += len(line)
+		c.consumed += len(line)
 		return 0, err
 	}
 	n, ok := decimal.ParseInt(line[1:max(len(line)-2, 1)])
 	switch {
 	case err != nil || !ok || n < 0 || line[len(line)-2] != '\r':
 		return 0, fmt.Errorf("%w: no length follows %q", ErrSyntax, mark)
-	case n > int64(most):
-		return 0, fmt.Errorf("%w: %c%d is above the limit of %d", ErrSyntax, mark, n, most)
+	case n > int64(limit):
+		return 0, fmt.Errorf("%w: %c%d is above the limit of %d", ErrSyntax, mark, n, limit)
 	}
-	c.taken += len(line)
+	c.consumed += len(line)
 	return int(n), nil
 }
 
 // readArg appends a bulk string to buf. The declared length is untrusted, so buf grows only as data
 // arrives.
-func (c *Commands) argument() error {
-	const least = 4 << 10
-	n, err := c.number('$', min(resp.MaxBulk, MaxBytes-len(c.buf)))
+func (c *CommandReader) readArg() error {
+	const minGrow = 4 << 10
+	n, err := c.readLength('$', min(resp.MaxBulk, MaxBytes-len(c.buf)))
 	if err != nil {
 		return err
 	}
 	end := len(c.buf) + n
 	for whole := end + len("\r\n"); len(c.buf) < whole; {
 		if len(c.buf) == cap(c.buf) {
-			c.buf = slices.Grow(c.buf, max(least, min(len(c.buf), whole-len(c.buf))))
+			c.buf = slices.Grow(c.buf, max(minGrow, min(len(c.buf), whole-len(c.buf))))
 		}
 		got, err := io.ReadFull(c.in, c.buf[len(c.buf):min(cap(c.buf), whole)])
-		c.buf, c.taken = c.buf[:len(c.buf)+got], c.taken+got
+		c.buf, c.consumed = c.buf[:len(c.buf)+got], c.consumed+got
 		if err != nil {
 			return err
 		}

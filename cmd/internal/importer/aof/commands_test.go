@@ -31,7 +31,7 @@ func wireArgs(args [][]byte) string {
 func TestCommands(t *testing.T) {
 	parts := []string{wire("PING"), "\n\n\r\n" + wire("SET k "+strings.Repeat("v", 100_000)), "*3\r\n$1\r\na\r\n$0\r\n\r\n$2\r\n\r\n\r\n"}
 	in := bufio.NewReaderSize(iotest.OneByteReader(strings.NewReader(strings.Join(parts, "")+"\n")), 16)
-	c := NewCommands(in)
+	c := NewCommandReader(in)
 	for _, part := range parts {
 		args, n, err := c.Next()
 		if err != nil || n != len(part) || wireArgs(args) != strings.TrimLeft(part, "\r\n") || in.Buffered() != 0 {
@@ -43,12 +43,12 @@ func TestCommands(t *testing.T) {
 	}
 }
 
-func TestCommandsRefuse(t *testing.T) {
+func TestMalformedCommands(t *testing.T) {
 	for _, text := range []string{
 		"PING\r\n", "#TS:1\r\n", "*0\r\n", "*-1\r\n", "*\n", "*1\n", "*x\r\n", "*1\r\n:1\r\n", "*1\r\n$-1\r\n", "*1\r\n$1\r\nab\r\n",
 		"*67108865\r\n", "*1\r\n$536870913\r\n", "*" + strings.Repeat("1", 5000),
 	} {
-		if _, _, err := NewCommands(bufio.NewReader(strings.NewReader(text))).Next(); !errors.Is(err, ErrSyntax) {
+		if _, _, err := NewCommandReader(bufio.NewReader(strings.NewReader(text))).Next(); !errors.Is(err, ErrSyntax) {
 			t.Errorf("%.40q: %v", text, err)
 		}
 	}
@@ -56,7 +56,7 @@ func TestCommandsRefuse(t *testing.T) {
 
 // Neither a long stream nor a bogus length causes large allocations.
 func TestCommandsMemory(t *testing.T) {
-	c := NewCommands(bufio.NewReader(strings.NewReader(strings.Repeat(wire("SET key value"), 50_000) + "*67108864\r\n$536870912\r\nab")))
+	c := NewCommandReader(bufio.NewReader(strings.NewReader(strings.Repeat(wire("SET key value"), 50_000) + "*67108864\r\n$536870912\r\nab")))
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	var err error
@@ -73,7 +73,7 @@ func TestCommandsMemory(t *testing.T) {
 func FuzzCommands(f *testing.F) {
 	f.Add(wire("SET k v", "PING") + "\n*1\r\n$0\r\n\r\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		c := NewCommands(bufio.NewReaderSize(strings.NewReader(text), 16))
+		c := NewCommandReader(bufio.NewReaderSize(strings.NewReader(text), 16))
 		for {
 			args, n, err := c.Next()
 			if err != nil {

@@ -31,7 +31,7 @@ func locate(path string) ([]string, error) {
 	case strings.HasSuffix(path, manifestSuffix):
 		return readManifest(path)
 	}
-	if beside, _ := manifests(filepath.Dir(path)); len(beside) > 0 && strings.HasSuffix(path, ".incr.aof") {
+	if siblings, _ := manifests(filepath.Dir(path)); len(siblings) > 0 && strings.HasSuffix(path, ".incr.aof") {
 		return nil, fmt.Errorf("%q has only the latest changes: name its directory", path)
 	}
 	return []string{path}, nil
@@ -132,13 +132,13 @@ func parseManifest(text string) ([]string, error) {
 }
 
 // manifestEntry is one line of a manifest.
-type listed struct {
+type manifestEntry struct {
 	name, kind string
 	seq        int64
 }
 
 // parseLine parses a line of key-value pairs. It ignores the extra keys that newer servers write.
-func parseLine(line string) (f listed, fault string) {
+func parseLine(line string) (f manifestEntry, fault string) {
 	words, ok := split(line)
 	if !ok {
 		return f, "a quote is not closed, or no space follows it"

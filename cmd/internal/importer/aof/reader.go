@@ -21,15 +21,15 @@ type Reader struct {
 	err     error // sticky error returned by Next
 
 	in       *bufio.Reader
-	preamble *rdb.Reader // non-nil while reading an RDB preamble
-	commands *Commands   // nil until the current file is started
-	at       int64       // offset in the current file after the last command
-	selected bool        // a SELECT has been returned
+	preamble *rdb.Reader    // non-nil while reading an RDB preamble
+	commands *CommandReader // nil until the current file is started
+	at       int64          // offset in the current file after the last command
+	selected bool           // a SELECT has been returned
 
 	// lookahead scans from a MULTI to its EXEC, so that transactions need not be buffered in
 	// memory.
-	scout   *Commands
-	scoutAt int64
+	lookahead   *CommandReader
+	lookaheadAt int64
 }
 
 type file struct {
@@ -66,7 +66,7 @@ func (t *Tail) unit() string {
 }
 
 // ErrTruncated indicates that a file other than the last is truncated, so writes are missing.
-var ErrCutOff = errors.New("the file is cut off, and is not the last one")
+var ErrTruncated = errors.New("the file is cut off, and is not the last one")
 
 const bufferSize = 64 << 10
 
@@ -77,7 +77,7 @@ func Open(path string) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Reader{in: bufio.NewReaderSize(nil, bufferSize), scout: &Commands{in: bufio.NewReader(nil), notes: true}}
+	r := &Reader{in: bufio.NewReaderSize(nil, bufferSize), lookahead: &CommandReader{in: bufio.NewReader(nil), annotations: true}}
 	for _, path := range paths { // open all files now, because a running server deletes them after a rewrite
 		if err := r.add(path); err != nil {
 			r.Close()
@@ -153,8 +153,8 @@ func (r *Reader) Close() {
 func (r *Reader) begin() (args [][]byte, err error) {
 	f := r.files[0]
 	r.in.Reset(io.NewSectionReader(f, 0, f.size))
-	r.scout.in.Reset(io.NewSectionReader(f, 0, f.size))
-	r.commands, r.scoutAt = &Commands{in: r.in, notes: true}, 0
+	r.lookahead.in.Reset(io.NewSectionReader(f, 0, f.size))
+	r.commands, r.lookaheadAt = &CommandReader{in: r.in, annotations: true}, 0
 	if first, _ := r.in.Peek(1); len(first) > 0 && !bytes.ContainsAny(first, "*#\r\n") {
 		if r.preamble, err = rdb.NewReader(r.in); errors.Is(err, rdb.ErrNotRDB) {
 			err = fmt.Errorf("it has no commands, and is %w", err)
@@ -183,14 +183,14 @@ func (r *Reader) command() ([][]byte, error) {
 		r.nextFile()
 		return nil, nil
 	case err == io.ErrUnexpectedEOF:
-		return nil, r.cutOff(false)
+		return nil, r.handleTruncation(false)
 	case err != nil:
-		return nil, damaged(r.at+int64(n), err)
+		return nil, corruptAt(r.at+int64(n), err)
 	case is(args[0], "MULTI"):
 		if whole, err := r.findExec(r.at + int64(n)); err != nil {
 			return nil, err
 		} else if !whole {
-			return nil, r.cutOff(true)
+			return nil, r.handleTruncation(true)
 		}
 	case is(args[0], "SELECT"):
 		r.selected = true
@@ -203,7 +203,7 @@ func is(name []byte, upper string) bool {
 	return len(name) == len(upper) && bytes.EqualFold(name, []byte(upper))
 }
 
-func damaged(at int64, err error) error {
+func corruptAt(at int64, err error) error {
 	if errors.Is(err, ErrSyntax) {
 		return fmt.Errorf("at byte %d: %w (redis-check-aof --fix cuts a file off where it is damaged)", at, err)
 	}
@@ -212,22 +212,22 @@ func damaged(at int64, err error) error {
 
 // findExec reports whether the transaction whose first command is at offset from has an EXEC.
 func (r *Reader) findExec(from int64) (bool, error) {
-	if gap := from - r.scoutAt; 0 <= gap && gap <= int64(r.scout.in.Buffered()) {
-		_, _ = r.scout.in.Discard(int(gap)) // cannot fail: the bytes are buffered
+	if gap := from - r.lookaheadAt; 0 <= gap && gap <= int64(r.lookahead.in.Buffered()) {
+		_, _ = r.lookahead.in.Discard(int(gap)) // cannot fail: the bytes are buffered
 	} else {
-		r.scout.in.Reset(io.NewSectionReader(r.files[0], from, r.files[0].size-from))
+		r.lookahead.in.Reset(io.NewSectionReader(r.files[0], from, r.files[0].size-from))
 	}
-	for r.scoutAt = from; ; {
-		args, n, err := r.scout.Next()
+	for r.lookaheadAt = from; ; {
+		args, n, err := r.lookahead.Next()
 		switch {
 		case err == io.EOF || err == io.ErrUnexpectedEOF:
 			return false, nil
 		case err != nil:
-			return false, damaged(r.scoutAt+int64(n), err)
+			return false, corruptAt(r.lookaheadAt+int64(n), err)
 		case is(args[0], "MULTI"):
-			return false, damaged(r.scoutAt, fmt.Errorf("%w: a MULTI within a transaction", ErrSyntax))
+			return false, corruptAt(r.lookaheadAt, fmt.Errorf("%w: a MULTI within a transaction", ErrSyntax))
 		}
-		if r.scoutAt += int64(n); is(args[0], "EXEC") {
+		if r.lookaheadAt += int64(n); is(args[0], "EXEC") {
 			return true, nil
 		}
 	}
@@ -235,11 +235,11 @@ func (r *Reader) findExec(from int64) (bool, error) {
 
 // handleTruncation drops an incomplete command or transaction at the end of the last file. In any
 // other file it is an error.
-func (r *Reader) cutOff(inMulti bool) error {
+func (r *Reader) handleTruncation(inMulti bool) error {
 	f := r.files[0]
 	tail := &Tail{File: f.Name(), Offset: r.at, Bytes: f.size - r.at, InMulti: inMulti}
 	if len(r.files) > 1 {
-		return fmt.Errorf("in the %s at byte %d: %w", tail.unit(), r.at, ErrCutOff)
+		return fmt.Errorf("in the %s at byte %d: %w", tail.unit(), r.at, ErrTruncated)
 	}
 	r.dropped = tail
 	r.nextFile()

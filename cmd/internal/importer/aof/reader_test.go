@@ -103,7 +103,7 @@ func TestCutAtEveryByte(t *testing.T) {
 				t.Errorf("%q: %s", cut, dropped)
 			}
 			_, _, err = read(directory(t, map[string]string{"m.manifest": manifest, "b": preamble, "1.incr.aof": cut, "2.incr.aof": ""}))
-			if errors.Is(err, ErrCutOff) != (n > 0) {
+			if errors.Is(err, ErrTruncated) != (n > 0) {
 				t.Errorf("%q before the last file: %v", cut, err)
 			}
 		}

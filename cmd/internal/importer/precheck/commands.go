@@ -30,30 +30,30 @@ func supported(name string) bool {
 	return ok && !c.Unavailable
 }
 
-func (s *survey) countCommands(n *node) {
+func (s *checker) countCommands(n *node) {
 	seen := false
 	for field, line := range n.info {
 		name, is := strings.CutPrefix(strings.ToLower(field), "cmdstat_")
-		if seen = seen || is; !is || part(line, "calls") == 0 {
+		if seen = seen || is; !is || infoValue(line, "calls") == 0 {
 			continue
 		}
-		if s.used[name] += part(line, "calls"); !supported(name) {
-			s.aboutKeys[name] = n.aboutKeys(name)
+		if s.used[name] += infoValue(line, "calls"); !supported(name) {
+			s.accessesKeys[name] = n.accessesKeys(name)
 		}
 	}
 	if !seen && len(n.info) > 0 {
-		s.add(unseen, "The commands in use: INFO has no commandstats. Compare your program with raftkv help commands.")
+		s.add(unchecked, "The commands in use: INFO has no commandstats. Compare your program with raftkv help commands.")
 	}
 	if n.info["valkey_version"] != "" || n.major() >= 8 || n.major() == 7 && n.info["redis_version"] >= "7.4" {
-		s.add(unseen, "The options of commands. RaftKV has those of Redis 7.2: search your program for newer ones, such as "+
+		s.add(unchecked, "The options of commands. RaftKV has those of Redis 7.2: search your program for newer ones, such as "+
 			"IFEQ of SET, DIFF of BITOP, ACKED and IDMP of XADD, or CLAIM of XREADGROUP.")
 	}
 }
 
 // accessesKeys reports whether a command reads or writes keys. It assumes so if COMMAND INFO is
 // unavailable.
-func (n *node) aboutKeys(name string) bool {
-	v, ok := n.ask("COMMAND", "INFO", name)
+func (n *node) accessesKeys(name string) bool {
+	v, ok := n.try("COMMAND", "INFO", name)
 	if !ok || len(v.Elems) == 0 || len(v.Elems[0].Elems) < 3 {
 		return true
 	}
@@ -62,52 +62,52 @@ func (n *node) aboutKeys(name string) bool {
 	})
 }
 
-func (s *survey) judgeCommands() {
+func (s *checker) reportCommands() {
 	var needed, tools, other []string
 	for name, calls := range s.used {
-		shown := plain(strings.ToUpper(strings.ReplaceAll(name, "|", " ")))
+		shown := escape(strings.ToUpper(strings.ReplaceAll(name, "|", " ")))
 		switch c, known := declared()[name]; {
 		case supported(name) && c.Differs:
 			other = append(other, shown)
 		case supported(name) || name == "psync": // sent by the source's own replicas
-		case s.aboutKeys[name] && !known:
+		case s.accessesKeys[name] && !known:
 			needed = append(needed, fmt.Sprintf("%s (calls: %s)", shown, progress.Count(calls)))
 		default:
 			tools = append(tools, shown)
 		}
 	}
 	if len(needed) > 0 {
-		s.add(blocks, "Commands in use that RaftKV does not have: %s. Change your program first. The server counts since "+
+		s.add(blocker, "Commands in use that RaftKV does not have: %s. Change your program first. The server counts since "+
 			"its start, or since CONFIG RESETSTAT.", list(needed))
 	}
 	if len(tools) > 0 {
-		s.add(toDo, "Commands for running Redis that are refused or missing here: %s. Check the tools that send them.", list(tools))
+		s.add(action, "Commands for running Redis that are refused or missing here: %s. Check the tools that send them.", list(tools))
 	}
 	if len(other) > 0 {
-		s.add(differs, "Commands in use that work a little differently here: %s. See raftkv help commands.", list(other))
+		s.add(note, "Commands in use that work a little differently here: %s. See raftkv help commands.", list(other))
 	}
 }
 
-func (s *survey) lookAtCode(n *node) {
-	if modules, ok := n.ask("MODULE", "LIST"); ok {
+func (s *checker) checkCode(n *node) {
+	if modules, ok := n.try("MODULE", "LIST"); ok {
 		var names []string
 		for _, m := range modules.Elems {
 			if name := field(m, "name").Text(); name != "lua" && name != "vectorset" { // built-in modules
-				names = append(names, plain(name))
+				names = append(names, escape(name))
 			}
 		}
 		if len(names) > 0 {
-			s.add(toDo, "Modules are loaded: %s. RaftKV has none, so their keys and indexes cannot move. "+
+			s.add(action, "Modules are loaded: %s. RaftKV has none, so their keys and indexes cannot move. "+
 				"raftkv import --dry-run of an RDB file names every such key.", list(names))
 		}
 	} else if n.major() >= 4 || len(n.info) == 0 {
-		s.add(unseen, "Modules: MODULE LIST is refused.")
+		s.add(unchecked, "Modules: MODULE LIST is refused.")
 	}
 	if number(n.info["number_of_libraries"]) > 0 {
-		s.add(differs, "Libraries of functions move with the data. Their limits count steps here, not seconds: see raftkv help scripts.")
+		s.add(note, "Libraries of functions move with the data. Their limits count steps here, not seconds: see raftkv help scripts.")
 	}
 	if number(n.info["number_of_cached_scripts"]) > 0 || n.info["cmdstat_evalsha"] != "" {
-		s.add(differs, "Cached scripts do not move: clients get NOSCRIPT once, and must send them again. "+
+		s.add(note, "Cached scripts do not move: clients get NOSCRIPT once, and must send them again. "+
 			"Their limits count steps here, not seconds: see raftkv help scripts.")
 	}
 }

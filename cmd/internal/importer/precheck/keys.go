@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	pages    = 20 // SCAN calls per database
-	pageSize = 100
+	scanPages = 20 // SCAN calls per database
+	pageSize  = 100
 	// maxCopied is the size of the largest value to test-copy, because DUMP blocks the server.
 	maxCopied = 1 << 20
 )
@@ -25,9 +25,9 @@ const (
 // testing.
 var nearLimit int64 = resp.MaxBulk / 2
 
-var ourTypes = []string{"none", "string", "list", "set", "zset", "hash", "stream"}
+var supportedTypes = []string{"none", "string", "list", "set", "zset", "hash", "stream"}
 
-func (s *survey) lookAtKeys(n *node) {
+func (s *checker) checkKeys(n *node) {
 	var above []string
 	filled := map[int]bool{}
 	for name, line := range n.info {
@@ -35,17 +35,17 @@ func (s *survey) lookAtKeys(n *node) {
 		if err != nil {
 			continue
 		}
-		if s.keys += part(line, "keys"); db >= fsm.Databases {
+		if s.keys += infoValue(line, "keys"); db >= fsm.Databases {
 			above = append(above, strconv.Itoa(db))
 		} else {
 			filled[db] = true
 		}
-		if part(line, "subexpiry")+part(line, "keys_with_volatile_items") > 0 {
-			s.add(differs, "Fields of hashes expire. Their times move along, but the way back needs Redis 7.4 or Valkey 9.")
+		if infoValue(line, "subexpiry")+infoValue(line, "keys_with_volatile_items") > 0 {
+			s.add(note, "Fields of hashes expire. Their times move along, but the way back needs Redis 7.4 or Valkey 9.")
 		}
 	}
 	if len(above) > 0 {
-		s.add(blocks, "RaftKV has the databases 0 to %d, but there are keys in %s. Use SWAPDB or MOVE first.", fsm.Databases-1, list(above))
+		s.add(blocker, "RaftKV has the databases 0 to %d, but there are keys in %s. Use SWAPDB or MOVE first.", fsm.Databases-1, list(above))
 	}
 	listed := len(filled) > 0 // if none are listed, INFO may lack the keyspace section
 	for db := range fsm.Databases {
@@ -53,9 +53,9 @@ func (s *survey) lookAtKeys(n *node) {
 			continue
 		}
 		if db > 0 {
-			if _, ok := n.ask("SELECT", strconv.Itoa(db)); !ok {
+			if _, ok := n.try("SELECT", strconv.Itoa(db)); !ok {
 				if listed {
-					s.add(unseen, "The keys of other databases than 0: SELECT is refused.")
+					s.add(unchecked, "The keys of other databases than 0: SELECT is refused.")
 				}
 				return
 			}
@@ -65,12 +65,12 @@ func (s *survey) lookAtKeys(n *node) {
 }
 
 // sample inspects the first keys returned by SCAN, whose order is effectively random.
-func (s *survey) sample(n *node, db int) {
+func (s *checker) sample(n *node, db int) {
 	cursor := "0"
-	for range pages {
-		page, ok := n.ask("SCAN", cursor, "COUNT", strconv.Itoa(pageSize))
+	for range scanPages {
+		page, ok := n.try("SCAN", cursor, "COUNT", strconv.Itoa(pageSize))
 		if !ok || len(page.Elems) != 2 {
-			s.add(unseen, "Types and sizes of keys: SCAN is refused.")
+			s.add(unchecked, "Types and sizes of keys: SCAN is refused.")
 			return
 		}
 		s.measure(n, db, page.Elems[1].Elems)
@@ -78,24 +78,24 @@ func (s *survey) sample(n *node, db int) {
 			return
 		}
 	}
-	s.add(unseen, "Keys outside the sample. raftkv import --dry-run of an RDB file looks at all.")
+	s.add(unchecked, "Keys outside the sample. raftkv import --dry-run of an RDB file looks at all.")
 }
 
-func (s *survey) measure(n *node, db int, keys []resp.Value) {
+func (s *checker) measure(n *node, db int, keys []resp.Value) {
 	for _, key := range keys {
 		n.Send([]byte("TYPE"), key.Str)
 		n.Send([]byte("MEMORY"), []byte("USAGE"), key.Str)
 	}
-	n.broken = n.Flush()
+	n.err = n.Flush()
 	receive := func(refusal string) (v resp.Value, ok bool) {
-		if n.broken != nil {
+		if n.err != nil {
 			return v, false
 		}
 		v, err := n.Receive()
 		if client.Code(err) != "" {
-			s.add(unseen, "%s", refusal)
+			s.add(unchecked, "%s", refusal)
 		} else {
-			n.broken = err
+			n.err = err
 		}
 		return v, err == nil
 	}
@@ -107,8 +107,8 @@ func (s *survey) measure(n *node, db int, keys []resp.Value) {
 		if typed {
 			s.sampled++
 		}
-		if typed && !slices.Contains(ourTypes, kind.Text()) {
-			s.foreign[plain(kind.Text())] = name
+		if typed && !slices.Contains(supportedTypes, kind.Text()) {
+			s.unknownTypes[escape(kind.Text())] = name
 		} else if size.Int <= maxCopied {
 			small = append(small, key)
 		}
@@ -120,37 +120,37 @@ func (s *survey) measure(n *node, db int, keys []resp.Value) {
 }
 
 // tryCopy runs a test copy. commands names the commands it sends, for reporting a refusal.
-func (s *survey) tryCopy(n *node, commands string, run func() error) {
-	if s.probe == nil || n.broken != nil {
+func (s *checker) tryCopy(n *node, commands string, run func() error) {
+	if s.probe == nil || n.err != nil {
 		return
 	}
 	if err := run(); client.Code(err) != "" {
-		s.add(unseen, "Whether the server's data can be loaded here: %s is refused.", commands)
+		s.add(unchecked, "Whether the server's data can be loaded here: %s is refused.", commands)
 	} else {
-		n.broken = err
+		n.err = err
 	}
 }
 
 // reportCopies adds findings for the results of the test copies.
-func (s *survey) judgeCopies() error {
+func (s *checker) reportCopies() error {
 	lost, err := s.probe.Losses()
 	if lost != "" {
-		s.add(blocks, "A trial copy of the sample is incomplete, so a cut-over would need --allow-loss: %s", client.Printable(lost))
+		s.add(blocker, "A trial copy of the sample is incomplete, so a cut-over would need --allow-loss: %s", client.Printable(lost))
 	}
 	if version := s.probe.RDBVersion(); !rdb.IsTested(version) {
-		s.add(toDo, "The server writes RDB version %d, which is newer than this release. A value of an unknown type would stop "+
+		s.add(action, "The server writes RDB version %d, which is newer than this release. A value of an unknown type would stop "+
 			"the import: run raftkv import --dry-run on an RDB file first.", version)
 	}
 	return err
 }
 
-func (s *survey) judgeSample() {
-	for _, kind := range slices.Sorted(maps.Keys(s.foreign)) {
-		s.add(blocks, "Keys of the type %s cannot move, such as %s. Delete them, or keep them in Redis and cut over with --allow-loss.",
-			kind, s.foreign[kind])
+func (s *checker) reportSample() {
+	for _, kind := range slices.Sorted(maps.Keys(s.unknownTypes)) {
+		s.add(blocker, "Keys of the type %s cannot move, such as %s. Delete them, or keep them in Redis and cut over with --allow-loss.",
+			kind, s.unknownTypes[kind])
 	}
 	if len(s.large) > 0 {
-		s.add(toDo, "Values near or above the limit of %s for a string or a command: %s. "+
+		s.add(action, "Values near or above the limit of %s for a string or a command: %s. "+
 			"raftkv import --dry-run of an RDB file says whether they fit.", progress.Size(resp.MaxBulk), list(s.large))
 	}
 }

@@ -22,7 +22,7 @@ import (
 // Run writes a human-readable report to out and returns the number of findings that block the
 // migration.
 func Run(ctx context.Context, source client.Address, out io.Writer) (blocking int, err error) {
-	s := &survey{used: map[string]int64{}, aboutKeys: map[string]bool{}, foreign: map[string]string{}}
+	s := &checker{used: map[string]int64{}, accessesKeys: map[string]bool{}, unknownTypes: map[string]string{}}
 	first, err := s.open(ctx, source)
 	if err != nil {
 		return 0, err
@@ -32,11 +32,11 @@ func Run(ctx context.Context, source client.Address, out io.Writer) (blocking in
 	case errors.Is(err, importer.ErrSentinel):
 		return 0, err
 	case err != nil:
-		s.add(blocks, "An import cannot begin: %s.", client.Printable(err.Error()))
-		err = s.look(first)
+		s.add(blocker, "An import cannot begin: %s.", client.Printable(err.Error()))
+		err = s.checkNode(first)
 	default:
 		defer s.probe.Close()
-		err = s.lookAtMasters(ctx, first)
+		err = s.checkMasters(ctx, first)
 	}
 	if err != nil {
 		return 0, err
@@ -44,21 +44,21 @@ func Run(ctx context.Context, source client.Address, out io.Writer) (blocking in
 	if err := ctx.Err(); err != nil {
 		return 0, err
 	}
-	s.judgeCommands()
-	s.judgeSample()
-	return len(s.findings[blocks]), s.write(out, s.summary(first))
+	s.reportCommands()
+	s.reportSample()
+	return len(s.findings[blocker]), s.write(out, s.summary(first))
 }
 
 // checker accumulates results across all masters.
-type survey struct {
+type checker struct {
 	report
 	probe        *importer.Probe // nil if an import cannot start
-	looked       int             // number of masters inspected
+	masters      int             // number of masters inspected
 	keys, memory int64
 	sampled      int
 	used         map[string]int64  // call count by command
-	aboutKeys    map[string]bool   // for unsupported commands: whether they read or write keys
-	foreign      map[string]string // an example key for each unsupported type
+	accessesKeys map[string]bool   // for unsupported commands: whether they read or write keys
+	unknownTypes map[string]string // an example key for each unsupported type
 	large        []string
 }
 
@@ -66,22 +66,22 @@ type survey struct {
 type node struct {
 	*client.Conn
 	info, config map[string]string // empty if the server refused the command
-	broken       error             // first connection error
+	err          error             // first connection error
 }
 
 // try runs a command. ok is false if the server refused it or the connection failed.
-func (n *node) ask(words ...string) (v resp.Value, ok bool) {
-	if n.broken != nil {
+func (n *node) try(words ...string) (v resp.Value, ok bool) {
+	if n.err != nil {
 		return v, false
 	}
 	v, err := n.Do(words...)
 	if err != nil && client.Code(err) == "" {
-		n.broken = err
+		n.err = err
 	}
 	return v, err == nil
 }
 
-func (s *survey) open(ctx context.Context, address client.Address) (*node, error) {
+func (s *checker) open(ctx context.Context, address client.Address) (*node, error) {
 	c, err := client.Dial(ctx, address)
 	if err != nil {
 		return nil, err
@@ -91,52 +91,52 @@ func (s *survey) open(ctx context.Context, address client.Address) (*node, error
 		c.Close()
 		return nil, err
 	} else if err != nil {
-		s.add(unseen, "Version, size, databases and the commands in use: INFO is refused.")
+		s.add(unchecked, "Version, size, databases and the commands in use: INFO is refused.")
 	}
 	return n, nil
 }
 
 // checkMasters inspects every server that an import would connect to.
-func (s *survey) lookAtMasters(ctx context.Context, first *node) error {
+func (s *checker) checkMasters(ctx context.Context, first *node) error {
 	for _, reason := range s.probe.Refusals(ctx) {
-		s.add(blocks, "%s.", client.Printable(reason.Error()))
+		s.add(blocker, "%s.", client.Printable(reason.Error()))
 	}
 	for _, address := range s.probe.Masters() {
 		if address == first.Address {
-			if err := s.look(first); err != nil {
+			if err := s.checkNode(first); err != nil {
 				return err
 			}
 			continue
 		}
 		n, err := s.open(ctx, address)
 		if err == nil {
-			err = s.look(n)
+			err = s.checkNode(n)
 			n.Close()
 		}
 		if err != nil {
-			s.add(blocks, "A master cannot be asked: %s. An import needs all of them.", client.Printable(err.Error()))
+			s.add(blocker, "A master cannot be asked: %s. An import needs all of them.", client.Printable(err.Error()))
 		}
 	}
-	return s.judgeCopies()
+	return s.reportCopies()
 }
 
-func (s *survey) look(n *node) error {
-	s.looked++
+func (s *checker) checkNode(n *node) error {
+	s.masters++
 	s.memory += number(n.info["used_memory"])
 	s.countCommands(n)
-	s.lookAtSettings(n)
-	s.lookAtUsers(n)
-	s.lookAtCode(n)
+	s.checkSettings(n)
+	s.checkUsers(n)
+	s.checkCode(n)
 	s.tryCopy(n, "FUNCTION DUMP", func() error { return s.probe.CopyFunctions(n.Conn) })
-	s.lookAtScripts(n)
-	s.lookAtRights(n)
-	s.lookAtBuffers(n)
-	s.lookAtPeers(n)
-	s.lookAtKeys(n)
-	return n.broken
+	s.checkScripts(n)
+	s.checkPermissions(n)
+	s.checkBuffers(n)
+	s.checkPeers(n)
+	s.checkKeys(n)
+	return n.err
 }
 
-func (s *survey) summary(n *node) string {
+func (s *checker) summary(n *node) string {
 	if len(n.info) == 0 {
 		return fmt.Sprintf("%s does not say what it is. Keys looked at: %d.", n.Address, s.sampled)
 	}
@@ -145,12 +145,12 @@ func (s *survey) summary(n *node) string {
 		what = "Valkey " + v
 	}
 	if n.info["cluster_enabled"] == "1" {
-		what += fmt.Sprintf(", a cluster of %d masters", s.looked)
+		what += fmt.Sprintf(", a cluster of %d masters", s.masters)
 	}
 	// These factors match the sizing advice in the manual.
 	return fmt.Sprintf("%s is %s, with %s keys in %s of memory. Keys looked at: %s. "+
 		"Every node here holds all data, and takes roughly %s for it. Plan machines with %s of memory and %s of disk.",
-		n.Address, plain(what), progress.Count(s.keys), progress.Size(s.memory), progress.Count(s.sampled),
+		n.Address, escape(what), progress.Count(s.keys), progress.Size(s.memory), progress.Count(s.sampled),
 		progress.Size(s.memory*5/2), progress.Size(max(4*s.memory, 1<<30)), progress.Size(3*s.memory+2<<30))
 }
 
@@ -161,7 +161,7 @@ func number(text string) int64 {
 }
 
 // infoValue returns the named number from an INFO value such as "keys=1,expires=0".
-func part(line, name string) int64 {
+func infoValue(line, name string) int64 {
 	_, rest, _ := strings.Cut(","+line, ","+name+"=")
 	value, _, _ := strings.Cut(rest, ",")
 	return number(value)

@@ -47,7 +47,7 @@ func check(t *testing.T, a client.Address, blocking int, texts ...string) {
 	}
 }
 
-func TestOrdinaryServersCanMoveAndAreOnlyRead(t *testing.T) {
+func TestDefaultServersPassWithoutWrites(t *testing.T) {
 	for _, ref := range realredis.All {
 		t.Run(ref.Name, func(t *testing.T) {
 			s := ref.Listen(t)

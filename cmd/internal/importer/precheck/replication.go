@@ -10,30 +10,30 @@ import (
 )
 
 // permission is whether the current user may run a command.
-type answer int
+type permission int
 
 const (
-	unknown answer = iota
+	unknown permission = iota
 	allowed
 	refused
 )
 
 // permissionFor determines whether the user may run a command, without running it.
-func (n *node) may(command ...string) answer {
-	info, told := n.ask("COMMAND", "INFO", command[0])
-	if told && len(info.Elems) == 1 && info.Elems[0].IsNull() { // hidden by rename-command
+func (n *node) permissionFor(command ...string) permission {
+	info, answered := n.try("COMMAND", "INFO", command[0])
+	if answered && len(info.Elems) == 1 && info.Elems[0].IsNull() { // hidden by rename-command
 		return refused
 	}
 	user := cmp.Or(n.Address.User, "default")
-	if v, ok := n.ask(slices.Concat([]string{"ACL", "DRYRUN", user}, command)...); ok && v.Text() == "OK" {
+	if v, ok := n.try(slices.Concat([]string{"ACL", "DRYRUN", user}, command)...); ok && v.Text() == "OK" {
 		return allowed
 	} else if ok {
 		return refused
 	}
-	if told && n.major() > 0 && n.major() < 6 { // no ACLs before Redis 6
+	if answered && n.major() > 0 && n.major() < 6 { // no ACLs before Redis 6
 		return allowed
 	}
-	if v, _ := n.ask("ACL", "GETUSER", user); told && field(v, "commands").Text() == "+@all" {
+	if v, _ := n.try("ACL", "GETUSER", user); answered && field(v, "commands").Text() == "+@all" {
 		return allowed
 	}
 	return unknown
@@ -41,10 +41,10 @@ func (n *node) may(command ...string) answer {
 
 // checkPermissions verifies that the user may run the commands needed for an import and its
 // cut-over.
-func (s *survey) lookAtRights(n *node) {
+func (s *checker) checkPermissions(n *node) {
 	var open []string
 	denied := func(name string, args ...string) bool {
-		a := n.may(append(strings.Fields(name), args...)...)
+		a := n.permissionFor(append(strings.Fields(name), args...)...)
 		if a == unknown {
 			open = append(open, name)
 		}
@@ -52,68 +52,68 @@ func (s *survey) lookAtRights(n *node) {
 	}
 	if denied("PSYNC", "?", "-1") || denied("REPLCONF", "ACK", "0") {
 		if denied("SCAN", "0") || denied("DUMP", "key") {
-			s.add(blocks, "This user may neither be a replica nor use SCAN and DUMP. Give it +psync +replconf.")
+			s.add(blocker, "This user may neither be a replica nor use SCAN and DUMP. Give it +psync +replconf.")
 		} else {
-			s.add(toDo, "This user may not be a replica. Give it +psync +replconf. Otherwise the import copies by SCAN and "+
+			s.add(action, "This user may not be a replica. Give it +psync +replconf. Otherwise the import copies by SCAN and "+
 				"DUMP, and you must stop the writers yourself before its last pass.")
 		}
 	}
 	if denied("CONFIG SET", "min-replicas-to-write", "1") {
-		s.add(toDo, "CONFIG SET is refused, so --cut-over cannot make the server refuse writes. Allow it, or stop the writers yourself.")
+		s.add(action, "CONFIG SET is refused, so --cut-over cannot make the server refuse writes. Allow it, or stop the writers yourself.")
 	} else if denied("CONFIG REWRITE") || len(n.info) > 0 && n.info["config_file"] == "" {
-		s.add(toDo, "The server cannot save its settings (CONFIG REWRITE). If it restarts after the cut-over, it takes writes again.")
+		s.add(action, "The server cannot save its settings (CONFIG REWRITE). If it restarts after the cut-over, it takes writes again.")
 	}
 	if old := n.major() > 0 && (n.major() < 6 || strings.HasPrefix(n.info["redis_version"], "6.0")); old || denied("CLIENT PAUSE", "1", "WRITE") {
-		s.add(differs, "CLIENT PAUSE WRITE is not available. At the cut-over, writers get errors at once and do not wait.")
+		s.add(note, "CLIENT PAUSE WRITE is not available. At the cut-over, writers get errors at once and do not wait.")
 	}
 	if len(open) > 0 {
-		s.add(unseen, "Whether this user may run %s: ACL DRYRUN is not available.", list(open))
+		s.add(unchecked, "Whether this user may run %s: ACL DRYRUN is not available.", list(open))
 	}
 }
 
-func (s *survey) lookAtScripts(n *node) {
+func (s *checker) checkScripts(n *node) {
 	if s.probe == nil {
 		return
 	}
 	if err := s.probe.CheckScripts(n.Conn, n.info); err != nil {
-		s.add(toDo, "Before the cut-over: %v.", err)
+		s.add(action, "Before the cut-over: %v.", err)
 	}
 }
 
 const (
-	breakSeconds = 60       // length of an outage that should not force a full resync
-	copyRate     = 20 << 20 // bytes per second; a conservative estimate
+	outageSeconds = 60       // length of an outage that should not force a full resync
+	copyRate      = 20 << 20 // bytes per second; a conservative estimate
 )
 
 // checkBuffers checks the replication backlog and output buffer limits. It uses total client input
 // as an upper bound on the write rate.
-func (s *survey) lookAtBuffers(n *node) {
-	rate := number(n.info["total_net_input_bytes"]) / max(number(n.info["uptime_in_seconds"]), breakSeconds)
-	if backlog := number(n.config["repl-backlog-size"]); backlog > 0 && backlog < rate*breakSeconds {
-		s.add(toDo, "%s gets about %s a second. After a break of a minute its backlog of %s may not be enough, and the import "+
+func (s *checker) checkBuffers(n *node) {
+	rate := number(n.info["total_net_input_bytes"]) / max(number(n.info["uptime_in_seconds"]), outageSeconds)
+	if backlog := number(n.config["repl-backlog-size"]); backlog > 0 && backlog < rate*outageSeconds {
+		s.add(action, "%s gets about %s a second. After a break of a minute its backlog of %s may not be enough, and the import "+
 			"would begin again. Run there:\nCONFIG SET repl-backlog-size %dmb",
-			plain(n.Address.Host), progress.Size(rate), progress.Size(backlog), 2*rate*breakSeconds>>20+1)
+			escape(n.Address.Host), progress.Size(rate), progress.Size(backlog), 2*rate*outageSeconds>>20+1)
 	}
 	limits, _ := settings.ParseOutputLimits(n.config["client-output-buffer-limit"], settings.OutputLimits{})
-	waiting := rate * (breakSeconds + number(n.info["used_memory"])/copyRate)
+	waiting := rate * (outageSeconds + number(n.info["used_memory"])/copyRate)
 	if l := limits.Replica; l.Hard > 0 && l.Hard < waiting || l.Soft > 0 && l.Soft < waiting {
-		s.add(toDo, "During the first copy, %s may have to keep %s of writes, which is above its limit for replicas. "+
-			"Run there:\nCONFIG SET client-output-buffer-limit 'slave %dmb 0 0'", plain(n.Address.Host), progress.Size(waiting), 2*waiting>>20+1)
+		s.add(action, "During the first copy, %s may have to keep %s of writes, which is above its limit for replicas. "+
+			"Run there:\nCONFIG SET client-output-buffer-limit 'slave %dmb 0 0'", escape(n.Address.Host), progress.Size(waiting), 2*waiting>>20+1)
 	}
 }
 
-func (s *survey) lookAtPeers(n *node) {
+func (s *checker) checkPeers(n *node) {
 	if n.info["role"] == "slave" {
-		s.add(toDo, "This server is a replica of %s:%s. Name that master: only there can a cut-over stop the writes.",
-			plain(n.info["master_host"]), plain(n.info["master_port"]))
+		s.add(action, "This server is a replica of %s:%s. Name that master: only there can a cut-over stop the writes.",
+			escape(n.info["master_host"]), escape(n.info["master_port"]))
 	}
 	if number(n.info["connected_slaves"]) > 0 {
-		s.add(toDo, "The source has replicas. After the cut-over they serve old data, and one that becomes master may take writes. Stop them then.")
+		s.add(action, "The source has replicas. After the cut-over they serve old data, and one that becomes master may take writes. Stop them then.")
 	}
-	if v, ok := n.ask("PUBSUB", "NUMSUB", "__sentinel__:hello"); !ok {
-		s.add(unseen, "Sentinels: PUBSUB NUMSUB is refused.")
+	if v, ok := n.try("PUBSUB", "NUMSUB", "__sentinel__:hello"); !ok {
+		s.add(unchecked, "Sentinels: PUBSUB NUMSUB is refused.")
 	} else if field(v, "__sentinel__:hello").Int > 0 {
-		s.add(toDo, "Sentinels watch the source. Stop them before the cut-over, or they may choose a master that takes writes. "+
+		s.add(action, "Sentinels watch the source. Stop them before the cut-over, or they may choose a master that takes writes. "+
 			"Their clients can ask RaftKV instead: see raftkv help faces.")
 	}
 }

@@ -9,13 +9,13 @@ import (
 )
 
 // severity classifies a finding's impact on the migration.
-type weight int
+type severity int
 
 const (
-	blocks weight = iota
-	toDo
-	differs
-	unseen
+	blocker severity = iota
+	action
+	note
+	unchecked
 )
 
 var titles = [...]string{"Blocks the move", "To do; it does not block the import", "Good to know", "Could not be seen"}
@@ -24,7 +24,7 @@ var titles = [...]string{"Blocks the move", "To do; it does not block the import
 type report struct{ findings [len(titles)][]string }
 
 // add records a finding, ignoring duplicates from other masters.
-func (r *report) add(w weight, format string, args ...any) {
+func (r *report) add(w severity, format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(r.findings[w], text) {
 		r.findings[w] = append(r.findings[w], text)
 	}
@@ -40,7 +40,7 @@ func (r *report) write(out io.Writer, summary string) error {
 			text += wrap(f, "- ", "  ")
 		}
 	}
-	if len(r.findings[blocks]) == 0 {
+	if len(r.findings[blocker]) == 0 {
 		text += "\nNothing that was seen blocks the move. raftkv help moving has the steps.\n"
 	}
 	_, err := io.WriteString(out, text)
@@ -67,17 +67,17 @@ func wrap(text, first, indent string) string {
 }
 
 // escape truncates and escapes text from a server, so that it is safe to print on a terminal.
-func plain(text string) string {
+func escape(text string) string {
 	quoted := fmt.Sprintf("%.200q", text)
 	return quoted[1 : len(quoted)-1]
 }
 
 // list sorts and deduplicates names, and joins the first few for display.
 func list(names []string) string {
-	const most = 20
+	const maxListed = 20
 	slices.Sort(names)
-	if names = slices.Compact(names); len(names) > most {
-		return strings.Join(names[:most], ", ") + " and " + strconv.Itoa(len(names)-most) + " more"
+	if names = slices.Compact(names); len(names) > maxListed {
+		return strings.Join(names[:maxListed], ", ") + " and " + strconv.Itoa(len(names)-maxListed) + " more"
 	}
 	return strings.Join(names, ", ")
 }

@@ -18,10 +18,10 @@ var redisDefaults = map[string]string{
 	"appendfsync": "everysec", "save": "3600 1 300 100 60 10000", "replica-serve-stale-data": "yes",
 }
 
-func (s *survey) lookAtSettings(n *node) {
-	all, ok := n.ask("CONFIG", "GET", "*")
+func (s *checker) checkSettings(n *node) {
+	all, ok := n.try("CONFIG", "GET", "*")
 	if !ok {
-		s.add(unseen, "Settings, and the size of the buffers for replicas: CONFIG GET is refused. Compare maxmemory, "+
+		s.add(unchecked, "Settings, and the size of the buffers for replicas: CONFIG GET is refused. Compare maxmemory, "+
 			"maxmemory-policy and notify-keyspace-events yourself.")
 		return
 	}
@@ -29,19 +29,19 @@ func (s *survey) lookAtSettings(n *node) {
 		n.config[all.Elems[i].Text()] = all.Elems[i+1].Text()
 	}
 	if flags := n.flags(); flags != "" {
-		s.add(toDo, "To keep these settings, start every node with the flags below. Of a Redis Cluster, add up maxmemory.%s", flags)
+		s.add(action, "To keep these settings, start every node with the flags below. Of a Redis Cluster, add up maxmemory.%s", flags)
 	}
 	if lines := n.configSets(); lines != "" {
-		s.add(toDo, "To keep these settings, run the commands below in RaftKV.%s", lines)
+		s.add(action, "To keep these settings, run the commands below in RaftKV.%s", lines)
 	}
 	if n.config["requirepass"] != "" {
-		s.add(toDo, "The password does not move. Give it to every node in RAFTKV_REQUIREPASS.")
+		s.add(action, "The password does not move. Give it to every node in RAFTKV_REQUIREPASS.")
 	}
 	if number(n.config["tls-port"]) != 0 {
-		s.add(toDo, "The server has TLS. Start the nodes with --tls-cert-file, --tls-key-file and --tls-ca-cert-file.")
+		s.add(action, "The server has TLS. Start the nodes with --tls-cert-file, --tls-key-file and --tls-ca-cert-file.")
 	}
 	if n.config["unixsocket"] != "" {
-		s.add(differs, "The server has a Unix socket. Clients that use it need a TCP address here.")
+		s.add(note, "The server has a Unix socket. Clients that use it need a TCP address here.")
 	}
 	var inert []string
 	for _, p := range settings.Inerts {
@@ -50,13 +50,13 @@ func (s *survey) lookAtSettings(n *node) {
 			continue
 		}
 		if _, err := p.Read(value); err != nil && value != "" && err.Error() == p.Why {
-			s.add(differs, "The value of %s is refused here: %s.", p.Name, p.Why) // omit the value, which may be a password
+			s.add(note, "The value of %s is refused here: %s.", p.Name, p.Why) // omit the value, which may be a password
 		} else {
 			inert = append(inert, p.Name)
 		}
 	}
 	if len(inert) > 0 {
-		s.add(differs, "Settings that differ from the defaults of Redis 7.2, and have no effect here: %s.", list(inert))
+		s.add(note, "Settings that differ from the defaults of Redis 7.2, and have no effect here: %s.", list(inert))
 	}
 }
 
@@ -65,10 +65,10 @@ func (s *survey) lookAtSettings(n *node) {
 func (n *node) flags() (lines string) {
 	all, _ := config.Settings() // fails only if the flag declarations are invalid
 	for _, flag := range all {
-		name, standard, _ := strings.Cut(strings.TrimPrefix(flag.Usage, "--"), "=")
+		name, fallback, _ := strings.Cut(strings.TrimPrefix(flag.Usage, "--"), "=")
 		value := n.config[name]
 		switch {
-		case value == "" || value == standard || name == "requirepass" || strings.HasPrefix(name, "tls-"):
+		case value == "" || value == fallback || name == "requirepass" || strings.HasPrefix(name, "tls-"):
 			continue
 		case name == "log-format" || name == "protected-mode" || name == "enable-debug-command": // should not be copied blindly
 			continue
@@ -81,8 +81,8 @@ func (n *node) flags() (lines string) {
 			}
 			value = limits.String()
 		}
-		if size, err := settings.Size(standard, 0, math.MaxInt64); err != nil || strconv.FormatInt(size, 10) != value {
-			lines += fmt.Sprintf("\n--%s='%s'", name, plain(value))
+		if size, err := settings.Size(fallback, 0, math.MaxInt64); err != nil || strconv.FormatInt(size, 10) != value {
+			lines += fmt.Sprintf("\n--%s='%s'", name, escape(value))
 		}
 	}
 	return lines
@@ -90,8 +90,8 @@ func (n *node) flags() (lines string) {
 
 // configSets returns CONFIG SET commands, one per line, for non-default settings that have no flag.
 func (n *node) configSets() (lines string) {
-	add := func(name, value string, standard int64, note string) {
-		if got, err := strconv.ParseInt(value, 10, 64); err == nil && got != standard {
+	add := func(name, value string, fallback int64, note string) {
+		if got, err := strconv.ParseInt(value, 10, 64); err == nil && got != fallback {
 			lines += fmt.Sprintf("\nredis-cli CONFIG SET %s %d   # %s", name, got, note)
 		}
 	}
@@ -113,22 +113,22 @@ func (n *node) configSets() (lines string) {
 	return lines
 }
 
-func (s *survey) lookAtUsers(n *node) {
-	users, ok := n.ask("ACL", "USERS")
+func (s *checker) checkUsers(n *node) {
+	users, ok := n.try("ACL", "USERS")
 	if !ok && (n.major() >= 6 || len(n.info) == 0) {
-		s.add(unseen, "Users: ACL USERS is refused. They do not move by themselves.")
+		s.add(unchecked, "Users: ACL USERS is refused. They do not move by themselves.")
 	}
 	var names []string
 	for _, u := range users.Elems {
 		if u.Text() != "default" {
-			names = append(names, plain(u.Text()))
+			names = append(names, escape(u.Text()))
 		}
 	}
 	if len(names) > 0 {
-		s.add(toDo, "Users do not move by themselves: %s. Run each line of the server's ACL LIST in RaftKV, with ACL SETUSER "+
+		s.add(action, "Users do not move by themselves: %s. Run each line of the server's ACL LIST in RaftKV, with ACL SETUSER "+
 			"in place of its first word. The passwords come along as hashes.", list(names))
 	}
 	if len(names) > 0 && n.info["valkey_version"] >= "9.1" {
-		s.add(toDo, "Leave the word alldbs out of those lines. RaftKV cannot keep a user to some databases.")
+		s.add(action, "Leave the word alldbs out of those lines. RaftKV cannot keep a user to some databases.")
 	}
 }

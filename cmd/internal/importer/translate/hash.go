@@ -4,14 +4,14 @@ import "slices"
 
 // hsetex accepts both variants: Valkey adds NX and XX, and Redis allows options after the fields.
 func hsetex(dst []command, args command, now int64) ([]command, string) {
-	before, fields, behind := cutList(args[2:], "FIELDS", 2)
+	before, fields, after := cutList(args[2:], "FIELDS", 2)
 	if fields == nil {
 		return nil, malformed
 	}
-	if len(behind) == 0 && (len(before) == 0 || len(before) == 1 && is(before[0], "KEEPTTL") || len(before) == 2 && is(before[0], "PXAT")) {
+	if len(after) == 0 && (len(before) == 0 || len(before) == 1 && is(before[0], "KEEPTTL") || len(before) == 2 && is(before[0], "PXAT")) {
 		return append(dst, args), ""
 	}
-	expiry, ok := expiryOf(slices.Concat(before, behind), now)
+	expiry, ok := expiryOf(slices.Concat(before, after), now)
 	if !ok {
 		return nil, malformed
 	}
@@ -21,19 +21,19 @@ func hsetex(dst []command, args command, now int64) ([]command, string) {
 // hpexpireat moves a trailing condition before the fields. The condition cannot be dropped, because
 // it may have held for only some fields.
 func hpexpireat(dst []command, args command, _ int64) ([]command, string) {
-	before, fields, behind := cutList(args[3:], "FIELDS", 1)
+	before, fields, after := cutList(args[3:], "FIELDS", 1)
 	switch {
-	case fields == nil || len(before)+len(behind) > 1:
+	case fields == nil || len(before)+len(after) > 1:
 		return nil, malformed
-	case len(behind) == 0:
+	case len(after) == 0:
 		return append(dst, args), ""
 	}
-	return append(dst, slices.Concat(args[:3], behind, fields)), ""
+	return append(dst, slices.Concat(args[:3], after, fields)), ""
 }
 
 // cutList splits args around a list made of keyword (such as FIELDS), a count, and width words per
 // item. list includes the keyword and count, and is nil if args has no valid list.
-func cutList(args [][]byte, keyword string, width int) (before, list, behind [][]byte) {
+func cutList(args [][]byte, keyword string, width int) (before, list, after [][]byte) {
 	at := slices.IndexFunc(args, func(word []byte) bool { return is(word, keyword) })
 	words, ok := counted(args, at+1, width)
 	if at < 0 || !ok {

@@ -4,9 +4,9 @@ import "slices"
 
 // absoluteExpire converts EXPIRE and PEXPIRE, which servers before Redis 7 replicate verbatim, to
 // an absolute time.
-func absolute(name string, unit int64) func([]command, command, int64) ([]command, string) {
+func absoluteExpire(name string, unit int64) func([]command, command, int64) ([]command, string) {
 	return func(dst []command, args command, now int64) ([]command, string) {
-		at, ok := after(now, args[2], unit)
+		at, ok := expiresAt(now, args[2], unit)
 		if !ok {
 			return nil, malformed
 		}
@@ -15,9 +15,9 @@ func absolute(name string, unit int64) func([]command, command, int64) ([]comman
 }
 
 // setWithTTL converts SETEX and PSETEX to SET with PXAT.
-func setFor(unit int64) func([]command, command, int64) ([]command, string) {
+func setWithTTL(unit int64) func([]command, command, int64) ([]command, string) {
 	return func(dst []command, args command, now int64) ([]command, string) {
-		at, ok := after(now, args[2], unit)
+		at, ok := expiresAt(now, args[2], unit)
 		if !ok || len(args) != 4 {
 			return nil, malformed
 		}
@@ -29,7 +29,7 @@ func restore(dst []command, args command, now int64) ([]command, string) {
 	if string(args[2]) == "0" || slices.ContainsFunc(args[4:], func(word []byte) bool { return is(word, "ABSTTL") }) {
 		return append(dst, args), ""
 	}
-	at, ok := after(now, args[2], 1)
+	at, ok := expiresAt(now, args[2], 1)
 	if !ok {
 		return nil, malformed
 	}
@@ -105,7 +105,7 @@ func expiryOf(options [][]byte, now int64) (expiry [][]byte, ok bool) {
 				unit = 1000
 			}
 			i++
-			at, ok := after(now, options[i], unit)
+			at, ok := expiresAt(now, options[i], unit)
 			if !ok {
 				return nil, false
 			}

@@ -19,7 +19,7 @@ var (
 )
 
 // evalMove returns an EVAL of script with the source and destination keys of move.
-func moveBy(script []byte, move command, args ...[]byte) command {
+func evalMove(script []byte, move command, args ...[]byte) command {
 	return append(call("EVAL", script, []byte("2"), move[1], move[2]), args...)
 }
 
@@ -35,7 +35,7 @@ func lmovem(dst []command, args command, _ int64) ([]command, string) {
 	case len(args) != 8 || !is(args[5], "COUNT", "EXACTLY") || !isPositive(args[6]) || !is(args[7], "OBO", "BULK"):
 		return nil, malformed
 	}
-	return append(dst, moveBy(lmovemScript, args, bytes.ToUpper(args[3]), bytes.ToUpper(args[4]), args[6], bytes.ToUpper(args[7]))), ""
+	return append(dst, evalMove(lmovemScript, args, bytes.ToUpper(args[3]), bytes.ToUpper(args[4]), args[6], bytes.ToUpper(args[7]))), ""
 }
 
 // zmove translates ZMOVE source destination <MIN | MAX | BYSCORE min max> [COUNT n].
@@ -58,15 +58,15 @@ func zmove(dst []command, args command, _ int64) ([]command, string) {
 	default:
 		return nil, malformed
 	}
-	return append(dst, moveBy(zmoveScript, args, call("RANGE", zrange...)...)), ""
+	return append(dst, evalMove(zmoveScript, args, call("RANGE", zrange...)...)), ""
 }
 
 // zmovemember translates ZMOVEMEMBER source destination [NX | XX] MEMBERS n member... The condition
 // may also come last.
 func zmovemember(dst []command, args command, _ int64) ([]command, string) {
-	before, members, behind := cutList(args[3:], "MEMBERS", 1)
+	before, members, after := cutList(args[3:], "MEMBERS", 1)
 	condition := "ANY"
-	for _, word := range slices.Concat(before, behind) {
+	for _, word := range slices.Concat(before, after) {
 		if !is(word, "NX", "XX") {
 			return nil, malformed
 		}
@@ -75,7 +75,7 @@ func zmovemember(dst []command, args command, _ int64) ([]command, string) {
 	if members == nil {
 		return nil, malformed
 	}
-	return append(dst, moveBy(zmoveScript, args, call(condition, members[2:]...)...)), ""
+	return append(dst, evalMove(zmoveScript, args, call(condition, members[2:]...)...)), ""
 }
 
 func isPositive(word []byte) bool {

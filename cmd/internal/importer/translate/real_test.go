@@ -69,7 +69,7 @@ func follow(t *testing.T, ref *realredis.Reference) *follower {
 	for _, c := range []**client.Conn{&f.client, &f.stream} {
 		*c, err = client.Dial(t.Context(), client.Address{Network: "unix", Host: server.Socket})
 		f.must(err)
-		(*c).SetPatience(time.Minute)
+		(*c).SetTimeout(time.Minute)
 	}
 	f.m, err = peer.NewMachine()
 	f.must(err)
@@ -195,7 +195,7 @@ func TestStreamsOfRealServers(t *testing.T) {
 var notSent = []string{"debug", "pfdebug", "pfselftest"}
 
 // TestRedis8OnlyCommands covers the commands that translate to several commands or to a script.
-func TestWhatOnlyRedis8Has(t *testing.T) {
+func TestRedis8OnlyCommands(t *testing.T) {
 	f, r := follow(t, realredis.Redis8), rand.New(rand.NewPCG(8, 2))
 	pick := func(from ...string) string { return from[r.IntN(len(from))] }
 	refusals := 0

@@ -7,8 +7,8 @@ const noMemberExpiry = "members of sets do not expire here"
 // saddex translates SADDEX to SADD. If the command sets an expiry, the translation is reported as
 // partial.
 func saddex(dst []command, args command, now int64) ([]command, string) {
-	before, members, behind := cutList(args[2:], "MEMBERS", 1)
-	options := slices.DeleteFunc(slices.Concat(before, behind), func(word []byte) bool { return is(word, "MNX", "MXX", "KEEPTTL") })
+	before, members, after := cutList(args[2:], "MEMBERS", 1)
+	options := slices.DeleteFunc(slices.Concat(before, after), func(word []byte) bool { return is(word, "MNX", "MXX", "KEEPTTL") })
 	expiry, ok := expiryOf(options, now)
 	if members == nil || !ok {
 		return nil, malformed

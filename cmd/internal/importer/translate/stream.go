@@ -9,7 +9,7 @@ import (
 const trimsByGroups = "RaftKV cannot trim with DELREF or ACKED"
 
 // trimOptions holds the parsed options of XADD or XTRIM.
-type trimming struct {
+type trimOptions struct {
 	end        int  // index of the first argument after the options
 	noCreate   bool // NOMKSTREAM
 	rule       [][]byte
@@ -21,7 +21,7 @@ type trimming struct {
 // parseTrimOptions parses the options of XADD or XTRIM. A master rewrites ~ to an exact threshold
 // but keeps the accompanying LIMIT, which replicas ignore. Source:
 // redis/src/t_stream.c:streamParseAddOrTrimArgsOrReply.
-func parseTrimming(args command) (t trimming) {
+func parseTrimOptions(args command) (t trimOptions) {
 	for t.end = 2; t.end < len(args); {
 		width := 1
 		switch word, more := args[t.end], len(args)-1-t.end; {
@@ -49,7 +49,7 @@ func parseTrimming(args command) (t trimming) {
 }
 
 func xadd(dst []command, args command, _ int64) ([]command, string) {
-	t := parseTrimming(args)
+	t := parseTrimOptions(args)
 	switch entry := args[t.end:]; {
 	case len(entry) < 3:
 		return nil, malformed
@@ -67,7 +67,7 @@ func xadd(dst []command, args command, _ int64) ([]command, string) {
 }
 
 func xtrim(dst []command, args command, _ int64) ([]command, string) {
-	switch t := parseTrimming(args); {
+	switch t := parseTrimOptions(args); {
 	case t.end < len(args) || t.rule == nil:
 		return nil, malformed
 	case t.byGroups:

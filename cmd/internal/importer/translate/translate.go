@@ -41,7 +41,7 @@ func (e *Error) Error() string {
 // caller must handle SELECT, MULTI, EXEC, PING, REPLCONF and pub/sub messages itself.
 func Append(dst [][][]byte, args [][]byte, now int64) ([][][]byte, error) {
 	r, special := ruleFor(args)
-	if !special || len(args) < r.least {
+	if !special || len(args) < r.minArgs {
 		return appendDeclared(dst, args)
 	}
 	more, reason := r.apply(dst, args, now)
@@ -84,8 +84,8 @@ func Keys(dst [][]byte, args [][]byte) [][]byte {
 		}
 		return append(dst, args[min(1, len(args)):min(2, len(args))]...)
 	}
-	var room [8]spec.KeyPos
-	found, _ := spec.Keys(room[:0], c, args)
+	var buf [8]spec.KeyPos
+	found, _ := spec.Keys(buf[:0], c, args)
 	for _, k := range found {
 		dst = append(dst, args[k.Pos])
 	}
@@ -108,7 +108,7 @@ type command = [][]byte
 
 // rule describes how to translate one command.
 type rule struct {
-	least int // minimum len(args) for calling apply
+	minArgs int // minimum len(args) for calling apply
 	// apply appends the translation to dst. A non-empty reason explains why the translation is
 	// missing or partial.
 	apply func(dst []command, args command, now int64) (more []command, reason string)
@@ -120,31 +120,31 @@ const malformed = "its arguments are not understood"
 
 // rules lists the commands that may need rewriting.
 var rules = map[string]rule{
-	"EXPIRE": {least: 3, apply: absolute("PEXPIREAT", 1000)}, "PEXPIRE": {least: 3, apply: absolute("PEXPIREAT", 1)},
-	"SETEX": {least: 4, apply: setFor(1000)}, "PSETEX": {least: 4, apply: setFor(1)},
-	"RESTORE": {least: 4, apply: restore}, "RESTORE-ASKING": {least: 4, apply: restore},
-	"SET": {least: 3, apply: set}, "MSETEX": {least: 4, apply: msetex, keys: msetexKeys},
-	"DELEX": {least: 2, apply: del}, "DELIFEQ": {least: 3, apply: del},
-	"BITOP":  {least: 4, apply: bitop},
-	"HSETEX": {least: 6, apply: hsetex}, "HPEXPIREAT": {least: 6, apply: hpexpireat},
-	"XADD": {least: 5, apply: xadd}, "XTRIM": {least: 4, apply: xtrim},
-	"XDELEX": {least: 5, apply: xdelex}, "XACKDEL": {least: 6, apply: xackdel},
-	"XCFGSET": {apply: nothing}, "XIDMPRECORD": {apply: nothing}, // they only matter to XADD with IDMP
-	"XNACK":       {apply: never("a pending entry cannot be without a consumer here")},
-	"ZUNIONSTORE": {least: 4, apply: zstore}, "ZINTERSTORE": {least: 4, apply: zstore},
-	"GEOSEARCHSTORE": {least: 4, apply: geoSearchStore},
-	"EVAL":           {least: 3, apply: eval},
-	"LMOVEM":         {least: 5, apply: lmovem, keys: moveKeys},
-	"ZMOVE":          {least: 4, apply: zmove, keys: moveKeys}, "ZMOVEMEMBER": {least: 6, apply: zmovemember, keys: moveKeys},
-	"SADDEX": {least: 5, apply: saddex}, "SPEXPIREAT": {apply: never(noMemberExpiry)}, "SPERSIST": {apply: nothing},
-	"BLESS":  {least: 3, apply: bless, keys: blessKeys},
-	"SFLUSH": ofSlots, "TRIMSLOTS": ofSlots, "CLUSTER": ofSlots,
+	"EXPIRE": {minArgs: 3, apply: absoluteExpire("PEXPIREAT", 1000)}, "PEXPIRE": {minArgs: 3, apply: absoluteExpire("PEXPIREAT", 1)},
+	"SETEX": {minArgs: 4, apply: setWithTTL(1000)}, "PSETEX": {minArgs: 4, apply: setWithTTL(1)},
+	"RESTORE": {minArgs: 4, apply: restore}, "RESTORE-ASKING": {minArgs: 4, apply: restore},
+	"SET": {minArgs: 3, apply: set}, "MSETEX": {minArgs: 4, apply: msetex, keys: msetexKeys},
+	"DELEX": {minArgs: 2, apply: del}, "DELIFEQ": {minArgs: 3, apply: del},
+	"BITOP":  {minArgs: 4, apply: bitop},
+	"HSETEX": {minArgs: 6, apply: hsetex}, "HPEXPIREAT": {minArgs: 6, apply: hpexpireat},
+	"XADD": {minArgs: 5, apply: xadd}, "XTRIM": {minArgs: 4, apply: xtrim},
+	"XDELEX": {minArgs: 5, apply: xdelex}, "XACKDEL": {minArgs: 6, apply: xackdel},
+	"XCFGSET": {apply: drop}, "XIDMPRECORD": {apply: drop}, // they only matter to XADD with IDMP
+	"XNACK":       {apply: unsupported("a pending entry cannot be without a consumer here")},
+	"ZUNIONSTORE": {minArgs: 4, apply: zstore}, "ZINTERSTORE": {minArgs: 4, apply: zstore},
+	"GEOSEARCHSTORE": {minArgs: 4, apply: geoSearchStore},
+	"EVAL":           {minArgs: 3, apply: eval},
+	"LMOVEM":         {minArgs: 5, apply: lmovem, keys: moveKeys},
+	"ZMOVE":          {minArgs: 4, apply: zmove, keys: moveKeys}, "ZMOVEMEMBER": {minArgs: 6, apply: zmovemember, keys: moveKeys},
+	"SADDEX": {minArgs: 5, apply: saddex}, "SPEXPIREAT": {apply: unsupported(noMemberExpiry)}, "SPERSIST": {apply: drop},
+	"BLESS":  {minArgs: 3, apply: bless, keys: blessKeys},
+	"SFLUSH": slotRule, "TRIMSLOTS": slotRule, "CLUSTER": slotRule,
 }
 
 // slotRule rejects the commands that a Redis Cluster propagates when it migrates or flushes whole
 // slots.
-var ofSlots = rule{
-	apply: never("it concerns whole slots: import again when no slots move"),
+var slotRule = rule{
+	apply: unsupported("it concerns whole slots: import again when no slots move"),
 	keys:  func(dst [][]byte, _ command) [][]byte { return dst },
 }
 
@@ -163,9 +163,9 @@ func ruleFor(args command) (r rule, ok bool) {
 	return r, ok
 }
 
-func nothing(dst []command, _ command, _ int64) ([]command, string) { return dst, "" }
+func drop(dst []command, _ command, _ int64) ([]command, string) { return dst, "" }
 
-func never(reason string) func([]command, command, int64) ([]command, string) {
+func unsupported(reason string) func([]command, command, int64) ([]command, string) {
 	return func([]command, command, int64) ([]command, string) { return nil, reason }
 }
 
@@ -194,7 +194,7 @@ func counted(args command, at, width int) (words [][]byte, ok bool) {
 }
 
 // expiresAt converts a TTL, in units of unit milliseconds, to a Unix time in milliseconds.
-func after(now int64, ttl []byte, unit int64) (at []byte, ok bool) {
+func expiresAt(now int64, ttl []byte, unit int64) (at []byte, ok bool) {
 	n, ok := decimal.ParseInt(ttl)
 	if !ok || n > (1<<63-1-now)/unit {
 		return nil, false

@@ -89,7 +89,7 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-func TestWhatStaysAllocatesNothing(t *testing.T) {
+func TestPassThroughDoesNotAllocate(t *testing.T) {
 	dst := make([]command, 0, 1)
 	for _, line := range []string{"set k v", "SET k v PXAT 5", "INCR k", "XADD x MAXLEN = 5 1-1 f v", "HSETEX h PXAT 5 FIELDS 1 f v"} {
 		args := words(line)
