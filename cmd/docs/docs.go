@@ -3,24 +3,58 @@
 package docs
 
 import (
+	"cmp"
 	"embed"
+	"io/fs"
 	"regexp"
+	"slices"
 	"strings"
 )
 
 //go:embed *.md
 var files embed.FS
 
-// Topics lists the page names in reading order.
-var Topics = []string{
-	"install", "moving", "clients", "faces", "failover", "commands", "scripts", "reads", "retries", "configuration", "http", "operating", "poison", "backup", "changes", "guarantees", "performance", "contributing",
+// Manual is the built-in manual.
+var Manual = Book{files}
+
+// A Book is a directory of Markdown pages, each named TOPIC.md.
+type Book struct{ fs.FS }
+
+// readingOrder lists the topics in the order in which a new user needs them.
+var readingOrder = []string{
+	"install", "import", "clients", "modes", "failover", "commands", "scripts", "reads", "retries",
+	"configuration", "security", "http", "operating", "troubleshooting", "poison", "backup", "changes",
+	"guarantees", "performance", "contributing",
+}
+
+// renamed maps former topic names to current ones.
+var renamed = map[string]string{"faces": "modes", "moving": "import"}
+
+// Topics returns the page names in reading order.
+func (b Book) Topics() []string {
+	topics, _ := fs.Glob(b, "*.md") // the pattern is valid
+	for i, name := range topics {
+		topics[i] = strings.TrimSuffix(name, ".md")
+	}
+	rank := func(topic string) int { return slices.Index(readingOrder, cmp.Or(renamed[topic], topic)) }
+	slices.SortStableFunc(topics, func(x, y string) int { return rank(x) - rank(y) })
+	return topics
+}
+
+// Resolve returns the topic with the given current or former name.
+func (b Book) Resolve(name string) (topic string, ok bool) {
+	topics := b.Topics()
+	if slices.Contains(topics, name) {
+		return name, true
+	}
+	return renamed[name], slices.Contains(topics, renamed[name])
 }
 
 // Page returns a page rendered for a terminal: tables are aligned, links become raftkv help
 // commands, and HTML comments (directives for tests and make docs) are removed. ok is false if
 // there is no such page.
-func Page(topic string) (text string, ok bool) {
-	data, err := files.ReadFile(topic + ".md")
+func (b Book) Page(topic string) (text string, ok bool) {
+	data, err := fs.ReadFile(b, topic+".md")
 	if err != nil {
 		return "", false
 	}
@@ -35,8 +69,8 @@ var (
 )
 
 // Summary returns the one-sentence description below a page's title.
-func Summary(topic string) string {
-	text, _ := Page(topic)
+func (b Book) Summary(topic string) string {
+	text, _ := b.Page(topic)
 	_, text, _ = strings.Cut(text, "\n\n")
 	text, _, _ = strings.Cut(text, "\n\n")
 	return strings.ReplaceAll(text, "\n", " ")

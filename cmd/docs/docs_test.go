@@ -1,7 +1,7 @@
 package docs
 
 import (
-	"io/fs"
+	"cmp"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -11,25 +11,24 @@ import (
 	"unicode/utf8"
 )
 
-// Every page is listed in Topics, starts with a title and a summary, and fits on a terminal.
+// Every page is listed in readingOrder, starts with a title and a summary, and fits on a terminal.
 func TestPages(t *testing.T) {
-	names, err := fs.Glob(files, "*.md")
-	if err != nil || len(names) != len(Topics) {
-		t.Errorf("%d pages for %d topics: %v", len(names), len(Topics), err)
-	}
-	for _, topic := range Topics {
-		text, ok := Page(topic)
+	for _, topic := range Manual.Topics() {
+		if !slices.Contains(readingOrder, cmp.Or(renamed[topic], topic)) {
+			t.Errorf("%s is missing from readingOrder", topic)
+		}
+		text, ok := Manual.Page(topic)
 		if !ok {
 			t.Errorf("there is no page %s", topic)
 			continue
 		}
 		lines := strings.Split(text, "\n")
-		if !strings.HasPrefix(lines[0], "# ") || !strings.HasSuffix(Summary(topic), ".") {
-			t.Errorf("%s begins with %q, %q", topic, lines[0], Summary(topic))
+		if !strings.HasPrefix(lines[0], "# ") || !strings.HasSuffix(Manual.Summary(topic), ".") {
+			t.Errorf("%s begins with %q, %q", topic, lines[0], Manual.Summary(topic))
 		}
 		for i, line := range lines {
 			if strings.HasPrefix(line, "<!--") || strings.Contains(line, ".md)") {
-				t.Errorf("%s, line %d: %q is for no reader", topic, i+1, line)
+				t.Errorf("%s, line %d: %q has unrendered markup", topic, i+1, line)
 			}
 			if strings.HasPrefix(line, "## ") && lines[i-1] != "" {
 				t.Errorf("%s, line %d: no empty line before %q", topic, i+1, line)
@@ -39,14 +38,14 @@ func TestPages(t *testing.T) {
 			}
 		}
 	}
-	if _, ok := Page("nosuch"); ok {
+	if _, ok := Manual.Page("nosuch"); ok {
 		t.Error("there is a page nosuch")
 	}
 }
 
 // Every link and every source path mentioned in a page must exist.
 func TestLinks(t *testing.T) {
-	root := filepath.Join("..", "..", "..")
+	root := filepath.Join("..", "..")
 	paths, err := filepath.Glob("*.md")
 	if err != nil {
 		t.Fatal(err)

@@ -25,13 +25,13 @@ the disks of a majority. Redis clients work as they are, and there is HTTP.
 This package starts one node, which listens only on this machine, and tells how
 to add more.`
 
-func (r *release) writeDeb(p *program) error {
-	contents, err := r.debContents(p)
+func (r *release) writeDeb(b *binary) error {
+	contents, err := r.debContents(b)
 	if err != nil {
 		return err
 	}
 	info := nfpm.WithDefaults(&nfpm.Info{
-		Name: "raftkv", Arch: p.arch, Version: r.version, MTime: r.time,
+		Name: "raftkv", Arch: b.arch, Version: r.version, MTime: r.time,
 		Section: "database", Priority: "optional", Maintainer: maintainer, Description: description,
 		Overridables: nfpm.Overridables{
 			Depends:    []string{"adduser"},
@@ -45,17 +45,17 @@ func (r *release) writeDeb(p *program) error {
 	if err := deb.Default.Package(info, &archive); err != nil {
 		return err
 	}
-	return os.WriteFile(r.path(p.arch, ".deb"), archive.Bytes(), 0o644)
+	return os.WriteFile(r.path(b.arch, ".deb"), archive.Bytes(), 0o644)
 }
 
-func (r *release) debContents(p *program) (files.Contents, error) {
+func (r *release) debContents(b *binary) (files.Contents, error) {
 	manual, err := os.ReadFile("deb/raftkv.1")
 	if err != nil {
 		return nil, err
 	}
 	changelog := fmt.Appendf(nil, "raftkv (%s) unstable; urgency=medium\n\n  * Built from commit %s.\n\n -- %s  %s\n",
 		r.version, r.commit, maintainer, r.time.Format(time.RFC1123Z))
-	copyright, err := os.ReadFile(filepath.Join(source, "LICENSE"))
+	copyright, err := os.ReadFile(filepath.Join(repoRoot, "LICENSE"))
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (r *release) debContents(p *program) (files.Contents, error) {
 	settings.Type = files.TypeConfig
 	all := files.Contents{
 		settings,
-		content(p.path, "/usr/bin/raftkv", 0o755),
+		content(b.path, "/usr/bin/raftkv", 0o755),
 		content("deb/raftkv.service", "/lib/systemd/system/raftkv.service", 0o644),
 		content("deb/lintian-overrides", "/usr/share/lintian/overrides/raftkv", 0o644),
 	}
@@ -75,7 +75,7 @@ func (r *release) debContents(p *program) (files.Contents, error) {
 		{name: "/usr/share/man/man1/raftkv.1.gz", data: compress(manual)},
 		{name: "/usr/share/doc/raftkv/changelog.gz", data: compress(changelog)},
 		{name: "/usr/share/doc/raftkv/copyright", data: copyright},
-		{name: "/usr/share/doc/raftkv/libraries.gz", data: compress(p.licenses)},
+		{name: "/usr/share/doc/raftkv/libraries.gz", data: compress(b.licenses)},
 	} {
 		made := filepath.Join(r.work, filepath.Base(f.name))
 		if err := os.WriteFile(made, f.data, 0o644); err != nil {

@@ -42,8 +42,8 @@ func imageConfig() v1.Config {
 
 // writeImage writes the image as Docker and OCI archives, along with the Dockerfile's build
 // context.
-func (r *release) writeImage(p *program) error {
-	rootfs, err := r.rootfs(p)
+func (r *release) writeImage(b *binary) error {
+	rootfs, err := r.rootfs(b)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (r *release) writeImage(p *program) error {
 	if err != nil {
 		return err
 	}
-	image, err := r.image(p.arch, rootfs)
+	image, err := r.image(b.arch, rootfs)
 	if err != nil {
 		return err
 	}
@@ -61,14 +61,14 @@ func (r *release) writeImage(p *program) error {
 	}
 	return errors.Join(
 		os.WriteFile(filepath.Join(r.out, "image", "Dockerfile"), dockerfile, 0o644),
-		os.WriteFile(filepath.Join(r.out, "image", "rootfs-"+p.arch+".tar"), rootfs, 0o644),
-		tarball.WriteToFile(r.path(p.arch, ".docker.tar"), tag, image),
-		r.writeOCI(p.arch, image),
+		os.WriteFile(filepath.Join(r.out, "image", "rootfs-"+b.arch+".tar"), rootfs, 0o644),
+		tarball.WriteToFile(r.path(b.arch, ".docker.tar"), tag, image),
+		r.writeOCI(b.arch, image),
 	)
 }
 
 // rootfs returns the image's only layer.
-func (r *release) rootfs(p *program) ([]byte, error) {
+func (r *release) rootfs(b *binary) ([]byte, error) {
 	settings, err := os.ReadFile("image/raftkv.yaml")
 	if err != nil {
 		return nil, err
@@ -78,20 +78,20 @@ func (r *release) rootfs(p *program) ([]byte, error) {
 		all = append(all, file{name: dir, mode: 0o755})
 	}
 	return r.tar(append(all,
-		file{name: "LICENSES", mode: 0o644, data: p.licenses},
+		file{name: "LICENSES", mode: 0o644, data: b.licenses},
 		file{name: "etc/group", mode: 0o644, data: fmt.Appendf(nil, "raftkv:x:%d:\n", user)},
 		file{name: "etc/passwd", mode: 0o644, data: fmt.Appendf(nil, "raftkv:x:%d:%[1]d::/var/lib/raftkv:/nonexistent\n", user)},
 		file{name: "etc/raftkv/raftkv.yaml", mode: 0o644, data: settings},
-		file{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: authorities()},
+		file{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: caBundle()},
 		file{name: "tmp/", mode: 0o1777},
-		file{name: "usr/bin/raftkv", mode: 0o755, data: p.data},
+		file{name: "usr/bin/raftkv", mode: 0o755, data: b.data},
 		file{name: "var/lib/raftkv/", mode: 0o700, owner: user}, // a new volume inherits this owner
 	))
 }
 
 // caBundle returns Mozilla's root certificates as PEM. Roots with constraints are omitted, because
 // PEM cannot express them.
-func authorities() (text []byte) {
+func caBundle() (text []byte) {
 	for root := range bundle.Roots() {
 		if root.Constraint == nil {
 			text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)

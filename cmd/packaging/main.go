@@ -19,7 +19,7 @@ import (
 	"time"
 )
 
-const source = "../.."
+const repoRoot = "../.."
 
 // release holds the parameters shared by all artifacts of a release.
 type release struct {
@@ -33,27 +33,27 @@ func main() {
 	out := flag.String("out", "", "directory for the release; it must be empty or missing")
 	version := flag.String("version", "", "three numbers, such as 1.2.3 (default: 0.0. and the time of the commit)")
 	archs := flag.String("arch", "amd64,arm64", "architectures")
-	binary := flag.String("binary", "", "package this program, of the one architecture in -arch, and build none")
+	prebuilt := flag.String("binary", "", "package this program, of the one architecture in -arch, and build none")
 	flag.Parse()
-	if err := run(*out, *version, strings.Split(*archs, ","), *binary); err != nil {
+	if err := run(*out, *version, strings.Split(*archs, ","), *prebuilt); err != nil {
 		fmt.Fprintln(os.Stderr, "packaging:", err)
 		os.Exit(1)
 	}
 }
 
-func run(out, version string, archs []string, binary string) error {
+func run(out, version string, archs []string, prebuilt string) error {
 	r, err := newRelease(out, version)
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(r.work)
 	for _, arch := range archs {
-		p, err := r.program(arch, binary)
+		b, err := r.addBinary(arch, prebuilt)
 		if err != nil {
 			return err
 		}
-		for _, write := range []func(*program) error{r.writeDeb, r.writeImage, r.writeSBOM} {
-			if err := write(p); err != nil {
+		for _, write := range []func(*binary) error{r.writeDeb, r.writeImage, r.writeSBOM} {
+			if err := write(b); err != nil {
 				return fmt.Errorf("%s: %w", arch, err)
 			}
 		}
@@ -66,7 +66,7 @@ func run(out, version string, archs []string, binary string) error {
 
 // versionPattern matches the versions that Debian, Helm and image tags all accept and order
 // identically.
-var versions = regexp.MustCompile(`^(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}$`)
+var versionPattern = regexp.MustCompile(`^(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}$`)
 
 func newRelease(out, version string) (*release, error) {
 	if entries, _ := os.ReadDir(out); out == "" || len(entries) > 0 {
@@ -84,7 +84,7 @@ func newRelease(out, version string) (*release, error) {
 	if version == "" {
 		r.version = "0.0." + r.time.Format("20060102150405")
 	}
-	if !versions.MatchString(r.version) {
+	if !versionPattern.MatchString(r.version) {
 		return nil, fmt.Errorf("the version must be three numbers, such as 1.2.3, not %q", version)
 	}
 	if r.commit, err = output(exec.Command("git", "describe", "--always", "--dirty", "--abbrev=12", "--exclude=*")); err != nil {
@@ -101,8 +101,8 @@ func newRelease(out, version string) (*release, error) {
 }
 
 // path returns the output path of an artifact for the given architecture.
-func (r *release) path(arch, ending string) string {
-	return filepath.Join(r.out, "raftkv_"+r.version+"_"+arch+ending)
+func (r *release) path(arch, suffix string) string {
+	return filepath.Join(r.out, "raftkv_"+r.version+"_"+arch+suffix)
 }
 
 // writeSums writes SHA256SUMS in the format of sha256sum.

@@ -12,12 +12,12 @@ import (
 )
 
 // writeSBOM writes a CycloneDX list of the modules recorded in the binary's build info.
-func (r *release) writeSBOM(p *program) error {
-	self := component(p.info.Main.Path, r.version)
+func (r *release) writeSBOM(b *binary) error {
+	self := component(b.info.Main.Path, r.version)
 	self.Type = cyclonedx.ComponentTypeApplication
-	self.Hashes = &[]cyclonedx.Hash{{Algorithm: cyclonedx.HashAlgoSHA256, Value: fmt.Sprintf("%x", sha256.Sum256(p.data))}}
-	parts := []cyclonedx.Component{component("stdlib", strings.TrimPrefix(p.info.GoVersion, "go"))}
-	for _, m := range p.info.Deps {
+	self.Hashes = &[]cyclonedx.Hash{{Algorithm: cyclonedx.HashAlgoSHA256, Value: fmt.Sprintf("%x", sha256.Sum256(b.data))}}
+	parts := []cyclonedx.Component{component("stdlib", strings.TrimPrefix(b.info.GoVersion, "go"))}
+	for _, m := range b.info.Deps {
 		parts = append(parts, component(m.Path, m.Version))
 	}
 	var refs []string
@@ -33,7 +33,7 @@ func (r *release) writeSBOM(p *program) error {
 	if err := cyclonedx.NewBOMEncoder(&text, cyclonedx.BOMFileFormatJSON).SetPretty(true).EncodeVersion(bom, cyclonedx.SpecVersion1_5); err != nil {
 		return err
 	}
-	return os.WriteFile(r.path(p.arch, ".cdx.json"), text.Bytes(), 0o644)
+	return os.WriteFile(r.path(b.arch, ".cdx.json"), text.Bytes(), 0o644)
 }
 
 func component(module, version string) cyclonedx.Component {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -30,13 +31,8 @@ func commands() (string, error) {
 			add(c.Group, c.Name+" "+sub.Name, &sub)
 		}
 	}
-	var groups []string
-	for g := range items {
-		groups = append(groups, g)
-	}
-	slices.Sort(groups)
 	var b strings.Builder
-	for _, g := range groups {
+	for _, g := range slices.Sorted(maps.Keys(items)) {
 		slices.Sort(items[g])
 		b.WriteString("### " + g + "\n\n" + strings.Join(items[g], "") + "\n")
 	}

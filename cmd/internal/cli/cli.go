@@ -19,9 +19,9 @@ import (
 const (
 	exitOK        = 0
 	exitError     = 1
-	exitUsage     = 2
-	exitPoison    = 3
-	exitPermanent = 4
+	exitUsage     = 2 // invalid command line or config file
+	exitPoison    = 3 // a log entry would crash the process again
+	exitPermanent = 4 // see permanentError
 )
 
 // environment is the process state passed to a subcommand, so that tests can substitute it.

@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 	"github.com/raftkv/raftkv/cluster/sys/uring"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/gctune"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server"
 	"github.com/raftkv/raftkv/server/export"
@@ -77,7 +78,7 @@ func runNode(args []string, env environment) error {
 		return config.Usagef("--export-target: %v", err)
 	}
 	log, level := newLogger(cfg, uring.IsolatedWriter{Writer: env.stderr})
-	defer tuneCollector(env.environ, log)()
+	defer gctune.Start(env.environ, log)()
 	// Catch signals before starting, so that even an early signal causes a graceful shutdown.
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
@@ -97,12 +98,8 @@ func runNode(args []string, env environment) error {
 		return err
 	}
 	go maxprocs.Govern(ctx)
-	if !overridden(env.environ) {
-		go reclaim(ctx, p.machine.Bytes)
-	}
-	finished := make(chan struct{})
-	defer close(finished)
-	go p.reloadCertsOnSIGHUP(hangups, finished)
+	go gctune.Reclaim(ctx, env.environ, p.machine.Bytes)
+	go p.reloadCertsOnSIGHUP(hangups, ctx.Done())
 	return p.wait(signals)
 }
 

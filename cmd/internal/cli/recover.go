@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"strings"
@@ -68,7 +69,7 @@ func finishRecovery(env environment, r *offline.Recovery) error {
 
 // ignoreEOF returns nil for io.EOF, which only means that the prompt went unanswered.
 func ignoreEOF(err error) error {
-	if err == nil || err.Error() == "EOF" {
+	if err == io.EOF {
 		return nil
 	}
 	return err

@@ -32,13 +32,11 @@ type Aliases struct {
 // AllDatabases is the value of Address.DB for a URL without a database.
 const AllDatabases = -1
 
-func IsURL(word string) bool { return strings.Contains(word, "://") }
-
 // Parse parses redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], rediss:// for TLS, unix:///PATH or
 // HOST[:PORT]. As in redis-cli, a single word before the @ is a password. Errors never include the
 // password.
 func Parse(text string) (Address, error) {
-	if !IsURL(text) {
+	if !strings.Contains(text, "://") {
 		text = "redis://" + text
 	}
 	u, err := url.Parse(text)

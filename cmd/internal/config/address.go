@@ -129,11 +129,7 @@ func bracketed(addr string) string {
 
 // validHost reports whether host is an IP address, a host name or "" (the wildcard).
 func validHost(host string) bool {
-	if strings.Contains(host, ":") {
-		_, err := netip.ParseAddr(host)
-		return err == nil
-	}
-	if host != "" && strings.Trim(host, "0123456789.") == "" {
+	if strings.Contains(host, ":") || host != "" && strings.Trim(host, "0123456789.") == "" {
 		_, err := netip.ParseAddr(host)
 		return err == nil
 	}

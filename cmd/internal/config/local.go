@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-
-	"github.com/alecthomas/kong"
 )
 
 // Local is the configuration of raftkv run-local.
@@ -29,22 +27,9 @@ const localDescription = "Runs a cluster of three nodes on this machine, each in
 // ParseLocal parses the arguments of raftkv run-local. Its results are as for Parse.
 func ParseLocal(args []string, out io.Writer) (l *Local, done bool, err error) {
 	l = &Local{}
-	parser, err := kong.New(l, parserOptions("raftkv run-local", localDescription, out)...)
-	if err != nil {
-		return nil, false, err
-	}
-	if done, err := printHelpOrVersion(parser, args, out); done || err != nil {
+	done, err = parseSubcommand(l, subcommand{name: "raftkv run-local", description: localDescription, out: out}, args)
+	if err != nil || done {
 		return nil, done, err
-	}
-	if args, err = normalizeArgs(args, parser.Model.Flags); err != nil {
-		return nil, false, err
-	}
-	ctx, err := parser.Parse(args)
-	if err == nil {
-		err = rejectEmpty(ctx)
-	}
-	if err != nil {
-		return nil, false, Usagef("%v (see raftkv run-local --help)", err)
 	}
 	type base struct {
 		flag string

@@ -72,17 +72,14 @@ func (c *Config) checkTLS() error {
 		return err
 	}
 	clients, withTLS := c.ClientFiles()
-	_, raftWithTLS := c.RaftFiles()
 	if withTLS && clients.CA == "" && c.TLSAuthClients != "no" {
 		return Usagef("--tls-ca-cert-file is missing: clients' certificates are checked against it; if clients have none, set --tls-auth-clients no")
 	}
 	if err := c.checkCA(); err != nil {
 		return err
 	}
-	if host, _, err := splitAddress(c.RaftAddr); err == nil && !raftWithTLS && c.InsecureRaft != "yes" {
-		if loopback, err := isLoopback(host); err == nil && !loopback {
-			return Usagef("--raft-addr %s can be reached from other machines, and without TLS anyone who can reach it can join: set --tls-cert-file, --tls-key-file and --tls-ca-cert-file, or allow it with --insecure-raft yes", c.RaftAddr)
-		}
+	if c.InsecureRaft != "yes" && c.RaftIsOpen() {
+		return Usagef("--raft-addr %s can be reached from other machines, and without TLS anyone who can reach it can join: set --tls-cert-file, --tls-key-file and --tls-ca-cert-file, or allow it with --insecure-raft yes", c.RaftAddr)
 	}
 	if c.JoinToken != "" && len(c.Join) == 0 {
 		return Usagef("--join is missing: --join-token is for a node that joins a cluster")

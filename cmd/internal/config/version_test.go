@@ -1,7 +1,10 @@
 package config
 
 import (
+	"os"
+	"reflect"
 	"runtime/debug"
+	"strings"
 	"testing"
 )
 
@@ -27,6 +30,27 @@ func TestRecordedRelease(t *testing.T) {
 		}
 		if ver, rev := recordedRelease(info); ver != tt.version || rev != tt.commit {
 			t.Errorf("%s: %q, %q; want %q, %q", tt.name, ver, rev, tt.version, tt.commit)
+		}
+	}
+}
+
+// The linker silently ignores -X for a variable that does not exist, so check the names used by the
+// build scripts. The Dockerfile only copies a prebuilt binary.
+func TestLinkerFlagsNameOurVariables(t *testing.T) {
+	pkg := reflect.TypeFor[Config]().PkgPath()
+	_, _ = &version, &commit // renaming either breaks this test
+	for file, wants := range map[string][]string{
+		"../../../Makefile":         {"-X " + pkg + ".commit="},
+		"../../packaging/binary.go": {`const config = "` + pkg + `"`, "-X %s.version=", "-X %[1]s.commit="},
+	} {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range wants {
+			if !strings.Contains(string(text), want) {
+				t.Errorf("%s does not contain %q", file, want)
+			}
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 )
@@ -17,8 +19,8 @@ type replicaGroup struct {
 	source *source
 	shards []*shard
 
-	failures int64     // failed commands at the last check
-	lastLine time.Time // when the lag was last printed; unused on a terminal
+	failures  int64          // failed commands at the last check
+	statusLog rate.Sometimes // limits status lines if the output is not a terminal
 }
 
 // shard is a replica plus a control connection to the same master.
@@ -100,9 +102,8 @@ func (g *replicaGroup) showLoading() (loading bool) {
 func (g *replicaGroup) status(text string) {
 	if progress.IsTerminal(g.Out) {
 		g.out.progress(func(l *progress.Line) { l.Set(client.Printable(text)) })
-	} else if time.Since(g.lastLine) >= logInterval {
-		g.lastLine = time.Now()
-		g.out.printf("%s", text)
+	} else {
+		g.statusLog.Do(func() { g.out.printf("%s", text) })
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -215,7 +217,7 @@ func (l *Live) replicate(ctx context.Context, s *source) error {
 	if err != nil {
 		return err
 	}
-	g := &replicaGroup{Live: l, source: s}
+	g := &replicaGroup{Live: l, source: s, statusLog: rate.Sometimes{Interval: logInterval}}
 	var running sync.WaitGroup
 	for i, w := range writers {
 		r := newReplica(s, s.masters[i], w)

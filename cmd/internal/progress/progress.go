@@ -6,6 +6,9 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/mattn/go-isatty"
 )
 
 const redrawInterval = 200 * time.Millisecond
@@ -30,13 +33,8 @@ func New(out io.Writer) *Line {
 
 // IsTerminal reports whether out is a terminal.
 func IsTerminal(out io.Writer) bool {
-	f, is := out.(*os.File)
-	if !is {
-		return false
-	}
-	info, err := f.Stat()
-	null, _ := os.Stat(os.DevNull)
-	return err == nil && info.Mode()&os.ModeCharDevice != 0 && !os.SameFile(info, null)
+	f, ok := out.(*os.File)
+	return ok && isatty.IsTerminal(f.Fd())
 }
 
 // Show displays the number of keys and bytes transferred. fraction is the completed share, from 0
@@ -50,7 +48,7 @@ func (l *Line) Show(keys, bytes int64, fraction float64) {
 	text := fmt.Sprintf("%s keys, %s, %s/s", Count(keys), Size(bytes), Size(int64(float64(bytes)/took.Seconds())))
 	if fraction > 0 && fraction <= 1 {
 		left := time.Duration(float64(took) * (1 - fraction) / fraction)
-		text += fmt.Sprintf(", %.0f %%, %s left", 100*fraction, left.Round(time.Second))
+		text += fmt.Sprintf(", %.0f%%, %s left", 100*fraction, left.Round(time.Second))
 	}
 	l.Set(text)
 }
@@ -71,21 +69,8 @@ func (l *Line) Clear() {
 	}
 }
 
-func Count[N int | int64 | uint64](n N) string {
-	if n < 1000 {
-		return fmt.Sprint(n)
-	}
-	return fmt.Sprintf("%s,%03d", Count(n/1000), n%1000)
-}
+// Count formats n with thousands separators.
+func Count[N int | int64](n N) string { return humanize.Comma(int64(n)) }
 
 // Size formats a byte count in SI units, such as "1.5 MB".
-func Size(bytes int64) string {
-	if bytes < 1000 {
-		return fmt.Sprintf("%d B", bytes)
-	}
-	n, units := float64(bytes)/1000, "kMGT"
-	for n >= 1000 && len(units) > 1 {
-		n, units = n/1000, units[1:]
-	}
-	return fmt.Sprintf("%.1f %cB", n, units[0])
-}
+func Size(bytes int64) string { return humanize.Bytes(uint64(max(bytes, 0))) }

@@ -17,7 +17,7 @@ func TestLineShowsRateAndTimeLeft(t *testing.T) {
 	l.Show(7, 999, 0)
 	l.Clear()
 	l.Clear()
-	want := "|1,234,005 keys, 50.0 MB, 25.0 MB/s, 25 %, 6s left|7 keys, 999 B, 333 B/s|"
+	want := "|1,234,005 keys, 50 MB, 25 MB/s, 25%, 6s left|7 keys, 999 B, 333 B/s|"
 	if got := strings.ReplaceAll(out.String(), "\r\x1b[K", "|"); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

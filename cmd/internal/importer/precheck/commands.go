@@ -112,14 +112,10 @@ func (s *checker) checkCode(n *node) {
 	}
 }
 
-// field looks up name in a RESP2 map, which is a flat array of keys and values.
-func field(v resp.Value, name string) resp.Value {
-	for i := 0; i+1 < len(v.Elems); i += 2 {
-		if v.Elems[i].Text() == name {
-			return v.Elems[i+1]
-		}
-	}
-	return resp.Value{}
+// field returns the named entry of a map reply, or the zero Value.
+func field(m resp.Value, name string) resp.Value {
+	v, _ := m.Lookup(name)
+	return v
 }
 
 func (n *node) major() int64 {

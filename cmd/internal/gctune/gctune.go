@@ -1,4 +1,8 @@
-package cli
+// Package gctune tunes Go's garbage collector for a heap that consists mostly of pointer-free
+// pages. It bounds heap growth between cycles, sets a soft memory limit, and returns memory to the
+// OS after large deletions and when the process is idle. It knows nothing about the data but its
+// size. The settings are process-wide.
+package gctune
 
 import (
 	"log/slog"
@@ -72,7 +76,7 @@ type tuner struct {
 
 // Start sets the soft memory limit and keeps adjusting GOGC until stop is called, which restores
 // the previous settings. It does nothing if environ sets GOGC or GOMEMLIMIT.
-func tuneCollector(environ []string, log *slog.Logger) (stop func()) {
+func Start(environ []string, log *slog.Logger) (stop func()) {
 	if overridden(environ) {
 		return func() {}
 	}

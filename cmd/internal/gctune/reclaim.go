@@ -1,10 +1,9 @@
-package cli
+package gctune
 
 import (
 	"context"
 	"runtime"
 	"runtime/debug"
-	"runtime/metrics"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
@@ -30,7 +29,10 @@ const (
 
 // Reclaim polls data, which returns the size of the data set, and forces a GC after large
 // deletions. It runs until ctx is canceled, or returns at once if environ sets GOGC or GOMEMLIMIT.
-func reclaim(ctx context.Context, data func() int64) {
+func Reclaim(ctx context.Context, environ []string, data func() int64) {
+	if overridden(environ) {
+		return
+	}
 	r := &reclaimer{data: data, used: heapObjectBytes, run: forceGC}
 	for {
 		select {
@@ -75,8 +77,4 @@ func forceGC(data int64) {
 	runtime.GC()
 }
 
-func heapObjectBytes() uint64 {
-	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
-	metrics.Read(sample)
-	return sample[0].Value.Uint64()
-}
+func heapObjectBytes() uint64 { return readMetric("/memory/classes/heap/objects:bytes") }

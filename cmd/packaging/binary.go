@@ -13,38 +13,38 @@ import (
 )
 
 // binary is a raftkv executable for one architecture.
-type program struct {
+type binary struct {
 	arch, path string
 	data       []byte
 	info       *buildinfo.BuildInfo
 	licenses   []byte // license texts of all linked modules
 }
 
-// addBinary adds raftkv to the release, building it unless prebuilt names an existing executable.
-func (r *release) program(arch, given string) (p *program, err error) {
+// addBinary adds raftkv to the release, building it unless src names an existing executable.
+func (r *release) addBinary(arch, src string) (b *binary, err error) {
 	if arch != "amd64" && arch != "arm64" {
 		return nil, fmt.Errorf("the architectures are amd64 and arm64, not %q", arch)
 	}
-	p = &program{arch: arch, path: r.path("linux_"+arch, "")}
-	if given == "" {
-		given = filepath.Join(r.work, "raftkv")
-		if err := r.build(arch, given); err != nil {
+	b = &binary{arch: arch, path: r.path("linux_"+arch, "")}
+	if src == "" {
+		src = filepath.Join(r.work, "raftkv")
+		if err := r.build(arch, src); err != nil {
 			return nil, err
 		}
 	}
-	if p.data, err = os.ReadFile(given); err != nil {
+	if b.data, err = os.ReadFile(src); err != nil {
 		return nil, err
 	}
-	if p.info, err = buildinfo.Read(bytes.NewReader(p.data)); err != nil {
-		return nil, fmt.Errorf("%s: %w", given, err)
+	if b.info, err = buildinfo.Read(bytes.NewReader(b.data)); err != nil {
+		return nil, fmt.Errorf("%s: %w", src, err)
 	}
-	if !strings.Contains(p.info.String(), "\tGOARCH="+arch+"\n") {
-		return nil, fmt.Errorf("%s is not a program for %s", given, arch)
+	if !strings.Contains(b.info.String(), "\tGOARCH="+arch+"\n") {
+		return nil, fmt.Errorf("%s is not a program for %s", src, arch)
 	}
-	if p.licenses, err = licenses(p.info); err != nil {
+	if b.licenses, err = licenses(b.info); err != nil {
 		return nil, err
 	}
-	return p, os.WriteFile(p.path, p.data, 0o755)
+	return b, os.WriteFile(b.path, b.data, 0o755)
 }
 
 // build compiles raftkv reproducibly, independent of local paths, the C library and the Go
@@ -53,7 +53,7 @@ func (r *release) build(arch, path string) error {
 	const config = "github.com/raftkv/raftkv/cmd/internal/config"
 	link := fmt.Sprintf("-s -w -X %s.version=%s -X %[1]s.commit=%[3]s", config, r.version, r.commit)
 	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", link, "-o", path, "./cmd/raftkv")
-	cmd.Dir = source
+	cmd.Dir = repoRoot
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+arch,
 		"GOAMD64=v1", "GOARM64=v8.0", "GOFLAGS=-mod=readonly", "GOWORK=off", "GOEXPERIMENT=")
 	_, err := output(cmd)
@@ -65,14 +65,14 @@ var licenseFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice)`)
 // licenses concatenates the license files of the binary's modules, which must be distributed with
 // it.
 func licenses(info *buildinfo.BuildInfo) ([]byte, error) {
-	text, err := os.ReadFile(filepath.Join(source, "LICENSE"))
+	text, err := os.ReadFile(filepath.Join(repoRoot, "LICENSE"))
 	if err != nil {
 		return nil, err
 	}
 	text = append(text, "\nThe program contains Go's library, under the licence of golang.org/x/sys, and these modules.\n"+
 		"\"go mod download MODULE@VERSION\" fetches the source of each.\n"...)
 	list := exec.Command("go", "list", "-m", "-f", "{{.Dir}}")
-	list.Dir = source
+	list.Dir = repoRoot
 	for _, m := range info.Deps {
 		list.Args = append(list.Args, m.Path+"@"+m.Version)
 	}

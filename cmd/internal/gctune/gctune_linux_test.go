@@ -1,4 +1,4 @@
-package cli
+package gctune
 
 import (
 	"errors"
@@ -32,7 +32,7 @@ func TestMemoryLimit(t *testing.T) {
 		}
 	}
 	debug.SetMemoryLimit(before)
-	stop := tuneCollector(nil, log)
+	stop := Start(nil, log)
 	got, total := debug.SetMemoryLimit(-1), machineMemory(t)
 	stop()
 	if got <= 0 || got > int64(float64(total)*memoryLimitRatio) {

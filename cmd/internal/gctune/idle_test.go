@@ -1,4 +1,4 @@
-package cli
+package gctune
 
 import (
 	"runtime/debug"

@@ -1,4 +1,4 @@
-package cli
+package gctune
 
 import (
 	"log/slog"
@@ -48,7 +48,7 @@ var kept, dropped []byte
 // twice the live size, and a small heap is collected rarely.
 func TestTunerTracksLiveHeap(t *testing.T) {
 	before, limit := gcPercent(), debug.SetMemoryLimit(-1)
-	stop := tuneCollector(nil, slog.New(slog.DiscardHandler))
+	stop := Start(nil, slog.New(slog.DiscardHandler))
 	defer func() {
 		stop()
 		kept = nil
@@ -64,7 +64,7 @@ func TestTunerTracksLiveHeap(t *testing.T) {
 		runtime.GC()
 		// GOGC is updated asynchronously, on the runtime's cleanup goroutine.
 		live, goal, _ := heap()
-		for end := time.Now().Add(waitTimeout); !near(goal, live+headroom(live)); live, goal, _ = heap() {
+		for end := time.Now().Add(time.Minute); !near(goal, live+headroom(live)); live, goal, _ = heap() {
 			if time.Now().After(end) {
 				t.Fatalf("%d bytes kept, %d alive: the goal stays at %d, want about %d", size, live, goal, live+headroom(live))
 			}
@@ -103,11 +103,7 @@ func TestTunerOverridesForceGC(t *testing.T) {
 	}
 }
 
-func gcPercent() int {
-	s := []metrics.Sample{{Name: "/gc/gogc:percent"}}
-	metrics.Read(s)
-	return int(s[0].Value.Uint64())
-}
+func gcPercent() int { return int(readMetric("/gc/gogc:percent")) }
 
 // near reports whether a and b differ by less than 20%. The slack covers stacks, globals and
 // skipped small adjustments.
@@ -117,7 +113,7 @@ func near(a, b uint64) bool { return max(a, b)-min(a, b) < b/5 }
 func TestEnvironmentDisablesTuning(t *testing.T) {
 	before, limit := gcPercent(), debug.SetMemoryLimit(-1)
 	for _, v := range []string{"GOGC=50", "GOGC=off", "GOMEMLIMIT=1GiB"} {
-		stop := tuneCollector([]string{"A=b", v}, slog.New(slog.DiscardHandler))
+		stop := Start([]string{"A=b", v}, slog.New(slog.DiscardHandler))
 		if got := gcPercent(); got != before {
 			t.Errorf("with %s the setting becomes %d", v, got)
 		}
@@ -126,7 +122,7 @@ func TestEnvironmentDisablesTuning(t *testing.T) {
 		}
 		stop()
 	}
-	stop := tuneCollector([]string{"GOGC="}, slog.New(slog.DiscardHandler)) // empty counts as unset
+	stop := Start([]string{"GOGC="}, slog.New(slog.DiscardHandler)) // empty counts as unset
 	if got := gcPercent(); got == before {
 		t.Errorf("the setting stays at %d", got)
 	}
