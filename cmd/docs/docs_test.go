@@ -39,7 +39,7 @@ func TestPages(t *testing.T) {
 		}
 	}
 	if _, ok := Manual.Page("nosuch"); ok {
-		t.Error("there is a page nosuch")
+		t.Error("Page(\"nosuch\") succeeded")
 	}
 }
 

@@ -39,7 +39,7 @@ func (r *release) addBinary(arch, src string) (b *binary, err error) {
 		return nil, fmt.Errorf("%s: %w", src, err)
 	}
 	if !strings.Contains(b.info.String(), "\tGOARCH="+arch+"\n") {
-		return nil, fmt.Errorf("%s is not a program for %s", src, arch)
+		return nil, fmt.Errorf("%s is not a binary for %s", src, arch)
 	}
 	if b.licenses, err = licenses(b.info); err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func licenses(info *buildinfo.BuildInfo) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	text = append(text, "\nThe program contains Go's library, under the licence of golang.org/x/sys, and these modules.\n"+
+	text = append(text, "\nThe binary contains the Go standard library, under the licence of golang.org/x/sys, and these modules.\n"+
 		"\"go mod download MODULE@VERSION\" fetches the source of each.\n"...)
 	list := exec.Command("go", "list", "-m", "-f", "{{.Dir}}")
 	list.Dir = repoRoot
@@ -84,7 +84,7 @@ func licenses(info *buildinfo.BuildInfo) ([]byte, error) {
 	for i, dir := range strings.Split(dirs, "\n") {
 		entries, err := os.ReadDir(dir)
 		if err != nil {
-			return nil, fmt.Errorf("the source of %s: %w", modules[i], err)
+			return nil, fmt.Errorf("cannot read the source of %s: %w", modules[i], err)
 		}
 		for _, e := range entries {
 			if e.IsDir() || !licenseFile.MatchString(e.Name()) {

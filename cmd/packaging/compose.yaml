@@ -2,7 +2,7 @@
 #
 #     RAFTKV_PASSWORD=change-me docker compose up --wait
 #
-# Each node does every command, so a plain Redis client can use any of the ports 6379 to 6381.
+# Each node accepts every command, so a plain Redis client can use any of the ports 6379 to 6381.
 name: raftkv
 
 x-node: &node
@@ -13,7 +13,7 @@ x-node: &node
   tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  # Compose restarts nothing because of this. So it may ask for more than the image does, and
+  # Compose never restarts an unhealthy container, so this check can be stricter than the image's:
   # --wait returns when the cluster works.
   healthcheck:
     test: [CMD, /usr/bin/raftkv, health, --voter]

@@ -19,10 +19,11 @@ const maintainer = "The RaftKV authors <raftkv@example.org>"
 const summary = "Redis server that does not lose acknowledged writes"
 
 const description = summary + `
-Three or more nodes keep the same data, and a write is answered once it is on
-the disks of a majority. Redis clients work as they are, and there is HTTP.
+Data is replicated across three or more nodes, and a write is acknowledged once
+a majority has it on disk. Redis clients work unchanged, and there is also an
+HTTP API.
 
-This package starts one node, which listens only on this machine, and tells how
+This package starts one node that listens only on localhost, and explains how
 to add more.`
 
 func (r *release) writeDeb(b *binary) error {
@@ -59,7 +60,7 @@ func (r *release) debContents(b *binary) (files.Contents, error) {
 	if err != nil {
 		return nil, err
 	}
-	copyright = append(copyright, "\nThe licences of the libraries in the program are in /usr/share/doc/raftkv/libraries.gz.\n"...)
+	copyright = append(copyright, "\nThe licences of the libraries linked into the binary are in /usr/share/doc/raftkv/libraries.gz.\n"...)
 	content := func(from, to string, mode fs.FileMode) *files.Content {
 		return &files.Content{Source: from, Destination: to, FileInfo: &files.ContentFileInfo{Mode: mode, MTime: r.time}}
 	}

@@ -33,7 +33,7 @@ func main() {
 	out := flag.String("out", "", "directory for the release; it must be empty or missing")
 	version := flag.String("version", "", "three numbers, such as 1.2.3 (default: 0.0. and the time of the commit)")
 	archs := flag.String("arch", "amd64,arm64", "architectures")
-	prebuilt := flag.String("binary", "", "package this program, of the one architecture in -arch, and build none")
+	prebuilt := flag.String("binary", "", "package this prebuilt binary instead of building one; -arch must name its architecture")
 	flag.Parse()
 	if err := run(*out, *version, strings.Split(*archs, ","), *prebuilt); err != nil {
 		fmt.Fprintln(os.Stderr, "packaging:", err)
@@ -78,7 +78,7 @@ func newRelease(out, version string) (*release, error) {
 	}
 	unix, err := strconv.ParseInt(seconds, 10, 64)
 	if err != nil {
-		return nil, fmt.Errorf("the time of the commit: %w", err)
+		return nil, fmt.Errorf("cannot parse the commit time: %w", err)
 	}
 	r := &release{version: version, time: time.Unix(unix, 0).UTC()}
 	if version == "" {

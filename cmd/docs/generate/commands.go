@@ -37,7 +37,7 @@ func commands() (string, error) {
 		b.WriteString("### " + g + "\n\n" + strings.Join(items[g], "") + "\n")
 	}
 	slices.Sort(refused)
-	b.WriteString("### Refused\n\nThese answer with an error that says what to use instead:\n" + wrap(strings.Join(refused, ", ")+".", "") + "\n")
-	b.WriteString("### Missing\n\nThese commands of Redis 7.2 are not there:\n\n" + missingList())
+	b.WriteString("### Refused\n\nThese commands return an error that suggests an alternative:\n" + wrap(strings.Join(refused, ", ")+".", "") + "\n")
+	b.WriteString("### Missing\n\nThese Redis 7.2 commands are not implemented:\n\n" + missingList())
 	return b.String(), nil
 }

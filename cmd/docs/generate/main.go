@@ -21,7 +21,7 @@ var sections = []struct {
 
 func main() {
 	if len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: generate DIR, where the pages are")
+		fmt.Fprintln(os.Stderr, "usage: generate PAGES-DIR")
 		os.Exit(2)
 	}
 	if err := generate(os.Args[1]); err != nil {
@@ -59,7 +59,7 @@ func replace(page, mark, text string) (string, error) {
 	before, rest, ok := strings.Cut(page, begin)
 	_, after, ended := strings.Cut(rest, end)
 	if !ok || !ended {
-		return "", fmt.Errorf("there is no %q with %q after it", strings.TrimSpace(begin), strings.TrimSpace(end))
+		return "", fmt.Errorf("cannot find %q followed by %q", strings.TrimSpace(begin), strings.TrimSpace(end))
 	}
 	return before + begin + "\n" + text + "\n" + end + after, nil
 }

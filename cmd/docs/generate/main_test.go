@@ -26,7 +26,7 @@ func TestPagesAreCurrent(t *testing.T) {
 	}
 	for name, page := range pages {
 		if current, err := os.ReadFile(filepath.Join(dir, name)); err != nil || string(current) != page {
-			t.Errorf("%s is not what the program says (%v): run make docs", name, err)
+			t.Errorf("%s is out of date (%v): run make docs", name, err)
 		}
 	}
 	for _, want := range []string{"\n- `SET key value ", "\n- `CLIENT KILL ", "\n- `RAFT.STATUS`: ", "\n- `COMMAND`: ", "`CLUSTER MEET`", "`SUBSCRIBE channel "} {

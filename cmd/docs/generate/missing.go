@@ -8,7 +8,7 @@ var missing = []struct{ names, why string }{
 	{
 		"sentinel|config sentinel|debug sentinel|flushconfig sentinel|info-cache sentinel|is-master-down-by-addr sentinel|monitor " +
 			"sentinel|pending-scripts sentinel|remove sentinel|reset sentinel|set sentinel|simulate-failure",
-		"They set up Sentinels, or Sentinels send them to each other. Here Raft elects the leader.",
+		"These configure Sentinels or are internal to Sentinel. In RaftKV, Raft elects the leader.",
 	},
 }
 

@@ -54,7 +54,7 @@ func TestMissing(t *testing.T) {
 	}
 	for _, l := range listed {
 		if !used[l] {
-			t.Errorf("%s is no command of Redis 7.2", l)
+			t.Errorf("%s is not a Redis 7.2 command", l)
 		}
 	}
 	if top != 242 || len(names) != 392 {

@@ -66,7 +66,7 @@ func createBackup(ctx context.Context, cfg *config.Backup, env environment) (sto
 		target, _ := os.Readlink(path)
 		switch {
 		case err != nil && target != "": // dangling link; the target's disk may not be mounted
-			return nil, fmt.Errorf("%s is a link to %q, which is not there: name that file itself", path, target)
+			return nil, fmt.Errorf("%s is a link to %q, which does not exist: use the target path directly", path, target)
 		case store.IsS3(path) || err != nil || info.Mode().IsRegular():
 			location, name, err := storeFor(path, cfg.S3)
 			if err != nil {
@@ -74,14 +74,14 @@ func createBackup(ctx context.Context, cfg *config.Backup, env environment) (sto
 			}
 			return location.Create(ctx, name, backupSizeHint)
 		case info.IsDir():
-			return nil, config.Usagef("%s is a directory: name a file in it", path)
+			return nil, config.Usagef("%s is a directory: specify a file", path)
 		}
 		if out, err = os.OpenFile(path, os.O_WRONLY, 0); err != nil {
 			return nil, err
 		}
 	}
 	if progress.IsTerminal(out) {
-		return nil, config.Usagef("a backup is not written to a terminal: name a file, or redirect the output")
+		return nil, config.Usagef("refusing to write a backup to a terminal: specify a file or redirect the output")
 	}
 	return streamFile{out}, nil
 }
@@ -98,13 +98,13 @@ func storeFor(file string, s3 config.S3) (location store.Store, name string, err
 		}
 		dir, name := filepath.Split(file)
 		if name == "" {
-			return nil, "", config.Usagef("%s names no file", file)
+			return nil, "", config.Usagef("%s has no file name", file)
 		}
 		return store.Dir{Path: dir}, name, nil
 	}
 	i := strings.LastIndexByte(file, '/')
 	if strings.Count(file, "/") < len("///") || i == len(file)-1 {
-		return nil, "", config.Usagef("the URL names no file: write s3://BUCKET/NAME")
+		return nil, "", config.Usagef("the URL has no file name: use s3://BUCKET/NAME")
 	}
 	if location, err = store.NewS3(file[:i], s3.S3Endpoint); err != nil {
 		return nil, "", config.Usagef("%v", err)
@@ -147,15 +147,15 @@ func fetchBackup(ctx context.Context, a client.Address, cfg *config.Backup, to b
 	switch {
 	case err == nil:
 	case client.Code(err) == "FIELDEXPIRY":
-		return sum, 0, fmt.Errorf("%s; with --drop-field-expiry these fields stay for ever", strings.TrimPrefix(err.Error(), "FIELDEXPIRY "))
+		return sum, 0, fmt.Errorf("%s; with --drop-field-expiry these fields never expire", strings.TrimPrefix(err.Error(), "FIELDEXPIRY "))
 	case strings.HasPrefix(err.Error(), "ERR unknown command"):
-		return sum, 0, fmt.Errorf("%s has no RAFT.BACKUP: it is Redis, or an older RaftKV. Upgrade that node; "+
-			"until then redis-cli --rdb may get its keys and functions, without users and settings", a)
+		return sum, 0, fmt.Errorf("%s does not support RAFT.BACKUP: it is Redis or an older RaftKV. Upgrade that node; "+
+			"until then, redis-cli --rdb can export keys and functions, but not users or settings", a)
 	default:
 		return sum, 0, err
 	}
 	if json.Unmarshal([]byte(line[1:]), &sum) != nil {
-		return sum, 0, fmt.Errorf("%s sends %.60q in place of a backup", a, line)
+		return sum, 0, fmt.Errorf("%s sent %.60q instead of a backup", a, line)
 	}
 	size, err = to.copyAndVerify(conn.In, sum.Keys)
 	return sum, size, err
@@ -188,9 +188,9 @@ func (c backupSink) copyAndVerify(in io.Reader, want int) (size int64, err error
 	case copied.err != nil:
 		return 0, copied.err
 	case err != io.EOF:
-		return 0, fmt.Errorf("the backup did not arrive whole: %w", err)
+		return 0, fmt.Errorf("incomplete backup: %w", err)
 	case keys != want:
-		return 0, fmt.Errorf("the backup has %d keys, and the node has announced %d", keys, want)
+		return 0, fmt.Errorf("the backup has %d keys, but the node announced %d", keys, want)
 	}
 	return file.Offset(), nil
 }
@@ -224,16 +224,16 @@ func printBackupSummary(env environment, cfg *config.Backup, sum backup.Summary,
 	}
 	fmt.Fprintf(out, "%s has %s in %s, as of index %d, %s.\n", name, keys, progress.Size(size), sum.Index, sum.Time.Format(time.RFC3339))
 	if sum.UsersWithheld {
-		fmt.Fprintln(env.stderr, "Warning: the users are not in it, because this user may not run ACL LIST.")
+		fmt.Fprintln(env.stderr, "Warning: the backup does not include users, because this user is not allowed to run ACL LIST.")
 	}
 	if sum.Dropped != "" {
-		fmt.Fprintf(env.stderr, "Warning: %s. In the file these fields stay for ever.\n", sum.Dropped)
+		fmt.Fprintf(env.stderr, "Warning: %s. In the file these fields never expire.\n", sum.Dropped)
 	}
 	if sum.EdgeStreams > 0 {
 		fmt.Fprintf(env.stderr, "Redis 8.8 and Valkey 9.1 changed the encoding of a value in %s of its streams, so they need a backup with --for redis-8 or --for valkey-9.\n",
 			progress.Count(sum.EdgeStreams))
 	}
 	if sum.TimedHashes > 0 && cfg.For == "" {
-		fmt.Fprintf(env.stderr, "Fields expire in %s of its hashes, so besides RaftKV only Redis 7.4 and later load it; see --for.\n", progress.Count(sum.TimedHashes))
+		fmt.Fprintf(env.stderr, "Field TTLs are set in %s of its hashes, so only RaftKV and Redis 7.4 or later can load it; see --for.\n", progress.Count(sum.TimedHashes))
 	}
 }

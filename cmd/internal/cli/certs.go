@@ -128,11 +128,11 @@ func (p *process) reloadCertsOnSIGHUP(hangups <-chan os.Signal, done <-chan stru
 		stores := map[*certs.Store]bool{p.certs.clients: true, p.certs.nodes: true}
 		delete(stores, nil)
 		if len(stores) == 0 {
-			p.log.Info("SIGHUP: there are no certificates to load")
+			p.log.Info("SIGHUP: no certificates to reload")
 		}
 		for s := range stores {
 			if err := s.Reload(); err != nil {
-				p.log.Error("SIGHUP: the certificates cannot be loaded; the old ones stay in use", "error", err)
+				p.log.Error("SIGHUP: cannot reload certificates; keeping the old ones", "error", err)
 			}
 		}
 	}

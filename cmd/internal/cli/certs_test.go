@@ -15,7 +15,7 @@ func TestCerts(t *testing.T) {
 	}
 	lines := strings.Fields(out)
 	if len(lines) != 8 {
-		t.Errorf("it names %q, want 8 files", lines)
+		t.Errorf("printed %q, want 8 files", lines)
 	}
 	for _, path := range lines {
 		if _, err := os.Stat(path); err != nil {
@@ -26,8 +26,8 @@ func TestCerts(t *testing.T) {
 	if code != exitError || !strings.Contains(msg, "node1.crt already exists") {
 		t.Errorf("again: exit %d, %q", code, msg)
 	}
-	if code, _, msg = inProcess(nil, "certs", "--dir", dir); code != exitUsage || !strings.Contains(msg, "nothing to make") {
-		t.Errorf("for nobody: exit %d, %q", code, msg)
+	if code, _, msg = inProcess(nil, "certs", "--dir", dir); code != exitUsage || !strings.Contains(msg, "nothing to generate") {
+		t.Errorf("without names: exit %d, %q", code, msg)
 	}
 	if code, out, _ = inProcess(nil, "certs", "--help"); code != exitOK || !strings.Contains(out, "--node-id") {
 		t.Errorf("--help: exit %d, %q", code, out)
@@ -53,7 +53,7 @@ func TestUnusableCertificates(t *testing.T) {
 			t.Errorf("%s with %s: exit %d, %q, want one line with %q", c.id, c.cert, code, msg, c.want)
 		}
 		if _, err := os.Stat(data); err == nil {
-			t.Errorf("%s with %s: it made a data directory", c.id, c.cert)
+			t.Errorf("%s with %s: a data directory was created", c.id, c.cert)
 		}
 	}
 }

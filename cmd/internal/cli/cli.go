@@ -99,7 +99,7 @@ func dispatch(args []string, env environment) error {
 		return runNode([]string{"--version"}, env)
 	}
 	if ext := filepath.Ext(args[0]); ext == ".yml" || ext == ".yaml" || ext == ".conf" {
-		return config.Usagef("unknown command %q: to use a settings file, write --config %s", args[0], args[0])
+		return config.Usagef("unknown command %q: to use a settings file, pass --config %s", args[0], args[0])
 	}
 	return config.Usagef("unknown command %q: the commands are %s and help (see raftkv --help)", args[0], strings.Join(subcommandNames(), ", "))
 }

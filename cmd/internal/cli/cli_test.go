@@ -121,7 +121,7 @@ func (p *child) waitFor(pattern string) []string {
 		case <-more:
 		case <-p.ended:
 			if text, _ = p.output(); re.FindString(text) == "" {
-				p.t.Fatalf("ended (%v) without %q:\n%s", p.cmd.ProcessState, pattern, text)
+				p.t.Fatalf("exited (%v) without %q:\n%s", p.cmd.ProcessState, pattern, text)
 			}
 		case <-timeout:
 			p.t.Fatalf("no %q in:\n%s", pattern, text)
@@ -136,7 +136,7 @@ func (p *child) wait(d time.Duration) (code int, text string) {
 	case <-p.ended:
 	case <-time.After(d):
 		text, _ := p.output()
-		p.t.Fatalf("still runs after %s:\n%s", d, text)
+		p.t.Fatalf("still running after %s:\n%s", d, text)
 	}
 	text, _ = p.output()
 	return p.cmd.ProcessState.ExitCode(), text
@@ -231,9 +231,9 @@ func TestStartupErrors(t *testing.T) {
 		{"--data-dir " + dir + "/other", "", exitError, "belongs to node \"other\", not \"n\"; start with --node-id other"},
 		{"--data-dir " + dir + "/stranger", "", exitError, "it is not a RaftKV data dir, or that file was removed"},
 		{"--data-dir=", "", exitUsage, "--data-dir: the value is empty"},
-		{"--config " + dir, "", exitUsage, "name a YAML file"},
+		{"--config " + dir, "", exitUsage, "specify a readable YAML file"},
 		{"--config " + write("typo.yml", "node_id: n"), "", exitUsage, `typo.yml, line 1: unknown setting "node_id"; did you mean "node-id"?`},
-		{"--config " + write("broken.yml", "timeout: ["), "", exitUsage, "broken.yml, line 1: this is not valid YAML: write a line for each setting"},
+		{"--config " + write("broken.yml", "timeout: ["), "", exitUsage, "broken.yml, line 1: this is not valid YAML: write one setting per line"},
 		{"--config " + write("type.yml", "timeout: soon"), "", exitUsage, `type.yml, line 1: timeout: "soon" is not a whole number`},
 		{"", "RAFTKV_DATADIR=x", exitUsage, "RAFTKV_DATADIR in the environment is not a setting: did you mean RAFTKV_DATA_DIR?"},
 		{"", "RAFTKV_MAXCLIENTS=many", exitUsage, `RAFTKV_MAXCLIENTS in the environment: maxclients: "many" is not a whole number`},
@@ -283,7 +283,7 @@ func TestPortsInUse(t *testing.T) {
 			args = append(args, f, addr)
 		}
 		code, _, msg := inProcess(nil, args...)
-		want := "raftkv: " + taken.Addr().String() + " is already in use: stop the program that uses it, or choose another port with " + flag + " HOST:PORT\n"
+		want := "raftkv: " + taken.Addr().String() + " is already in use: stop the process that is using it, or choose another port with " + flag + " HOST:PORT\n"
 		if code != exitError || msg != want {
 			t.Errorf("%s: %d, %q; want %q", flag, code, msg, want)
 		}
@@ -312,7 +312,7 @@ func TestNode(t *testing.T) {
 	p, resp, url := launch()
 	request(t, "PUT", url+"/key/k", `{"value":"v"}`)
 	if got := request(t, "GET", url+"/status", ""); !strings.Contains(got, `"leader":"`+resp+`"`) {
-		t.Errorf("the port that was chosen is not announced: %s", got)
+		t.Errorf("the chosen port is not advertised: %s", got)
 	}
 	metrics := request(t, "GET", url+"/metrics", "")
 	for _, want := range []string{`raftkv_keys{db="0"} 1`, `raftkv_commands_total{command="set"} 1`, "raftkv_write_seconds_count 1", `raftkv_batch_proposals_bucket{le="1"}`} {

@@ -25,7 +25,7 @@ func budgetDescriptors(maxclients int, log *slog.Logger) (connLimits, error) {
 	need := uint64(2*maxclients + reservedDescriptors)
 	limit, err := raiseFileLimit(need, log)
 	if err != nil {
-		log.Warn("cannot read the limit of file descriptors", "error", err)
+		log.Warn("cannot read the file descriptor limit", "error", err)
 		return connLimits{maxclients, maxclients}, nil
 	}
 	c, err := splitDescriptors(limit, maxclients)
@@ -50,7 +50,7 @@ func raiseFileLimit(need uint64, log *slog.Logger) (uint64, error) {
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &raised); err != nil {
 		return limit.Cur, nil
 	}
-	log.Info("raised the limit of file descriptors", "from", limit.Cur, "to", need)
+	log.Info("raised the file descriptor limit", "from", limit.Cur, "to", need)
 	return need, nil
 }
 

@@ -43,10 +43,10 @@ func TestClientCapacity(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := clientCapacity(10, 20, log); got < 10 {
-		t.Errorf("room for %d clients, want 10 at least", got)
+		t.Errorf("capacity = %d, want at least 10", got)
 	}
 	const absurd = 1 << 40 // above fs.nr_open everywhere
 	if got, want := clientCapacity(absurd, 20, log), int64(limit.Cur)-20-reservedDescriptors; got != want {
-		t.Errorf("room for %d clients of %d, want %d", got, int64(absurd), want)
+		t.Errorf("capacity = %d for %d requested, want %d", got, int64(absurd), want)
 	}
 }

@@ -77,7 +77,7 @@ func probeHealth(cfg *config.Health) (string, error) {
 		}
 		return want, readHealth(res, want)
 	case ctx.Err() != nil:
-		return "", fmt.Errorf("no answer within %s", healthTimeout)
+		return "", fmt.Errorf("no response within %s", healthTimeout)
 	case certRequested.Load() && want == "ok":
 		// The node is alive but rejected our certificate. Report success, or an expired certificate
 		// would make liveness probes restart every node.
@@ -110,7 +110,7 @@ func readSafeToStop(res *http.Response, want string) error {
 	case http.StatusConflict:
 		return permanentError{err}
 	case http.StatusNotFound, http.StatusUnauthorized, http.StatusForbidden: // older releases lack the endpoint
-		return permanentError{errors.New("the node runs a release without this check: make sure that RAFT.STATUS shows all other voters alive")}
+		return permanentError{errors.New("the node runs a release without this check: use RAFT.STATUS to verify that all other voters are alive")}
 	}
 	return err
 }
@@ -125,5 +125,5 @@ func readHealth(res *http.Response, want string) error {
 	case err == nil && answer.Error != "" && !strings.ContainsFunc(answer.Error, unicode.IsControl):
 		return errors.New(answer.Error)
 	}
-	return fmt.Errorf("the answer, with status %d, is not that of a node: name the node's settings with --config", res.StatusCode)
+	return fmt.Errorf("unexpected response with status %d, probably not from a RaftKV node: pass the node's config file with --config", res.StatusCode)
 }

@@ -44,10 +44,10 @@ func runImport(args []string, env environment) error {
 func importLive(ctx context.Context, cfg *config.Import, to *importer.Cluster, env environment) error {
 	source, err := client.Parse(cfg.Source)
 	if err != nil {
-		return config.Usagef("the source: %v", err)
+		return config.Usagef("invalid source: %v", err)
 	}
 	if source.DB > 0 {
-		return config.Usagef("the source's URL names a database, but a running server is copied whole; of an RDB file, --db takes one")
+		return config.Usagef("the source URL selects a database, but a live import copies all databases; --db works only with RDB files")
 	}
 	if source, err = withCredentials(source, cfg.SourceTLS(), "SOURCE_REDISCLI_AUTH", env); err != nil {
 		return err
@@ -55,7 +55,7 @@ func importLive(ctx context.Context, cfg *config.Import, to *importer.Cluster, e
 	if cfg.Check {
 		blocking, err := precheck.Run(ctx, source, env.stdout)
 		if err == nil && blocking > 0 {
-			err = fmt.Errorf("findings that block the move: %d", blocking)
+			err = fmt.Errorf("findings that block the migration: %d", blocking)
 		}
 		return err
 	}

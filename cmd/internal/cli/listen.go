@@ -21,7 +21,7 @@ func explainListen(flag, addr string, err error) error {
 	var dns *net.DNSError
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("%s is already in use: stop the program that uses it, or choose another port with %s HOST:PORT", addr, flag)
+		return fmt.Errorf("%s is already in use: stop the process that is using it, or choose another port with %s HOST:PORT", addr, flag)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
 		return fmt.Errorf("%s is not an address of this machine: choose one with %s HOST:PORT", addr, flag)
 	case errors.Is(err, syscall.EACCES):

@@ -105,7 +105,7 @@ func (r *localCluster) supervise(signals <-chan os.Signal) error {
 			n.done = true
 			r.reportExit(n)
 			if r.alive() == 0 {
-				return errors.New("all three nodes have ended")
+				return errors.New("all three nodes have exited")
 			}
 		}
 	}
@@ -297,7 +297,7 @@ func (r *localCluster) printUsage(st *localStatus) {
 	for _, n := range st.Nodes {
 		roles[n.ID] = n.Role
 	}
-	fmt.Fprint(r.out, "\nThree nodes run here as one cluster:\n\n")
+	fmt.Fprint(r.out, "\nA three-node cluster is running:\n\n")
 	table := tabwriter.NewWriter(r.out, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(table, "  NODE\tROLE\tREDIS CLIENTS\tHTTP\tRAFT\tPID\tLOG")
 	leader := r.nodes[0]
@@ -323,7 +323,7 @@ Kill the leader, then read again from another node:
 
   kill -9 %d
 
-A killed node is not restarted. You will see here how to start it again. Ctrl-C stops all nodes.
+Killed nodes are not restarted; the command to restart one will be printed here. Ctrl-C stops all nodes.
 `, port, port+1, port, r.nodes[1].HTTPAddr, r.nodes[2].HTTPAddr, r.nodes[0].HTTPAddr, r.extraPortExamples(), leader.cmd.Process.Pid)
 }
 
@@ -341,11 +341,11 @@ func (r *localCluster) extraPortExamples() (lines string) {
 // reportExit prints that n has exited and how to restart it.
 func (r *localCluster) reportExit(n *localNode) {
 	r.lostNode = true
-	how := "ended"
+	how := "exited"
 	if n.err != nil {
-		how = "ended (" + n.err.Error() + ")"
+		how = "exited (" + n.err.Error() + ")"
 	}
-	fmt.Fprintf(r.out, "\n%s (process %d) has %s. To start it again, run this in another shell in the same directory. Stop it there with Ctrl-C:\n\n  %s\n",
+	fmt.Fprintf(r.out, "\n%s (process %d) has %s. To restart it, run this in another shell in the same directory (and stop it there with Ctrl-C):\n\n  %s\n",
 		n.NodeID, n.cmd.Process.Pid, how, commandLine(r.binary, n.arguments()))
 }
 
@@ -379,13 +379,13 @@ func (r *localCluster) stop(signals <-chan os.Signal) {
 		case <-signals:
 			r.signal(syscall.SIGKILL)
 		case <-timeout.C:
-			fmt.Fprintln(r.out, "Some nodes take too long to end; killing them.")
+			fmt.Fprintln(r.out, "Some nodes did not stop in time; killing them.")
 			r.signal(syscall.SIGKILL)
 		}
 	}
 	all := "All stopped"
 	if r.lostNode {
-		all += ", except nodes that you started again yourself"
+		all += ", except nodes that you restarted manually"
 	}
 	fmt.Fprintln(r.out, all+".")
 }
@@ -395,7 +395,7 @@ func (r *localCluster) stop(signals <-chan os.Signal) {
 func (r *localCluster) printDataHint() {
 	// The suggested rm matches only the nodes' files; the directory may contain others.
 	own := filepath.Join(r.cfg.DataDir, "node")
-	fmt.Fprintf(r.out, "The data stays in %s. The first command continues with it, the second removes it:\n\n  %s\n  rm -rf %s[123] %s[123].log\n",
+	fmt.Fprintf(r.out, "The data is kept in %s. Use the first command to resume, or the second to delete it:\n\n  %s\n  rm -rf %s[123] %s[123].log\n",
 		r.cfg.DataDir, commandLine(r.binary, r.args), shellQuote(own), shellQuote(own))
 }
 

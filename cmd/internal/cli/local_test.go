@@ -75,7 +75,7 @@ func TestFormWaitsForAddresses(t *testing.T) {
 		t.Fatal(st, stopped, err)
 	}
 	if n := asked.Load(); n != 3 {
-		t.Errorf("node3 was asked %d times, want 3: until it knew", n)
+		t.Errorf("node3 was asked %d times, want 3", n)
 	}
 }
 

@@ -72,7 +72,7 @@ func runNode(args []string, env environment) error {
 	}
 	notify, ok := fsm.ParseClasses(cfg.Notify)
 	if !ok {
-		return config.Usagef("--notify-keyspace-events: %q has a letter that is none of Ag$lshzxeKEtmdn", cfg.Notify)
+		return config.Usagef("--notify-keyspace-events: %q contains a letter outside Ag$lshzxeKEtmdn", cfg.Notify)
 	}
 	if cfg.ExportTarget, err = export.CheckTarget(cfg.ExportTarget); err != nil {
 		return config.Usagef("--export-target: %v", err)
@@ -126,7 +126,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	p.certs.verifyWithPeers(ctx, p.node, p.cfg.RaftAdvertise)
 	// Log warnings only now, so that a failed start prints a single line.
 	if p.cfg.RaftIsOpen() {
-		p.log.Warn("the Raft port can be reached from other machines without TLS: anyone who can reach it can join, and read and change everything (--insecure-raft yes)", "raft", p.cfg.RaftAddr)
+		p.log.Warn("the Raft port is exposed to other machines without TLS: anyone who can reach it can join the cluster and read or modify all data (--insecure-raft yes)", "raft", p.cfg.RaftAddr)
 	}
 	for _, warning := range p.cfg.Warnings {
 		p.log.Warn(warning)
@@ -203,7 +203,7 @@ func (p *process) wait(signals <-chan os.Signal) error {
 	case err := <-p.node.Fatal():
 		// Data on disk or in memory may be corrupt, so skip the graceful shutdown, which would
 		// touch it.
-		return fmt.Errorf("this node cannot go on: %w", err)
+		return fmt.Errorf("fatal node error: %w", err)
 	}
 	return p.shutdown(signals)
 }
@@ -224,13 +224,13 @@ func (p *process) shutdown(signals <-chan os.Signal) error {
 			}
 			return err
 		case err := <-p.node.Fatal():
-			return fmt.Errorf("this node cannot go on: %w", err)
+			return fmt.Errorf("fatal node error: %w", err)
 		case s := <-signals:
 			if s == syscall.SIGINT {
-				return errors.New("ended at once by Ctrl-C")
+				return errors.New("shutdown aborted by Ctrl-C")
 			}
 		case <-timeout.C:
-			return errors.New("ended at once: it took too long to end in order")
+			return errors.New("graceful shutdown timed out")
 		}
 	}
 }
@@ -247,7 +247,7 @@ func (p *process) shutdownGracefully() error {
 	// leadership to this node.
 	p.node.TakeLeave(context.Background())
 	// The transfer fails if all nodes are stopping at once.
-	within(transferTimeout, "leadership was not handed over", func(ctx context.Context) error {
+	within(transferTimeout, "leadership transfer failed", func(ctx context.Context) error {
 		led, err := p.node.HandOver(ctx)
 		if led && err == nil {
 			// Some cluster clients refresh their slot map only periodically and would hit a closed
@@ -257,8 +257,12 @@ func (p *process) shutdownGracefully() error {
 		return err
 	})
 	var drained sync.WaitGroup
-	drained.Go(func() { within(drainTimeout, "clients were cut off", p.server.Shutdown) })
-	drained.Go(func() { within(drainTimeout, "HTTP clients were cut off", p.http.Shutdown) })
+	drained.Go(func() {
+		within(drainTimeout, "clients were disconnected before their commands finished", p.server.Shutdown)
+	})
+	drained.Go(func() {
+		within(drainTimeout, "HTTP clients were disconnected before their commands finished", p.http.Shutdown)
+	})
 	drained.Wait()
 	p.serving.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)

@@ -36,7 +36,7 @@ func (p *process) warnWorldAccessible() {
 		})
 	}
 	if len(exposed) > 0 {
-		p.log.Warn("every user of this machine can read or change secret files; run chmod o-rwx on them", "files", strings.Join(exposed, " "))
+		p.log.Warn("sensitive files are accessible to all local users; run chmod o-rwx on them", "files", strings.Join(exposed, " "))
 	}
 }
 

@@ -39,7 +39,7 @@ func runRecover(args []string, env environment) error {
 	}
 	explainLoss(env, r, plan.Until)
 	if !cfg.Yes {
-		fmt.Fprintf(env.stdout, "\nTo continue, type the old cluster's id (%s): ", r.Report.ClusterID)
+		fmt.Fprintf(env.stdout, "\nTo continue, type the old cluster's ID (%s): ", r.Report.ClusterID)
 		line, err := bufio.NewReader(os.Stdin).ReadString('\n')
 		if strings.TrimSpace(line) != r.Report.ClusterID {
 			return errors.Join(errors.New("not confirmed; nothing was changed (--yes skips this question)"), ignoreEOF(err))
@@ -50,7 +50,7 @@ func runRecover(args []string, env environment) error {
 		return fmt.Errorf("%w (run recover again)", err)
 	}
 	fmt.Fprintf(env.stdout, "\n%s is now the only voter of the new cluster %s. Start it, then join the other nodes, each with an empty --data-dir.\n"+
-		"The old files are kept in %s/before-recover-%s. Remove them once all is well.\n", r.Report.NodeID, id, cfg.DataDir, r.Report.ClusterID)
+		"The old files are kept in %s/before-recover-%s. Delete them once you have verified the new cluster.\n", r.Report.NodeID, id, cfg.DataDir, r.Report.ClusterID)
 	return nil
 }
 
@@ -61,7 +61,7 @@ func finishRecovery(env environment, r *offline.Recovery) error {
 	if err != nil {
 		return fmt.Errorf("%w (run recover again)", err)
 	}
-	fmt.Fprintf(env.stdout, "The last recover, of cluster %s, was interrupted after %s had become the only voter of the new cluster %s. It is complete now, and nothing else was changed.\n"+
+	fmt.Fprintf(env.stdout, "The previous recovery of cluster %s was interrupted after %s had become the only voter of the new cluster %s. It is now complete, and nothing else was changed.\n"+
 		"The old files are kept in %s/before-recover-%s. Start the node. Run recover again only if the new cluster loses its majority too.\n",
 		r.Unfinished, r.Report.NodeID, id, r.Report.DataDir, r.Unfinished)
 	return nil
@@ -106,8 +106,8 @@ func explainLoss(env environment, r *offline.Recovery, until uint64) {
 	if known, kept := knownCommitted(rep), cmp.Or(until, last.Index); known < kept {
 		fmt.Fprintf(env.stdout, "- Entries %d to %d may contain writes that were never acknowledged. They will be kept.\n", known+1, kept)
 	}
-	fmt.Fprintf(env.stdout, "- First run raftkv check on every surviving data directory, and recover the one whose last entry has the highest (term, index). Or name the others with --compare.\n")
-	fmt.Fprintf(env.stdout, "- The other members of the old cluster can never come back with their data.\n")
+	fmt.Fprintf(env.stdout, "- First run raftkv check on every surviving data directory, and recover the one whose last entry has the highest (term, index). Alternatively, pass the other directories to --compare.\n")
+	fmt.Fprintf(env.stdout, "- The other members of the old cluster can never rejoin with their existing data.\n")
 }
 
 // knownCommitted returns the highest index that the data directory proves to be committed.

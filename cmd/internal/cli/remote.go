@@ -19,7 +19,7 @@ func nodeAddress(r config.Remote, env environment) (client.Address, error) {
 		return a, config.Usagef("--node: %v", err)
 	}
 	if a.DB > 0 {
-		return a, config.Usagef("--node: it stands for the whole cluster, and cannot name a database")
+		return a, config.Usagef("--node: the URL must not select a database")
 	}
 	return withCredentials(a, r.ClientTLS, "REDISCLI_AUTH", env)
 }
@@ -33,7 +33,7 @@ func withCredentials(a client.Address, files config.ClientTLS, variable string, 
 		}
 	}
 	if (files.Cert == "") != (files.Key == "") {
-		return a, config.Usagef("a client certificate needs its key, and a key its certificate")
+		return a, config.Usagef("a client certificate and its key must be given together")
 	}
 	if files != (config.ClientTLS{}) {
 		log := slog.New(slog.NewTextHandler(env.stderr, nil))

@@ -23,7 +23,7 @@ import (
 	"github.com/raftkv/raftkv/server/users"
 )
 
-const usersWithheld = "the old cluster had users, but whoever made this backup was not allowed to list them"
+const usersWithheld = "the old cluster had users, but the user who made this backup was not allowed to list them"
 
 // restorer holds the state of raftkv restore.
 type restorer struct {
@@ -70,7 +70,7 @@ func runRestore(args []string, env environment) error {
 func (r *restorer) open(ctx context.Context) (io.ReadCloser, error) {
 	if r.name = r.cfg.File; r.name == "-" {
 		if r.name = "standard input"; progress.IsTerminal(os.Stdin) {
-			return nil, config.Usagef("a backup is not read from a terminal: name a file, or redirect the input")
+			return nil, config.Usagef("refusing to read a backup from a terminal: specify a file or redirect the input")
 		}
 		return os.Stdin, nil
 	}
@@ -96,7 +96,7 @@ func (r *restorer) printf(format string, args ...any) {
 
 func (r *restorer) printOrigin() {
 	if r.origin.Cluster != "" {
-		r.printf("The file is of cluster %s, as of index %d, %s.", r.origin.Cluster, r.origin.Index, r.origin.Time.Format(time.RFC3339))
+		r.printf("The backup is from cluster %s, as of index %d, %s.", r.origin.Cluster, r.origin.Index, r.origin.Time.Format(time.RFC3339))
 	}
 }
 
@@ -115,7 +115,7 @@ func (r *restorer) intoCluster(ctx context.Context) error {
 	}
 	r.printOrigin()
 	if n, m := len(r.extras.Users), len(r.extras.Settings); n+m > 0 {
-		r.printf("Its users (%d) and settings (%d) only come back in a new cluster; a running one keeps its own.", n, m)
+		r.printf("Its users (%d) and settings (%d) are restored only into a new cluster; a running cluster keeps its own.", n, m)
 	}
 	return err
 }
@@ -144,9 +144,9 @@ func (r *restorer) intoDirectory(ctx context.Context) error {
 	}
 	r.printOrigin()
 	r.printf("%s is now the only node of the new cluster %s. Users from the file: %d, settings: %d.", r.cfg.NodeID, dir.ClusterID(), len(r.extras.Users), len(r.extras.Settings))
-	r.printf("Start it with --node-id %s --data-dir %s. Then let the others join, each with an empty data directory.", r.cfg.NodeID, r.cfg.DataDir)
+	r.printf("Start it with --node-id %s --data-dir %s. Then join the other nodes, each with an empty data directory.", r.cfg.NodeID, r.cfg.DataDir)
 	if r.extras.UsersWithheld {
-		fmt.Fprintf(r.env.stderr, "Warning: %s. The new one has none: set a password.\n", usersWithheld)
+		fmt.Fprintf(r.env.stderr, "Warning: %s. The new cluster has no users: set a password.\n", usersWithheld)
 	}
 	return nil
 }
@@ -175,7 +175,7 @@ func (r *restorer) loadInto(ctx context.Context, m *fsm.Machine) error {
 		err = nil
 	}
 	if err == nil && r.extras.UsersWithheld && !r.cfg.AllowLoss {
-		return fmt.Errorf("%s, so the new one would let anybody in (--allow-loss accepts that)", usersWithheld)
+		return fmt.Errorf("%s, so the new cluster would not require authentication (use --allow-loss to accept this)", usersWithheld)
 	}
 	if err == nil && r.err != nil {
 		err = fmt.Errorf("%s: %w (a newer raftkv may have written it)", r.name, r.err)

@@ -41,21 +41,21 @@ func TestRunLocal(t *testing.T) {
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	again := run.waitFor(`To start it again.*\n\n  (.+)\n`)[1]
+	again := run.waitFor(`To restart it.*\n\n  (.+)\n`)[1]
 	if got := request(t, "GET", url(leader%3+1), ""); got != `{"key":"greeting","value":"hello"}` {
 		t.Errorf("after kill -9 of the leader: %s", got)
 	}
 	back := startCommand(t, dir, exec.Command("sh", "-c", "exec "+again))
 	back.waitFor("node started")
 	if got := request(t, "GET", url(leader), ""); got != `{"key":"greeting","value":"hello"}` {
-		t.Errorf("from the node that came back: %s", got)
+		t.Errorf("from the restarted node: %s", got)
 	}
 	_ = run.cmd.Process.Signal(syscall.SIGINT)
 	code, text := run.wait(waitTimeout)
 	if code != exitOK {
 		t.Errorf("Ctrl-C: exit code %d\n%s", code, text)
 	}
-	hints := regexp.MustCompile(`All stopped, except nodes that you started again yourself.\n.*\n\n  (.+)\n  (rm .+)\n`).FindStringSubmatch(text)
+	hints := regexp.MustCompile(`All stopped, except nodes that you restarted manually.\n.*\n\n  (.+)\n  (rm .+)\n`).FindStringSubmatch(text)
 	if hints == nil {
 		t.Fatalf("no hints at the end:\n%s", text)
 	}
@@ -66,7 +66,7 @@ func TestRunLocal(t *testing.T) {
 	}
 	_ = back.cmd.Process.Signal(syscall.SIGTERM)
 	if code, text := back.wait(waitTimeout); code != exitOK {
-		t.Errorf("the node that came back: exit code %d\n%s", code, text)
+		t.Errorf("the restarted node: exit code %d\n%s", code, text)
 	}
 
 	run = startCommand(t, dir, exec.Command("sh", "-c", "exec "+hints[1]))
@@ -113,7 +113,7 @@ func leaderOf(t *testing.T, rows [][]string) (number, pid int) {
 func TestDescriptorLimit(t *testing.T) {
 	p := startCommand(t, t.TempDir(), exec.Command("sh", "-c", fmt.Sprintf(
 		`ulimit -n 400 && exec "$0" --node-id n --resp-addr 127.0.0.1:0 --http-addr 127.0.0.1:0 --raft-addr 127.0.0.1:%d`, ports.Row(t, 1)), os.Args[0]))
-	stderr := p.waitFor(`(raised the limit of file descriptors|maxclients has been reduced)(?:.* maxclients=(\d+))?`)
+	stderr := p.waitFor(`(raised the file descriptor limit|maxclients has been reduced)(?:.* maxclients=(\d+))?`)
 	maxClients := "108"
 	if strings.HasPrefix(stderr[1], "raised") {
 		maxClients = "10000"

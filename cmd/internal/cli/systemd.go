@@ -21,6 +21,6 @@ func (p *process) notifyStopping() { p.notifySystemd(daemon.SdNotifyStopping, "S
 // notifySystemd is a no-op unless the process was started by systemd.
 func (p *process) notifySystemd(lines ...string) {
 	if _, err := daemon.SdNotify(false, strings.Join(lines, "\n")); err != nil {
-		p.log.Warn("systemd cannot be told how the node is: check NOTIFY_SOCKET", "error", err)
+		p.log.Warn("cannot notify systemd; check NOTIFY_SOCKET", "error", err)
 	}
 }

@@ -46,7 +46,7 @@ func (p *process) openNode() (err error) {
 	}
 	var pathErr *fs.PathError
 	if errors.As(err, &pathErr) {
-		return fmt.Errorf("data dir %s cannot be used: %w: correct that, or choose another --data-dir", p.cfg.DataDir, pathErr)
+		return fmt.Errorf("data dir %s cannot be used: %w: fix it, or choose another --data-dir", p.cfg.DataDir, pathErr)
 	}
 	return err
 }

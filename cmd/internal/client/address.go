@@ -41,7 +41,7 @@ func Parse(text string) (Address, error) {
 	}
 	u, err := url.Parse(text)
 	if err != nil || u.Fragment != "" || u.RawQuery != "" || strings.Contains(u.Path, "@") && u.Scheme != "unix" {
-		return Address{}, errors.New("it is not a URL such as redis://user:password@host:6379 (in a password, write / as %2F, ? as %3F, # as %23 and % as %25)")
+		return Address{}, errors.New("expected a URL such as redis://user:password@host:6379 (in a password, escape / as %2F, ? as %3F, # as %23 and % as %25)")
 	}
 	a := Address{Network: "tcp", DB: AllDatabases}
 	if password, both := u.User.Password(); both {
@@ -57,12 +57,12 @@ func Parse(text string) (Address, error) {
 		a.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
 	case "redis", "valkey":
 	default:
-		return Address{}, fmt.Errorf("%s:// is not known: write redis://, rediss:// for TLS, or unix://", u.Scheme)
+		return Address{}, fmt.Errorf("unknown scheme %s://: use redis://, rediss:// for TLS, or unix://", u.Scheme)
 	}
 	a.Host = net.JoinHostPort(cmp.Or(u.Hostname(), "127.0.0.1"), cmp.Or(u.Port(), "6379"))
 	if db := strings.Trim(u.Path, "/"); db != "" {
 		if a.DB, err = strconv.Atoi(db); err != nil || a.DB < 0 {
-			return Address{}, fmt.Errorf("%q is not the number of a database", db)
+			return Address{}, fmt.Errorf("invalid database number %q", db)
 		}
 	}
 	return a, nil

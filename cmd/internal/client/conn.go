@@ -81,13 +81,13 @@ func (c *Conn) login() (err error) {
 	case err == nil:
 		return nil
 	case c.Address.Password != "" && strings.Contains(err.Error(), "unknown command"): // the reply would echo the password
-		return fmt.Errorf("cannot log in at %s: AUTH is an unknown command there", c.Address)
+		return fmt.Errorf("cannot authenticate to %s: unknown command AUTH", c.Address)
 	case Code(err) == "NOAUTH":
-		return fmt.Errorf("%s wants a password: write redis://USER:PASSWORD@%[1]s: %w", c.Address, err)
+		return fmt.Errorf("%s requires a password: use redis://USER:PASSWORD@%[1]s: %w", c.Address, err)
 	case Code(err) == "" && c.Address.TLS == nil:
-		return fmt.Errorf("%s does not answer as Redis does (for TLS, write rediss://): %w", c.Address, err)
+		return fmt.Errorf("%s does not speak the Redis protocol (for TLS, use rediss://): %w", c.Address, err)
 	}
-	return fmt.Errorf("cannot log in at %s: %w", c.Address, err)
+	return fmt.Errorf("cannot authenticate to %s: %w", c.Address, err)
 }
 
 // Close closes the connection. It is idempotent and safe for concurrent use.
@@ -130,7 +130,7 @@ func (c *Conn) Flush() error { return c.out.Flush() }
 func (c *Conn) Receive() (resp.Value, error) {
 	v, err := c.replies.Read()
 	if errors.Is(err, io.EOF) {
-		return v, fmt.Errorf("%s has closed the connection: %w", c.Address, io.ErrUnexpectedEOF)
+		return v, fmt.Errorf("%s closed the connection: %w", c.Address, io.ErrUnexpectedEOF)
 	}
 	if err != nil {
 		return v, err

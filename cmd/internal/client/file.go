@@ -20,7 +20,7 @@ func (c *Conn) Line() (string, error) {
 	for {
 		raw, err := c.In.ReadSlice('\n')
 		if err != nil {
-			return "", fmt.Errorf("no answer from %s: %w", c.Address, err)
+			return "", fmt.Errorf("no reply from %s: %w", c.Address, err)
 		}
 		switch line := strings.TrimRight(string(raw), "\r\n"); {
 		case line == "":
@@ -44,7 +44,7 @@ func (c *Conn) File() (file io.Reader, size int64, err error) {
 		return &markedReader{in: c.In, mark: []byte(mark)}, 0, nil
 	}
 	if size, err = strconv.ParseInt(line[1:], 10, 64); line[0] != '$' || err != nil || size < 0 {
-		return nil, 0, fmt.Errorf("%s sends %.60q in place of an RDB file", c.Address, line)
+		return nil, 0, fmt.Errorf("%s sent %.60q instead of an RDB file", c.Address, line)
 	}
 	return &sizedReader{in: c.In, left: size}, size, nil
 }

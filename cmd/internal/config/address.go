@@ -35,7 +35,7 @@ func (c *Config) checkAddresses() error {
 		flag := "--" + a.name + "-addr"
 		if a.optional && a.bind == "" {
 			if *a.advertise != "" {
-				return Usagef("--%s-advertise names a port that is not open: set %s HOST:PORT, too", a.name, flag)
+				return Usagef("--%s-advertise requires %s HOST:PORT", a.name, flag)
 			}
 			continue
 		}
@@ -44,10 +44,10 @@ func (c *Config) checkAddresses() error {
 			return Usagef("%s: %v", flag, err)
 		}
 		if port == 0 && !a.anyPort {
-			return Usagef("%s: port 0 lets the system choose, but the other nodes must know the port: set one", flag)
+			return Usagef("%s: port 0 is not allowed, because the other nodes need a fixed port", flag)
 		}
 		if other, dup := seen[a.bind]; dup && port != 0 {
-			return Usagef("%s and %s are both %s: each needs a port of its own", other, flag, a.bind)
+			return Usagef("%s and %s are both %s: each needs its own port", other, flag, a.bind)
 		}
 		seen[a.bind] = flag
 		if err := deriveAdvertise(a.name, a.bind, a.advertise); err != nil {
@@ -71,7 +71,7 @@ func (c *Config) checkAddresses() error {
 func deriveAdvertise(name, bind string, advertise *string) error {
 	if *advertise == "" {
 		if host, _, _ := splitAddress(bind); isWildcard(host) {
-			return Usagef("--%s-addr %s means every address of this machine: set --%s-advertise HOST:PORT to the one that others should use", name, bind, name)
+			return Usagef("--%s-addr %s means every address of this machine: set --%s-advertise HOST:PORT to the address that others should use", name, bind, name)
 		}
 		*advertise = bind
 		return nil
@@ -84,6 +84,7 @@ func deriveAdvertise(name, bind string, advertise *string) error {
 
 // CheckDialable returns a one-line error unless addr is a HOST:PORT that a peer could dial. It
 // checks only the syntax.
+// The HTTP API returns these errors to clients.
 func CheckDialable(addr string) error {
 	host, port, err := splitAddress(addr)
 	switch {

@@ -11,15 +11,15 @@ import (
 
 // Backups holds a node's settings for scheduled backups.
 type Backups struct {
-	BackupTo    string        `group:"backups" placeholder:"PLACE" type:"plain" help:"Make backups on a schedule, into this directory or to s3://BUCKET/PATH. Nodes that share the place make one backup for each period together."`
-	BackupEvery time.Duration `group:"backups" default:"1h" help:"The period of those backups. Periods go by the clock: 1h begins at each full hour, 24h at midnight UTC."`
-	BackupKeep  int           `group:"backups" default:"24" help:"How many of those backups are kept; 0 means all."`
+	BackupTo    string        `group:"backups" placeholder:"PLACE" type:"plain" help:"Directory or s3://BUCKET/PATH for scheduled backups. Nodes that share a location coordinate to make one backup per interval."`
+	BackupEvery time.Duration `group:"backups" default:"1h" help:"Interval between scheduled backups, aligned to the clock: 1h runs on the hour, 24h at midnight UTC."`
+	BackupKeep  int           `group:"backups" default:"24" help:"Number of scheduled backups to keep; 0 keeps all."`
 	S3
 }
 
 // S3 holds the settings for s3:// locations.
 type S3 struct {
-	S3Endpoint string `group:"backups" name:"s3-endpoint" placeholder:"URL" help:"The server of s3://, as https://HOST[:PORT] (default: AWS_ENDPOINT_URL). The keys are taken from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from AWS's credentials file."`
+	S3Endpoint string `group:"backups" name:"s3-endpoint" placeholder:"URL" help:"S3 endpoint, as https://HOST[:PORT] (default: AWS_ENDPOINT_URL). Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from the AWS credentials file."`
 }
 
 // checkLocation rejects URL schemes other than s3://, and an --s3-endpoint that would be ignored.
@@ -36,7 +36,7 @@ func (s S3) checkLocation(what, location string) error {
 func (b *Backups) checkBackups(ctx *kong.Context) error {
 	switch {
 	case b.BackupTo == "" && (isSet(ctx, "backup-every") || isSet(ctx, "backup-keep")):
-		return Usagef("--backup-every and --backup-keep need --backup-to, which says where the backups go")
+		return Usagef("--backup-every and --backup-keep need --backup-to")
 	case b.BackupEvery < time.Second || b.BackupEvery%time.Second != 0:
 		return Usagef("--backup-every must be whole seconds, and at least 1s, not %s", b.BackupEvery)
 	case b.BackupKeep < 0:
@@ -49,14 +49,14 @@ func (b *Backups) checkBackups(ctx *kong.Context) error {
 type Backup struct {
 	File string `arg:"" type:"plain" help:"The file to write, s3://BUCKET/NAME, or - for standard output."`
 	Remote
-	For             string `group:"backups" placeholder:"TARGET" help:"The server that must be able to load the file, such as redis-7.0, redis-8, valkey-8 or valkey-9 (default: Redis 7.0, or 7.4 if fields of hashes expire)."`
-	DropFieldExpiry bool   `group:"backups" help:"If that server cannot hold the expiry times of fields, write the file all the same. Those fields then stay for ever."`
+	For             string `group:"backups" placeholder:"TARGET" help:"Server that must be able to load the file, such as redis-7.0, redis-8, valkey-8 or valkey-9 (default: Redis 7.0, or 7.4 if any hash field has a TTL)."`
+	DropFieldExpiry bool   `group:"backups" help:"Drop hash field TTLs instead of failing if the target does not support them. Those fields then never expire."`
 	S3
 	Help bool `group:"other" short:"h" help:"Print this help."`
 }
 
-const backupDescription = "Writes all data of a running cluster to an RDB file, with every write that was acknowledged before. " +
-	"The file is checked while it is written, and replaces an older one only when it is whole. See raftkv help backup."
+const backupDescription = "Writes a running cluster's data to an RDB file that includes every write acknowledged before the backup started. " +
+	"The file is verified as it is written, and replaces an existing file only once it is complete. See raftkv help backup."
 
 // ParseBackup parses the arguments of raftkv backup. Its results are as for Parse.
 func ParseBackup(args []string, out io.Writer) (b *Backup, done bool, err error) {
@@ -65,7 +65,7 @@ func ParseBackup(args []string, out io.Writer) (b *Backup, done bool, err error)
 	switch {
 	case err != nil || done:
 	case b.DropFieldExpiry && b.For == "":
-		err = Usagef("--drop-field-expiry needs --for: without a target, the file holds the expiry times")
+		err = Usagef("--drop-field-expiry needs --for: without a target, the file includes field TTLs")
 	default:
 		err = b.checkFile(b.File)
 	}
@@ -74,7 +74,7 @@ func ParseBackup(args []string, out io.Writer) (b *Backup, done bool, err error)
 
 func (s S3) checkFile(file string) error {
 	if file == "" {
-		return Usagef("the name of the file is empty")
+		return Usagef("the file name is empty")
 	}
 	return s.checkLocation("the file", file)
 }
@@ -82,24 +82,24 @@ func (s S3) checkFile(file string) error {
 // Restore is the configuration of raftkv restore.
 type Restore struct {
 	File     string `arg:"" type:"plain" help:"The RDB file, s3://BUCKET/NAME, or - for standard input."`
-	NodeID   string `group:"node" placeholder:"ID" help:"Restore into a new cluster, whose first node has this name."`
-	DataDir  string `group:"node" placeholder:"DIR" type:"plain" help:"Data directory of that node. It must hold no data (default: ./data/NODE-ID)."`
-	LogStore string `group:"node" placeholder:"KIND" help:"Format of its log, if the node is started with --log-store: segments (the default) or bolt."`
-	Node     string `group:"addresses" placeholder:"URL" type:"plain" help:"Restore into the running cluster of this node: HOST:PORT, redis://USER:PASSWORD@HOST:PORT, or rediss:// for TLS. The password may also be in REDISCLI_AUTH."`
+	NodeID   string `group:"node" placeholder:"ID" help:"Restore into a new cluster whose first node has this ID."`
+	DataDir  string `group:"node" placeholder:"DIR" type:"plain" help:"Data directory of the new node. It must be empty (default: ./data/NODE-ID)."`
+	LogStore string `group:"node" placeholder:"KIND" help:"Log format of the new node: segments (the default) or bolt. It must match the node's --log-store."`
+	Node     string `group:"addresses" placeholder:"URL" type:"plain" help:"Restore into a running cluster through this node: HOST:PORT, redis://USER:PASSWORD@HOST:PORT, or rediss:// for TLS. The password can also be set in REDISCLI_AUTH."`
 	ClientTLS
 
 	Flush     bool   `group:"backups" help:"With --node: remove the cluster's keys and functions first."`
-	Replace   bool   `group:"backups" help:"With --node: replace keys that exist. Otherwise they are kept, and counted."`
-	DB        *int   `group:"backups" name:"db" placeholder:"N" help:"Take only this database. --flush then empties only this one."`
-	Prefix    string `group:"backups" type:"plain" placeholder:"TEXT" help:"Take only keys that begin with this. --flush then removes only those."`
-	DryRun    bool   `group:"backups" help:"Change nothing: check the file, and name all that could not be taken. It needs no cluster."`
-	AllowLoss bool   `group:"backups" help:"With --node-id: make the cluster even if something cannot be taken, such as a module's keys, or users that the backup lacks."`
+	Replace   bool   `group:"backups" help:"With --node: overwrite existing keys. By default they are kept and counted."`
+	DB        *int   `group:"backups" name:"db" placeholder:"N" help:"Restore only this database. --flush then empties only this database."`
+	Prefix    string `group:"backups" type:"plain" placeholder:"TEXT" help:"Restore only keys with this prefix. --flush then deletes only those keys."`
+	DryRun    bool   `group:"backups" help:"Verify the file and list anything that cannot be restored, without changing anything. Needs no cluster."`
+	AllowLoss bool   `group:"backups" help:"With --node-id: create the cluster even if some data cannot be restored, such as module keys or users missing from the backup."`
 	S3
 	Help bool `group:"other" short:"h" help:"Print this help."`
 }
 
-const restoreDescription = "Brings back a backup, or any RDB file of Redis or Valkey. With --node-id it makes the data directory of a new cluster's first node, " +
-	"with users and settings. With --node it writes keys and functions into a running cluster. See raftkv help backup."
+const restoreDescription = "Restores a backup, or any RDB file from Redis or Valkey. With --node-id it creates the data directory of a new cluster's first node, " +
+	"including users and settings. With --node it writes keys and functions into a running cluster. See raftkv help backup."
 
 // ParseRestore parses the arguments of raftkv restore. Its results are as for Parse.
 func ParseRestore(args []string, out io.Writer) (r *Restore, done bool, err error) {
@@ -114,19 +114,19 @@ func ParseRestore(args []string, out io.Writer) (r *Restore, done bool, err erro
 func (r *Restore) check() error {
 	switch {
 	case r.Node != "" && (r.NodeID != "" || r.DataDir != "" || r.LogStore != ""):
-		return Usagef("--node is for a running cluster, --node-id, --data-dir and --log-store are for a new one: choose one way")
+		return Usagef("--node (for a running cluster) cannot be combined with --node-id, --data-dir or --log-store (for a new cluster)")
 	case r.DB != nil && (*r.DB < 0 || *r.DB > 15):
 		return Usagef("--db must be between 0 and 15, not %d", *r.DB)
 	case r.AllowLoss && r.NodeID == "":
-		return Usagef("--allow-loss needs --node-id: a running cluster always gets what can be taken")
+		return Usagef("--allow-loss needs --node-id: a restore into a running cluster always skips unsupported data")
 	case r.Node != "":
 		return nil
 	case r.Flush || r.Replace:
-		return Usagef("--flush and --replace need --node: they are about the keys of a running cluster")
+		return Usagef("--flush and --replace need --node: they apply to the keys of a running cluster")
 	case r.DryRun && r.NodeID == "":
 		return nil
 	case r.NodeID == "":
-		return Usagef("say where to restore to: --node-id ID --data-dir DIR for a new cluster, or --node HOST:PORT for a running one")
+		return Usagef("no destination: use --node-id ID --data-dir DIR for a new cluster, or --node HOST:PORT for a running one")
 	case r.ClientTLS != ClientTLS{}:
 		return Usagef("--cacert, --cert and --key need --node")
 	}

@@ -7,15 +7,15 @@ import (
 
 // Certs is the configuration of raftkv certs.
 type Certs struct {
-	Dir     string   `group:"node" required:"" placeholder:"DIR" type:"plain" help:"Directory for the files: NAME.crt and NAME.key for each certificate. If it has a ca.crt and a ca.key, that CA signs; otherwise a new CA is made."`
-	NodeIDs []string `group:"node" name:"node-id" placeholder:"ID" help:"Nodes that get a certificate. Each is valid only for the node with that id."`
+	Dir     string   `group:"node" required:"" placeholder:"DIR" type:"plain" help:"Output directory; each certificate is written as NAME.crt and NAME.key. An existing ca.crt and ca.key are used for signing; otherwise a new CA is created."`
+	NodeIDs []string `group:"node" name:"node-id" placeholder:"ID" help:"Node IDs to issue certificates for. Each certificate is valid only for its node."`
 	Hosts   []string `group:"addresses" name:"host" default:"localhost,127.0.0.1,::1" help:"Host names and IP addresses at which clients reach these nodes."`
-	Clients []string `group:"clients" name:"client" placeholder:"NAME" help:"Clients that get a certificate (client-NAME.crt and .key). It is accepted on the Redis and HTTP ports, not on the Raft port."`
-	Days    int      `group:"other" default:"365" help:"How many days the certificates are valid. A new CA is valid for 3650 days."`
+	Clients []string `group:"clients" name:"client" placeholder:"NAME" help:"Client names to issue certificates for (client-NAME.crt and .key). Client certificates are accepted on the Redis and HTTP ports, but not on the Raft port."`
+	Days    int      `group:"other" default:"365" help:"Validity of the certificates in days. A new CA is valid for 3650 days."`
 	Help    bool     `group:"other" short:"h" help:"Print this help."`
 }
 
-const certsDescription = "Makes TLS certificates to start with: one CA, and certificates signed by it for nodes and clients. " +
+const certsDescription = "Generates a CA and TLS certificates for nodes and clients. " +
 	"Copy NAME.crt, NAME.key and ca.crt to each node's machine. Keep ca.key elsewhere: anyone who has it can add nodes. Existing files are never replaced."
 
 // ParseCerts parses the arguments of raftkv certs. Its results are as for Parse.
@@ -44,7 +44,7 @@ func ParseCerts(args []string, out io.Writer) (c *Certs, done bool, err error) {
 		return nil, false, Usagef("--days must be between 1 and 3650, not %d", c.Days)
 	}
 	if len(c.NodeIDs)+len(c.Clients) == 0 {
-		return nil, false, Usagef("nothing to make: --node-id node1,node2,node3 makes certificates for nodes, --client NAME makes one for a client")
+		return nil, false, Usagef("nothing to generate: use --node-id node1,node2,node3 for node certificates, or --client NAME for a client certificate")
 	}
 	return c, false, nil
 }

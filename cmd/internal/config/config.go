@@ -22,12 +22,12 @@ import (
 type Config struct {
 	NodeID        string        `group:"node" placeholder:"ID" help:"Name of this node, unique in its cluster: letters, digits, dots, dashes and underscores. Required."`
 	DataDir       string        `group:"node" placeholder:"DIR" type:"plain" help:"Directory for this node's log, vote and snapshots (default: ./data/NODE-ID)."`
-	DiskReserve   Bytes         `group:"node" default:"64mb" help:"With less than this free on the data directory's disk, a leader hands over to a node with more free space, or refuses writes if there is none."`
-	AuditInterval time.Duration `group:"node" default:"1h" help:"How often the leader compares the data of all nodes, give or take 10 %; 0 means never."`
-	IOUring       string        `group:"node" name:"io-uring" enum:"yes,no" default:"yes" help:"Whether the log is written through io_uring where Linux allows it, which takes less CPU time. With no, or where it is not allowed, ordinary system calls are used."`
-	LogStore      string        `group:"node" placeholder:"KIND" help:"Format of the log in a new data directory: segments (the default), which waits for the disk once per write, or bolt, a single bbolt file. An existing log keeps its format; raftkv migrate converts it."`
-	RetryEntry    uint64        `group:"node" placeholder:"INDEX" help:"Apply this log entry although it has crashed the node repeatedly, for example after adding memory. See raftkv help poison."`
-	Join          []string      `group:"node" placeholder:"ADDR" help:"Raft addresses of members of the cluster to join, or of all nodes of a new one: HOST:PORT, which stands for every address of the name, or srv=NAME. A new cluster that is found by a shared name or by SRV also needs expect=N, the number of its nodes. Give it at every start: a node that has lost its data then waits for the others instead of founding a cluster of its own."`
+	DiskReserve   Bytes         `group:"node" default:"64mb" help:"Minimum free space on the data disk. Below it, a leader transfers leadership to a node with more space, or refuses writes if there is none."`
+	AuditInterval time.Duration `group:"node" default:"1h" help:"How often the leader compares the data of all nodes, with 10% jitter; 0 disables audits."`
+	IOUring       string        `group:"node" name:"io-uring" enum:"yes,no" default:"yes" help:"Write the log with io_uring where Linux allows it, which uses less CPU. Otherwise ordinary system calls are used."`
+	LogStore      string        `group:"node" placeholder:"KIND" help:"Log format for a new data directory: segments (the default; one disk sync per write) or bolt (a single bbolt file). An existing log keeps its format; raftkv migrate converts it."`
+	RetryEntry    uint64        `group:"node" placeholder:"INDEX" help:"Retry a log entry that has repeatedly crashed the node, for example after adding memory. See raftkv help poison."`
+	Join          []string      `group:"node" placeholder:"ADDR" help:"Raft addresses of existing members, or of all nodes of a new cluster. Each item is HOST:PORT (every address that the name resolves to) or srv=NAME. A new cluster discovered through a shared name or SRV also needs expect=N, its number of nodes. Pass this on every start, so that a node that has lost its data rejoins instead of bootstrapping a new cluster."`
 	RaftAddr      string        `group:"addresses" default:"127.0.0.1:8000" help:"Address to listen on for the other nodes."`
 	RESPAddr      string        `group:"addresses" name:"resp-addr" default:"127.0.0.1:6379" help:"Address to listen on for Redis clients."`
 	HTTPAddr      string        `group:"addresses" name:"http-addr" default:"127.0.0.1:8080" help:"Address to listen on for HTTP."`
@@ -35,33 +35,33 @@ type Config struct {
 	RaftAdvertise     string        `group:"addresses" placeholder:"HOST:PORT" help:"Address at which the other nodes reach this one (default: --raft-addr)."`
 	RESPAdvertise     string        `group:"addresses" name:"resp-advertise" placeholder:"HOST:PORT" help:"Address at which Redis clients reach this node (default: --resp-addr)."`
 	HTTPAdvertise     string        `group:"addresses" name:"http-advertise" placeholder:"HOST:PORT" help:"Address at which HTTP clients reach this node (default: --http-addr)."`
-	ForwardAddr       string        `group:"addresses" placeholder:"HOST:PORT" help:"A further address to listen on for Redis clients, where this node looks like a single Redis and forwards, whatever --follower-mode says."`
-	ForwardAdvertise  string        `group:"addresses" placeholder:"HOST:PORT" help:"Address at which clients reach that port (default: --forward-addr)."`
-	SentinelAddr      string        `group:"addresses" placeholder:"HOST:PORT" help:"A further address to listen on, where this node looks like a Redis Sentinel and has no keys. The other ports answer SENTINEL, too."`
-	SentinelAdvertise string        `group:"addresses" placeholder:"HOST:PORT" help:"Address at which clients reach that port (default: --sentinel-addr)."`
-	OutsideAddr       string        `group:"addresses" placeholder:"HOST:PORT" help:"A further address to listen on for Redis clients in another network. They are told the members' --outside-advertise. Give all nodes one."`
-	OutsideAdvertise  string        `group:"addresses" placeholder:"HOST:PORT" help:"Address at which those clients reach that port (default: --outside-addr)."`
-	Network           string        `group:"addresses" enum:"lan,wan" default:"lan" help:"Network between the members: lan (round trips up to about 20 ms) or wan (up to about 150 ms). It sets how soon a silent leader is replaced. Use the same on all members."`
-	FollowerMode      string        `group:"clients" enum:"redirect,forward" default:"redirect" help:"What a follower does with a command for the leader: redirect answers MOVED, as a Redis cluster does; forward has it done, so that every node looks like a single Redis."`
-	SentinelName      string        `group:"clients" default:"mymaster" help:"Name of the master that Sentinel clients ask for. Use the same on all nodes."`
-	DebugCommand      string        `group:"clients" name:"enable-debug-command" enum:"no,yes,local" default:"no" help:"yes allows the DEBUG command, which can crash the node or keep it from serving; local allows it only from this machine."`
+	ForwardAddr       string        `group:"addresses" placeholder:"HOST:PORT" help:"Additional Redis listener on which the node acts as a standalone Redis and forwards commands to the leader, regardless of --follower-mode."`
+	ForwardAdvertise  string        `group:"addresses" placeholder:"HOST:PORT" help:"Advertised address of the forwarding listener (default: --forward-addr)."`
+	SentinelAddr      string        `group:"addresses" placeholder:"HOST:PORT" help:"Additional listener on which the node acts as a Redis Sentinel and serves no keys. The other ports also accept SENTINEL commands."`
+	SentinelAdvertise string        `group:"addresses" placeholder:"HOST:PORT" help:"Advertised address of the Sentinel listener (default: --sentinel-addr)."`
+	OutsideAddr       string        `group:"addresses" placeholder:"HOST:PORT" help:"Additional Redis listener for clients in another network. They are redirected to the members' --outside-advertise addresses, so set it on all nodes."`
+	OutsideAdvertise  string        `group:"addresses" placeholder:"HOST:PORT" help:"Advertised address of the outside listener (default: --outside-addr)."`
+	Network           string        `group:"addresses" enum:"lan,wan" default:"lan" help:"Network profile: lan (round trips up to about 20 ms) or wan (up to about 150 ms). It sets how quickly an unresponsive leader is replaced. Use the same value on all nodes."`
+	FollowerMode      string        `group:"clients" enum:"redirect,forward" default:"redirect" help:"How a follower handles commands that need the leader: redirect replies with MOVED, like Redis Cluster; forward proxies them, so that every node acts as a standalone Redis."`
+	SentinelName      string        `group:"clients" default:"mymaster" help:"Master name reported to Sentinel clients. Use the same value on all nodes."`
+	DebugCommand      string        `group:"clients" name:"enable-debug-command" enum:"no,yes,local" default:"no" help:"Allow the DEBUG command, which can crash or stall the node: no, yes, or local (only from this machine)."`
 	LeaderWait        time.Duration `group:"clients" placeholder:"DURATION" help:"How long a request waits for a leader before it is refused (default: 3s, or 10s with --network wan)."`
-	RequirePass       Secret        `group:"clients" name:"requirepass" placeholder:"PASSWORD" help:"Password for Redis clients and HTTP, until the cluster has its own (CONFIG SET requirepass). Better set in the environment or the file: other users of this machine can read flags."`
-	ProtectedMode     string        `group:"clients" enum:"yes,no" default:"yes" help:"While no password is set, yes refuses to listen beyond this machine and to serve clients on other machines; no allows it."`
-	MaxClients        int           `group:"clients" name:"maxclients" default:"10000" help:"How many Redis clients may be connected at once, and how many HTTP clients."`
+	RequirePass       Secret        `group:"clients" name:"requirepass" placeholder:"PASSWORD" help:"Password for Redis and HTTP clients, until CONFIG SET requirepass sets a cluster-wide password. Prefer the environment or the config file: flags are visible to other local users."`
+	ProtectedMode     string        `group:"clients" enum:"yes,no" default:"yes" help:"With yes, a node without a password refuses non-loopback listen addresses and remote clients."`
+	MaxClients        int           `group:"clients" name:"maxclients" default:"10000" help:"Maximum number of concurrent Redis clients. The same limit applies separately to HTTP clients."`
 	Timeout           int           `group:"clients" default:"0" help:"Close a client's connection after this many idle seconds; 0 means never."`
 	TCPKeepAlive      int           `group:"clients" name:"tcp-keepalive" default:"300" help:"Seconds between TCP keep-alive probes; 0 turns them off."`
-	SlowlogSlower     int64         `group:"clients" name:"slowlog-log-slower-than" default:"10000" help:"Commands that take more microseconds than this go into the slow log; 0 means all commands, -1 none."`
-	SlowlogLen        int64         `group:"clients" name:"slowlog-max-len" default:"128" help:"How many entries the slow log keeps."`
-	MaxBulk           Bytes         `group:"clients" name:"proto-max-bulk-len" default:"512mb" help:"Longest argument of a command, in Redis's units (1k is 1000, 1kb is 1024). Values are limited to 512mb even if this is higher."`
-	MaxMemory         Bytes         `group:"clients" name:"maxmemory" default:"0" help:"While keys and values take more memory than this, the leader evicts keys or refuses commands that would add to them, as maxmemory-policy says; 0 means no limit. Use the same on all nodes."`
-	Policy            string        `group:"clients" name:"maxmemory-policy" enum:"noeviction,allkeys-lru,allkeys-lfu,allkeys-random,volatile-lru,volatile-lfu,volatile-random,volatile-ttl" default:"noeviction" help:"Which keys the leader evicts at --maxmemory, until the cluster has its own policy (CONFIG SET maxmemory-policy). Use the same on all nodes."`
-	Notify            string        `group:"clients" name:"notify-keyspace-events" placeholder:"LETTERS" help:"Which keyspace notifications subscribers get, as in Redis, until the cluster has its own setting (CONFIG SET notify-keyspace-events). Use the same on all nodes."`
+	SlowlogSlower     int64         `group:"clients" name:"slowlog-log-slower-than" default:"10000" help:"Slow log threshold in microseconds; 0 logs every command, -1 disables the slow log."`
+	SlowlogLen        int64         `group:"clients" name:"slowlog-max-len" default:"128" help:"Maximum number of entries in the slow log."`
+	MaxBulk           Bytes         `group:"clients" name:"proto-max-bulk-len" default:"512mb" help:"Maximum size of a command argument, in Redis's units (1k is 1000, 1kb is 1024). Values are limited to 512mb even if this is higher."`
+	MaxMemory         Bytes         `group:"clients" name:"maxmemory" default:"0" help:"Memory limit for keys and values; 0 means no limit. Above it, the leader evicts keys or refuses commands that add data, according to --maxmemory-policy. Use the same value on all nodes."`
+	Policy            string        `group:"clients" name:"maxmemory-policy" enum:"noeviction,allkeys-lru,allkeys-lfu,allkeys-random,volatile-lru,volatile-lfu,volatile-random,volatile-ttl" default:"noeviction" help:"Eviction policy at --maxmemory, until CONFIG SET maxmemory-policy sets a cluster-wide policy. Use the same value on all nodes."`
+	Notify            string        `group:"clients" name:"notify-keyspace-events" placeholder:"LETTERS" help:"Keyspace notification classes, as in Redis, until CONFIG SET notify-keyspace-events sets a cluster-wide value. Use the same value on all nodes."`
 	QueryLimit        Bytes         `group:"clients" name:"client-query-buffer-limit" default:"1gb" help:"Disconnect a client that sends a command longer than this."`
-	OutputLimits      string        `group:"clients" name:"client-output-buffer-limit" placeholder:"LIMITS" help:"Disconnect clients that leave more than this unread. As in Redis: the class (normal, replica or pubsub), hard limit, soft limit, seconds above the soft limit (default: normal 0 0 0 replica 256mb 64mb 60 pubsub 32mb 8mb 60)."`
-	Backlog           Bytes         `group:"export" name:"repl-backlog-size" default:"16mb" help:"Memory for the latest changes, from which a Redis that follows this node, or a reader of GET /changes, goes on after a break; 0 turns both off."`
-	ExportTarget      string        `group:"export" default:"auto" help:"The server that exports are written for, such as redis-7.4, redis-8, valkey-8 or valkey-9; a replica that says what it is overrides it. With auto, a replica is taken for redis-7.0, and redis-cli --rdb gets the oldest format that holds the data."`
-	DropFieldExpiry   string        `group:"export" name:"export-drop-field-expiry" enum:"yes,no" default:"no" help:"yes allows an export to a server that cannot hold the expiry times of a hash's fields. The fields arrive without them."`
+	OutputLimits      string        `group:"clients" name:"client-output-buffer-limit" placeholder:"LIMITS" help:"Disconnect clients whose unread output exceeds these limits. As in Redis: class (normal, replica or pubsub), hard limit, soft limit, seconds above the soft limit (default: normal 0 0 0 replica 256mb 64mb 60 pubsub 32mb 8mb 60)."`
+	Backlog           Bytes         `group:"export" name:"repl-backlog-size" default:"16mb" help:"Size of the replication backlog, from which Redis replicas and GET /changes readers resume after a disconnect; 0 disables both."`
+	ExportTarget      string        `group:"export" default:"auto" help:"Server version that exports target, such as redis-7.4, redis-8, valkey-8 or valkey-9. A replica that announces its version overrides it. With auto, replicas are assumed to be redis-7.0, and redis-cli --rdb gets the oldest format that can hold the data."`
+	DropFieldExpiry   string        `group:"export" name:"export-drop-field-expiry" enum:"yes,no" default:"no" help:"With yes, exports to servers without hash field TTLs drop those TTLs instead of failing."`
 	TLS
 	Backups
 	LogLevel   string `group:"log" enum:"debug,verbose,info,warn,error" default:"info" help:"debug, verbose, info, warn or error. CONFIG SET loglevel changes it while the node runs."`
@@ -95,15 +95,15 @@ func Usagef(format string, args ...any) error { return usageError(fmt.Sprintf(fo
 const description = "A Redis-compatible server that keeps every acknowledged write on a majority of its nodes.\n\n" +
 	"raftkv --node-id ID runs a node. The other commands (each has --help):\n\n" +
 	"    raftkv run-local   run three nodes on this machine\n" +
-	"    raftkv import      move data in from Redis, or from its files\n" +
-	"    raftkv backup      write all data of a running cluster to a file\n" +
-	"    raftkv restore     bring such a file back, into a new cluster or a running one\n" +
+	"    raftkv import      import data from a Redis server, RDB file or AOF\n" +
+	"    raftkv backup      back up a running cluster to an RDB file\n" +
+	"    raftkv restore     restore a backup into a new or running cluster\n" +
 	"    raftkv check       check the data of a stopped node\n" +
 	"    raftkv log         list the log entries of a stopped node\n" +
-	"    raftkv recover     continue after losing a majority, or without a bad log entry\n" +
-	"    raftkv migrate     convert the log of a stopped node\n" +
-	"    raftkv certs       make TLS certificates\n" +
-	"    raftkv health      ask a running node whether it is alive, or ready\n" +
+	"    raftkv recover     recover from quorum loss or a poison log entry\n" +
+	"    raftkv migrate     convert a stopped node's log to another format\n" +
+	"    raftkv certs       generate TLS certificates\n" +
+	"    raftkv health      check whether a running node is alive or ready\n" +
 	"    raftkv help        show the manual: raftkv help TOPIC\n\n" +
 	"Every flag can also be set in the environment (--resp-addr as RAFTKV_RESP_ADDR) or in a YAML file (resp-addr: ...). Flags override the environment, and the environment overrides the file."
 
@@ -166,14 +166,14 @@ func parserOptions(name, description string, out io.Writer) []kong.Option {
 		kong.ConfigureHelp(kong.HelpOptions{WrapUpperBound: 100}),
 		kong.ExplicitGroups([]kong.Group{
 			{Key: "node", Title: "Node:"},
-			{Key: "import", Title: "What is imported:"},
-			{Key: "live", Title: "From a running server:"},
+			{Key: "import", Title: "Data selection:"},
+			{Key: "live", Title: "Live import:"},
 			{Key: "addresses", Title: "Addresses:"},
 			{Key: "clients", Title: "Clients:"},
-			{Key: "export", Title: "Export, and the feed of changes:"},
-			{Key: "tls", Title: "TLS, and who may join:"},
+			{Key: "export", Title: "Export and change feed:"},
+			{Key: "tls", Title: "TLS and join authorization:"},
 			{Key: "backups", Title: "Backups:"},
-			{Key: "log", Title: "Log:"},
+			{Key: "log", Title: "Logging:"},
 			{Key: "other", Title: "Other:"},
 		}))
 }
@@ -217,7 +217,7 @@ func printHelp(parser *kong.Kong) error {
 // check validates c and fills in derived values.
 func (c *Config) check() error {
 	if c.NodeID == "" {
-		return Usagef("--node-id is missing: give this node a name that no other node of the cluster has, for example --node-id node1")
+		return Usagef("--node-id is missing: give this node a name that is unique in the cluster, for example --node-id node1")
 	}
 	if err := CheckNodeID(c.NodeID); err != nil {
 		return Usagef("--node-id: %v", err)
@@ -254,7 +254,7 @@ const maxSentinelNameLen = 128
 func checkSentinelName(name string) error {
 	odd := func(r rune) bool { return r < '!' || r > '~' || r == ',' || r == '=' }
 	if name == "" || len(name) > maxSentinelNameLen || strings.ContainsFunc(name, odd) {
-		return Usagef("--sentinel-name must be 1 to %d ASCII characters without blanks, commas and equal signs, not %q", maxSentinelNameLen, name)
+		return Usagef("--sentinel-name must be 1 to %d ASCII characters without spaces, commas or equals signs, not %q", maxSentinelNameLen, name)
 	}
 	return nil
 }

@@ -123,7 +123,7 @@ func TestUsageErrors(t *testing.T) {
 		{"large port", append(id, "--raft-addr", "localhost:65536"), "", "", []string{"--raft-addr", "number"}},
 		{"bad host", append(id, "--raft-addr", "ho st:1"), "", "", []string{"--raft-addr", `"ho st"`}},
 		{"bad IPv4", append(id, "--raft-addr", "10.0.0.256:1"), "", "", []string{"--raft-addr", "10.0.0.256"}},
-		{"raft port 0", append(id, "--raft-addr", "127.0.0.1:0"), "", "", []string{"--raft-addr", "set one"}},
+		{"raft port 0", append(id, "--raft-addr", "127.0.0.1:0"), "", "", []string{"--raft-addr", "need a fixed port"}},
 		{"same twice", append(id, "--http-addr", "127.0.0.1:6379"), "", "", []string{"--resp-addr and --http-addr"}},
 		{"wildcard", append(id, "--resp-addr", ":6379"), "", "", []string{"--resp-advertise HOST:PORT"}},
 		{"IPv6 wildcard", append(id, "--raft-addr", "[::]:8000"), "", "", []string{"--raft-advertise HOST:PORT"}},
@@ -158,8 +158,8 @@ func TestUsageErrors(t *testing.T) {
 		{"unknown variable", id, "", "RAFTKV_RESP_ADR=x", []string{"RAFTKV_RESP_ADR in the environment is not a setting: did you mean RAFTKV_RESP_ADDR?"}},
 		{"variable in lower case", id, "", "RAFTKV_node_id=x", []string{"RAFTKV_node_id", "did you mean RAFTKV_NODE_ID?"}},
 		{"strange variable", id, "", "RAFTKV_QUUX_OF_NOTHING=x", []string{"RAFTKV_QUUX_OF_NOTHING", "--help", "unset it"}},
-		{"variable of a flag that is none", id, "", "RAFTKV_HELP=1", []string{"RAFTKV_HELP in the environment is not a setting"}},
-		{"a port that is no service's", id, "", "RAFTKV_PORT=7000", []string{"RAFTKV_PORT in the environment is not a setting"}},
+		{"variable for a flag that is not a setting", id, "", "RAFTKV_HELP=1", []string{"RAFTKV_HELP in the environment is not a setting"}},
+		{"port variable that is not from a service", id, "", "RAFTKV_PORT=7000", []string{"RAFTKV_PORT in the environment is not a setting"}},
 		{"file typo", id, "\nnode_id: n", "", []string{"line 2", `"node_id"`, `did you mean "node-id"`}},
 		{"file stranger", id, "quux-of-nothing: n", "", []string{"line 1", "--help"}},
 		{"file value", id, "a: 1\n", "", []string{"line 1", `"a"`}},
@@ -169,13 +169,13 @@ func TestUsageErrors(t *testing.T) {
 		{"file empty value", id, "timeout:", "", []string{"line 1", "missing"}},
 		{"file empty string", id, "timeout: 1\njoin: \"\"", "", []string{"line 2", "join: the value is empty"}},
 		{"file twice", id, "timeout: 1\ntimeout: 2", "", []string{"timeout", "already"}},
-		{"file no mapping", id, "- a", "", []string{"a line for each setting"}},
-		{"file broken", id, "timeout: 1\njoin: [a", "", []string{"raftkv.yml, line 2: this is not valid YAML: write a line for each setting, for example node-id: node1"}},
+		{"file no mapping", id, "- a", "", []string{"one setting per line"}},
+		{"file broken", id, "timeout: 1\njoin: [a", "", []string{"raftkv.yml, line 2: this is not valid YAML: write one setting per line, for example node-id: node1"}},
 		{"file tab", id, "timeout: 1\n\tjoin: a", "", []string{"raftkv.yml, line 2"}},
 		{"file binary", id, "\x00\x01", "", []string{"raftkv.yml"}},
 		{"file two documents", id, "timeout: 1\n---\ntimeout: 2", "", []string{"one YAML document"}},
 		{"file names a file", id, "config: x", "", []string{`"config"`}},
-		{"directory for a file", append(id, "--config", os.TempDir()), "", "", []string{"--config " + os.TempDir(), "name a YAML file"}},
+		{"directory for a file", append(id, "--config", os.TempDir()), "", "", []string{"--config " + os.TempDir(), "specify a readable YAML file"}},
 		{"no file", append(id, "--config", "/nonexistent/x.yml"), "", "", []string{"--config", "/nonexistent/x.yml"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -279,7 +279,7 @@ func TestForeignVariables(t *testing.T) {
 		t.Error(err)
 	}
 	if _, _, err := Parse([]string{"--node-id", "n"}, environ("RAFTKV_FAULT=drop-tail"), nil); (err == nil) != faultVariables {
-		t.Errorf("a variable of planted faults: %v", err)
+		t.Errorf("fault injection variable: %v", err)
 	}
 }
 
@@ -302,7 +302,7 @@ func FuzzYAML(f *testing.F) {
 		}
 		for name := range got {
 			if !slices.Contains(known, name) {
-				t.Errorf("%q: took the setting %q", data, name)
+				t.Errorf("%q: accepted unknown setting %q", data, name)
 			}
 		}
 	})

@@ -26,7 +26,7 @@ func (s *resolver) readIncluded(known []string) error {
 	}
 	data, err := textfile.Read(path)
 	if err != nil {
-		return Usagef("%s: include %s: %v: name a YAML file that can be read", line.position(), path, err)
+		return Usagef("%s: include %s: %v: specify a readable YAML file", line.position(), path, err)
 	}
 	more, err := parseYAML(path, data, known)
 	if err != nil {

@@ -38,7 +38,7 @@ func (c *Config) checkJoin() error {
 		return Usagef("--join: %v", err)
 	}
 	if nodes > 0 && addrs == 0 {
-		return Usagef("--join: say where the %d nodes are, for example --join kv.example:8000,expect=%[1]d", nodes)
+		return Usagef("--join: specify the addresses of the %d nodes, for example --join kv.example:8000,expect=%[1]d", nodes)
 	}
 	c.Join = others
 	return nil
@@ -48,7 +48,7 @@ func (c *Config) checkJoin() error {
 func checkService(item string) error {
 	name := strings.TrimPrefix(item, api.JoinService)
 	if strings.Trim(name, "0123456789.") == "" || strings.Contains(name, ":") || !validHost(name) {
-		return fmt.Errorf("%q: write the name of SRV records without a port, for example srv=_raft._tcp.kv.example", item)
+		return fmt.Errorf("%q: expected an SRV record name without a port, for example srv=_raft._tcp.kv.example", item)
 	}
 	return nil
 }

@@ -11,15 +11,15 @@ func TestJoinByDNS(t *testing.T) {
 		{"kv:8000, expect=3", "kv:8000,expect=3", ""},
 		{"srv=_raft._tcp.kv.example.,expect=64", "srv=_raft._tcp.kv.example.,expect=64", ""},
 		{"127.0.0.1:8000,expect=3", "expect=3", ""}, // it must not serve alone
-		{"expect=3", "", "say where the 3 nodes are"},
+		{"expect=3", "", "addresses of the 3 nodes"},
 		{"kv:8000,expect=1", "", "from 2 to 64"},
 		{"kv:8000,expect=65", "", "from 2 to 64"},
 		{"kv:8000,expect=", "", "from 2 to 64"},
 		{"kv:8000,expect=3,expect=3", "", "twice"},
-		{"srv=", "", "SRV records"},
+		{"srv=", "", "SRV record name"},
 		{"srv=kv:8000", "", "without a port"},
-		{"srv=10.0.0.1", "", "SRV records"},
-		{"srv=a b", "", "SRV records"},
+		{"srv=10.0.0.1", "", "SRV record name"},
+		{"srv=a b", "", "SRV record name"},
 	} {
 		c := Config{RaftAddr: "127.0.0.1:8000", Join: strings.Split(tt.join, ",")}
 		switch err := c.checkJoin(); {

@@ -92,7 +92,7 @@ func (c *Config) trimSecrets() error {
 		switch trimmed := Secret(strings.TrimRight(string(*s.value), "\r\n")); {
 		case trimmed == *s.value:
 		case trimmed == "":
-			return Usagef("--%s: it contains only a line break: write the secret, or leave the setting out", s.name)
+			return Usagef("--%s: it contains only a line break: provide the secret, or remove the setting", s.name)
 		default:
 			*s.value = trimmed
 			c.Warnings = append(c.Warnings, s.name+" ended with a line break, which was removed; write it without one (printf %s, not echo)")

@@ -52,7 +52,7 @@ func TestFileErrorsReportLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"\r\n\r\ntimeout: soon\r\n":              `raftkv.yml, line 3: timeout: "soon" is not a whole number`,
 		"# a\r\n\r\n\r\nquux: 1\r\n":             "raftkv.yml, line 4: unknown setting",
-		"timeout: 1\nrequirepass:\u00a0geheim\n": "raftkv.yml, line 2: there is a no-break space (U+00A0)",
+		"timeout: 1\nrequirepass:\u00a0geheim\n": "raftkv.yml, line 2: found a no-break space (U+00A0)",
 		"# \u00a0\ntimeout: 1\njoin: [a":         "raftkv.yml, line 3: this is not valid YAML",
 		"timeout: 1\nrequirepass: gr\xfcn\n":     "raftkv.yml, line 2: requirepass: the value is not valid UTF-8: save the file as UTF-8",
 		"timeout: 1\nTimeout: 2\n":               "line 2: timeout is already set on line 1",
@@ -86,7 +86,7 @@ func TestSecretsWithTrailingNewline(t *testing.T) {
 		}
 	}
 	if _, _, err := Parse([]string{"--node-id", "n"}, []string{"RAFTKV_REQUIREPASS=\n"}, nil); err == nil || !strings.Contains(err.Error(), "requirepass: it contains only a line break") {
-		t.Errorf("a line's end alone: %v", err)
+		t.Errorf("only a newline: %v", err)
 	}
 	got, _, err := Parse([]string{"--node-id", "n"}, []string{"RAFTKV_REQUIREPASS= a b "}, nil)
 	if err != nil || got.RequirePass != " a b " || len(got.Warnings) > 0 {

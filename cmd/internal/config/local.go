@@ -11,9 +11,9 @@ type Local struct {
 	Port         int    `group:"addresses" default:"6379" help:"Port of node1 for Redis clients; node2 and node3 use the next two."`
 	HTTPPort     int    `group:"addresses" name:"http-port" default:"8080" help:"Port of node1 for HTTP; node2 and node3 use the next two."`
 	RaftPort     int    `group:"addresses" default:"8000" help:"Port of node1 for the other nodes; node2 and node3 use the next two."`
-	ForwardPort  int    `group:"addresses" placeholder:"PORT" help:"A further port of node1 that looks like a single Redis and forwards; node2 and node3 use the next two."`
-	SentinelPort int    `group:"addresses" placeholder:"PORT" help:"A further port of node1 that looks like a Redis Sentinel; node2 and node3 use the next two."`
-	FollowerMode string `group:"clients" enum:"redirect,forward" default:"redirect" help:"What a follower does at --port with a command for the leader: redirect answers MOVED, forward has it done."`
+	ForwardPort  int    `group:"addresses" placeholder:"PORT" help:"Additional port of node1 that acts as a standalone Redis and forwards to the leader; node2 and node3 use the next two."`
+	SentinelPort int    `group:"addresses" placeholder:"PORT" help:"Additional port of node1 that acts as a Redis Sentinel; node2 and node3 use the next two."`
+	FollowerMode string `group:"clients" enum:"redirect,forward" default:"redirect" help:"How a follower handles commands on --port that need the leader: redirect replies with MOVED; forward proxies them."`
 	DataDir      string `group:"node" default:"data/run" type:"plain" help:"Directory for the nodes' data and logs."`
 	Help         bool   `group:"other" short:"h" help:"Print this help."`
 }

@@ -105,7 +105,7 @@ func rejectEmpty(ctx *kong.Context, except ...string) error {
 			return Usagef("the %s is empty", p.Positional.Name)
 		case p.Flag == nil || slices.Contains(except, p.Flag.Name) || mayBeEmpty(p.Flag.Name):
 		case isEmpty(ctx.FlagValue(p.Flag)):
-			return Usagef("--%s: the value is empty: leave the flag out to use the default", p.Flag.Name)
+			return Usagef("--%s: the value is empty: omit the flag to use the default", p.Flag.Name)
 		}
 	}
 	return nil

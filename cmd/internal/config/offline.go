@@ -18,14 +18,14 @@ type Check struct {
 // Recover is the configuration of raftkv recover.
 type Recover struct {
 	DataDir    string   `group:"node" required:"" placeholder:"DIR" type:"plain" help:"Data directory of the stopped node that will continue alone."`
-	Ask        []string `group:"addresses" placeholder:"ADDR" help:"More Raft addresses where members may still be running, besides those in the data directory."`
-	Foreign    []string `group:"addresses" placeholder:"ADDR" help:"Former Raft addresses of members that something else uses now. Whatever answers there is ignored, unless it is a node."`
-	Compare    []string `group:"node" placeholder:"DIR" help:"Data directories of the other survivors. If one of them holds more, nothing is changed."`
-	Skip       []string `group:"node" placeholder:"INDEX" help:"Leave out this log entry and keep all others. 57.2 is only the second command of entry 57, and 57.2-9 a range of its commands."`
+	Ask        []string `group:"addresses" placeholder:"ADDR" help:"Additional Raft addresses to probe for running members, besides those recorded in the data directory."`
+	Foreign    []string `group:"addresses" placeholder:"ADDR" help:"Former member addresses that are now used by another service. Responses from them are ignored unless they come from a node."`
+	Compare    []string `group:"node" placeholder:"DIR" help:"Data directories of the other survivors. Recovery is refused if any of them is more up to date."`
+	Skip       []string `group:"node" placeholder:"INDEX" help:"Skip this log entry and keep all others. 57.2 skips only the second command of entry 57, and 57.2-9 a range of its commands."`
 	Until      *uint64  `group:"node" placeholder:"INDEX" help:"Keep the log up to and including this entry. All later writes are lost."`
-	RetryEntry uint64   `group:"node" placeholder:"INDEX" help:"Apply this log entry although it has crashed the node."`
+	RetryEntry uint64   `group:"node" placeholder:"INDEX" help:"Retry a log entry that has crashed the node."`
 	TLSPaths
-	ConfigFile string `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"The node's settings file. The data directory and the certificates are read from it, or from the node's environment variables."`
+	ConfigFile string `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"The node's config file. The data directory and certificates are read from it, or from the node's environment variables."`
 	Yes        bool   `group:"other" help:"Do not ask for confirmation."`
 	Help       bool   `group:"other" short:"h" help:"Print this help."`
 }
@@ -43,25 +43,25 @@ type Log struct {
 // Migrate is the configuration of raftkv migrate.
 type Migrate struct {
 	DataDir  string `group:"node" required:"" placeholder:"DIR" type:"plain" help:"Data directory of a stopped node."`
-	LogStore string `group:"node" required:"" placeholder:"KIND" help:"New format of its log: bolt or segments."`
+	LogStore string `group:"node" required:"" placeholder:"KIND" help:"New log format: bolt or segments."`
 	Help     bool   `group:"other" short:"h" help:"Print this help."`
 }
 
 const migrateDescription = "Converts the log of a stopped node to another format. If it is interrupted, run it again; " +
 	"until it has finished, the node starts with the old format."
 
-const checkDescription = "Checks the data directory of a stopped node and reports what it holds. It changes nothing. " +
+const checkDescription = "Verifies the data directory of a stopped node and reports its contents, without changing anything. " +
 	"It loads the newest snapshot, so it needs as much memory as the node. " +
-	"Exit status: 0 if all is well, 1 if something is damaged (one line for each fault), 2 if the command line is wrong."
+	"Exit status: 0 if the directory is intact, 1 if it is damaged (one line per problem), 2 for a usage error."
 
-const logDescription = "Lists the log entries of a stopped node: index, term, time, database, command and keys, one command on each line. " +
-	"It applies nothing and changes nothing. See raftkv help poison."
+const logDescription = "Lists the log entries of a stopped node, one command per line: index, term, time, database, command and keys. " +
+	"It does not apply or modify anything. See raftkv help poison."
 
-const recoverDescription = "Use this when a cluster has lost the majority of its nodes for good. It makes one survivor the only voter of a new cluster " +
-	"and keeps all data of that node. With --skip or --until it removes a log entry that crashes every node: see raftkv help poison.\n\n" +
+const recoverDescription = "Recovers a cluster that has permanently lost its quorum, by making one survivor the only voter of a new cluster " +
+	"with all of that node's data. With --skip or --until it removes a log entry that crashes every node: see raftkv help poison.\n\n" +
 	"First run raftkv check on all surviving data directories, and choose the one whose last entry has the highest (term, index). " +
-	"This command asks the other members whether they are still running; if they use TLS, it needs this node's certificate. " +
-	"New nodes can join afterwards. Other nodes of the old cluster can never join with their old data."
+	"This command checks whether the other members are still running; if they use TLS, it needs this node's certificate. " +
+	"New nodes can join afterwards. Other nodes of the old cluster can never rejoin with their old data."
 
 // ParseCheck parses the arguments of raftkv check. Its results are as for Parse.
 func ParseCheck(args []string, out io.Writer) (c *Check, done bool, err error) {

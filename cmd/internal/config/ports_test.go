@@ -16,9 +16,9 @@ func TestExtraPorts(t *testing.T) {
 		t.Errorf("%+v, %v", c, err)
 	}
 	for _, tt := range []struct{ args, want string }{
-		{"--forward-addr 127.0.0.1:6379", "each needs a port of its own"},
+		{"--forward-addr 127.0.0.1:6379", "each needs its own port"},
 		{"--sentinel-addr 26379", "is not an address"},
-		{"--sentinel-advertise db:26379", "set --sentinel-addr"},
+		{"--sentinel-advertise db:26379", "requires --sentinel-addr"},
 		{"--outside-addr :7000 --protected-mode no", "set --outside-advertise"},
 		{"--outside-addr :7000 --outside-advertise db:7000", "no password is set"},
 		{"--forward-addr :7000 --forward-advertise db:7000", "no password is set"},

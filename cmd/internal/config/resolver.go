@@ -161,7 +161,7 @@ func (s *resolver) load(ctx *kong.Context) error {
 	}
 	data, err := textfile.Read(s.path)
 	if err != nil {
-		return Usagef("--config %s: %v: name a YAML file that can be read", s.path, err)
+		return Usagef("--config %s: %v: specify a readable YAML file", s.path, err)
 	}
 	flags := ctx.Model.Flags
 	if s.nodeFlags != nil {
@@ -181,7 +181,7 @@ func parseYAML(path string, data []byte, known []string) (map[string]fileSetting
 	if err != nil {
 		line, what, plain := textfile.Stray(data)
 		if _, otherwise := parser.ParseBytes(plain, 0); what != "" && otherwise == nil {
-			return nil, Usagef("%s, line %d: there is %s: replace it by an ordinary space, or remove it", path, line, what)
+			return nil, Usagef("%s, line %d: found %s: replace it with an ordinary space, or remove it", path, line, what)
 		}
 		return nil, Usagef("%s%s", path, describeYAMLError(err))
 	}
@@ -198,7 +198,7 @@ func parseYAML(path string, data []byte, known []string) (map[string]fileSetting
 		case *ast.MappingValueNode:
 			entries = []*ast.MappingValueNode{body}
 		default:
-			return nil, Usagef("%s: write a line for each setting, for example node-id: node1", path)
+			return nil, Usagef("%s: write one setting per line, for example node-id: node1", path)
 		}
 		for _, e := range entries {
 			if err := addSetting(found, path, e, known); err != nil {
@@ -212,7 +212,7 @@ func parseYAML(path string, data []byte, known []string) (map[string]fileSetting
 // describeYAMLError formats a YAML syntax error with its position and a hint. The result is meant
 // to follow the file name.
 func describeYAMLError(err error) string {
-	const hint = "this is not valid YAML: write a line for each setting, for example node-id: node1"
+	const hint = "this is not valid YAML: write one setting per line, for example node-id: node1"
 	text := strings.Join(strings.Fields(firstLine(yaml.FormatError(err, false, false))), " ")
 	m := yamlPosition.FindStringSubmatch(text)
 	if m == nil {
@@ -242,7 +242,7 @@ func addSetting(settings map[string]fileSetting, path string, e *ast.MappingValu
 		return Usagef("%s, line %d: %s: the value is not valid UTF-8: save the file as UTF-8", path, line, name)
 	}
 	if _, list := e.Value.(*ast.SequenceNode); value == "" && !list && !mayBeEmpty(name) {
-		return Usagef("%s, line %d: %s: the value is empty: leave the line out to use the default", path, line, name)
+		return Usagef("%s, line %d: %s: the value is empty: remove the line to use the default", path, line, name)
 	}
 	settings[name] = fileSetting{value: value, path: path, line: line}
 	return nil
@@ -252,7 +252,7 @@ func addSetting(settings map[string]fileSetting, path string, e *ast.MappingValu
 func scalarText(n ast.Node) (string, error) {
 	switch n := n.(type) {
 	case *ast.NullNode:
-		return "", errors.New("the value is missing: write one, or leave the line out to use the default")
+		return "", errors.New("the value is missing: add one, or remove the line to use the default")
 	case *ast.StringNode:
 		return n.Value, nil
 	case *ast.LiteralNode:
@@ -274,7 +274,7 @@ func scalarText(n ast.Node) (string, error) {
 		}
 		return strings.Join(parts, ","), nil
 	}
-	return "", errors.New("write a plain value, as after the flag on the command line")
+	return "", errors.New("expected a plain value, as on the command line")
 }
 
 // suggest returns an error suffix that proposes the known setting closest to name.

@@ -33,7 +33,7 @@ func TestJoinDropsOwnAddress(t *testing.T) {
 			continue
 		}
 		if !slices.Equal(c.Join, tt.want) {
-			t.Errorf("%s: it joins by %q, want %q", strings.Join(args, " "), c.Join, tt.want)
+			t.Errorf("%s: Join = %q, want %q", strings.Join(args, " "), c.Join, tt.want)
 		}
 	}
 }

@@ -91,7 +91,7 @@ func TestParseRecover(t *testing.T) {
 		{args: "", err: "--data-dir"},
 		{args: "--data-dir d --tls-cert-file c", err: "--tls-key-file is missing"},
 		{args: "--data-dir d --tls-cert-file c --tls-key-file k", err: "--tls-ca-cert-file is missing"},
-		{args: "--data-dir d --config " + file + "x", err: "name a YAML file"},
+		{args: "--data-dir d --config " + file + "x", err: "specify a readable YAML file"},
 	} {
 		r, _, err := ParseRecover(strings.Fields(c.args), environ(c.env), nil)
 		if c.err != "" {
@@ -124,7 +124,7 @@ func TestParseCerts(t *testing.T) {
 	}
 	for _, c := range []struct{ args, want string }{
 		{"--node-id n", "--dir"},
-		{"--dir d", "nothing to make"},
+		{"--dir d", "nothing to generate"},
 		{"--dir d --node-id ../n", "--node-id"},
 		{"--dir d --client ../n", "--client"},
 		{"--dir d --node-id n --host 0.0.0.0", "--host"},

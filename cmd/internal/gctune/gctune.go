@@ -110,7 +110,7 @@ func overridden(environ []string) bool {
 func limitMemory(available memlimit.Provider, log *slog.Logger) (prev int64) {
 	limit, err := memlimit.ApplyRatio(available, memoryLimitRatio)()
 	if err != nil {
-		log.Warn("no soft memory limit is set: the available memory cannot be read", "error", err)
+		log.Warn("cannot determine available memory; not setting a soft memory limit", "error", err)
 		return debug.SetMemoryLimit(-1)
 	}
 	log.Debug("soft memory limit", "bytes", limit)

@@ -36,7 +36,7 @@ func TestMemoryLimit(t *testing.T) {
 	got, total := debug.SetMemoryLimit(-1), machineMemory(t)
 	stop()
 	if got <= 0 || got > int64(float64(total)*memoryLimitRatio) {
-		t.Errorf("of %d bytes of the machine the limit is %d", total, got)
+		t.Errorf("machine has %d bytes, but the limit is %d", total, got)
 	}
 }
 

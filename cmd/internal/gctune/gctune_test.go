@@ -53,10 +53,10 @@ func TestTunerTracksLiveHeap(t *testing.T) {
 		stop()
 		kept = nil
 		if after := gcPercent(); after != before {
-			t.Errorf("the setting is %d after stop, it was %d", after, before)
+			t.Errorf("GOGC = %d after stop, want %d", after, before)
 		}
 		if after := debug.SetMemoryLimit(-1); after != limit {
-			t.Errorf("the limit of memory is %d after stop, it was %d", after, limit)
+			t.Errorf("memory limit = %d after stop, want %d", after, limit)
 		}
 	}()
 	for _, size := range []int{256 << 20, 1 << 20} {
@@ -71,7 +71,7 @@ func TestTunerTracksLiveHeap(t *testing.T) {
 			runtime.Gosched()
 		}
 		if size > minHeadroom && goal > live*3/2 {
-			t.Errorf("%d bytes alive, the next collection comes at %d only", live, goal)
+			t.Errorf("%d bytes live: heap goal %d is too high", live, goal)
 		}
 		_, _, from := heap()
 		const garbage, chunk = 400 << 20, 16 << 10
@@ -115,16 +115,16 @@ func TestEnvironmentDisablesTuning(t *testing.T) {
 	for _, v := range []string{"GOGC=50", "GOGC=off", "GOMEMLIMIT=1GiB"} {
 		stop := Start([]string{"A=b", v}, slog.New(slog.DiscardHandler))
 		if got := gcPercent(); got != before {
-			t.Errorf("with %s the setting becomes %d", v, got)
+			t.Errorf("with %s GOGC changed to %d", v, got)
 		}
 		if got := debug.SetMemoryLimit(-1); got != limit {
-			t.Errorf("with %s the limit of memory becomes %d", v, got)
+			t.Errorf("with %s the memory limit changed to %d", v, got)
 		}
 		stop()
 	}
 	stop := Start([]string{"GOGC="}, slog.New(slog.DiscardHandler)) // empty counts as unset
 	if got := gcPercent(); got == before {
-		t.Errorf("the setting stays at %d", got)
+		t.Errorf("GOGC is still %d", got)
 	}
 	stop()
 }

@@ -15,7 +15,7 @@ func TestIdleReleaserWaitsForIdle(t *testing.T) {
 		frees, watches   bool
 	}{
 		{"busy", maxIdleAlloc + 1, minRelease, false, true},
-		{"at rest", maxIdleAlloc, minRelease, true, false},
+		{"idle", maxIdleAlloc, minRelease, true, false},
 		{"settled", 0, minRelease - 1, false, false},
 		{"too much for one step", 0, maxRelease + 1, false, false},
 	} {
@@ -28,7 +28,7 @@ func TestIdleReleaserWaitsForIdle(t *testing.T) {
 		}
 		s.check(0)
 		if watches := s.timer != nil; freed != tt.frees || watches != tt.watches {
-			t.Errorf("%s: frees %v, watches on %v", tt.name, freed, watches)
+			t.Errorf("%s: released = %v, rearmed = %v", tt.name, freed, watches)
 		}
 		s.stop()
 	}
@@ -48,9 +48,9 @@ func TestIdleReleaserFreesGarbage(t *testing.T) {
 	select {
 	case n := <-left:
 		if n >= minRelease {
-			t.Errorf("%d bytes are still spare", n)
+			t.Errorf("%d bytes are still releasable", n)
 		}
 	case <-time.After(time.Minute):
-		t.Errorf("%d spare bytes are not given back", releasableHeap())
+		t.Errorf("%d bytes were not released", releasableHeap())
 	}
 }

@@ -47,7 +47,7 @@ func isAOF(f *os.File) bool {
 // import, like a live source.
 func (l *Load) loadAOF(ctx context.Context, path string) error {
 	if !l.unfiltered() || l.Replace && !l.Flush {
-		return errors.New("an AOF is taken whole, into an empty cluster or with --flush; for a part of it, let Redis write an RDB file")
+		return errors.New("an AOF can only be imported in full, into an empty cluster or with --flush; to import a subset, use an RDB file")
 	}
 	files, err := aof.Open(path)
 	if err != nil {
@@ -69,7 +69,7 @@ func (l *Load) loadAOF(ctx context.Context, path string) error {
 		return err
 	}
 	if err := l.replay(files); err != nil && l.changesCluster() {
-		return fmt.Errorf("%w; the cluster has only a part, and takes no writes: run this again, or raftkv import --abort", err)
+		return fmt.Errorf("%w; the import is partial and the cluster refuses writes: rerun this command, or run raftkv import --abort", err)
 	} else if err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ var (
 const stepOverhead = 1 << 10
 
 // offlineHint tells the user how to load a value that is too large for a log entry.
-const offlineHint = "only raftkv restore --node-id takes such a key, into a new cluster"
+const offlineHint = "such a key can only be loaded into a new cluster, with raftkv restore --node-id"
 
 // key returns the command that stores the key in r. ok is false if the key is skipped.
 func (c *converter) key(r *rdb.Record) (_ work.Command, ok bool) {
@@ -67,16 +67,16 @@ var noSuchDatabase = fmt.Sprintf("RaftKV has databases 0 to %d", fsm.Databases-1
 func (c *converter) accept(r *rdb.Record) bool {
 	switch size := max(r.Size, int64(len(r.Value))); {
 	case r.Kind == rdb.String && size > rdb.MaxValue:
-		c.skipKey(r.DB, r.Key, fmt.Sprintf("it is a string of more than %d MB", rdb.MaxValue>>20))
+		c.skipKey(r.DB, r.Key, fmt.Sprintf("string larger than %d MB", rdb.MaxValue>>20))
 	case !c.offline && size > int64(maxStepSize-stepOverhead-len(r.Key)):
-		c.skipKey(r.DB, r.Key, fmt.Sprintf("it has more than %d MB; %s", maxStepSize>>20, offlineHint))
+		c.skipKey(r.DB, r.Key, fmt.Sprintf("larger than %d MB; %s", maxStepSize>>20, offlineHint))
 	case r.What == rdb.Foreign:
 		c.skipKey(r.DB, r.Key, r.Why)
 	case r.DB >= fsm.Databases:
 		c.skipKey(r.DB, r.Key, noSuchDatabase)
 	default:
 		for _, part := range r.Lost {
-			c.skip(r.DB, fmt.Sprintf("a part of the key %.200q: %s", r.Key, part))
+			c.skip(r.DB, fmt.Sprintf("part of the key %.200q: %s", r.Key, part))
 		}
 		if r.Kind == rdb.Stream {
 			c.warnWrongLength(r)
@@ -91,7 +91,7 @@ func (c *converter) warnWrongLength(r *rdb.Record) {
 	var s *rdb.StreamObject
 	err := rdb.DecodeUnlimited(r.Value, func(o *rdb.Object) bool { s = o.Stream; return true })
 	if err == nil && s.WrongLength() {
-		c.out.printf("Warning: the stream %.200q in database %d has a stored length of %d, but its entries count %d. It gets the length %[4]d.",
+		c.out.printf("Warning: the stream %.200q in database %d has a stored length of %d, but an entry count of %d. Correcting the length to %[4]d.",
 			r.Key, r.DB, s.StoredLength, s.Length)
 	}
 }
@@ -131,7 +131,7 @@ func (c *converter) command(args [][]byte) ([][][]byte, error) {
 	case is(name, "SELECT"):
 		db, ok := decimal.ParseInt(args[len(args)-1])
 		if !ok || db < 0 || db >= 1<<30 {
-			return nil, fmt.Errorf("the source selects the database %.40q", args[len(args)-1])
+			return nil, fmt.Errorf("the source selected invalid database %.40q", args[len(args)-1])
 		}
 		c.db = int(db)
 	case is(name, "MULTI"), is(name, "EXEC"):

@@ -23,7 +23,7 @@ func (g *replicaGroup) cutOver(ctx context.Context) error {
 	for _, s := range g.shards {
 		f, err := newFence(s.control)
 		if err != nil {
-			return fmt.Errorf("%w; to cut over without that, stop all writers yourself, wait until the import is behind by 0 B, and run raftkv import --abort", err)
+			return fmt.Errorf("%w; to cut over manually, stop all writers, wait until the import is behind by 0 B, and run raftkv import --abort", err)
 		}
 		fences = append(fences, f)
 	}
@@ -61,7 +61,7 @@ func (g *replicaGroup) drain(ctx context.Context, fences []*fence) error {
 		if _, lag, err := g.measureLag(ctx, drainTimeout); err != nil {
 			return err
 		} else if lag >= drainTimeout {
-			return fmt.Errorf("the last writes have not come within %s", drainTimeout)
+			return fmt.Errorf("the final writes did not arrive within %s", drainTimeout)
 		}
 	}
 	for i, s := range g.shards {
@@ -80,8 +80,8 @@ func (l *Live) checkScripts(fences []*fence) error {
 	for _, f := range fences {
 		if f.scriptsBypass && f.hasScripts && !l.AllowLoss {
 			return fmt.Errorf("%s is older than Redis 7, so its scripts could still write there after the cut-over: "+
-				"stop the programs that run them, or forbid it (ACL SETUSER default -eval -evalsha), and then run SCRIPT FLUSH there; "+
-				"--allow-loss cuts over all the same", f.c.Address)
+				"stop the applications that run them, or deny scripts (ACL SETUSER default -eval -evalsha), and then run SCRIPT FLUSH there; "+
+				"use --allow-loss to cut over anyway", f.c.Address)
 		}
 	}
 	return nil
@@ -95,9 +95,9 @@ func (l *Live) abortCutOver(fences []*fence, cause error) error {
 		open = f.undo(l.out, lostOwnership(cause)) && open
 	}
 	if open {
-		return fmt.Errorf("the cut-over was given up, and the source takes writes as before: %w", cause)
+		return fmt.Errorf("cut-over aborted, and the source still accepts writes: %w", cause)
 	}
-	return fmt.Errorf("the cut-over was given up: %w", cause)
+	return fmt.Errorf("cut-over aborted: %w", cause)
 }
 
 // checkComplete returns an error if the cluster is missing data from the source and AllowLoss is
@@ -109,7 +109,7 @@ func (g *replicaGroup) checkComplete() error {
 
 func (l *Live) checkLosses(skipped, failed int64, failure string) error {
 	if lost := describeLosses(skipped, failed, failure); lost != "" && !l.AllowLoss {
-		return fmt.Errorf("the cluster is no whole copy of the source: %s; --allow-loss cuts over all the same", lost)
+		return fmt.Errorf("the cluster is an incomplete copy of the source: %s; use --allow-loss to cut over anyway", lost)
 	}
 	return nil
 }
@@ -117,13 +117,13 @@ func (l *Live) checkLosses(skipped, failed int64, failure string) error {
 // describeLosses summarizes the skipped and failed items. It returns "" if there are none.
 func describeLosses(skipped, failed int64, failure string) (text string) {
 	if skipped > 0 {
-		text = fmt.Sprintf("keys or commands that were left out: %s", progress.Count(skipped))
+		text = fmt.Sprintf("skipped keys or commands: %s", progress.Count(skipped))
 	}
 	if skipped > 0 && failed > 0 {
 		text += "; "
 	}
 	if failed > 0 {
-		text += fmt.Sprintf("commands that failed: %s, first %s", progress.Count(failed), failure)
+		text += fmt.Sprintf("failed commands: %s, first %s", progress.Count(failed), failure)
 	}
 	return text
 }
@@ -145,15 +145,15 @@ func (l *Live) finish(closer *writer, writers []*writer, fences []*fence, start 
 		others, err = exclusiveImports(closer)
 	}
 	if len(others) > 0 {
-		err = fmt.Errorf("meanwhile another process has begun the import %q", others[0])
+		err = fmt.Errorf("another process has since started the import %q", others[0])
 	}
 	if err == nil {
 		l.opened = false
-		state := "has all data and takes writes"
+		state := "has all data and accepts writes"
 		if l.lost != "" {
-			state = "takes writes, but may lack data (" + l.lost + ")"
+			state = "accepts writes, but may be missing data (" + l.lost + ")"
 		}
-		l.out.printf("Cut over: the cluster %s. Neither side took any for %s. Point your programs at the cluster now.", state, took)
+		l.out.printf("Cut over: the cluster %s. Writes were blocked for %s. Point your applications at the cluster now.", state, took)
 	}
 	for _, f := range fences {
 		f.persist(l.out)

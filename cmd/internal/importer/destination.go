@@ -67,7 +67,7 @@ type memberLink struct{ *client.Conn }
 func (m memberLink) Receive() (resp.Value, error) {
 	v, err := m.Conn.Receive()
 	if client.Code(err) == "ERR" && strings.Contains(err.Error(), "exceeds the maximum size") {
-		err = fmt.Errorf("%s does not take a large value (%v). A follower passes on 32 MB at most: the leader's own address must be reachable from here", m.Address, err)
+		err = fmt.Errorf("%s rejected a large value (%v); a follower forwards at most 32 MB, so the leader's own address must be reachable from here", m.Address, err)
 	}
 	return v, err
 }
@@ -110,7 +110,7 @@ func (c *Cluster) dial(ctx context.Context, a client.Address) (conn *client.Conn
 	case code == "NOPERM" && a == c.seed:
 		return conn, "", nil
 	case code == "ERR":
-		err = fmt.Errorf("%s is not a node of RaftKV: name one with --node", a)
+		err = fmt.Errorf("%s is not a RaftKV node: specify one with --node", a)
 	case err == nil:
 		err = c.updateMembers(a, status)
 	}

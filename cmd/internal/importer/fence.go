@@ -43,7 +43,7 @@ func newFence(c *client.Conn) (*fence, error) {
 		return nil, err
 	}
 	if info["role"] != "master" {
-		return nil, fmt.Errorf("%s is a replica, and writes go to its master: import from that one", c.Address)
+		return nil, fmt.Errorf("%s is a replica, and cannot block writes: import from its master", c.Address)
 	}
 	f := fenceFor(c, info)
 	for _, word := range []string{"replicas", "slaves"} { // "slaves" before Redis 5
@@ -132,7 +132,7 @@ func (f *fence) verify() error {
 	}
 	count, err := configGet(f.c, f.count)
 	if err == nil && count != fenceValue {
-		return fmt.Errorf("%s takes writes again: somebody has changed %s", f.c.Address, f.count)
+		return fmt.Errorf("%s accepts writes again: %s was changed by another client", f.c.Address, f.count)
 	}
 	return err
 }
@@ -142,7 +142,7 @@ func (f *fence) verify() error {
 // be accepting writes.
 func (f *fence) undo(out *reporter, stay bool) (open bool) {
 	if stay = stay && f.raised || f.oldCount == fenceValue; stay {
-		out.printf("%s still refuses writes, because another cut-over may count on that. If none does, run there: %s", f.c.Address, f.undoCommand())
+		out.printf("%s still refuses writes, because another cut-over may depend on it. If there is none, run this on the source: %s", f.c.Address, f.undoCommand())
 	}
 	if !f.raised && !f.paused {
 		return !stay
@@ -159,7 +159,7 @@ func (f *fence) undo(out *reporter, stay bool) (open bool) {
 		}
 	}
 	if f.unpause(); err != nil {
-		out.printf("%s may still refuse writes (%v). To end that, run there: %s", f.c.Address, err, f.undoCommand())
+		out.printf("%s may still refuse writes (%v). To allow them, run this on the source: %s", f.c.Address, err, f.undoCommand())
 	}
 	return err == nil && !stay
 }
@@ -174,15 +174,15 @@ func (f *fence) undoCommand() string {
 // persist makes the fence survive a restart and prints how to remove it.
 func (f *fence) persist(out *reporter) {
 	if _, err := f.c.Do("CONFIG", "REWRITE"); err != nil {
-		out.printf("%s refuses writes until it is restarted (CONFIG REWRITE: %v): add \"%s %s\" to its configuration, or stop it. To undo that, run there: %s",
+		out.printf("%s refuses writes until it is restarted (CONFIG REWRITE: %v): add \"%s %s\" to its configuration, or stop it. To undo this, run on the source: %s",
 			f.c.Address, err, f.count, fenceValue, f.undoCommand())
 	} else {
-		out.printf("%s refuses writes for good. To undo that, run there: %s, then CONFIG REWRITE", f.c.Address, f.undoCommand())
+		out.printf("%s now refuses writes permanently. To undo this, run on the source: %s, then CONFIG REWRITE", f.c.Address, f.undoCommand())
 	}
 	if f.scriptsBypass {
-		out.printf("It is older than Redis 7, so scripts can still write there: stop it once no program reads it.")
+		out.printf("It is older than Redis 7, so scripts can still write there: shut it down once no application reads from it.")
 	}
 	if len(f.replicas) > 0 {
-		out.printf("Its replicas would take writes after a failover: stop them, or set the same there: %s", strings.Join(f.replicas, ", "))
+		out.printf("Its replicas would accept writes after a failover; stop them, or apply the same setting to them: %s", strings.Join(f.replicas, ", "))
 	}
 }

@@ -47,7 +47,7 @@ type Load struct {
 
 // ErrIncomplete means that the whole file was read and imported, except for the items that the
 // wrapping error lists.
-var ErrIncomplete = errors.New("not all was taken")
+var ErrIncomplete = errors.New("import incomplete")
 
 // RDB loads an RDB file of the given size, which is 0 if unknown. If in is seekable, the whole file
 // is verified before a running cluster is modified.
@@ -139,7 +139,7 @@ const fileBuffer = 128 << 10
 // because redis-cli leaves an EOF mark there.
 func rejectAOFTail(in *bufio.Reader) error {
 	if next, _ := in.Peek(1); len(next) > 0 && (next[0] == '*' || next[0] == '#') {
-		return errors.New("commands follow the keys, so it is an AOF: import it as a file whose name ends with .aof")
+		return errors.New("commands follow the RDB data, so this is an AOF: rename it to end in .aof")
 	}
 	return nil
 }
@@ -230,7 +230,7 @@ func (l *Load) partialError(name string, err error) error {
 	if !l.changesCluster() {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	return fmt.Errorf("%s: %w; the cluster has only some of the keys, each of them whole: run this again with --replace or --flush", name, err)
+	return fmt.Errorf("%s: %w; only some of the keys were imported, each completely: rerun with --replace or --flush", name, err)
 }
 
 // finish waits for the last step, closes the import and prints a summary.
@@ -254,22 +254,22 @@ func (l *Load) finish(start time.Time) error {
 		what += " and " + plural(l.commands, "command")
 	}
 	if l.DryRun {
-		l.out.printf("Nothing was changed. The file has %s; the keys count for %s of maxmemory.", what, progress.Size(l.memory))
+		l.out.printf("Nothing was changed. The file has %s; the keys would use %s of maxmemory.", what, progress.Size(l.memory))
 	} else {
 		l.out.printf("Loaded %s in %s.", what, since(start))
 	}
 	if l.expired > 0 {
-		l.out.printf("%s in it had expired.", plural(l.expired, "key"))
+		l.out.printf("Skipped %s that had expired.", plural(l.expired, "key"))
 	}
 	var missing []string
 	if lost := describeLosses(l.conv.skipped, failed, failure); lost != "" {
 		missing = append(missing, lost)
 	}
 	if !l.conv.offline && strings.HasSuffix(failure, string(resp.ErrBadFormat)) {
-		missing = append(missing, fmt.Sprintf("that value is damaged, or unpacks to more than %d GB: %s", rdb.Room>>30, offlineHint))
+		missing = append(missing, fmt.Sprintf("that value is corrupt, or expands to more than %d GB: %s", rdb.Room>>30, offlineHint))
 	}
 	if kept > 0 {
-		missing = append(missing, fmt.Sprintf("the cluster had %s already and has kept its own (--replace takes those of the file)", plural(kept, "key")))
+		missing = append(missing, fmt.Sprintf("kept %s that already existed in the cluster (use --replace to overwrite)", plural(kept, "key")))
 	}
 	if missing != nil {
 		return fmt.Errorf("%w: %s", ErrIncomplete, strings.Join(missing, "; "))

@@ -47,6 +47,6 @@ func TestOversizedStringIsSkipped(t *testing.T) {
 	var out strings.Builder
 	c := converter{out: newReporter(&out), offline: true}
 	if c.accept(&rdb.Record{What: rdb.Value, Kind: rdb.String, Key: []byte("k"), Size: rdb.MaxValue + 1}) || !strings.Contains(out.String(), "512 MB") {
-		t.Errorf("it says %q", &out)
+		t.Errorf("output = %q", &out)
 	}
 }

@@ -51,9 +51,9 @@ func (t *reporter) skipped(db int, what string) {
 	t.mu.Unlock()
 	switch {
 	case n <= maxListed || t.listAll:
-		t.printf("Left out in database %d: %s", db, what)
+		t.printf("Skipped in database %d: %s", db, what)
 	case n == maxListed+1:
-		t.printf("More is left out, and only counted. A dry run of an RDB file names all.")
+		t.printf("Further skipped items are only counted. A dry run of an RDB file lists them all.")
 	}
 }
 

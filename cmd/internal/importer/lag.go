@@ -54,13 +54,13 @@ func (g *replicaGroup) monitor(ctx context.Context) error {
 		}
 		if g.source.raftID != "" { // RaftKV's INFO offsets count log entries, not stream bytes
 			if !following {
-				g.out.printf("Following %s. Its INFO replication tells how far behind the cluster is.", g.source.seed)
+				g.out.printf("Following %s. Run INFO replication on it to see the lag.", g.source.seed)
 			}
 			following = true
 			continue
 		}
 		if !following && !g.CutOver {
-			g.out.printf("Following %s. Its clients go on as they are; reads here see their writes. Finish with --cut-over.", g.source.seed)
+			g.out.printf("Following %s. Its clients are unaffected, and their writes can be read from the cluster. Finish with --cut-over.", g.source.seed)
 		}
 		following = true
 		behind, lag, err := g.measureLag(ctx, logInterval)
@@ -68,9 +68,9 @@ func (g *replicaGroup) monitor(ctx context.Context) error {
 		case errors.Is(err, errResharding):
 			return err
 		case err != nil && g.CutOver && !isTransient(err):
-			return fmt.Errorf("a cut-over must ask the source how far it is: %w", err)
+			return fmt.Errorf("cannot cut over without the source's replication offset: %w", err)
 		case err != nil:
-			g.status("It is not known how far behind the cluster is: " + err.Error())
+			g.status("Cannot determine the replication lag: " + err.Error())
 		case g.CutOver && lag < maxCutOverLag:
 			return g.cutOver(ctx)
 		default:
@@ -111,7 +111,7 @@ func (g *replicaGroup) status(text string) {
 func (g *replicaGroup) reportFirstFailure() {
 	_, failed, first := g.losses()
 	if failed > 0 && g.failures == 0 {
-		g.out.printf("A command of the source has failed here: %s", first)
+		g.out.printf("A replicated command failed in the cluster: %s", first)
 	}
 	g.failures = failed
 }

@@ -51,7 +51,7 @@ func (l *Live) Run(ctx context.Context) error {
 	}
 	for logged := false; s != nil && errors.Is(err, errResharding); logged = true {
 		if !logged {
-			l.out.printf("Waiting, because %v. Then their keys are copied again.", err)
+			l.out.printf("Waiting, because %v. The affected keys will then be copied again.", err)
 		}
 		sleep(ctx, reshardPollInterval)
 		var now *source
@@ -62,17 +62,17 @@ func (l *Live) Run(ctx context.Context) error {
 	released := l.opened && !lostOwnership(err) && l.releaseUnused(ctx)
 	switch {
 	case released:
-		l.out.printf("Nothing was imported. The cluster is unchanged, and takes writes.")
+		l.out.printf("Nothing was imported. The cluster is unchanged and accepts writes.")
 	case lostOwnership(err) && l.CutOver:
-		return errors.New("another process has taken the import over, or ended it, so this one has not cut over")
+		return errors.New("no cut-over: another process has taken over or ended the import")
 	case errors.Is(err, resp.ErrImportTaken):
-		l.out.printf("Another process has taken the import over.")
+		l.out.printf("Another process has taken over the import.")
 		return nil
 	case errors.Is(err, resp.ErrNoImport):
 		l.out.printf("Another process has ended the import.")
 		return nil
 	case l.opened:
-		l.out.printf("The import is not finished, so the cluster takes no writes. Run this command again to go on, with --cut-over to finish; raftkv import --abort gives it up.")
+		l.out.printf("The import is not finished, so the cluster refuses writes. Rerun this command to resume, add --cut-over to finish, or run raftkv import --abort.")
 	}
 	if ctx.Err() != nil && !l.CutOver {
 		return nil
@@ -167,7 +167,7 @@ func (l *Live) open(ctx context.Context, s *source, mode system.ImportMode, name
 // that are already open.
 func (l *Live) checkSafeToStart(ctx context.Context, s *source, earlier []string) error {
 	if s.raftID != "" && s.raftID == l.To.ID() {
-		return fmt.Errorf("%s is a node of the cluster that the data would go to", s.seed)
+		return fmt.Errorf("%s is a node of the destination cluster", s.seed)
 	}
 	if err := s.checkCutOver(); err != nil && l.CutOver {
 		return err
@@ -253,9 +253,9 @@ func Abort(ctx context.Context, to Destination, out io.Writer) error {
 		return err
 	}
 	if len(names) == 0 {
-		w.out.printf("No import keeps the cluster from taking writes.")
+		w.out.printf("No import is blocking writes to the cluster.")
 	} else {
-		w.out.printf("Gave up %q. The cluster takes writes again. It keeps the keys that have come, which may not be all.", names)
+		w.out.printf("Aborted %q. The cluster accepts writes again. It keeps the keys imported so far, which may be incomplete.", names)
 	}
 	return nil
 }

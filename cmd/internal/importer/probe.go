@@ -11,7 +11,7 @@ import (
 )
 
 // ErrSentinel is returned if the source is a Sentinel.
-var ErrSentinel = errors.New("a Sentinel: name its master, which SENTINEL MASTERS shows")
+var ErrSentinel = errors.New("a Sentinel: specify its master instead (see SENTINEL MASTERS)")
 
 // Probe runs the real import code against a source for --check. It never writes to the source.
 type Probe struct {

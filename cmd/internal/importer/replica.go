@@ -84,7 +84,7 @@ type psyncRefusedError struct{ error }
 
 // errFlushed forces a full resync, because FLUSHALL on one master of a Redis Cluster must clear
 // only that master's slots.
-var errFlushed = errors.New("it was flushed")
+var errFlushed = errors.New("the master was flushed")
 
 // run replicates, reconnecting as needed, until ctx is canceled or a permanent error occurs.
 func (r *replica) run(ctx context.Context) error {
@@ -110,7 +110,7 @@ func (r *replica) run(ctx context.Context) error {
 		m := *r.master.Load()
 		if logged == "" {
 			logged = err.Error()
-			r.out.printf("Connecting to %s again: %v", m.address, err)
+			r.out.printf("Reconnecting to %s: %v", m.address, err)
 		}
 		sleep(ctx, retryInterval)
 		if m, err = r.source.masterOf(ctx, m); errors.Is(err, errResharding) {
@@ -144,7 +144,7 @@ func (r *replica) follow(ctx context.Context) error {
 	if full {
 		err = r.load(c, m, conv)
 	} else {
-		r.out.printf("Going on with %s at offset %d.", m.address, at.offset)
+		r.out.printf("Resuming from %s at offset %d.", m.address, at.offset)
 	}
 	if err != nil {
 		return err
@@ -184,7 +184,7 @@ func (r *replica) handshake(c *client.Conn, at position) (_ position, full bool,
 			return position{id: words[1], offset: offset}, true, nil
 		}
 	}
-	return at, false, fmt.Errorf("%s answers PSYNC with %.80q", c.Address, line)
+	return at, false, fmt.Errorf("unexpected PSYNC reply from %s: %.80q", c.Address, line)
 }
 
 // stored returns the offset that the cluster has stored for replication ID id, or 0.
@@ -198,7 +198,7 @@ func (r *replica) stored(id string) int64 {
 // load replaces the keys in the master's slots with the contents of its RDB file. The import has no
 // position until the load completes, so an interruption causes another full resync.
 func (r *replica) load(c *client.Conn, m master, conv *converter) error {
-	r.out.printf("Copying all keys of %s.", m.address)
+	r.out.printf("Copying all keys from %s.", m.address)
 	start := time.Now()
 	file, size, err := c.File()
 	if err != nil {
@@ -231,7 +231,7 @@ func (r *replica) load(c *client.Conn, m master, conv *converter) error {
 		err = keys.flush(r.w)
 	}
 	if err == nil {
-		r.out.printf("Copied %s of %s, %s, in %s.", plural(keys.accepted(), "key"), m.address, progress.Size(r.bytes.Load()), since(start))
+		r.out.printf("Copied %s from %s, %s, in %s.", plural(keys.accepted(), "key"), m.address, progress.Size(r.bytes.Load()), since(start))
 	}
 	return err
 }

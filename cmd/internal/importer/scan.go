@@ -13,9 +13,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-const scanWarning = "Copying by SCAN, DUMP and RESTORE, again and again. While the source is written, the copy is never its state of any one moment: " +
-	"keys are read one after the other, so a transaction may be half there, and a renamed key twice or not at all. " +
-	"Only a pass during which nobody writes is exact, so --cut-over stops writes for a whole pass."
+const scanWarning = "Copying repeatedly with SCAN, DUMP and RESTORE. While the source receives writes, the copy is not a consistent snapshot: " +
+	"keys are read one by one, so a transaction may be partly copied, and a renamed key may be duplicated or missed. " +
+	"Only a pass without concurrent writes is exact, so --cut-over blocks writes for a full pass."
 
 // scan repeatedly copies a source that does not support PSYNC.
 func (l *Live) scan(ctx context.Context, s *source) error {
@@ -36,11 +36,11 @@ func (l *Live) scan(ctx context.Context, s *source) error {
 		p.disconnect()
 		switch _, again := errors.AsType[retryableError](err); {
 		case again && !l.CutOver:
-			l.out.printf("Pass %d was broken off: %v", n, err)
+			l.out.printf("Pass %d was interrupted: %v", n, err)
 		case err != nil || l.CutOver:
 			return err
 		default:
-			l.out.printf("Pass %d has copied %s and removed %s in %s. %s", n, plural(p.keys.accepted(), "key"), progress.Count(p.removed), since(start), p.losses())
+			l.out.printf("Pass %d copied %s and removed %s in %s. %s", n, plural(p.keys.accepted(), "key"), progress.Count(p.removed), since(start), p.losses())
 		}
 		sleep(ctx, max(time.Second, time.Since(start))) // keep the duty cycle at or below 50%
 	}
@@ -65,7 +65,7 @@ func (p *scanPass) cutOver(ctx context.Context) (err error) {
 	}
 	if unfenced != nil {
 		fences = nil
-		p.out.printf("The source cannot be made to refuse writes (%v). All its writers must be stopped, and stay so.", unfenced)
+		p.out.printf("Cannot block writes on the source (%v). Stop all its writers and keep them stopped.", unfenced)
 	}
 	if err := p.checkScripts(fences); err != nil {
 		return err
@@ -90,9 +90,9 @@ func (p *scanPass) cutOver(ctx context.Context) (err error) {
 	case p.AllowLoss:
 		p.lost = strings.TrimPrefix(p.lost+"; writes to the source during the pass", "; ")
 	case unknown != nil:
-		return fmt.Errorf("the source does not tell whether it was written meanwhile (%w): --allow-loss cuts over all the same", unknown)
+		return fmt.Errorf("cannot tell whether the source was modified during the pass (%w): use --allow-loss to cut over anyway", unknown)
 	default:
-		return errors.New("the source was written during the pass: stop all its writers, and run this command again")
+		return errors.New("the source was modified during the pass: stop all its writers and rerun this command")
 	}
 	if err := p.checkLosses(p.conv.skipped, p.failed, stringField(p.w.reply, "failure")); err != nil {
 		return err
@@ -113,7 +113,7 @@ func (p *scanPass) changeToken() (string, error) {
 		}
 		count := info["rdb_changes_since_last_save"]
 		if _, err := strconv.Atoi(count); err != nil {
-			return "", fmt.Errorf("INFO of %s has no count of changes", c.Address)
+			return "", fmt.Errorf("INFO from %s has no change counter", c.Address)
 		}
 		all = append(all, count, info["rdb_last_save_time"])
 	}

@@ -65,7 +65,7 @@ func (s *source) owns(name string) bool {
 
 // errResharding stops replication from all masters. A migrating key is deleted in one stream and
 // restored in another, and the streams are not ordered relative to each other.
-var errResharding = errors.New("slots of the source move between its masters")
+var errResharding = errors.New("the source is migrating slots between masters")
 
 // discover determines the type and topology of the server at a. If INFO is inconclusive, a server
 // that answers CLUSTER NODES is treated as a cluster.
@@ -115,7 +115,7 @@ func (s *source) checkReachable(ctx context.Context) error {
 // checkNotFenced returns an error if an earlier cut-over has fenced the source.
 func (s *source) checkNotFenced(ctx context.Context) error {
 	if wasCutOver(ctx, s.masters[0]) {
-		return fmt.Errorf("%s was cut over already, so its data is old; to import it all the same, first run there: CONFIG SET %s 0", s.seed, minReplicas)
+		return fmt.Errorf("%s was already cut over, so its data is stale; to import it anyway, first run on the source: CONFIG SET %s 0", s.seed, minReplicas)
 	}
 	return nil
 }
@@ -123,7 +123,7 @@ func (s *source) checkNotFenced(ctx context.Context) error {
 // checkCutOver returns an error if this kind of source cannot be fenced.
 func (s *source) checkCutOver() error {
 	if s.raftID != "" {
-		return fmt.Errorf("%s is a RaftKV, which cannot be cut over: raftkv help changes has the steps", s.seed)
+		return fmt.Errorf("%s is a RaftKV cluster, which does not support cut-over: see raftkv help changes", s.seed)
 	}
 	return nil
 }
@@ -182,7 +182,7 @@ func (s *source) checkSlotsUnchanged(c *client.Conn, m master) error {
 func (s *source) readNodes(c *client.Conn) error {
 	reply, err := c.Do("CLUSTER", "NODES")
 	if err != nil {
-		return fmt.Errorf("%s does not tell the nodes of its cluster: %w", c.Address, err)
+		return fmt.Errorf("cannot get the cluster topology from %s: %w", c.Address, err)
 	}
 	s.masters, s.nodes = nil, nil
 	covered := 0
@@ -234,7 +234,7 @@ func parseSlots(field string) (r slotRange, err error) {
 		r.last, err = strconv.Atoi(last)
 	}
 	if err != nil || r.first > r.last || r.last >= resp.Slots {
-		return r, fmt.Errorf("CLUSTER NODES has the slots %.40q", field)
+		return r, fmt.Errorf("invalid slot range in CLUSTER NODES: %.40q", field)
 	}
 	return r, nil
 }

@@ -32,7 +32,7 @@ func TestLoadRepairsStreamsAndCountsOnlyStoredKeys(t *testing.T) {
 	var out strings.Builder
 	run := NewLocal(fsm.New())
 	load := Load{Out: &out, To: run, DB: client.AllDatabases}
-	if err := load.RDB(t.Context(), "file", &file, 0); !errors.Is(err, ErrIncomplete) || !strings.Contains(err.Error(), "failed: 3") {
+	if err := load.RDB(t.Context(), "file", &file, 0); !errors.Is(err, ErrIncomplete) || !strings.Contains(err.Error(), "failed commands: 3") {
 		t.Errorf("got error %v, want three failed commands", err)
 	}
 	for _, want := range []string{"Loaded 2 keys", `the stream "s" in database 0 has a stored length of 5`} {

@@ -85,7 +85,7 @@ func (w *writer) open(mode system.ImportMode, force bool) error {
 	}
 	_, err := w.do(words...)
 	if client.Code(err) == "NOTEMPTY" {
-		return fmt.Errorf("the cluster has keys or functions, and this import would remove them all: allow that with --flush")
+		return fmt.Errorf("the cluster has keys or functions, which this import would delete: use --flush to allow this")
 	}
 	return err
 }
@@ -260,9 +260,9 @@ func (w *writer) receive() (err error) {
 // clusterError wraps an error from the cluster, adding advice for the operator where possible.
 func clusterError(err error) error {
 	if client.Code(err) == "OOM" {
-		return fmt.Errorf("the cluster: %w Raise maxmemory on every node. No policy evicts keys until the import of a server or an AOF has ended", err)
+		return fmt.Errorf("destination cluster: %w Raise maxmemory on every node. Eviction is suspended during a live or AOF import", err)
 	}
-	return fmt.Errorf("the cluster: %w", err)
+	return fmt.Errorf("destination cluster: %w", err)
 }
 
 // isTransient reports whether a retry may succeed after err.

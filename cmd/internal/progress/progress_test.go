@@ -29,6 +29,6 @@ func TestLineIsOnlyForATerminal(t *testing.T) {
 	l.Set("text")
 	l.Clear()
 	if out.Len() > 0 {
-		t.Errorf("it wrote %q", out.String())
+		t.Errorf("output = %q, want none", out.String())
 	}
 }

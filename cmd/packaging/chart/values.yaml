@@ -10,12 +10,12 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# A secret that you make, with the clients' password.
+# An existing secret that holds the client password.
 password:
   secretName: raftkv-password
   key: password
 
-# With a secret, all ports speak TLS. The keys are those of cert-manager. The one certificate must be
+# With a secret, all ports speak TLS. The keys are those of cert-manager. The certificate must be
 # valid for servers and clients, and for RELEASE-nodes.NAMESPACE.svc.DOMAIN, the same with "*." in
 # front, and the names that clients use. For the files of raftkv certs, set certKey to
 # $(POD_NAME).crt and keyKey to $(POD_NAME).key.
@@ -27,7 +27,7 @@ tls:
 
 # More settings, named like the flags: raftkv help configuration.
 settings:
-  # Every node does every command, so clients need only the service's name.
+  # Every node accepts every command, so clients need only the service's name.
   follower-mode: forward
   # maxmemory: 1gb
 
@@ -39,13 +39,13 @@ storage:
   # The default is the cluster's. Each write waits for this disk.
   className: ""
 
-# A node takes up to 2.5 times its maxmemory.
+# A node uses up to 2.5 times its maxmemory.
 resources:
   requests:
     cpu: 100m
     memory: 256Mi
 
-# required puts each pod on a machine of its own. With preferred, pods share machines if there are
+# required puts each pod on its own machine. With preferred, pods share machines if there are
 # too few, and the loss of one machine may then stop the cluster.
 antiAffinity: required
 

@@ -1,5 +1,5 @@
 # Settings that are the same on all machines of a cluster. After a change: systemctl restart raftkv
-# "raftkv help configuration" lists all settings, and "raftkv help install" tells how to add machines.
+# "raftkv help configuration" lists all settings, and "raftkv help install" explains how to add machines.
 
 # This machine's name and addresses. A setting may be in only one of the two files.
 include: node.yaml
@@ -18,10 +18,10 @@ data-dir: /var/lib/raftkv/data
 #tls-cert-file: /etc/raftkv/node.crt
 #tls-key-file: /etc/raftkv/node.key
 
-# Or they do without. Then anyone who can reach the Raft port can read and change everything.
+# Or run without TLS. Then anyone who can reach the Raft port can read and change everything.
 #insecure-raft: yes
 
-# With forward, every node looks like a single Redis. Otherwise followers answer MOVED.
+# With forward, every node acts as a standalone Redis. Otherwise followers answer MOVED.
 #follower-mode: forward
 
 # The limit for keys and values. A quarter of the machine's memory is safe.

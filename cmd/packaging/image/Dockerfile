@@ -1,4 +1,4 @@
-# make release puts this file beside the archives that it names. Each has the static program, its
+# make release puts this file next to the archives that it uses. Each has the static binary, its
 # settings, the CA certificates and the user. Nothing is fetched:
 #
 #     docker build -t raftkv .build/release/image

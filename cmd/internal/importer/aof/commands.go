@@ -87,7 +87,7 @@ func (c *CommandReader) skipBlank() error {
 func (c *CommandReader) readCommand() error {
 	n, err := c.readLength('*', MaxArgs)
 	if err == nil && n == 0 {
-		return fmt.Errorf("%w: it has no name", ErrSyntax)
+		return fmt.Errorf("%w: empty array", ErrSyntax)
 	}
 	for ; n > 0 && err == nil; n-- {
 		err = c.readArg()
@@ -138,7 +138,7 @@ func (c *CommandReader) readArg() error {
 		}
 	}
 	if string(c.buf[end:]) != "\r\n" {
-		return fmt.Errorf("%w: an argument is longer than its length says", ErrSyntax)
+		return fmt.Errorf("%w: an argument is longer than its declared length", ErrSyntax)
 	}
 	c.buf, c.ends = c.buf[:end], append(c.ends, end)
 	return nil

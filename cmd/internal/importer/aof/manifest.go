@@ -32,7 +32,7 @@ func locate(path string) ([]string, error) {
 		return readManifest(path)
 	}
 	if siblings, _ := manifests(filepath.Dir(path)); len(siblings) > 0 && strings.HasSuffix(path, ".incr.aof") {
-		return nil, fmt.Errorf("%q has only the latest changes: name its directory", path)
+		return nil, fmt.Errorf("%q has only the latest changes: specify its directory", path)
 	}
 	return []string{path}, nil
 }
@@ -51,7 +51,7 @@ func locateIn(dir string) ([]string, error) {
 	case len(found) == 1:
 		return readManifest(found[0])
 	case len(found) > 1:
-		return nil, fmt.Errorf("there are several manifests; name one of %q", found)
+		return nil, fmt.Errorf("found several manifests; specify one of %q", found)
 	case exists(single):
 		return []string{single}, nil
 	}
@@ -76,7 +76,7 @@ func manifests(dir string) (paths []string, err error) {
 
 func readManifest(path string) ([]string, error) {
 	if info, err := os.Stat(path); err == nil && (info.Size() > maxManifest || !info.Mode().IsRegular()) {
-		return nil, fmt.Errorf("%q: %w: it is not a file of up to %d bytes", path, ErrManifest, maxManifest)
+		return nil, fmt.Errorf("%q: %w: not a regular file of at most %d bytes", path, ErrManifest, maxManifest)
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -108,15 +108,15 @@ func parseManifest(text string) ([]string, error) {
 		case f.kind == "h":
 			continue
 		case seen[f.name]:
-			fault = "the file is named twice"
+			fault = "the file is listed twice"
 		case f.kind == "b" && base != nil:
 			fault = "there is a second base file"
 		case f.kind == "b":
 			base = []string{f.name}
 		case f.kind != "i":
-			fault = "the type is none of b, i and h"
+			fault = "the type must be b, i or h"
 		case f.seq <= last:
-			fault = "the incremental files are not in the order of their seq"
+			fault = "the incremental files are not in seq order"
 		default:
 			names, last = append(names, f.name), f.seq
 		}
@@ -126,7 +126,7 @@ func parseManifest(text string) ([]string, error) {
 		seen[f.name] = true
 	}
 	if len(seen) == 0 {
-		return nil, fmt.Errorf("%w: it names no file", ErrManifest)
+		return nil, fmt.Errorf("%w: no files listed", ErrManifest)
 	}
 	return slices.Concat(base, names), nil
 }
@@ -157,7 +157,7 @@ func parseLine(line string) (f manifestEntry, fault string) {
 	case len(words)%2 != 0 || f.name == "" || f.seq <= 0 || f.kind == "":
 		return f, "expected file NAME seq NUMBER type b|i|h"
 	case strings.ContainsAny(f.name, `/\`) || f.name == "." || f.name == "..":
-		return f, "the name of the file is a path"
+		return f, "the file name is a path"
 	}
 	return f, ""
 }

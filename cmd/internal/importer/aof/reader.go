@@ -55,7 +55,7 @@ type Tail struct {
 
 // String describes the tail for the user.
 func (t *Tail) String() string {
-	return fmt.Sprintf("%q ends within a %s: its last %d bytes, from byte %d on, are left out", t.File, t.unit(), t.Bytes, t.Offset)
+	return fmt.Sprintf("%q ends within a %s: ignoring its last %d bytes, from offset %d", t.File, t.unit(), t.Bytes, t.Offset)
 }
 
 func (t *Tail) unit() string {
@@ -66,7 +66,7 @@ func (t *Tail) unit() string {
 }
 
 // ErrTruncated indicates that a file other than the last is truncated, so writes are missing.
-var ErrTruncated = errors.New("the file is cut off, and is not the last one")
+var ErrTruncated = errors.New("the file is truncated but is not the last one")
 
 const bufferSize = 64 << 10
 
@@ -205,7 +205,7 @@ func is(name []byte, upper string) bool {
 
 func corruptAt(at int64, err error) error {
 	if errors.Is(err, ErrSyntax) {
-		return fmt.Errorf("at byte %d: %w (redis-check-aof --fix cuts a file off where it is damaged)", at, err)
+		return fmt.Errorf("at byte %d: %w (redis-check-aof --fix truncates the file at the corruption)", at, err)
 	}
 	return fmt.Errorf("at byte %d: %w", at, err)
 }

@@ -79,7 +79,7 @@ func TestPaths(t *testing.T) {
 	}
 	for path, want := range map[string]string{
 		"two": "several manifests", "two/a.manifest": `two/b": no such file`, ".": "has neither", "missing": "no such file",
-		"new/appendonlydir/2.incr.aof": "name its directory", "gzip": "unpack it with gunzip",
+		"new/appendonlydir/2.incr.aof": "specify its directory", "gzip": "unpack it with gunzip",
 	} {
 		if _, _, err := read(filepath.Join(dir, path)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", path, err, want)
@@ -117,7 +117,7 @@ func TestDamage(t *testing.T) {
 		wire("MULTI", "DEL k") + "?":             `f": at byte 35: not a command`,
 		wire("MULTI", "MULTI", "EXEC"):           `f": at byte 15: not a command: a MULTI within a transaction`,
 		preamble[:13]:                            `f": at byte 13, in the key "k" of database 0: the RDB file is cut off`,
-		"*1\r\n$1\r\nab\r\n" + wire("SET k one"): "longer than its length says",
+		"*1\r\n$1\r\nab\r\n" + wire("SET k one"): "longer than its declared length",
 	} {
 		if _, _, err := read(filepath.Join(directory(t, map[string]string{"f": text}), "f")); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", text, err, want)
@@ -129,15 +129,15 @@ func TestManifests(t *testing.T) {
 	for text, want := range map[string]string{
 		"# note\r\n\r\nseq 4 TYPE i file i startoffset 9\r\nfile b seq 2 type b": `["b" "i"]`,
 		`file "a \"b\"\n\xc3\xa4" seq 1 type b` + "\nfile 'c d'\tseq 1 type i":   `["a \"b\"\nä" "c d"]`,
-		"file h seq 1 type h\n":                    "it names no file",
+		"file h seq 1 type h\n":                    "no files listed",
 		"file a seq 1":                             "line 1: expected file NAME",
 		"file a seq x type b":                      "line 1: expected file NAME",
-		"file ../a seq 1 type b":                   "line 1: the name of the file is a path",
+		"file ../a seq 1 type b":                   "line 1: the file name is a path",
 		`file "a seq 1 type b`:                     "line 1: a quote is not closed",
-		"file a seq 1 type x":                      "line 1: the type is none",
+		"file a seq 1 type x":                      "line 1: the type must be",
 		"file a seq 1 type b\nfile b seq 2 type b": "line 2: there is a second base file",
-		"file a seq 2 type i\nfile b seq 2 type i": "line 2: the incremental files are not in the order",
-		"file a seq 1 type i\nfile a seq 2 type i": "line 2: the file is named twice",
+		"file a seq 2 type i\nfile b seq 2 type i": "line 2: the incremental files are not in seq order",
+		"file a seq 1 type i\nfile a seq 2 type i": "line 2: the file is listed twice",
 	} {
 		names, err := parseManifest(text)
 		if got := fmt.Sprintf("%q %v", names, err); !strings.Contains(got, want) {

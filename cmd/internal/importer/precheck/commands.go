@@ -42,10 +42,10 @@ func (s *checker) countCommands(n *node) {
 		}
 	}
 	if !seen && len(n.info) > 0 {
-		s.add(unchecked, "The commands in use: INFO has no commandstats. Compare your program with raftkv help commands.")
+		s.add(unchecked, "The commands in use: INFO has no commandstats. Compare your application with raftkv help commands.")
 	}
 	if n.info["valkey_version"] != "" || n.major() >= 8 || n.major() == 7 && n.info["redis_version"] >= "7.4" {
-		s.add(unchecked, "The options of commands. RaftKV has those of Redis 7.2: search your program for newer ones, such as "+
+		s.add(unchecked, "Command options. RaftKV supports the options of Redis 7.2; search your application for newer ones, such as "+
 			"IFEQ of SET, DIFF of BITOP, ACKED and IDMP of XADD, or CLAIM of XREADGROUP.")
 	}
 }
@@ -77,14 +77,14 @@ func (s *checker) reportCommands() {
 		}
 	}
 	if len(needed) > 0 {
-		s.add(blocker, "Commands in use that RaftKV does not have: %s. Change your program first. The server counts since "+
-			"its start, or since CONFIG RESETSTAT.", list(needed))
+		s.add(blocker, "Commands in use that RaftKV does not have: %s. Change your application first. Calls are counted since "+
+			"the server's start or the last CONFIG RESETSTAT.", list(needed))
 	}
 	if len(tools) > 0 {
-		s.add(action, "Commands for running Redis that are refused or missing here: %s. Check the tools that send them.", list(tools))
+		s.add(action, "Administrative commands that RaftKV refuses or lacks: %s. Check the tools that send them.", list(tools))
 	}
 	if len(other) > 0 {
-		s.add(note, "Commands in use that work a little differently here: %s. See raftkv help commands.", list(other))
+		s.add(note, "Commands in use that behave slightly differently in RaftKV: %s. See raftkv help commands.", list(other))
 	}
 }
 
@@ -97,18 +97,18 @@ func (s *checker) checkCode(n *node) {
 			}
 		}
 		if len(names) > 0 {
-			s.add(action, "Modules are loaded: %s. RaftKV has none, so their keys and indexes cannot move. "+
-				"raftkv import --dry-run of an RDB file names every such key.", list(names))
+			s.add(action, "Modules are loaded: %s. RaftKV does not support modules, so their keys and indexes cannot be imported. "+
+				"raftkv import --dry-run on an RDB file lists every such key.", list(names))
 		}
 	} else if n.major() >= 4 || len(n.info) == 0 {
 		s.add(unchecked, "Modules: MODULE LIST is refused.")
 	}
 	if number(n.info["number_of_libraries"]) > 0 {
-		s.add(note, "Libraries of functions move with the data. Their limits count steps here, not seconds: see raftkv help scripts.")
+		s.add(note, "Function libraries are imported with the data. RaftKV limits scripts by steps rather than time: see raftkv help scripts.")
 	}
 	if number(n.info["number_of_cached_scripts"]) > 0 || n.info["cmdstat_evalsha"] != "" {
-		s.add(note, "Cached scripts do not move: clients get NOSCRIPT once, and must send them again. "+
-			"Their limits count steps here, not seconds: see raftkv help scripts.")
+		s.add(note, "Cached scripts are not imported: clients get NOSCRIPT once, and must send them again. "+
+			"RaftKV limits scripts by steps rather than time: see raftkv help scripts.")
 	}
 }
 

@@ -41,11 +41,11 @@ func (s *checker) checkKeys(n *node) {
 			filled[db] = true
 		}
 		if infoValue(line, "subexpiry")+infoValue(line, "keys_with_volatile_items") > 0 {
-			s.add(note, "Fields of hashes expire. Their times move along, but the way back needs Redis 7.4 or Valkey 9.")
+			s.add(note, "Some hash fields have TTLs. They are imported, but migrating back requires Redis 7.4 or Valkey 9.")
 		}
 	}
 	if len(above) > 0 {
-		s.add(blocker, "RaftKV has the databases 0 to %d, but there are keys in %s. Use SWAPDB or MOVE first.", fsm.Databases-1, list(above))
+		s.add(blocker, "RaftKV has databases 0 to %d, but there are keys in %s. Use SWAPDB or MOVE first.", fsm.Databases-1, list(above))
 	}
 	listed := len(filled) > 0 // if none are listed, INFO may lack the keyspace section
 	for db := range fsm.Databases {
@@ -55,7 +55,7 @@ func (s *checker) checkKeys(n *node) {
 		if db > 0 {
 			if _, ok := n.try("SELECT", strconv.Itoa(db)); !ok {
 				if listed {
-					s.add(unchecked, "The keys of other databases than 0: SELECT is refused.")
+					s.add(unchecked, "Keys in databases other than 0: SELECT is refused.")
 				}
 				return
 			}
@@ -78,7 +78,7 @@ func (s *checker) sample(n *node, db int) {
 			return
 		}
 	}
-	s.add(unchecked, "Keys outside the sample. raftkv import --dry-run of an RDB file looks at all.")
+	s.add(unchecked, "Keys outside the sample. raftkv import --dry-run on an RDB file checks every key.")
 }
 
 func (s *checker) measure(n *node, db int, keys []resp.Value) {
@@ -125,7 +125,7 @@ func (s *checker) tryCopy(n *node, commands string, run func() error) {
 		return
 	}
 	if err := run(); client.Code(err) != "" {
-		s.add(unchecked, "Whether the server's data can be loaded here: %s is refused.", commands)
+		s.add(unchecked, "Whether the server's data can be loaded into RaftKV: %s is refused.", commands)
 	} else {
 		n.err = err
 	}
@@ -146,11 +146,11 @@ func (s *checker) reportCopies() error {
 
 func (s *checker) reportSample() {
 	for _, kind := range slices.Sorted(maps.Keys(s.unknownTypes)) {
-		s.add(blocker, "Keys of the type %s cannot move, such as %s. Delete them, or keep them in Redis and cut over with --allow-loss.",
+		s.add(blocker, "Keys of type %s cannot be imported, such as %s. Delete them, or keep them in Redis and cut over with --allow-loss.",
 			kind, s.unknownTypes[kind])
 	}
 	if len(s.large) > 0 {
 		s.add(action, "Values near or above the limit of %s for a string or a command: %s. "+
-			"raftkv import --dry-run of an RDB file says whether they fit.", progress.Size(resp.MaxBulk), list(s.large))
+			"raftkv import --dry-run on an RDB file shows whether they fit.", progress.Size(resp.MaxBulk), list(s.large))
 	}
 }

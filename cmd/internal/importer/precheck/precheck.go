@@ -32,7 +32,7 @@ func Run(ctx context.Context, source client.Address, out io.Writer) (blocking in
 	case errors.Is(err, importer.ErrSentinel):
 		return 0, err
 	case err != nil:
-		s.add(blocker, "An import cannot begin: %s.", client.Printable(err.Error()))
+		s.add(blocker, "An import cannot start: %s.", client.Printable(err.Error()))
 		err = s.checkNode(first)
 	default:
 		defer s.probe.Close()
@@ -114,7 +114,7 @@ func (s *checker) checkMasters(ctx context.Context, first *node) error {
 			n.Close()
 		}
 		if err != nil {
-			s.add(blocker, "A master cannot be asked: %s. An import needs all of them.", client.Printable(err.Error()))
+			s.add(blocker, "Cannot query a master: %s. An import needs all of them.", client.Printable(err.Error()))
 		}
 	}
 	return s.reportCopies()
@@ -138,7 +138,7 @@ func (s *checker) checkNode(n *node) error {
 
 func (s *checker) summary(n *node) string {
 	if len(n.info) == 0 {
-		return fmt.Sprintf("%s does not say what it is. Keys looked at: %d.", n.Address, s.sampled)
+		return fmt.Sprintf("%s did not report its version. Keys sampled: %d.", n.Address, s.sampled)
 	}
 	what := "Redis " + cmp.Or(n.info["redis_version"], "of an unknown version")
 	if v := n.info["valkey_version"]; v != "" {
@@ -148,8 +148,8 @@ func (s *checker) summary(n *node) string {
 		what += fmt.Sprintf(", a cluster of %d masters", s.masters)
 	}
 	// These factors match the sizing advice in the manual.
-	return fmt.Sprintf("%s is %s, with %s keys in %s of memory. Keys looked at: %s. "+
-		"Every node here holds all data, and takes roughly %s for it. Plan machines with %s of memory and %s of disk.",
+	return fmt.Sprintf("%s is %s, with %s keys in %s of memory. Keys sampled: %s. "+
+		"Every RaftKV node holds all the data and needs roughly %s for it. Plan machines with %s of memory and %s of disk.",
 		n.Address, escape(what), progress.Count(s.keys), progress.Size(s.memory), progress.Count(s.sampled),
 		progress.Size(s.memory*5/2), progress.Size(max(4*s.memory, 1<<30)), progress.Size(3*s.memory+2<<30))
 }

@@ -37,7 +37,7 @@ func check(t *testing.T, a client.Address, blocking int, texts ...string) {
 	got, err := Run(t.Context(), a, &out)
 	t.Log("\n" + out.String())
 	if err != nil || got != blocking {
-		t.Errorf("%d findings block, want %d: %v", got, blocking, err)
+		t.Errorf("got %d blockers, want %d: %v", got, blocking, err)
 	}
 	for _, text := range texts {
 		text, absent := strings.CutPrefix(text, "!")
@@ -52,11 +52,11 @@ func TestDefaultServersPassWithoutWrites(t *testing.T) {
 		t.Run(ref.Name, func(t *testing.T) {
 			s := ref.Listen(t)
 			do(t, s, "SET a 1", "SELECT 3", "LPUSH l a")
-			check(t, at(s), 0, "with 2 keys", "looked at: 2.", "Nothing that was seen blocks", "!Whether this user", "!be a replica", "!start every node")
+			check(t, at(s), 0, "with 2 keys", "sampled: 2.", "No blockers found", "!Whether this user", "!replicate", "!start every node")
 			stats := do(t, s, "INFO all")
 			if !strings.Contains(stats, "rdb_changes_since_last_save:2\r") ||
 				strings.Contains(stats, "cmdstat_psync") || strings.Contains(stats, "cmdstat_client") || strings.Contains(stats, "cmdstat_config|set") {
-				t.Errorf("the server was not only read:\n%s", stats)
+				t.Errorf("the check modified the server:\n%s", stats)
 			}
 		})
 	}
@@ -70,9 +70,9 @@ func TestFindings(t *testing.T) {
 	do(t, s, "VADD v\x1b VALUES 1 1 e", "DELEX k", "HSETEX h EX 1000 FIELDS 1 f v", "SET big "+strings.Repeat("x", 2<<20), "EVAL return 0",
 		"PUBLISH c m", "ACL SETUSER app on >secret", "REPLICAOF NO ONE", "DEBUG POPULATE 100", "SELECT 1", "DEBUG POPULATE 5000", "SELECT 20", "SET k v")
 	do(t, s, "SUBSCRIBE __sentinel__:hello")
-	check(t, at(s), 3, "Redis 8.8.0", "DELEX (calls: 1), VADD (calls: 1)", "!HSETEX", "keys in 20", `type vectorset cannot move, such as "v\x1b"`,
-		"--maxmemory-policy='allkeys-lru'", "CONFIG SET set-max-intset-entries 9", "hz, masterauth", "themselves: app", "!secret", "PUBLISH",
-		`"big" in database 0`, "Fields of hashes expire", "NOSCRIPT", "SET repl-backlog-size", "'slave ", "Sentinels watch", "outside the sample", "!Nothing that")
+	check(t, at(s), 3, "Redis 8.8.0", "DELEX (calls: 1), VADD (calls: 1)", "!HSETEX", "keys in 20", `type vectorset cannot be imported, such as "v\x1b"`,
+		"--maxmemory-policy='allkeys-lru'", "CONFIG SET set-max-intset-entries 9", "hz, masterauth", "automatically: app", "!secret", "PUBLISH",
+		`"big" in database 0`, "hash fields have TTLs", "NOSCRIPT", "SET repl-backlog-size", "'slave ", "Sentinels are monitoring", "outside the sample", "!No blockers")
 }
 
 func TestRestrictedUsers(t *testing.T) {
@@ -84,9 +84,9 @@ func TestRestrictedUsers(t *testing.T) {
 		a.User, a.Password = user, "secret"
 		return a
 	}
-	check(t, as("app"), 0, "INFO is refused", "CONFIG GET is refused", "ACL USERS is refused", "Whether this user may run", "looked at: 1.")
-	check(t, as("ops"), 0, "may not be a replica", "PAUSE WRITE is not available")
-	check(t, as("none"), 1, "neither be a replica", "SCAN is refused")
+	check(t, as("app"), 0, "INFO is refused", "CONFIG GET is refused", "ACL USERS is refused", "Whether this user may run", "sampled: 1.")
+	check(t, as("ops"), 0, "may not replicate", "PAUSE WRITE is not available")
+	check(t, as("none"), 1, "neither replicate", "SCAN is refused")
 }
 
 func TestUsersOfValkey9(t *testing.T) {
@@ -94,13 +94,13 @@ func TestUsersOfValkey9(t *testing.T) {
 	if rules := do(t, s, "ACL SETUSER app on", "ACL LIST"); !strings.Contains(rules, " alldbs ") {
 		t.Fatal(rules)
 	}
-	check(t, at(s), 0, "Valkey 9.1.0", "Leave the word alldbs out")
+	check(t, at(s), 0, "Valkey 9.1.0", "Remove the word alldbs")
 }
 
 func TestRenamedCommands(t *testing.T) {
 	s := realredis.Redis6.Listen(t, "--rename-command", "PSYNC", "hidden1", "--rename-command", "CONFIG", "hidden2")
 	do(t, s, "EVAL return 0")
-	check(t, at(s), 0, "may not be a replica", "CONFIG SET is refused", "CONFIG GET is refused", "!hidden", "older than Redis 7")
+	check(t, at(s), 0, "may not replicate", "CONFIG SET is refused", "CONFIG GET is refused", "!hidden", "older than Redis 7")
 }
 
 func TestAllMastersOfACluster(t *testing.T) {
@@ -126,5 +126,5 @@ func TestAllMastersOfACluster(t *testing.T) {
 	do(t, nodes[1], "ARSET a 1 x")
 	check(t, at(nodes[0]), 2, "a cluster of 2 masters, with 2 keys", "ARSET", `such as "a"`)
 	nodes[1].Stop()
-	check(t, at(nodes[0]), 1, "A master cannot be asked")
+	check(t, at(nodes[0]), 1, "Cannot query a master")
 }

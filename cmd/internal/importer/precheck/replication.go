@@ -52,19 +52,19 @@ func (s *checker) checkPermissions(n *node) {
 	}
 	if denied("PSYNC", "?", "-1") || denied("REPLCONF", "ACK", "0") {
 		if denied("SCAN", "0") || denied("DUMP", "key") {
-			s.add(blocker, "This user may neither be a replica nor use SCAN and DUMP. Give it +psync +replconf.")
+			s.add(blocker, "This user may neither replicate nor use SCAN and DUMP. Grant it +psync +replconf.")
 		} else {
-			s.add(action, "This user may not be a replica. Give it +psync +replconf. Otherwise the import copies by SCAN and "+
+			s.add(action, "This user may not replicate. Grant it +psync +replconf. Otherwise the import copies by SCAN and "+
 				"DUMP, and you must stop the writers yourself before its last pass.")
 		}
 	}
 	if denied("CONFIG SET", "min-replicas-to-write", "1") {
 		s.add(action, "CONFIG SET is refused, so --cut-over cannot make the server refuse writes. Allow it, or stop the writers yourself.")
 	} else if denied("CONFIG REWRITE") || len(n.info) > 0 && n.info["config_file"] == "" {
-		s.add(action, "The server cannot save its settings (CONFIG REWRITE). If it restarts after the cut-over, it takes writes again.")
+		s.add(action, "The server cannot save its settings (CONFIG REWRITE). If it restarts after the cut-over, it will accept writes again.")
 	}
 	if old := n.major() > 0 && (n.major() < 6 || strings.HasPrefix(n.info["redis_version"], "6.0")); old || denied("CLIENT PAUSE", "1", "WRITE") {
-		s.add(note, "CLIENT PAUSE WRITE is not available. At the cut-over, writers get errors at once and do not wait.")
+		s.add(note, "CLIENT PAUSE WRITE is not available. At the cut-over, writers get errors immediately instead of waiting.")
 	}
 	if len(open) > 0 {
 		s.add(unchecked, "Whether this user may run %s: ACL DRYRUN is not available.", list(open))
@@ -90,30 +90,30 @@ const (
 func (s *checker) checkBuffers(n *node) {
 	rate := number(n.info["total_net_input_bytes"]) / max(number(n.info["uptime_in_seconds"]), outageSeconds)
 	if backlog := number(n.config["repl-backlog-size"]); backlog > 0 && backlog < rate*outageSeconds {
-		s.add(action, "%s gets about %s a second. After a break of a minute its backlog of %s may not be enough, and the import "+
-			"would begin again. Run there:\nCONFIG SET repl-backlog-size %dmb",
+		s.add(action, "%s receives about %s per second. After a one-minute outage its backlog of %s may not be enough, and the import "+
+			"would start over. Run on the source:\nCONFIG SET repl-backlog-size %dmb",
 			escape(n.Address.Host), progress.Size(rate), progress.Size(backlog), 2*rate*outageSeconds>>20+1)
 	}
 	limits, _ := settings.ParseOutputLimits(n.config["client-output-buffer-limit"], settings.OutputLimits{})
 	waiting := rate * (outageSeconds + number(n.info["used_memory"])/copyRate)
 	if l := limits.Replica; l.Hard > 0 && l.Hard < waiting || l.Soft > 0 && l.Soft < waiting {
-		s.add(action, "During the first copy, %s may have to keep %s of writes, which is above its limit for replicas. "+
-			"Run there:\nCONFIG SET client-output-buffer-limit 'slave %dmb 0 0'", escape(n.Address.Host), progress.Size(waiting), 2*waiting>>20+1)
+		s.add(action, "During the initial sync, %s may have to buffer %s of writes, which exceeds its replica output buffer limit. "+
+			"Run on the source:\nCONFIG SET client-output-buffer-limit 'slave %dmb 0 0'", escape(n.Address.Host), progress.Size(waiting), 2*waiting>>20+1)
 	}
 }
 
 func (s *checker) checkPeers(n *node) {
 	if n.info["role"] == "slave" {
-		s.add(action, "This server is a replica of %s:%s. Name that master: only there can a cut-over stop the writes.",
+		s.add(action, "This server is a replica of %s:%s. Import from that master instead: a cut-over can block writes only there.",
 			escape(n.info["master_host"]), escape(n.info["master_port"]))
 	}
 	if number(n.info["connected_slaves"]) > 0 {
-		s.add(action, "The source has replicas. After the cut-over they serve old data, and one that becomes master may take writes. Stop them then.")
+		s.add(action, "The source has replicas. After the cut-over they serve stale data, and may accept writes if promoted. Stop them at that point.")
 	}
 	if v, ok := n.try("PUBSUB", "NUMSUB", "__sentinel__:hello"); !ok {
 		s.add(unchecked, "Sentinels: PUBSUB NUMSUB is refused.")
 	} else if field(v, "__sentinel__:hello").Int > 0 {
-		s.add(action, "Sentinels watch the source. Stop them before the cut-over, or they may choose a master that takes writes. "+
-			"Their clients can ask RaftKV instead: see raftkv help faces.")
+		s.add(action, "Sentinels are monitoring the source. Stop them before the cut-over, or they may promote a master that accepts writes. "+
+			"Their clients can query RaftKV instead: see raftkv help modes.")
 	}
 }

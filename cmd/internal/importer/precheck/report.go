@@ -18,7 +18,7 @@ const (
 	unchecked
 )
 
-var titles = [...]string{"Blocks the move", "To do; it does not block the import", "Good to know", "Could not be seen"}
+var titles = [...]string{"Blocks the migration", "To do (does not block the import)", "Good to know", "Could not be checked"}
 
 // report groups findings by severity.
 type report struct{ findings [len(titles)][]string }
@@ -41,7 +41,7 @@ func (r *report) write(out io.Writer, summary string) error {
 		}
 	}
 	if len(r.findings[blocker]) == 0 {
-		text += "\nNothing that was seen blocks the move. raftkv help moving has the steps.\n"
+		text += "\nNo blockers found. See raftkv help import for the next steps.\n"
 	}
 	_, err := io.WriteString(out, text)
 	return err

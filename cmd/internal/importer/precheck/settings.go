@@ -21,7 +21,7 @@ var redisDefaults = map[string]string{
 func (s *checker) checkSettings(n *node) {
 	all, ok := n.try("CONFIG", "GET", "*")
 	if !ok {
-		s.add(unchecked, "Settings, and the size of the buffers for replicas: CONFIG GET is refused. Compare maxmemory, "+
+		s.add(unchecked, "Settings, and the size of the replication buffers: CONFIG GET is refused. Compare maxmemory, "+
 			"maxmemory-policy and notify-keyspace-events yourself.")
 		return
 	}
@@ -29,19 +29,19 @@ func (s *checker) checkSettings(n *node) {
 		n.config[all.Elems[i].Text()] = all.Elems[i+1].Text()
 	}
 	if flags := n.flags(); flags != "" {
-		s.add(action, "To keep these settings, start every node with the flags below. Of a Redis Cluster, add up maxmemory.%s", flags)
+		s.add(action, "To keep these settings, start every node with the flags below. For a Redis Cluster, add up maxmemory across masters.%s", flags)
 	}
 	if lines := n.configSets(); lines != "" {
 		s.add(action, "To keep these settings, run the commands below in RaftKV.%s", lines)
 	}
 	if n.config["requirepass"] != "" {
-		s.add(action, "The password does not move. Give it to every node in RAFTKV_REQUIREPASS.")
+		s.add(action, "The password is not imported. Set it on every node with RAFTKV_REQUIREPASS.")
 	}
 	if number(n.config["tls-port"]) != 0 {
 		s.add(action, "The server has TLS. Start the nodes with --tls-cert-file, --tls-key-file and --tls-ca-cert-file.")
 	}
 	if n.config["unixsocket"] != "" {
-		s.add(note, "The server has a Unix socket. Clients that use it need a TCP address here.")
+		s.add(note, "The server has a Unix socket. Clients that use it need a TCP address for RaftKV.")
 	}
 	var inert []string
 	for _, p := range settings.Inerts {
@@ -50,13 +50,13 @@ func (s *checker) checkSettings(n *node) {
 			continue
 		}
 		if _, err := p.Read(value); err != nil && value != "" && err.Error() == p.Why {
-			s.add(note, "The value of %s is refused here: %s.", p.Name, p.Why) // omit the value, which may be a password
+			s.add(note, "RaftKV rejects the value of %s: %s.", p.Name, p.Why) // omit the value, which may be a password
 		} else {
 			inert = append(inert, p.Name)
 		}
 	}
 	if len(inert) > 0 {
-		s.add(note, "Settings that differ from the defaults of Redis 7.2, and have no effect here: %s.", list(inert))
+		s.add(note, "Settings that differ from the defaults of Redis 7.2, but have no effect in RaftKV: %s.", list(inert))
 	}
 }
 
@@ -116,7 +116,7 @@ func (n *node) configSets() (lines string) {
 func (s *checker) checkUsers(n *node) {
 	users, ok := n.try("ACL", "USERS")
 	if !ok && (n.major() >= 6 || len(n.info) == 0) {
-		s.add(unchecked, "Users: ACL USERS is refused. They do not move by themselves.")
+		s.add(unchecked, "Users: ACL USERS is refused. Users are not imported automatically.")
 	}
 	var names []string
 	for _, u := range users.Elems {
@@ -125,10 +125,10 @@ func (s *checker) checkUsers(n *node) {
 		}
 	}
 	if len(names) > 0 {
-		s.add(action, "Users do not move by themselves: %s. Run each line of the server's ACL LIST in RaftKV, with ACL SETUSER "+
-			"in place of its first word. The passwords come along as hashes.", list(names))
+		s.add(action, "Users are not imported automatically: %s. Run each line of the server's ACL LIST in RaftKV, with ACL SETUSER "+
+			"in place of its first word. Passwords carry over as hashes.", list(names))
 	}
 	if len(names) > 0 && n.info["valkey_version"] >= "9.1" {
-		s.add(action, "Leave the word alldbs out of those lines. RaftKV cannot keep a user to some databases.")
+		s.add(action, "Remove the word alldbs from those lines. RaftKV cannot restrict a user to specific databases.")
 	}
 }

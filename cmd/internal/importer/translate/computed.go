@@ -38,7 +38,7 @@ func bitop(dst []command, args command, _ int64) ([]command, string) {
 		}
 		return dst, ""
 	}
-	return nil, "RaftKV does not have this operator, and cannot make it of the others for these keys"
+	return nil, "RaftKV does not have this operator, and cannot emulate it for these keys"
 }
 
 func zstore(dst []command, args command, _ int64) ([]command, string) {
@@ -66,7 +66,7 @@ func geoSearchStore(dst []command, args command, _ int64) ([]command, string) {
 // eval handles servers before Redis 5, which replicate scripts rather than their effects.
 func eval(dst []command, args command, _ int64) ([]command, string) {
 	if bytes.Contains(args[1], []byte("math.random")) {
-		return nil, "the script would get other random numbers here: have it call redis.replicate_commands()"
+		return nil, "the script would get different random numbers in RaftKV: make it call redis.replicate_commands()"
 	}
 	return append(dst, args), ""
 }

@@ -45,7 +45,7 @@ func bless(dst []command, args command, _ int64) ([]command, string) {
 	if is(args[1], "CLEAR") {
 		return dst, ""
 	}
-	return nil, "no key is protected from eviction here"
+	return nil, "RaftKV cannot protect keys from eviction"
 }
 
 func blessKeys(dst [][]byte, args command) [][]byte {

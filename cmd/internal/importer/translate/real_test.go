@@ -185,7 +185,7 @@ func TestStreamsOfRealServers(t *testing.T) {
 				}
 			}
 			if len(f.seen) < 200 {
-				t.Errorf("only %d commands came", len(f.seen))
+				t.Errorf("received only %d commands", len(f.seen))
 			}
 		})
 	}

@@ -2,7 +2,7 @@ package translate
 
 import "slices"
 
-const noMemberExpiry = "members of sets do not expire here"
+const noMemberExpiry = "RaftKV does not support expiry of set members"
 
 // saddex translates SADDEX to SADD. If the command sets an expiry, the translation is reported as
 // partial.

@@ -65,9 +65,9 @@ func appendDeclared(dst []command, args command) ([]command, error) {
 	case err != nil && len(args) > 0 && bytes.ContainsRune(args[0], '.'):
 		return dst, refuse(args, "RaftKV has no modules")
 	case err != nil:
-		return dst, refuse(args, "RaftKV does not have this command, or not with so many arguments")
+		return dst, refuse(args, "RaftKV does not have this command, or not with this number of arguments")
 	case c.Group == spec.RaftGroup || c.Prefix != nil:
-		return dst, refuse(args, "no Redis sends it")
+		return dst, refuse(args, "it is specific to RaftKV")
 	case c.Kind != spec.Write: // Redis propagates PFCOUNT when it updates the cached count
 		return dst, nil
 	}
@@ -116,7 +116,7 @@ type rule struct {
 }
 
 // malformed is the reason given for arguments that no real server would send.
-const malformed = "its arguments are not understood"
+const malformed = "its arguments are malformed"
 
 // rules lists the commands that may need rewriting.
 var rules = map[string]rule{
@@ -130,7 +130,7 @@ var rules = map[string]rule{
 	"XADD": {minArgs: 5, apply: xadd}, "XTRIM": {minArgs: 4, apply: xtrim},
 	"XDELEX": {minArgs: 5, apply: xdelex}, "XACKDEL": {minArgs: 6, apply: xackdel},
 	"XCFGSET": {apply: drop}, "XIDMPRECORD": {apply: drop}, // they only matter to XADD with IDMP
-	"XNACK":       {apply: unsupported("a pending entry cannot be without a consumer here")},
+	"XNACK":       {apply: unsupported("RaftKV does not support pending entries without a consumer")},
 	"ZUNIONSTORE": {minArgs: 4, apply: zstore}, "ZINTERSTORE": {minArgs: 4, apply: zstore},
 	"GEOSEARCHSTORE": {minArgs: 4, apply: geoSearchStore},
 	"EVAL":           {minArgs: 3, apply: eval},
@@ -144,7 +144,7 @@ var rules = map[string]rule{
 // slotRule rejects the commands that a Redis Cluster propagates when it migrates or flushes whole
 // slots.
 var slotRule = rule{
-	apply: unsupported("it concerns whole slots: import again when no slots move"),
+	apply: unsupported("it affects whole slots: import again when no slots are migrating"),
 	keys:  func(dst [][]byte, _ command) [][]byte { return dst },
 }
 

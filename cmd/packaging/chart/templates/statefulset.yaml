@@ -10,7 +10,7 @@ spec:
   serviceName: {{ .Release.Name }}-nodes
   # One pod alone has no majority, and would never let the second one start.
   podManagementPolicy: Parallel
-  # This replaces one pod, and the next when that one is ready.
+  # Pods are replaced one at a time, each after the previous pod is ready.
   updateStrategy:
     type: RollingUpdate
   selector:
@@ -96,7 +96,7 @@ spec:
             - {name: redis, containerPort: 6379}
             - {name: http, containerPort: 8080}
             - {name: raft, containerPort: 8000}
-          # A pod keeps running while the cluster needs it for its quorum. Kubernetes cannot be told no,
+          # A pod keeps running while the cluster needs it for its quorum. A hook cannot veto the stop,
           # so after the wait it stops anyway.
           lifecycle:
             preStop:
@@ -114,7 +114,7 @@ spec:
             failureThreshold: 6
             # A node that hangs cannot answer preStop either.
             terminationGracePeriodSeconds: 30
-          # It is ready once it has caught up and has a vote. An election is over before three fail.
+          # Ready means a caught-up voter. An election finishes before three probes fail.
           readinessProbe:
             exec: {command: [/usr/bin/raftkv, health, --voter]}
             periodSeconds: 3
