@@ -33,7 +33,7 @@ func TestRunLocalOnNewPorts(t *testing.T) {
 			for n := range 3 {
 				want := fmt.Sprintf(`"raft":"127.0.0.1:%d","resp":"127.0.0.1:%d","http":"127.0.0.1:%d"`, raft+n, resp+n, web+n)
 				if !strings.Contains(text, want) {
-					t.Errorf("run %d: node%d does not say %s: %s", turn+1, asked+1, want, text)
+					t.Errorf("run %d: node%d does not report %s: %s", turn+1, asked+1, want, text)
 				}
 			}
 		}

@@ -59,11 +59,7 @@ type uniqueKeyHandler struct {
 
 // Handle implements slog.Handler.
 func (d *uniqueKeyHandler) Handle(ctx context.Context, r slog.Record) error {
-	attrs := make([]slog.Attr, 0, r.NumAttrs())
-	r.Attrs(func(a slog.Attr) bool {
-		attrs = append(attrs, a)
-		return true
-	})
+	attrs := slices.AppendSeq(make([]slog.Attr, 0, r.NumAttrs()), r.Attrs)
 	own := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
 	attrs, _ = dedupKeys(attrs, d.taken)
 	own.AddAttrs(attrs...)

@@ -259,12 +259,10 @@ func checkSentinelName(name string) error {
 	return nil
 }
 
-var logStores = []string{"bolt", "segments"}
-
 // checkLogStore lowercases and validates --log-store, which may be empty.
 func checkLogStore(kind *string) error {
 	*kind = strings.ToLower(*kind)
-	if *kind != "" && !slices.Contains(logStores, *kind) {
+	if *kind != "" && *kind != "bolt" && *kind != "segments" {
 		return Usagef("--log-store must be bolt or segments, not %q", *kind)
 	}
 	return nil

@@ -4,8 +4,6 @@ import (
 	"io"
 	"net"
 	"time"
-
-	"github.com/alecthomas/kong"
 )
 
 // Health is the configuration of raftkv health.
@@ -29,13 +27,11 @@ const healthDescription = "Checks whether the node on this machine is alive. A n
 // and config file. A wildcard HTTPAddr is replaced by the loopback address. Its results are as for
 // Parse.
 func ParseHealth(args, environ []string, out io.Writer) (h *Health, done bool, err error) {
-	node, err := kong.New(&Config{}, parserOptions("raftkv", description, out)...)
+	settings, err := newNodeResolver(environ)
 	if err != nil {
 		return nil, false, err
 	}
 	h = &Health{}
-	settings := newResolver(environ)
-	settings.nodeFlags = node.Model.Flags
 	done, err = parseSubcommand(h, subcommand{"raftkv health", healthDescription, out, settings}, args)
 	if err == nil && !done {
 		err = settings.withOrigin(h.check())

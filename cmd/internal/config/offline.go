@@ -83,13 +83,11 @@ func ParseLog(args []string, out io.Writer) (l *Log, done bool, err error) {
 // ParseRecover parses the arguments of raftkv recover, taking defaults from the node's environment
 // and config file. Its results are as for Parse.
 func ParseRecover(args, environ []string, out io.Writer) (r *Recover, done bool, err error) {
-	node, err := kong.New(&Config{}, parserOptions("raftkv", description, out)...)
+	settings, err := newNodeResolver(environ)
 	if err != nil {
 		return nil, false, err
 	}
 	r = &Recover{}
-	settings := newResolver(environ)
-	settings.nodeFlags = node.Model.Flags
 	done, err = parseSubcommand(r, subcommand{"raftkv recover", recoverDescription, out, settings}, args)
 	if err == nil && !done {
 		err = settings.withOrigin(cmp.Or(r.checkPairs(), r.checkCA()))

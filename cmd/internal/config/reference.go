@@ -16,12 +16,12 @@ type Setting struct {
 
 // Settings returns all node flags except --help and --version, in the order of --help.
 func Settings() ([]Setting, error) {
-	parser, err := kong.New(&Config{}, parserOptions("raftkv", "", io.Discard)...)
+	flags, err := nodeFlags()
 	if err != nil {
 		return nil, err
 	}
 	var all []Setting
-	for _, f := range parser.Model.Flags {
+	for _, f := range flags {
 		if f.Name == "help" || f.Name == "version" {
 			continue
 		}
@@ -32,4 +32,12 @@ func Settings() ([]Setting, error) {
 		all = append(all, Setting{Group: f.Group.Title, Usage: fmt.Sprintf("--%s=%s", f.Name, value), Help: f.Help})
 	}
 	return all, nil
+}
+
+func nodeFlags() ([]*kong.Flag, error) {
+	parser, err := kong.New(&Config{}, parserOptions("raftkv", "", io.Discard)...)
+	if err != nil {
+		return nil, err
+	}
+	return parser.Model.Flags, nil
 }

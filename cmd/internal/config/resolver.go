@@ -48,6 +48,14 @@ func newResolver(environ []string) *resolver {
 	return s
 }
 
+// newNodeResolver returns a resolver that gives a subcommand access to a node's settings.
+func newNodeResolver(environ []string) (*resolver, error) {
+	flags, err := nodeFlags()
+	s := newResolver(environ)
+	s.nodeFlags = flags
+	return s, err
+}
+
 // envName returns the environment variable for a flag.
 func envName(flag string) string {
 	return "RAFTKV_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
@@ -213,7 +221,8 @@ func parseYAML(path string, data []byte, known []string) (map[string]fileSetting
 // to follow the file name.
 func describeYAMLError(err error) string {
 	const hint = "this is not valid YAML: write one setting per line, for example node-id: node1"
-	text := strings.Join(strings.Fields(firstLine(yaml.FormatError(err, false, false))), " ")
+	line, _, _ := strings.Cut(yaml.FormatError(err, false, false), "\n")
+	text := strings.Join(strings.Fields(line), " ")
 	m := yamlPosition.FindStringSubmatch(text)
 	if m == nil {
 		return fmt.Sprintf(": %s (%s)", hint, text)
@@ -316,9 +325,4 @@ func distance(a, b string) int {
 		}
 	}
 	return row[len(b)]
-}
-
-func firstLine(s string) string {
-	line, _, _ := strings.Cut(s, "\n")
-	return line
 }

@@ -237,10 +237,7 @@ func (l *Load) partialError(name string, err error) error {
 func (l *Load) finish(start time.Time) error {
 	err := l.keys.flush(l.w)
 	if err == nil {
-		err = l.w.commit("")
-	}
-	if err == nil {
-		err = l.w.sync()
+		_, err = l.w.flush()
 	}
 	kept, failed, failure := intField(l.w.reply, "kept"), intField(l.w.reply, "failed"), stringField(l.w.reply, "failure")
 	if err == nil {

@@ -66,11 +66,8 @@ func (p *scanPass) run(ctx context.Context) error {
 // flush waits until all commands are applied, and sets p.failed to the number of failures beyond
 // failedBefore.
 func (p *scanPass) flush(failedBefore int64) error {
-	if err := p.w.commit(""); err != nil {
-		return err
-	}
-	err := p.w.sync()
-	p.failed = intField(p.w.reply, "failed") - failedBefore
+	failed, err := p.w.flush()
+	p.failed = failed - failedBefore
 	return err
 }
 

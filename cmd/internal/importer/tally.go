@@ -36,7 +36,7 @@ func (t *keyTally) flush(w *writer) error {
 	if err := t.begin(w); err != nil {
 		return err
 	}
-	failed, err := failures(w)
+	failed, err := w.flush()
 	if err == nil {
 		t.rejected, t.running = t.rejected+failed-t.failedBefore, false
 	}
@@ -51,17 +51,8 @@ func (t *keyTally) begin(w *writer) (err error) {
 	if t.running {
 		return nil
 	}
-	if t.failedBefore, err = failures(w); err == nil {
+	if t.failedBefore, err = w.flush(); err == nil {
 		w.work, t.held, t.running = t.held, nil, true
 	}
 	return err
-}
-
-// failures flushes w and returns the total number of failed commands.
-func failures(w *writer) (int64, error) {
-	err := w.commit("")
-	if err == nil {
-		err = w.sync()
-	}
-	return intField(w.reply, "failed"), err
 }

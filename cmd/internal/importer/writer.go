@@ -188,6 +188,15 @@ func (w *writer) clear(s scope) error {
 	return nil
 }
 
+// flush sends the pending step, waits for all steps, and returns the number of failed commands.
+func (w *writer) flush() (int64, error) {
+	err := w.commit("")
+	if err == nil {
+		err = w.sync()
+	}
+	return intField(w.reply, "failed"), err
+}
+
 // sync waits until all steps are applied.
 func (w *writer) sync() error { return w.await(0) }
 
