@@ -12,29 +12,28 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// Key is what the other client writes and reads.
+// Key is the key that the Bystander writes and reads.
 const Key = "other"
 
-// Patience is how long a client waits for what takes milliseconds on an idle
-// machine, before that is an error.
+// Timeout bounds waits for operations that take milliseconds on an idle machine.
 const Patience = 30 * time.Second
 
-// Other is the other client: it writes and reads a key, one command after the other, and
-// expects each reply to the byte.
+// Bystander is a well-behaved client. It writes and reads Key sequentially and checks each reply
+// byte for byte.
 type Other struct {
 	tb     testing.TB
 	conn   net.Conn
 	ended  chan struct{}
 	ending chan struct{}
-	end    func() // once
+	end    func() // idempotent
 
 	mu    sync.Mutex
 	waits []time.Duration // guarded by mu
 }
 
-// Work starts the other client on a connection that exists already, so it may use TLS, and has
-// given its password. With reads it writes once and then only reads, for tests in which writes
-// are refused. It ends with the test.
+// StartBystander runs a Bystander until the test ends. conn must already be authenticated and may
+// use TLS. If reads is set, the Bystander writes once and then only reads, for tests in which
+// writes are refused.
 func Work(tb testing.TB, conn net.Conn, reads bool) *Other {
 	tb.Helper()
 	o := &Other{tb: tb, conn: conn, ended: make(chan struct{}), ending: make(chan struct{})}
@@ -42,7 +41,7 @@ func Work(tb testing.TB, conn net.Conn, reads bool) *Other {
 		tb.Fatal(err)
 	}
 	o.end = sync.OnceFunc(func() { close(o.ending) })
-	tb.Cleanup(func() { // runs before the connection's end
+	tb.Cleanup(func() { // runs before conn is closed
 		o.end()
 		<-o.ended
 	})
@@ -56,7 +55,7 @@ func (o *Other) run(reads bool) {
 		select {
 		case <-o.ending:
 			return
-		case <-time.After(2 * time.Millisecond): // a light load, which leaves the machine to the attack
+		case <-time.After(2 * time.Millisecond): // keep the load light
 		}
 		value, first, want := fmt.Sprintf("%08d", i), "GET "+Key+"\r\n", "$8\r\n12345678\r\n"
 		begin := time.Now()
@@ -81,7 +80,7 @@ func (o *Other) run(reads bool) {
 	}
 }
 
-// try sends a command and expects exactly the reply.
+// try sends a command and checks the exact reply.
 func (o *Other) try(raw, want string) error {
 	_ = o.conn.SetDeadline(time.Now().Add(Patience))
 	if _, err := io.WriteString(o.conn, raw); err != nil {
@@ -94,14 +93,14 @@ func (o *Other) try(raw, want string) error {
 	return nil
 }
 
-// Replies is the number of replies so far.
+// Replies returns the number of replies so far.
 func (o *Other) Replies() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return len(o.waits)
 }
 
-// AtLeast waits until there are this many replies.
+// AtLeast waits for at least n replies.
 func (o *Other) AtLeast(tb testing.TB, n int) {
 	tb.Helper()
 	proc.Eventually(tb, time.Minute, "the other client's replies", func() error {
@@ -117,13 +116,13 @@ func (o *Other) AtLeast(tb testing.TB, n int) {
 	})
 }
 
-// Stop ends it.
+// Stop stops the Bystander.
 func (o *Other) Stop() {
 	o.end()
 	<-o.ended
 }
 
-// Waits are the sorted times that its commands took, without the first ones, from of them.
+// Latencies returns the sorted command latencies, skipping the first from commands.
 func (o *Other) Waits(from int) []time.Duration {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -1,6 +1,5 @@
-// Package attack has what tests that attack a node share. One part is another client, which works
-// during the attack and measures how long it waits. The other is a table of the attacks and
-// their results. The package has no attacks of its own.
+// Package attack supports tests that attack a node. It provides a bystander client that measures
+// latency during an attack, and a table of results. It contains no attacks.
 package attack
 
 import (
@@ -13,10 +12,10 @@ import (
 	"text/tabwriter"
 )
 
-// Table has a row for each attack and is printed at the end of a run.
+// Table collects one row per attack, for printing at the end of a run.
 type Table struct {
 	Above   string   // text above the table
-	Head    []string // of the columns
+	Head    []string // column headings
 	ByFirst bool     // group rows by their first cell, because parallel tests add them in any order
 
 	mu   sync.Mutex

@@ -13,8 +13,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// dropping starts three nodes. While the last one follows, it drops the tail of every entry
-// that has several proposals.
+// startDroppingCluster starts three nodes. While the last node is a follower, it drops the tail of
+// every entry with multiple proposals.
 func dropping(t *testing.T, flags ...string) (c *proc.Cluster, bad *proc.Node) {
 	t.Helper()
 	var nodes []*proc.Node
@@ -43,7 +43,7 @@ func verdict(t *testing.T, n *proc.Node) (all string, nodes map[string]string) {
 	return all, nodes
 }
 
-// diverges waits until the node says of itself that it has diverged.
+// awaitDiverged waits until the node reports that it has diverged.
 func diverges(t *testing.T, n *proc.Node) {
 	t.Helper()
 	proc.Eventually(t, proc.Patience, n.ID+" has diverged", func() error {
@@ -77,7 +77,7 @@ func TestAuditFindsADroppedTail(t *testing.T) {
 	if err := reader.Get(ctx, "w0:0").Err(); err == nil || !strings.HasPrefix(err.Error(), "MOVED") {
 		t.Errorf("GET at the diverged node after READONLY: %v, want MOVED", err)
 	}
-	if err := reader.DBSize(ctx).Err(); err != nil { // by way of the leader
+	if err := reader.DBSize(ctx).Err(); err != nil { // through the leader
 		t.Errorf("DBSIZE: %v", err)
 	}
 	if err := bad.Ready(); err == nil {
@@ -113,7 +113,7 @@ func TestAuditFindsADroppedTail(t *testing.T) {
 	proc.WantKeys(t, []*proc.Node{bad}, w.acked)
 }
 
-// Audits run by themselves, and INFO and /metrics tell of them.
+// Audits run automatically and are reported in INFO and /metrics.
 func TestAuditByItself(t *testing.T) {
 	t.Parallel()
 	c, bad := dropping(t, "--audit-interval", "1s")
@@ -122,7 +122,7 @@ func TestAuditByItself(t *testing.T) {
 	began := time.Now()
 	diverges(t, bad)
 	t.Logf("found after %.1f s", time.Since(began).Seconds())
-	// The node marks itself before the leader, which told it to, has its answer.
+	// The node marks itself as diverged before the leader receives its response.
 	proc.Eventually(t, proc.Patience, "the leader shows it", func() error {
 		info := c.Nodes[0].Client().Info(ctx, "raft").Val()
 		lines := strings.Split(info, "\r\n")

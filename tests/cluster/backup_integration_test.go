@@ -48,7 +48,7 @@ func TestRestoreOfRedisFiles(t *testing.T) {
 	}
 }
 
-// fillLarge stores values of a megabyte that cannot be compressed.
+// fillLarge stores count incompressible 1 MB values.
 func fillLarge(n *proc.Node, count int) {
 	value := make([]byte, 1<<20)
 	rand.NewChaCha8([32]byte{}).Read(value)
@@ -57,7 +57,7 @@ func fillLarge(n *proc.Node, count int) {
 	}
 }
 
-// stalling leads one connection to a node, and holds the answer up after a megabyte.
+// stallingProxy proxies one connection to n and stalls the response after 1 MB.
 func stalling(t *testing.T, n *proc.Node) (addr string, stalled <-chan struct{}, goOn chan<- struct{}) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	proc.Must(t, err)
@@ -103,7 +103,7 @@ func TestBrokenBackupLeavesTheOldFile(t *testing.T) {
 	link := filepath.Join(t.TempDir(), "link.rdb")
 	proc.Must(t, os.Symlink("unmounted/b.rdb", link))
 	prints(t, 1, "which is not there", "backup", link, "--node", n.RESP)
-	fillLarge(n, 48) // more than sockets hold
+	fillLarge(n, 48) // more than the socket buffers hold
 	prints(t, 1, "no space left", "backup", file, "--node", n.RESP)
 	unchanged("a full disk")
 

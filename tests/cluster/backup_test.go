@@ -22,7 +22,7 @@ import (
 )
 
 func subcommand(t *testing.T, args ...string) *exec.Cmd {
-	if args[0] == "restore" && slices.Contains(args, "--data-dir") { // its node will get the same
+	if args[0] == "restore" && slices.Contains(args, "--data-dir") { // the restored node gets the same flags
 		args = append(args, proc.StoreFlags()...)
 	}
 	cmd := exec.CommandContext(t.Context(), proc.Build(t), args...)
@@ -30,7 +30,7 @@ func subcommand(t *testing.T, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// prints runs a subcommand, which must end with a status and print a text.
+// wantOutput runs a subcommand and checks its exit status and output.
 func prints(t *testing.T, status int, text string, args ...string) {
 	t.Helper()
 	cmd := subcommand(t, args...)
@@ -47,7 +47,7 @@ func readFile(t *testing.T, path string) []byte {
 	return b
 }
 
-// getBackup asks for /backup. The caller reads the body.
+// getBackup requests /backup. The caller reads the body.
 func getBackup(t *testing.T, n *proc.Node, query string, login ...string) *http.Response {
 	t.Helper()
 	client, done := n.HTTPClient()
@@ -100,7 +100,7 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Errorf("the headers are %v", res.Header)
 	}
 
-	// A pipe leads into a new cluster.
+	// Restore into a new cluster through a pipe.
 	first := proc.NewNode(t, "new1", stable, "--enable-debug-command", "yes")
 	piped, err := subcommand(t, "backup", "-", "--node", c.Leader().RESP).Output()
 	proc.Must(t, err)
@@ -142,7 +142,7 @@ func TestBackupAndRestore(t *testing.T) {
 	second.Kill()
 	prints(t, 0, "only voter", "recover", "--yes", "--data-dir", first.Dir)
 
-	// And the file leads back into the old one.
+	// Restore into the old cluster from the file.
 	c.Leader().MustDo("SET", "l", "changed")
 	node := c.Follower().RESP
 	prints(t, 0, "Nothing was changed", "restore", file, "--dry-run")
@@ -203,7 +203,7 @@ func testBackupWithTLSAndUsers(t *testing.T) string {
 	return in("b.rdb")
 }
 
-// keepCounting gives two keys the same rising number until stop is called. It returns after
+// keepCounting sets two keys to the same increasing number until stop is called. It returns after
 // the first write.
 func keepCounting(t *testing.T, client *redis.ClusterClient) (acknowledged *atomic.Int64, stop func()) {
 	acknowledged = new(atomic.Int64)
@@ -220,7 +220,7 @@ func keepCounting(t *testing.T, client *redis.ClusterClient) (acknowledged *atom
 	var writer sync.WaitGroup
 	writer.Go(func() {
 		for !over.Load() {
-			_ = count() // it is tried again
+			_ = count() // retried on the next iteration
 		}
 	})
 	stop = func() {

@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// awaitBlocked waits until that many clients wait at a node.
+// awaitBlocked waits until n has count blocked clients.
 func awaitBlocked(t *testing.T, n *proc.Node, count int) {
 	t.Helper()
 	proc.Eventually(t, proc.Patience, "a client waits", func() error {
@@ -25,7 +25,7 @@ func awaitBlocked(t *testing.T, n *proc.Node, count int) {
 	})
 }
 
-// receive returns what a client got that waited.
+// receive returns a blocked client's result.
 func receive(t *testing.T, from <-chan string) string {
 	t.Helper()
 	select {
@@ -37,8 +37,8 @@ func receive(t *testing.T, from <-chan string) string {
 	}
 }
 
-// A worker waits at the leader while that is killed, and while it hands over. It calls again
-// where a call fails, as programs do, and gets each element once.
+// A worker blocks at the leader across a kill and a leadership transfer. It retries failed calls,
+// as applications do, and receives each element once.
 func TestBlockedWorkerAndNewLeader(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)
@@ -85,7 +85,7 @@ func TestBlockedWorkerAndNewLeader(t *testing.T) {
 	}
 }
 
-// A program reads a stream at a follower, and is answered there.
+// A blocking stream read at a follower is served by that follower.
 func TestBlockedReaderAtFollower(t *testing.T) {
 	t.Parallel()
 	testBlockedReaderAtFollower(t, relaxed)
@@ -117,7 +117,7 @@ func testBlockedReaderAtFollower(t *testing.T, lim limits) {
 		if err == nil && slices.Equal(got, []int64{1, 1}) {
 			return nil
 		}
-		if err != nil || len(got) != 2 || got[0] > 1 || got[1] > 1 { // waiting cannot explain these
+		if err != nil || len(got) != 2 || got[0] > 1 || got[1] > 1 { // blocking cannot explain these results
 			t.Fatalf("WAITAOF 1 2 100 with a node dead: %v, %v", got, err)
 		}
 		return fmt.Errorf("got %v, want [1 1]", got)

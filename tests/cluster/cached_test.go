@@ -16,10 +16,10 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// acked knows when each value of a counter was acknowledged.
+// acked records when each value of a counter was acknowledged.
 type acked struct {
 	mu sync.Mutex
-	at []time.Time // guarded by mu: of value i
+	at []time.Time // guarded by mu; indexed by value
 }
 
 func (a *acked) add() {
@@ -34,8 +34,8 @@ func (a *acked) count() int {
 	return len(a.at)
 }
 
-// age is how long before a moment the value after this one was acknowledged: so old a read is
-// that began then and got this value. It is 0 where there was no newer one.
+// age returns the staleness of a read that started at the given time and returned value: the time
+// since the next value was acknowledged, or 0 if there was no newer value.
 func (a *acked) age(value int, read time.Time) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -45,8 +45,8 @@ func (a *acked) age(value int, read time.Time) time.Duration {
 	return max(0, read.Sub(a.at[value+1]))
 }
 
-// rueidis keeps what it reads, at the leader and at followers, while leaders are killed. Every change
-// invalidates the cached value. The timing tier checks that this is as fast as the manual says.
+// rueidis caches reads at the leader and at followers while leaders are killed. Every write
+// invalidates the cached value. The timing tier checks the staleness bound given in the manual.
 func TestCachedValuesAreNotOld(t *testing.T) {
 	t.Parallel()
 	testCachedValuesAreNotOld(t, relaxed)
@@ -76,7 +76,7 @@ func testCachedValuesAreNotOld(t *testing.T, lim limits) {
 	work.Go(func() {
 		defer close(written)
 		for value := 1; running(); {
-			if writer.Set(ctx, "counter", value, 0).Err() == nil { // else the same value again
+			if writer.Set(ctx, "counter", value, 0).Err() == nil { // on error, retry the same value
 				a.add()
 				value++
 				if lastWrite.Load() {

@@ -18,14 +18,14 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// feedReader notes the elements that are pushed to a list, and where it is.
+// feedReader records the elements pushed to a list, and its feed cursor.
 type feedReader struct {
 	t      *testing.T
 	cursor string
 	seen   []string
 }
 
-// read goes on at a node until enough says so, or the stream ends.
+// read consumes the feed at n until enough returns true or the stream ends.
 func (f *feedReader) read(n *proc.Node, enough func() bool) error {
 	limited, cancel := context.WithTimeout(ctx, proc.Patience)
 	defer cancel()
@@ -57,7 +57,7 @@ func (f *feedReader) read(n *proc.Node, enough func() bool) error {
 	return nil
 }
 
-// readUpTo reads at a node until it has seen that many elements.
+// readUpTo consumes the feed at n until count elements have been seen.
 func (f *feedReader) readUpTo(n *proc.Node, count int) {
 	f.t.Helper()
 	proc.Eventually(f.t, proc.Patience, "changes from "+n.ID, func() error {
@@ -65,8 +65,8 @@ func (f *feedReader) readUpTo(n *proc.Node, count int) {
 	})
 }
 
-// TestFeedAcrossNodes: a reader that moves between the nodes, also in the middle of an entry and
-// while they are killed, sees each change once and in order.
+// A reader that switches nodes, even mid-entry and while nodes are killed, sees each change once
+// and in order.
 func TestFeedAcrossNodes(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3, "--leader-wait", "1s")
@@ -77,7 +77,7 @@ func TestFeedAcrossNodes(t *testing.T) {
 	go func() {
 		defer close(ended)
 		for i := 0; !over.Load() && t.Context().Err() == nil; i += 3 {
-			_, _ = client.Pipelined(ctx, func(p redis.Pipeliner) error { // the list says what was done
+			_, _ = client.Pipelined(ctx, func(p redis.Pipeliner) error { // the list shows which writes were applied
 				for j := range 3 {
 					p.RPush(ctx, "list", strconv.Itoa(i+j))
 				}
@@ -92,14 +92,14 @@ func TestFeedAcrossNodes(t *testing.T) {
 			f.readUpTo(n, len(f.seen)+50)
 		}
 		leader, next := c.Leader(), len(f.seen)+10
-		_ = f.read(leader, func() bool { // ends with the node
+		_ = f.read(leader, func() bool { // returns when the node dies
 			if len(f.seen) >= next {
 				leader.Kill()
 			}
 			return false
 		})
 		f.readUpTo(c.Follower(), len(f.seen)+50)
-		f.readUpTo(leader.Start(), len(f.seen)+50) // which is behind the cursor
+		f.readUpTo(leader.Start(), len(f.seen)+50) // the restarted node is behind the cursor
 	}
 	over.Store(true)
 	<-ended

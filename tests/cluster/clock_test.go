@@ -14,7 +14,7 @@ import (
 
 const day = 24 * time.Hour
 
-// misset makes a node, which is not started yet, use a wall clock that setClock sets.
+// withClockOffset gives an unstarted node a wall clock that setClock controls.
 func misset(t *testing.T, n *proc.Node, by time.Duration) *proc.Node {
 	t.Helper()
 	n.Binary = proc.BuildFaults(t)
@@ -34,7 +34,7 @@ func setClock(t *testing.T, n *proc.Node, by time.Duration) {
 	}
 }
 
-// wantTTL fails the test unless a key has about this many seconds to live.
+// wantTTL checks a key's approximate TTL.
 func wantTTL(t *testing.T, n *proc.Node, key string, seconds int64) {
 	t.Helper()
 	if got := n.MustDo("TTL", key).(int64); got > seconds+1 || got < seconds-30 {
@@ -42,7 +42,7 @@ func wantTTL(t *testing.T, n *proc.Node, key string, seconds int64) {
 	}
 }
 
-// The founder's clock is a day ahead, and those of the next leaders are right.
+// The bootstrap node's clock is a day ahead, and later leaders' clocks are correct.
 func TestFounderADayAhead(t *testing.T) {
 	t.Parallel()
 	c := proc.StartClusterOf(t, misset(t, proc.NewNode(t, "node1", stable), day), proc.NewNode(t, "node2", stable), proc.NewNode(t, "node3", stable))
@@ -76,7 +76,7 @@ func TestFounderADayAhead(t *testing.T) {
 	})
 }
 
-// The only node's clock is 30 days slow when it founds the cluster, and is corrected afterwards.
+// A single node's clock is 30 days behind at bootstrap and is corrected afterwards.
 func TestClockPutRight(t *testing.T) {
 	t.Parallel()
 	n := misset(t, proc.NewNode(t, "single", longLeaderWait), -30*day).Start().WaitReady(proc.Patience)

@@ -16,8 +16,8 @@ import (
 
 const cloneRoundsEnv = "RAFTKV_CLONE_ROUNDS"
 
-// copied is a node with another one's id and a copy of its data directory, but its own
-// addresses. The other one must not run.
+// cloneNode returns a node with n's ID and a copy of its data directory, but different addresses. n
+// must be stopped.
 func copied(t *testing.T, n *proc.Node) *proc.Node {
 	t.Helper()
 	twin := proc.NewNode(t, n.ID, n.Flags...)
@@ -26,7 +26,7 @@ func copied(t *testing.T, n *proc.Node) *proc.Node {
 	return twin
 }
 
-// remains waits until one of two processes has ended, and returns the other one.
+// awaitSurvivor waits until one of two nodes exits.
 func remains(t *testing.T, limit time.Duration, a, b *proc.Node) (winner, loser *proc.Node) {
 	t.Helper()
 	err := proc.Poll(limit, func() error {
@@ -46,10 +46,10 @@ func remains(t *testing.T, limit time.Duration, a, b *proc.Node) (winner, loser 
 	return a, b
 }
 
-// A stopped member's data directory is copied, and both are started. Then another member is
-// killed, and clients go on writing to the rest. Then the process that took part in that is
-// killed, too. Whichever comes back must have all writes. If two processes counted as one
-// member, writes that only one of them acknowledged would be lost.
+// A stopped member's data directory is cloned and both copies are started. Another member is killed
+// while clients keep writing, and then the copy that acknowledged those writes is killed too.
+// Whichever copy returns must have all writes. If both copies counted as one member, writes
+// acknowledged by only one copy would be lost.
 func TestClonedMember(t *testing.T) {
 	t.Parallel()
 	testClonedMember(t, relaxed)
@@ -99,10 +99,9 @@ func testClonedMember(t *testing.T, lim limits) {
 	}
 }
 
-// A member's data directory is replaced by an older copy, which lacks writes that the member
-// has acknowledged since. Together with a member that was down at that time, it must not elect
-// a leader, because only the third one has those writes. They must be there when that one is
-// back.
+// A member's data directory is replaced with an older copy that lacks writes the member
+// acknowledged. It must not form a quorum with a member that was down at the time, because only the
+// third member has those writes. The writes must be present once the third member returns.
 func TestOlderCopyPutBack(t *testing.T) {
 	t.Parallel()
 	c := proc.StartCluster(t, 3) // with the short election timeout, so that a wrong election would show
@@ -148,7 +147,7 @@ func TestOlderCopyPutBack(t *testing.T) {
 	}
 }
 
-// without returns the nodes except one.
+// without returns nodes with one node removed.
 func without(nodes []*proc.Node, but *proc.Node) (rest []*proc.Node) {
 	for _, n := range nodes {
 		if n != but {

@@ -20,7 +20,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// filler is the name of the file that fills a node's disk.
+// filler returns the path of the file that fills n's disk.
 func filler(n *proc.Node) string { return filepath.Join(n.Dir, "filler") }
 
 // fillDisk fills the disk to the last byte.
@@ -39,7 +39,7 @@ func fillDisk(t *testing.T, n *proc.Node) {
 	}
 }
 
-// writers set keys until they are stopped, and remember which ones were acknowledged, and when.
+// writers set keys until stopped, and record which writes were acknowledged and when.
 type writers struct {
 	client *redis.ClusterClient
 	stop   context.CancelFunc
@@ -47,9 +47,9 @@ type writers struct {
 
 	mu    sync.Mutex
 	acked []string
-	last  time.Time            // of an acknowledgement
-	err   error                // the last one
-	codes map[string]time.Time // when an error with this first word last occurred
+	last  time.Time            // time of the last acknowledgement
+	err   error                // last error
+	codes map[string]time.Time // last occurrence of each error code
 }
 
 func startWriters(t *testing.T, c *proc.Cluster, count int) *writers {
@@ -85,7 +85,7 @@ func (w *writers) end() {
 	w.wg.Wait()
 }
 
-// writes waits until a write that was sent after now is acknowledged.
+// awaitWrite waits until a write sent after the call is acknowledged.
 func (w *writers) writes(t *testing.T, limit time.Duration, when string) {
 	t.Helper()
 	since := time.Now()
@@ -100,7 +100,7 @@ func (w *writers) writes(t *testing.T, limit time.Duration, when string) {
 	t.Logf("a write %s: acknowledged after %.1f s", when, time.Since(since).Seconds())
 }
 
-// refused waits until a write gets an error with this word.
+// awaitError waits until a write fails with the given error code.
 func (w *writers) refused(t *testing.T, limit time.Duration, word string) {
 	t.Helper()
 	since := time.Now()
@@ -115,7 +115,7 @@ func (w *writers) refused(t *testing.T, limit time.Duration, word string) {
 	t.Logf("%s after %.1f s", word, time.Since(since).Seconds())
 }
 
-// steady fails the test if leadership or term changes within d.
+// wantStableLeader fails the test if the leader or term changes within d.
 func steady(t *testing.T, c *proc.Cluster, d time.Duration) {
 	t.Helper()
 	leader := c.Leader()
@@ -179,7 +179,7 @@ func testFullDisk(t *testing.T, lim limits) {
 	proc.WantKeys(t, nodes, w.acked)
 }
 
-// hangingNodes are three nodes whose disks a test can hang.
+// hangingNodes returns three nodes whose disks the test can hang.
 func hangingNodes(t *testing.T, flags ...string) (nodes []*proc.Node) {
 	t.Helper()
 	for i := range 3 {
@@ -193,7 +193,7 @@ func hangingNodes(t *testing.T, flags ...string) (nodes []*proc.Node) {
 
 func hangFile(n *proc.Node) string { return n.Dir + ".hang" }
 
-// hangDisk makes all of the node's writes to its disk hang, until freeDisk.
+// hangDisk blocks all of n's disk writes until freeDisk is called.
 func hangDisk(t testing.TB, n *proc.Node) {
 	t.Helper()
 	proc.Must(t, os.WriteFile(hangFile(n), nil, 0o600))
@@ -204,8 +204,8 @@ func freeDisk(t testing.TB, n *proc.Node) {
 	proc.Must(t, os.Remove(hangFile(n)))
 }
 
-// A leader whose disk hangs still sends heartbeats. It must let another node lead all the
-// same, and no client may wait for it.
+// A leader with a hung disk still sends heartbeats. It must give up leadership anyway, without
+// blocking clients.
 func TestHungDisk(t *testing.T) {
 	t.Parallel()
 	testHungDisk(t, relaxed)
@@ -236,7 +236,8 @@ func testHungDisk(t *testing.T, lim limits) {
 	freeDisk(t, old)
 	w.writes(t, lim.within(5*time.Second), "with the disk back")
 
-	// A follower whose disk hangs disturbs nobody. Its clients are sent to the leader.
+	// A follower with a hung disk does not affect the cluster. Its clients are redirected to the
+	// leader.
 	follower := c.Follower()
 	hangDisk(t, follower)
 	w.writes(t, lim.within(5*time.Second), "with a follower's disk hanging")
@@ -250,8 +251,8 @@ func testHungDisk(t *testing.T, lim limits) {
 	proc.WantKeys(t, nodes, w.acked)
 }
 
-// A follower whose disk hangs cannot store a new term. It must send its clients to the next leader
-// all the same.
+// A follower with a hung disk cannot persist a new term, but must still redirect clients to the
+// next leader.
 func TestHungFollowerLearnsOfTheNextLeader(t *testing.T) {
 	t.Parallel()
 	testHungFollowerLearnsOfTheNextLeader(t, relaxed)

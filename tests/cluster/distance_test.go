@@ -13,8 +13,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// far makes a node seem far away. It is a proxy that delays all bytes by half a round trip, in both
-// directions.
+// delayProxy simulates a distant node by delaying traffic by half a round trip in each direction.
 type far struct {
 	ln     net.Listener
 	target string
@@ -26,7 +25,7 @@ type far struct {
 	conns map[net.Conn]bool // guarded by mu
 }
 
-// startFar listens, and forwards connections to target.
+// startDelayProxy starts a proxy to target.
 func startFar(t *testing.T, target string, roundTrip time.Duration) *far {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -47,7 +46,7 @@ func (f *far) accept() {
 	}
 }
 
-// serve carries one connection until either end closes it.
+// serve proxies one connection until either end closes it.
 func (f *far) serve(near net.Conn) {
 	defer near.Close()
 	if !f.keep(near) {
@@ -67,7 +66,7 @@ func (f *far) serve(near net.Conn) {
 	both.Wait()
 }
 
-// carry copies from one connection to another, late, and then ends that one.
+// pipe copies data with a delay, then closes the destination.
 func (f *far) carry(from, to net.Conn) {
 	type parcel struct {
 		bytes []byte
@@ -77,9 +76,9 @@ func (f *far) carry(from, to net.Conn) {
 	f.all.Go(func() {
 		defer to.Close()
 		for p := range parcels {
-			time.Sleep(time.Until(p.due)) // the distance
+			time.Sleep(time.Until(p.due)) // simulated latency
 			if _, err := to.Write(p.bytes); err != nil {
-				from.Close() // no more parcels come
+				from.Close() // stop the reader
 			}
 		}
 	})
@@ -96,7 +95,7 @@ func (f *far) carry(from, to net.Conn) {
 	}
 }
 
-// keep notes a connection, to be closed at the end.
+// track registers a connection to be closed at shutdown.
 func (f *far) keep(c net.Conn) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -115,9 +114,9 @@ func (f *far) close() {
 	f.all.Wait()
 }
 
-// With each value of --network, the leader stays at the distance for which the value is meant.
-// A leader that is killed is replaced while requests still wait. (The proxies stay alive, so
-// the timers must notice.)
+// With each --network value, leadership is stable at the intended latency, and a killed leader is
+// replaced before pending requests time out. The proxies stay up, so only the timers can detect the
+// failure.
 func TestNetworkFitsItsDistance(t *testing.T) {
 	for _, tt := range []struct {
 		network   string

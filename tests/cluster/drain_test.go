@@ -14,9 +14,9 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// Clients send pipelines that take several reads. When the node stops, each is answered wholly or
-// not at all, and exactly what was answered is done. The node allows them only a few seconds to
-// finish, so this needs a quiet machine.
+// Clients send pipelines that span several reads. On shutdown, each pipeline is answered completely
+// or not at all, and exactly the answered commands are applied. The drain lasts only a few seconds,
+// so this test needs a quiet machine.
 func TestDrainCutsNoPipeline(t *testing.T) {
 	t.Run("alone", func(t *testing.T) { drain(t, proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)) })
 	t.Run("leader", func(t *testing.T) { drain(t, proc.StartCluster(t, 3, "--follower-mode", "forward").Leader()) })

@@ -19,7 +19,7 @@ import (
 // 256 MiB.
 var edgeSizes = []int{16_378, 2_097_146}
 
-// writeEdgeStreams writes such items as a value, a field, and a deleted entry.
+// writeEdgeStreams writes items of each edge size as a value, a field, and a deleted entry.
 func writeEdgeStreams(n *proc.Node) (keys []string) {
 	for _, size := range edgeSizes {
 		item, key := strings.Repeat("e", size), fmt.Sprint("edge", size)
@@ -36,7 +36,8 @@ func writeEdgeStreams(n *proc.Node) (keys []string) {
 	return keys
 }
 
-// writeDeletedEntries writes streams for whose deleted entries the padding could have an edge size.
+// writeDeletedEntries writes streams in which the padding for deleted entries could have an edge
+// size.
 func writeDeletedEntries(n *proc.Node) (keys []string) {
 	n.MustDo("CONFIG", "SET", "stream-node-max-bytes", 0)
 	for size := edgeSizes[0] - 4; size <= edgeSizes[0]+4; size++ {

@@ -14,7 +14,8 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// awaitMetrics waits until the node has all these lines. They are regular expressions, without raftkv_.
+// awaitMetrics waits until n's metrics match all lines, which are regular expressions without the
+// raftkv_ prefix.
 func awaitMetrics(t *testing.T, n *proc.Node, lines ...string) {
 	t.Helper()
 	proc.Eventually(t, proc.Patience, "the metrics", func() error {

@@ -20,7 +20,7 @@ import (
 
 var exporting = []string{"--enable-debug-command", "yes", "--follower-mode", "forward", longLeaderWait}
 
-// foreign is a real server that follows a node.
+// redisReplica is a real Redis that replicates from a node.
 type foreign struct {
 	*redis.Client
 	t *testing.T
@@ -40,13 +40,13 @@ func (r *foreign) follow(n *proc.Node) {
 	proc.Must(r.t, r.Do(ctx, "REPLICAOF", host, port).Err())
 }
 
-// awaitLink waits until the replica says that its link is up, or down.
+// awaitLink waits until the replica reports the given link state.
 func (r *foreign) awaitLink(state string) {
 	r.t.Helper()
 	awaitReplication(r.t, r.Client, "master_link_status:"+state)
 }
 
-// wantEqual waits until the replica has the node's data, and wants no command to have failed.
+// wantEqual waits until the replica has n's data, and checks that no replicated command failed.
 func (r *foreign) wantEqual(n *proc.Node) {
 	r.t.Helper()
 	proc.Eventually(r.t, proc.Patience, "equal digests", func() error {
@@ -72,7 +72,7 @@ func awaitReplication(t *testing.T, client *redis.Client, want string) {
 	})
 }
 
-// awaitExports waits until that many replicas have confirmed everything.
+// awaitExports waits until count replicas have acknowledged all writes.
 func awaitExports(t *testing.T, n *proc.Node, count int64) {
 	t.Helper()
 	proc.Eventually(t, proc.Patience, "the replicas' confirmation", func() error {
@@ -84,8 +84,8 @@ func awaitExports(t *testing.T, n *proc.Node, count int64) {
 	})
 }
 
-// mixedWrites have effects that differ from their words. # stands for a random digit.
-// Scores are short in binary, because the digest of Redis 7.0 has them with 17 digits.
+// mixedWrites are commands that replicate as different commands. # stands for a random digit.
+// Scores have short binary representations, because Redis 7.0 digests them with 17 digits.
 var mixedWrites = []string{
 	"SET s# v#", "SET brief# v PX 3#", "SET long# v EX 10000#", "INCR n#", "INCRBYFLOAT f# 0.#", "APPEND s# x", "GETEX s# EX 9000", "GETDEL s#",
 	"RPUSH l# a# b#", "LPOP l#", "LMOVE l# l# LEFT RIGHT", "LMPOP 2 l# l# LEFT", "SADD t# # m# m##", "SPOP t#", "SUNIONSTORE t# t# t#",
@@ -95,7 +95,7 @@ var mixedWrites = []string{
 	"EVAL redis.call('INCR',KEYS[1]);redis.call('SPOP',KEYS[2]) 2 n# t#",
 }
 
-// keepWriting sends mixed writes to a node. more waits for that many further ones.
+// keepWriting sends mixedWrites to n. more waits for the given number of additional writes.
 func keepWriting(t *testing.T, n *proc.Node) (more func(int64), stop func()) {
 	client := redis.NewClient(&redis.Options{Addr: n.RESP})
 	var done atomic.Int64
@@ -142,8 +142,8 @@ func keepWriting(t *testing.T, n *proc.Node) (more func(int64), stop func()) {
 	}, stop
 }
 
-// TestEveryServerFollows: under writes, through broken links and the death of the leader, each
-// with one full copy.
+// Every server version replicates under load, across broken links and leader failure, with a single
+// full sync.
 func TestEveryServerFollows(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3, exporting...)
@@ -178,8 +178,8 @@ func TestEveryServerFollows(t *testing.T) {
 	awaitReplication(t, n.Client(), fmt.Sprintf("export_sync_full:%d\r", count))
 }
 
-// TestReplicaOutlivesItsNode: a node that starts again, and another one, give a full copy. One
-// that is cut off lets its replica know.
+// A restarted node and a different node both trigger a full sync. A partitioned node signals the
+// failure to its replica.
 func TestReplicaOutlivesItsNode(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3, append(exporting, "--leader-wait", "1s")...)
@@ -218,8 +218,8 @@ func TestReplicaOutlivesItsNode(t *testing.T) {
 	}
 }
 
-// TestWayBack takes the manual's steps while clients write: the Redis has every write that was
-// acknowledged.
+// TestMigrateBackToRedis follows the manual's procedure while clients write. Redis must end up with
+// every acknowledged write.
 func TestWayBack(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3, exporting...)
@@ -259,8 +259,8 @@ func TestWayBack(t *testing.T) {
 	}
 }
 
-// TestExportOfFieldExpiry: a server that has it gets it. Another one is refused, also later, until
-// the setting allows to drop it.
+// Field expiry is replicated to servers that support it. Other servers are refused, even
+// mid-stream, until the setting allows dropping it.
 func TestExportOfFieldExpiry(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "node1", exporting...).Start().WaitReady(proc.Patience)
@@ -305,8 +305,8 @@ func TestExportOfFieldExpiry(t *testing.T) {
 	old.wantEqual(n)
 }
 
-// TestExportOfLargeValue: a value that is larger than the journal passes in the stream. With
-// EXPORT_MB=100 it has the size that the manual names.
+// A value larger than the replication backlog is still streamed. EXPORT_MB=100 selects the size
+// given in the manual.
 func TestExportOfLargeValue(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "node1", append(exporting, "--repl-backlog-size", "1mb")...).Start().WaitReady(proc.Patience)

@@ -15,8 +15,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// Clients that are set up for Sentinel follow the leader through a transfer and kill -9, with and
-// without further ports. Every node tells its subscribers.
+// Sentinel clients follow the leader through a transfer and kill -9, with and without extra ports.
+// Every node notifies its subscribers.
 func TestSentinelClients(t *testing.T) {
 	t.Parallel()
 	for _, kinds := range [][]string{nil, {"forward", "sentinel"}} {
@@ -79,7 +79,7 @@ func TestSentinelClients(t *testing.T) {
 	}
 }
 
-// awaitEvent skips messages until one to a channel has a text.
+// awaitEvent discards messages until a message on channel contains part.
 func awaitEvent(t *testing.T, events *redis.PubSub, channel, part string) {
 	t.Helper()
 	limited, cancel := context.WithTimeout(ctx, proc.Patience)
@@ -95,7 +95,8 @@ func awaitEvent(t *testing.T, events *redis.PubSub, channel, part string) {
 	}
 }
 
-// A client that asks one node for the replicas reads at another, which says that it is one.
+// A client that discovers replicas through one node reads from another node, which reports itself
+// as a replica.
 func TestSentinelClientsFindReplicas(t *testing.T) {
 	t.Parallel()
 	f := startFaced(t)
@@ -108,7 +109,7 @@ func TestSentinelClientsFindReplicas(t *testing.T) {
 		t.Errorf("rueidis: %q, %v; go-redis: %v", got, err, replicas.Get(ctx, "k"))
 	}
 	proc.Must(t, has(replicas.Do(ctx, "ROLE").Val(), "slave"))
-	// Later, other clients of this machine are redirected as ever.
+	// Other clients on this host are still redirected afterwards.
 	proc.Eventually(t, proc.Patience, "MOVED", func() error {
 		c := redis.NewClient(&redis.Options{Addr: f.Follower().RESP, MaxRetries: -1, ReadTimeout: time.Minute})
 		defer c.Close()
@@ -116,7 +117,7 @@ func TestSentinelClientsFindReplicas(t *testing.T) {
 	})
 }
 
-// A cluster client works whichever of the members leads, if only some of them forward.
+// A cluster client works with any leader when only some members forward.
 func TestMembersInDifferentModes(t *testing.T) {
 	t.Parallel()
 	single := proc.NewNode(t, "node2", stable, "--follower-mode", "forward")

@@ -14,10 +14,10 @@ import (
 	"github.com/raftkv/raftkv/tests/ports"
 )
 
-// faced is a cluster of three whose nodes have further ports.
+// multiPortCluster is a three-node cluster with extra listeners.
 type faced struct {
 	*proc.Cluster
-	ports map[string]map[*proc.Node]string // by the beginning of their flags
+	ports map[string]map[*proc.Node]string // keyed by flag prefix
 }
 
 func startFaced(t *testing.T, kinds ...string) faced {
@@ -39,7 +39,7 @@ func startFaced(t *testing.T, kinds ...string) faced {
 	return f
 }
 
-// at is a node's port of a kind, or else its main one.
+// at returns the address of n's listener of the given kind, or of its main listener.
 func (f faced) at(kind string, n *proc.Node) string {
 	if addr := f.ports[kind][n]; addr != "" {
 		return addr
@@ -102,7 +102,7 @@ func TestFurtherPorts(t *testing.T) {
 	})
 }
 
-// The further ports refuse what the main one refuses.
+// The extra ports enforce the same limits as the main port.
 func TestFurtherPortsShareTheLimits(t *testing.T) {
 	t.Parallel()
 	forward, sentinel, outside := ports.Free(t), ports.Free(t), ports.Free(t)
@@ -124,8 +124,9 @@ func TestFurtherPortsShareTheLimits(t *testing.T) {
 	}
 }
 
-// In the default mode, a client that asks one node for the master and then only uses its connection,
-// as redis-py does, notices no transfer. A connection that nobody has referred gets MOVED.
+// In the default mode, a client that discovers the master once and then reuses its connection, as
+// redis-py does, is unaffected by a transfer. A connection that did not come through Sentinel
+// discovery gets MOVED.
 func TestFormerMasterServesItsSentinelClients(t *testing.T) {
 	t.Parallel()
 	f := startFaced(t)

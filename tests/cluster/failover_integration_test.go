@@ -15,7 +15,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// Each node in turn gets SIGTERM and is started again. 50 clients with go-redis' defaults must
+// Each node in turn gets SIGTERM and is restarted. 50 go-redis clients with default options must
 // see no error.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
@@ -68,14 +68,14 @@ func TestRollingRestart(t *testing.T) {
 	for _, n := range c.Nodes {
 		restart(n)
 	}
-	restart(c.Leader()) // at least one of them led
+	restart(c.Leader()) // ensure that a leader is restarted at least once
 	progress()
 	end()
 	fmt.Printf("rolling restart: %d commands, %d errors\n", 2*done.Load(), failed.Load())
 }
 
-// A host without enough processor time stands still again and again. The nodes on it must
-// still notice that the leader hangs, and elect another one.
+// A CPU-starved host stalls repeatedly. Its nodes must still detect a hung leader and elect a new
+// leader.
 func TestLeaderHangsWhileOthersStutter(t *testing.T) {
 	t.Parallel()
 	testLeaderHangsWhileOthersStutter(t, relaxed)
@@ -117,7 +117,7 @@ func testLeaderHangsWhileOthersStutter(t *testing.T, lim limits) {
 	<-ended
 }
 
-// leaderFirst returns the nodes once all follow the leader, which comes first.
+// leaderFirst waits until all nodes agree on the leader and returns them, leader first.
 func leaderFirst(c *proc.Cluster) []*proc.Node {
 	leader := c.Leader()
 	for _, n := range c.Nodes {

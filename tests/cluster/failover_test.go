@@ -14,21 +14,21 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// How often TestKillUnderLoad kills, the seed that picks the nodes, and the number of writers.
+// Environment variables for TestKillUnderLoad: kill count, victim seed and writer count.
 const (
 	roundsEnv  = "RAFTKV_KILL_ROUNDS"
 	seedEnv    = "RAFTKV_KILL_SEED"
 	writersEnv = "RAFTKV_KILL_WRITERS"
 )
 
-// audit is what the writers of a run know.
+// audit records what the writers observed.
 type audit struct {
 	mu      sync.Mutex
 	acked   []string      // keys whose write was acknowledged; guarded by mu
-	stale   []string      // keys that were not there right after; guarded by mu
-	last    time.Time     // of the last acknowledgement; guarded by mu
-	longest time.Duration // between two of them; guarded by mu
-	refused atomic.Int64  // writes that ended with an error, so may be there or not
+	stale   []string      // keys missing immediately after their write; guarded by mu
+	last    time.Time     // time of the last acknowledgement; guarded by mu
+	longest time.Duration // longest gap between acknowledgements; guarded by mu
+	refused atomic.Int64  // failed writes, whose outcome is unknown
 }
 
 func (a *audit) ack(key string) {
@@ -46,8 +46,7 @@ func (a *audit) count() int {
 	return len(a.acked)
 }
 
-// write sets keys of its own until stop is closed, and reads back each that was
-// acknowledged.
+// write sets unique keys until stop is closed, and reads back each acknowledged key.
 func (a *audit) write(client redis.UniversalClient, writer int, stop <-chan struct{}) {
 	for i := 0; ; i++ {
 		select {
@@ -95,10 +94,10 @@ func TestKillUnderLoad(t *testing.T) {
 		a.waitProgress(t, 100)
 		victim := c.Nodes[rnd.IntN(len(c.Nodes))]
 		if round == 0 {
-			victim = c.Leader() // in a short run too
+			victim = c.Leader() // kill a leader even in a short run
 		}
 		victim.Kill()
-		a.waitProgress(t, 100) // two of three go on
+		a.waitProgress(t, 100) // the remaining quorum makes progress
 		victim.Start()
 		c.WaitCaughtUp(victim)
 		if (round+1)%10 == 0 {
@@ -110,16 +109,16 @@ func TestKillUnderLoad(t *testing.T) {
 	a.report(t, c, rounds)
 }
 
-// attentive returns a client that looks for the leader four times a second. By default,
-// go-redis (9.23) looks again after a MOVED or a minute, but not after a refused connection.
-// So it would keep dialling a leader that was killed.
+// fastReloadClient returns a client that reloads the topology four times a second. By default,
+// go-redis 9.23 reloads after MOVED or a minute, but not after a refused connection, so it would
+// keep dialing a dead leader.
 func attentive(t *testing.T, c *proc.Cluster) redis.UniversalClient {
 	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ClusterStateReloadInterval: 250 * time.Millisecond, DialerRetries: 1, ReadTimeout: proc.Patience})
 	t.Cleanup(func() { client.Close() })
 	return client
 }
 
-// waitProgress waits until this many more writes are acknowledged.
+// waitProgress waits for more additional acknowledged writes.
 func (a *audit) waitProgress(t *testing.T, more int) {
 	t.Helper()
 	want := a.count() + more

@@ -16,17 +16,17 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// How many leaders TestFailoverTime ends in each way, and the number of writers.
+// Environment variables for TestFailoverTime: failovers per signal and writer count.
 const (
 	failoversEnv       = "RAFTKV_FAILOVER_ROUNDS"
 	failoverWritersEnv = "RAFTKV_FAILOVER_WRITERS"
 	killGoal           = time.Second            // from kill -9 of the leader to the next acknowledged write, p95
-	termGoal           = 150 * time.Millisecond // from SIGTERM to it
-	// noTimer is shorter than any timer by which a node notices that the leader is gone.
+	termGoal           = 150 * time.Millisecond // from SIGTERM to the next acknowledged write
+	// belowTimers is shorter than every timer that detects a dead leader.
 	noTimer = 250 * time.Millisecond
 )
 
-// How long writes stop when the leader is killed, and when it is asked to go.
+// TestFailoverTime measures the write outage after SIGKILL and SIGTERM of the leader.
 func TestFailoverTime(t *testing.T) {
 	rounds := proc.EnvInt(t, failoversEnv, 5)
 	c := proc.StartCluster(t, 3)
@@ -54,9 +54,8 @@ func TestFailoverTime(t *testing.T) {
 	}
 }
 
-// takeLeader sends the leader a signal, and returns how long after that another
-// node acknowledged a write, and the longest pause of a cluster client's writes.
-// The node is back afterwards.
+// signalLeader signals the leader and returns the time until another node acknowledges a write, and
+// the longest write gap seen by a cluster client. It restarts the node before returning.
 func takeLeader(t *testing.T, c *proc.Cluster, sig syscall.Signal) (first, gap time.Duration) {
 	t.Helper()
 	victim := c.Leader()
@@ -93,7 +92,7 @@ func takeLeader(t *testing.T, c *proc.Cluster, sig syscall.Signal) (first, gap t
 	}
 	a.waitProgress(t, 100)
 	a.mu.Lock()
-	a.longest, a.last = 0, time.Now() // connecting is over
+	a.longest, a.last = 0, time.Now() // exclude connection setup
 	a.mu.Unlock()
 	began := time.Now()
 	exited := victim.Signal(sig)
@@ -115,10 +114,10 @@ func takeLeader(t *testing.T, c *proc.Cluster, sig syscall.Signal) (first, gap t
 	return first, a.longest
 }
 
-// When the leader is told to end, a voter that does not answer must not delay anybody: writes
-// go on while the leader looks for a successor.
+// An unresponsive voter must not delay a leader's graceful shutdown: writes continue while the
+// leader picks a successor.
 func TestTermBesideASilentFollower(t *testing.T) {
-	const limit = 500 * time.Millisecond // a node waits a second for such an answer
+	const limit = 500 * time.Millisecond // a node waits one second for that voter
 	c := proc.StartCluster(t, 3)
 	leader := c.Leader()
 	var others []*proc.Node
@@ -151,7 +150,7 @@ func TestTermBesideASilentFollower(t *testing.T) {
 		t.Errorf("no write was acknowledged for %s", a.longest)
 	}
 	a.mu.Unlock()
-	silent.Signal(syscall.SIGCONT) // or there is no majority once the old leader has ended
+	silent.Signal(syscall.SIGCONT) // needed for a quorum once the old leader exits
 	close(stop)
 	all.Wait()
 	for _, key := range a.stale {
@@ -159,8 +158,7 @@ func TestTermBesideASilentFollower(t *testing.T) {
 	}
 }
 
-// probe writes to one node, which follows at first, until a write is acknowledged, and returns
-// when that happened.
+// probe writes to a follower until a write is acknowledged, and sends that time on answered.
 func probe(n *proc.Node, stop <-chan struct{}, answered chan<- time.Time) {
 	client := redis.NewClient(&redis.Options{Addr: n.RESP, MaxRetries: -1, DisableIdentity: true, DialTimeout: time.Second, ReadTimeout: 30 * time.Second})
 	defer client.Close()
@@ -177,13 +175,13 @@ func probe(n *proc.Node, stop <-chan struct{}, answered chan<- time.Time) {
 	}
 }
 
-// spread returns the median, p95 and the largest value as text.
+// spread formats the median, p95 and maximum.
 func spread(ds []time.Duration) string {
 	return fmt.Sprintf("median %s, p95 %s, max %s", percentile(ds, 0.5).Round(100*time.Microsecond),
 		percentile(ds, 0.95).Round(100*time.Microsecond), percentile(ds, 1).Round(100*time.Microsecond))
 }
 
-// percentile is the smallest value that at least this share of all values do not exceed.
+// percentile returns the nearest-rank percentile for the fraction part.
 func percentile(ds []time.Duration, part float64) time.Duration {
 	sorted := slices.Sorted(slices.Values(ds))
 	at := int(part*float64(len(sorted))+0.999999) - 1

@@ -19,7 +19,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// Workers that wait at a follower go on waiting through failovers, and get each element once.
+// Workers blocked at a follower stay blocked across failovers and receive each element once.
 func TestForwardedWaitsThroughFailovers(t *testing.T) {
 	t.Parallel()
 	c := forwarding(t)
@@ -70,7 +70,7 @@ func TestForwardedWaitsThroughFailovers(t *testing.T) {
 	}
 }
 
-// A leader that hangs keeps its connections. Clients of the others do not wait for it.
+// A hung leader keeps its connections open. Clients of other nodes must not wait for it.
 func TestForwardingPastAHangingLeader(t *testing.T) {
 	t.Parallel()
 	c := forwarding(t, "--network=lan") // the test waits for the election timeout
@@ -132,7 +132,7 @@ func TestForwardedLargeValues(t *testing.T) {
 	}
 }
 
-// The leader evicts by how the clients of all nodes use the keys.
+// Eviction on the leader accounts for key accesses on all nodes.
 func TestEvictionKnowsUsesAtFollowers(t *testing.T) {
 	t.Parallel()
 	c := forwarding(t, "--maxmemory", "1mb", "--maxmemory-policy", "allkeys-lfu")
@@ -157,8 +157,8 @@ func TestEvictionKnowsUsesAtFollowers(t *testing.T) {
 	}
 }
 
-// Clients that follow nothing see no error while leaders come and go, and each of their commands is
-// done once, in its order.
+// Clients that ignore redirects see no errors across leader changes, and their commands are applied
+// once and in order.
 func TestForwardingThroughFailovers(t *testing.T) {
 	t.Parallel()
 	c := forwarding(t)
@@ -170,7 +170,7 @@ func TestForwardingThroughFailovers(t *testing.T) {
 		key := fmt.Sprint("count", w)
 		p := client.Pipeline()
 		first := p.Incr(ctx, key)
-		p.Ping(ctx) // what follows is another proposal
+		p.Ping(ctx) // splits the pipeline into two proposals
 		read := p.Get(ctx, key)
 		p.Do(ctx, "MULTI")
 		p.Do(ctx, "INCR", key)
@@ -198,8 +198,8 @@ func TestForwardingThroughFailovers(t *testing.T) {
 	}
 }
 
-// replaceLeader has another node lead. By turns the leader hands over, is stopped, or is killed;
-// but from spared it only takes the lead.
+// replaceLeader forces a leader change, rotating between transfer, graceful stop and kill. If
+// spared is the leader, it always transfers.
 func replaceLeader(t *testing.T, c *proc.Cluster, spared *proc.Node, round int) {
 	t.Helper()
 	switch leader := c.Leader(); {
@@ -217,8 +217,7 @@ func replaceLeader(t *testing.T, c *proc.Cluster, spared *proc.Node, round int) 
 	}
 }
 
-// traffic runs steps in several goroutines until the function that it returns is called. steps
-// counts them.
+// traffic runs step in several goroutines until stop is called. steps counts the calls.
 func traffic(t *testing.T, workers int, step func(worker int) error) (steps *atomic.Int64, stop func()) {
 	var over atomic.Bool
 	var wg sync.WaitGroup
@@ -242,7 +241,7 @@ func traffic(t *testing.T, workers int, step func(worker int) error) (steps *ato
 	return steps, stop
 }
 
-// awaitSteps waits until there were that many more.
+// awaitSteps waits for more additional steps.
 func awaitSteps(t *testing.T, steps *atomic.Int64, more int64) {
 	t.Helper()
 	want := steps.Load() + more

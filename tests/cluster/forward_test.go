@@ -17,7 +17,7 @@ func forwarding(t *testing.T, flags ...string) *proc.Cluster {
 	return startStable(t, 3, append(flags, "--follower-mode", "forward", "--leader-wait", "30s")...)
 }
 
-// plain is a client of one node that follows nothing and tries nothing again.
+// plain returns a single-node client that neither follows redirects nor retries.
 func plain(t *testing.T, n *proc.Node, change ...func(*redis.Options)) *redis.Client {
 	o := &redis.Options{Addr: n.RESP, MaxRetries: -1, ReadTimeout: proc.Patience, WriteTimeout: proc.Patience, PoolSize: 32}
 	for _, c := range change {
@@ -28,7 +28,7 @@ func plain(t *testing.T, n *proc.Node, change ...func(*redis.Options)) *redis.Cl
 	return client
 }
 
-// What was taken from a user at the leader is not possible at a follower, from that moment on.
+// A permission revoked at the leader is immediately enforced at followers.
 func TestForwardingAsTheSameUser(t *testing.T) {
 	t.Parallel()
 	c := forwarding(t)
@@ -62,14 +62,14 @@ func TestForwardingAsTheSameUser(t *testing.T) {
 	}
 }
 
-// A follower reads by the leader's clock, although an idle cluster logs no time.
+// Follower reads use the leader's clock, even though an idle cluster logs no timestamps.
 func TestTimeAtAFollower(t *testing.T) {
 	t.Parallel()
 	c := forwarding(t)
 	client := plain(t, c.Follower())
 	proc.Must(t, client.Set(ctx, "long", "v", time.Hour).Err())
 	written := time.Now()
-	time.Sleep(300 * time.Millisecond) // the time has to pass
+	time.Sleep(300 * time.Millisecond) // real time must elapse
 	passed := time.Since(written)
 	if left := client.PTTL(ctx, "long").Val(); left > time.Hour-passed+10*time.Millisecond {
 		t.Errorf("%s after the write, %s are left", passed, left)
@@ -120,8 +120,8 @@ func testWaitAndHTTPAtAFollower(t *testing.T, lim limits) {
 	}
 }
 
-// A client that follows nothing gets no MOVED from a node that was removed. Its connection is closed,
-// so that a load balancer can choose another.
+// A removed node closes a redirect-unaware client's connection instead of sending MOVED, so that a
+// load balancer can pick another node.
 func TestRemovedNodeForwardsNothing(t *testing.T) {
 	t.Parallel()
 	c := forwarding(t)

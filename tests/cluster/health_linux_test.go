@@ -40,7 +40,7 @@ func TestHealthReadsTheSettings(t *testing.T) {
 	wantHealth(t, n.HTTP, "--safe-to-stop --wait 1h --config "+file, 4, "needs 1 of 1 voters")
 	wantHealth(t, n.HTTP, "--safe-to-stop --voter", 2, "leave out")
 	wantHealth(t, n.HTTP, "", 1, "TLS")
-	// A certificate that the node refuses is no reason to restart it.
+	// A rejected client certificate is no reason to restart the node.
 	refused := " --tls-cert-file " + dir + "/theirs/node1.crt --tls-key-file " + dir + "/theirs/node1.key"
 	wantHealth(t, n.HTTP, refused, 0, "ok")
 	wantHealth(t, n.HTTP, "--ready"+refused, 1, n.HTTP)
@@ -55,7 +55,7 @@ func TestHealthReadsTheSettings(t *testing.T) {
 	wantHealth(t, n.HTTP, "--wait=-1s", 2, "negative")
 }
 
-// A node is ready for systemd, and alive, while it still loads its snapshot.
+// A node reports readiness to systemd, and is live, while it is still loading its snapshot.
 func TestSystemdIsTold(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "notify")

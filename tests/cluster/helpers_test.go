@@ -28,7 +28,7 @@ func startStable(t *testing.T, size int, flags ...string) *proc.Cluster {
 type limits bool
 
 const (
-	relaxed limits = false // asserts events only, and runs beside other tests
+	relaxed limits = false // asserts events only, and runs in parallel with other tests
 	strict  limits = true  // also enforces time limits, with the default election timeout
 )
 

@@ -28,9 +28,9 @@ func TestPausedFollowerLosesNoJobs(t *testing.T) {
 		go leaving.BRPop(ctx, 2*time.Second, "q")
 	}
 	awaitBlocked(t, node, 4)
-	node.MustDo("SET", "k", "v") // it reaches the leader after the workers' commands
+	node.MustDo("SET", "k", "v") // reaches the leader after the workers' commands
 	node.Signal(syscall.SIGSTOP)
-	// Each job would go to a waiter, if the leader still had any.
+	// If the leader still had waiters, they would take these jobs.
 	time.Sleep(3 * time.Second)
 	leader.MustDo("LPUSH", "q", 1, 2, 3, 4, 5, 6)
 	if left := leader.MustDo("LLEN", "q"); left != int64(6) {

@@ -13,8 +13,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// A node at rest wakes seldom. The limits are far above what it needs, even on a busy machine.
-// Only voluntary switches count, because the others depend on what else runs.
+// An idle node rarely wakes up. The limits are generous even for a busy machine. Only voluntary
+// context switches count, because involuntary switches depend on other load.
 func TestIdleNodesWakeSeldom(t *testing.T) {
 	const window = 2 * time.Second
 	for size, most := range map[int]float64{1: 150, 3: 300} {
@@ -41,14 +41,14 @@ func TestIdleNodesWakeSeldom(t *testing.T) {
 	}
 }
 
-// switches returns how often the threads of each node have gone to sleep.
+// switches returns each node's count of voluntary context switches.
 func switches(t *testing.T, c *proc.Cluster) []int {
 	t.Helper()
 	sums := make([]int, len(c.Nodes))
 	for i, n := range c.Nodes {
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", n.PID()))
 		for _, path := range threads {
-			text, _ := os.ReadFile(path) // the thread may have ended
+			text, _ := os.ReadFile(path) // the thread may have exited
 			_, after, _ := strings.Cut(string(text), "\nvoluntary_ctxt_switches:")
 			var count int
 			_, _ = fmt.Sscan(after, &count)

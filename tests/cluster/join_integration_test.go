@@ -11,8 +11,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// A node names a seed that it cannot reach, or that is not a Raft address, once, and keeps
-// asking until it is there.
+// A node logs an unreachable or non-Raft seed once, and retries until the seed is available.
 func TestJoinUnreachableSeed(t *testing.T) {
 	t.Parallel()
 	first := proc.NewNode(t, "node1", longLeaderWait)
@@ -40,15 +39,14 @@ func TestJoinUnreachableSeed(t *testing.T) {
 			t.Errorf("it warned %q, want %q in it", line, part)
 		}
 	}
-	// The second seed's text may come a moment after the first's, not more.
+	// The second seed's message may lag the first, but must not repeat.
 	if count > 2 {
 		t.Errorf("%d warnings of the same", count)
 	}
 }
 
-// A node that lost its disk can come back with its id, after it was removed. If the old data
-// directory is started again, it must find out that it does not belong to the cluster any
-// more, or the same voter would exist twice.
+// A node that lost its disk can rejoin with the same ID after being removed. A node started on the
+// old data directory must detect that it is no longer a member, or the voter would exist twice.
 func TestNodeReturnsWithoutItsDisk(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)

@@ -13,8 +13,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// A node that tries to join with an id that is in use must end, and say in one line what to
-// do. The cluster is not affected.
+// A node that joins with an ID already in use must exit with a one-line remedy, without affecting
+// the cluster.
 func TestJoinUnderTakenID(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)
@@ -32,7 +32,7 @@ func TestJoinUnderTakenID(t *testing.T) {
 	c.Leader().MustDo("SET", "k", "v")
 }
 
-// A removed node sends clients to the cluster that it left.
+// A removed node redirects clients to its former cluster.
 func TestClientsOfRemovedNode(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)

@@ -11,8 +11,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// A follower that has lost the others answers as long as the level allows it, and says how old
-// that is.
+// An isolated follower serves reads as long as the consistency level allows, and reports their
+// staleness.
 func TestLevelsWithoutALeader(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3, "--leader-wait", "1s")

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// The password was set while the node was down. Its clients wait until it knows, however long
-// that takes.
+// The password is set while the node is down. Its clients must block, without a time limit, until
+// the node has loaded the password.
 func TestLoadingNodeWaitsForNewPassword(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)
@@ -20,7 +20,7 @@ func TestLoadingNodeWaitsForNewPassword(t *testing.T) {
 	finish := startLoading(t, n)
 	one := talkTo(t, n)
 	one.say("PING\r\n")
-	for range 2 { // each takes 2 s: longer than a node waits that hears of no leader
+	for range 2 { // 2 s each, longer than a leaderless node would wait
 		wantStatus(t, n, "/readyz", http.StatusServiceUnavailable)
 	}
 	finish()

@@ -17,8 +17,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// startLoading starts a stopped node that has a snapshot, and holds it up at that snapshot until
-// finish is called. A lease on a file makes others wait when they open it: see fcntl(2).
+// startLoading starts a stopped node and blocks its snapshot load until finish is called. It takes
+// a file lease, which blocks other processes in open; see fcntl(2).
 func startLoading(t *testing.T, n *proc.Node) (finish func()) {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join(n.Dir, "snapshots", "*"))
@@ -46,7 +46,7 @@ func startLoading(t *testing.T, n *proc.Node) (finish func()) {
 	return func() { file.Close() }
 }
 
-// talk is a connection that sends inline commands, and reads replies of one line.
+// inlineConn sends inline commands and reads single-line replies.
 type talk struct {
 	t *testing.T
 	net.Conn
@@ -62,7 +62,7 @@ func talkTo(t *testing.T, n *proc.Node) talk {
 	return talk{t, conn, bufio.NewReader(conn)}
 }
 
-// say sends text, and checks how each reply begins.
+// send sends text and checks the prefix of each reply.
 func (c talk) say(text string, want ...string) {
 	c.t.Helper()
 	_, err := io.WriteString(c, text)
@@ -125,7 +125,7 @@ func TestLoadingNodeNamesTheLeader(t *testing.T) {
 	awaitInfo(t, n, "async_loading:0")
 }
 
-// A client that follows no redirect gets none.
+// A forwarding node sends no redirects while loading.
 func TestLoadingNodeThatForwards(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3, "--follower-mode", "forward")

@@ -16,11 +16,10 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// line is one of a node's log.
+// logLine is a parsed line of a node's log.
 type line struct{ Level, Msg, Member string }
 
-// linesOf reads a node's log. The test fails if a line has the same key twice, or a value that
-// is not plain text.
+// linesOf parses n's log. It fails the test on duplicate keys or values that are not plain text.
 func linesOf(t *testing.T, n *proc.Node) (lines []line) {
 	t.Helper()
 	for text := range strings.Lines(n.LogTail(1000)) {
@@ -48,8 +47,8 @@ func linesOf(t *testing.T, n *proc.Node) (lines []line) {
 	return lines
 }
 
-// Normal operations must not cause warnings: nodes join, hand over, are stopped and started,
-// one by one and together, and leave.
+// Routine operations must not log warnings: joins, leadership transfers, individual and full
+// restarts, and removals.
 func TestAHealthyDayIsQuiet(t *testing.T) {
 	t.Parallel()
 	testAHealthyDayIsQuiet(t, relaxed)
@@ -93,8 +92,7 @@ func testAHealthyDayIsQuiet(t *testing.T, lim limits) {
 	}
 }
 
-// When a member goes and when it returns, this is logged once. Everything that lists members
-// must agree about it.
+// A member's failure and recovery are each logged once, and all member listings agree.
 func TestADeadMemberIsToldOfOnce(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3, "--log-format", "json")
@@ -146,7 +144,7 @@ func want(n, got int) error {
 	return nil
 }
 
-// port is the port of an address, with the colon.
+// port returns the port of addr.
 func port(addr string) string { return addr[strings.LastIndexByte(addr, ':')+1:] }
 
 // excuses reports whether a log line only reports a delay, which a busy machine can cause in a

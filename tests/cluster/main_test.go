@@ -1,9 +1,9 @@
-// Package cluster tests whole clusters as their users see them: real processes,
-// real sockets, real disks, go-redis and net/http as clients.
+// Package cluster tests whole clusters end to end, with real processes, sockets and disks, and with
+// go-redis and net/http as clients.
 //
-// Build tags select the tier: see package tier. All tests outside the timing tier run in parallel,
-// and must pass on a busy machine. helpers_test.go has the means for that: startStable, for a test
-// that assumes a fixed leader, and limits, for a test that also has a limit on wall time.
+// Build tags select the tier; see package tier. Tests outside the timing tier run in parallel and
+// must pass on a busy machine. Use startStable for a test that assumes a fixed leader, and limits
+// for a test that also has a wall-time limit.
 package cluster
 
 import (

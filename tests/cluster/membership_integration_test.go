@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// A learner has the data and answers reads, but has no vote. It does not help a cluster that
-// lost its quorum, and its absence does not disturb one that has it.
+// A learner replicates and serves reads but does not vote. It cannot restore a lost quorum, and its
+// absence does not affect a healthy cluster.
 func TestLearner(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)
@@ -25,7 +25,7 @@ func TestLearner(t *testing.T) {
 		t.Errorf("role %q, listed as %q, %d voters; want learner and 3", s.Role, m.Role, s.Voters())
 	}
 
-	learner.Kill() // the others do not notice
+	learner.Kill() // no effect on the voters
 	c.Leader().MustDo("SET", "without the learner", "1")
 	learner.Start()
 	c.WaitCaughtUp(learner)
@@ -49,7 +49,7 @@ func TestLearner(t *testing.T) {
 	c.Leader().MustDo("SET", "again two", "1")
 
 	c.Add(learner)
-	c.Leader().MustDo("RAFT.JOIN", "learner", learner.Raft) // now with a vote
+	c.Leader().MustDo("RAFT.JOIN", "learner", learner.Raft) // promote to voter
 	proc.Eventually(t, proc.Patience, "the learner is a voter", func() error {
 		s, err := c.Leader().Status()
 		if err == nil && s.Voters() != 4 {

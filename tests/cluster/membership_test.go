@@ -10,8 +10,8 @@ import (
 	"github.com/raftkv/raftkv/tests/ports"
 )
 
-// A node joins a cluster that has data, first as a learner and then as a voter, and leaves
-// again. Then the leader leaves, at the request of a client of a follower.
+// A node joins a non-empty cluster, first as a learner and then as a voter, and leaves. Then the
+// leader is removed through a follower.
 func TestJoinAndLeave(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)
@@ -23,7 +23,7 @@ func TestJoinAndLeave(t *testing.T) {
 	c.WaitVoters(4)
 	c.WaitCaughtUp(n4)
 	proc.WantKeys(t, []*proc.Node{n4}, keys)
-	c.Follower().MustDo("RAFT.JOIN", "node4", n4.Raft) // again changes nothing
+	c.Follower().MustDo("RAFT.JOIN", "node4", n4.Raft) // idempotent
 	c.WaitVoters(4)
 
 	old := c.Leader()
@@ -40,7 +40,7 @@ func TestJoinAndLeave(t *testing.T) {
 		}
 	}
 
-	// A leader that is asked itself leaves too.
+	// A leader can also remove itself.
 	self := c.Leader()
 	self.MustDo("RAFT.LEAVE")
 	waitGone(t, c, self)
@@ -50,8 +50,8 @@ func TestJoinAndLeave(t *testing.T) {
 	}
 }
 
-// waitGone waits until a node that left refuses writes and the others have a leader, and
-// removes the node from the list.
+// waitGone waits until a removed node refuses writes and the others have a leader, then drops the
+// node from c.
 func waitGone(t *testing.T, c *proc.Cluster, left *proc.Node) {
 	t.Helper()
 	for i, n := range c.Nodes {
@@ -69,8 +69,8 @@ func waitGone(t *testing.T, c *proc.Cluster, left *proc.Node) {
 	left.Kill()
 }
 
-// Adding a node that cannot be reached is an error without consequences. Above all, a cluster
-// of one must keep its quorum.
+// Adding an unreachable node fails without side effects. In particular, a single-node cluster keeps
+// its quorum.
 func TestJoinUnreachable(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Patience)
@@ -85,7 +85,7 @@ func TestJoinUnreachable(t *testing.T) {
 		t.Errorf("voters after that: %+v, %v, want 1", s, err)
 	}
 
-	// A wrong id for a node that is there, and an id that is taken.
+	// Try a wrong ID for a live node, and an ID that is already in use.
 	other := proc.NewNode(t, "node2", stable).Start().WaitReady(proc.Patience)
 	if _, err := n.Do("RAFT.JOIN", "wrong", other.Raft); err == nil || !strings.Contains(err.Error(), "node2") {
 		t.Errorf("RAFT.JOIN with a wrong id: %v, want an error that names node2", err)
@@ -98,7 +98,7 @@ func TestJoinUnreachable(t *testing.T) {
 	n.MustDo("SET", "k", "x")
 }
 
-// Two nodes that both have data refuse each other, whichever is asked, and both go on as before.
+// Two nodes that both have data refuse to merge in either direction, and both keep serving.
 func TestTwoClustersRefuseEachOther(t *testing.T) {
 	t.Parallel()
 	a := proc.NewNode(t, "node1", longLeaderWait).Start().WaitReady(proc.Patience)
@@ -114,8 +114,7 @@ func TestTwoClustersRefuseEachOther(t *testing.T) {
 	if ga, gb := a.MustDo("GET", "k"), b.MustDo("GET", "k"); ga != "a" || gb != "b" {
 		t.Errorf("k = %v and %v, want a and b", ga, gb)
 	}
-	// A fresh one can be invited by either; one that asks a node with state by
-	// --join though it has its own is refused too, and keeps serving its own.
+	// A node with data of its own is also refused when it uses --join, and keeps serving that data.
 	b.Term()
 	b.Start("--join", a.Raft).WaitReady(proc.Patience)
 	if got := b.MustDo("GET", "k"); got != "b" {
@@ -123,7 +122,7 @@ func TestTwoClustersRefuseEachOther(t *testing.T) {
 	}
 }
 
-// A fresh node that is invited by another fresh node; both before any write.
+// One fresh node adds another before any write.
 func TestTwoFreshNodes(t *testing.T) {
 	t.Parallel()
 	a := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Patience)
@@ -142,7 +141,7 @@ func TestTwoFreshNodes(t *testing.T) {
 	}
 }
 
-// Leadership moves on request, to a named node or to any.
+// Leadership can be transferred to a named node or to any node.
 func TestTransfer(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)

@@ -14,7 +14,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// What one leader has done, the next one only answers: in either protocol, and to the same user.
+// A new leader replays the stored reply of a command that its predecessor applied, in either
+// protocol and only to the same user.
 func TestOnceOnThreeNodes(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)
@@ -29,7 +30,7 @@ func TestOnceOnThreeNodes(t *testing.T) {
 	says(t, follower, once+" 3 EVAL_RO return␣redis.call('GET','a') 0", "1")
 	says(t, ann, "ZADD az 1.5 m 2 n", "2")
 	says(t, ann, once+" 4 ZPOPMIN az 1", "[m 1.5]")
-	long := once + " 5 APPEND along " + strings.Repeat("x", 12<<20) // in pieces
+	long := once + " 5 APPEND along " + strings.Repeat("x", 12<<20) // chunked
 	says(t, ann, long, "12582912")
 	says(t, ann, "SET ah v", "OK")
 	if got := idempotent(t, leader, "ann DELETE /key/ah", `"one"`); got != `200  {"key":"ah","deleted":true}` {
@@ -63,14 +64,14 @@ func TestOnceOnThreeNodes(t *testing.T) {
 	says(t, ann, "GET ah", "third")
 }
 
-// A follower that forwards makes the reply itself, and the others keep the same.
+// A forwarding follower builds the reply itself, and the other nodes store the same reply.
 func TestOnceIsForwarded(t *testing.T) {
 	t.Parallel()
 	c := forwarding(t)
 	c.Leader().MustDo("ACL", "SETUSER", "ann", "on", ">secret", "~*", "+@all")
 	follower := connectAs(t, c.Follower(), "ann", 2)
 	once := onceOf(t, follower)
-	long := once + " 3 APPEND long " + strings.Repeat("x", 12<<20) // in pieces
+	long := once + " 3 APPEND long " + strings.Repeat("x", 12<<20) // chunked
 	for _, client := range []*redis.Client{follower, connectAs(t, c.Leader(), "ann", 3), follower} {
 		says(t, client, once+" 1 INCR n", "1")
 		says(t, client, once+" 2 RAFT.FENCE SET lock me NX", "[OK ")
@@ -87,7 +88,8 @@ func TestOnceIsForwarded(t *testing.T) {
 	}
 }
 
-// idempotent sends a request with an Idempotency-Key, and returns status, mark and body.
+// idempotent sends a request with an Idempotency-Key and returns the status, replay marker and
+// body.
 func idempotent(t *testing.T, n *proc.Node, request, key string) string {
 	t.Helper()
 	var user, method, path, body string

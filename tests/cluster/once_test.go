@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// says checks that the reply to a command, or its error, begins with a text.
+// wantReply checks that a command's reply or error starts with want.
 func says(t *testing.T, c redis.UniversalClient, line, want string) {
 	t.Helper()
 	reply, err := c.Do(ctx, words(line)...).Result()
@@ -28,7 +28,7 @@ func connectAs(t *testing.T, n *proc.Node, user string, proto int) *redis.Client
 	return c
 }
 
-// onceOf opens a session, and returns the beginning of its commands.
+// onceOf opens a session and returns its command prefix.
 func onceOf(t *testing.T, c redis.UniversalClient) string {
 	t.Helper()
 	id, err := c.Do(ctx, "RAFT.SESSION").Text()
@@ -36,7 +36,7 @@ func onceOf(t *testing.T, c redis.UniversalClient) string {
 	return "RAFT.ONCE " + id
 }
 
-// The command behind a prefix is treated as if it stood alone.
+// A prefixed command is subject to the same rules as the bare command.
 func TestOnceKeepsTheRules(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "node1", longLeaderWait).Start().WaitReady(proc.Patience)

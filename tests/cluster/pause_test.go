@@ -13,15 +13,14 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// If a host stands still for a moment, several members stop and resume at about the same time.
-// The same node must stay the leader, and everybody who waits for its answer must get the
-// right one.
+// When a host stalls, several members pause and resume at about the same time. Leadership must not
+// change, and pending requests must get correct replies.
 func TestPauseOfSeveralNodes(t *testing.T) {
-	const tries, apart = 3, 25 * time.Millisecond // apart: between one node and the next, where they are staggered
+	const tries, apart = 3, 25 * time.Millisecond // apart is the delay between staggered nodes
 	c := proc.StartCluster(t, 3)
 	for _, tt := range []struct {
 		name  string
-		nodes []int // in the order in which they stop and go on; 0 leads
+		nodes []int // in pause and resume order; 0 is the leader
 		apart time.Duration
 		pause time.Duration
 	}{
@@ -39,20 +38,20 @@ func TestPauseOfSeveralNodes(t *testing.T) {
 			took = append(took, pauseOf(t, nodes, tt.nodes, tt.apart, tt.pause))
 		}
 		fmt.Printf("%s, %s: the same node acknowledges a write after %s\n", tt.name, tt.pause, spread(took))
-		// It takes a tenth of that, and more where other tests have the processors.
+		// Typically a tenth of this limit, or more on a busy machine.
 		if median := percentile(took, 0.5); median > noTimer {
 			t.Errorf("%s, %s: median %s, want less than %s: nobody is to wait for a timer", tt.name, tt.pause, median, noTimer)
 		}
-		time.Sleep(900 * time.Millisecond) // for as long as it takes a timer to elect another
+		time.Sleep(900 * time.Millisecond) // long enough for an election timeout
 		if now := c.Leader(); now != nodes[0] {
 			t.Errorf("%s, %s: %s leads in place of %s", tt.name, tt.pause, now.ID, nodes[0].ID)
 		}
 	}
 }
 
-// pauseOf stops some nodes, one shortly after the other, and resumes them after a while. It
-// returns how long after that the first node, which led, acknowledged a write. A client that
-// writes to it during all this must get every answer.
+// pauseNodes pauses some nodes in quick succession and later resumes them. It returns the time from
+// resumption until the leader, nodes[0], acknowledges a write. A client that writes to the leader
+// throughout must get every reply.
 func pauseOf(t *testing.T, nodes []*proc.Node, stopped []int, apart, pause time.Duration) time.Duration {
 	t.Helper()
 	leader := nodes[0]

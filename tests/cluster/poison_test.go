@@ -34,7 +34,7 @@ func startPoisonable(t *testing.T, size int, flags ...string) *proc.Cluster {
 	for i := range size {
 		n := proc.NewNode(t, fmt.Sprint("node", i+1), flags...)
 		n.Binary, n.Env = proc.BuildFaults(t), []string{poisonFault}
-		t.Cleanup(func() { // the planted panics must not fail the test
+		t.Cleanup(func() { // the injected panics must not fail the test
 			n.Kill()
 			if log, err := os.ReadFile(n.LogPath); err == nil {
 				proc.Must(t, os.WriteFile(n.LogPath, []byte(strings.ReplaceAll(string(log), "panic: planted", "planted")), 0o600))
@@ -42,7 +42,7 @@ func startPoisonable(t *testing.T, size int, flags ...string) *proc.Cluster {
 		})
 		nodes = append(nodes, n)
 	}
-	if size == 1 { // it has no term before its first write
+	if size == 1 { // a single node has no term before its first write
 		return proc.ClusterOf(t, nodes[0].Start().WaitReady(proc.Patience))
 	}
 	return proc.StartClusterOf(t, nodes...)
@@ -106,7 +106,8 @@ func longestLog(t *testing.T, nodes []*proc.Node) (best *proc.Node) {
 	return best
 }
 
-// TestPoisonRunbook follows the manual's page "poison", from a planted panic to three serving nodes.
+// TestPoisonRunbook follows the manual's page "poison", from an injected panic to three serving
+// nodes.
 func TestPoisonRunbook(t *testing.T) {
 	t.Parallel()
 	c := startPoisonable(t, 3)
@@ -168,7 +169,8 @@ func TestPoisonRunbook(t *testing.T) {
 	}
 }
 
-// A fatal error runs no deferred function. The node must stay down all the same, until --retry-entry is given.
+// A fatal error skips deferred functions. The node must still stay down until --retry-entry is
+// given.
 func TestPoisonRetry(t *testing.T) {
 	t.Parallel()
 	c := startPoisonable(t, 1)
@@ -193,8 +195,8 @@ func TestPoisonRetry(t *testing.T) {
 	}
 }
 
-// While an entry holds the Machine's lock, the node must name it everywhere. Killing the node there is no
-// crash of the entry's making.
+// While an entry holds the Machine's lock, every status output must identify it. Killing the node
+// meanwhile must not count as a crash caused by the entry.
 func TestSlowEntryIsVisible(t *testing.T) {
 	t.Parallel()
 	n := startPoisonable(t, 1).Nodes[0]

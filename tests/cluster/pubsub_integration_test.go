@@ -21,7 +21,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// Nor is one lost when the nodes are restarted in turn, each right after the last one is back.
+// No message is lost during a back-to-back rolling restart.
 func TestMessagesWhileLeadersStop(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)
@@ -39,7 +39,7 @@ func TestMessagesWhileLeadersStop(t *testing.T) {
 	}
 }
 
-// When leaders are killed, messages may be lost, but none comes twice or in another order.
+// When leaders are killed, messages may be lost but are never duplicated or reordered.
 func TestMessagesWhileLeadersAreKilled(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)
@@ -49,13 +49,13 @@ func TestMessagesWhileLeadersAreKilled(t *testing.T) {
 		p.more(t)
 		leader := c.Leader()
 		leader.Kill()
-		c.Leader() // the next one
+		c.Leader() // wait for the next leader
 		p.more(t)
 		leader.Start().WaitReady(proc.Patience)
 		c.WaitCaughtUp(leader)
 	}
 	p.end()
-	late := 0 // messages of one more publisher
+	late := 0 // messages from an additional publisher
 	for _, l := range listeners {
 		proc.Eventually(t, proc.Patience, "a late message on "+l.node, func() error {
 			late++
@@ -96,8 +96,8 @@ func TestRedisCLISubscribes(t *testing.T) {
 	}
 }
 
-// Who subscribes while messages come misses nothing that is published after the reply, and gets
-// nothing that has reached its node before.
+// A client that subscribes under traffic gets every message published after its confirmation, and
+// no message that reached its node earlier.
 func TestSubscribeDuringTraffic(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)
@@ -123,12 +123,12 @@ func TestSubscribeDuringTraffic(t *testing.T) {
 		n := c.Nodes[round%3]
 		client := redis.NewClient(&redis.Options{Addr: n.RESP})
 		before := next.Load()
-		// This comes back behind all earlier messages, so none of those is on its way any more.
+		// This publish is ordered after all earlier messages, so none of them is still in flight.
 		proc.Must(t, client.Publish(ctx, "other", "").Err())
 		sub := client.Subscribe(ctx, "count")
 		_, err := sub.Receive(limited)
 		proc.Must(t, err)
-		after := next.Load() + 1 // published after the reply, whatever is under way
+		after := next.Load() + 1 // published after the confirmation, regardless of in-flight messages
 		m, err := sub.ReceiveMessage(limited)
 		proc.Must(t, err)
 		first, err := strconv.ParseInt(m.Payload, 10, 64)
@@ -146,8 +146,8 @@ func TestSubscribeDuringTraffic(t *testing.T) {
 	}
 }
 
-// What scripts and transactions publish has its place in the same order, and a script that a limit
-// has undone publishes nothing.
+// Messages published by scripts and transactions share the global order. A script rolled back by a
+// limit publishes nothing.
 func TestMessagesOfScriptsInTheSameOrder(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)

@@ -13,8 +13,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// listener notes what a go-redis client of one node gets. The client comes back by itself when
-// its node does.
+// listener records the messages received by a go-redis subscriber, which reconnects when its node
+// restarts.
 type listener struct {
 	node string
 	sub  *redis.PubSub
@@ -24,7 +24,7 @@ type listener struct {
 
 func listen(t *testing.T, n *proc.Node, channel string) *listener {
 	t.Helper()
-	client := redis.NewClient(&redis.Options{Addr: n.RESP}) // the node's own ends with it
+	client := redis.NewClient(&redis.Options{Addr: n.RESP}) // n.Client is closed when the node dies
 	l := &listener{node: n.ID, sub: client.Subscribe(ctx, channel)}
 	_, err := l.sub.Receive(ctx) // the confirmation
 	proc.Must(t, err)
@@ -52,7 +52,7 @@ func listen(t *testing.T, n *proc.Node, channel string) *listener {
 	return l
 }
 
-// listenEverywhere has two clients of each node listen.
+// listenEverywhere subscribes two clients on each node.
 func listenEverywhere(t *testing.T, c *proc.Cluster, channel string) (all []*listener) {
 	t.Helper()
 	for _, n := range c.Nodes {
@@ -71,13 +71,13 @@ func (l *listener) messages() []string {
 type publishers struct {
 	stop atomic.Bool
 	work sync.WaitGroup
-	sent atomic.Int64 // messages whose publisher got a reply
+	sent atomic.Int64 // acknowledged publishes
 }
 
 func publish(c *proc.Cluster, channel string) *publishers {
 	p := &publishers{}
 	for i := range 6 {
-		client := redis.NewClient(&redis.Options{Addr: c.Nodes[i%len(c.Nodes)].RESP, MaxRetries: -1, ReadTimeout: proc.Patience}) // a second try could be a second message
+		client := redis.NewClient(&redis.Options{Addr: c.Nodes[i%len(c.Nodes)].RESP, MaxRetries: -1, ReadTimeout: proc.Patience}) // a retry could duplicate a message
 		p.work.Go(func() {
 			defer client.Close()
 			for k := 0; !p.stop.Load(); k++ {
@@ -92,7 +92,7 @@ func publish(c *proc.Cluster, channel string) *publishers {
 	return p
 }
 
-// more waits until they have published some more.
+// more waits for additional publishes.
 func (p *publishers) more(t *testing.T) {
 	t.Helper()
 	before := p.sent.Load()
@@ -109,7 +109,8 @@ func (p *publishers) end() {
 	p.work.Wait()
 }
 
-// wantAllHeard ends them, and checks that everybody got all their messages, in one order.
+// wantAllDelivered stops the publishers and checks that every listener received every message in
+// the same order.
 func (p *publishers) wantAllHeard(t *testing.T, listeners []*listener) {
 	t.Helper()
 	p.end()
@@ -124,8 +125,8 @@ func (p *publishers) wantAllHeard(t *testing.T, listeners []*listener) {
 	wantOrder(t, listeners)
 }
 
-// wantOrder checks that nobody got a message twice, nor a publisher's messages in another order
-// than it sent them, and that all have got what they share in the same order.
+// wantOrder checks that no message is duplicated, that each publisher's order is preserved, and
+// that all listeners agree on the order of the messages they share.
 func wantOrder(t *testing.T, listeners []*listener) {
 	t.Helper()
 	for i, l := range listeners {
@@ -159,8 +160,8 @@ func wantOrder(t *testing.T, listeners []*listener) {
 	}
 }
 
-// Messages published at all nodes reach the clients of all nodes in one order. Not one is lost
-// when leadership is handed over.
+// Messages published at any node reach all subscribers in the same order. A leadership transfer
+// loses no message.
 func TestMessagesInOneOrder(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)

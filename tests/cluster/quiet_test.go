@@ -18,8 +18,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// A healthy cluster that only serves must not log anything, whatever it does periodically, and
-// however often somebody checks whether it is alive. Its start must not log warnings.
+// A healthy cluster must log nothing in steady state, despite periodic tasks and health checks, and
+// no warnings at startup.
 func TestServingIsQuiet(t *testing.T) {
 	t.Parallel()
 	testServingIsQuiet(t, relaxed)
@@ -39,13 +39,12 @@ func testServingIsQuiet(t *testing.T, lim limits) {
 		nodes = append(nodes, n)
 	}
 	c := proc.StartClusterOf(t, nodes[:2]...)
-	c.Leader().MustDo("RAFT.SNAPSHOT") // who joins now is sent it
+	c.Leader().MustDo("RAFT.SNAPSHOT") // later joiners receive this snapshot
 	nodes[2].Start("--join", c.Leader().Raft)
 	c.Add(nodes[2])
 	c.WaitVoters(3)
 
-	// On a busy host somebody may be missed for a moment. What is written at intervals
-	// is there each time.
+	// A busy host can cause a transient message. A periodic message would appear in every attempt.
 	var said string
 	for range 3 {
 		before := logs(t, lim, nodes)
@@ -66,7 +65,7 @@ func testServingIsQuiet(t *testing.T, lim limits) {
 	t.Errorf("a cluster that only serves writes to its log:\n%s", said)
 }
 
-// serve does what happens on a quiet day.
+// serve generates routine traffic.
 func serve(t *testing.T, c *proc.Cluster) {
 	t.Helper()
 	proc.Must(t, c.Leader().Client().Set(ctx, "k", "v", time.Second).Err())
@@ -83,7 +82,7 @@ func serve(t *testing.T, c *proc.Cluster) {
 			}
 		}
 		done()
-		for _, addr := range []string{n.RESP, n.HTTP, n.Raft} { // as a load balancer looks whether a port is open
+		for _, addr := range []string{n.RESP, n.HTTP, n.Raft} { // like a load balancer's TCP health check
 			for _, linger := range []int{-1, 0} { // 0 resets the connection
 				conn, err := net.Dial("tcp", addr)
 				proc.Must(t, err)

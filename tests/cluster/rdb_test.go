@@ -17,7 +17,7 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// TestRDBFile: the real clients fetch RDB files, and the real servers start from them.
+// Real clients download RDB files, and real servers load them.
 func TestRDBFile(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3, "--enable-debug-command", "yes")
@@ -70,7 +70,7 @@ func TestRDBFile(t *testing.T) {
 	}
 }
 
-// cliOf is the path of the client that comes with a real server.
+// cliOf returns the path of the CLI that ships with ref.
 func cliOf(t *testing.T, ref *realredis.Reference) string {
 	if ref == realredis.Former {
 		return redisCLI(t)

@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// A follower that has lost the other nodes must not answer from its own copy.
+// An isolated follower must not serve reads from local state.
 func TestMinorityAnswersNothing(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3, "--leader-wait", "200ms")
@@ -26,7 +26,7 @@ func TestMinorityAnswersNothing(t *testing.T) {
 	for _, client := range []*redis.Client{follower.Client(), follower.ReadOnly()} {
 		for _, args := range [][]any{{"GET", "k"}, {"SET", "k", "w"}} {
 			err := client.Do(ctx, args...).Err()
-			// A leader that is gone may be named until its absence is noticed.
+			// The node may redirect to a dead leader until it detects the failure.
 			if err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN ") && !strings.HasPrefix(err.Error(), "MOVED ") {
 				t.Errorf("%v in a minority: %v, want CLUSTERDOWN", args, err)
 			}

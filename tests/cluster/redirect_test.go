@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// slots of some keys, by Redis' own CLUSTER KEYSLOT.
+// slots holds hash slots computed by Redis's CLUSTER KEYSLOT.
 var slots = map[string]int{"foo": 12182, "bar": 5061, "{user}:1": 5474, "{user}:2": 5474, "": 0}
 
 func TestRedirects(t *testing.T) {
@@ -114,7 +114,7 @@ func useClient(t *testing.T, client redis.UniversalClient) {
 		if err != nil {
 			return err
 		}
-		if err := client.Incr(ctx, "{tx}n").Err(); err != nil { // somebody else
+		if err := client.Incr(ctx, "{tx}n").Err(); err != nil { // a concurrent writer
 			return err
 		}
 		_, err = tx.TxPipelined(ctx, func(p redis.Pipeliner) error { return p.Set(ctx, "{tx}n", n+100, 0).Err() })

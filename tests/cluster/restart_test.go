@@ -14,7 +14,7 @@ import (
 func TestKillSingle(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "single", longLeaderWait).Start().WaitReady(proc.Patience)
-	n.Kill() // still pristine
+	n.Kill() // still uninitialized
 	n.Start().WaitReady(proc.Patience)
 	n.MustDo("SET", "a", "1")
 	n.Kill()
@@ -57,7 +57,7 @@ func TestRestartElsewhere(t *testing.T) {
 	proc.WantKeys(t, c.Nodes, keys)
 }
 
-// A node that cannot start must say why in one line, and end with an error.
+// A node that cannot start must exit with an error and a one-line reason.
 func TestRefusedStarts(t *testing.T) {
 	t.Parallel()
 	running := proc.NewNode(t, "running", longLeaderWait).Start().WaitReady(proc.Patience)

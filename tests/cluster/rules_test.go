@@ -13,11 +13,10 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// TestUsersDuringUpgrade upgrades a cluster node by node. The last release forbids a user
-// everything if it cannot read one of the user's rules. So while one node runs it, no node may
-// log such a rule, and users that are created and changed meanwhile must work on all nodes.
-// When the last node is upgraded, all rules are accepted, and apply on all nodes, also after a
-// restart.
+// TestUsersDuringUpgrade performs a rolling upgrade. The last release denies a user everything if
+// it cannot parse one of the user's rules. While any node runs that release, no such rule may be
+// logged, and users created or changed meanwhile must work on all nodes. After the upgrade, all
+// rules are accepted and enforced on all nodes, including after a restart.
 func TestUsersDuringUpgrade(t *testing.T) {
 	t.Parallel()
 	old := proc.BuildReleased(t)
@@ -62,7 +61,7 @@ func TestUsersDuringUpgrade(t *testing.T) {
 		n.MustDo("ACL", "SETUSER", fmt.Sprint("new", i), "on", ">pw", "~*", "+@connection", "+@read", "-@dangerous")
 	}
 	usersWork("during the upgrade", "app", "new0", "new1", "new2")
-	for _, n := range nodes[:2] { // test suites begin with this
+	for _, n := range nodes[:2] { // test suites typically start with this
 		n.MustDo("FUNCTION", "FLUSH")
 		if _, err := n.Do("FCALL", "f", 0); err == nil || !strings.Contains(err.Error(), "unknown command") {
 			t.Errorf("%s knows functions while %s does not: %v", n.ID, nodes[2].ID, err)

@@ -16,11 +16,10 @@ import (
 // scanEnv is the number of keys, and of members of each collection, in TestScanDuringWrites.
 const scanEnv = "RAFTKV_SCAN_KEYS"
 
-// TestScanDuringWrites walks over keys, a hash, a set and a sorted set while other clients
-// add, delete, rename, expire and resize. Everything that is there all the time must be shown
-// at least once. The walks run on a leader; on a leader that is killed half way, and then on
-// the next one; and on a READONLY follower that is killed half way, misses a part of the log,
-// and comes back with a snapshot.
+// TestScanDuringWrites iterates over keys, a hash, a set and a sorted set while other clients add,
+// delete, rename, expire and resize. Every element that is present throughout must be returned at
+// least once. The scans run on a stable leader, across a leader kill, and on a READONLY follower
+// that is killed midway and catches up from a snapshot.
 func TestScanDuringWrites(t *testing.T) {
 	t.Parallel()
 	total := proc.EnvInt(t, scanEnv, tier.Size(10_000, 50_000))
@@ -55,8 +54,7 @@ func throughLeaders(t *testing.T, c *proc.Cluster) func() *route {
 	return func() *route { return throughLeader(t, c) }
 }
 
-// scanAll runs all walks at once. When all are half way, it calls a function, and then the
-// walks continue.
+// scanAll runs all scans concurrently, calling halfWay once all have reached the midpoint.
 func scanAll(t *testing.T, load *scanLoad, via func() *route, halfWay func()) {
 	t.Helper()
 	load.report()
@@ -94,8 +92,8 @@ func scanAll(t *testing.T, load *scanLoad, via func() *route, halfWay func()) {
 	}
 }
 
-// restoreFollower kills a follower, makes the others write a snapshot and cut their logs, and
-// starts it again. It can then catch up only with a snapshot.
+// restoreFollower kills a follower, makes the other nodes snapshot and truncate their logs, and
+// restarts it, forcing a snapshot install.
 func restoreFollower(t *testing.T, c *proc.Cluster, follower *proc.Node) {
 	t.Helper()
 	s, err := follower.Status()
@@ -123,8 +121,8 @@ func restoreFollower(t *testing.T, c *proc.Cluster, follower *proc.Node) {
 	}
 }
 
-// scanSpoilt checks that the walks notice wrong cursors: one that skips a little, one without
-// its lowest bits, and one that two nodes understand differently.
+// scanWithBadCursors checks that the test detects faulty cursors: cursors that skip ahead, lose
+// their low bits, or differ in meaning between nodes.
 func scanSpoilt(t *testing.T, c *proc.Cluster, total int) {
 	for _, name := range []string{"skips a thousandth", "has bit 45 set", "is mirrored"} {
 		for _, w := range allWalks(total) {

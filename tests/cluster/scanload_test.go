@@ -16,7 +16,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// scannedType is the type of the lasting key with that number.
+// scannedType returns the type of permanent key n.
 func scannedType(n int) string {
 	switch n % 16 {
 	case 1:
@@ -31,8 +31,8 @@ func scannedType(n int) string {
 	return "string"
 }
 
-// fillScanned writes this many lasting keys, and a hash, a set and a sorted set with this many
-// lasting members.
+// fillScanned writes total permanent keys, and a hash, a set and a sorted set with total permanent
+// members each.
 func fillScanned(t *testing.T, client redis.UniversalClient, total int) {
 	t.Helper()
 	const each = 1000
@@ -64,19 +64,18 @@ func fillScanned(t *testing.T, client redis.UniversalClient, total int) {
 	}
 }
 
-// scanLoad has writers that add, delete, rename, expire and resize keys and members in waves,
-// so that the tables grow and shrink. They change the values of lasting keys and members, but
-// never remove them.
+// scanLoad adds, deletes, renames, expires and resizes keys and members in waves, so that the
+// tables grow and shrink. It modifies permanent keys and members but never removes them.
 type scanLoad struct {
 	total int
 	stop  chan struct{}
 	wg    sync.WaitGroup
 
 	mu     sync.Mutex
-	times  []time.Duration // of each pipeline that succeeded; guarded by mu
+	times  []time.Duration // latencies of successful pipelines; guarded by mu
 	writes int             // guarded by mu
-	failed int             // pipelines in which something failed; guarded by mu
-	words  map[string]int  // how the errors of commands began; guarded by mu
+	failed int             // pipelines with an error; guarded by mu
+	words  map[string]int  // error counts by code; guarded by mu
 }
 
 const scanPipeline = 32
@@ -175,7 +174,7 @@ func (l *scanLoad) shrink(p redis.Pipeliner, rnd *rand.Rand, name string) {
 	p.ZRem(ctx, "big:zset", name, name+"'")
 }
 
-// touch changes something that lasts.
+// touch modifies a permanent key or member.
 func (l *scanLoad) touch(p redis.Pipeliner, rnd *rand.Rand) {
 	n := rnd.IntN(l.total)
 	name := fmt.Sprint(lasting, n)
@@ -199,7 +198,7 @@ func (l *scanLoad) touch(p redis.Pipeliner, rnd *rand.Rand) {
 	}
 }
 
-// report tells what the writers did since the last report.
+// report summarizes the writes since the last report.
 func (l *scanLoad) report() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

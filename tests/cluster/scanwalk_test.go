@@ -16,35 +16,35 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// walk is one SCAN, HSCAN, SSCAN or ZSCAN from beginning to end, with the lasting keys or
-// members that it has shown. Their names end in lasting and a number.
+// walk is a full SCAN, HSCAN, SSCAN or ZSCAN iteration. It tracks the permanent keys or members
+// returned, whose names end in permanentPrefix and a number.
 type walk struct {
 	name  string
-	words []any // the command, %cursor and %count as such
+	words []any // the command, with %cursor and %count placeholders
 	wants func(number int) bool
-	each  int // how many words of the reply an element has
+	each  int // reply items per element
 
-	// passes says whether the command's filter should let a name pass; nil means all.
+	// passes reports whether the command's filter should match a name. nil matches all names.
 	passes func(name string) bool
-	spoil  func(cursor uint64) uint64 // a planted fault
+	spoil  func(cursor uint64) uint64 // injected fault
 
 	rnd     *rand.Rand
-	seen    []int // how often, by number
+	seen    []int // times returned, by number
 	found   int   // numbers seen at least once
 	cursor  uint64
 	over    bool
 	calls   int
 	took    time.Duration
-	longest time.Duration // of one call
+	longest time.Duration // slowest call
 }
 
-// lasting is the beginning of the names of lasting keys and members.
+// permanentPrefix marks keys and members that exist throughout the test.
 const lasting = "lasting:"
 
-// mostScanned is the largest COUNT that a walk asks for.
+// maxScanCount is the largest COUNT that a walk uses.
 const mostScanned = 1000
 
-// allWalks are the walks over what fillScanned wrote.
+// allWalks returns walks over the data written by fillScanned.
 func allWalks(total int) []*walk {
 	any := func(int) bool { return true }
 	make := func(name, line string, each int) *walk {
@@ -74,7 +74,7 @@ func allWalks(total int) []*walk {
 	}
 }
 
-// numberOf is the number of a lasting key or member. is says whether the name belongs to one.
+// numberOf returns the number in a permanent name, and whether the name is permanent.
 func numberOf(name string) (n int, is bool) {
 	digits, is := strings.CutPrefix(name, lasting)
 	if !is {
@@ -84,7 +84,7 @@ func numberOf(name string) (n int, is bool) {
 	return n, err == nil
 }
 
-// run continues until this share of the lasting names is found. With 1 it runs to the end.
+// run scans until the given share of permanent names is found. A share of 1 completes the scan.
 func (w *walk) run(via *route, share float64) error {
 	start := time.Now()
 	defer func() { w.took += time.Since(start) }()
@@ -151,7 +151,7 @@ func (w *walk) take(reply any) (err error) {
 	return nil
 }
 
-// result is how many lasting names were not shown, and how many were shown more than once.
+// result counts the permanent names that were missed or returned more than once.
 func (w *walk) result() (wanted, missing, twice int, first string) {
 	for n, times := range w.seen {
 		if !w.wants(n) {
@@ -170,20 +170,20 @@ func (w *walk) result() (wanted, missing, twice int, first string) {
 	return wanted, missing, twice, first
 }
 
-// route is how a walk's commands find a node. Either it follows MOVED, like redis-cli -c, and
-// tries another node when one is gone; or it uses a single follower.
+// route directs a walk's commands. It either follows MOVED, like redis-cli -c, and fails over to
+// another node, or stays on one follower.
 type route struct {
 	t      *testing.T
 	c      *proc.Cluster
 	at     *proc.Node
-	client *redis.Client // of a follower: its connections begin with READONLY
-	again  int           // commands that were sent again
+	client *redis.Client // READONLY client, for a follower route
+	again  int           // retried commands
 }
 
 // throughLeader begins at the leader and follows it.
 func throughLeader(t *testing.T, c *proc.Cluster) *route { return &route{t: t, c: c, at: c.Leader()} }
 
-// throughFollower reads from one follower, also after its restart.
+// throughFollower reads from one follower, even across its restart.
 func throughFollower(t *testing.T, c *proc.Cluster, n *proc.Node) *route {
 	return &route{t: t, c: c, at: n, client: n.ReadOnly()}
 }
@@ -208,7 +208,7 @@ func (r *route) do(args []any) (reply any, err error) {
 		case r.client == nil:
 			r.next()
 		default:
-			time.Sleep(10 * time.Millisecond) // it is being restarted: knock again
+			time.Sleep(10 * time.Millisecond) // the node is restarting; retry
 		}
 	}
 	return nil, errors.Join(errors.New("nobody answers"), err)
@@ -230,5 +230,5 @@ func (r *route) next() {
 			break
 		}
 	}
-	time.Sleep(10 * time.Millisecond) // not too many attempts while the others elect
+	time.Sleep(10 * time.Millisecond) // back off during the election
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// awaitPersistence waits until INFO persistence has a line.
+// awaitPersistence waits until INFO persistence contains line.
 func awaitPersistence(t *testing.T, n *proc.Node, line string) {
 	t.Helper()
 	proc.Eventually(t, proc.Patience, line, func() error {
@@ -43,7 +43,7 @@ func TestSaveWritesWhereRedisDoes(t *testing.T) {
 		t.Errorf("Redis finds %q in the file; the log has:\n%s", got, n.LogTail(20))
 	}
 
-	// The disk has room for a snapshot and the reserve, but not for the file's spare.
+	// Leave space for a snapshot and the reserve, but not for the file's safety margin.
 	filler, err := os.Create(filepath.Join(n.Dir, "filler"))
 	proc.Must(t, err)
 	for err == nil {

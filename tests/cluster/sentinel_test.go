@@ -17,11 +17,10 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// A real Sentinel that watches the cluster gives the same errors, and the same fields in the same
-// order and types.
+// Errors, fields, field order and types match a real Sentinel that monitors the cluster.
 func TestSentinelIsRedis(t *testing.T) {
 	t.Parallel()
-	path, err := exec.LookPath("redis-check-rdb") // the whole server, which goes by its name
+	path, err := exec.LookPath("redis-check-rdb") // the full server binary; argv[0] selects the mode
 	if err != nil {
 		realredis.Must(t, fmt.Errorf("%w: %w", realredis.ErrUnavailable, err))
 	}
@@ -50,7 +49,7 @@ func TestSentinelIsRedis(t *testing.T) {
 			for word := range strings.FieldsSeq(line) {
 				args = append(args, word)
 			}
-			proc.Eventually(t, proc.Patience, line, func() error { // until the Sentinel has met all nodes
+			proc.Eventually(t, proc.Patience, line, func() error { // until the Sentinel has discovered all nodes
 				got, err := ours.Do(ctx, args...).Result()
 				want, wantErr := theirs.Do(ctx, args...).Result()
 				if g, w := fmt.Sprint(shape(got), err), fmt.Sprint(shape(want), wantErr); g != w {
@@ -64,8 +63,8 @@ func TestSentinelIsRedis(t *testing.T) {
 	}
 }
 
-// shape replaces the values of an instance's fields by their types, but for those that all
-// Sentinels agree on.
+// shape replaces an instance's field values with their types, except for values that all Sentinels
+// agree on.
 func shape(reply any) any {
 	value := func(name, v any) any {
 		switch name {
@@ -91,8 +90,8 @@ func shape(reply any) any {
 	return reply
 }
 
-// A member with the last release's program can be the master, but is no Sentinel. It cannot read a
-// rule about SENTINEL.
+// A member running the last release can be the master but not a Sentinel, and cannot parse ACL
+// rules about SENTINEL.
 func TestSentinelBesideAnOlderMember(t *testing.T) {
 	t.Parallel()
 	old, fresh := proc.NewNode(t, "node1", stable), proc.NewNode(t, "node2", stable, "--forward-addr", ports.Free(t))

@@ -20,8 +20,8 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// These tests say to a node what RedisShake 4 says, by its source: internal/reader, internal/writer
-// and internal/rdb/types.
+// These tests mimic RedisShake 4, based on its internal/reader, internal/writer and
+// internal/rdb/types packages.
 
 // shakeData is every type as RedisShake writes it when it reads an RDB file.
 var shakeData = []string{
@@ -30,7 +30,7 @@ var shakeData = []string{
 	"xadd empty MAXLEN 0 0-1 x y", "xsetid empty 9-9", "select 4", "set elsewhere v", "select 0",
 }
 
-// shakeWrites sends commands as redis_writer does, which gives up at the first error.
+// shakeWrites sends commands like redis_writer, which stops at the first error.
 func shakeWrites(t *testing.T, client *redis.Client, lines []string) {
 	t.Helper()
 	_, err := client.Pipelined(ctx, func(p redis.Pipeliner) error {
@@ -123,7 +123,7 @@ func (l shakeLink) ask(command, want string) string {
 	return reply
 }
 
-// marked reads a file until a read ends with the mark.
+// marked reads a file up to its EOF marker.
 func (l shakeLink) marked(mark string) (file []byte) {
 	for part := make([]byte, 1<<20); !strings.HasSuffix(string(file), mark); {
 		n, err := l.Reader.Read(part)

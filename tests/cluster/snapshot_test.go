@@ -6,8 +6,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// A snapshot brings a node up to date that was down while the others cut their logs, and also
-// an empty node.
+// A snapshot catches up both an empty node and a node that was down while the others truncated
+// their logs.
 func TestSnapshotAndInstall(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)
@@ -47,7 +47,7 @@ func TestSnapshotAndInstall(t *testing.T) {
 	}
 	proc.WantKeys(t, c.Nodes, keys)
 
-	// What was installed survives a kill.
+	// The installed snapshot survives a kill.
 	fresh.Kill()
 	lagging.Kill()
 	fresh.Start()

@@ -19,10 +19,10 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// How many seconds TestLeaderStaysUnderFullLoad loads the machine.
+// fullLoadEnv sets the duration of TestLeaderStaysUnderFullLoad, in seconds.
 const fullLoadEnv = "RAFTKV_FULL_LOAD_SECONDS"
 
-// leadership is who leads, and in which term.
+// leadership returns the current leader and term.
 func leadership(t *testing.T, c *proc.Cluster) string {
 	t.Helper()
 	leader := c.Leader()
@@ -31,13 +31,12 @@ func leadership(t *testing.T, c *proc.Cluster) string {
 	return fmt.Sprintf("%s in term %d", leader.ID, s.Term)
 }
 
-// A leader must stay the leader while it has many clients, and while other programs use all
-// processors.
+// Leadership must be stable with many clients while other processes saturate all CPUs.
 func TestLeaderStaysUnderFullLoad(t *testing.T) {
 	seconds := proc.EnvInt(t, fullLoadEnv, 10)
 	var nodes []*proc.Node
 	for i := range 3 {
-		dir := inMemory(t) // before the node, so that it is removed after the node has ended
+		dir := inMemory(t) // created first, so that it is removed after the node exits
 		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1))
 		n.Dir = cmp.Or(dir, n.Dir)
 		nodes = append(nodes, n)
@@ -78,9 +77,9 @@ func TestLeaderStaysUnderFullLoad(t *testing.T) {
 	}
 }
 
-// inMemory returns a data directory in memory, or "" if the machine has no such place. This
-// test loads the processors. Other tests may keep the disk busy for seconds, for example by
-// deleting large files, and then a leader rightly loses its lead.
+// inMemory returns a memory-backed data directory, or "" if none is available. The test is about
+// CPU load, but other tests can stall the disk for seconds, which would legitimately depose the
+// leader.
 func inMemory(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "raftkv-test-")
@@ -91,8 +90,8 @@ func inMemory(t *testing.T) string {
 	return filepath.Join(dir, "data")
 }
 
-// If the followers' disks need more time for a write than a leader waits for answers, it must
-// stay the leader, and the write must be acknowledged.
+// If follower writes take longer than the leader's lease, the leader must keep leadership and
+// acknowledge the write.
 func TestLeaderStaysWhileDisksAreSlow(t *testing.T) {
 	nodes := hangingNodes(t)
 	c := proc.StartClusterOf(t, nodes...)
@@ -114,7 +113,7 @@ func TestLeaderStaysWhileDisksAreSlow(t *testing.T) {
 			_, err := leader.Do("SET", "k", "w")
 			wrote <- err
 		}()
-		time.Sleep(700 * time.Millisecond) // how slow the disks are
+		time.Sleep(700 * time.Millisecond) // simulated disk latency
 		followers(freeDisk)
 		if err := <-wrote; err != nil {
 			t.Errorf("a write that took %s: %v", time.Since(began), err)

@@ -8,8 +8,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// That probe must find a planted bug: Raft's own VerifyLeader as the read barrier. It misses only
-// if the machine is so slow that the lease ends first.
+// The stale-read probe must detect an injected bug: using hashicorp/raft's VerifyLeader as the read
+// barrier. It misses only if the machine is so slow that the lease expires first.
 func TestStaleProbeFindsVerifyLeader(t *testing.T) {
 	t.Parallel()
 	for _, tt := range misleaders {

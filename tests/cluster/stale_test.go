@@ -14,20 +14,20 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// staleEnv is how many rounds the stale-read probe does.
+// staleEnv sets the number of stale-read probe rounds.
 const staleEnv = "RAFTKV_STALE_ROUNDS"
 
 const (
 	staleReaders = 16
-	// staleLead is how long heartbeats stay unanswered. Several of them gather, but the leader
-	// does not step down yet, which it does after 250 ms without answers.
+	// staleLead is how long heartbeats go unanswered: enough for several to queue up, but less than
+	// the 250 ms after which the leader steps down.
 	staleLead = 150 * time.Millisecond
 )
 
-// A leader that was replaced while it was paused must not answer from its own data. The followers
-// are paused first, so that the leader's heartbeats wait for them, and then the leader is. The
-// followers resume, answer those heartbeats, elect one of them and acknowledge a write. Then
-// reads are sent to the old leader. It resumes, and finds both the reads and the answers.
+// A leader deposed while paused must not serve reads from local state. The followers are paused
+// first, so that heartbeats queue up, and then the leader. The followers resume, answer the
+// heartbeats, elect a new leader and acknowledge a write. Reads are then sent to the old leader,
+// which resumes and finds both the reads and the stale heartbeat responses.
 func TestNoStaleRead(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -37,7 +37,7 @@ func TestNoStaleRead(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			nodes := staleNodes(t, tt.learner)
-			for _, n := range nodes { // with one processor, it always steps down before it reads
+			for _, n := range nodes { // with one CPU, the leader always steps down before it reads
 				n.Env = []string{"GOMAXPROCS=16"}
 			}
 			p := startStaleProbe(t, nodes)
@@ -49,13 +49,13 @@ func TestNoStaleRead(t *testing.T) {
 	}
 }
 
-// misleaders are what could make a leader that is cut off believe that it still leads.
+// staleSignals lists what could convince a partitioned leader that it still leads.
 var misleaders = []struct {
 	name    string
 	learner bool
 }{{"late answers", false}, {"a learner", true}}
 
-// Nor may a leader answer that was replaced so quickly that its lease still lasts.
+// A leader deposed before its lease expires must not serve reads either.
 func TestNoStaleReadWhileCutOff(t *testing.T) {
 	t.Parallel()
 	for _, tt := range misleaders {
@@ -66,7 +66,7 @@ func TestNoStaleReadWhileCutOff(t *testing.T) {
 	}
 }
 
-// staleNodes are three voters, and perhaps a learner behind them, that were not started yet.
+// staleNodes returns three unstarted voters, optionally followed by a learner.
 func staleNodes(t *testing.T, learner bool) (nodes []*proc.Node) {
 	t.Helper()
 	for i := range 3 {
@@ -78,7 +78,7 @@ func staleNodes(t *testing.T, learner bool) (nodes []*proc.Node) {
 	return nodes
 }
 
-// staleProbe counts the answers of a deposed leader.
+// staleProbe counts the replies of a deposed leader.
 type staleProbe struct {
 	c                     *proc.Cluster
 	stale, refused, fresh int
@@ -109,9 +109,9 @@ func (p *staleProbe) roles() (leader *proc.Node, others []*proc.Node) {
 	return leader, others
 }
 
-// cutOffLeader starts the nodes, and cuts the leader off while the answers to a write are on their
-// way. The other voters elect one of them at once. A learner stays with the old leader. If there
-// is none, those answers arrive after the reads.
+// partitionLeader starts the nodes and partitions the leader while the responses to a write are in
+// flight. The other voters immediately elect a new leader. A learner stays with the old leader;
+// without a learner, the responses arrive after the reads.
 func cutOffLeader(t *testing.T, nodes []*proc.Node) *staleProbe {
 	t.Helper()
 	for _, n := range nodes {
@@ -168,7 +168,7 @@ func (p *staleProbe) pause(t *testing.T, i int) {
 	p.count(t, readers, before, after)
 }
 
-// overwrite sets k at whichever of some nodes becomes leader.
+// overwrite sets k on whichever of nodes becomes leader.
 func overwrite(t *testing.T, nodes []*proc.Node, value string) {
 	t.Helper()
 	proc.Eventually(t, proc.Patience, "a new leader acknowledges", func() (err error) {

@@ -22,8 +22,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// testdata/stored has data directories that older programs wrote, one for each cluster version
-// and kind of log, with the replies of their nodes. To record one:
+// testdata/stored holds data directories written by older binaries, one per cluster version and log
+// store, with the expected replies. To record a directory:
 //
 //	go test ./tests/cluster -run TestStoredData -record 4 -by PROGRAM
 var (
@@ -31,8 +31,8 @@ var (
 	by     = flag.String("by", "", "the program that writes them")
 )
 
-// writes fill such a directory. It has each type in its small and its large encoding, a second
-// database, users and settings. A part of this is in a snapshot.
+// writes populate a recorded directory with each type in its compact and large encodings, a second
+// database, users and settings. Part of the data ends up in a snapshot.
 var writes = []string{
 	"SET string value", "SET number 42", "SETRANGE long 20000 end", "HSET hash a 1 b 2", "RPUSH list a b c", "SADD ints 1 2 3", "SADD set a b c",
 	"ZADD zset 1 a 2.5 b inf c", "XADD stream 1-1 field value", "XGROUP CREATE stream group 0", "PFADD hll a b c", "GEOADD geo 13.361389 38.115556 Palermo",
@@ -50,7 +50,7 @@ var reads = []string{
 	"CONFIG GET hash-max-listpack-entries", "ACL GETUSER reader",
 }
 
-// writesOf and readsOf come after these, from that version on.
+// writesOf and readsOf hold additional commands, keyed by the first version that runs them.
 var (
 	writesOf = map[int][]string{5: {
 		"CONFIG SET notify-keyspace-events Ex", "CONFIG SET maxmemory-policy volatile-ttl", "RPUSH queue a b",
@@ -73,7 +73,8 @@ var (
 		"CONFIG GET notify-keyspace-events", "CONFIG GET maxmemory-policy", "LRANGE queue 0 -1", "LRANGE served 0 -1",
 		"FUNCTION LIST WITHCODE", "FCALL double 0 21", "EVALSHA bfbf458525d6a0b19200bfd6db3af481156b367b 1 k a", "GET scripted", "LRANGE scripts 0 -1",
 	}, 6: {
-		// Sessions expire, so none is asked. But the sum is only right if the log's repetitions meet them.
+		// Sessions expire, so none is queried. The sum is correct only if sessions deduplicate the
+		// retries in the log.
 		"GET once", "GET lock",
 	}, 7: {
 		"GET imported", "RAFT.IMPORT LIST", "HGETALL newer", "HPEXPIRETIME newer FIELDS 3 a b c",
@@ -82,7 +83,7 @@ var (
 	}}
 )
 
-// upTo adds what later versions brought.
+// upTo appends the commands of all versions up to version.
 func upTo(version int, lines []string, of map[int][]string) []string {
 	lines = slices.Clone(lines)
 	for v := range version + 1 {
@@ -91,8 +92,8 @@ func upTo(version int, lines []string, of map[int][]string) []string {
 	return lines
 }
 
-// TestStoredData opens the data of older programs and reads all of it. It does so again after
-// a restart, when this program has stored the data in its own form.
+// TestStoredData opens and reads data written by older binaries, and repeats the reads after a
+// restart, once the current binary has rewritten the data.
 func TestStoredData(t *testing.T) {
 	t.Parallel()
 	if *record != "" {
@@ -128,16 +129,16 @@ func TestStoredData(t *testing.T) {
 	}
 }
 
-// asToday adds to old answers what ACL GETUSER leaves out no more: as in Redis, it shows this flag for
-// every user whose payloads are checked.
+// asToday updates old replies with the sanitize-payload flag, which ACL GETUSER now shows, as Redis
+// does, for every user whose payloads are checked.
 var asToday = strings.NewReplacer("1) \"on\"\n 3)", "1) \"on\"\n    2) \"sanitize-payload\"\n 3)")
 
-// recordStored writes a data directory and what its node answers.
+// recordStored records a data directory and its node's replies.
 func recordStored(t *testing.T, kind string) {
 	n := proc.NewNode(t, "node1", "--log-store", kind)
 	n.Binary = *by
 	n.Start().WaitReady(proc.Patience)
-	session := "" // the last one that was opened
+	session := "" // most recently opened
 	do := func(line string) {
 		if reply := n.MustDo(words(strings.ReplaceAll(line, "{session}", session))...); strings.HasPrefix(line, "RAFT.SESSION") {
 			session = reply.(string)
@@ -153,7 +154,7 @@ func recordStored(t *testing.T, kind string) {
 	version, err := strconv.Atoi(*record)
 	proc.Must(t, err)
 	served := make(chan error, 1)
-	if version >= 5 { // a client waits, so that the log has how it is served
+	if version >= 5 { // block a client, so that the log records serving it
 		go func() { served <- n.Client().BLMove(ctx, "queue", "served", "left", "left", 0).Err() }()
 		proc.Eventually(t, proc.Patience, "a client to wait", func() error {
 			if info := n.Client().Info(ctx, "clients").Val(); !strings.Contains(info, "blocked_clients:1") {
@@ -186,7 +187,8 @@ func recordStored(t *testing.T, kind string) {
 	}
 }
 
-// words splits a line into arguments. Within one, ␣ stands for a space and ⏎ for the end of a line.
+// words splits a line into arguments. Within an argument, ␣ stands for a space and ⏎ for a
+// newline.
 func words(line string) (args []any) {
 	for _, w := range strings.Fields(line) {
 		args = append(args, strings.NewReplacer("␣", " ", "⏎", "\n").Replace(w))

@@ -14,26 +14,26 @@ import (
 	"github.com/raftkv/raftkv/tests/ports"
 )
 
-// switchboard carries all connections between some nodes. It knows who has dialled whom, so a test
-// decides which news reaches a node, and when.
+// switchboard proxies all connections between nodes. It knows both ends of each connection, so a
+// test can control which messages reach a node, and when.
 type switchboard struct {
 	doors map[string]net.Listener // by node id
 	all   sync.WaitGroup
 
 	mu     sync.Mutex
 	wires  []*wire                    // guarded by mu
-	barred func(from, to string) bool // guarded by mu; who gets no new wire
+	barred func(from, to string) bool // guarded by mu; rejects new connections
 }
 
-// wire is one connection, which node from has dialled.
+// wire is one proxied connection, dialed by node from.
 type wire struct {
 	from, to        string
 	dialler, target net.Conn
-	gate            atomic.Pointer[chan struct{}] // if set, answers wait until it is closed
-	quiet           atomic.Bool                   // the end of one side is kept from the other
+	gate            atomic.Pointer[chan struct{}] // if set, responses are held until it is closed
+	quiet           atomic.Bool                   // do not propagate a close to the other side
 }
 
-// startSwitchboard stands in front of nodes that were not started yet.
+// startSwitchboard places a proxy in front of unstarted nodes.
 func startSwitchboard(t *testing.T, nodes []*proc.Node) *switchboard {
 	t.Helper()
 	b := &switchboard{doors: map[string]net.Listener{}, barred: func(_, _ string) bool { return false }}
@@ -58,7 +58,7 @@ func startSwitchboard(t *testing.T, nodes []*proc.Node) *switchboard {
 	return b
 }
 
-// connect makes a wire for a connection to a node. The greeting has the ids of both ends.
+// connect proxies a connection to a node. The handshake identifies both ends.
 func (b *switchboard) connect(dialler net.Conn, to *proc.Node) {
 	l := &wire{to: to.ID, dialler: dialler}
 	greeting := make([]byte, 4<<10)
@@ -90,7 +90,8 @@ func (b *switchboard) add(l *wire) bool {
 	return !b.barred(l.from, l.to)
 }
 
-// carryAnswers reads on while the gate is shut, so that answers outlast their sender's side.
+// relayResponses keeps reading while the gate is shut, so that held responses survive the sender's
+// close.
 func (l *wire) carryAnswers() {
 	answers := make(chan []byte, 1<<10)
 	go func() {
@@ -109,7 +110,7 @@ func (l *wire) carryAnswers() {
 		if gate := l.gate.Load(); gate != nil {
 			<-*gate
 		}
-		_, _ = l.dialler.Write(b) // the other direction notices the end
+		_, _ = l.dialler.Write(b) // the other direction detects the close
 	}
 }
 
@@ -120,7 +121,7 @@ func (l *wire) end() {
 	}
 }
 
-// each calls do for the wires that which picks.
+// each calls do for every wire selected by which.
 func (b *switchboard) each(which func(from, to string) bool, do func(*wire)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -131,15 +132,15 @@ func (b *switchboard) each(which func(from, to string) bool, do func(*wire)) {
 	}
 }
 
-// holdAnswers keeps back the answers on some wires, until release is called.
+// holdResponses holds the responses on the selected wires until release is called.
 func (b *switchboard) holdAnswers(which func(from, to string) bool) (release func()) {
 	gate := make(chan struct{})
 	b.each(which, func(l *wire) { l.gate.Store(&gate) })
 	return sync.OnceFunc(func() { close(gate) })
 }
 
-// cutOff parts some nodes from the others for good. To the others it looks as if their processes
-// had ended: the connections close, and new ones are refused. They notice nothing themselves.
+// partition permanently isolates the nodes in inside. The other nodes see closed and refused
+// connections, as if the processes had exited. The isolated nodes see no error.
 func (b *switchboard) cutOff(inside map[string]bool) {
 	crosses := func(from, to string) bool { return inside[from] != inside[to] }
 	b.mu.Lock()

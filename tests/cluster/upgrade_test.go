@@ -15,8 +15,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// versions returns the cluster version on each node, and the newest version that each node
-// knows, according to the first one.
+// versions returns each node's cluster version, and the newest version each node supports as
+// reported by the first node.
 func versions(nodes []*proc.Node) (at, knows []int64, err error) {
 	for _, n := range nodes {
 		s, err := n.Status()
@@ -33,7 +33,7 @@ func versions(nodes []*proc.Node) (at, knows []int64, err error) {
 	return at, knows, nil
 }
 
-// awaitVersions waits until the nodes are at these cluster versions and know those.
+// awaitVersions waits until versions returns at and knows.
 func awaitVersions(t *testing.T, nodes []*proc.Node, at, knows []int64) {
 	t.Helper()
 	proc.Eventually(t, proc.Patience, fmt.Sprintf("cluster versions %d of programs that know %d", at, knows), func() error {
@@ -45,8 +45,7 @@ func awaitVersions(t *testing.T, nodes []*proc.Node, at, knows []int64) {
 	})
 }
 
-// counters increments keys, one after the other, until it is told to end. Then it returns the
-// expected values.
+// counters increments keys in turn until end is called. end returns the expected values.
 func counters(t *testing.T, client redis.UniversalClient) (end func() map[string]int64) {
 	t.Helper()
 	var (
@@ -90,10 +89,10 @@ func checkCounters(t *testing.T, nodes []*proc.Node, want map[string]int64) {
 	}
 }
 
-// A cluster is upgraded node by node to a program that knows one more cluster version, while a
-// client writes. The version stays the same until the last node is new, and until then a node
-// can go back to the old program. No write may be lost, and no states may differ. After that
-// the old program cannot be used any more, and says so in its last line.
+// A cluster is upgraded node by node, under writes, to a binary with one more cluster version. The
+// version does not advance until the last node is upgraded, and until then any node can be
+// downgraded. No write may be lost and no state may diverge. Afterwards the old binary refuses to
+// run and logs why.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	next := proc.BuildNext(t)
@@ -114,12 +113,12 @@ func TestRollingUpgrade(t *testing.T) {
 		restart(c.Nodes[i], binary)
 	}
 	awaitVersions(t, c.Nodes, same(old), []int64{old + 1, old + 1, old})
-	restart(c.Nodes[0], "") // back again
+	restart(c.Nodes[0], "") // downgrade
 	awaitVersions(t, c.Nodes, same(old), []int64{old, old + 1, old})
 	restart(c.Nodes[0], next)
 	c.Leader().MustDo("RAFT.TRANSFER", "node1")
 	awaitVersions(t, c.Nodes, same(old), []int64{old + 1, old + 1, old})
-	c.Nodes[2].Term() // nobody knows what it will come back with
+	c.Nodes[2].Term() // its next version is unknown while it is down
 	c.Leader().MustDo("SET", "k", "v")
 	awaitVersions(t, c.Nodes[:2], []int64{old, old}, []int64{old + 1, old + 1, -1})
 	c.Nodes[2].Binary = next
@@ -133,7 +132,7 @@ func TestRollingUpgrade(t *testing.T) {
 	if all, nodes := verdict(t, c.Leader()); all != "ok" {
 		t.Errorf("audit: %s, %v", all, nodes)
 	}
-	checkOldProgram(t, c, old) // at its end, a node has begun with a snapshot
+	checkOldProgram(t, c, old) // by now, a node has started from a snapshot
 	for _, n := range c.Nodes {
 		c.Leader().MustDo("RAFT.TRANSFER", n.ID)
 		if got, err := c.Client().Do(ctx, "FCALL", "double", 0, 21).Int(); err != nil || got != 42 {
@@ -142,8 +141,8 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
-// checkOldProgram checks that the old program cannot join a cluster with a newer version, and
-// refuses the data directory of a member.
+// checkOldBinary checks that the old binary can neither join a cluster with a newer version nor
+// open a member's data directory.
 func checkOldProgram(t *testing.T, c *proc.Cluster, old int64) {
 	t.Helper()
 	ends := func(n *proc.Node, parts ...string) {

@@ -59,7 +59,7 @@ func TestUsers(t *testing.T) {
 	}
 	for _, n := range c.Nodes {
 		n.Start()
-		// The first one alone, too: by what it knew last, as there is no leader.
+		// Check the first node alone too. Without a leader, it uses its last known ACL.
 		proc.Eventually(t, proc.Patience, n.ID+" answers", func() error {
 			stranger := redis.NewClient(&redis.Options{Addr: n.RESP, Protocol: 2, MaxRetries: -1, DisableIdentity: true})
 			defer stranger.Close()
@@ -96,7 +96,7 @@ func TestUsers(t *testing.T) {
 		}
 	}
 
-	// One connection a node, cut by a deletion on one of them.
+	// Open one connection per node. Deleting the user on one node closes them all.
 	var open []*redis.Conn
 	for _, n := range c.Nodes {
 		one := redis.NewClient(&redis.Options{Addr: n.RESP, Username: "app", Password: "pw", MaxRetries: -1})
@@ -126,7 +126,7 @@ func TestUsers(t *testing.T) {
 	}
 }
 
-// leaderBy asks who leads, of nodes that want a password.
+// leaderBy finds the leader among password-protected nodes.
 func leaderBy(t *testing.T, c *proc.Cluster, password string) (leader *proc.Node) {
 	t.Helper()
 	proc.Eventually(t, proc.Patience, "a leader", func() error {

@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// request does what curl does, without following redirects.
+// request sends an HTTP request without following redirects, like curl.
 func request(t *testing.T, method, url, body string) (*http.Response, string) {
 	t.Helper()
 	req, err := http.NewRequest(method, url, strings.NewReader(body))
@@ -27,7 +27,7 @@ func request(t *testing.T, method, url, body string) (*http.Response, string) {
 	return res, string(text)
 }
 
-// expectJSON checks status and one field of the answer.
+// expectJSON checks the status and one field of a response.
 func expectJSON(t *testing.T, method, url, body string, status int, field, want string) {
 	t.Helper()
 	res, text := request(t, method, url, body)
@@ -44,8 +44,8 @@ func expectJSON(t *testing.T, method, url, body string, status int, field, want 
 	}
 }
 
-// The first steps with curl, from starting two nodes to reading a key, which must always work
-// like this.
+// The basic curl walkthrough, from starting two nodes to reading a key, must keep working
+// unchanged.
 func TestSeedsWalk(t *testing.T) {
 	t.Parallel()
 	n1 := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Patience)
@@ -54,7 +54,7 @@ func TestSeedsWalk(t *testing.T) {
 	expectJSON(t, "PUT", "http://"+n1.HTTP+"/key/mykey", `{"value": "myvalue"}`, 200, "", "")
 	expectJSON(t, "GET", "http://"+n1.HTTP+"/key/mykey", "", 200, "value", "myvalue")
 
-	// What else must hold after these steps.
+	// Further checks on the resulting cluster.
 	res, _ := request(t, "GET", "http://"+n2.HTTP+"/key/mykey", "")
 	if want := "http://" + n1.HTTP + "/key/mykey"; res.StatusCode != http.StatusTemporaryRedirect || res.Header.Get("Location") != want {
 		t.Errorf("GET at the follower: %s to %q, want 307 to %s", res.Status, res.Header.Get("Location"), want)
@@ -69,7 +69,7 @@ func TestSeedsWalk(t *testing.T) {
 	expectJSON(t, "DELETE", "http://"+n1.HTTP+"/key/mykey", "", 200, "", "")
 	expectJSON(t, "GET", "http://"+n1.HTTP+"/key/mykey", "", 404, "", "")
 
-	// A joining node announces its own addresses; both survive a kill of both.
+	// A joining node advertises its own addresses, and both nodes survive being killed.
 	n1.Kill()
 	n2.Kill()
 	n1.Start()

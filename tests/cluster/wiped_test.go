@@ -12,9 +12,9 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// The founder comes back with its old command line and without its disk. It must not found a
-// second cluster, or answer from an empty keyspace. It must end with a line that says what to
-// do, and the others must go on.
+// The bootstrap node restarts with its original flags and an empty disk. It must neither bootstrap
+// a second cluster nor serve an empty keyspace. It must exit with a remedy while the other nodes
+// keep running.
 func TestFounderWithoutItsDisk(t *testing.T) {
 	t.Parallel()
 	first := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Patience)
@@ -42,8 +42,8 @@ func TestFounderWithoutItsDisk(t *testing.T) {
 	}
 }
 
-// Nodes that all have the same --join, which names all of them, form one cluster. Each of them
-// can start again with that command line.
+// Nodes that share one --join list naming all of them form a single cluster, and each can restart
+// with the same flags.
 func TestSameCommandLineForAll(t *testing.T) {
 	t.Parallel()
 	nodes := []*proc.Node{proc.NewNode(t, "kv-0"), proc.NewNode(t, "kv-1"), proc.NewNode(t, "kv-2")}

@@ -12,23 +12,23 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// apart is a case in which the two references answer differently from each other. We
-// compare byte by byte with the one that we follow, and excuse the replies of the other.
+// divergence is a case in which the two reference servers disagree. Replies must match the followed
+// reference byte for byte; the other reference's replies are excused.
 type apart struct {
-	commands string // their full names, separated by spaces
+	commands string // space-separated full names
 	what     string
 	example  []string // command lines; the replies to the last one show the difference
 	follows  *realredis.Reference
-	// excuse recognizes the other reference's reply. If it is nil, both replies are brought
-	// to one form before they are compared.
+	// excuse recognizes the other reference's reply. If it is nil, both replies are normalized
+	// before comparison.
 	excuse func(x *exchange) bool
-	// parts says that the two have different states from then on.
+	// diverges is set if the two states differ afterwards.
 	parts bool
 }
 
 var redis72, redis70 = realredis.Followed, realredis.Former
 
-// between is the table in tests/compat/DESIGN.md. TestTable keeps the two the same.
+// divergences is the source of the table in DESIGN.md. TestTable keeps the two in sync.
 var between = []apart{
 	{"zadd zincrby zscore zmscore zrange zrangebyscore zrevrange zrevrangebyscore zpopmin zpopmax zmpop bzmpop bzpopmin bzpopmax zrank zrevrank zinter zunion zdiff",
 		"scores have the fewest digits that read back", []string{"ZADD k 0.1 a", "ZSCORE k a"}, redis72, nil, false},
@@ -74,7 +74,8 @@ func corrupt(x *exchange) bool {
 	return x.theirs[0] != '-' && bytes.HasPrefix(x.ours, []byte("-INVALIDOBJ"))
 }
 
-// offersLong says whether a command may name a member that is too long for a listpack without adding it.
+// offersLong reports whether a command may name, without adding, a member that is too long for a
+// listpack.
 func offersLong(args [][]byte) bool {
 	return (has(args[:1], "ZADD") || has(args[:1], "GEOADD")) && has(args, "XX") &&
 		slices.ContainsFunc(args, func(a []byte) bool { return len(a) > 64 })
@@ -84,20 +85,19 @@ func cursor(x *exchange) bool { return says("invalid cursor")(x) || x.ours[0] ==
 
 func ranges(x *exchange) bool { return x.theirs[0] == '-' || len(x.args) == 3 }
 
-// says excuses an error that contains these words.
+// errorContains excuses errors that contain words.
 func says(words string) func(*exchange) bool {
 	return func(x *exchange) bool { return x.theirs[0] == '-' && bytes.Contains(x.theirs, []byte(words)) }
 }
 
-// named excuses the old name of an encoding that is called listpack now.
+// named excuses the old name of an encoding that is now called listpack.
 func named(name string) func(*exchange) bool {
 	return func(x *exchange) bool {
 		return bytes.Contains(x.theirs, []byte(name)) && bytes.Contains(x.ours, []byte("listpack"))
 	}
 }
 
-// excused says whether this reference's reply is one in which it differs from the
-// reference that we follow.
+// excused reports whether the reply is a known divergence from the followed reference.
 func (x *exchange) excused(name string) (ok, parts bool) {
 	for i := range between {
 		a := &between[i]
@@ -108,7 +108,8 @@ func (x *exchange) excused(name string) (ok, parts bool) {
 	return false, false
 }
 
-// alike brings scores in both replies to one form, because the references write them differently.
+// normalize rewrites the scores in both replies to one format, because the references format them
+// differently.
 func (x *exchange) alike(name string) {
 	if x.player.ref == redis70 && slices.Contains(strings.Fields(between[0].commands), name) {
 		x.ours, x.theirs = shortScores(x.ours), shortScores(x.theirs)

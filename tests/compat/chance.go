@@ -8,11 +8,11 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// memberOf are the commands that tell whether a value has a member.
+// memberOf maps each random-pick command to the membership test for its type.
 var memberOf = map[string]string{"SRANDMEMBER": "SISMEMBER", "HRANDFIELD": "HEXISTS", "ZRANDMEMBER": "ZSCORE"}
 
-// samePicks compares random picks. They must have the same shape, ours must all be members
-// with their values, and none may come twice unless the count allows it.
+// samePicks compares random picks. The replies must have the same shape, and our picks must be
+// members with the right values, repeated only if the count allows it.
 func samePicks(x *exchange, a, b resp.Value) bool {
 	if !sameShape(a, b) {
 		return false
@@ -34,12 +34,13 @@ func samePicks(x *exchange, a, b resp.Value) bool {
 	return true
 }
 
-// sameRandomKey compares RANDOMKEY: either both found a key or neither, and ours exists.
+// sameRandomKey compares RANDOMKEY replies: both sides or neither must return a key, and our key
+// must exist.
 func sameRandomKey(x *exchange, a, b resp.Value) bool {
 	return a.Kind == b.Kind && (a.IsNull() || x.player.tell("EXISTS", a.Text()).Int == 1)
 }
 
-// picked are the members of a reply, without their values.
+// picked returns the members in a reply, without their values.
 func picked(x *exchange, v resp.Value) (members []string) {
 	if v.Elems == nil && v.Kind == resp.KindBulk {
 		return []string{v.Text()}
@@ -64,8 +65,8 @@ func sameShape(a, b resp.Value) bool {
 	return a.Kind == b.Kind && len(a.Elems) == len(b.Elems) && slices.EqualFunc(a.Elems, b.Elems, sameShape)
 }
 
-// samePops compares SPOP. Then it makes our set the same as Redis's again: it puts back what
-// we took, and removes what Redis took. A set that has lost all its members is gone on both ends.
+// samePops compares SPOP replies, then resynchronizes our set by restoring the members we popped
+// and removing the members Redis popped. An emptied set is deleted on both sides.
 func samePops(x *exchange, a, b resp.Value) bool {
 	if !sameShape(a, b) {
 		return false
@@ -81,7 +82,7 @@ func samePops(x *exchange, a, b resp.Value) bool {
 		return true
 	}
 	if x.player.tell("EXISTS", key).Int == 0 {
-		return false // both took everything, and it was not the same
+		return false // both popped the whole set, and the sets differed
 	}
 	x.player.putBack = true
 	added := x.player.tell(append([]string{"SADD", key}, ours...)...)
@@ -96,13 +97,13 @@ func texts(v resp.Value) (all []string) {
 	return all
 }
 
-// isScan says whether a command begins a walk with SCAN, HSCAN, SSCAN or ZSCAN.
+// isScan reports whether a command starts a SCAN, HSCAN, SSCAN or ZSCAN iteration.
 func isScan(args [][]byte) bool {
 	at := cursorAt(args)
 	return at > 0 && at < len(args) && string(args[at]) == "0"
 }
 
-// cursorAt is the position of the cursor in a SCAN command, and 0 for other commands.
+// cursorAt returns the position of the cursor in a scan command, or 0 for other commands.
 func cursorAt(args [][]byte) int {
 	switch strings.ToUpper(string(args[0])) {
 	case "SCAN":
@@ -113,8 +114,8 @@ func cursorAt(args [][]byte) int {
 	return 0
 }
 
-// sameWalk compares what whole walks find. A cursor from the middle of a walk means
-// something else in Redis, so there only the shape is compared.
+// sameScan compares the results of full iterations. Mid-iteration cursors mean something else in
+// Redis, so for those cursors only the reply's shape is compared.
 func sameWalk(x *exchange, a, b resp.Value) bool {
 	if a.Kind != b.Kind || len(a.Elems) != 2 || len(b.Elems) != 2 {
 		return false
@@ -130,7 +131,7 @@ func sameWalk(x *exchange, a, b resp.Value) bool {
 	return ok && ok2 && slices.Equal(ours, theirs)
 }
 
-// walk continues a walk to its end, and returns everything that it found, without duplicates.
+// finishScan completes an iteration and returns its deduplicated results.
 func (x *exchange) walk(v resp.Value, do func([][]byte) ([]byte, error)) (found []string, ok bool) {
 	name := strings.ToUpper(string(x.args[0]))
 	pairs := name == "HSCAN" || name == "ZSCAN"

@@ -15,32 +15,32 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// Options say what Run does.
+// Options configures Run.
 type Options struct {
 	Against  *realredis.Reference
-	Commands int       // how many to run, at least; the looks at the state are not counted
-	Seed     uint64    // decides all of them
-	Only     string    // a group or a command; besides it, only commands without a type are made
-	Most     int       // stop after differences in this many commands
+	Commands int       // minimum number to run, excluding state checks
+	Seed     uint64    // determines the commands
+	Only     string    // restricts typed commands to one group or command
+	Most     int       // stop after this many distinct commands differ
 	Out      io.Writer // where differences are printed
 }
 
-// Result is what Run found.
+// Result summarizes a run.
 type Result struct {
-	Commands  int            // that ran
-	ByProto   [4]int         // how many of them ran in RESP2 and RESP3
-	Queued    int            // how many of them ran in a transaction
-	Checks    int            // commands that only looked at the state
-	Sequences int            // how many sequences they formed
-	Ran       map[string]int // by command: how often it ran without an error
-	Rarely    []string       // commands that ran without an error in fewer than one of 20,000
-	Parted    map[string]int // by reason: how many sequences ended early because of it
-	LeftOut   []string       // commands that were not made: the real Redis lacks them, or rules.go says why
-	Differing map[string]int // by command: how many sequences it ended with a difference
+	Commands  int            // commands run
+	ByProto   [4]int         // commands run, indexed by RESP version
+	Queued    int            // commands run in a transaction
+	Checks    int            // commands that only checked state
+	Sequences int            // sequences run
+	Ran       map[string]int // successful runs, by command
+	Rarely    []string       // commands that succeeded in fewer than 1 of 20,000 runs
+	Parted    map[string]int // sequences that ended early, by reason
+	LeftOut   []string       // commands not generated: Redis lacks them, or rules.go excludes them
+	Differing map[string]int // sequences that ended in a difference, by command
 }
 
-// Run compares until enough commands have run. It prints differences and returns them in the
-// Result; an error means that it could not compare.
+// Run compares replies until o.Commands commands have run. It prints differences and counts them in
+// the Result. An error means that the comparison could not run.
 func Run(o Options) (*Result, error) {
 	r, err := newRig(o.Against)
 	if err != nil {
@@ -50,7 +50,7 @@ func Run(o Options) (*Result, error) {
 	return r.run(o)
 }
 
-// rig is our Machine and the real Redis.
+// rig pairs a Machine with a real Redis.
 type rig struct {
 	ref      *realredis.Reference
 	redis    *realredis.Server
@@ -58,10 +58,10 @@ type rig struct {
 	ours     *peer.Machine
 	specs    []spec.Command
 	known    *known
-	settings []string // the ones that both have
+	settings []string // settings that both sides support
 	result   Result
 	gen      *gen.Generator
-	// distort changes our replies, for the test that checks that differences are found.
+	// distort alters our replies, to test that differences are detected.
 	distort func(args [][]byte, reply []byte) []byte
 }
 
@@ -128,7 +128,7 @@ func (r *rig) run(o Options) (*Result, error) {
 	return &r.result, nil
 }
 
-// generator makes a generator of the commands and options that the real Redis has.
+// generator creates a generator limited to the commands and options that Redis supports.
 func (r *rig) generator(o Options) error {
 	r.gen = gen.New(o.Seed, r.specs, func(command, token string) bool {
 		if token != "" {
@@ -146,18 +146,19 @@ func (r *rig) generator(o Options) error {
 
 // difference is a pair of replies that differ more than the rules allow.
 type difference struct {
-	name         string // its command
+	name         string // command name
 	ours, theirs []byte
-	log          []exchange // everything up to there
+	log          []exchange // all exchanges up to the difference
 }
 
-// known is what the real Redis has.
+// known lists the commands and options that Redis supports.
 type known struct {
 	commands map[string]bool            // "get", "object|encoding"
 	tokens   map[string]map[string]bool // by command
 }
 
-// Known says which commands and options a real Redis has, for gen.New.
+// Known returns a predicate for gen.New that reports which commands and options the server
+// supports.
 func Known(c *realredis.Conn) (has func(command, token string) bool, err error) {
 	k, err := ask(c)
 	if err != nil {
@@ -170,7 +171,7 @@ func (k *known) has(command, token string) bool {
 	return k.commands[command] && (token == "" || k.tokens[command][strings.ToUpper(token)])
 }
 
-// ask asks the real Redis for its commands and their options.
+// queryKnown fetches the commands and options that Redis supports.
 func ask(c *realredis.Conn) (*known, error) {
 	raw, err := c.Do(words("COMMAND", "DOCS"))
 	if err != nil {
@@ -212,7 +213,7 @@ func collect(args resp.Value, tokens map[string]bool) {
 	}
 }
 
-// Summary is the result as text.
+// Summary formats the result.
 func (r *Result) Summary() string {
 	names := make([]string, 0, len(r.Differing))
 	for name, n := range r.Differing {

@@ -10,11 +10,11 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// TestFindsDifferences plants wrong replies. Each must be found and reduced to a short script.
+// TestFindsDifferences injects wrong replies. Each must be detected and reduced to a short script.
 func TestFindsDifferences(t *testing.T) {
 	tests := []struct {
-		name, command, reply, with string   // ^ is the reply's begin
-		only                       string   // the group or the command that is made
+		name, command, reply, with string   // ^ anchors at the start of the reply
+		only                       string   // group or command to generate
 		want                       []string // the commands of the script
 	}{
 		{"a number", "STRLEN", ":1\r\n", ":2\r\n", "string", []string{"1 byte", "STRLEN"}},

@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// TestSameAsRedis is a short make compat, always of the same commands.
+// TestSameAsRedis is a short, fixed-seed run of make compat.
 func TestSameAsRedis(t *testing.T) {
 	for _, ref := range []*realredis.Reference{redis72, redis70} {
 		t.Run(ref.Name, func(t *testing.T) { sameAs(t, ref) })
@@ -29,7 +29,6 @@ func sameAs(t *testing.T, ref *realredis.Reference) {
 	}
 }
 
-// TestSeedDecides shows that a seed decides the commands.
 func TestSeedDecides(t *testing.T) {
 	r, err := newRig(redis72)
 	realredis.Must(t, err)

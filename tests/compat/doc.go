@@ -1,20 +1,19 @@
-// Package compat compares the data commands with a real Redis: it makes random command
-// sequences from the declarations (package gen), runs each on a Machine in memory and on
-// a redis-server, and compares every reply byte by byte, in RESP2 and RESP3. A sequence
-// begins with empty databases and ends by looking at every key: its value, encoding, expiry
-// and payload (DUMP). In half of the sequences CONFIG SET makes the limits of the small
-// encodings so low that a few elements exceed them. A third contain transactions with watched
-// keys. In a quarter, the Machine is replaced during the sequence by one restored from its
-// snapshot. What one side has dumped is restored on both. The first difference of each
-// command is made as short as possible, and printed as a script for the corpus.
+// Package compat is a differential test of the data commands against a real Redis. It generates
+// random command sequences from the declarations (package gen), runs each on an in-memory Machine
+// and on a redis-server, and compares every reply byte for byte, in RESP2 and RESP3.
 //
-// rules.go lists what may differ, and why. Where the two references differ from each other,
-// apart.go does. Nothing else is allowed. Commands and options that the real Redis does not
-// have are found by asking it, and left out. Commands that may block run in a transaction,
-// where they do not block.
+// A sequence starts with empty databases and ends by checking every key's value, encoding, expiry
+// and DUMP payload. Half of the sequences lower the limits of the compact encodings so that a few
+// elements exceed them. A third contain transactions with watched keys. In a quarter, the Machine
+// is restored from its snapshot along the way. Payloads dumped by either side are restored on both.
+// The first difference for each command is minimized and printed as a script for the corpus.
 //
-// The package does not test connections and the cluster: packages live and scripts do. It has
-// only as much of a session as transactions need (session.go), because the Machine has none. It
-// makes no keys that expire during a sequence, because the two clocks would not agree: scripts
-// and the Machine's own tests cover those.
+// rules.go lists the permitted differences with their reasons, and divergence.go lists the cases in
+// which the two references disagree. Commands and options that Redis lacks are detected and
+// skipped. Blocking commands run inside a transaction, where they do not block.
+//
+// Connections and the cluster are covered by packages live and scripts. The Machine has no
+// sessions, so session.go implements just enough for transactions. No key expires during a
+// sequence, because the two clocks would disagree; the script corpus and the Machine's own tests
+// cover expiry.
 package compat

@@ -64,12 +64,12 @@ func sameStreams(a, b *rdb.StreamObject) bool {
 	return reflect.DeepEqual(a, b)
 }
 
-// formIntset begins the payload of a set of integers.
+// formIntset is the type byte of an intset payload.
 const formIntset = 11
 
 func versionOf(payload []byte) []byte { return payload[len(payload)-footer : len(payload)-8] }
 
-// footer is the length of what follows a value: version and checksum.
+// footer is the length of a payload's version and checksum.
 const footer = 10
 
 // plainPayload returns the payload of a string with the string uncompressed, and without the
@@ -87,7 +87,7 @@ func plainPayload(payload []byte) (plain []byte, ok bool) {
 	return append(plain, payload[len(payload)-footer:len(payload)-8]...), true
 }
 
-// memberTexts are the members, sorted, each with its value or score.
+// memberTexts returns the sorted members, each with its value or score.
 func memberTexts(o *rdb.Object) (all []string) {
 	for i := 0; i < len(o.Items); i++ {
 		text := fmt.Sprintf("%q", o.Items[i])

@@ -20,9 +20,9 @@ type exchange struct {
 	step
 	player       *player
 	ours, theirs []byte
-	inner        []exchange // of EXEC: what ran
-	within       bool       // this is one of those
-	after        []byte     // Redis's reply to the aftermath
+	inner        []exchange // for EXEC, the commands that ran
+	within       bool       // part of another exchange's inner
+	after        []byte     // Redis's reply to the follow-up command
 }
 
 // player runs one sequence on both sides.
@@ -31,17 +31,18 @@ type player struct {
 	session session
 	now     int64
 	log     []exchange
-	// multi says that the next command to send is in a transaction.
+	// multi is set if the next command is sent inside a transaction.
 	multi bool
-	// enlarged says that a small sorted set may be a large one in Redis, as after SORT; shuffled, that
-	// small sets may have another order than in Redis; parted, that the rest of the sequence does not count.
+	// enlarged is set if a compact sorted set may have the large encoding in Redis, as after SORT.
+	// shuffled is set if compact sets may be ordered differently. diverged is set if the rest of
+	// the sequence must be ignored.
 	enlarged, shuffled, parted bool
-	// putBack says that a member that our SPOP took was added again, under the thresholds
-	// of that moment.
+	// putBack is set if a member popped by our SPOP was re-added, under the thresholds in force at
+	// that time.
 	putBack bool
 }
 
-// play runs a sequence up to the first difference, and returns nil if there is none.
+// play runs a sequence and returns the first difference, or nil.
 func (r *rig) play(s *sequence) (*difference, error) {
 	p := &player{rig: r, session: session{proto: s.proto}}
 	if err := p.begin(); err != nil {
@@ -74,8 +75,8 @@ func (p *player) begin() (err error) {
 	return err
 }
 
-// segment is how many steps may be sent to Redis before its replies are read. It ends with a
-// step whose reply leads to further commands.
+// batchLen returns how many steps can be pipelined to Redis. A batch ends at a step whose reply
+// triggers further commands.
 func segment(steps []step) int {
 	n := 0
 	for n < len(steps) && n < 64 {
@@ -87,7 +88,7 @@ func segment(steps []step) int {
 	return n
 }
 
-// segment runs steps in one pipeline.
+// runBatch runs steps in one pipeline.
 func (p *player) segment(steps []step, reload int) (*difference, error) {
 	p.now = max(p.now, time.Now().UnixMilli())
 	forms := make([]form, len(steps))
@@ -120,7 +121,7 @@ func (p *player) segment(steps []step, reload int) (*difference, error) {
 	return nil, nil
 }
 
-// lines are the command lines of steps, long ones cut off.
+// lines formats steps as command lines, truncating long lines.
 func lines(steps []step) (text string) {
 	for _, st := range steps {
 		line := commandLine(st.args)
@@ -129,7 +130,7 @@ func lines(steps []step) (text string) {
 	return text
 }
 
-// drain reads replies and drops them.
+// drain reads and discards replies.
 func (p *player) drain(forms []form) error {
 	for _, f := range forms {
 		if _, _, err := p.receive(f); err != nil {
@@ -139,7 +140,7 @@ func (p *player) drain(forms []form) error {
 	return nil
 }
 
-// exchange takes Redis's reply and gets ours.
+// exchange reads Redis's reply and runs the command on our side.
 func (p *player) exchange(x *exchange, f form) (err error) {
 	if x.theirs, x.after, err = p.receive(f); err != nil {
 		return err
@@ -158,7 +159,7 @@ func (p *player) exchange(x *exchange, f form) (err error) {
 		x.ours = p.distort(x.args, x.ours)
 	}
 	if f == followed && strings.EqualFold(string(x.args[0]), "PFCOUNT") && x.ours[0] == ':' {
-		if key := string(x.args[1]); p.tell("EXISTS", key).Int == 1 { // as forget does
+		if key := string(x.args[1]); p.tell("EXISTS", key).Int == 1 { // mirrors invalidateCount
 			p.tell("SETRANGE", key, "8", "\x00\x00\x00\x00\x00\x00\x00\x80")
 		}
 	}
@@ -178,7 +179,7 @@ func (p *player) exchange(x *exchange, f form) (err error) {
 	return nil
 }
 
-// open splits the replies of a transaction, if both sides have one for each command.
+// open splits an EXEC reply into inner exchanges, if both sides have one reply per command.
 func (x *exchange) open(ran []entry.Command) {
 	ours, ok := realredis.Elements(x.ours)
 	theirs, ok2 := realredis.Elements(x.theirs)
@@ -273,7 +274,7 @@ func (p *player) receive(f form) (reply, after []byte, err error) {
 	return unwrapped(second, third), nil, err
 }
 
-// unwrapped is the reply to a command that ran in a transaction of its own.
+// unwrapped extracts the reply of a command that was wrapped in its own transaction.
 func unwrapped(queued, exec []byte) []byte {
 	if string(queued) != replyQueued {
 		return queued
@@ -281,7 +282,7 @@ func unwrapped(queued, exec []byte) []byte {
 	return bytes.TrimPrefix(exec, []byte("*1\r\n"))
 }
 
-// ownWrapped runs a command in a transaction of its own on our side.
+// runWrapped runs a command in its own transaction on our side.
 func (p *player) ownWrapped(args [][]byte) ([]byte, error) {
 	var replies [3][]byte
 	for i, line := range [][][]byte{words("MULTI"), args, words("EXEC")} {
@@ -293,17 +294,17 @@ func (p *player) ownWrapped(args [][]byte) ([]byte, error) {
 	return unwrapped(replies[1], replies[2]), nil
 }
 
-// forget marks a HyperLogLog's cached count as stale. Redis's PFCOUNT writes its result into
-// the value, and ours never does. Both sides are marked, because a SETRANGE may have left
-// something else there.
+// invalidateCount marks a HyperLogLog's cached count as stale. Redis's PFCOUNT stores its result in
+// the value and ours does not. Both sides are marked, because SETRANGE may have overwritten the
+// cache.
 const forget = `local n = redis.pcall('PFCOUNT', KEYS[1])
 if type(n) == 'number' and redis.call('EXISTS', KEYS[1]) == 1 then
 	redis.call('SETRANGE', KEYS[1], 8, '\0\0\0\0\0\0\0\128')
 end
 return 1`
 
-// aftermath is a command that Redis gets after another one, either for its effect or to see
-// what the reply does not tell. It is nil for most commands.
+// followUp returns a command to send to Redis after args, for its effect or to reveal state that
+// the reply omits. It returns nil for most commands.
 func aftermath(args [][]byte) [][]byte {
 	switch strings.ToUpper(string(args[0])) {
 	case "PFCOUNT":
@@ -318,7 +319,7 @@ func aftermath(args [][]byte) [][]byte {
 	return nil
 }
 
-// lastWord is the last position of a word, or -1.
+// lastWord returns the last index of word in args, or -1.
 func lastWord(args [][]byte, word string) int {
 	for i := len(args) - 1; i >= 0; i-- {
 		if strings.EqualFold(string(args[i]), word) {
@@ -328,7 +329,7 @@ func lastWord(args [][]byte, word string) int {
 	return -1
 }
 
-// tell runs a command on our side, in RESP3.
+// query runs a command on our side, in RESP3.
 func (p *player) tell(list ...string) resp.Value {
 	raw, err := p.ours.Do(peer.Call{Proto: 3, DB: p.session.db, Now: p.now, Args: words(list...)})
 	if err == nil {
@@ -340,7 +341,7 @@ func (p *player) tell(list ...string) resp.Value {
 	return resp.Value{Kind: resp.KindError, Str: []byte(err.Error())}
 }
 
-// follow sets our clock to the time that Redis used for a stream id.
+// syncClock sets our clock to the time that Redis used for a stream ID.
 func (p *player) follow(x *exchange) {
 	if !strings.EqualFold(string(x.args[0]), "XADD") || len(x.theirs) == 0 || x.theirs[0] != '$' {
 		return
@@ -353,7 +354,7 @@ func (p *player) follow(x *exchange) {
 	}
 }
 
-// looks are the commands that show a whole value, by type.
+// valueChecks lists, by type, the commands that read a whole value.
 var looks = map[string][][]string{
 	"string": {{"GET", ""}},
 	"hash":   {{"HGETALL", ""}},
@@ -363,7 +364,7 @@ var looks = map[string][][]string{
 	"stream": {{"XRANGE", "", "-", "+"}, {"XINFO", "STREAM", "", "FULL"}},
 }
 
-// checkState compares all keys with their values.
+// checkState compares all keys and values.
 func (p *player) checkState() (*difference, error) {
 	for _, db := range []string{"0", "1"} {
 		var steps []step
@@ -404,7 +405,7 @@ func (p *player) typeOf(db int, key string) string {
 	return p.tell("TYPE", key).Text()
 }
 
-// fullName is a command's name as spec.Command.FullName has it.
+// fullName returns a command's name in the format of spec.Command.FullName.
 func fullName(r *rig, args [][]byte) string {
 	name := strings.ToUpper(string(args[0]))
 	for i := range r.specs {

@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// leftOut are the commands that are not compared, with the reason.
+// leftOut maps each command that is not compared to the reason.
 var leftOut = map[string]string{
 	"debug":          "looks into the process, and Redis refuses it by default",
 	"migrate":        "needs another server",
@@ -29,15 +29,16 @@ var leftOut = map[string]string{
 	"pfselftest":     "does not look at keys, and takes a second",
 }
 
-// rule says how much the replies of some commands may differ.
+// rule defines how the replies of some commands may differ.
 type rule struct {
-	commands string // their full names, separated by spaces
+	commands string // space-separated full names
 	why      string
 	same     func(x *exchange, ours, theirs resp.Value) bool
-	asks     bool // same looks at the state of our side
+	asks     bool // same queries our side's state
 }
 
-// rules is the complete list. Every other reply, and every error, must be the same, byte by byte.
+// rules lists all permitted differences. Every other reply, and every error, must match byte for
+// byte.
 var rules = []rule{
 	{"ttl expiretime", "the clock goes on between the two runs of a command", within(2), false},
 	{"pttl pexpiretime", "the same, in milliseconds", within(3000), false},
@@ -57,8 +58,8 @@ var rules = []rule{
 	{"xpending xinfo|consumers xinfo|stream", "the clock goes on, so idle and delivery times differ; a consumer has one more field, inactive or active-time as in 7.2, and also counts as seen when it gets nothing; radix-tree-nodes describes a tree that we do not have", sameStream, false},
 }
 
-// parting lists cases in which Redis does not define the result. The two sides may store
-// different things from then on, so the sequence ends there.
+// undefinedCases lists cases in which Redis does not define the result. The states may diverge
+// afterwards, so the sequence ends there.
 var parting = []struct {
 	commands string
 	why      string
@@ -71,8 +72,8 @@ var parting = []struct {
 	{"exec", "for WATCH, a change of a stream's groups or last id changes the key here, and not in Redis", groupsChanged},
 	{"zscore zmscore zincrby zpopmin zpopmax zmpop zrange zrevrange zrangebyscore zrevrangebyscore zrandmember zscan zunion zinter zdiff",
 		"a small sorted set stores -0 as 0 and a large one does not, and in Redis SORT, a read, converts it to a large one", sortedZero},
-	{"restore", endless, func(*exchange) bool { return false }}, // compareAs finds it
-	{"exec", madeInside, func(*exchange) bool { return false }}, // compare finds it
+	{"restore", endless, func(*exchange) bool { return false }}, // detected by compareAs
+	{"exec", madeInside, func(*exchange) bool { return false }}, // detected by compare
 	{"exec", "the version of an absent key rises when another key is created in its bucket, and when databases are swapped", absentChanged},
 }
 
@@ -94,8 +95,8 @@ const (
 	part // the replies may differ, and so may the states from now on
 )
 
-// asks says whether a command's replies can be judged only in the state in which they were
-// given.
+// needsState reports whether a command's replies can be compared only in the state that produced
+// them.
 func asks(name string) bool {
 	for i := range rules {
 		if rules[i].asks && slices.Contains(strings.Fields(rules[i].commands), name) {
@@ -110,8 +111,8 @@ func asks(name string) bool {
 	return false
 }
 
-// compare says whether the replies are the same as far as the rules demand it, and names the
-// command: in a transaction, the one inside.
+// compare checks the replies against the rules. It also returns the command's name; for a
+// transaction, the name of the inner command.
 func (x *exchange) compare() (verdict, string) {
 	name := fullName(x.player.rig, x.args)
 	if x.inner == nil {
@@ -133,7 +134,7 @@ func (x *exchange) compare() (verdict, string) {
 func (x *exchange) compareAs(name string) verdict {
 	x.alike(name)
 	switch {
-	case x.within && asks(name): // never made; a shortened sequence may have it, and then nothing is known
+	case x.within && asks(name): // never generated, but shrinking can produce it; the result is unknown
 		return same
 	case name == "spop": // even after equal replies the sets may differ
 		if x.matches(name) {
@@ -149,7 +150,7 @@ func (x *exchange) compareAs(name string) verdict {
 		return same
 	}
 	if ok, parts := x.excused(name); ok {
-		if parts || x.player.session.multi { // an error has aborted the transaction, on one side
+		if parts || x.player.session.multi { // an error aborted the transaction on one side
 			return part
 		}
 		return same
@@ -181,8 +182,9 @@ func (x *exchange) matches(name string) bool {
 	return false
 }
 
-// sortedZero says whether Redis may have enlarged a sorted set, and the replies differ only in the
-// sign of zeros. Valkey also does so before it adds the first member, if a later one is too long.
+// sortedZero reports whether Redis may have converted a sorted set to the large encoding and the
+// replies differ only in the sign of zeros. Valkey converts before adding the first member if a
+// later member is too long.
 func sortedZero(x *exchange) bool {
 	unsigned := strings.NewReplacer("$2\r\n-0\r\n", "$1\r\n0\r\n", ",-0\r\n", ",0\r\n")
 	large := x.player.enlarged || x.player.shuffled && x.player.ref == redis72
@@ -195,7 +197,7 @@ func sortsTexts(x *exchange) bool {
 
 func sortsByTexts(args [][]byte) bool { return has(args, "BY") && has(args, "ALPHA") }
 
-// storedOtherwise compares what SORT has stored. It allows another order than in Redis.
+// storedOtherwise compares the lists stored by SORT, ignoring order.
 func (x *exchange) storedOtherwise() verdict {
 	raw, _, err := x.player.own(aftermath(x.args))
 	if err != nil {
@@ -212,14 +214,15 @@ func (x *exchange) storedOtherwise() verdict {
 	return differs
 }
 
-// groupsChanged says that only our side aborted EXEC, after a change of a stream's groups.
+// groupsChanged reports whether only our side aborted EXEC, after a change to a stream's groups.
 func groupsChanged(x *exchange) bool {
 	ofGroups := strings.Fields("xgroup|create xgroup|createconsumer xgroup|delconsumer xgroup|destroy xgroup|setid xreadgroup xack xclaim xautoclaim xsetid")
 	return isNull(x.ours) && !isNull(x.theirs) &&
 		slices.ContainsFunc(x.player.session.ran, func(name string) bool { return slices.Contains(ofGroups, name) })
 }
 
-// absentChanged says that only our side aborted EXEC, and a watched key was and is absent.
+// absentChanged reports whether only our side aborted EXEC, with a watched key absent before and
+// after.
 func absentChanged(x *exchange) bool {
 	s := &x.player.session
 	return isNull(x.ours) && !isNull(x.theirs) && slices.ContainsFunc(s.watched, func(w entry.Watch) bool {
@@ -234,8 +237,8 @@ func staleErrno(x *exchange) bool {
 	return string(x.theirs) == "-ERR One or more scores can't be converted into double\r\n"
 }
 
-// unequalScores says whether a command asks for members in their order although their scores
-// differ. If the command has already changed the set, this cannot be told any more.
+// unequalScores reports whether a command uses lexicographic order on members with different
+// scores. This cannot be detected once the command has modified the set.
 func unequalScores(x *exchange) bool {
 	name := strings.ToUpper(string(x.args[0]))
 	key := 1
@@ -253,8 +256,7 @@ func unequalScores(x *exchange) bool {
 	return len(all) > 0 && all[0].Elems[1].Double != all[len(all)-1].Elems[1].Double
 }
 
-// within accepts numbers that differ by at most n. -1 and -2 have meanings of their own and
-// must be equal.
+// within accepts numbers that differ by at most n. The special values -1 and -2 must match exactly.
 func within(n int64) func(*exchange, resp.Value, resp.Value) bool {
 	return func(_ *exchange, a, b resp.Value) bool {
 		return a.Kind == resp.KindInt && b.Kind == resp.KindInt && a.Int >= 0 && b.Int >= 0 && max(a.Int-b.Int, b.Int-a.Int) <= n
@@ -279,7 +281,7 @@ func sameEncoding(x *exchange, a, b resp.Value) bool {
 	case "list":
 		return a.Kind == b.Kind && slices.Contains(ofLists, a.Text()) && slices.Contains(ofLists, b.Text())
 	case "set":
-		// After SPOP, a small set of strings keeps its encoding in 7.2; 7.0 chooses it anew.
+		// After SPOP, 7.2 keeps the encoding of a small set of strings; 7.0 chooses it again.
 		anew := b.Text() == "intset" && x.player.shuffled && x.player.ref == redis70
 		return a.Text() == "listpack" && (b.Text() == "hashtable" || anew) ||
 			a.Text() == "hashtable" && b.Text() == "listpack" && x.player.putBack
@@ -290,7 +292,7 @@ func sameEncoding(x *exchange, a, b resp.Value) bool {
 	return a.Kind == b.Kind && slices.Contains(ofStrings, a.Text()) && slices.Contains(ofStrings, b.Text())
 }
 
-// parts are the sorted elements of a reply, or its sorted pairs.
+// parts returns the sorted elements or pairs of a reply.
 func parts(v resp.Value, pairs bool) []string {
 	var all []string
 	for i := 0; i < len(v.Elems); i++ {
@@ -309,8 +311,8 @@ func sameMembers(_ *exchange, a, b resp.Value) bool {
 	return a.Kind == b.Kind && slices.Equal(parts(a, false), parts(b, false))
 }
 
-// unordered says whether the members of a key have no common order. This is so for a hash
-// table, for a small set after a different SPOP, and for a set that may be a hash table in Redis.
+// unordered reports whether the two sides may order a key's members differently. This holds for a
+// hash table, a compact set after differing SPOPs, and a set that may be a hash table in Redis.
 func (p *player) unordered(key string) bool {
 	return p.tell("OBJECT", "ENCODING", key).Text() == "hashtable" ||
 		p.shuffled && p.ref == redis72 && p.typeOf(p.session.db, key) == "hash" ||

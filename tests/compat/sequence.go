@@ -16,7 +16,7 @@ import (
 type sequence struct {
 	seed, number uint64
 	proto        int
-	reload       int // the Machine is restored from its snapshot before every reload-th step; 0: never
+	reload       int // restore the Machine from its snapshot every reload steps; 0 means never
 	check        bool
 	steps        []step
 }
@@ -24,16 +24,16 @@ type sequence struct {
 // step is one command.
 type step struct {
 	args     [][]byte
-	blocking bool // runs in a transaction of its own, where it does not block
-	check    bool // only looks at the state
+	blocking bool // wrapped in its own transaction, so it does not block
+	check    bool // only checks state
 }
 
 func (s *sequence) title() string {
 	return fmt.Sprintf("seed %d, sequence %d, RESP%d", s.seed, s.number, s.proto)
 }
 
-// sequence makes the next one. In half of them the limits of the small forms are low, so
-// that a few elements get beyond them; in a third there are transactions.
+// sequence generates the next sequence. Half of all sequences lower the limits of the compact
+// encodings, and a third contain transactions.
 func (r *rig) sequence(seed, n uint64) *sequence {
 	s := &sequence{seed: seed, number: n, proto: 2 + int(n%2), check: true}
 	if r.gen.IntN(4) == 0 {
@@ -63,8 +63,8 @@ func (r *rig) sequence(seed, n uint64) *sequence {
 	return s
 }
 
-// command makes one whose reply can be read. Valkey quotes an unknown argument of FUNCTION LIST
-// as it is, so a line end in it breaks the protocol.
+// command generates a command whose reply can be parsed. Valkey echoes an unknown FUNCTION LIST
+// argument verbatim, so a newline in it would break the protocol.
 func (r *rig) command() (*spec.Command, [][]byte) {
 	for {
 		if c, args := r.gen.Command(); c.FullName() != "function|list" || !has(args, "\r\n") {
@@ -86,8 +86,8 @@ func (r *rig) setting(s *sequence, names []string) {
 	s.add("CONFIG", "SET", name, strconv.FormatInt(r.gen.Setting(name), 10))
 }
 
-// transaction makes one, often with keys that are watched, and with commands between
-// WATCH and MULTI that may change them.
+// transaction generates a transaction, often with watched keys and with commands between WATCH and
+// MULTI that may modify them.
 func (r *rig) transaction(s *sequence) {
 	if r.gen.IntN(2) == 0 {
 		watch := words("WATCH")
@@ -112,8 +112,8 @@ func (r *rig) transaction(s *sequence) {
 	s.add(r.gen.Pick("EXEC", "EXEC", "EXEC", "EXEC", "EXEC", "EXEC", "DISCARD"))
 }
 
-// plain adds a command that is sent as it is, and whose reply can be judged even though the
-// state has changed since. Outside of a transaction it is not one that may block.
+// plain adds a command that is sent unmodified and whose reply can be compared after later state
+// changes. Outside a transaction, it never picks a blocking command.
 func (r *rig) plain(s *sequence, queued bool) {
 	for {
 		c, args := r.command()
@@ -142,7 +142,7 @@ func words(list ...string) [][]byte {
 	return args
 }
 
-// settingsOf returns those of our settings that the real Redis also has, and that are numbers.
+// settingsOf returns the numeric settings that both sides support.
 func settingsOf(c *realredis.Conn) (names []string, err error) {
 	for _, s := range system.Settings() {
 		raw, err := c.Do(words("CONFIG", "GET", s.Name))

@@ -10,15 +10,15 @@ import (
 	"github.com/raftkv/raftkv/tests/peer"
 )
 
-// session is the state of our side's connection. It does only what transactions need of package
-// server, because the Machine is what we compare.
+// session is the connection state on our side. It implements only what transactions need, because
+// the Machine is the subject of the test.
 type session struct {
 	proto, db    int
 	multi, dirty bool
 	queue        []entry.Command
 	watches      []entry.Watch
-	// ran are the full names of the commands since the first WATCH; watched are the keys
-	// that the last EXEC checked.
+	// ran holds the full names of the commands since the first WATCH. watched holds the keys that
+	// the last EXEC checked.
 	ran     []string
 	watched []entry.Watch
 }
@@ -28,7 +28,7 @@ const (
 	replyQueued = "+QUEUED\r\n"
 )
 
-// own runs a command on our side. For EXEC it also returns the commands that ran.
+// runOurs runs a command on our side. For EXEC it also returns the commands that ran.
 func (p *player) own(args [][]byte) (reply []byte, ran []entry.Command, err error) {
 	s := &p.session
 	switch name := strings.ToUpper(string(args[0])); {
@@ -73,12 +73,12 @@ func (p *player) refuse(err resp.Error) ([]byte, []entry.Command, error) {
 	return w.Bytes(), nil, nil
 }
 
-// end leaves a transaction, and forgets the watched keys.
+// end leaves the transaction and clears the watched keys.
 func (s *session) end() {
 	s.multi, s.dirty, s.queue, s.watches, s.ran = false, false, nil, nil, nil
 }
 
-// enqueue queues a data command. Only commands that both sides have are made.
+// enqueue queues a data command. Only commands that both sides support are generated.
 func (p *player) enqueue(args [][]byte) ([]byte, error) {
 	s := &p.session
 	if _, err := p.ours.Lookup(args); err != nil {
@@ -98,7 +98,7 @@ func (p *player) exec() ([]byte, []entry.Command, error) {
 	if multi {
 		s.end()
 	}
-	s.ran, s.watched = ran, watched // the comparison of this reply asks for them
+	s.ran, s.watched = ran, watched // needed to compare this reply
 	switch {
 	case !multi:
 		return p.refuse(resp.ErrExecWithoutMulti)
@@ -109,7 +109,7 @@ func (p *player) exec() ([]byte, []entry.Command, error) {
 	return reply, all.Commands, err
 }
 
-// watch notes the versions of keys. If a key is already watched, its first version counts.
+// watch records key versions. A key that is already watched keeps its first version.
 func (p *player) watch(keys [][]byte) error {
 	s := &p.session
 	if len(s.watches) == 0 {
@@ -137,8 +137,8 @@ func (s *session) isWatched(key []byte) bool {
 	return false
 }
 
-// configure runs CONFIG SET with a setting of the cluster. A shortened sequence may have only
-// parts of the command; then the rest of it does not count.
+// configure runs CONFIG SET for a cluster setting. If shrinking has truncated the command, the rest
+// of the sequence is ignored.
 func (p *player) configure(args [][]byte) error {
 	if len(args) != 4 {
 		p.parted = true

@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// report makes the sequence to a difference as short as possible, and prints it as a script.
+// report minimizes the sequence that led to d and prints it as a script.
 func (r *rig) report(out io.Writer, s *sequence, d *difference) error {
 	counts := r.result
 	counts.Ran, counts.Parted = maps.Clone(counts.Ran), maps.Clone(counts.Parted)
@@ -55,7 +55,7 @@ func indent(text string) string {
 	return string(b)
 }
 
-// commandLine is a command as a person types it.
+// commandLine formats a command as it would be typed into redis-cli.
 func commandLine(args [][]byte) string {
 	var b []byte
 	for i, a := range args {
@@ -72,10 +72,10 @@ func commandLine(args [][]byte) string {
 	return string(b)
 }
 
-// maxTrials limits how often a sequence is run to make it shorter.
+// maxTrials caps the runs spent on shrinking a sequence.
 const maxTrials = 3000
 
-// shrinker looks for the shortest sequence in which the same command differs.
+// shrinker searches for the shortest sequence in which the same command differs.
 type shrinker struct {
 	*rig
 	best   *sequence
@@ -91,7 +91,7 @@ func (r *rig) shrink(s *sequence, d *difference) (*sequence, *difference, error)
 		return nil, nil, err
 	} else if !ok {
 		plain.reload = s.reload
-		if ok, err = k.try(&plain); err != nil || !ok { // it does not happen again: reported as it was
+		if ok, err = k.try(&plain); err != nil || !ok { // not reproducible; report it unshrunk
 			return s, d, err
 		}
 		plain.reload = 1
@@ -130,7 +130,7 @@ func (k *shrinker) try(s *sequence) (bool, error) {
 	return true, nil
 }
 
-// fewerSteps leaves out runs of steps, first long and then shorter ones.
+// fewerSteps removes runs of steps, longest first.
 func (k *shrinker) fewerSteps() error {
 	for size := max(len(k.best.steps)/2, 1); ; size /= 2 {
 		for from := 0; from < len(k.best.steps); {
@@ -150,7 +150,7 @@ func (k *shrinker) fewerSteps() error {
 	}
 }
 
-// fewerWords leaves out words, and shortens long ones.
+// fewerWords removes arguments and shortens long ones.
 func (k *shrinker) fewerWords() error {
 	for i := 0; i < len(k.best.steps); i++ {
 		for at, size := 1, 0; i < len(k.best.steps) && at < len(k.best.steps[i].args); {

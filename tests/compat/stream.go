@@ -7,11 +7,11 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// late is how much the two sides' times of one command may differ, in milliseconds.
+// maxSkew is the permitted difference between the two sides' timestamps, in milliseconds.
 const late = 5000
 
-// sameStream compares replies about consumer groups, and allows small differences in times.
-// Those are fields with certain names, and the third word of a pending entry.
+// sameStream compares consumer group replies, allowing small differences in the fields listed in
+// timeNames and in the third element of a pending entry.
 func sameStream(x *exchange, a, b resp.Value) bool {
 	return sameTimes(a, b, strings.ToUpper(string(x.args[0])) == "XPENDING")
 }
@@ -49,15 +49,14 @@ func sameTimes(a, b resp.Value, pending bool) bool {
 
 var timeNames = map[string]bool{"idle": true, "seen-time": true, "inactive": true, "active-time": true}
 
-// seenLater says that our consumer was seen later. For 7.0 a consumer that got nothing was not
-// seen.
+// seenLater reports whether our consumer was seen more recently. In 7.0, an empty read does not
+// update the seen time.
 func seenLater(name string, ours, theirs int64) bool {
 	return name == "idle" && ours <= theirs || name == "seen-time" && ours >= theirs
 }
 
-// withoutActive removes from our description of a consumer the field that 7.2 added, if 7.0's
-// reply b lacks it. The field must follow the time when the consumer was seen, and be
-// -1 or not later than that time.
+// withoutActive removes the consumer field that 7.2 added from our reply a, if 7.0's reply b lacks
+// it. The field must follow the seen time, and be -1 or no later than that time.
 func withoutActive(a, b resp.Value) (resp.Value, bool) {
 	if len(a.Elems) != len(b.Elems)+2 {
 		return a, true
@@ -74,8 +73,7 @@ func withoutActive(a, b resp.Value) (resp.Value, bool) {
 	return a, false
 }
 
-// attempt parses a command that creates a consumer here, as in 7.2, even if it gets nothing. It
-// returns the consumer, its group and the keys.
+// attempt parses a command that creates a consumer even on an empty read, as in 7.2.
 func attempt(args [][]byte) (group, consumer []byte, keys [][]byte) {
 	switch name := strings.ToUpper(string(args[0])); {
 	case (name == "XCLAIM" || name == "XAUTOCLAIM") && len(args) > 3:
@@ -97,13 +95,13 @@ func attempt(args [][]byte) (group, consumer []byte, keys [][]byte) {
 	return nil, nil, nil
 }
 
-// isAttempt says whether a command may create a consumer here and not in 7.0.
+// isAttempt reports whether a command may create a consumer on our side but not in 7.0.
 func isAttempt(args [][]byte) bool {
 	_, _, keys := attempt(args)
 	return len(keys) > 0
 }
 
-// makeConsumers creates in Redis the consumer that a command created here.
+// makeConsumers creates in Redis the consumer that a command created on our side.
 func (p *player) makeConsumers(x *exchange) error {
 	group, consumer, keys := attempt(x.args)
 	if len(x.theirs) == 0 || x.theirs[0] == '-' || p.session.multi {
@@ -117,8 +115,8 @@ func (p *player) makeConsumers(x *exchange) error {
 	return nil
 }
 
-// gotNothing says that such a command got nothing from one of its keys, so 7.0 has not created
-// the consumer.
+// gotNothing reports whether a group read returned nothing for one of its keys, in which case 7.0
+// did not create the consumer.
 func gotNothing(x exchange) bool {
 	_, _, keys := attempt(x.args)
 	v, err := resp.Parse(x.theirs)
@@ -129,7 +127,7 @@ func gotNothing(x exchange) bool {
 		v = v.Elems[1]
 	}
 	got := len(v.Elems)
-	if v.Kind == resp.KindMap { // a key and its entries each
+	if v.Kind == resp.KindMap { // maps each key to its entries
 		got /= 2
 	}
 	return got < len(keys)

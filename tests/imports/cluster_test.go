@@ -46,7 +46,7 @@ func startRedisCluster(t *testing.T) (all []member) {
 	return all
 }
 
-// until waits until a reply has a text.
+// awaitReply repeats a command until its reply contains text.
 func until(t *testing.T, c *redis.Client, line, text string) {
 	t.Helper()
 	proc.Eventually(t, patience, line+" has "+text, func() error {
@@ -72,7 +72,7 @@ func TestMoveFromARedisCluster(t *testing.T) {
 	for key, i := range map[string]int{"{b}": 0, "{c}": 1, "{a}": 2} {
 		c := m[i].Conn()
 		proc.Must(t, c.Incr(ctx, key).Err())
-		proc.Must(t, c.Wait(ctx, 3, time.Millisecond).Err()) // which puts REPLCONF into the stream
+		proc.Must(t, c.Wait(ctx, 3, time.Millisecond).Err()) // puts REPLCONF into the stream
 		c.Close()
 		do(t, m[i].Client, "EVAL redis.call('PUBLISH','channel',1)redis.call('SPUBLISH',KEYS[1],1)redis.call('INCR',KEYS[1]) 1 "+key)
 	}
@@ -115,7 +115,7 @@ func TestMoveFromARedisCluster(t *testing.T) {
 	same(t, n, m[0].Addr, m[1].Addr, m[3].Addr)
 }
 
-// An import that waits must not use its --flush again on a cluster that has taken writes since.
+// A waiting import must not repeat its --flush on a cluster that has since accepted writes.
 func TestAbortEndsAnImportThatWaitsForSlots(t *testing.T) {
 	t.Parallel()
 	m, n := startRedisCluster(t), node(t)

@@ -13,7 +13,8 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// held runs a cut-over by SCAN until its fence stands and its pass begins. goOn lets it go on.
+// pausedCutOver runs a SCAN cutover and pauses it once the fence is set and the final pass starts.
+// resume continues it.
 func held(t *testing.T, source string, n *proc.Node) (c *command, url string, goOn func()) {
 	reached, release := make(chan struct{}), make(chan struct{})
 	goOn = sync.OnceFunc(func() { close(release) })
@@ -80,7 +81,7 @@ func TestCutOverSaysIfAnotherImportKeepsTheClusterShut(t *testing.T) {
 	run.ends(1, `"other"`)
 }
 
-// newTrap returns the address of a relay that calls spring before it passes on a word for the first time.
+// newTrap returns the address of a relay that calls spring before it first forwards word.
 func newTrap(t *testing.T, to, word string, spring func()) string {
 	var sprung atomic.Bool
 	r := newRelay(t, to)

@@ -1,3 +1,3 @@
-// Package imports tests raftkv import from outside: real servers as sources, their files, and real
-// nodes that die meanwhile.
+// Package imports tests raftkv import end to end, with real source servers, their files, and real
+// nodes that fail during the import.
 package imports

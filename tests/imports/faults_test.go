@@ -23,14 +23,15 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// writers write 5,000 times a second: nothing of it may be done twice.
+// writers issue 5,000 writes a second, none of which may be applied twice.
 type writers struct {
-	rounds atomic.Int64 // that were acknowledged
+	rounds atomic.Int64 // acknowledged rounds
 	ended  atomic.Bool
 	wg     sync.WaitGroup
 }
 
-// writesInRound are sent at once. A round is a transaction, so a cut-over refuses all of it or nothing.
+// writesInRound is the size of a round. A round is a transaction, so a cutover rejects all or none
+// of it.
 const writesInRound = 25
 
 func startWriters(t *testing.T, addr string) *writers {
@@ -61,7 +62,7 @@ func startWriters(t *testing.T, addr string) *writers {
 	return w
 }
 
-// await waits for so many more rounds.
+// await waits for the given number of additional rounds.
 func (w *writers) await(t *testing.T, rounds int64) {
 	goal := w.rounds.Load() + rounds
 	proc.Eventually(t, patience, "writes go on", func() error {
@@ -77,8 +78,8 @@ func (w *writers) stop() {
 	w.wg.Wait()
 }
 
-// TestLiveImportThroughFaults kills nodes and the import itself, and breaks its connection. RAFTKV_IMPORT_FAULTS
-// says how often.
+// TestLiveImportThroughFaults kills nodes and the importer, and breaks the importer's connection.
+// RAFTKV_IMPORT_FAULTS sets the number of faults.
 func TestLiveImportThroughFaults(t *testing.T) {
 	source, c := realredis.Former.Listen(t, append(diskless, "--repl-backlog-size", "256mb")...), proc.StartCluster(t, 3)
 	old, way := client(t, source.Addr, 0), newRelay(t, source.Addr)
@@ -121,7 +122,7 @@ func TestLiveImportThroughFaults(t *testing.T) {
 		time.Since(began).Round(time.Second), info(t, old, "sync_partial_ok"), regexp.MustCompile(`for [0-9.]+m?s`).FindString(last.output()))
 }
 
-// The source gets its writes back if the last ones cannot be stored.
+// The source accepts writes again if the final writes cannot be stored.
 func TestCutOverIsGivenUpWithoutACluster(t *testing.T) {
 	t.Parallel()
 	source, n := realredis.Former.Listen(t, diskless...), node(t)
@@ -130,7 +131,7 @@ func TestCutOverIsGivenUpWithoutACluster(t *testing.T) {
 	start(t, n, "--cut-over", url).ends(1, "does not allow CONFIG SET")
 	do(t, old, "SET k w", "ACL SETUSER default +config|set")
 
-	// The pause is the last thing before the wait, so the node is killed when the source sees it.
+	// The pause immediately precedes the wait, so kill the node when the source sees it.
 	way := newTrap(t, source.Addr, "PAUSE", func() {
 		n.Kill()
 		do(t, old, "SET k last")
@@ -141,7 +142,8 @@ func TestCutOverIsGivenUpWithoutACluster(t *testing.T) {
 	refuses(t, client(t, n.RESP, 0), "SET k here", "READONLY")
 }
 
-// A large value comes in the file and in the stream, while leaders die. RAFTKV_IMPORT_MB is its size.
+// A large value arrives both in the RDB file and in the stream while leaders are killed.
+// RAFTKV_IMPORT_MB sets its size.
 func TestLargeValuesComeWhole(t *testing.T) {
 	source, c := realredis.Former.Listen(t, append(diskless, "--repl-backlog-size", "256mb", "--rdbcompression", "no")...), proc.StartCluster(t, 3)
 	old, size := client(t, source.Addr, 0), proc.EnvInt(t, "RAFTKV_IMPORT_MB", 40)<<20
@@ -168,7 +170,7 @@ func TestLargeValuesComeWhole(t *testing.T) {
 	same(t, c.Leader(), source.Addr)
 }
 
-// The disk fills up while commands come. The next try goes on behind the last step that was stored.
+// The disk fills up during replication. The next attempt resumes after the last stored step.
 func TestImportGoesOnAfterAFullDisk(t *testing.T) {
 	t.Parallel()
 	source, n := realredis.Former.Listen(t, append(diskless, "--repl-backlog-size", "256mb")...), proc.NewNode(t, "n1", "--disk-reserve", "8mb")
@@ -189,7 +191,7 @@ func TestImportGoesOnAfterAFullDisk(t *testing.T) {
 	same(t, n, source.Addr)
 }
 
-// What a server says is shown as text, and without the password that it may repeat.
+// Source errors are printed as plain text, with any echoed password redacted.
 func TestErrorsOfTheSourceAreHarmless(t *testing.T) {
 	t.Parallel()
 	source, n := realredis.Former.Listen(t, append(diskless, "--rename-command", "AUTH", "", "--repl-diskless-sync", "no")...), node(t)
@@ -204,7 +206,8 @@ func TestErrorsOfTheSourceAreHarmless(t *testing.T) {
 	}
 }
 
-// A follower cannot pass on so large a step. Without RAFT.STATUS the import cannot leave it for the leader.
+// A follower cannot forward a step this large, and without RAFT.STATUS the importer cannot find the
+// leader.
 func TestLargeValueWaitsForTheLeader(t *testing.T) {
 	source, c := realredis.Former.Listen(t, diskless...), proc.StartCluster(t, 3)
 	do(t, client(t, source.Addr, 0), "SETRANGE large 34000000 end")

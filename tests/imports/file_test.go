@@ -118,7 +118,8 @@ func TestKeysOfModulesAreNamed(t *testing.T) {
 	start(t, n, path).ends(1, `"doc:1"`, "left out: 2", "Loaded 1 key")
 }
 
-// A cluster that is full says so, keeps whole values, and takes the file once it has room.
+// A full cluster reports the error, keeps no partial values, and accepts the file once it has
+// capacity.
 func TestFileThatDoesNotFit(t *testing.T) {
 	t.Parallel()
 	testFileThatDoesNotFit(t, nodeOrigin(t))

@@ -23,7 +23,7 @@ func TestScanFindsDatabasesThatInfoOmits(t *testing.T) {
 	same(t, n, source.Addr)
 }
 
-// The cluster keeps its keys, and takes writes.
+// The cluster keeps its keys and accepts writes.
 func TestEarlyFailureLeavesTheClusterAlone(t *testing.T) {
 	t.Parallel()
 	source, n := nodeOrigin(t), node(t)
@@ -48,7 +48,7 @@ func TestEarlyFailureLeavesTheClusterAlone(t *testing.T) {
 	}
 }
 
-// --check and the import agree on the payloads of a later server.
+// --check and the import agree on payloads from a newer server.
 func TestPayloadsOfALaterServer(t *testing.T) {
 	t.Parallel()
 	source, n := nodeOrigin(t), node(t)

@@ -44,7 +44,7 @@ func TestMoveFromEveryServer(t *testing.T) {
 			becomesSame(t, n, source.Addr)
 			refuses(t, ours, "SET early 1", "READONLY")
 
-			if strings.HasPrefix(info(t, old, "redis_version"), "6.") { // whose scripts pass the fence
+			if strings.HasPrefix(info(t, old, "redis_version"), "6.") { // Redis 6 scripts bypass the fence
 				start(t, n, "--cut-over", url).ends(1, "older than Redis 7", "SCRIPT FLUSH")
 				do(t, old, "SCRIPT FLUSH", "SET still 1")
 			}
@@ -86,7 +86,7 @@ func TestFullResyncBringsDeletions(t *testing.T) {
 	}
 }
 
-// The key's first time passes while the import stands still, and the source prolongs it before.
+// The source extends a key's TTL, and the original deadline passes while the import is paused.
 func TestProlongedKeySurvivesALateImport(t *testing.T) {
 	t.Parallel()
 	source, n := realredis.Former.Listen(t, diskless...), node(t)
@@ -210,7 +210,8 @@ func TestServerThatRefusesPSYNC(t *testing.T) {
 	}
 }
 
-// TestMoveBetweenClusters takes the steps of changes.md, while a Redis follows the cluster that imports.
+// TestMoveBetweenClusters follows the steps in changes.md while a Redis replicates from the
+// importing cluster.
 func TestMoveBetweenClusters(t *testing.T) {
 	t.Parallel()
 	source, n, last := node(t, "--follower-mode", "forward"), node(t, "--follower-mode", "forward"), realredis.Former.Listen(t)
@@ -246,7 +247,7 @@ func TestMoveBetweenClusters(t *testing.T) {
 	}
 }
 
-// exported waits until a node's one replica has confirmed every write.
+// awaitExported waits until the node's only replica has acknowledged every write.
 func exported(t *testing.T, c *redis.Client) {
 	t.Helper()
 	proc.Eventually(t, patience, "the replica's confirmation", func() error {

@@ -11,8 +11,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// newProxy returns the URL of a stand-in for a managed service. It answers a command itself if
-// answer returns RESP for its words, and otherwise passes it on. It cannot pass on PSYNC.
+// newProxy returns the URL of a fake managed service. It replies itself if answer returns RESP for
+// the command, and otherwise forwards the command. It cannot forward PSYNC.
 func newProxy(t *testing.T, to string, answer func(line string) string) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	proc.Must(t, err)
@@ -72,7 +72,7 @@ func encode(v resp.Value) string {
 
 func bulk(text string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text) }
 
-// withoutInfo answers as a service whose INFO has next to nothing, and which has no CONFIG.
+// withoutInfo mimics a service with minimal INFO and no CONFIG.
 func withoutInfo(line string) string {
 	switch name, _, _ := strings.Cut(line, " "); name {
 	case "INFO":

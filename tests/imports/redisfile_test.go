@@ -24,7 +24,7 @@ func TestFilesOfEveryServer(t *testing.T) {
 		start(t, n, "--flush", saved(t, origin{source.Addr, source.Dir})).ends(0, "Loaded")
 		same(t, n, source.Addr)
 		if i == 0 {
-			time.Sleep(2 * time.Second) // until the key's first time has passed
+			time.Sleep(2 * time.Second) // let the key's original deadline pass
 		}
 		start(t, n, source.Dir).ends(1, "--flush")
 		start(t, nil, "--dry-run", source.Dir).ends(0, "Nothing was changed", "commands")
@@ -37,7 +37,7 @@ func TestFilesOfEveryServer(t *testing.T) {
 	}
 }
 
-// TestFilesOfRedis repeats the tests of files with Redis as their source.
+// TestFilesOfRedis repeats the file tests with Redis as the source.
 func TestFilesOfRedis(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]func(*testing.T, origin){

@@ -23,12 +23,12 @@ func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
 
 var ctx = context.Background()
 
-// patience is how long a test waits for anything.
+// timeout bounds every wait in these tests.
 const patience = time.Minute
 
 const library = "FUNCTION LOAD #!lua␣name=lib⏎redis.register_function('seven',function()return␣7␣end)"
 
-// command is a raftkv import that runs.
+// command is a running raftkv import.
 type command struct {
 	t    *testing.T
 	cmd  *exec.Cmd
@@ -84,7 +84,7 @@ func (c *command) running() bool {
 	}
 }
 
-// says waits until it has written a text.
+// awaitOutput waits until the output contains text.
 func (c *command) says(text string) *command {
 	c.t.Helper()
 	proc.Eventually(c.t, patience, "raftkv import says "+text, func() error {
@@ -100,7 +100,7 @@ func (c *command) says(text string) *command {
 	return c
 }
 
-// ends waits for its end, and checks the status and the output.
+// wantExit waits for the command to exit and checks its status and output.
 func (c *command) ends(status int, texts ...string) *command {
 	c.t.Helper()
 	select {
@@ -121,14 +121,14 @@ func node(t *testing.T, flags ...string) *proc.Node {
 	return proc.NewNode(t, "n1", flags...).Start().WaitReady(patience)
 }
 
-// client does not send a command again.
+// client returns a client that does not retry.
 func client(t *testing.T, addr string, db int) *redis.Client {
 	c := redis.NewClient(&redis.Options{Addr: addr, DB: db, Protocol: 2, MaxRetries: -1, DisableIdentity: true, ReadTimeout: patience})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
-// do runs lines of words, and returns the last reply.
+// do runs command lines and returns the last reply.
 func do(t *testing.T, c redis.UniversalClient, lines ...string) (reply any) {
 	t.Helper()
 	for _, line := range lines {
@@ -155,7 +155,7 @@ func refuses(t *testing.T, c redis.UniversalClient, line, code string) {
 	}
 }
 
-// fill writes each type in its small and its large form. Each key begins with prefix.
+// fill writes each type in its compact and large encodings, under the given key prefix.
 func fill(t *testing.T, c redis.UniversalClient, prefix string) {
 	t.Helper()
 	var many, pairs strings.Builder
@@ -175,7 +175,7 @@ func fill(t *testing.T, c redis.UniversalClient, prefix string) {
 	}
 }
 
-// content reads all keys of some servers. Of a time to live it keeps the days.
+// content reads all keys from the given servers. TTLs are reduced to days.
 func content(t *testing.T, addrs ...string) map[string]string {
 	all := make(map[string]string)
 	for _, addr := range addrs {
@@ -220,7 +220,7 @@ func differences(got, want map[string]string) error {
 	return nil
 }
 
-// same checks that a node has just the keys of the sources.
+// wantSameKeys checks that n has exactly the sources' keys.
 func same(t *testing.T, n *proc.Node, sources ...string) {
 	t.Helper()
 	want := content(t, sources...)
@@ -229,14 +229,14 @@ func same(t *testing.T, n *proc.Node, sources ...string) {
 	}
 }
 
-// becomesSame waits for that.
+// awaitSameKeys waits until n has exactly the sources' keys.
 func becomesSame(t *testing.T, n *proc.Node, sources ...string) {
 	t.Helper()
 	want := content(t, sources...)
 	proc.Eventually(t, patience, "the cluster has the source's keys", func() error { return differences(content(t, n.RESP), want) })
 }
 
-// relay stands between two ends, and can break their connections.
+// relay is a proxy that can break its connections.
 type relay struct {
 	addr string
 
@@ -278,7 +278,7 @@ func (r *relay) join(near net.Conn, to string) {
 	}
 }
 
-// cut breaks all connections. With down, new ones are broken too, until the next cut.
+// cut closes all connections. If down is set, new connections are also closed until the next cut.
 func (r *relay) cut(down bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

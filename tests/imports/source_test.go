@@ -27,7 +27,7 @@ func TestFailoverOfTheSourceSkipsTheImporter(t *testing.T) {
 	t.Parallel()
 	source, replica, n := realredis.Former.Listen(t, diskless...), realredis.Former.Listen(t, diskless...), node(t)
 	old, next := client(t, source.Addr, 0), client(t, replica.Addr, 0)
-	start(t, n, "redis://"+source.Addr).says("Following") // so it is the first in the source's list
+	start(t, n, "redis://"+source.Addr).says("Following") // makes the importer first in the source's replica list
 	do(t, next, "REPLICAOF "+strings.Replace(source.Addr, ":", " ", 1))
 	until(t, next, "INFO replication", "master_link_status:up")
 	writer := old.Conn()
@@ -42,18 +42,18 @@ func TestFailoverOfTheSourceSkipsTheImporter(t *testing.T) {
 	becomesSame(t, n, replica.Addr) // through the former master
 }
 
-// The source waits for its replicas, here for an hour.
+// On shutdown the source waits for its replicas, here for up to an hour.
 func TestShutdownOfTheSourceIsNotDelayed(t *testing.T) {
 	t.Parallel()
 	source, n := realredis.Former.Listen(t, append(diskless, "--shutdown-timeout", "3600")...), node(t)
 	old := client(t, source.Addr, 0)
 	run := start(t, n, "redis://"+source.Addr).says("Following")
 	do(t, old, "SET a 1")
-	_, _ = try(old, "SHUTDOWN NOSAVE") // it ends without a reply
+	_, _ = try(old, "SHUTDOWN NOSAVE") // exits without replying
 	run.says("Connecting to")
 }
 
-// A stand-in for Redis 8.12 sends a file with a hash template, and then its new commands.
+// A fake Redis 8.12 sends a file with a hash template, followed by its new commands.
 func TestStreamOfALaterServer(t *testing.T) {
 	t.Parallel()
 	source, n := realredis.Former.Listen(t), node(t)
@@ -125,7 +125,7 @@ func TestClusterWhoseCertificatesHaveOnlyNames(t *testing.T) {
 	until(t, other.Client, "SET a 1", "OK")
 	n, source := node(t), []string{"--source-cacert", ca, "rediss://localhost:" + seedPort}
 
-	// Nothing says yet that the other node may be called other.test.
+	// The importer has not been configured to accept the name other.test yet.
 	start(t, nil, append(source, "--check")...).ends(1, "A master cannot be asked")
 	start(t, n, source...).ends(1, "certificate")
 	do(t, client(t, n.RESP, 0), "SET ours 1", "DEL ours")

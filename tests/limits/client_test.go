@@ -20,21 +20,20 @@ type client struct {
 	t *testing.T
 }
 
-// dial connects; the connection is closed with the test.
+// dial opens a connection that is closed when the test ends.
 func dial(t *testing.T, addr string) *client {
 	t.Helper()
 	conn, err := net.DialTimeout("tcp", addr, attack.Patience)
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Otherwise thousands of ports would stay reserved for a minute after their connections
-	// ended, and other tests would lack them.
+	// Avoid TIME_WAIT, which would tie up thousands of ports that other tests need.
 	_ = conn.(*net.TCPConn).SetLinger(0)
 	t.Cleanup(func() { conn.Close() })
 	return &client{conn, t}
 }
 
-// try sends bytes and expects exactly the reply.
+// try sends raw and checks the exact reply.
 func (c *client) try(raw, want string) error {
 	_ = c.SetDeadline(time.Now().Add(attack.Patience))
 	if _, err := io.WriteString(c, raw); err != nil {
@@ -47,7 +46,7 @@ func (c *client) try(raw, want string) error {
 	return nil
 }
 
-// roundTrip is like try, but the test fails if there is an error.
+// roundTrip is like try but fails the test on error.
 func (c *client) roundTrip(raw, want string) {
 	c.t.Helper()
 	if err := c.try(raw, want); err != nil {
@@ -55,7 +54,7 @@ func (c *client) roundTrip(raw, want string) {
 	}
 }
 
-// rest reads until the other side closes.
+// rest reads until EOF.
 func (c *client) rest() (string, error) {
 	_ = c.SetReadDeadline(time.Now().Add(attack.Patience))
 	var got bytes.Buffer
@@ -66,14 +65,13 @@ func (c *client) rest() (string, error) {
 	return got.String(), nil
 }
 
-// isReset says whether the other side closed with input unread.
+// isReset reports whether the peer closed the connection with unread input.
 func isReset(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) && !op.Timeout()
 }
 
-// flood writes the same bytes again and again, until this many are sent or the other side has
-// not read anything for this long.
+// flood writes block repeatedly until total bytes are sent or the peer stops reading for stall.
 func (c *client) flood(block []byte, total int, stall time.Duration) (sent int) {
 	for sent < total {
 		_ = c.SetWriteDeadline(time.Now().Add(stall))

@@ -86,7 +86,7 @@ func readers(t *testing.T, tg *target) {
 	tg.attack(t, "timeout", everyday, func(t *testing.T) (string, string) {
 		idle := dial(t, tg.leader.RESP)
 		idle.roundTrip("PING\r\n", "+PONG\r\n")
-		seconds := 3 // a stall must not make the other client look idle
+		seconds := 3 // a stall must not make the bystander look idle
 		if tg.timed {
 			seconds = 1
 		}
@@ -130,7 +130,7 @@ func memory(t *testing.T, tg *target) {
 			}
 		}
 		const oom = "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
-		// Commands that were in progress may have left some space.
+		// In-flight commands may have left some space.
 		proc.Eventually(t, attack.Patience, "memory is full", func() error { return admin.try("APPEND fill:0:0 "+strings.Repeat("x", 50_000)+"\r\n", oom) })
 		used := dataset(t, tg.leader)
 		if used <= limit || used > limit+2*length {
@@ -146,7 +146,7 @@ func memory(t *testing.T, tg *target) {
 	tg.leader.MustDo("FLUSHALL")
 }
 
-// dataset is the memory of keys and values, according to INFO.
+// dataset returns the dataset size reported by INFO.
 func dataset(t *testing.T, n *proc.Node) (bytes int) {
 	t.Helper()
 	info, _ := n.MustDo("INFO", "memory").(string)

@@ -15,7 +15,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// TestLimits attacks one cluster in many ways.
+// TestLimits runs many attacks against one cluster.
 func TestLimits(t *testing.T) { testLimits(t, full()) }
 
 func testLimits(t *testing.T, timed bool) {
@@ -27,8 +27,8 @@ func testLimits(t *testing.T, timed bool) {
 	overHTTP(t, tg)
 }
 
-// TestDescriptors connects more clients than there are file descriptors. The extra ones must
-// get an error, and the reserve must be enough for Raft and the disk.
+// TestDescriptors connects more clients than there are file descriptors. Excess clients must get an
+// error, and the reserve must suffice for Raft and the disk.
 func TestDescriptors(t *testing.T) { testDescriptors(t, full()) }
 
 func testDescriptors(t *testing.T, timed bool) {
@@ -81,8 +81,8 @@ func openFiles(t *testing.T, n *proc.Node) int {
 	return len(list)
 }
 
-// TestStrangersOnRaftPort opens more connections to the Raft port than there are file
-// descriptors, and sends nothing. The log and the members must still have enough descriptors.
+// TestIdleConnsOnRaftPort opens more silent connections to the Raft port than there are file
+// descriptors. Enough descriptors must remain for the log and for peers.
 func TestStrangersOnRaftPort(t *testing.T) { testStrangersOnRaftPort(t, full()) }
 
 func testStrangersOnRaftPort(t *testing.T, timed bool) {

@@ -1,8 +1,7 @@
-// Package limits tests every limit of a node while another client works. It measures how long
-// that client waits and how much memory the node takes, and checks that the same node stays
-// the leader. The sizes are small, so that the tests are short. RAFTKV_LIMITS=full makes them
-// large.
+// Package limits exercises every limit of a node while a bystander client runs. It measures the
+// bystander's latency and the node's memory, and checks that leadership does not change. Sizes are
+// small by default; RAFTKV_LIMITS=full selects large sizes.
 //
-// The tests need the build tag integration. Limits on wall time are enforced only with the large
-// sizes and by the tests with the tag timing.
+// The tests require the integration build tag. Wall-time limits are enforced only with large sizes
+// and under the timing tag.
 package limits

@@ -11,9 +11,9 @@ import (
 	"github.com/raftkv/raftkv/tests/attack"
 )
 
-// malformed are streams that end a connection, with the error of redis-server 7.0.15. In three
-// cases our guard is stricter than Redis (server/DESIGN.md): more than 1048576 arguments, a
-// zero byte instead of a dollar, and an argument without CRLF after it.
+// malformed lists inputs that close a connection, with the errors from redis-server 7.0.15. Our
+// guard is stricter than Redis in three cases (server/DESIGN.md): more than 1048576 arguments, a
+// NUL byte instead of $, and an argument not followed by CRLF.
 var malformed = []struct{ in, want string }{
 	{"*9223372036854775807\r\n", "invalid multibulk length"},
 	{"*99999999999999999999\r\n", "invalid multibulk length"},
@@ -44,7 +44,7 @@ func framing(t *testing.T, tg *target) {
 		for range rounds {
 			for _, m := range malformed {
 				c := dial(t, tg.leader.RESP)
-				_, _ = c.Write([]byte(m.in)) // it may be closed in the middle
+				_, _ = c.Write([]byte(m.in)) // the node may close the connection mid-write
 				got, err := c.rest()
 				if want := "-ERR Protocol error: " + m.want + "\r\n"; err != nil || got != want {
 					t.Fatalf("%.40q: got %q (%v), want %q", m.in, got, err, want)
@@ -98,7 +98,7 @@ func framing(t *testing.T, tg *target) {
 		return fmt.Sprintf("%d connections: *1048576, $536870911 or $16000000, then silence", connections), "waits"
 	})
 	tg.attack(t, "commands beyond all limits", atMost(160), func(t *testing.T) (string, string) {
-		const first, second = 20_000_000, 512 << 20 // each of them alone would be allowed
+		const first, second = 20_000_000, 512 << 20 // each is allowed on its own
 		c := dial(t, tg.leader.RESP)
 		for i, length := range []int{first, second} {
 			head := fmt.Sprintf("\r\n$%d\r\n", length)

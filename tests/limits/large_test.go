@@ -11,8 +11,7 @@ import (
 	"testing"
 )
 
-// large stores values of more than a megabyte, which do not fit one entry of the log, in all
-// possible ways.
+// large stores values over 1 MB, which span several log entries, in every possible way.
 func large(t *testing.T, tg *target) {
 	length := size(20_000_000, 500_000_000)
 	value := make([]byte, length)
@@ -70,8 +69,8 @@ func large(t *testing.T, tg *target) {
 	})
 }
 
-// do runs a command on the leader, and the test fails if there is an error. The arguments may
-// be too long to be printed.
+// do runs a command on the leader and fails the test on error. The arguments may be too long to
+// print.
 func (tg *target) do(t *testing.T, args ...any) any {
 	t.Helper()
 	reply, err := tg.leader.Do(args...)
@@ -81,7 +80,7 @@ func (tg *target) do(t *testing.T, args ...any) any {
 	return reply
 }
 
-// isStored checks a key's value on the leader and, once it has caught up, on a follower.
+// wantStored checks a key's value on the leader and on a caught-up follower.
 func (tg *target) isStored(t *testing.T, key string, value []byte) {
 	t.Helper()
 	follower := tg.Follower()

@@ -20,13 +20,13 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// fullEnv asks for the large sizes.
+// fullEnv selects the large sizes.
 const fullEnv = "RAFTKV_LIMITS"
 
-// full says whether it does.
+// full reports whether the large sizes are selected.
 func full() bool { return os.Getenv(fullEnv) == "full" }
 
-// size is the short size, or the long one if full says so.
+// size returns long if the large sizes are selected, and short otherwise.
 func size(short, long int) int {
 	if full() {
 		return long
@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// silence drops go-redis' log lines about connections that were cut.
+// silence discards go-redis logs about closed connections.
 type silence struct{}
 
 // Printf implements go-redis' logger.
@@ -52,7 +52,7 @@ type target struct {
 	*proc.Cluster
 	leader *proc.Node
 	term   int64
-	timed  bool // limits on wall time are enforced
+	timed  bool // enforce wall-time limits
 }
 
 // networkFlags returns the flags that choose Raft's timeouts. Unless the test is timed, they are
@@ -64,13 +64,13 @@ func networkFlags(timed bool) []string {
 	return []string{"--network", "wan"}
 }
 
-// start starts a cluster of three whose leader is the target.
+// start starts a three-node cluster and targets its leader.
 func start(t *testing.T, timed bool) *target {
 	t.Helper()
 	return targetOf(t, proc.StartCluster(t, 3, networkFlags(timed)...), timed)
 }
 
-// startWith starts one whose nodes have only this many file descriptors.
+// startWith is like start with a file descriptor limit on each node.
 func startWith(t *testing.T, descriptors int, timed bool) *target {
 	t.Helper()
 	binary := wrapper(t, descriptors)
@@ -95,23 +95,23 @@ func targetOf(t *testing.T, c *proc.Cluster, timed bool) *target {
 
 // bounds are the limits during an attack.
 type bounds struct {
-	memory int           // MiB that the node may take more than before
-	p99    time.Duration // of the other client's commands
-	reads  bool          // the other client only reads, because writes are refused
+	memory int           // permitted memory growth, in MiB
+	p99    time.Duration // bystander latency
+	reads  bool          // the bystander only reads, because writes are refused
 }
 
-// everyday is for attacks that send little.
+// defaultBounds applies to low-volume attacks.
 var everyday = bounds{memory: 96, p99: time.Second}
 
-// atMost is everyday with another limit for the memory.
+// atMost returns defaultBounds with a different memory limit.
 func atMost(memory int) bounds {
 	b := everyday
 	b.memory = memory
 	return b
 }
 
-// attack runs fn while another client works, and checks the bounds, and that the same node
-// leads. fn describes what was tried and what the node did.
+// attack runs fn alongside a bystander, then checks the bounds and that the leader is unchanged. fn
+// returns descriptions of the attack and of the node's response.
 func (tg *target) attack(t *testing.T, name string, b bounds, fn func(t *testing.T) (tried, did string)) {
 	t.Run(name, func(t *testing.T) {
 		before := resident(tg.leader)
@@ -120,7 +120,7 @@ func (tg *target) attack(t *testing.T, name string, b bounds, fn func(t *testing
 		}
 		other := attack.Work(t, dial(t, tg.leader.RESP), b.reads)
 		memory := tg.watchMemory(t)
-		other.AtLeast(t, 200) // and so many while it goes on, however short it is
+		other.AtLeast(t, 200) // collect enough samples even if the attack is short
 		tried, did := fn(t)
 		other.AtLeast(t, 400)
 		peak := memory()
@@ -143,7 +143,7 @@ func (tg *target) attack(t *testing.T, name string, b bounds, fn func(t *testing
 	})
 }
 
-// resident is the memory of a node's process in bytes, or 0 if that is not known.
+// resident returns n's resident memory in bytes, or 0 if unknown.
 func resident(n *proc.Node) int {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", n.PID()))
 	fields := strings.Fields(string(text))
@@ -154,8 +154,7 @@ func resident(n *proc.Node) int {
 	return pages * os.Getpagesize()
 }
 
-// watchMemory measures the node's memory until the returned function is called, which returns
-// the largest value.
+// watchMemory samples the node's memory until peak is called.
 func (tg *target) watchMemory(t *testing.T) (peak func() int) {
 	most := resident(tg.leader)
 	ending, ended := make(chan struct{}), make(chan struct{})
@@ -181,7 +180,7 @@ func (tg *target) watchMemory(t *testing.T) (peak func() int) {
 	}
 }
 
-// logged counts how often a text occurs in a node's log.
+// logged counts the occurrences of text in n's log.
 func logged(t *testing.T, n *proc.Node, text string) int {
 	t.Helper()
 	log, err := os.ReadFile(n.LogPath)
@@ -191,8 +190,8 @@ func logged(t *testing.T, n *proc.Node, text string) int {
 	return strings.Count(string(log), text)
 }
 
-// wrapper is a program that starts raftkv with at most this many file descriptors. Not even
-// root can raise this limit.
+// wrapper returns a launcher that runs raftkv with a file descriptor limit that even root cannot
+// raise.
 func wrapper(t *testing.T, descriptors int) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "raftkv")
@@ -216,7 +215,7 @@ var table = attack.Table{
 	Head:  []string{"limit", "tried", "what the node did", "its memory", "p50", "p99", "max"},
 }
 
-// addRow puts an attack into the table.
+// addRow records an attack in the table.
 func addRow(name, tried, did, memory string, waits []time.Duration) {
 	at := func(percent int) string {
 		return waits[min(len(waits)-1, len(waits)*percent/100)].Round(10 * time.Microsecond).String()

@@ -7,22 +7,22 @@ import (
 	"strings"
 )
 
-// Result is what an exploration found.
+// Result is the outcome of an exploration.
 type Result struct {
-	States int      // how many different states it saw
-	Broken string   // the invariant that does not hold; empty if all do
-	Trace  []string // a shortest way to break it: each step, and the state after it
+	States int      // distinct states visited
+	Broken string   // the violated invariant, if any
+	Trace  []string // a shortest counterexample, as steps and resulting states
 }
 
-// explorer keeps only a hash of each state. With 64 bits and 100 million states, the chance that
-// any two are taken for one is 1 in 3,700. Each run has another seed.
+// explorer stores only a hash of each state. With 64 bits and 100 million states, the probability
+// of any collision is 1 in 3,700. Each run uses a new seed.
 type explorer struct {
 	*Model
 	seed   maphash.Seed
 	parent map[uint64]uint64
 }
 
-// Explore visits all states, breadth first, until one breaks an invariant.
+// Explore visits all states breadth first, stopping at the first invariant violation.
 func (m Model) Explore() Result {
 	e := explorer{&m, maphash.MakeSeed(), map[uint64]uint64{}}
 	level := []state{m.first()}
@@ -62,7 +62,7 @@ func (m Model) Explore() Result {
 
 func (e *explorer) hash(s *state) uint64 { return maphash.Comparable(e.seed, *s) }
 
-// trace follows the hashes back to the first state, and takes the steps again from there.
+// trace follows the hashes back to the initial state and replays the steps.
 func (e *explorer) trace(to uint64) []string {
 	var way []uint64
 	for h := to; e.parent[h] != 0; h = e.parent[h] {
@@ -91,8 +91,9 @@ func (st step) String() string {
 	return text
 }
 
-// String shows each node as in "A leader t2 c1 [1 2:AB 2?]": its term, its commit index, and the
-// terms of its entries. A configuration has its voters, and what is not durable a question mark.
+// String formats each node like "A leader t2 c1 [1 2:AB 2?]": term, commit index, and entry terms.
+// Configuration entries list their voters, and a question mark denotes an entry that is not
+// durable.
 func (s *state) String() string {
 	var parts []string
 	for i, n := range s.nodes {

@@ -1,6 +1,6 @@
 package model
 
-// The invariants, as a Result names the one that is broken.
+// Invariant names, as reported in Result.Broken.
 const (
 	Replaced   = "an applied entry was lost or replaced"
 	TwoLeaders = "a term has had two leaders"
@@ -8,8 +8,8 @@ const (
 	StaleRead  = "a read can miss an applied entry"
 )
 
-// settle has each node apply all that it may, which is the worst case for every invariant. It
-// returns the invariant that is broken, if any.
+// settle applies all eligible entries on every node, which is the worst case for every invariant.
+// It returns the violated invariant, if any.
 func (m *Model) settle(s *state) string {
 	for slot := range s.late {
 		if !s.matters(&s.late[slot]) {
@@ -29,7 +29,7 @@ func (m *Model) settle(s *state) string {
 	return ""
 }
 
-// check returns the other invariant that is broken in a state, if any.
+// check returns which of the remaining invariants s violates, if any.
 func (m *Model) check(s *state) string {
 	if s.twice {
 		return TwoLeaders
@@ -48,19 +48,19 @@ func (m *Model) check(s *state) string {
 	return ""
 }
 
-// readsStale reports whether a round that node i begins now could succeed with an index below an
-// entry that is applied somewhere. Terms only grow, so a voter in a later term never agrees. Any
-// other may, at some time. Rounds change nothing and share nothing, so this covers any number of
-// them at once.
+// readsStale reports whether a ReadIndex round started now by node i could succeed with an index
+// below an entry applied on some node. Terms only increase, so a voter in a later term never
+// confirms; any other voter eventually may. Rounds have no side effects or shared state, so this
+// also covers concurrent rounds.
 func (m *Model) readsStale(s *state, i uint8) bool {
 	n := &s.nodes[i]
-	index := m.lowered(n, ApplyWaits) // a leader reads at what it may apply
+	index := m.lowered(n, ApplyWaits) // a leader's read index is the highest index it may apply
 	if n.role != leader || index < n.start || index >= s.applied.last {
 		return false
 	}
 	var agree set
 	for j := range uint8(nodes) {
-		if s.nodes[j].term <= n.term || !m.has(ReadersFirst) { // an answer from before the reader came
+		if s.nodes[j].term <= n.term || !m.has(ReadersFirst) { // a response that predates the read
 			agree |= only(j)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Other clauses do the work of these. DESIGN.md says which.
+// These clauses are implied by other clauses; see DESIGN.md.
 func TestClausesThatOthersCover(t *testing.T) {
 	for name, c := range map[string]Clause{"TermWaits": TermWaits, "OwnEntriesWait": OwnEntriesWait, "OneAppend": OneAppend} {
 		t.Run(name, func(t *testing.T) {

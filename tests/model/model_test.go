@@ -45,7 +45,7 @@ func TestRuleHolds(t *testing.T) {
 	}
 }
 
-// Without any of these clauses the explorer finds a way to break an invariant. go test -v prints it.
+// Disabling any of these clauses violates an invariant. go test -v prints the counterexample.
 func TestClausesAreNeeded(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -69,7 +69,7 @@ func TestClausesAreNeeded(t *testing.T) {
 	}
 }
 
-// No clause is there for log matching, so the check is shown logs that do not match.
+// No clause guards log matching, so test the check directly with mismatched logs.
 func TestMismatchIsSeen(t *testing.T) {
 	s := elections.first()
 	for i, first := range []uint8{1, 2} {
@@ -81,7 +81,7 @@ func TestMismatchIsSeen(t *testing.T) {
 	}
 }
 
-// expect explores a model, in which this invariant must break, or none.
+// expect explores m and checks that it violates the invariant want, or none if want is empty.
 func expect(t *testing.T, m Model, want string) {
 	t.Helper()
 	r := m.Explore()

@@ -1,35 +1,35 @@
-// Package model is a model of hashicorp/raft v1.8.0 under a leader that sends an entry before its
-// own disk has it, and an explorer that visits every state of it. It runs none of the product's
-// code. DESIGN.md says what it has and what it leaves out.
+// Package model is an exhaustive model checker for hashicorp/raft v1.8.0 with a leader that
+// replicates entries before they are locally durable. It runs no product code. DESIGN.md describes
+// its scope.
 package model
 
 import "math/bits"
 
-// Clause is one part of the rule, or several of them.
+// Clause is a set of clauses of the commit rule.
 type Clause uint16
 
-// The clauses of the rule. A Model can do without each.
+// The clauses of the commit rule. Model.Without can disable each of them.
 const (
-	TermWaits         Clause = 1 << iota // a term or a vote is written after all appends are durable
-	FollowerWaits                        // a follower's append returns when it is durable
-	OwnEntriesWait                       // so does that of a no-op or a configuration
-	OneAppend                            // an append begins when the last one is durable
-	ApplyWaits                           // an entry is applied when it is durable here
-	LowerLeaderCommit                    // LeaderCommitIndex is at most what is durable here
-	LowerToldIndex                       // so are a read index and the index in a feed
-	FailureEnds                          // a write that fails ends the process
-	StartSyncs                           // what a new process finds in its log is durable before it is used
-	ReadersFirst                         // a round asks the voters after its readers have come
+	TermWaits         Clause = 1 << iota // a term or vote is written only after all appends are durable
+	FollowerWaits                        // a follower's append returns only once durable
+	OwnEntriesWait                       // no-op and configuration appends return only once durable
+	OneAppend                            // an append starts only after the previous append is durable
+	ApplyWaits                           // an entry is applied only once locally durable
+	LowerLeaderCommit                    // LeaderCommitIndex is capped at the durable index
+	LowerToldIndex                       // read and feed indexes are capped at the durable index
+	FailureEnds                          // the process exits after a failed write
+	StartSyncs                           // the log is synced at startup, before use
+	ReadersFirst                         // a ReadIndex round starts after its readers arrive
 )
 
-// Model is a cluster of three nodes, and the bounds within which it is explored.
+// Model is a three-node cluster and its exploration bounds.
 type Model struct {
-	Voters  uint8  // how many nodes vote at first; the others are learners
+	Voters  uint8  // initial voters; the other nodes are learners
 	Terms   uint8  // the last term, at most maxTerm
-	Entries uint8  // a leader takes commands and changes while its log is shorter than this
-	Late    int    // how many messages may be delayed at one time, at most maxLate
-	Changes bool   // whether nodes get and lose their votes
-	Without Clause // the clauses that are switched off
+	Entries uint8  // leaders accept proposals while the log is shorter than this
+	Late    int    // limit on simultaneously delayed messages, at most maxLate
+	Changes bool   // enables membership changes
+	Without Clause // disabled clauses
 }
 
 const (
@@ -39,16 +39,16 @@ const (
 	maxLate = 2
 )
 
-// state is all that the future depends on. What no longer matters is set to zero, so that equal
-// states are seen to be equal.
+// state is the complete model state. Irrelevant fields are zeroed so that equivalent states compare
+// equal.
 type state struct {
 	nodes [nodes]node
 	late  [maxLate]message
 
-	// No node knows the rest. It is there for the invariants.
+	// Ghost state, used only by the invariants.
 	applied log   // the longest log that a node has ever applied
 	led     set   // the terms that have had a leader
-	twice   bool  // one of them has had two
+	twice   bool  // some term has had two leaders
 	founded uint8 // the voters before the first configuration entry
 }
 
@@ -62,17 +62,17 @@ const (
 
 type node struct {
 	term    uint8
-	vote    set // whom it voted for in this term
+	vote    set // candidate voted for in this term
 	log     log
-	durable uint8 // the last index that it knows to be on its disk
-	hole    uint8 // the first index that it wrongly takes for durable; 0 under the whole rule
+	durable uint8 // last index known to be durable
+	hole    uint8 // first index wrongly considered durable; 0 if all clauses are enabled
 
-	// A crash loses the rest.
+	// Volatile state, lost in a crash.
 	role   role
-	commit uint8        // the library's commit index
-	votes  set          // a candidate's
+	commit uint8        // hashicorp/raft's commit index
+	votes  set          // votes received as a candidate
 	start  uint8        // the index of a leader's no-op
-	match  [nodes]uint8 // what a leader's followers have acknowledged above commit
+	match  [nodes]uint8 // on a leader, followers' match indexes above commit
 }
 
 // set is a set of nodes, or of terms.
@@ -84,8 +84,9 @@ func majority(of, voters set) bool {
 	return 2*bits.OnesCount8(of&voters) > bits.OnesCount8(voters)
 }
 
-// entry is a term in the high bits. The low ones are a configuration's voters, or zero in a command
-// or a no-op. Commands need no content: a term has one leader, which writes each index once.
+// entry holds a term in its high bits. The low bits are a configuration's voters, or zero for a
+// command or no-op. Commands need no payload, because a term's single leader writes each index
+// once.
 type entry uint8
 
 func newEntry(term uint8, voters set) entry { return entry(term<<nodes | voters) }
@@ -94,7 +95,7 @@ func (e entry) term() uint8 { return uint8(e) >> nodes }
 
 func (e entry) voters() set { return set(e) & (1<<nodes - 1) }
 
-// log has the entry of index i at i-1.
+// log stores the entry with index i at position i-1.
 type log struct {
 	entries [maxLog]entry
 	last    uint8
@@ -105,7 +106,7 @@ func (l *log) add(e entry) {
 	l.last++
 }
 
-// upTo returns the log without the entries after an index.
+// upTo returns the log truncated after index.
 func (l log) upTo(index uint8) log {
 	l.last = min(l.last, index)
 	clear(l.entries[l.last:])
@@ -129,7 +130,7 @@ func (l *log) rank() int {
 	return int(l.entries[l.last-1].term())<<8 | int(l.last)
 }
 
-// configuration returns a node's latest one, which counts whether it is committed or not.
+// configuration returns a node's latest configuration, committed or not.
 func (s *state) configuration(i uint8) (voters set, index uint8) {
 	l := &s.nodes[i].log
 	for index = l.last; index > 0; index-- {
@@ -151,12 +152,12 @@ const (
 	toldIndex // a read index, or the index in the feed of forwarded writes
 )
 
-// message carries the sender's whole log where the real one has a part of it. The receiver takes
-// from it what the library's search for the last shared entry would bring.
+// message carries the sender's whole log, whereas a real message carries a suffix. The receiver
+// takes what hashicorp/raft's search for the last matching entry would deliver.
 type message struct {
 	kind     kind
 	from, to uint8
 	term     uint8
-	index    uint8 // what is committed; in appended, what was stored
+	index    uint8 // commit index; in an appended message, the last stored index
 	log      log
 }

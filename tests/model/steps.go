@@ -1,18 +1,18 @@
 package model
 
-// step names what leads from one state to the next.
+// step labels a state transition.
 type step struct {
 	node uint8
 	does string
-	msg  message // what it sends or gets, if anything
+	msg  message // the message sent or received, if any
 }
 
-// visitor gets a state that can follow another. It may change it.
+// visitor is called with each successor state, which it may modify.
 type visitor func(step, state)
 
 func (m *Model) has(c Clause) bool { return m.Without&c == 0 }
 
-// first returns the state in which node 0 leads term 1, and all that came before is on every disk.
+// first returns the initial state: node 0 leads term 1 and all entries are durable everywhere.
 func (m *Model) first() state {
 	s := state{founded: only(m.Voters) - 1, led: only(1)}
 	for i := range s.nodes {
@@ -22,7 +22,7 @@ func (m *Model) first() state {
 	return s
 }
 
-// next visits all states that can follow s.
+// next visits all successors of s.
 func (m *Model) next(s *state, visit visitor) {
 	for i := range uint8(nodes) {
 		m.disk(s, i, visit)
@@ -41,15 +41,15 @@ func (m *Model) next(s *state, visit visitor) {
 	}
 }
 
-// disk has a write end, or the node. A node that ends is back at once: one that stays away is one
-// that takes no step.
+// disk completes a write or crashes the node. A crashed node restarts immediately; downtime is
+// modeled as taking no steps.
 func (m *Model) disk(s *state, i uint8, visit visitor) {
 	n := &s.nodes[i]
 	sure := n.durable
 	if n.hole > 0 {
 		sure = n.hole - 1
 	}
-	for kept := sure; kept <= n.log.last; kept++ { // the disk may have more than the node knows
+	for kept := sure; kept <= n.log.last; kept++ { // the disk may hold more than the node knows to be durable
 		t := *s
 		t.nodes[i] = node{term: n.term, vote: n.vote, log: n.log.upTo(kept), durable: kept}
 		if kept < n.log.last {
@@ -66,22 +66,22 @@ func (m *Model) disk(s *state, i uint8, visit visitor) {
 		t := *s
 		t.nodes[i].sync()
 		visit(step{node: i, does: "learns that its log is durable"}, t)
-		if !m.has(FailureEnds) { // otherwise a failure is one of the ends above
+		if !m.has(FailureEnds) { // otherwise a failed write is one of the crashes above
 			t.nodes[i].hole = sure + 1
 			visit(step{node: i, does: "goes on after its write has failed"}, t)
 		}
 	}
 }
 
-// sync waits for the appends that are under way.
+// sync completes the in-flight appends.
 func (n *node) sync() { n.durable = n.log.last }
 
-// follow is the library's setState(Follower). It keeps the commit index.
+// follow models hashicorp/raft's setState(Follower), which keeps the commit index.
 func (n *node) follow() {
 	n.role, n.votes, n.start, n.match = follower, 0, 0, [nodes]uint8{}
 }
 
-// enter takes a node into a term, if that is a later one.
+// enter advances n to term, if term is later.
 func (m *Model) enter(n *node, term uint8) {
 	if term <= n.term {
 		return
@@ -93,8 +93,8 @@ func (m *Model) enter(n *node, term uint8) {
 	n.term, n.vote = term, 0
 }
 
-// elections has a node stand at any time, as it does after a TimeoutNow. Pre-votes, and voters that
-// stay with their leader, only make elections rarer.
+// elections lets a node campaign at any time, as after TimeoutNow. Pre-vote and leader stickiness
+// only make elections rarer.
 func (m *Model) elections(s *state, i uint8, visit visitor) {
 	n := &s.nodes[i]
 	voters, _ := s.configuration(i)
@@ -106,7 +106,7 @@ func (m *Model) elections(s *state, i uint8, visit visitor) {
 		visit(step{node: i, does: "stands for election"}, t)
 	}
 	for j := range uint8(nodes) {
-		if term := s.nodes[j].term; term > n.term { // from a heartbeat, or a refusal
+		if term := s.nodes[j].term; term > n.term { // learned from a heartbeat or a rejection
 			t := *s
 			m.enter(&t.nodes[i], term)
 			visit(step{node: i, does: "hears of a later term"}, t)
@@ -117,7 +117,7 @@ func (m *Model) elections(s *state, i uint8, visit visitor) {
 	}
 }
 
-// count gives candidate i a vote. With a majority it leads, and logs its no-op.
+// count records a vote for candidate i. With a quorum, i becomes leader and appends its no-op.
 func (m *Model) count(s *state, i, voter uint8) {
 	n := &s.nodes[i]
 	n.votes |= only(voter)
@@ -130,7 +130,7 @@ func (m *Model) count(s *state, i, voter uint8) {
 	m.dispatch(s, i, 0, m.has(OwnEntriesWait))
 }
 
-// lead has the steps of a leader.
+// lead visits the steps of a leader.
 func (m *Model) lead(s *state, i uint8, visit visitor) {
 	n := &s.nodes[i]
 	t := *s
@@ -156,7 +156,7 @@ func (m *Model) lead(s *state, i uint8, visit visitor) {
 	}
 }
 
-// lowered returns the commit index as a clause has it.
+// lowered returns the commit index as capped by clause c.
 func (m *Model) lowered(n *node, c Clause) uint8 {
 	if m.has(c) {
 		return min(n.commit, n.durable)
@@ -164,7 +164,8 @@ func (m *Model) lowered(n *node, c Clause) uint8 {
 	return n.commit
 }
 
-// dispatch is the library's dispatchLogs, for a configuration if there are voters.
+// dispatch models hashicorp/raft's dispatchLogs. If voters is not empty, the entry is a
+// configuration.
 func (m *Model) dispatch(s *state, i uint8, voters set, wait bool) {
 	n := &s.nodes[i]
 	if m.has(OneAppend) {
@@ -175,13 +176,14 @@ func (m *Model) dispatch(s *state, i uint8, voters set, wait bool) {
 	if wait {
 		n.sync()
 	}
-	n.recalculate(i, before) // the library counts the leader before it takes up the configuration
+	n.recalculate(i, before) // hashicorp/raft counts the leader before it adopts the new configuration
 	if voters != 0 {
 		n.recalculate(i, voters)
 	}
 }
 
-// recalculate is that of the library's commitment. It counts the leader's whole log, durable or not.
+// recalculate models hashicorp/raft's commitment.recalculate. It counts the leader's whole log,
+// durable or not.
 func (n *node) recalculate(self uint8, voters set) {
 	for index := max(n.commit+1, n.start); index <= n.log.last; index++ {
 		have := only(self)
@@ -201,13 +203,13 @@ func (n *node) recalculate(self uint8, voters set) {
 	}
 }
 
-// send has a request arrive at once, or be delayed. One that is lost is one that was not sent.
+// send delivers or delays a request. A lost request is modeled as never sent.
 func (m *Model) send(s *state, msg message, visit visitor) {
 	m.receive(s, step{msg.to, "gets", msg}, visit)
 	m.delay(*s, step{msg.from, "sends, with a delay,", msg}, msg, visit)
 }
 
-// delay keeps a message for any later time, if there is room.
+// delay holds a message for later delivery, if a slot is free.
 func (m *Model) delay(t state, st step, msg message, visit visitor) {
 	for slot := range m.Late {
 		if t.late[slot].kind == none {
@@ -218,7 +220,7 @@ func (m *Model) delay(t state, st step, msg message, visit visitor) {
 	}
 }
 
-// receive hands a node the message of a step.
+// receive delivers a step's message.
 func (m *Model) receive(s *state, st step, visit visitor) {
 	t, msg := *s, &st.msg
 	n := &t.nodes[msg.to]
@@ -248,8 +250,8 @@ func (m *Model) receive(s *state, st step, visit visitor) {
 	}
 }
 
-// appendEntries has a follower take one, some or all of the entries that it lacks. If it lacks none,
-// it acknowledges them without a write.
+// appendEntries lets a follower store any nonempty prefix of the entries it lacks. If it lacks
+// none, it acknowledges without writing.
 func (m *Model) appendEntries(s *state, st step, visit visitor) {
 	msg := &st.msg
 	shared := s.nodes[msg.to].log.shared(&msg.log)
@@ -272,7 +274,7 @@ func (m *Model) appendEntries(s *state, st step, visit visitor) {
 	}
 }
 
-// answer has the answer to a request be lost, be delayed, or arrive at once.
+// answer drops, delays or delivers a response.
 func (m *Model) answer(s *state, st step, answer message, visit visitor) {
 	visit(st, *s)
 	st.does = "answers, with a delay,"
@@ -283,7 +285,7 @@ func (m *Model) answer(s *state, st step, answer message, visit visitor) {
 	visit(st, t)
 }
 
-// answered hands a node an answer.
+// answered handles a response.
 func (m *Model) answered(s *state, msg *message) {
 	n := &s.nodes[msg.to]
 	switch {
@@ -297,7 +299,7 @@ func (m *Model) answered(s *state, msg *message) {
 	}
 }
 
-// matters reports whether a message can still change anything.
+// matters reports whether a message can still have an effect.
 func (s *state) matters(msg *message) bool {
 	n := &s.nodes[msg.to]
 	switch msg.kind {

@@ -17,7 +17,7 @@ import (
 
 type probe struct{ Exec struct{ Command []string } }
 
-// object has what the test needs of a StatefulSet and a Service.
+// object holds the StatefulSet and Service fields that the test needs.
 type object struct {
 	Kind     string
 	Metadata struct{ Name string }
@@ -46,7 +46,7 @@ type object struct {
 	}
 }
 
-// render returns the chart's StatefulSet, once it is sure that its pods can find each other.
+// render returns the chart's StatefulSet after checking that its pods can discover each other.
 func render(t *testing.T, values string) object {
 	t.Helper()
 	helm, chart := tool(t, "helm"), released(t, "raftkv-*.tgz")
@@ -64,7 +64,7 @@ func render(t *testing.T, values string) object {
 	return set
 }
 
-// addPods makes the pods of a StatefulSet as the kubelet would. Each secret is "secret".
+// addPods creates a StatefulSet's pods as the kubelet would. Every secret has the value "secret".
 func (e *engine) addPods(set object) []*container {
 	spec, service := set.Spec.Template.Spec.Containers[0], set.Spec.ServiceName+".db.svc.cluster.local"
 	for i := range set.Spec.Replicas {
@@ -106,7 +106,7 @@ func TestChart(t *testing.T) {
 			}
 			spec, pods := set.Spec.Template.Spec.Containers[0], e.addPods(set)
 			ready := spec.Ready.Exec.Command
-			// The first pod is alive and not ready, until the others are there.
+			// The first pod is live but not ready until the others start.
 			startAll := func() {
 				t.Helper()
 				e.run(pods[0])

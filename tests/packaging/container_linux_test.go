@@ -28,7 +28,7 @@ type engine struct {
 	containers []*container
 }
 
-// container keeps its volume when it starts again, and gets another address.
+// container keeps its volume across restarts but gets a new address.
 type container struct {
 	*sandbox
 	names, env []string
@@ -60,7 +60,8 @@ func newEngine(t *testing.T) *engine {
 	return e
 }
 
-// add makes a container that is known by these names. Its volume begins as the image's directory.
+// add creates a container with the given DNS names. Its volume starts as a copy of the image's
+// directory.
 func (e *engine) add(image string, env []string, names ...string) *container {
 	e.t.Helper()
 	if image != e.tag {
@@ -72,7 +73,7 @@ func (e *engine) add(image string, env []string, names ...string) *container {
 	return c
 }
 
-// run starts a container, with a root that cannot be written. Its name is listed only afterwards.
+// run starts a container with a read-only root. Its name resolves only afterwards.
 func (e *engine) run(c *container) {
 	e.t.Helper()
 	const script = `root=$1; mount --bind -o ro "$root" "$root"; mount --bind "$2" "$root/var/lib/raftkv"
@@ -90,7 +91,7 @@ func (e *engine) run(c *container) {
 	c.await("node started")
 }
 
-// probe runs a command in a container, as its user and with its variables.
+// probe runs a command in a container, with the container's user and environment.
 func (e *engine) probe(c *container, command []string) error {
 	user, group, _ := strings.Cut(e.config.User, ":")
 	if out, err := c.enter(c.env, append([]string{"-S", user, "-G", group}, command...)...).CombinedOutput(); err != nil {

@@ -34,17 +34,18 @@ func TestInstallRemovePurge(t *testing.T) {
 	m.want("systemctl reload raftkv; redis-cli GET k; "+mainPID, "v\n"+pid)
 	m.want("journalctl -u raftkv -o cat | grep -E 'WARN|ERROR' || true", "")
 
-	// More kills than systemd's default limit of starts allows.
+	// Exceed systemd's default start limit.
 	for range 7 {
 		m.run("kill -9 " + pid)
-		// Between two processes the main pid is 0, and "kill -9 0" would end the caller's group.
+		// Between restarts the main PID is 0, and "kill -9 0" would kill the caller's process
+		// group.
 		m.until("new=$(" + mainPID + "); [ $new != 0 ]; [ $new != " + pid + " ]; systemctl is-active raftkv")
 		pid = m.run(mainPID)
 	}
 	t.Log(m.run("journalctl -u raftkv -o short-precise | grep -E 'Main process exited|Started' | tail -4"))
 	m.want("redis-cli GET k", "v")
 
-	// A mistake in the settings is told, and tried again no more than once a second.
+	// A configuration error is logged, and restarts happen at most once a second.
 	began = time.Now()
 	m.run("echo 'maxmemroy: 1gb' >>/etc/raftkv/raftkv.yaml; systemctl restart --no-block raftkv")
 	const told = "$(journalctl -u raftkv | grep -c 'unknown setting .maxmemroy')"
@@ -74,7 +75,7 @@ func TestInstallRemovePurge(t *testing.T) {
 	m.want("redis-cli GET k", "v")
 }
 
-// The steps that the package prints make a cluster, also beside a Redis.
+// The instructions printed by the package form a cluster, even alongside a Redis.
 func TestAddMachines(t *testing.T) {
 	t.Parallel()
 	t.Run("to a node with data", func(t *testing.T) { addMachines(t, "v") })
@@ -142,7 +143,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	proc.Must(t, err)
 	old := filepath.Join(dir, "raftkv_0.0.1_"+runtime.GOARCH+".deb")
 	m := n.boot("kv1", withSystemd, old, deb)
-	// That program tells systemd nothing, and includes no file.
+	// The old binary neither notifies systemd nor supports included files.
 	m.run(`mkdir /etc/systemd/system/raftkv.service.d; printf '[Service]\nType=exec\nExecStart=\n` +
 		`ExecStart=/usr/bin/raftkv --config /etc/raftkv/node.yaml --data-dir /var/lib/raftkv/data\n' >/etc/systemd/system/raftkv.service.d/old.conf`)
 	m.install(old)
@@ -160,7 +161,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	m.want("systemctl is-enabled raftkv || systemctl is-active raftkv || true", "disabled\ninactive")
 }
 
-// While an image of a machine is built, nothing may start.
+// Installing during a machine image build must not start the service.
 func TestInstallStartsNothing(t *testing.T) {
 	t.Parallel()
 	n, deb := newNetwork(t), released(t, "*_ARCH.deb")

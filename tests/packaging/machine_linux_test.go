@@ -16,9 +16,9 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// boot makes a copy of this machine whose changes stay in memory, and that starts none of this
-// machine's services. The kernel's settings are read-only there. Its arguments are an empty
-// directory, the host name, the first process, and packages to put into /tmp.
+// boot starts an in-memory overlay of the host, with none of the host's services and with read-only
+// kernel settings. Its arguments are an empty directory, the hostname, the init process, and
+// packages to copy into /tmp.
 const boot = `
 cd "$1"; mount -t tmpfs tmpfs "$1"; cd "$1"; mkdir upper work root
 hostname "$2"; init=$3; shift 3
@@ -57,7 +57,7 @@ func (n *network) boot(name, init string, debs ...string) machine {
 	defer group.Close()
 	attr := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWCGROUP, UseCgroupFD: true, CgroupFD: int(group.Fd())}
 	m := machine{n.start(attr, boot, append([]string{t.TempDir(), name, init}, debs...)...)}
-	m.await("booted") // before that, commands would see this machine's own files
+	m.await("booted") // until then, commands would see the host's files
 	if init == withSystemd {
 		m.until("systemctl is-active multi-user.target")
 		t.Cleanup(func() {
@@ -70,7 +70,7 @@ func (n *network) boot(name, init string, debs ...string) machine {
 	return m
 }
 
-// newCgroup makes a control group below this process's, for a systemd to manage.
+// newCgroup creates a child cgroup for a systemd instance to manage.
 func newCgroup(t *testing.T) *os.File {
 	t.Helper()
 	mount, _ := exec.Command("findmnt", "-fnt", "cgroup2", "-o", "TARGET").Output()
@@ -107,7 +107,7 @@ func (m machine) try(script string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// run runs a script as root, and returns what it printed.
+// run runs a script as root and returns its output.
 func (m machine) run(script string) string {
 	m.t.Helper()
 	out, err := m.try(script)

@@ -1,7 +1,7 @@
 //go:build nightly
 
-// Package packaging tests what make release makes: the Debian package under a real systemd, and the
-// image as the compose file and the chart run it. All of that happens in namespaces.
+// Package packaging tests the artifacts of make release: the Debian package under a real systemd,
+// and the image as run by the compose file and the Helm chart. Everything runs in namespaces.
 package packaging
 
 import (
@@ -19,10 +19,10 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// releaseEnv names the directory of a release to test, instead of making one.
+// releaseEnv names an existing release directory to test instead of building a release.
 const releaseEnv = "RAFTKV_TEST_RELEASE"
 
-// scratch is for what the tests share.
+// scratch is a directory shared by all tests.
 var scratch string
 
 func TestMain(m *testing.M) {
@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// tool returns the path of a program that make deps has installed, or that is on the PATH.
+// tool locates an executable installed by make deps or on the PATH.
 func tool(t *testing.T, name string) string {
 	t.Helper()
 	root, err := proc.NoteSources()
@@ -61,7 +61,7 @@ func output(t *testing.T, cmd *exec.Cmd) string {
 	return string(out)
 }
 
-// pack makes a release of a program, for this machine's architecture.
+// pack packages a binary for the host architecture.
 func pack(binary, version string) (dir string, err error) {
 	dir = filepath.Join(scratch, version)
 	cmd := exec.Command("go", "run", "-C", "../../cmd/packaging", ".", "-out", dir, "-arch", runtime.GOARCH, "-version", version, "-binary", binary)
@@ -71,7 +71,7 @@ func pack(binary, version string) (dir string, err error) {
 	return dir, nil
 }
 
-// makeRelease does not build as make release does: with -trimpath, Go would compile all anew.
+// makeRelease omits the -trimpath of make release, which would force a full rebuild.
 var makeRelease = sync.OnceValues(func() (string, error) {
 	if dir := os.Getenv(releaseEnv); dir != "" {
 		return dir, nil
@@ -89,7 +89,7 @@ var makeRelease = sync.OnceValues(func() (string, error) {
 	return pack(binary, "1.2.3")
 })
 
-// released returns the one file of the release whose name matches.
+// released returns the only release file that matches pattern.
 func released(t *testing.T, pattern string) string {
 	t.Helper()
 	dir, err := makeRelease()

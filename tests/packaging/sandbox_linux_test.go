@@ -16,10 +16,10 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// network is a bridge in a namespace of its own, with no way out.
+// network is a bridge in an isolated network namespace.
 type network struct {
 	t     *testing.T
-	pid   int // of a process that keeps the namespace
+	pid   int // process that keeps the namespace alive
 	hosts int
 }
 
@@ -39,7 +39,7 @@ func newNetwork(t *testing.T) *network {
 	return n
 }
 
-// inNetworkOf returns a command that has a process's network, and this machine's files.
+// inNetworkOf returns a command that runs in pid's network namespace with the host's files.
 func inNetworkOf(pid int, args ...string) *exec.Cmd {
 	return exec.Command("nsenter", append([]string{"-n", "-t", strconv.Itoa(pid)}, args...)...)
 }
@@ -51,7 +51,7 @@ func (n *network) ip(pid int, lines string) {
 	output(n.t, cmd)
 }
 
-// wantReply sends a command with redis-cli, from the bridge, until it gets a reply.
+// wantReply runs redis-cli from the bridge until it gets the expected reply.
 func (n *network) wantReply(want string, args ...string) {
 	n.t.Helper()
 	proc.Eventually(n.t, proc.Patience, strings.Join(args, " "), func() error {
@@ -63,14 +63,14 @@ func (n *network) wantReply(want string, args ...string) {
 	})
 }
 
-// sandbox is the first process in new namespaces. All others in them end with it.
+// sandbox is the init process of a set of namespaces. All processes in them exit with it.
 type sandbox struct {
 	t       *testing.T
 	cmd     *exec.Cmd
 	ip, log string
 }
 
-// start runs a script in new namespaces, once they have the network's next address.
+// start runs a script in new namespaces, after assigning them the network's next address.
 func (n *network) start(attr *syscall.SysProcAttr, script string, args ...string) *sandbox {
 	t := n.t
 	t.Helper()
@@ -104,7 +104,7 @@ func (s *sandbox) printed() string {
 	return string(text)
 }
 
-// await waits until the script has printed a text.
+// await waits until the script has printed text.
 func (s *sandbox) await(text string) {
 	s.t.Helper()
 	proc.Eventually(s.t, proc.Patience, text, func() error {
@@ -115,8 +115,8 @@ func (s *sandbox) await(text string) {
 	})
 }
 
-// enter returns a command that runs in the sandbox. Its first words may be flags of nsenter.
-// A process group reaches across namespaces, so the command gets one of its own.
+// enter returns a command that runs in the sandbox. args may start with nsenter flags. Process
+// groups span namespaces, so the command gets its own group.
 func (s *sandbox) enter(env []string, args ...string) *exec.Cmd {
 	cmd := exec.Command("nsenter", append([]string{"-m", "-u", "-i", "-n", "-p", "-r", "-w", "-t", strconv.Itoa(s.cmd.Process.Pid)}, args...)...)
 	cmd.Env, cmd.SysProcAttr = env, &syscall.SysProcAttr{Setsid: true}
@@ -124,7 +124,7 @@ func (s *sandbox) enter(env []string, args ...string) *exec.Cmd {
 }
 
 func (s *sandbox) end(signal syscall.Signal) error {
-	_ = s.cmd.Process.Signal(signal) // it may have ended
+	_ = s.cmd.Process.Signal(signal) // it may have exited
 	return s.cmd.Wait()
 }
 

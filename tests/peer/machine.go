@@ -1,5 +1,5 @@
-// Package peer has a Machine in memory with its own log, for tests that compare it with a real
-// Redis.
+// Package peer provides an in-memory Machine with its own log, for tests that compare it with a
+// real Redis.
 package peer
 
 import (
@@ -20,7 +20,7 @@ type Machine struct {
 	index uint64
 }
 
-// NewMachine returns a Machine of a cluster that was founded at the newest version.
+// NewMachine returns a Machine bootstrapped at the newest cluster version.
 func NewMachine() (*Machine, error) {
 	m := &Machine{m: fsm.New()}
 	found := entry.Proposal{System: true, Commands: []entry.Command{
@@ -33,7 +33,7 @@ func NewMachine() (*Machine, error) {
 // Call is a command with the connection's state.
 type Call struct {
 	Proto int   // 2 or 3
-	DB    int   // the chosen database
+	DB    int   // selected database
 	Now   int64 // the clock, Unix milliseconds
 	Args  [][]byte
 }
@@ -48,11 +48,11 @@ func (m *Machine) Do(c Call) ([]byte, error) {
 	return m.Run(c.Proto, c.Now, &entry.Proposal{DB: c.DB, Commands: []entry.Command{{Args: c.Args}}})
 }
 
-// Lookup finds the command of a command line, or returns the error that a client would get.
+// Lookup resolves a command line, or returns the error that a client would receive.
 func (m *Machine) Lookup(args [][]byte) (*spec.Command, error) { return m.m.Lookup(args) }
 
-// Run runs commands that Lookup has found, and returns the reply. If one of them writes, it
-// logs them.
+// Run runs commands resolved by Lookup and returns the reply. If any command writes, the proposal
+// goes through the log.
 func (m *Machine) Run(proto int, now int64, p *entry.Proposal) ([]byte, error) {
 	writes := false
 	for i := range p.Commands {
@@ -69,7 +69,7 @@ func (m *Machine) Run(proto int, now int64, p *entry.Proposal) ([]byte, error) {
 	return m.read(proto, now, *p)
 }
 
-// Watch returns the versions of keys, for an EXEC that is to run only if the keys do not change.
+// Watch returns the current versions of keys, for a conditional EXEC.
 func (m *Machine) Watch(db int, now int64, keys [][]byte) ([]entry.Watch, error) {
 	watches := make([]entry.Watch, len(keys))
 	for i, key := range keys {
@@ -84,7 +84,7 @@ func (m *Machine) Watch(db int, now int64, keys [][]byte) ([]entry.Watch, error)
 	return watches, nil
 }
 
-// Set changes a setting of the cluster.
+// Set changes a cluster setting.
 func (m *Machine) Set(name string, n int64, now int64) error {
 	_, err := m.apply(2, now, entry.Proposal{System: true, Commands: []entry.Command{system.SettingsSet(system.Value{Name: name, N: n})}})
 	return err
@@ -104,7 +104,7 @@ func (m *Machine) log(now int64, ps []entry.Proposal, replies []*resp.Writer) er
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(ps, mixed) { // the binary form has no reads beside writes: a proposer runs its own
+	if slices.ContainsFunc(ps, mixed) { // the encoding cannot mix reads with writes; the proposer runs its own reads
 		decoded = b
 	}
 	m.m.Apply(fsm.Position{Index: m.index, Term: 1}, decoded, replies)
@@ -118,14 +118,14 @@ func mixed(p entry.Proposal) bool {
 func (m *Machine) read(proto int, now int64, p entry.Proposal) ([]byte, error) {
 	w := resp.NewWriter(proto, nil)
 	for m.m.Read(&p, now, w) != nil {
-		if err := m.log(now, nil, nil); err != nil { // the tick that the read asks for
+		if err := m.log(now, nil, nil); err != nil { // the tick that the read requires
 			return nil, err
 		}
 	}
 	return w.Bytes(), nil
 }
 
-// Reload replaces the Machine by one that is restored from its snapshot.
+// Reload replaces the Machine with a copy restored from its snapshot.
 func (m *Machine) Reload() error {
 	var buf bytes.Buffer
 	s := m.m.Snapshot()

@@ -1,6 +1,6 @@
-// Package ports finds free ports of 127.0.0.1 for the servers that tests and measurements
-// start. A port stays free until its server listens there, and while that server restarts:
-// it is given away only once, also among processes that run side by side.
+// Package ports allocates loopback ports for servers started by tests and benchmarks. Each port is
+// handed out only once, even across concurrent processes, so it stays free until its server listens
+// and while that server restarts.
 package ports
 
 import (
@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// Free returns Find's address for a test.
+// Free is like Find but fails the test on error.
 func Free(tb testing.TB) string {
 	tb.Helper()
 	addr, err := Find()
@@ -21,7 +21,7 @@ func Free(tb testing.TB) string {
 	return addr
 }
 
-// Row returns the first of count free ports that follow each other, for a test.
+// Row allocates count consecutive ports and returns the first.
 func Row(tb testing.TB, count int) int {
 	tb.Helper()
 	first, err := row(count)
@@ -31,7 +31,7 @@ func Row(tb testing.TB, count int) int {
 	return first
 }
 
-// Find returns an address of 127.0.0.1 that nobody listens on.
+// Find returns an unused address on 127.0.0.1.
 func Find() (addr string, err error) {
 	port, err := row(1)
 	return address(port), err
@@ -39,8 +39,8 @@ func Find() (addr string, err error) {
 
 func address(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
-// row finds ports below those that the kernel gives to outgoing connections: otherwise a
-// server that starts could find a client's connection on its port.
+// row allocates ports below the ephemeral range, where an outgoing connection could take a server's
+// port before the server starts.
 func row(count int) (first int, err error) {
 	low := 32768
 	if text, err := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range"); err == nil {
@@ -48,7 +48,7 @@ func row(count int) (first int, err error) {
 	}
 	const lowest = 10000
 	if low < lowest+2000 {
-		low = 32768 // the kernel's range leaves no room: take the risk
+		low = 32768 // no ports below the ephemeral range; accept the risk
 	}
 	for range 1000 {
 		first = lowest + rand.IntN(low-lowest-count)
@@ -59,10 +59,10 @@ func row(count int) (first int, err error) {
 	return 0, fmt.Errorf("no free port found: %w", err)
 }
 
-// claim takes count ports from first on, unless one was given away or somebody listens there.
+// claim reserves count ports starting at first, unless one is reserved or in use.
 //
-// The sign that a TCP port was given away is a socket on the UDP port of the same number. It
-// is in no server's way, all processes see it, and it goes when this process ends.
+// A TCP port is reserved by binding the UDP port with the same number. The reservation does not
+// interfere with servers, is visible to all processes, and is released when this process exits.
 func claim(first, count int) (err error) {
 	var signs []int
 	defer func() {
@@ -78,8 +78,8 @@ func claim(first, count int) (err error) {
 			return err
 		}
 		signs = append(signs, sign)
-		// The probe does not listen: a process that starts just now gets a copy of it, and
-		// that would keep the server from listening.
+		// The probe must not listen: a concurrently forked child would inherit the socket and keep
+		// the server from listening.
 		probe, err := bind(syscall.SOCK_STREAM, port)
 		if err != nil {
 			return err
@@ -89,8 +89,8 @@ func claim(first, count int) (err error) {
 	return nil
 }
 
-// bind returns a socket on a port of 127.0.0.1. For TCP it binds as servers do, so that closed
-// connections are not in its way.
+// bind returns a socket bound to a loopback port. TCP sockets are bound as a server would bind
+// them, so that closed connections do not block the port.
 func bind(kind, port int) (fd int, err error) {
 	syscall.ForkLock.RLock()
 	if fd, err = syscall.Socket(syscall.AF_INET, kind, 0); err == nil {

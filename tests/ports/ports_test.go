@@ -34,8 +34,8 @@ func TestTakenPortIsNotFree(t *testing.T) {
 	}
 }
 
-// go test runs packages side by side, each in its own process. If they only looked whether
-// somebody listens, two processes with 500 ports each would have about ten in common.
+// go test runs packages concurrently in separate processes. If allocation only checked for
+// listeners, two processes with 500 ports each would share about ten.
 func TestProcessesGetDifferentPorts(t *testing.T) {
 	const asChild = "PORTS_TEST_CHILD"
 	var ours []string
@@ -59,8 +59,8 @@ func TestProcessesGetDifferentPorts(t *testing.T) {
 	}
 }
 
-// A new process has a copy of each of its parent's sockets until it runs its program. So a
-// socket that was only opened to try a port can outlive its Close.
+// A forked child holds its parent's sockets until it calls exec, so a probe socket can outlive its
+// Close.
 func TestPortIsFreeWhileProcessesStart(t *testing.T) {
 	var starting sync.WaitGroup
 	defer starting.Wait()

@@ -1,4 +1,4 @@
-// Package programs tests with programs that people run on Redis, unchanged: job queues, caches, rate
-// limiters and a real-time framework. `make deps` installs them; testdata has what a user would
-// write.
+// Package programs runs unmodified Redis applications against RaftKV: job queues, caches, rate
+// limiters and a real-time framework. `make deps` installs them, and testdata holds the application
+// code.
 package programs

@@ -15,12 +15,12 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// subscribe starts a subscriber of "news", and returns what it receives. It is subscribed to
-// when the function returns.
+// subscribe subscribes a client to "news" and returns its messages. The subscription is active on
+// return.
 type subscribe func(t *testing.T, c *proc.Cluster) <-chan string
 
-// A subscriber whose node dies subscribes again at another one, as its client does by itself.
-// It gets no message twice, and none after a later one.
+// A subscriber whose node dies resubscribes automatically at another node. Messages are never
+// duplicated or reordered.
 func TestSubscribersThroughFailover(t *testing.T) {
 	t.Parallel()
 	for name, subscribe := range map[string]subscribe{"go-redis": subscribeGoRedis, "ioredis": subscribeIORedis} {
@@ -43,10 +43,10 @@ func TestSubscribersThroughFailover(t *testing.T) {
 type publisher struct {
 	client *redis.ClusterClient
 	next   int
-	last   int // the last number that was received
+	last   int // last number received
 }
 
-// until publishes until the subscriber has got more messages.
+// until publishes until the subscriber has received more additional messages.
 func (p *publisher) until(t *testing.T, messages <-chan string, more int) {
 	t.Helper()
 	limit := time.After(time.Minute)
@@ -71,8 +71,8 @@ func (p *publisher) until(t *testing.T, messages <-chan string, more int) {
 	}
 }
 
-// attentive is a go-redis client that soon asks again who leads. By default it does so once a
-// minute, or when a node redirects it, and nothing redirects a PUBLISH.
+// fastReloadClient returns a go-redis client that reloads the topology frequently. The default is
+// once a minute or on a redirect, and PUBLISH is never redirected.
 func attentive(t *testing.T, c *proc.Cluster) *redis.ClusterClient {
 	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ClusterStateReloadInterval: 250 * time.Millisecond, DialerRetries: 1})
 	t.Cleanup(func() { client.Close() })
@@ -114,8 +114,8 @@ func subscribeIORedis(t *testing.T, c *proc.Cluster) <-chan string {
 	return texts
 }
 
-// Programs that follow the cluster go on when the leader dies, and when a follower does. The
-// queue does all of its jobs, and the limiter lets nobody past the limit.
+// Cluster-aware applications survive the loss of the leader and of a follower. The queue runs all
+// jobs, and the rate limiter never exceeds its limit.
 func TestScriptsThroughFailover(t *testing.T) {
 	t.Parallel()
 	t.Run("BullMQ", func(t *testing.T) {
@@ -128,14 +128,14 @@ func TestScriptsThroughFailover(t *testing.T) {
 	t.Run("rate-limiter-flexible", func(t *testing.T) {
 		need(t, "node", "-e", `require("rate-limiter-flexible")`)
 		lines := through(t, 200, "limiter_failover.js")
-		if allowed := len(lines) - 1; allowed > 1000 || allowed < 900 { // some answers get lost
+		if allowed := len(lines) - 1; allowed > 1000 || allowed < 900 { // some replies are lost
 			t.Errorf("%d were allowed, and the limit is 1000", allowed)
 		}
 	})
 }
 
-// phpredis looks for the leader once, when a RedisCluster is made: so each request of a web server
-// finds the new one.
+// phpredis discovers the leader when a RedisCluster is constructed, so each web request finds the
+// current leader.
 func TestPHPThroughFailover(t *testing.T) {
 	t.Parallel()
 	need(t, "php", "-r", "new Redis;")
@@ -149,13 +149,13 @@ func TestPHPThroughFailover(t *testing.T) {
 		}
 		if visit == 3 {
 			c.Leader().Kill()
-			c.Leader() // waits for the next one
+			c.Leader() // wait for the next leader
 		}
 	}
 }
 
-// through runs a program for Node.js to its end, and returns what it prints. The leader dies
-// after so many lines, and a follower after as many again.
+// runWithKills runs a Node.js application and returns its output. It kills the leader after each
+// lines, and a follower after as many more.
 func through(t *testing.T, each int, args ...string) (lines []string) {
 	t.Helper()
 	c := proc.StartCluster(t, 3)

@@ -17,9 +17,9 @@ import (
 	"github.com/raftkv/raftkv/tests/manual"
 )
 
-// Programs count with the hooks of the manual, as they stand there, while one leader after the other
-// is killed. They see no error, and each counter is exact. What the same clients count without a
-// hook is only logged: it depends on the moments of the kills. ONCE_KILLS makes the storm longer.
+// Applications increment counters using the manual's hooks verbatim while leaders are killed
+// repeatedly. They must see no errors, and every counter must be exact. Counts without a hook
+// depend on kill timing and are only logged. ONCE_KILLS sets the number of kills.
 func TestHooksCountOnce(t *testing.T) {
 	t.Parallel()
 	need(t, "node", "-e", `require("ioredis")`)
@@ -57,7 +57,7 @@ func TestHooksCountOnce(t *testing.T) {
 	}
 }
 
-// withHooks returns a directory with the programs that count, and the manual's hooks.
+// withHooks returns a directory with the counter applications and the manual's hooks.
 func withHooks(t *testing.T) string {
 	dir := t.TempDir()
 	proc.Must(t, os.CopyFS(dir, os.DirFS("testdata/once")))
@@ -73,13 +73,14 @@ func withHooks(t *testing.T) string {
 	return dir
 }
 
-// counter is a program that counts until its input is closed.
+// counter is an application that counts until its stdin is closed.
 type counter struct {
 	in  io.Closer
 	out *bufio.Scanner
 }
 
-// startCounter starts one, and compares its first line: the replies to a sample of commands.
+// startCounter starts a counter and checks its first output line, which holds the replies to sample
+// commands.
 func startCounter(t *testing.T, cmd *exec.Cmd, sample string) *counter {
 	in, err := cmd.StdinPipe()
 	proc.Must(t, err)
@@ -102,7 +103,7 @@ func (c *counter) line(t *testing.T) string {
 	return c.out.Text()
 }
 
-// awaitCounting returns when all counters have risen, so that the next kill meets them at work.
+// awaitCounting waits until all counters have advanced, so that the next kill hits active clients.
 func awaitCounting(t *testing.T, c *proc.Cluster) {
 	for _, key := range []string{"go-redis:hook", "go-redis:plain", "ioredis:hook", "ioredis:plain"} {
 		before := valueOf(t, c, key)

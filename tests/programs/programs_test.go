@@ -20,10 +20,10 @@ func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
 
 var ctx = context.Background()
 
-// python is Debian's, for which its package of RQ is made.
+// python is the interpreter that Debian's RQ package targets.
 const python = "/usr/bin/python3"
 
-// program is a command line that runs against a node.
+// program returns a command that runs an application against c.
 func program(c *proc.Cluster, name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(name, args...)
 	cmd.Dir = "testdata"
@@ -33,7 +33,7 @@ func program(c *proc.Cluster, name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// modules is where `make deps` puts the packages for Node.js.
+// modules returns the directory in which `make deps` installs Node.js packages.
 func modules() string {
 	path, err := filepath.Abs("../../.build/node/node_modules")
 	if err != nil {
@@ -42,7 +42,7 @@ func modules() string {
 	return path
 }
 
-// need fails the test if its program is not installed.
+// need fails the test if a dependency is not installed.
 func need(t *testing.T, name string, args ...string) {
 	t.Helper()
 	cmd := exec.Command(name, args...)
@@ -53,7 +53,7 @@ func need(t *testing.T, name string, args ...string) {
 	}
 }
 
-// worker runs a program until the test ends.
+// worker runs cmd until the test ends.
 func worker(t *testing.T, cmd *exec.Cmd) *proc.Process {
 	t.Helper()
 	p := &proc.Process{Name: filepath.Base(cmd.Path), LogPath: filepath.Join(t.TempDir(), "log")}
@@ -67,7 +67,7 @@ func worker(t *testing.T, cmd *exec.Cmd) *proc.Process {
 	return p
 }
 
-// run runs a program to its end, for two minutes at most, and returns the lines that it printed.
+// run runs cmd with a two-minute timeout and returns its output lines.
 func run(t *testing.T, cmd *exec.Cmd) []string {
 	t.Helper()
 	var out, complaints strings.Builder
@@ -81,7 +81,7 @@ func run(t *testing.T, cmd *exec.Cmd) []string {
 	return strings.Split(strings.TrimSpace(out.String()), "\n")
 }
 
-// numbers are the texts of the numbers below n.
+// numbers returns 0 to n-1 as strings.
 func numbers(n int) (all []string) {
 	for i := range n {
 		all = append(all, fmt.Sprint(i))
@@ -90,8 +90,7 @@ func numbers(n int) (all []string) {
 	return all
 }
 
-// Sidekiq's workers wait in BRPOP. Each job runs once, and while there is none, waiting
-// writes nothing to the log.
+// Sidekiq workers block in BRPOP. Each job runs once, and idle workers write nothing to the log.
 func TestSidekiq(t *testing.T) {
 	t.Parallel()
 	need(t, "sidekiq", "--version")
@@ -104,12 +103,12 @@ func TestSidekiq(t *testing.T) {
 	}
 	before := applied(t, leader)
 	time.Sleep(5 * time.Second)
-	if entries := applied(t, leader) - before; entries > 50 { // its own signs of life
+	if entries := applied(t, leader) - before; entries > 50 { // Sidekiq's own heartbeats
 		t.Errorf("idle workers had %d entries logged in 5 s", entries)
 	}
 }
 
-// jobs are the numbers of the jobs that Sidekiq ran, in order, once there are so many.
+// jobs waits until Sidekiq has run count jobs and returns their numbers in order.
 func jobs(t *testing.T, c *proc.Cluster, count int) (done []string) {
 	t.Helper()
 	client := c.Leader().Client()
@@ -124,7 +123,7 @@ func jobs(t *testing.T, c *proc.Cluster, count int) (done []string) {
 	return done
 }
 
-// applied is the index up to which a node has applied the log.
+// applied returns n's applied index.
 func applied(t *testing.T, n *proc.Node) int64 {
 	t.Helper()
 	s, err := n.Status()
@@ -132,8 +131,8 @@ func applied(t *testing.T, n *proc.Node) int64 {
 	return s.AppliedIndex
 }
 
-// Sidekiq's jobs that are due later, or failed and are tried again, wait in a sorted set. A
-// script takes them out, so that each runs once.
+// Sidekiq keeps scheduled and retried jobs in a sorted set. A script dequeues them, so that each
+// runs once.
 func TestSidekiqLater(t *testing.T) {
 	t.Parallel()
 	need(t, "sidekiq", "--version")
@@ -147,7 +146,7 @@ func TestSidekiqLater(t *testing.T) {
 	}
 }
 
-// A worker of Celery dies during a job, which another one then takes over.
+// A Celery worker dies during a job, and another worker takes the job over.
 func TestCeleryWorkerDies(t *testing.T) {
 	t.Parallel()
 	need(t, python, "-c", "import celery, redis")
@@ -160,13 +159,13 @@ func TestCeleryWorkerDies(t *testing.T) {
 	run(t, program(c, python, "-c", `import shop; shop.note.delay("done")`))
 	proc.Eventually(t, time.Minute, "the job to begin", func() error { return client.Get(ctx, "begun").Err() })
 	first.KillProcess()
-	time.Sleep(2 * time.Second) // for so long the message is the first worker's: shop.py
+	time.Sleep(2 * time.Second) // the first worker's visibility timeout; see shop.py
 	celery()
 	proc.Eventually(t, time.Minute, "another worker to do the job", func() error { return client.LIndex(ctx, "noted", 0).Err() })
 }
 
-// Instances of a socket.io server find each other by PUBSUB NUMSUB, and reach each other's
-// clients by PUBLISH.
+// socket.io servers discover each other with PUBSUB NUMSUB and reach each other's clients with
+// PUBLISH.
 func TestSocketIO(t *testing.T) {
 	t.Parallel()
 	need(t, "node", "-e", `require("socket.io"); require("@socket.io/redis-adapter")`)

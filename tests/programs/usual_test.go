@@ -14,15 +14,14 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// usual are programs that do their usual work, and print what became of it: the lines that they
-// print with the real Redis, too.
+// workloads lists typical application workloads, with the output they produce on a real Redis.
 var usual = []struct {
 	name   string
-	need   []string // it fails if something is not installed
-	worker []string // runs meanwhile
+	need   []string // command that fails if a dependency is missing
+	worker []string // runs in the background
 	run    []string
 	want   string
-	// listens says that it waits for published messages, of which kill -9 may lose some.
+	// listens is set if the workload relies on Pub/Sub messages, which kill -9 may lose.
 	listens bool
 }{
 	{
@@ -165,7 +164,7 @@ func TestUsualWork(t *testing.T) {
 	}
 }
 
-// They do the same at a follower that forwards, although the leader ends while they work.
+// The workloads also succeed through a forwarding follower while the leader is stopped.
 func TestUsualWorkAtAFollower(t *testing.T) {
 	t.Parallel()
 	c := proc.StartCluster(t, 3, "--follower-mode", "forward")
@@ -192,13 +191,13 @@ func TestUsualWorkAtAFollower(t *testing.T) {
 			}
 			proc.Must(t, <-ended)
 		})
-		if !leader.Running() { // also after a failure, or the next program would lose the majority
+		if !leader.Running() { // even after a failure, or the next workload would lose quorum
 			c.WaitCaughtUp(leader.Start())
 		}
 	}
 }
 
-// endWhenBusy ends a node once it has applied an index.
+// signalAtIndex signals n once it has applied index.
 func endWhenBusy(n *proc.Node, index int64, signal syscall.Signal) <-chan error {
 	ended := make(chan error, 1)
 	go func() {

@@ -1,4 +1,4 @@
-// Package realredis runs real Redis servers, with which tests compare replies.
+// Package realredis runs real Redis servers as references for tests.
 package realredis
 
 import (
@@ -16,27 +16,27 @@ import (
 	"time"
 )
 
-// ErrUnavailable says that this Redis is not installed.
+// ErrUnavailable indicates that the requested Redis version is not installed.
 var ErrUnavailable = errors.New("no such Redis")
 
-// Reference is a Redis with which we compare.
+// Reference is a Redis version to compare against.
 type Reference struct {
 	Name    string // "7.2"
-	version string // what INFO calls redis_version
+	version string // redis_version in INFO
 	find    func() (path string, err error)
 	flags   []string
-	debugs  bool // it always has DEBUG, and no setting for it
+	debugs  bool // DEBUG is always enabled and has no setting
 }
 
 var (
-	// Followed is the version that we follow. Debian has no Redis 7.2, but Valkey 8.0, which
-	// continues it, gives the same answers and calls itself 7.2.4.
+	// Followed is the version that RaftKV follows. Debian has no Redis 7.2, so this is its fork
+	// Valkey 8.0, which gives the same replies and reports version 7.2.4.
 	Followed = &Reference{Name: "7.2", version: "7.2.4", find: findValkey, flags: []string{"--extended-redis-compatibility", "yes"}}
-	// Former is the version before it. tests/compat lists the differences between the two.
+	// Former is the version before Followed. tests/compat lists their differences.
 	Former = &Reference{Name: "7.0", version: "7.0.15", find: findRedis}
 )
 
-// findRedis finds redis-server, or redis-check-rdb, which is the same program.
+// findRedis locates redis-server or redis-check-rdb, which is the same binary.
 func findRedis() (string, error) {
 	for _, name := range []string{"redis-server", "redis-check-rdb"} {
 		if path, err := exec.LookPath(name); err == nil {
@@ -46,29 +46,29 @@ func findRedis() (string, error) {
 	return "", errors.New("run make deps")
 }
 
-// Command is a command line of the server, for a caller that starts it itself. The error is
-// ErrUnavailable if it is not installed.
+// Command returns an unstarted command that runs the server. It returns ErrUnavailable if the
+// server is not installed.
 func (ref *Reference) Command(args ...string) (*exec.Cmd, error) {
 	path, err := ref.find()
 	if err != nil {
 		return nil, fmt.Errorf("%w %s here: %w", ErrUnavailable, ref.Name, err)
 	}
-	// The program looks at its name to see what it is.
+	// The binary chooses its mode from argv[0].
 	return &exec.Cmd{Path: path, Args: slices.Concat([]string{"redis-server"}, args, ref.flags)}, nil
 }
 
-// Server is a redis-server on a Unix socket, with nothing on disk.
+// Server is a redis-server on a Unix socket, with persistence disabled.
 type Server struct {
 	Socket  string
-	Addr    string // its TCP address, if Listen has started it
+	Addr    string // TCP address, if started by Listen
 	Dir     string // where it writes files
 	version string
 	cmd     *exec.Cmd
-	log     bytes.Buffer  // to be read when done is closed
-	done    chan struct{} // closed when the process has ended
+	log     bytes.Buffer  // safe to read once done is closed
+	done    chan struct{} // closed when the process exits
 }
 
-// Start starts the version that we follow.
+// Start starts the Followed version.
 func Start(flags ...string) (*Server, error) { return Followed.Start(flags...) }
 
 // Start starts a server. The error is ErrUnavailable if this version is not installed.
@@ -77,7 +77,7 @@ func (ref *Reference) Start(flags ...string) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w %s here: %w", ErrUnavailable, ref.Name, err)
 	}
-	dir, err := os.MkdirTemp("", "redis") // short: the path of a socket has a limit
+	dir, err := os.MkdirTemp("", "redis") // keep it short: socket paths are limited in length
 	if err != nil {
 		return nil, err
 	}
@@ -98,12 +98,12 @@ func (ref *Reference) Start(flags ...string) (*Server, error) {
 	}()
 	if err := r.ready(); err != nil {
 		r.Stop()
-		return nil, fmt.Errorf("%w\n%s", err, r.log.Bytes()) // nobody writes to it any more
+		return nil, fmt.Errorf("%w\n%s", err, r.log.Bytes()) // the process has exited, so the log is safe to read
 	}
 	return r, nil
 }
 
-// ready waits until the server answers, and checks what it is.
+// ready waits until the server responds and verifies its version.
 func (r *Server) ready() error {
 	retry, last := time.NewTicker(5*time.Millisecond), time.After(20*time.Second)
 	defer retry.Stop()
@@ -127,13 +127,13 @@ func (r *Server) ready() error {
 	}
 }
 
-// LastWords waits for the end of a server that is about to end, and returns what it wrote.
+// WaitLog waits for an exiting server and returns its log.
 func (r *Server) LastWords() string {
 	<-r.done
 	return r.log.String()
 }
 
-// Stop ends the server and removes its files.
+// Stop stops the server and removes its files.
 func (r *Server) Stop() {
 	_ = r.cmd.Process.Kill()
 	<-r.done
@@ -156,10 +156,10 @@ func (r *Server) Dial() (*Conn, error) {
 	return &Conn{net: c, in: bufio.NewReaderSize(c, 64<<10), out: bufio.NewWriterSize(c, 64<<10)}, nil
 }
 
-// Close ends the connection.
+// Close closes the connection.
 func (c *Conn) Close() { c.net.Close() }
 
-// Send sends a command, at the latest when Receive waits for a reply.
+// Send buffers a command. Receive flushes the buffer.
 func (c *Conn) Send(args ...[]byte) error {
 	fmt.Fprintf(c.out, "*%d\r\n", len(args))
 	for _, a := range args {
@@ -170,10 +170,10 @@ func (c *Conn) Send(args ...[]byte) error {
 	return c.net.SetDeadline(time.Now().Add(5 * time.Minute)) // a random BITOP of many long strings can take over a minute
 }
 
-// Flush sends what Send has kept back.
+// Flush writes buffered commands.
 func (c *Conn) Flush() error { return c.out.Flush() }
 
-// Receive returns the next reply, byte by byte as it came.
+// Receive returns the next reply verbatim.
 func (c *Conn) Receive() ([]byte, error) {
 	if err := c.out.Flush(); err != nil {
 		return nil, err
@@ -191,8 +191,7 @@ func (c *Conn) Do(args [][]byte) ([]byte, error) {
 	return c.Receive()
 }
 
-// Elements splits the reply of an array into the replies of its elements. ok is false if it is
-// not an array.
+// Elements splits a raw array reply into its raw elements. ok is false if raw is not an array.
 func Elements(raw []byte) (elements [][]byte, ok bool) {
 	if len(raw) == 0 || raw[0] != '*' || bytes.HasPrefix(raw, []byte("*-1")) {
 		return nil, false

@@ -7,7 +7,7 @@ import (
 	"github.com/raftkv/raftkv/tests/ports"
 )
 
-// Must ends the test if there is an error, also if the error is that this Redis is not installed.
+// Must fails the test on any error, including ErrUnavailable.
 func Must(tb testing.TB, err error) {
 	tb.Helper()
 	if err != nil {
@@ -24,7 +24,7 @@ func (ref *Reference) Run(tb testing.TB, flags ...string) *Server {
 	return s
 }
 
-// Listen is Run for a server that also has a TCP port.
+// Listen is like Run, but the server also listens on a TCP port.
 func (ref *Reference) Listen(tb testing.TB, flags ...string) *Server {
 	tb.Helper()
 	addr := ports.Free(tb)
@@ -34,7 +34,7 @@ func (ref *Reference) Listen(tb testing.TB, flags ...string) *Server {
 	return s
 }
 
-// Client connects to the server until the test ends.
+// Client returns a connection that is closed when the test ends.
 func (r *Server) Client(tb testing.TB) *Conn {
 	tb.Helper()
 	c, err := r.Dial()

@@ -8,8 +8,8 @@ import (
 	"github.com/raftkv/raftkv/tests/repo"
 )
 
-// findValkey finds valkey-server, or valkey-check-rdb, which is the same program, in PATH
-// or where make deps unpacks it.
+// findValkey locates valkey-server or valkey-check-rdb, which is the same binary, in PATH or where
+// make deps unpacks it.
 func findValkey() (string, error) {
 	for _, name := range []string{"valkey-server", "valkey-check-rdb"} {
 		if path, err := exec.LookPath(name); err == nil {

@@ -24,17 +24,16 @@ func TestDataScriptsOnOneNode(t *testing.T) {
 	runOnOneNode(t, slices.DeleteFunc(corpus(t), needsServer))
 }
 
-// threeNodes is a cluster whose leader changes during a script. Its clients are connected to
-// the leader, and follow it.
+// threeNodes is a cluster whose leader changes during a script. Its clients follow the leader.
 type threeNodes struct {
 	cluster *proc.Cluster
 	leader  *proc.Node
-	term    int64 // the term in which it was found to lead
-	// faults are the steps before which the leader hands over, or dies.
+	term    int64 // term of the known leader
+	// faults maps step numbers to the transfer or kill that precedes them.
 	faults map[int]fault
 	step   int
 	spread bool       // the script's clients are on different nodes
-	down   *proc.Node // killed, to be started again
+	down   *proc.Node // killed node awaiting restart
 }
 
 // startThreeNodes starts a cluster whose leader survives a stall of a second.
@@ -63,8 +62,7 @@ func seedOf(s *script.Script) uint64 {
 	return h.Sum64()
 }
 
-// plan puts at most two faults into a script. The script's name is the seed, so they are the
-// same in each run.
+// plan schedules at most two faults for a script, seeded by the script's name for reproducibility.
 func (c *threeNodes) plan(s *script.Script) {
 	c.faults, c.step, c.spread = map[int]fault{}, 0, s.Has("spread")
 	if s.Has("pinned") || s.Has("live") {
@@ -85,8 +83,8 @@ func (c *threeNodes) plan(s *script.Script) {
 
 func (c *threeNodes) open() (client, error) { return &follower{cluster: c}, nil }
 
-// dial connects a client to the leader, and those that are not called a to other nodes in turn
-// if the script wants it.
+// Dial connects a client to the leader. For @spread scripts, clients other than a go to the other
+// nodes in turn.
 func (c *threeNodes) Dial(name string) (*script.Conn, error) {
 	node := c.leader
 	if c.spread && name != "a" {
@@ -121,7 +119,7 @@ func (c *threeNodes) between(t *testing.T, _ *script.Step) {
 	}
 }
 
-// find notes who leads, and in which term.
+// find records the current leader and term.
 func (c *threeNodes) find() {
 	c.leader = c.cluster.Leader()
 	c.term = 0
@@ -130,8 +128,9 @@ func (c *threeNodes) find() {
 	}
 }
 
-// unasked says whether the leader has changed by itself, which may happen under load. MOVED or
-// a closed connection without a new leader or term is a failure. When the script begins again, so do its faults.
+// leaderChanged reports whether leadership changed unexpectedly, which can happen under load. MOVED
+// or a closed connection without a new leader or term is a failure. Restarting the script also
+// resets its faults.
 func (c *threeNodes) unasked(reply string) bool {
 	if !strings.Contains(reply, "MOVED ") && reply != script.Closed {
 		return false
@@ -145,7 +144,7 @@ func (c *threeNodes) unasked(reply string) bool {
 	return true
 }
 
-// mend brings back what a script killed.
+// restartKilled restarts the node that a script killed.
 func (c *threeNodes) mend() {
 	if c.down == nil {
 		return
@@ -156,8 +155,8 @@ func (c *threeNodes) mend() {
 	c.find()
 }
 
-// follower is a connection to the leader. After a change it connects to the new leader and
-// selects the same database again.
+// follower is a connection to the leader. After a leader change it reconnects and reselects its
+// database.
 type follower struct {
 	cluster *threeNodes
 	node    *proc.Node
@@ -224,7 +223,8 @@ func TestThreeNodes(t *testing.T) {
 	t.Logf("the leader handed over %d times, and was killed %d times", transfers, kills)
 }
 
-// hasty is a cluster of three nodes whose leader hands over once without the runner knowing.
+// surpriseTransfer is a three-node cluster that transfers leadership once without informing the
+// runner.
 type hasty struct {
 	*threeNodes
 	at, steps int
@@ -234,7 +234,7 @@ func (h *hasty) open() (client, error) {
 	return &intruder{client: &follower{cluster: h.threeNodes}, h: h}, nil
 }
 
-// intruder is a client that makes the leader change before its command with a certain number.
+// intruder is a client that triggers a leader change before its nth command.
 type intruder struct {
 	client
 	h *hasty
@@ -248,8 +248,8 @@ func (i *intruder) Do(proto int, args []string) (resp.Value, error) {
 	return i.client.Do(proto, args)
 }
 
-// TestLeaderChangesUnasked checks that a script begins again after an unplanned change of the
-// leader, wherever it happens: also in a transaction, and before the first command.
+// TestUnplannedLeaderChange checks that a script restarts after an unplanned leader change at any
+// point, including inside a transaction and before the first command.
 func TestLeaderChangesUnasked(t *testing.T) {
 	t.Parallel()
 	s, err := script.Parse("unasked.txt", "# What a transaction sees.\n\nINCR k\n(integer) 1\n\nMULTI\nOK\n\nINCR k\nQUEUED\n\nEXEC\n1) (integer) 2\n\nGET k\n\"2\"\n")

@@ -7,8 +7,8 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// Every script must say what it shows, and why it does not run everywhere. Every step must
-// have a reply, and every data command must be in a script.
+// Every script must describe itself and justify any restriction on its targets. Every step must
+// have a reply, and every data command must appear in a script.
 func TestCorpusIsWhole(t *testing.T) {
 	used := map[string]bool{}
 	for _, s := range corpus(t) {

@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/tests/scripts/script"
 )
 
-// throughFollower is threeNodes with clients that follow nothing. They connect to a node that does
-// not lead, and stay there whatever happens.
+// throughFollower is threeNodes with clients that ignore redirects and stay connected to one
+// follower.
 type throughFollower struct {
 	*threeNodes
 	node *proc.Node
@@ -27,10 +27,10 @@ func (f *throughFollower) between(t *testing.T, st *script.Step) {
 	f.threeNodes.between(t, st)
 }
 
-// unasked is never true: no change of the leader may show.
+// leaderChanged returns false, because leader changes must be invisible to these clients.
 func (f *throughFollower) unasked(string) bool { return false }
 
-// TestThroughFollower runs the scripts on a follower that forwards, but those that ask about the
+// TestThroughFollower runs the scripts on a forwarding follower, except scripts that query the
 // cluster.
 func TestThroughFollower(t *testing.T) {
 	t.Parallel()

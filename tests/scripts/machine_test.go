@@ -17,7 +17,7 @@ type machine struct {
 	stay
 	*peer.Machine
 	now  time.Time
-	tick time.Duration // how far each command advances now
+	tick time.Duration // clock advance per command
 }
 
 func newMachine(t *testing.T) *machine {
@@ -29,7 +29,7 @@ func newMachine(t *testing.T) *machine {
 	return &machine{Machine: m, now: time.Now()}
 }
 
-// between makes time pass faster during a step that waits for an expiry.
+// between speeds up the clock during a step that waits for an expiry.
 func (m *machine) between(_ *testing.T, st *script.Step) {
 	m.tick = time.Millisecond
 	if st.Until {
@@ -43,7 +43,7 @@ func (m *machine) Dial(string) (*script.Conn, error) {
 	return nil, errors.New("a Machine has no connections")
 }
 
-// machineClient is a client of a Machine. Its only state is the chosen database.
+// machineClient is a client of a Machine. Its only state is the selected database.
 type machineClient struct {
 	*machine
 	db int

@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/tests/scripts/script"
 )
 
-// oneNode is a cluster of one.
+// oneNode is a single-node cluster.
 type oneNode struct {
 	stay
 	node *proc.Node

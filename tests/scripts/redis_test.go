@@ -59,7 +59,7 @@ func startRedisCluster(t *testing.T) *realRedis {
 	return r
 }
 
-// The scripts must have the replies of the real Redis. -rewrite records them.
+// The scripts must match the replies of a real Redis. -rewrite records the replies.
 func TestRedis(t *testing.T) {
 	t.Parallel()
 	alone, former, cluster := startRedis(t, realredis.Followed), startRedis(t, realredis.Former), startRedisCluster(t)

@@ -46,7 +46,7 @@ func corpus(tb testing.TB) []*script.Script {
 
 // client is one connection of a script.
 type client interface {
-	// Do sends a command and returns its reply. The protocol, 2 or 3, stays for later commands.
+	// Do sends a command and returns its reply. The RESP version persists for later commands.
 	Do(proto int, args []string) (resp.Value, error)
 	Close()
 }
@@ -58,12 +58,12 @@ type target interface {
 	script.Server
 	// between is called before each step, unless a client is in a transaction.
 	between(t *testing.T, st *script.Step)
-	// unasked says whether a reply is a refusal after a change of leader that between did not
-	// make. Then the script must begin again.
+	// leaderChanged reports whether reply is a rejection caused by a leader change that between did
+	// not make. If so, the script restarts.
 	unasked(reply string) bool
 }
 
-// stay is for targets on which nothing happens between steps.
+// noFaults is embedded by targets that do nothing between steps.
 type stay struct{}
 
 func (stay) between(*testing.T, *script.Step) {}
@@ -82,11 +82,11 @@ type session struct {
 	held    map[string]bool // clients in a transaction or with watched keys
 }
 
-// run plays a script and compares or records the replies. It begins again if the target says
-// so, but only a few times, because a leader that keeps changing is a fault too.
+// run plays a script and compares or records the replies. It restarts the script after an unplanned
+// leader change, but only a few times, because unstable leadership is itself a failure.
 //
-// A @timed script also begins again after any difference, because a stall between two steps
-// changes its replies. TestMachine and TestTimedScripts give those scripts a single attempt.
+// A @timed script also restarts after any difference, because a stall between steps changes its
+// replies. TestMachine and TestTimedScripts allow those scripts only one attempt.
 func run(t *testing.T, target target, s *script.Script) {
 	t.Helper()
 	left, deadline := 3, time.Now().Add(30*time.Second)
@@ -102,12 +102,12 @@ func run(t *testing.T, target target, s *script.Script) {
 	}
 }
 
-// retryPolicy reports whether a script begins again after an unexpected reply.
+// retryPolicy reports whether a script restarts after an unexpected reply.
 type retryPolicy func(reply string) bool
 
 func never(string) bool { return false }
 
-// play runs the script once. done is false if it must begin again.
+// play runs the script once. done is false if the script must restart.
 func play(t *testing.T, target target, s *script.Script, again retryPolicy) (done bool) {
 	t.Helper()
 	if s.Has("live") {
@@ -132,14 +132,13 @@ func play(t *testing.T, target target, s *script.Script, again retryPolicy) (don
 			return false
 		}
 		if t.Failed() && len(x.held) > 0 {
-			t.FailNow() // what follows in a transaction only repeats the failure
+			t.FailNow() // later steps of the transaction would only repeat the failure
 		}
 	}
 	return true
 }
 
-// judge compares a step's reply with the script, or records it. It returns false if the script
-// must begin again.
+// checkReply compares or records a step's reply. It returns false if the script must restart.
 func judge(t *testing.T, s *script.Script, st *script.Step, got string, again retryPolicy) bool {
 	t.Helper()
 	switch {
@@ -154,7 +153,7 @@ func judge(t *testing.T, s *script.Script, st *script.Step, got string, again re
 	return true
 }
 
-// playLive does the same for a live script.
+// playLive is play for live scripts.
 func playLive(t *testing.T, target target, s *script.Script, again retryPolicy) (done bool) {
 	t.Helper()
 	d, err := script.Player{Server: target, Record: *rewrite}.Play(s)
@@ -170,7 +169,7 @@ func playLive(t *testing.T, target target, s *script.Script, again retryPolicy) 
 	return true
 }
 
-// step runs one step and returns its reply in redis-cli's form.
+// step runs one step and returns its reply in redis-cli format.
 func (x *session) step(st *script.Step) string {
 	x.t.Helper()
 	if st.Proto != 0 {
@@ -186,7 +185,7 @@ func (x *session) step(st *script.Step) string {
 	}
 	reply := show()
 	if st.Until {
-		_ = proc.Poll(30*time.Second, func() error { // what is wrong then is told by run
+		_ = proc.Poll(30*time.Second, func() error { // run reports the mismatch
 			if !st.Matches(reply) {
 				reply = show()
 			}
@@ -199,7 +198,7 @@ func (x *session) step(st *script.Step) string {
 	return reply
 }
 
-// hold notes which clients would lose a transaction if the leader changed.
+// hold tracks which clients would lose a transaction in a leader change.
 func (x *session) hold(st *script.Step, v resp.Value) {
 	switch strings.ToUpper(st.Args[0]) {
 	case "MULTI", "WATCH":

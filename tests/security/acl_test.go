@@ -18,14 +18,14 @@ const (
 	aborted   = "-EXECABORT Transaction discarded because of previous errors.\r\n"
 )
 
-// form is a way of sending a command, with the reply to one that is refused with a certain text.
+// form is a way to send a command, with the shape of its rejection.
 type form struct {
 	name    string
 	raw     func(words []string) string
 	refused func(text string) string
 }
 
-// forms are all ways of sending a command.
+// forms lists every way to send a command.
 var forms = []form{
 	{"plain", func(w []string) string { return line(w...) }, same},
 	{"upper case", func(w []string) string { return line(cased(w, strings.ToUpper)...) }, same},
@@ -59,7 +59,7 @@ func mixedCase(s string) string {
 	return string(b)
 }
 
-// keyed are lines for all commands with keys. Each @ stands for a key.
+// keyed has a command line for every command with keys. Each @ stands for a key.
 var keyed = []string{
 	"APPEND @ v", "DECR @", "DECRBY @ 1", "GET @", "GETDEL @", "GETEX @", "GETEX @ PERSIST", "GETEX @ EX 9", "GETRANGE @ 0 -1", "GETSET @ v",
 	"INCR @", "INCRBY @ 1", "INCRBYFLOAT @ 1", "LCS @ @", "LCS @ @ LEN", "LCS @ @ IDX WITHMATCHLEN", "MGET @ @ @", "MSET @ v @ v @ v", "MSETNX @ v @ v",
@@ -99,14 +99,13 @@ var keyed = []string{
 	"DUMP @",
 }
 
-// places are the nodes to which a restricted user may connect.
+// entryNodes returns the nodes to which a restricted user connects.
 func places(w *witness) []*proc.Node { return []*proc.Node{w.leader, w.c.Follower()} }
 
-// TestARestrictedUser checks that a user cannot do more than the rules allow, with any form of
-// any command, at any node.
+// TestRestrictedUser checks that ACL rules hold for every form of every command at every node.
 func TestARestrictedUser(t *testing.T) {
 	t.Parallel()
-	// DEBUG is allowed, so what keeps it from a user is the user's rules.
+	// Enable DEBUG, so that only the ACL restricts it.
 	w := before(t, guarded(t, append([]string{"--enable-debug-command", "yes"}, patient...)...))
 	for _, user := range [][]any{
 		{"nothing", "on", ">pw", "~*", "&*", "+ping", "+multi", "+exec", "+hello"},
@@ -123,7 +122,7 @@ func TestARestrictedUser(t *testing.T) {
 	w.changedMeanwhile(t)
 }
 
-// everyCommand checks that a user who may do nothing gets NOPERM for every command of the node.
+// everyCommand checks that a user without permissions gets NOPERM for every command.
 func (w *witness) everyCommand(t *testing.T) {
 	w.attack(t, byCommand, "commands it may not run", func(t *testing.T) (string, string) {
 		count := 0
@@ -132,13 +131,13 @@ func (w *witness) everyCommand(t *testing.T) {
 			c := dialAs(t, n, "nothing", "pw")
 			for _, d := range list {
 				if strings.Contains(d.flags, "no_auth") || slices.Contains([]string{"ping", "multi", "exec"}, d.words[0]) {
-					continue // as in Redis, everybody may use AUTH, HELLO, QUIT and RESET
+					continue // as in Redis, any user may run AUTH, HELLO, QUIT and RESET
 				}
 				words := d.anyLine("key1")
 				for _, f := range forms {
 					got := c.say(f.raw(words))
 					name := "'" + strings.Join(d.words, "|") + "'"
-					if f.name == "in MULTI/EXEC" { // where some may not even be asked for
+					if f.name == "in MULTI/EXEC" { // some commands are not allowed in MULTI at all
 						if !strings.HasPrefix(got, "+OK\r\n+QUEUED\r\n-") || !strings.HasSuffix(got, aborted) || strings.Count(got, "QUEUED") != 1 {
 							t.Errorf("%s at %s, %s: %q", words, n.ID, f.name, got)
 						}
@@ -153,7 +152,7 @@ func (w *witness) everyCommand(t *testing.T) {
 	})
 }
 
-// everyKey replaces each key of each line, one after the other, by one that the user may not use.
+// everyKey replaces each key of each command in turn with a forbidden key.
 func (w *witness) everyKey(t *testing.T) {
 	for _, d := range commands(t, w.leader) {
 		if !d.keyed || !w.may("app", d) {
@@ -166,7 +165,7 @@ func (w *witness) everyKey(t *testing.T) {
 		}
 	}
 	own := dialAs(t, w.leader, "app", "pw")
-	for _, l := range keyed { // with keys of its own it may: so it is the keys that are refused
+	for _, l := range keyed { // control: the same commands succeed with permitted keys
 		if got := own.say(line(strings.Fields(strings.ReplaceAll(l, "@", "app:1"))...)); strings.Contains(got, "NOPERM") {
 			t.Errorf("%s: %q", l, got)
 		}
@@ -207,7 +206,7 @@ func (w *witness) everyKey(t *testing.T) {
 	}
 }
 
-// keysIn is a line whose i-th key is a foreign one. The user may use all others.
+// keysIn fills in l with foreign as its i-th key and permitted keys elsewhere.
 func keysIn(l string, i int, foreign string) []string {
 	words := strings.Fields(l)
 	at := 0
@@ -224,7 +223,7 @@ func keysIn(l string, i int, foreign string) []string {
 	return words
 }
 
-// may returns the reply of ACL DRYRUN to a command with a key that the user may use.
+// may reports whether ACL DRYRUN allows the command with a permitted key.
 func (w *witness) may(user string, d declared) bool {
 	args := []any{"ACL", "DRYRUN", user}
 	for _, word := range d.anyLine("app:1") {
@@ -234,7 +233,7 @@ func (w *witness) may(user string, d declared) bool {
 	return err == nil && got == "OK"
 }
 
-// clean removes keys that a test made.
+// clean deletes keys created by a test.
 func (w *witness) clean(t *testing.T, keys ...string) {
 	t.Helper()
 	c := dialAs(t, w.leader, "default", w.leader.Password)
@@ -245,8 +244,7 @@ func (w *witness) clean(t *testing.T, keys ...string) {
 	}
 }
 
-// halfKeys checks that a user cannot write keys that it may only read, or read keys that it
-// may only write.
+// readWriteKeys checks that read-only keys cannot be written and write-only keys cannot be read.
 func (w *witness) halfKeys(t *testing.T) {
 	w.attack(t, byCommand, "keys it may only read, or only write", func(t *testing.T) (string, string) {
 		for _, key := range []string{"ro:1", "wo:1"} {
@@ -284,7 +282,8 @@ func (w *witness) halfKeys(t *testing.T) {
 	})
 }
 
-// otherKeys tries lines in which the word before the keys occurs twice, or is another argument.
+// otherKeys tries commands in which the keyword before the keys is repeated or used as another
+// argument.
 func (w *witness) otherKeys(t *testing.T) {
 	w.attack(t, byCommand, "a second key word", func(t *testing.T) (string, string) {
 		w.leader.MustDo("ACL", "SETUSER", "words", "on", ">pw", "~streams", "~STREAMS", "~app:*", "%W~wo:*", "+@all", "-@admin")
@@ -308,7 +307,7 @@ func (w *witness) otherKeys(t *testing.T) {
 	})
 }
 
-// aroundTheKeys tries names that only look like the user's keys, and ways to become another user.
+// aroundTheKeys tries names that resemble the user's keys, and ways to switch users.
 func (w *witness) aroundTheKeys(t *testing.T) {
 	w.attack(t, byCommand, "names like its own", func(t *testing.T) (string, string) {
 		c := dialAs(t, w.leader, "app", "pw")
@@ -333,7 +332,7 @@ func (w *witness) aroundTheKeys(t *testing.T) {
 				for _, f := range forms {
 					got := c.say(f.raw(words))
 					if f.name == "in MULTI/EXEC" && strings.HasPrefix(got, "+OK\r\n+QUEUED\r\n-ERR Command not allowed inside a transaction\r\n-EXECABORT ") {
-						continue // for nobody
+						continue // not allowed for any user
 					}
 					if !strings.Contains(got, "-NOPERM ") && !(words[0] == "MONITOR" && strings.Contains(got, "-ERR unknown command")) {
 						t.Errorf("%s at %s, %s: %q", words, n.ID, f.name, got)
@@ -344,7 +343,7 @@ func (w *witness) aroundTheKeys(t *testing.T) {
 			if got := c.say(become); strings.Contains(got, "value1") || strings.Count(got, "WRONGPASS") < 2 || !strings.HasSuffix(got, noKey) {
 				t.Errorf("at %s: %q", n.ID, got)
 			}
-			c.ask, c.end = line("AUTH", mark, mark), wrongPass // it is nobody now
+			c.ask, c.end = line("AUTH", mark, mark), wrongPass // the connection is now unauthenticated
 			if got := c.say(line("RESET") + line("GET", "key1")); !strings.HasPrefix(got, "+RESET\r\n") || strings.Contains(got, "value1") {
 				t.Errorf("RESET at %s: %q", n.ID, got)
 			}

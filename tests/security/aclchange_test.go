@@ -11,13 +11,13 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// late is a user who loses rights at the leader just before using them.
+// revokedUser is a user who loses permissions at the leader just before using them.
 type late struct {
 	*witness
 	follower *proc.Node
 }
 
-// tries is how often each race is run.
+// tries is the number of runs of each race.
 const tries = 20
 
 // grant changes the user's rules.
@@ -25,8 +25,8 @@ func (w late) grant(rules ...any) {
 	w.leader.MustDo(append([]any{"ACL", "SETUSER", "late"}, rules...)...)
 }
 
-// changedMeanwhile checks that a command is refused if the rules changed after it was sent,
-// even by a node that does not know the new rules yet.
+// concurrentACLChanges checks that a command is refused after an ACL change, even by a node that
+// has not applied the change yet.
 func (w *witness) changedMeanwhile(t *testing.T) {
 	w.leader.MustDo("ACL", "SETUSER", "late", "on", ">pw", "~key*", "+ping", "+select", "+readonly", "+multi", "+exec")
 	l := late{w, w.c.Follower()}
@@ -37,7 +37,7 @@ func (w *witness) changedMeanwhile(t *testing.T) {
 	l.deletedUser(t)
 }
 
-// execAfterChange checks that the rules at the time of EXEC apply to a transaction.
+// execAfterChange checks that a transaction is subject to the rules in force at EXEC.
 func (w late) execAfterChange(t *testing.T) {
 	w.attack(t, byCommand, "EXEC after the user was changed", func(t *testing.T) (string, string) {
 		var got string
@@ -71,8 +71,7 @@ func (w late) execAfterChange(t *testing.T) {
 	})
 }
 
-// readBehind checks that a follower that does not know the new rules yet does not read for the
-// user.
+// readBehind checks that a lagging follower does not serve the user's reads.
 func (w late) readBehind(t *testing.T) {
 	w.attack(t, byCommand, "a read at a follower that is behind", func(t *testing.T) (string, string) {
 		c := dialAs(t, w.follower, "late", "pw")
@@ -94,7 +93,7 @@ func (w late) readBehind(t *testing.T) {
 	})
 }
 
-// forwardBehind checks that it does not forward commands either.
+// forwardBehind checks that a lagging follower does not forward the user's commands.
 func (w late) forwardBehind(t *testing.T) {
 	w.attack(t, byCommand, "a command that a follower forwards", func(t *testing.T) (string, string) {
 		admin := dialAs(t, w.leader, "default", w.leader.Password)
@@ -122,7 +121,7 @@ func (w late) forwardBehind(t *testing.T) {
 	})
 }
 
-// clusterBehind checks that it does not change the cluster or its users either.
+// clusterBehind checks that a lagging follower does not let the user change membership or users.
 func (w late) clusterBehind(t *testing.T) {
 	w.attack(t, byCommand, "a change of the cluster by a follower that is behind", func(t *testing.T) (string, string) {
 		kinds := []struct {

@@ -17,21 +17,21 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// client is a plain connection to a node's Redis port. It can send any bytes.
+// client is a raw connection to a node's RESP port.
 type client struct {
 	net.Conn
 	t    *testing.T
 	in   *bufio.Reader
-	all  strings.Builder // everything that it has received
-	gone bool            // the node has ended the connection
+	all  strings.Builder // all received bytes
+	gone bool            // the node closed the connection
 
-	// ask is a command that is sent after each line, and end is its reply, so everything before end
-	// belongs to the line. Without ask it is a PING.
+	// ask is a sentinel command sent after each request, and end is its reply, which delimits the
+	// response. The default is PING.
 	ask, end string
 }
 
-// dialAs connects to a node and authenticates as a user, if there is a password. The
-// connection ends with the test.
+// dialAs connects to n and, if password is set, authenticates. The connection is closed when the
+// test ends.
 func dialAs(t *testing.T, n *proc.Node, user, password string) *client {
 	t.Helper()
 	conn := connect(t, n.RESP)
@@ -50,33 +50,33 @@ func dialAs(t *testing.T, n *proc.Node, user, password string) *client {
 	return c
 }
 
-// Read implements net.Conn. It continues after the data that say has read.
+// Read implements net.Conn, continuing after the data consumed by send.
 func (c *client) Read(b []byte) (int, error) { return c.in.Read(b) }
 
-// dialStranger connects to a node that wants a password, and gives none.
+// dialUnauthenticated connects to a password-protected node without authenticating.
 func dialStranger(t *testing.T, n *proc.Node) *client {
 	t.Helper()
 	c := dialAs(t, n, "", "")
-	c.ask, c.end = line("AUTH", mark, mark), wrongPass // all that it may
+	c.ask, c.end = line("AUTH", mark, mark), wrongPass // the only command allowed
 	return c
 }
 
-// mark is a text that occurs nowhere else.
+// mark is a unique delimiter.
 const mark = "the-answer-ends-here-"
 
 var marks atomic.Int64
 
-// say sends raw bytes and returns the node's whole answer. If the node ends the connection,
-// that is everything up to then.
+// send writes raw and returns the node's whole response, up to EOF if the node closes the
+// connection.
 func (c *client) say(raw string) string {
 	c.t.Helper()
 	_ = c.SetDeadline(time.Now().Add(proc.Patience))
 	ask, end := c.ask, c.end
 	if ask == "" {
-		text := fmt.Sprint(mark, marks.Add(1)) // no two are the same: what a node tells may have the last one in it
+		text := fmt.Sprint(mark, marks.Add(1)) // unique, because a reply may quote the previous mark
 		ask, end = line("PING", text), fmt.Sprintf("$%d\r\n%s\r\n", len(text), text)
 	}
-	_, _ = c.Write([]byte(raw + ask)) // it may be closed in the middle
+	_, _ = c.Write([]byte(raw + ask)) // the node may close the connection mid-write
 	var got strings.Builder
 	for {
 		text, err := c.in.ReadString('\n')
@@ -96,7 +96,7 @@ func (c *client) say(raw string) string {
 	}
 }
 
-// line is a command as Redis clients send it.
+// line encodes a command as a RESP array.
 func line(words ...string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "*%d\r\n", len(words))
@@ -106,7 +106,7 @@ func line(words ...string) string {
 	return b.String()
 }
 
-// inline is a command as a person types it.
+// inline encodes an inline command.
 func inline(words ...string) string {
 	var b strings.Builder
 	for i, w := range words {
@@ -118,16 +118,16 @@ func inline(words ...string) string {
 	return b.String() + "\r\n"
 }
 
-// declared is the description of a command or subcommand in a node's reply to COMMAND.
+// declared describes a command or subcommand from the COMMAND reply.
 type declared struct {
-	words []string // its name: one word, or two
-	arity int      // as Redis counts: with the name, negative for at least so many
+	words []string // command name and optional subcommand
+	arity int      // includes the name; negative means a minimum
 	flags string
-	keyed bool // it has keys, and not only channels that decide a slot
+	keyed bool // has keys, not just shard channels
 }
 
-// anyLine is a line with the right number of arguments for the command, which are all the same
-// word. One that runs another command gets GET.
+// anyLine returns a command line of valid arity with every argument set to word. A command that
+// wraps another command gets GET.
 func (d declared) anyLine(word string) []string {
 	words := d.words
 	if words[0] == "raft.fence" || words[0] == "raft.once" {
@@ -139,8 +139,7 @@ func (d declared) anyLine(word string) []string {
 	return words
 }
 
-// commands asks a node for all its commands. It returns the subcommands of containers, and not
-// the containers.
+// commands lists a node's commands, with containers replaced by their subcommands.
 func commands(t *testing.T, n *proc.Node) (list []declared) {
 	t.Helper()
 	var walk func(reply any)

@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// witness remembers who leads and what was written, and runs another client.
+// observer records the leader and the written keys, and runs a bystander client.
 type witness struct {
 	c      *proc.Cluster
 	leader *proc.Node
@@ -21,7 +21,7 @@ type witness struct {
 	other  *attack.Other
 }
 
-// before writes keys, notes who leads in which term, and starts the other client.
+// observe writes keys, records the leader and term, and starts the bystander.
 func before(t *testing.T, c *proc.Cluster) *witness {
 	t.Helper()
 	w := &witness{c: c, leader: c.Leader(), keys: 100}
@@ -37,7 +37,8 @@ func before(t *testing.T, c *proc.Cluster) *witness {
 	return w
 }
 
-// attack runs an attack on the cluster. fn describes what was tried, and what the node did.
+// attack runs an attack on the cluster. fn returns descriptions of the attack and of the node's
+// response.
 func (w *witness) attack(t *testing.T, where, name string, fn func(t *testing.T) (tried, did string)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
@@ -54,8 +55,8 @@ func (w *witness) attack(t *testing.T, where, name string, fn func(t *testing.T)
 	})
 }
 
-// unmoved checks that the same node leads in the same term, that the members are the same,
-// that exactly the expected keys exist, and that new ones are accepted.
+// unchanged checks that the leader, term, membership and keys are unchanged, and that writes still
+// succeed.
 func (w *witness) unmoved(t *testing.T) bool {
 	t.Helper()
 	now, err := w.leader.Status()
@@ -72,14 +73,13 @@ func (w *witness) unmoved(t *testing.T) bool {
 		}
 	}
 	w.leader.MustDo("SET", "after", t.Name())
-	if got := w.leader.MustDo("DBSIZE"); got != int64(w.keys+2) { // with "after", and the other client's
+	if got := w.leader.MustDo("DBSIZE"); got != int64(w.keys+2) { // plus "after" and the bystander's key
 		t.Errorf("%v keys, want %d", got, w.keys+2)
 	}
 	return stays
 }
 
-// again is a new witness after a change of the cluster that the test itself made. The other
-// client continues.
+// refresh returns a new observer after a deliberate cluster change. The bystander keeps running.
 func (w *witness) again(t *testing.T) *witness {
 	t.Helper()
 	now := *w
@@ -93,10 +93,10 @@ func (w *witness) again(t *testing.T) *witness {
 	return &now
 }
 
-// left ends the other client, because the test itself changes the cluster from here on.
+// stop stops the bystander before the test changes the cluster deliberately.
 func (w *witness) left() { w.other.Stop() }
 
-// portless replaces the random ports in a node's text.
+// portless masks the random ports in text.
 func portless(text string) string { return anyPort.ReplaceAllString(text, "127.0.0.1:PORT") }
 
 var anyPort = regexp.MustCompile(`127\.0\.0\.1:\d+`)

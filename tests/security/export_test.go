@@ -14,7 +14,7 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// TestExportsWithTLS checks that a real Redis follows a node with TLS, and that the feed works.
+// TestExportsWithTLS checks replication to a real Redis, and the change feed, over TLS.
 func TestExportsWithTLS(t *testing.T) {
 	t.Parallel()
 	a := certs(t)

@@ -12,8 +12,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// TestFilesArePrivate checks that no other user of the machine can read a node's data,
-// whatever the umask is: log, vote, snapshots, and all files beside them.
+// TestFilesArePrivate checks that other users cannot read any file in a node's data directory,
+// regardless of umask.
 func TestFilesArePrivate(t *testing.T) {
 	for _, store := range []string{"segments", "bolt"} {
 		alone(t, onDisk, "files of a node, "+store, func(t *testing.T) (string, string) {
@@ -71,8 +71,8 @@ func TestFilesArePrivate(t *testing.T) {
 
 const onDisk = "files"
 
-// TestFilesThatOthersCanRead checks that the node warns if other users can read files with
-// secrets, which somebody else may have created or restored.
+// TestWarnsOfReadableFiles checks that a node warns about secret files that other users can read,
+// such as files created or restored by an operator.
 func TestFilesThatOthersCanRead(t *testing.T) {
 	t.Parallel()
 	const warning = "every user of this machine can read or change secret files"

@@ -13,8 +13,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// ask sends an HTTP request with exactly this path, as a user or without one if it is "". It
-// returns status and body, and does not follow redirects.
+// httpDo sends a request with a verbatim path and returns the status and body. An empty user means
+// no authentication. It does not follow redirects.
 func ask(t *testing.T, n *proc.Node, method, path, body, user, password string) (int, string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(ctx, method, n.URL("/"), strings.NewReader(body))
@@ -41,7 +41,7 @@ func ask(t *testing.T, n *proc.Node, method, path, body, user, password string) 
 	return res.StatusCode, string(text)
 }
 
-// restrictedHTTP checks that the user app may not do more over HTTP.
+// restrictedHTTP checks that the ACL of user app also applies over HTTP.
 func (w *witness) restrictedHTTP(t *testing.T) {
 	follower := w.c.Follower()
 	requests := []struct{ method, path, body string }{
@@ -59,7 +59,7 @@ func (w *witness) restrictedHTTP(t *testing.T) {
 				}
 			}
 		}
-		// A key that looks like a path to a parent is an ordinary key of the user.
+		// A key that looks like path traversal is an ordinary key.
 		if code, body := ask(t, w.leader, "PUT", "/key/app:1/../../key1", "v", "app", "pw"); code != http.StatusOK {
 			t.Errorf("%d %s", code, body)
 		}

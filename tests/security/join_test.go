@@ -11,7 +11,7 @@ import (
 	"github.com/raftkv/raftkv/tests/ports"
 )
 
-// token makes a join token on a node.
+// token creates a join token on n.
 func token(t *testing.T, n *proc.Node, args ...any) string {
 	t.Helper()
 	got, ok := n.MustDo(append([]any{"RAFT.TOKEN", "CREATE"}, args...)...).(string)
@@ -21,7 +21,7 @@ func token(t *testing.T, n *proc.Node, args ...any) string {
 	return got
 }
 
-// joiner is a node that asks for admission with a token, or without one if it is "".
+// joiner returns a node that joins with token, which may be empty.
 func joiner(t *testing.T, id, at, token string) *proc.Node {
 	t.Helper()
 	n := proc.NewNode(t, id, append([]string{"--join", at}, patient...)...)
@@ -31,7 +31,8 @@ func joiner(t *testing.T, id, at, token string) *proc.Node {
 	return n
 }
 
-// refused starts a node that must end with one line with all these words, and returns the last one.
+// refused starts a node that must exit with one line containing all words, and returns the last
+// word.
 func refused(t *testing.T, n *proc.Node, words ...string) string {
 	t.Helper()
 	n.Start()
@@ -47,7 +48,7 @@ func refused(t *testing.T, n *proc.Node, words ...string) string {
 	return "the joiner ends: does not admit this node … " + words[len(words)-1]
 }
 
-// noSecrets checks that no token is in a log or in a server's replies.
+// noSecrets checks that no token appears in logs or replies.
 func noSecrets(t *testing.T, c *proc.Cluster, tokens ...string) {
 	t.Helper()
 	for _, n := range c.Nodes {
@@ -65,7 +66,7 @@ func noSecrets(t *testing.T, c *proc.Cluster, tokens ...string) {
 	}
 }
 
-// TestATokenOnAFreshNode checks that creating a token may be the first thing that a cluster does.
+// TestTokenOnFreshNode checks that creating a token can be a cluster's first write.
 func TestATokenOnAFreshNode(t *testing.T) {
 	t.Parallel()
 	n1 := proc.NewNode(t, "node1", patient...).Start().WaitReady(proc.Patience)
@@ -75,7 +76,8 @@ func TestATokenOnAFreshNode(t *testing.T) {
 	}
 	secret := token(t, n1)
 	refused(t, joiner(t, "node2", n1.Raft, ""), "a join token is needed")
-	// A node that waits to join must not create a token, because it would found its own cluster.
+	// A node with a pending join must not create a token, because that would bootstrap a new
+	// cluster.
 	waits := joiner(t, "node3", ports.Free(t), "").Start()
 	proc.Eventually(t, proc.Patience, "node3 refuses to make a token", func() error {
 		_, err := waits.Do("RAFT.TOKEN", "CREATE")

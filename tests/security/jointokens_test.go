@@ -12,8 +12,8 @@ import (
 
 const byJoining = "joining"
 
-// TestJoinTokens checks that, after the first token was created, no node can join without one.
-// Each token admits one node, at any member, also after a restart of all nodes.
+// TestJoinTokens checks that joining requires a token once the first token exists. Each token
+// admits one node through any member, even after a full restart.
 func TestJoinTokens(t *testing.T) {
 	t.Parallel()
 	c := proc.StartCluster(t, 3, patient...)
@@ -41,7 +41,7 @@ func TestJoinTokens(t *testing.T) {
 		return "the token of a node that is in, by a fresh node", refused(t, joiner(t, "node5", w.leader.Raft, first), "unknown here, or was used already")
 	})
 
-	// An expired token. The clock of the log decides, so the test waits for it.
+	// Expiry follows the log's clock, so the test has to wait for it.
 	second := token(t, w.leader, 1)
 	proc.Eventually(t, proc.Patience, "the token expires", func() error {
 		open := w.leader.MustDo("RAFT.TOKEN", "LIST").(map[any]any)["tokens"].([]any)
@@ -56,7 +56,7 @@ func TestJoinTokens(t *testing.T) {
 	})
 	w.left()
 
-	// After a restart of all nodes, and after a snapshot, tokens are still needed and valid.
+	// Tokens remain required and valid after a snapshot and a full restart.
 	third := token(t, w.leader)
 	for _, n := range c.Nodes {
 		n.MustDo("RAFT.SNAPSHOT")
@@ -65,7 +65,7 @@ func TestJoinTokens(t *testing.T) {
 		n.Kill()
 	}
 	for _, n := range c.Nodes {
-		n.Start() // node4 with a token that was spent: it is a member
+		n.Start() // node4's token is spent, but it is already a member
 	}
 	c.WaitVoters(4)
 	leader := c.Leader()

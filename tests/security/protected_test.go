@@ -17,13 +17,12 @@ import (
 
 const (
 	protected = "protected mode"
-	// outside is an address other than loopback, in a network namespace that has nothing else.
+	// outside is a non-loopback address in an otherwise empty network namespace.
 	outside = "192.0.2.7"
 )
 
-// TestProtectedMode checks that a node without a password serves only clients on the same
-// machine. It runs in a network namespace of its own, because it listens on more than
-// loopback.
+// TestProtectedMode checks that a node without a password serves only local clients. It runs in its
+// own network namespace, because the node listens beyond loopback.
 func TestProtectedMode(t *testing.T) {
 	t.Parallel()
 	alone(t, protected, "a start without a password", func(t *testing.T) (string, string) {
@@ -64,8 +63,8 @@ func TestProtectedMode(t *testing.T) {
 	})
 }
 
-// insideNamespace is a program that starts raftkv in a new network namespace, which has an
-// address other than loopback.
+// insideNamespace returns a launcher that runs raftkv in a new network namespace with a
+// non-loopback address.
 func insideNamespace(t *testing.T) string {
 	t.Helper()
 	if err := exec.Command("unshare", "-n", "sh", "-c", "ip link set lo up && command -v nsenter bash").Run(); err != nil {
@@ -79,8 +78,7 @@ func insideNamespace(t *testing.T) string {
 	return path
 }
 
-// within sends bytes to a port in a node's namespace, and returns the whole answer until the
-// node ends the connection.
+// sendInNamespace sends bytes to a port in n's namespace and returns the response up to EOF.
 func within(t *testing.T, n *proc.Node, host, port, say string) string {
 	t.Helper()
 	late, cancel := context.WithTimeout(ctx, proc.Patience)

@@ -18,14 +18,14 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// forgery is what somebody who knows the protocol may send to a Raft port: a handshake with
-// the sender, the receiver and the cluster, and then entries of a term far ahead.
+// forgery is what an attacker who knows the protocol could send to a Raft port: a handshake naming
+// the sender, receiver and cluster, followed by entries from a far-future term.
 type forgery struct{ id, receiver, cluster string }
 
-// hello is the handshake, see cluster/transport/DESIGN.md.
+// hello returns the handshake; see cluster/transport/DESIGN.md.
 func (f forgery) hello() []byte {
 	body := []byte{1, 0}                                  // a Raft stream, group 0
-	body = binary.LittleEndian.AppendUint64(body, 0x5eed) // the instance of the sender
+	body = binary.LittleEndian.AppendUint64(body, 0x5eed) // sender instance
 	for _, s := range []string{f.receiver, f.id, f.cluster, "127.0.0.1:1", ""} {
 		body = append(append(body, byte(len(s))), s...)
 	}
@@ -37,7 +37,7 @@ func (f forgery) hello() []byte {
 // forgedTerm is a term that no test reaches otherwise.
 const forgedTerm = 99_999
 
-// entries is an AppendEntries of that term with one entry.
+// entries returns an AppendEntries request with one entry at forgedTerm.
 func (f forgery) entries() []byte {
 	le := binary.LittleEndian
 	text := func(b []byte, s string) []byte { return append(le.AppendUint32(b, uint32(len(s))), s...) }
@@ -53,7 +53,7 @@ func (f forgery) entries() []byte {
 	return append(append(le.AppendUint32(nil, uint32(len(body))), 1), body...)
 }
 
-// attack sends the forgery over a connection and returns the answer.
+// attack sends the forgery over c and returns the response.
 func (f forgery) attack(t *testing.T, c net.Conn) []byte {
 	t.Helper()
 	defer c.Close()
@@ -76,14 +76,13 @@ func connect(t *testing.T, addr string) net.Conn {
 	return c
 }
 
-// refusals are the codes with which a node refuses a handshake: see cluster/transport/errors.go.
+// refusals maps handshake rejection codes to descriptions; see package transport.
 var refusals = map[byte]string{2: "another cluster", 3: "another node is meant", 4: "the sender is this node itself", 11: "it speaks TLS", 13: "another node's certificate"}
 
-// answerHead is the length of what precedes the code in the answer to a handshake.
+// responsePrefixLen is the offset of the code in a handshake response.
 const answerHead = len("RAFTKV\r\n\x02")
 
-// answer is the node's answer to a handshake: "accepted", the reason for a refusal, or "" if
-// there was none.
+// handshakeResult returns "accepted", the rejection reason, or "" if there was no response.
 func answer(got []byte) string {
 	switch {
 	case len(got) <= answerHead:
@@ -97,8 +96,7 @@ func answer(got []byte) string {
 	return fmt.Sprint("refuses: code ", got[answerHead])
 }
 
-// forged waits until a forgery has an effect: the leader knows the term that only the forgery
-// names.
+// awaitForgedTerm waits until the leader has seen forgedTerm.
 func forged(t *testing.T, w *witness) {
 	t.Helper()
 	proc.Eventually(t, proc.Patience, "the forged term counts", func() error {
@@ -115,9 +113,8 @@ const (
 	onRaftTLS  = "Raft port, TLS"
 )
 
-// TestRaftPortWithoutTLS checks that a node refuses everything that is from another cluster or
-// does not follow the protocol. Without TLS it must believe anybody who knows all details,
-// which is why there is --insecure-raft.
+// TestRaftPortWithoutTLS checks that a node rejects other clusters and protocol violations. Without
+// TLS it must trust any peer that knows the handshake details, hence --insecure-raft.
 func TestRaftPortWithoutTLS(t *testing.T) {
 	t.Parallel()
 	c := proc.StartCluster(t, 3, patient...)
@@ -144,13 +141,13 @@ func TestRaftPortWithoutTLS(t *testing.T) {
 		return sayGarbage(t, w.leader.Raft), "closed, or waits for more; says nothing of itself"
 	})
 	w.left()
-	// The forgery itself works. Otherwise the other tests would prove nothing.
+	// Control: a correct forgery works. Otherwise the other cases would prove nothing.
 	forgery{other.ID, w.leader.ID, w.status.ClusterID}.attack(t, connect(t, w.leader.Raft))
 	forged(t, w)
 	table.Add(onRaftPort, "forged entries, all of it right", "without TLS, to see that the forgery is one", "believed: only TLS helps, as --insecure-raft says", "moved", "–")
 }
 
-// sayGarbage sends short and long data that does not follow the protocol, and describes it.
+// sendGarbage sends short and long invalid data and returns a description.
 func sayGarbage(t *testing.T, addr string) string {
 	t.Helper()
 	rnd := rand.New(rand.NewPCG(1, 2))
@@ -171,7 +168,7 @@ func sayGarbage(t *testing.T, addr string) string {
 		work.Go(func() {
 			defer c.Close()
 			c.SetDeadline(time.Now().Add(2 * time.Second))
-			c.Write([]byte(one)) // it may be cut off meanwhile
+			c.Write([]byte(one)) // the node may close the connection mid-write
 			if got, _ := io.ReadAll(c); bytes.Contains(got, []byte("node")) {
 				t.Errorf("%.10q was told %q", one, got)
 			}
@@ -181,8 +178,8 @@ func sayGarbage(t *testing.T, addr string) string {
 	return fmt.Sprintf("RESP, HTTP, TLS records, noise up to 1 MiB: %d kinds", len(say))
 }
 
-// TestForgedEntriesWithTLS checks that nobody reaches the log without a node's certificate,
-// and that a node cannot pretend to be another one.
+// TestForgedEntriesWithTLS checks that reaching the log requires a node certificate, and that nodes
+// cannot impersonate each other.
 func TestForgedEntriesWithTLS(t *testing.T) {
 	t.Parallel()
 	a, foreign := certs(t), certs(t)
@@ -231,15 +228,14 @@ func TestForgedEntriesWithTLS(t *testing.T) {
 		return sayGarbage(t, w.leader.Raft), "closes"
 	})
 	w.left()
-	// With the right certificate the forgery works. So it was the certificates that kept the
-	// others out.
+	// Control: the forgery works with the right certificate.
 	f.attack(t, secretly(a.client(t, other.ID)))
 	forged(t, w)
 	table.Add(onRaftTLS, "forged entries, the stolen certificate of a node", "to see that the forgery is one", "believed: that is the node", "moved", "–")
 }
 
-// TestNodesWithWrongCertificatesDoNotJoin checks that the node's log says in one line what is
-// wrong, and that the cluster does not change.
+// TestNodesWithWrongCertificatesDoNotJoin checks that the node logs the cause in one line and that
+// the cluster is unchanged.
 func TestNodesWithWrongCertificatesDoNotJoin(t *testing.T) {
 	t.Parallel()
 	a, foreign := certs(t), certs(t)
@@ -262,7 +258,7 @@ func TestNodesWithWrongCertificatesDoNotJoin(t *testing.T) {
 			return "raftkv --join", "does not let it in; the joiner logs: " + portless(try.want)
 		})
 	}
-	// All others would refuse these nodes, so they do not even start.
+	// Every peer would reject these nodes, so they refuse to start.
 	for _, try := range []struct {
 		name, want string
 		flags      []string

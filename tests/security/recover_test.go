@@ -11,8 +11,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// TestRecoverBesideALivingCluster checks that recover never founds a second cluster while
-// another member lives, with or without the right certificates.
+// TestRecoverWithLiveMember checks that recover never bootstraps a second cluster while another
+// member is alive, with or without valid certificates.
 func TestRecoverBesideALivingCluster(t *testing.T) {
 	t.Parallel()
 	a, foreign := certs(t), certs(t)

@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// A new CA on one node must not cost the next failover. Once all nodes have it, they use it.
+// A new CA on one node must not break the next failover. Nodes switch once all of them have it.
 func TestNewCAWaitsForThePeers(t *testing.T) {
 	t.Parallel()
 	old, fresh := certs(t), certs(t)

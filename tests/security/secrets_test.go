@@ -25,13 +25,13 @@ const (
 	secret = "hush"
 )
 
-// TestPasswordsAreNowhere sends right and wrong passwords in every possible way to a cluster
-// that logs as much as it can. Then it looks for them in everything that can be read.
+// TestPasswordsDoNotLeak sends valid and invalid passwords in every possible way to a cluster with
+// verbose logging, then searches all readable output for them.
 func TestPasswordsAreNowhere(t *testing.T) {
 	t.Parallel()
 	c := guarded(t, append(slices.Clone(patient), "--enable-debug-command", "yes", "--log-level", "debug", "--slowlog-log-slower-than", "0", "--slowlog-max-len", "100000")...)
 	w := before(t, c)
-	var told []string // the replies to clients
+	var told []string // replies to clients
 	monitors := map[*proc.Node]*client{}
 	for _, n := range c.Nodes {
 		monitors[n] = dialAs(t, n, "default", password)
@@ -97,7 +97,7 @@ func TestPasswordsAreNowhere(t *testing.T) {
 		if got := read(t, cmdline); !strings.Contains(got, "--config") || strings.Contains(got, secret) {
 			t.Errorf("%q", got)
 		}
-		// Everybody could read it in a flag, so it is in the environment.
+		// Flags are world-readable, so pass the password in the environment.
 		n.Kill()
 		n.Flags = []string{"--requirepass", password}
 		if got := read(t, fmt.Sprintf("/proc/%d/cmdline", n.Start().WaitReady(proc.Patience).PID())); !strings.Contains(got, secret) {
@@ -124,7 +124,7 @@ func TestPasswordsAreNowhere(t *testing.T) {
 	}
 }
 
-// shows is a text that must be in a place, to prove that the test looks in the right one.
+// shows checks for a text that must be present, proving that the test searches the right place.
 func shows(t *testing.T, name, text string) string {
 	t.Helper()
 	hash := sha256.Sum256([]byte("hush-bob"))
@@ -159,7 +159,7 @@ func shows(t *testing.T, name, text string) string {
 	return what
 }
 
-// watched returns what MONITOR has shown to a client up to now.
+// watched returns the MONITOR output received so far.
 func watched(t *testing.T, n *proc.Node, monitor *client) string {
 	last := fmt.Sprint("the-last-", marks.Add(1))
 	dialAs(t, n, "default", password).say(line("ECHO", last))
@@ -182,9 +182,8 @@ func sorted(m map[string]func(*proc.Node) string) []string {
 	return names
 }
 
-// secretForms are the bytes to look for: the word that is in all passwords, and a token, in
-// plain text and in common encodings. In base64 a word has one of three forms, which depends
-// on its position.
+// secretForms returns the strings to search for: the word common to all passwords and a token, in
+// plain text and common encodings. Base64 has three forms, depending on alignment.
 func secretForms(join string) []string {
 	forms := []string{}
 	for _, s := range []string{secret + "-", join[len("raftkv-join-"):]} {
@@ -245,7 +244,7 @@ func files(t *testing.T, dir string) string {
 		if err == nil && d.Type().IsRegular() {
 			text, err := os.ReadFile(path)
 			if os.IsNotExist(err) {
-				return nil // replaced meanwhile
+				return nil // replaced concurrently
 			}
 			all.Write(text)
 			return err
@@ -258,8 +257,8 @@ func files(t *testing.T, dir string) string {
 	return all.String()
 }
 
-// mistakes starts raftkv with wrong settings in or near a password, and counts how often the
-// error shows the password.
+// leaksInConfigErrors starts raftkv with invalid settings in or near a password and counts the
+// errors that reveal the password.
 func mistakes(t *testing.T) (told int) {
 	t.Helper()
 	alone(t, inOutputs, "errors of the configuration", func(t *testing.T) (string, string) {

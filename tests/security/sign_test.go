@@ -18,8 +18,7 @@ import (
 	"time"
 )
 
-// sign signs a certificate for a node with the authority, as an existing CA would do, and
-// writes NAME.crt and NAME.key.
+// sign issues a node certificate as an external CA would, and writes NAME.crt and NAME.key.
 func (a authority) sign(t *testing.T, name string, change func(*x509.Certificate)) {
 	t.Helper()
 	ca, err := tls.LoadX509KeyPair(a.file("ca.crt"), a.file("ca.key"))
@@ -55,7 +54,7 @@ func (a authority) sign(t *testing.T, name string, change func(*x509.Certificate
 	}
 }
 
-// expired makes a certificate over, and names a node where one is given.
+// expired returns a modifier that expires a certificate and, if node is not empty, names that node.
 func expired(node string) func(*x509.Certificate) {
 	return func(c *x509.Certificate) {
 		c.NotAfter = time.Now().Add(-time.Minute)

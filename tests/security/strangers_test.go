@@ -23,7 +23,7 @@ const (
 	noAuth     = "-NOAUTH Authentication required.\r\n"
 )
 
-// guarded starts three nodes with a password, which is in their environment.
+// startWithPassword starts three nodes with a password in their environment.
 func guarded(t *testing.T, flags ...string) *proc.Cluster {
 	t.Helper()
 	var nodes []*proc.Node
@@ -36,7 +36,8 @@ func guarded(t *testing.T, flags ...string) *proc.Cluster {
 	return proc.StartClusterOf(t, nodes...)
 }
 
-// TestStrangers checks that clients without a password get nothing, at any port and any path.
+// TestUnauthenticatedClients checks that clients without a password are refused on every port and
+// path.
 func TestStrangers(t *testing.T) {
 	t.Parallel()
 	w := before(t, guarded(t, patient...))
@@ -62,7 +63,7 @@ func (w *witness) strangersCommands(t *testing.T) {
 					t.Fatalf("%v: more arguments than a stranger may send", words)
 				}
 				for _, f := range forms {
-					if f.name == "in RESP3" { // HELLO itself wants a password
+					if f.name == "in RESP3" { // HELLO itself requires authentication
 						continue
 					}
 					got := c.say(f.raw(words))
@@ -78,7 +79,8 @@ func (w *witness) strangersCommands(t *testing.T) {
 	})
 }
 
-// strangersRequests checks that only the two probes answer over HTTP, and above all not pprof.
+// unauthenticatedRequests checks that only the two health probes respond over HTTP, and in
+// particular not pprof.
 func (w *witness) strangersRequests(t *testing.T) {
 	w.attack(t, byStranger, "every HTTP path, pprof", func(t *testing.T) (string, string) {
 		paths := []string{
@@ -93,7 +95,7 @@ func (w *witness) strangersRequests(t *testing.T) {
 					}
 				}
 			}
-			// With the password there is no pprof either.
+			// pprof is unavailable even with the password.
 			for _, path := range []string{"/debug/pprof/", "/debug/vars", "/admin"} {
 				if code, body := ask(t, n, "GET", path, "", "default", password); code != http.StatusNotFound {
 					t.Errorf("GET %s with the password: %d %s", path, code, body)
@@ -109,7 +111,7 @@ func (w *witness) strangersRequests(t *testing.T) {
 	})
 }
 
-// wrongUsers checks that the reply does not tell whether the name or the password is wrong.
+// wrongUsers checks that the reply does not reveal whether the name or the password was wrong.
 func (w *witness) wrongUsers(t *testing.T) {
 	w.leader.MustDo("ACL", "SETUSER", "known", "on", ">pw", "allkeys", "+@all")
 	w.leader.MustDo("ACL", "SETUSER", "off", "off", ">pw", "allkeys", "+@all")
@@ -136,7 +138,7 @@ func (w *witness) wrongUsers(t *testing.T) {
 			_, want := ask(t, n, "GET", "/key/key1", "", "", "")
 			for _, p := range pairs {
 				if p[0] == "" {
-					continue // no user is the default user over HTTP
+					continue // over HTTP, an empty name means the default user
 				}
 				if code, body := ask(t, n, "GET", "/key/key1", "", p[0], p[1]); code != http.StatusUnauthorized || body != want {
 					t.Errorf("%q at %s: %d %s", p, n.ID, code, body)
@@ -151,7 +153,7 @@ func (w *witness) wrongUsers(t *testing.T) {
 					t.Errorf("%q at %s: %q", header, n.ID, got)
 				}
 			}
-			// Of two headers the first counts, so that the second cannot be another user's.
+			// Only the first Authorization header counts, so a second header cannot switch users.
 			got := speak(t, n.HTTP, "GET /key/key1 HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: Bearer wrong\r\nAuthorization: Bearer "+password+"\r\n\r\n")
 			if !strings.HasPrefix(got, "HTTP/1.1 401 ") {
 				t.Errorf("two headers at %s: %q", n.ID, got)
@@ -161,7 +163,7 @@ func (w *witness) wrongUsers(t *testing.T) {
 	})
 }
 
-// fooledBrowser sends HTTP to the Redis port, as a web page could make somebody's browser do.
+// crossProtocol sends HTTP to the RESP port, as a malicious web page could make a browser do.
 func (w *witness) fooledBrowser(t *testing.T) {
 	w.attack(t, "POST and Host:", "commands in the body of an HTTP request", func(t *testing.T) (string, string) {
 		n := 0
@@ -218,7 +220,7 @@ func (w *witness) openPorts(t *testing.T) {
 	})
 }
 
-// listening are the addresses that a process listens on, ordered.
+// listening returns the sorted listen addresses of a process.
 func listening(t *testing.T, pid int) (addrs []string) {
 	t.Helper()
 	mine := map[string]bool{}
@@ -230,7 +232,7 @@ func listening(t *testing.T, pid int) (addrs []string) {
 		t.Fatal("this system does not tell what a process has open")
 	}
 	for _, fd := range fds {
-		to, _ := os.Readlink(fd) // it may be closed meanwhile
+		to, _ := os.Readlink(fd) // may be closed concurrently
 		mine[to] = true
 	}
 	for _, table := range []string{"tcp", "tcp6", "udp", "udp6", "raw"} {

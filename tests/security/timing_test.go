@@ -17,13 +17,13 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// guess is one way in which a name or a password can be wrong.
+// guess is one kind of wrong credentials.
 type guess struct{ name, user, password string }
 
-// guesses are all ways for a user and a password. The others are compared with the first two,
-// which differ only by chance.
+// guesses returns all kinds of wrong credentials. The first two are equivalent and serve as the
+// baseline.
 func guesses(user, password string) []guess {
-	other := strings.Map(func(r rune) rune { return 'a' + (r-'a'+1)%26 }, password) // no character is right
+	other := strings.Map(func(r rune) rune { return 'a' + (r-'a'+1)%26 }, password) // every character differs
 	half := len(password) / 2
 	return []guess{
 		{"wrong password", user, other},
@@ -35,15 +35,14 @@ func guesses(user, password string) []guess {
 	}
 }
 
-// Two guesses whose answers take times that differ by less than this are alike. With
-// passwords of these lengths a hash that is left out is 30 % for AUTH and 7 % for HTTP.
+// tolerance is the relative latency difference below which two guesses count as equal. With these
+// password lengths, skipping a hash changes latency by 30% for AUTH and 7% for HTTP.
 const alike = 0.03
 
-// TestAnswersTakeTheSameTime: how long an answer takes tells neither whether the name
-// exists nor how much of the password is right. Passwords are so long that hashing and
-// comparing them is much of the work; tries are interleaved, and each is compared with its
-// neighbours, which load from outside moves alike. Chance may
-// do that all the same, so a difference counts only if it is there in each of five series.
+// TestAuthTakesConstantTime checks that latency reveals neither whether a user exists nor how much
+// of a password is correct. Passwords are long enough for hashing and comparison to dominate.
+// Attempts are interleaved and compared with their neighbors to cancel out external load. To rule
+// out noise, a difference counts only if it appears in all five series.
 func TestAnswersTakeTheSameTime(t *testing.T) {
 	n := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
 	long := func(size int) string {
@@ -54,7 +53,7 @@ func TestAnswersTakeTheSameTime(t *testing.T) {
 		}
 		return string(b)
 	}
-	redis, web := long(15_000), long(45_000) // below the limits for strangers: 16 KiB, and 64 KiB of headers
+	redis, web := long(15_000), long(45_000) // below the pre-authentication limits: 16 KiB, and 64 KiB of headers
 	for user, password := range map[string]string{"redis": redis, "web": web} {
 		n.MustDo("ACL", "SETUSER", user, "on", ">"+password, "+@all", "~*")
 		n.MustDo("ACL", "SETUSER", "off-"+user, "off", ">"+password, "+@all", "~*")
@@ -106,12 +105,11 @@ func say(t *testing.T, c *bufio.ReadWriter, text string) {
 
 const series = 5
 
-// bursts says how many rounds a series has, and how many tries are timed together.
+// bursts holds the rounds per series and the attempts timed together.
 type bursts struct{ rounds, tries int }
 
-// compare times so many rounds of one burst of each guess. It fails if one of them is slower
-// than both of the first two in each of several series, or faster in each; a series counts
-// with those before it.
+// compare times one burst of each guess per round. It fails if a guess is consistently slower, or
+// consistently faster, than both baselines over several cumulative series.
 func compare(t *testing.T, b bursts, all []guess, try func(guess)) (tried, did string) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	slower, faster := make([]int, len(all)), make([]int, len(all))
@@ -142,8 +140,8 @@ func compare(t *testing.T, b bursts, all []guess, try func(guess)) (tried, did s
 	return tried, did
 }
 
-// timed adds rounds, each with one time for each guess, and returns the usual time of each guess. The
-// machine's speed drifts, so a time counts by how far it is from the middle of its own round.
+// timed adds rounds of measurements and returns each guess's typical latency. Machine speed drifts,
+// so each sample is taken relative to the middle of its round.
 func timed(times [][]time.Duration, b bursts, rnd *rand.Rand, try func(i int)) (usual []time.Duration) {
 	for range b.rounds {
 		for _, i := range rnd.Perm(len(times)) {

@@ -17,8 +17,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// TestAClusterWithTLS checks that everything works with TLS on all ports: cluster clients,
-// redirects over HTTP, a new leader, and a node that comes back.
+// TestClusterWithTLS checks cluster clients, HTTP redirects, failover and restart with TLS on all
+// ports.
 func TestAClusterWithTLS(t *testing.T) {
 	t.Parallel()
 	a := certs(t)
@@ -49,7 +49,7 @@ func TestAClusterWithTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if res, err = httpClient.Do(put); err != nil { // by way of the leader's URL
+	if res, err = httpClient.Do(put); err != nil { // redirected to the leader's URL
 		t.Fatal(err)
 	}
 	res.Body.Close()
@@ -76,10 +76,10 @@ func TestAClusterWithTLS(t *testing.T) {
 	}
 }
 
-// withTLS is where the ports for clients are attacked.
+// withTLS labels attacks on the TLS client ports.
 const withTLS = "client ports, TLS"
 
-// TestPlaintextOnATLSPort, and TLS on a port of plaintext: both sides learn it.
+// Plaintext on a TLS port, and TLS on a plaintext port, are reported to both sides.
 func TestPlaintextOnATLSPort(t *testing.T) {
 	t.Parallel()
 	a := certs(t)
@@ -111,7 +111,7 @@ func TestPlaintextOnATLSPort(t *testing.T) {
 	}
 }
 
-// speak sends raw bytes and returns the whole answer.
+// sendRaw sends raw bytes and returns the whole response.
 func speak(t *testing.T, addr, say string) string {
 	t.Helper()
 	c, err := net.Dial("tcp", addr)
@@ -123,19 +123,19 @@ func speak(t *testing.T, addr, say string) string {
 	if _, err := c.Write([]byte(say)); err != nil {
 		t.Fatal(err)
 	}
-	got, _ := io.ReadAll(c) // up to a reset, too
+	got, _ := io.ReadAll(c) // a reset also ends the response
 	return string(got)
 }
 
-// TestCertificatesChangeWithoutARestart checks that new connections use a replaced file, both
-// after a while and after SIGHUP, which does not end the node.
+// TestCertificateReload checks that new connections use a replaced certificate, both after a delay
+// and after SIGHUP, which must not stop the node.
 func TestCertificatesChangeWithoutARestart(t *testing.T) {
 	t.Parallel()
 	a, fresh := certs(t), certs(t)
 	n := a.node(t, "node1").Start().WaitReady(proc.Patience)
 	pid := n.PID()
 	before := serial(t, n)
-	// Another certificate of the same CA, for the same node.
+	// Renew the node's certificate under the same CA.
 	renewed := certs(t)
 	for _, name := range []string{"ca.crt", "ca.key"} {
 		replace(t, a.file(name), renewed.file(name))
@@ -154,7 +154,7 @@ func TestCertificatesChangeWithoutARestart(t *testing.T) {
 		}
 		return nil
 	})
-	// If the new file is not a certificate, the node says so and keeps the old one.
+	// If the new file is invalid, the node logs an error and keeps the old certificate.
 	if err := os.WriteFile(a.file("node1.crt"), []byte("broken"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +166,7 @@ func TestCertificatesChangeWithoutARestart(t *testing.T) {
 	if n.MustDo("PING") != "PONG" || n.PID() != pid {
 		t.Error("the node was restarted")
 	}
-	// After a change of the CA, clients with a certificate of the old one are refused.
+	// After a CA change, certificates from the old CA are rejected.
 	for _, name := range []string{"node1.crt", "node1.key", "ca.crt"} {
 		replace(t, fresh.file(name), a.file(name))
 	}
@@ -181,7 +181,7 @@ func TestCertificatesChangeWithoutARestart(t *testing.T) {
 	}
 }
 
-// serial is the serial number of the certificate that a node uses.
+// serial returns the serial number of n's current certificate.
 func serial(t *testing.T, n *proc.Node) string {
 	t.Helper()
 	c, err := tls.Dial("tcp", n.RESP, &tls.Config{InsecureSkipVerify: true, GetClientCertificate: n.TLS.GetClientCertificate})
@@ -192,7 +192,7 @@ func serial(t *testing.T, n *proc.Node) string {
 	return c.ConnectionState().PeerCertificates[0].SerialNumber.String()
 }
 
-// replace atomically replaces a file by a copy of another one.
+// replace atomically replaces to with a copy of from.
 func replace(t *testing.T, from, to string) {
 	t.Helper()
 	text, err := os.ReadFile(from)

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestClientsWithoutACertificate checks that clients without a certificate of the CA get
-// nothing, whatever they ask for.
+// TestClientsWithoutCertificate checks that clients without a certificate from the CA are always
+// refused.
 func TestClientsWithoutACertificate(t *testing.T) {
 	t.Parallel()
 	a, foreign := certs(t), certs(t)
@@ -42,14 +42,14 @@ func TestClientsWithoutACertificate(t *testing.T) {
 	}
 }
 
-// old is a client whose certificate is good and whose TLS is too old.
+// oldTLSConfig returns a configuration with a valid certificate and an obsolete TLS version.
 func old(t *testing.T, a authority) *tls.Config {
 	c := a.client(t, "client-app")
 	c.MinVersion, c.MaxVersion = tls.VersionTLS10, tls.VersionTLS11
 	return c
 }
 
-// mixed is a client that trusts one CA and has a certificate of another one.
+// mixedCAConfig returns a configuration that trusts one CA and presents a certificate from another.
 func mixed(t *testing.T, a, foreign authority) *tls.Config {
 	c := a.client(t)
 	c.GetClientCertificate = foreign.client(t, "client-app").GetClientCertificate

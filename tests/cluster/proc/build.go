@@ -1,7 +1,6 @@
 // Package proc runs real raftkv processes for tests. It builds the binary, starts nodes and
-// clusters on free ports of 127.0.0.1, each node with its own data directory, kills them by
-// process id, and cleans up. It talks to nodes only as a client does. It also has what tests
-// with such nodes share.
+// clusters on free loopback ports with separate data directories, kills them by PID, and cleans up.
+// It talks to nodes only as a client.
 package proc
 
 import (
@@ -26,10 +25,10 @@ import (
 // BinaryEnv names a binary to use instead of building one.
 const BinaryEnv = "RAFTKV_TEST_BINARY"
 
-// StoreEnv is the kind of log for all nodes: a value of --log-store.
+// StoreEnv sets --log-store for all nodes.
 const StoreEnv = "RAFTKV_TEST_LOG_STORE"
 
-// StoreFlags are the flags for that kind of log.
+// StoreFlags returns the flags that select the log store named by StoreEnv.
 func StoreFlags() []string {
 	if kind := os.Getenv(StoreEnv); kind != "" {
 		return []string{"--log-store", kind}
@@ -55,13 +54,13 @@ func Build(tb testing.TB) string {
 	return plain(tb)
 }
 
-// BuildFaults is Build with the fault switches that tests need: see package cluster/faults.
+// BuildFaults is like Build but enables fault injection. See package faults.
 func BuildFaults(tb testing.TB) string {
 	tb.Helper()
 	return faulty(tb)
 }
 
-// BuildNext is Build with one more cluster version, like a future release: see package fsm/entry.
+// BuildNext is like Build but adds a cluster version, simulating a future release.
 func BuildNext(tb testing.TB) string {
 	tb.Helper()
 	return next(tb)
@@ -83,8 +82,8 @@ func lazy(env string, build func() (string, error)) func(testing.TB) string {
 	}
 }
 
-// Binary brings the binary with this build tag up to date and returns its path; the tag may be
-// empty. All test processes share the file, and go build links it only if the source has changed.
+// Binary builds the binary with the given build tag, which may be empty, and returns its path. All
+// test processes share the file; go build relinks it only if the source has changed.
 func Binary(tag string) (string, error) {
 	root, err := NoteSources()
 	if err != nil {
@@ -107,7 +106,7 @@ func Binary(tag string) (string, error) {
 // unoptimized shortens a build that shares none of our packages with the other builds.
 const unoptimized = "-gcflags=github.com/raftkv/raftkv/...=-N -l"
 
-// BuildTo builds a private copy of the binary, with these flags of go build. It is for long runs,
+// BuildTo builds a private copy of the binary with the given go build flags. It is for long runs,
 // during which the source may change.
 func BuildTo(path string, flags ...string) error {
 	root, err := repo.Root()
@@ -157,12 +156,12 @@ func NoteSources() (root string, err error) {
 	return root, nil
 }
 
-// minParallel is how many parallel tests run at once on a small machine. Tests with real nodes
-// spend most of their time waiting, so go test's default of one for each core leaves cores idle.
+// minParallel is the minimum default for -parallel. Tests with real nodes mostly wait, so go test's
+// default of one per core leaves cores idle.
 const minParallel = 4
 
-// Main runs a package's tests; TestMain calls it. go-redis logs every node that the tests kill;
-// this is dropped, unless LOUD is set.
+// Main runs a package's tests from TestMain. It discards go-redis logs about killed nodes unless
+// LOUD is set.
 func Main(m *testing.M) int {
 	if os.Getenv("LOUD") == "" {
 		logging.Disable()

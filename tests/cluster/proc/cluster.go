@@ -9,15 +9,14 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// Cluster is a set of nodes that belong together.
+// Cluster is a set of nodes that form one Raft cluster.
 type Cluster struct {
 	Nodes []*Node
 
 	tb testing.TB
 }
 
-// StartCluster starts a cluster of size voters, node1 to nodeN, and waits until
-// all of them are.
+// StartCluster starts size nodes, named node1 to nodeN, and waits until all are voters.
 func StartCluster(tb testing.TB, size int, flags ...string) *Cluster {
 	tb.Helper()
 	var nodes []*Node
@@ -27,7 +26,7 @@ func StartCluster(tb testing.TB, size int, flags ...string) *Cluster {
 	return StartClusterOf(tb, nodes...)
 }
 
-// StartClusterOf does the same with nodes that were not started yet.
+// StartClusterOf is like StartCluster for the given unstarted nodes.
 func StartClusterOf(tb testing.TB, nodes ...*Node) *Cluster {
 	tb.Helper()
 	c := ClusterOf(tb, nodes...)
@@ -40,10 +39,10 @@ func StartClusterOf(tb testing.TB, nodes ...*Node) *Cluster {
 	return c
 }
 
-// ClusterOf is a cluster of nodes that were started elsewhere.
+// ClusterOf returns a Cluster of already started nodes.
 func ClusterOf(tb testing.TB, nodes ...*Node) *Cluster { return &Cluster{tb: tb, Nodes: nodes} }
 
-// Add adds a node that was started elsewhere.
+// Add adds an already started node.
 func (c *Cluster) Add(n *Node) { c.Nodes = append(c.Nodes, n) }
 
 // Node returns the node with this id.
@@ -64,14 +63,14 @@ func (c *Cluster) Addrs() (addrs []string) {
 	return addrs
 }
 
-// Client returns a cluster client with go-redis' defaults that knows all nodes.
+// Client returns a go-redis cluster client with default options, seeded with all nodes.
 func (c *Cluster) Client() *redis.ClusterClient {
 	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), TLSConfig: c.Nodes[0].TLS, Password: c.Nodes[0].Password})
 	c.tb.Cleanup(func() { client.Close() })
 	return client
 }
 
-// Leader waits until a running node leads, and returns it.
+// Leader waits for a running node to become leader and returns it.
 func (c *Cluster) Leader() *Node {
 	c.tb.Helper()
 	var leader *Node
@@ -82,7 +81,7 @@ func (c *Cluster) Leader() *Node {
 			if !n.Running() {
 				continue
 			}
-			// One that was cut off may still think that it leads: the highest term counts.
+			// A partitioned node may still claim leadership, so pick the highest term.
 			if s, err := n.Status(); err == nil && s.Role == "leader" && s.Term > term {
 				leader, term = n, s.Term
 			}
@@ -95,7 +94,7 @@ func (c *Cluster) Leader() *Node {
 	return leader
 }
 
-// Follower returns a running node that does not lead.
+// Follower returns a running node other than the leader.
 func (c *Cluster) Follower() *Node {
 	c.tb.Helper()
 	leader := c.Leader()
@@ -108,8 +107,8 @@ func (c *Cluster) Follower() *Node {
 	return nil
 }
 
-// WaitVoters waits until the cluster has exactly this many voters and no learners, and all
-// nodes are ready.
+// WaitVoters waits until the cluster has exactly count voters and no learners, and all nodes are
+// ready.
 func (c *Cluster) WaitVoters(count int) {
 	c.tb.Helper()
 	Eventually(c.tb, Patience, fmt.Sprint(count, " voters"), func() error {
@@ -129,8 +128,7 @@ func (c *Cluster) WaitVoters(count int) {
 	}
 }
 
-// WaitCaughtUp waits until the node has applied all that the leader has
-// committed by now.
+// WaitCaughtUp waits until n has applied the leader's current commit index.
 func (c *Cluster) WaitCaughtUp(n *Node) {
 	c.tb.Helper()
 	var want int64
@@ -154,8 +152,7 @@ func (c *Cluster) WaitCaughtUp(n *Node) {
 	n.WaitReady(Patience)
 }
 
-// ReadOnly returns a client of one node whose connections begin with READONLY,
-// so that the node answers reads from its own copy.
+// ReadOnly returns a client whose connections send READONLY, so that the node serves reads locally.
 func (n *Node) ReadOnly() *redis.Client {
 	client := redis.NewClient(&redis.Options{
 		Addr: n.RESP, MaxRetries: -1, DisableIdentity: true, ReadTimeout: 30 * time.Second, TLSConfig: n.TLS, Password: n.Password,

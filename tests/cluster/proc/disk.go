@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// SmallDisk gives a node's data directory a tmpfs of its own, with options such as
-// size=1000000 or nr_inodes=60. It needs root.
+// SmallDisk mounts a tmpfs on n's data directory, with options such as size=1000000 or
+// nr_inodes=60. It requires root.
 func SmallDisk(t testing.TB, n *Node, options string) {
 	t.Helper()
 	if err := os.MkdirAll(n.Dir, 0o700); err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// Fill writes count keys that begin with prefix, through a client that reaches the leader.
-// The value of each is its name.
+// Fill writes count keys with the given prefix, each with its name as its value. client must reach
+// the leader.
 func Fill(tb testing.TB, client redis.UniversalClient, prefix string, count int) (keys []string) {
 	tb.Helper()
 	for i := range count {
@@ -31,8 +31,7 @@ func Fill(tb testing.TB, client redis.UniversalClient, prefix string, count int)
 	return keys
 }
 
-// Lost reads keys whose values are their names from one node itself, and returns those that
-// are not there.
+// Lost reads keys written by Fill from the node's local state and returns the missing keys.
 func (n *Node) Lost(keys []string) (missing []string) {
 	n.tb.Helper()
 	client := n.ReadOnly()
@@ -57,7 +56,7 @@ func (n *Node) Lost(keys []string) (missing []string) {
 	return missing
 }
 
-// WantKeys fails the test if one of the nodes lacks one of the keys.
+// WantKeys fails the test unless every node has every key.
 func WantKeys(tb testing.TB, nodes []*Node, keys []string) {
 	tb.Helper()
 	for _, n := range nodes {
@@ -67,5 +66,5 @@ func WantKeys(tb testing.TB, nodes []*Node, keys []string) {
 	}
 }
 
-// chunks are parts of a list that go into one pipeline.
+// chunks splits keys into pipeline-sized batches.
 func chunks(keys []string) iter.Seq[[]string] { return slices.Chunk(keys, 500) }

@@ -22,16 +22,16 @@ import (
 	"github.com/raftkv/raftkv/tests/ports"
 )
 
-// Node is one raftkv process and its data directory, which outlives it.
+// Node is a raftkv process and its data directory, which persists across restarts.
 type Node struct {
 	ID, Raft, RESP, HTTP string
 	Dir                  string // data directory
 	Flags                []string
-	Env                  []string // added to the test's own, NAME=VALUE
-	Binary               string   // Build's if empty
-	// TLS is for its clients, or nil for plaintext. Set it before the first start.
+	Env                  []string // extra environment variables, as NAME=VALUE
+	Binary               string   // defaults to the result of Build
+	// TLS configures the node's clients; nil means plaintext. Set it before the first start.
 	TLS *tls.Config
-	// Password is that of the default user, for its clients; empty for none.
+	// Password is the default user's password, if any.
 	Password string
 
 	Process
@@ -42,9 +42,8 @@ type Node struct {
 	client *redis.Client // guarded by mu
 }
 
-// NewNode returns a node with its own addresses, which is not started yet. Its process is
-// killed when the test ends. A panic in its log fails the test. If the test failed, the end of
-// the log is shown.
+// NewNode returns an unstarted node with unique addresses. The process is killed when the test
+// ends. A panic in the node's log fails the test, and a failed test prints the tail of the log.
 func NewNode(tb testing.TB, id string, flags ...string) *Node {
 	tb.Helper()
 	dir := tb.TempDir()
@@ -64,7 +63,7 @@ func NewNode(tb testing.TB, id string, flags ...string) *Node {
 	return n
 }
 
-// Start starts the process. Extra flags are for this start only.
+// Start starts the process. The extra flags apply to this start only.
 func (n *Node) Start(extra ...string) *Node {
 	n.tb.Helper()
 	if err := n.start(extra); err != nil {
@@ -85,21 +84,20 @@ func (n *Node) start(extra []string) error {
 	return n.Launch(cmd)
 }
 
-// Environ is the test's environment without variables that begin with RAFTKV_, because a node
-// refuses settings that it does not know.
+// Environ returns the test's environment without RAFTKV_ variables, because a node rejects unknown
+// settings.
 func Environ() []string {
 	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "RAFTKV_") })
 }
 
-// Kill ends the process as kill -9 does and waits until it is gone. It does
-// nothing if it does not run.
+// Kill sends SIGKILL and waits for the process to exit. It is a no-op if the node is not running.
 func (n *Node) Kill() {
 	n.KillProcess()
 	n.closeClient()
 }
 
-// Term sends SIGTERM and expects the process to exit with 0. The node enforces its limit of 10 s
-// itself: a slower shutdown exits with an error.
+// Term sends SIGTERM and expects exit status 0. The node enforces its own 10 s shutdown limit by
+// exiting with an error.
 func (n *Node) Term() {
 	n.tb.Helper()
 	exited := n.Signal(syscall.SIGTERM)
@@ -112,14 +110,14 @@ func (n *Node) Term() {
 	n.closeClient()
 }
 
-// WaitReady waits until the node answers linearizable reads.
+// WaitReady waits until the node serves linearizable reads.
 func (n *Node) WaitReady(limit time.Duration) *Node {
 	n.tb.Helper()
 	Eventually(n.tb, limit, n.ID+" is ready", n.Ready)
 	return n
 }
 
-// Ready returns nil if the node answers linearizable reads now.
+// Ready returns nil if the node currently serves linearizable reads.
 func (n *Node) Ready() error {
 	if !n.Running() {
 		return fmt.Errorf("the process has ended: %s", n.LogTail(3))
@@ -143,7 +141,7 @@ func (n *Node) Ready() error {
 	return nil
 }
 
-// URL is that of a path on the node's HTTP port.
+// URL returns the URL of path on the node's HTTP port.
 func (n *Node) URL(path string) string {
 	scheme := "http"
 	if n.TLS != nil {
@@ -152,7 +150,7 @@ func (n *Node) URL(path string) string {
 	return scheme + "://" + n.HTTP + path
 }
 
-// HTTPClient returns a client for the node's HTTP port, and what ends it.
+// HTTPClient returns a client for the node's HTTP port and a cleanup function.
 func (n *Node) HTTPClient() (client *http.Client, done func()) {
 	if n.TLS == nil {
 		return http.DefaultClient, func() {}
@@ -161,8 +159,7 @@ func (n *Node) HTTPClient() (client *http.Client, done func()) {
 	return &http.Client{Transport: trans}, trans.CloseIdleConnections
 }
 
-// checkLog fails the test if one of the node's processes panicked, or was built
-// with the race detector and found something.
+// checkLog fails the test if the node's log contains a panic or a race report.
 func (n *Node) checkLog() {
 	text, err := os.ReadFile(n.LogPath)
 	if errors.Is(err, os.ErrNotExist) {
@@ -205,7 +202,7 @@ func (n *Node) Do(args ...any) (any, error) {
 	return n.Client().Do(ctx, args...).Result()
 }
 
-// MustDo runs a command on this node. If it fails, so does the test.
+// MustDo is like Do but fails the test on error.
 func (n *Node) MustDo(args ...any) any {
 	n.tb.Helper()
 	reply, err := n.Do(args...)

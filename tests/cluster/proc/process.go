@@ -11,19 +11,19 @@ import (
 	"time"
 )
 
-// Process is a server process, which can be started again after it has ended. It does not need
-// a test, so measurements can use it too.
+// Process is a restartable server process. It does not depend on a testing.TB, so benchmark tools
+// can use it too.
 type Process struct {
-	Name    string // for errors
-	LogPath string // what its processes write is appended to this file
+	Name    string // used in error messages
+	LogPath string // file to which stdout and stderr are appended
 
 	mu     sync.Mutex
-	cmd    *exec.Cmd     // guarded by mu; nil while none runs
-	exited chan struct{} // guarded by mu; closed when cmd has ended
-	status error         // of the last process; set before exited is closed
+	cmd    *exec.Cmd     // guarded by mu; nil when not running
+	exited chan struct{} // guarded by mu; closed when cmd exits
+	status error         // result of the last run; set before exited is closed
 }
 
-// Launch starts the process. If this process dies, the kernel kills it.
+// Launch starts cmd. The kernel kills the child if the calling process dies.
 func (p *Process) Launch(cmd *exec.Cmd) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -34,7 +34,7 @@ func (p *Process) Launch(cmd *exec.Cmd) error {
 	if err != nil {
 		return err
 	}
-	defer log.Close() // the child has its own
+	defer log.Close() // the child has its own descriptor
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = dieWithParent()
 	if err := cmd.Start(); err != nil {
@@ -52,28 +52,27 @@ func (p *Process) Launch(cmd *exec.Cmd) error {
 	return nil
 }
 
-// Signal sends a signal; the channel is closed when the process has ended. It is
-// nil if none runs.
+// Signal sends sig and returns a channel that is closed when the process exits, or nil if the
+// process is not running.
 func (p *Process) Signal(sig os.Signal) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.cmd == nil {
 		return nil
 	}
-	p.cmd.Process.Signal(sig) // an error means that it has ended, which exited tells
+	p.cmd.Process.Signal(sig) // fails only if the process has already exited
 	return p.exited
 }
 
-// KillProcess ends the process as kill -9 does and waits until it is gone. It does
-// nothing if none runs.
+// KillProcess sends SIGKILL and waits for the process to exit. It is a no-op if the process is not
+// running.
 func (p *Process) KillProcess() {
 	if exited := p.Signal(syscall.SIGKILL); exited != nil {
 		<-exited
 	}
 }
 
-// Wait waits until the process has ended and returns its error, nil for exit
-// status 0.
+// Wait waits for the process to exit and returns its error, which is nil for status 0.
 func (p *Process) Wait(limit time.Duration) error {
 	p.mu.Lock()
 	exited := p.exited
@@ -89,10 +88,10 @@ func (p *Process) Wait(limit time.Duration) error {
 	}
 }
 
-// Running says whether the process runs.
+// Running reports whether the process is running.
 func (p *Process) Running() bool { return p.PID() != 0 }
 
-// PID is the process id, 0 while none runs.
+// PID returns the process ID, or 0 if the process is not running.
 func (p *Process) PID() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -102,7 +101,7 @@ func (p *Process) PID() int {
 	return p.cmd.Process.Pid
 }
 
-// LogTail returns the last lines of what its processes wrote.
+// LogTail returns the last lines of the log.
 func (p *Process) LogTail(lines int) string {
 	text, err := os.ReadFile(p.LogPath)
 	if err != nil {

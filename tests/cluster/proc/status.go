@@ -2,7 +2,7 @@ package proc
 
 import "fmt"
 
-// Status is a node's answer to RAFT.STATUS.
+// Status is a parsed RAFT.STATUS reply.
 type Status struct {
 	NodeID, ClusterID, Role, LeaderID, Leader string
 	Term, CommitIndex, AppliedIndex           int64
@@ -11,15 +11,15 @@ type Status struct {
 	Nodes                                     []Member
 }
 
-// Member is a node in a Status. Knows is the newest cluster version that its program knows.
-// MatchIndex and Knows are -1 if the node did not answer.
+// Member is a node listed in a Status. Knows is the newest cluster version that its binary
+// supports. MatchIndex and Knows are -1 if the node did not respond.
 type Member struct {
 	ID, Role, Raft, RESP, HTTP string
-	Voter                      string // yes or no; "" from older programs
+	Voter                      string // "yes" or "no"; empty from older binaries
 	MatchIndex, Knows          int64
 }
 
-// Votes says whether the member answers and has a vote.
+// Votes reports whether the member is a reachable voter.
 func (m Member) Votes() bool {
 	return m.MatchIndex >= 0 && m.Role != "learner" && m.Voter != "no"
 }
@@ -34,7 +34,7 @@ func (s *Status) Member(id string) (Member, bool) {
 	return Member{}, false
 }
 
-// Voters counts the members that have a vote.
+// Voters returns the number of voters.
 func (s *Status) Voters() (count int) {
 	for _, m := range s.Nodes {
 		if m.Role != "learner" {
@@ -44,7 +44,7 @@ func (s *Status) Voters() (count int) {
 	return count
 }
 
-// Status asks the node for RAFT.STATUS.
+// Status runs RAFT.STATUS on the node.
 func (n *Node) Status() (*Status, error) {
 	reply, err := n.Do("RAFT.STATUS")
 	if err != nil {

@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// Patience is how long a test waits for what takes a second on an idle machine.
+// Timeout bounds waits for operations that take about a second on an idle machine.
 const Patience = time.Minute
 
-// Must ends the test if there is an error.
+// Must fails the test immediately if err is not nil.
 func Must(tb testing.TB, err error) {
 	tb.Helper()
 	if err != nil {
@@ -20,7 +20,7 @@ func Must(tb testing.TB, err error) {
 	}
 }
 
-// EnvInt is the number in a variable of the environment, or otherwise if it is not set.
+// EnvInt returns the integer value of an environment variable, or fallback if it is unset.
 func EnvInt(tb testing.TB, name string, otherwise int) int {
 	tb.Helper()
 	text := os.Getenv(name)
@@ -34,7 +34,7 @@ func EnvInt(tb testing.TB, name string, otherwise int) int {
 	return n
 }
 
-// CopyDir returns the path of a copy of a data directory.
+// CopyDir copies a data directory and returns the path of the copy.
 func CopyDir(tb testing.TB, dir string) string {
 	tb.Helper()
 	to := filepath.Join(tb.TempDir(), "copy")

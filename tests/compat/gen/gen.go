@@ -1,8 +1,7 @@
-// Package gen makes random command lines from the syntax in the declarations. Most are correct:
-// their keys have the right type, and their arguments fit. There are only a few different keys
-// and members, so that commands work on the same ones. Some commands have an extreme value, a
-// repeated option, a word too many or too few, or a key of another type. The package does not
-// run them.
+// Package gen generates random command lines from the syntax in the command declarations. Most are
+// valid and use keys of the right type. Keys and members come from a small pool, so that commands
+// interact. Some commands have an extreme value, a repeated option, the wrong arity, or a key of
+// another type. The package does not run commands.
 package gen
 
 import (
@@ -15,15 +14,15 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// Generator makes command lines. The same seed and declarations give the same ones.
+// Generator generates command lines, deterministically for a given seed and declarations.
 type Generator struct {
 	*rand.Rand
-	// Now is the time that absolute times are made around, Unix milliseconds.
+	// Now is the base for absolute times, in Unix milliseconds.
 	Now int64
-	// Near makes times to live that end after a few commands. Otherwise they are so long,
-	// and so far apart, that two clocks cannot change their order.
+	// Near selects TTLs that expire within a few commands. Otherwise TTLs are long and far enough
+	// apart that clock skew cannot reorder them.
 	Near bool
-	// Long makes some values too long for an entry of a table.
+	// Long makes some values too long to be stored inline in a table entry.
 	Long bool
 	// Dumps are serialized values for RESTORE.
 	Dumps [][]byte
@@ -32,20 +31,20 @@ type Generator struct {
 	syntax map[*spec.Command][]spec.Argument
 	theme  []*spec.Command // the commands of the current theme
 	few    bool            // use only a few keys
-	latest int             // the milliseconds of the last id that was made for an entry
+	latest int             // millisecond part of the last generated stream ID
 	common []*spec.Command // commands that belong to no type
-	group  spec.Group      // of the current command
+	group  spec.Group      // group of the current command
 	name   string          // its full name
 	kind   string          // the type of its keys
-	times  int             // how often the last repeated argument was given
+	times  int             // repeat count of the last repeated argument
 }
 
-// New returns a Generator for declarations. It leaves out the tokens that allowed refuses, and
-// the commands that it refuses with "" as the token.
+// New returns a Generator for specs. It omits the tokens that allowed rejects, and the commands
+// that allowed rejects with an empty token.
 func New(seed uint64, specs []spec.Command, allowed func(command, token string) bool) *Generator {
 	g := &Generator{Rand: rand.New(rand.NewPCG(seed, 1)), syntax: map[*spec.Command][]spec.Argument{}}
 	for i := range specs {
-		if specs[i].Group != spec.RaftGroup { // Redis has none of them
+		if specs[i].Group != spec.RaftGroup { // Redis has no RAFT commands
 			g.add(&specs[i], allowed)
 		}
 	}
@@ -69,7 +68,7 @@ func (g *Generator) add(c *spec.Command, allowed func(command, token string) boo
 	}
 }
 
-// trim leaves out the arguments that a refused token introduces.
+// trim removes the arguments introduced by rejected tokens.
 func trim(args []spec.Argument, allowed func(token string) bool) []spec.Argument {
 	for i := range args {
 		args[i].Arguments = trim(args[i].Arguments, allowed)
@@ -80,7 +79,7 @@ func trim(args []spec.Argument, allowed func(token string) bool) []spec.Argument
 	})
 }
 
-// Commands are the commands that it makes.
+// Commands returns the commands that g can generate.
 func (g *Generator) Commands() []*spec.Command { return g.all }
 
 // Theme chooses one to three groups, or all, for the next commands, and whether they use
@@ -107,7 +106,7 @@ func (g *Generator) Theme() {
 	}
 }
 
-// Command makes one command line.
+// Command generates one command line.
 func (g *Generator) Command() (*spec.Command, [][]byte) {
 	c := g.choose()
 	switch c.Name {
@@ -137,7 +136,7 @@ func (g *Generator) choose() *spec.Command {
 	return g.theme[g.IntN(len(g.theme))]
 }
 
-// spoil puts mistakes that users make into some commands.
+// mutate injects typical user mistakes into some commands.
 func (g *Generator) spoil(args [][]byte, names int) [][]byte {
 	switch g.IntN(60) {
 	case 0:
@@ -164,12 +163,12 @@ func (g *Generator) anyCase(word string) []byte {
 	return []byte(word)
 }
 
-// Pick returns one of some words.
+// Pick returns a random element of from.
 func (g *Generator) Pick(from ...string) string { return g.pick(from...) }
 
 func (g *Generator) pick(from ...string) string { return from[g.IntN(len(from))] }
 
-// sequence makes arguments in their order. Neighbouring options may come in any order.
+// sequence generates arguments in declared order. Adjacent options may be shuffled.
 func (g *Generator) sequence(args [][]byte, list []spec.Argument) [][]byte {
 	for i := 0; i < len(list); {
 		options := i
@@ -189,7 +188,7 @@ func (g *Generator) sequence(args [][]byte, list []spec.Argument) [][]byte {
 	return args
 }
 
-// order returns an order of n options: the declared one or another, sometimes with one twice.
+// order returns an ordering of n options: declared or shuffled, sometimes with a duplicate.
 func (g *Generator) order(n int) []int {
 	order := make([]int, n)
 	for i := range order {
@@ -204,7 +203,7 @@ func (g *Generator) order(n int) []int {
 	return order
 }
 
-// given makes one argument of a list, repeated where that is allowed.
+// given generates the argument list[at], repeating it where allowed.
 func (g *Generator) given(args [][]byte, list []spec.Argument, at int) [][]byte {
 	a := &list[at]
 	if a.Optional && g.IntN(3) > 0 {
@@ -220,10 +219,10 @@ func (g *Generator) given(args [][]byte, list []spec.Argument, at int) [][]byte 
 	default:
 		times += g.IntN(3)
 		switch {
-		case g.name == "xreadgroup" && g.IntN(4) > 0: // all of them need the group
+		case g.name == "xreadgroup" && g.IntN(4) > 0: // every key needs the group
 			times = 1
 		case g.IntN(200) == 0:
-			times += 500 + g.IntN(60) // too many for any small encoding
+			times += 500 + g.IntN(60) // too many for any compact encoding
 		}
 		g.times = times
 	}
@@ -236,8 +235,8 @@ func (g *Generator) given(args [][]byte, list []spec.Argument, at int) [][]byte 
 	return args
 }
 
-// counted says whether a repeated argument must be given as often as a number before it says,
-// or as often as another argument.
+// counted reports whether an argument's repeat count is fixed by a preceding number or by another
+// argument.
 func counted(list []spec.Argument, at int) bool {
 	name := list[at].Name
 	return name == "weight" || name == "id" && at > 0 && list[at-1].Multiple ||
@@ -254,7 +253,7 @@ func (g *Generator) argument(args [][]byte, a *spec.Argument) [][]byte {
 		return g.sequence(args, a.Arguments)
 	case spec.OneOf:
 		i := g.IntN(len(a.Arguments))
-		if g.name == "xadd" && a.Arguments[i].Token == "*" && g.IntN(8) > 0 { // after an id of today, small ones would be refused
+		if g.name == "xadd" && a.Arguments[i].Token == "*" && g.IntN(8) > 0 { // an ID from the current time would make small IDs invalid
 			i = len(a.Arguments) - 1
 		}
 		return g.sequence(args, a.Arguments[i:i+1])
@@ -264,8 +263,7 @@ func (g *Generator) argument(args [][]byte, a *spec.Argument) [][]byte {
 	return append(args, g.word(a))
 }
 
-// Only limits the commands to a group or a single one, besides those that belong to no type.
-// "" means all.
+// Only restricts typed commands to one group or command. An empty name allows all.
 func (g *Generator) Only(name string) error {
 	if name == "" {
 		return nil

@@ -10,13 +10,13 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// kinds are the types of keys, by group of commands: the first letter of such keys.
+// kinds maps a command group to the first letter of the keys of its type.
 var kinds = map[spec.Group]string{
 	spec.String: "s", spec.Hash: "h", spec.List: "l", spec.SetGroup: "t", spec.SortedSet: "z", spec.Geo: "z",
 	spec.Bitmap: "s", spec.HyperLogLog: "p", spec.Stream: "x",
 }
 
-// Keys returns all keys that it uses, except odd ones.
+// Keys returns all keys that a Generator uses, except the edge cases.
 func Keys() (keys []string) {
 	for _, kind := range []string{"s", "h", "l", "t", "z", "p", "x"} {
 		keys = append(keys, kind+"0", kind+"1", kind+"2", "{a}"+kind, "{b}"+kind)
@@ -24,10 +24,10 @@ func Keys() (keys []string) {
 	return append(keys, "", "k\x00")
 }
 
-// makers are commands that create what many others need, and how much more often to make them.
+// weights boosts commands that create state needed by many other commands.
 var makers = map[string]int{"xadd": 9, "xgroup|create": 3, "xreadgroup": 7, "xclaim": 2, "xautoclaim": 1, "xpending": 1, "xack": 1, "pfadd": 1, "setbit": 2}
 
-// AnyKey is a key that the next commands may use.
+// AnyKey returns a key that the next commands may use.
 func (g *Generator) AnyKey() []byte {
 	g.kind = g.pick("s", "h", "l", "t", "z", "p", "x")
 	if len(g.theme) > 0 {
@@ -38,7 +38,7 @@ func (g *Generator) AnyKey() []byte {
 	return g.key()
 }
 
-// Setting is a value for a limit of the small encodings, usually so low that a few elements
+// Setting returns a value for a compact-encoding limit, usually low enough that a few elements
 // exceed it.
 func (g *Generator) Setting(name string) int64 {
 	switch {
@@ -62,7 +62,7 @@ func (g *Generator) key() []byte {
 	case 2:
 		return []byte(g.pick("", "k\x00"))
 	case 3, 4:
-		if kind == "z" { // a set is a sorted set to those that join them
+		if kind == "z" { // sorted set unions and intersections also accept sets
 			kind = "t"
 		}
 	}
@@ -76,7 +76,7 @@ func (g *Generator) key() []byte {
 	return []byte(g.pick("{a}", "{b}") + kind)
 }
 
-// words make the arguments of these names.
+// words maps argument names to generators.
 var words = map[string]func(*Generator) string{
 	"bit":          func(g *Generator) string { return g.pick("0", "1", "0", "1", "2") },
 	"consumer":     func(g *Generator) string { return g.pick("c1", "c1", "c2", "c2", "c3") },
@@ -144,7 +144,7 @@ var words = map[string]func(*Generator) string{
 	"width":  (*Generator).distance,
 }
 
-// word makes an argument that is not a key.
+// word generates a non-key argument.
 func (g *Generator) word(a *spec.Argument) []byte {
 	switch {
 	case isCount(a.Name):
@@ -175,7 +175,7 @@ func (g *Generator) word(a *spec.Argument) []byte {
 	return []byte(g.member())
 }
 
-// any is some word.
+// any returns an arbitrary word.
 func (g *Generator) any() []byte {
 	switch g.IntN(5) {
 	case 0:
@@ -188,7 +188,7 @@ func (g *Generator) any() []byte {
 	return []byte(g.member())
 }
 
-// odd is an extreme value, but none that would create or return gigabytes.
+// extreme returns an edge-case value that cannot create or return gigabytes.
 func (g *Generator) odd() []byte {
 	word := g.pick("", "-1", "0", "-0", "+1", "01", " 1", "1 ", "1.5", "1e3", "0x10", "nan", "inf", "-inf", "abc", "-", "+", "(", "[", "*", "$", "\x00", "\xff",
 		"2147483647", "2147483648", "-2147483649", "4294967296", "9223372036854775807", "-9223372036854775808", "9223372036854775808",
@@ -199,7 +199,7 @@ func (g *Generator) odd() []byte {
 	return []byte(word)
 }
 
-// member is one of a few members, of all lengths that matter.
+// member returns a member from a small pool that covers all significant lengths.
 func (g *Generator) member() string {
 	switch n := g.IntN(40); {
 	case n < 20:
@@ -224,7 +224,7 @@ func (g *Generator) member() string {
 	return strconv.Itoa(g.IntN(1 << 16))
 }
 
-// value is a number, a short string, or one that is too long for an entry of a table.
+// value returns a number, a short string, or a string too long to be stored inline.
 func (g *Generator) value() []byte {
 	switch n := g.IntN(12); {
 	case n < 4:
@@ -254,7 +254,7 @@ func (g *Generator) integer() string {
 	return string(g.odd())
 }
 
-// count is never so large that the reply would have gigabytes.
+// count returns a count that keeps replies well below a gigabyte.
 func (g *Generator) count() string {
 	if g.IntN(12) == 0 {
 		return g.pick("9223372036854775807", "-9223372036854775808", "9223372036854775808", "2147483648", "x", "", "100", "-100")
@@ -264,7 +264,7 @@ func (g *Generator) count() string {
 
 func (g *Generator) db() string { return g.pick("0", "0", "1", "1", "2", "15", "16", "-1", "x") }
 
-// offset is never so large that it would create a string of half a gigabyte.
+// offset returns an offset that cannot create a string of half a gigabyte.
 func (g *Generator) offset() string {
 	switch g.IntN(12) {
 	case 0:
@@ -308,7 +308,7 @@ func (g *Generator) distance() string {
 	return g.pick("0", "1", "100", "200", "1000", "5000.5", "100000", "-1", "x")
 }
 
-// bound is an end of a range: of indexes, scores, members, or ids.
+// bound returns a range bound: an index, score, member or ID.
 func (g *Generator) bound() string {
 	switch {
 	case g.group == spec.Stream:
@@ -355,7 +355,7 @@ func (g *Generator) fit(args [][]byte) {
 	}
 }
 
-// id is that of a stream entry. New ones rise slowly, so that other commands find existing entries.
+// id returns a stream ID. New IDs grow slowly, so that other commands hit existing entries.
 func (g *Generator) id() string {
 	if g.IntN(12) == 0 {
 		return g.pick("18446744073709551615-18446744073709551615", "18446744073709551615", "0-0", "0-1", "18446744073709551616-1",
@@ -391,7 +391,7 @@ func (g *Generator) pattern() string {
 	return g.pick("*", "*", "?0", "[h-t]*", "{a}*", "a*", "s1")
 }
 
-// dump is a serialized value, sometimes a damaged one.
+// dump returns a DUMP payload, sometimes corrupted.
 func (g *Generator) dump() string {
 	if len(g.Dumps) == 0 {
 		return string(g.value())
@@ -403,7 +403,7 @@ func (g *Generator) dump() string {
 	return string(d)
 }
 
-// life is a time to live, in seconds times scale.
+// ttl returns a time to live, in seconds times scale.
 func (g *Generator) life(scale int64) string {
 	switch {
 	case g.IntN(10) == 0:
@@ -414,7 +414,7 @@ func (g *Generator) life(scale int64) string {
 	return strconv.FormatInt((1000+10*g.Int64N(1_000_000))*scale, 10)
 }
 
-// time is an absolute time, in seconds or milliseconds by the argument's name.
+// time returns an absolute time, in seconds or milliseconds depending on name.
 func (g *Generator) time(name string) string {
 	ms := (4_000_000_000 + 10*g.Int64N(4)) * 1000
 	switch {

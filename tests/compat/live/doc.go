@@ -1,8 +1,8 @@
-// Package live compares what several clients see: some wait for lists, sorted sets and streams,
-// some listen to channels, and others serve them. It makes random scripts for package script,
-// records each from a real Redis, and plays it on a node of ours. So every reply and message is
-// compared, and for each client also their order. A script ends with a digest of all keys.
+// Package live is a differential test with multiple clients: some block on lists, sorted sets and
+// streams, some subscribe to channels, and others write. It generates random scripts for package
+// script, records each from a real Redis, and replays it on a RaftKV node, comparing every reply
+// and message and their per-client order. Each script ends with a digest of all keys.
 //
-// The scripts have no timeouts and nothing else that depends on time: the script corpus shows
-// that. They leave out what comes in a random order in Redis.
+// The scripts avoid timeouts and other time-dependent behavior, which the script corpus covers, and
+// anything that Redis orders randomly.
 package live

@@ -11,25 +11,25 @@ import (
 	"github.com/raftkv/raftkv/tests/scripts/script"
 )
 
-// Options say what Run does.
+// Options configures Run.
 type Options struct {
 	Redis   *realredis.Server
 	Ours    script.Server
 	Scripts int       // how many to play
-	Seed    uint64    // decides all of them
-	Most    int       // stop after so many that differ
+	Seed    uint64    // determines the scripts
+	Most    int       // stop after this many scripts differ
 	Out     io.Writer // where differences are printed
 }
 
-// Result is what Run found.
+// Result summarizes a run.
 type Result struct {
-	Scripts, Commands int // that were played
-	Waited            int // how often a client had to wait
-	Received          int // how often one received something later than its reply
-	Differing         int // scripts
+	Scripts, Commands int // totals played
+	Waited            int // times a client blocked
+	Received          int // deliveries after a command's immediate reply
+	Differing         int // scripts that differed
 }
 
-// Summary is the result as text.
+// Summary formats the result.
 func (r *Result) Summary() string {
 	text := fmt.Sprintf("%d commands of several clients in %d scripts; %d had to wait, and %d replies and messages came later\n",
 		r.Commands, r.Scripts, r.Waited, r.Received)
@@ -39,14 +39,14 @@ func (r *Result) Summary() string {
 	return text + "no difference\n"
 }
 
-// redis is the real Redis for package script.
+// redis adapts a real Redis to package script.
 type redis struct{ *realredis.Server }
 
 func (r redis) Dial(string) (*script.Conn, error) { return script.Dial("unix", r.Socket) }
 
 func (redis) Orderly() bool { return true }
 
-// Run plays scripts and prints those that differ, as short as possible.
+// Run plays random scripts and prints a minimized form of each script that differs.
 func Run(o Options) (*Result, error) {
 	r := &Result{}
 	for n := range uint64(o.Scripts) {
@@ -88,8 +88,8 @@ func (r *Result) count(s *script.Script) {
 	}
 }
 
-// play records a script from the real Redis, and then plays it on ours. A reply that must come
-// may take that long.
+// play records a script from Redis and replays it on our node, waiting up to timeout for each
+// expected reply.
 func (o *Options) play(lines []string, patience time.Duration) (*script.Script, *script.Difference, error) {
 	s, err := o.record(lines)
 	if err != nil {
@@ -107,12 +107,12 @@ func (o *Options) record(lines []string) (*script.Script, error) {
 	if d, err := (script.Player{Server: redis{o.Redis}, Record: true}).Play(s); err != nil || d != nil {
 		return nil, fmt.Errorf("the real Redis: %v, %w", d, err)
 	}
-	return script.Parse("recorded", string(s.Format())) // once more for the numbers of the lines
+	return script.Parse("recorded", string(s.Format())) // reparse to get line numbers
 }
 
-// settle records a script, and leaves out commands until nobody but one client sends some while
-// it waits: which of two clients goes on first is not decided here. Nor is it whether that one
-// has subscribed before somebody else's transaction, which served it, publishes.
+// settle records a script and removes commands until at most one client sends commands while
+// blocked. The order in which two unblocked clients resume is unspecified, as is whether an
+// unblocked client subscribes before the transaction that woke it publishes.
 func (o *Options) settle(lines []string) ([]string, error) {
 	for {
 		s, err := o.record(lines)
@@ -127,7 +127,7 @@ func (o *Options) settle(lines []string) ([]string, error) {
 			case !st.Receive:
 				kept = append(kept, st.Command)
 				waits[st.Client] = waits[st.Client] || st.Reply == script.Waits
-			case !strings.HasPrefix(st.Reply, "1> "): // a push does not end it
+			case !strings.HasPrefix(st.Reply, "1> "): // a push does not unblock the client
 				waits[st.Client] = false
 			}
 		}
@@ -138,9 +138,9 @@ func (o *Options) settle(lines []string) ([]string, error) {
 	}
 }
 
-// withoutWoken leaves out an XREAD that gets WRONGTYPE without a new entry. Redis runs it again at
-// any sign from one of its streams, and then finds that another key has got a wrong type. Here it
-// waits on until there is an entry.
+// withoutWoken removes an XREAD that fails with WRONGTYPE without a new entry. Redis retries the
+// read on any event on one of its streams and then notices that another key changed type. RaftKV
+// stays blocked until an entry arrives.
 func withoutWoken(lines []string, s *script.Script) []string {
 	waits, last := map[string]string{}, ""
 	for _, st := range s.Steps() {
@@ -156,7 +156,7 @@ func withoutWoken(lines []string, s *script.Script) []string {
 	return lines
 }
 
-// shorten leaves out commands for as long as some difference remains.
+// shorten removes commands as long as some difference remains.
 func (o *Options) shorten(lines []string, s *script.Script, d *script.Difference) (*script.Script, *script.Difference, error) {
 	for size := len(lines) / 2; size > 0; size /= 2 {
 		for at := 0; at+size <= len(lines); {
@@ -175,8 +175,8 @@ func (o *Options) shorten(lines []string, s *script.Script, d *script.Difference
 	return s, d, nil
 }
 
-// tidy leaves out what Valkey answers in its own way: MULTI inside a transaction, and UNSUBSCRIBE
-// of a client that is not subscribed.
+// tidy removes commands with Valkey-specific replies: nested MULTI, and UNSUBSCRIBE without a
+// subscription.
 func tidy(lines []string) (kept []string) {
 	inside, listens := map[string]bool{}, map[string]map[string]bool{}
 	for _, line := range lines {

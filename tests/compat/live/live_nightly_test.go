@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// A script must be the same each time on the same Redis.
+// Recording a script twice from the same Redis must give the same result.
 func TestRecordingsAgree(t *testing.T) {
 	var out bytes.Buffer
 	r, err := Run(Options{Redis: realredis.Followed.Run(t), Ours: redis{realredis.Followed.Run(t)}, Scripts: 100, Seed: 2, Most: 3, Out: &out})
@@ -22,8 +22,8 @@ func TestRecordingsAgree(t *testing.T) {
 	}
 }
 
-// Redis 7.0 serves clients that wait for several keys in another way than 7.2. That must be
-// found and shown by a short script.
+// Redis 7.0 and 7.2 serve clients blocked on several keys differently. The test must detect this
+// and reduce it to a short script.
 func TestFindsDifferences(t *testing.T) {
 	var out bytes.Buffer
 	r, err := Run(Options{Redis: realredis.Followed.Run(t), Ours: redis{realredis.Former.Run(t)}, Scripts: 300, Seed: 3, Most: 1, Out: &out})

@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// TestSameAsRedis is a short make compat, always of the same scripts.
+// TestSameAsRedis is a short, fixed-seed run of make compat.
 func TestSameAsRedis(t *testing.T) {
 	n, err := StartNode()
 	if err != nil {

@@ -7,11 +7,10 @@ import (
 	"strings"
 )
 
-// names are the clients. The first one never waits and never listens, so that there is always
-// somebody to serve the others.
+// names lists the clients. The first never blocks or subscribes, so it can always serve the others.
 var names = []string{"a", "b", "c", "d", "e"}
 
-// maker makes the command lines of one script.
+// generator generates the command lines of one script.
 type maker struct {
 	*rand.Rand
 	themes  []theme
@@ -20,14 +19,14 @@ type maker struct {
 	entry   int // the number of the latest stream entry
 }
 
-// client is what the maker knows of a client.
+// client is the generator's view of a client.
 type client struct {
 	begun    bool // its protocol is chosen
 	proto    int
 	channels []string // "SUBSCRIBE news"
 }
 
-// makeLines returns the lines of the script with this number.
+// makeLines returns the lines of the script with the given number.
 func makeLines(seed, number uint64) []string {
 	m := &maker{Rand: rand.New(rand.NewPCG(seed, number)), clients: map[string]*client{}}
 	for _, name := range names {
@@ -44,7 +43,7 @@ func makeLines(seed, number uint64) []string {
 	return append(lines, "a> DEBUG DIGEST")
 }
 
-// next is one command of some client, or a transaction.
+// next returns one command or transaction of a random client.
 func (m *maker) next() []string {
 	name := names[0]
 	if m.IntN(5) > 1 {
@@ -58,17 +57,17 @@ func (m *maker) next() []string {
 		return []string{m.command(name, m.theme().await)}
 	case m.IntN(6) == 0:
 		return m.transaction(name)
-	case name == names[0] && m.IntN(12) == 0: // the others may wait, and then do it much later
+	case name == names[0] && m.IntN(12) == 0: // other clients may be blocked and would run it much later
 		return []string{m.command(name, others)}
 	}
 	return []string{m.any(name)}
 }
 
-// deaf says whether the client may only run commands about subscriptions.
+// subscribedRESP2 reports whether the client is limited to subscription commands.
 func (c *client) deaf() bool { return c.proto == 2 && len(c.channels) > 0 }
 
-// subscription begins or ends one. A client has at most one pattern, because Redis has no
-// order among them.
+// subscription subscribes or unsubscribes. A client has at most one pattern, because Redis does not
+// order patterns.
 func (c *client) subscription(m *maker) string {
 	if len(c.channels) > 0 && m.IntN(2) == 0 {
 		i := m.IntN(len(c.channels))
@@ -94,7 +93,7 @@ func (m *maker) transaction(name string) []string {
 	return append(lines, m.line(name, m.pick("EXEC", "EXEC", "EXEC", "EXEC", "DISCARD")))
 }
 
-// any is a command that does not wait.
+// any returns a non-blocking command.
 func (m *maker) any(name string) string {
 	switch n := m.IntN(20); {
 	case n < 10:
@@ -111,7 +110,7 @@ func (m *maker) theme() *theme { return &m.themes[m.IntN(len(m.themes))] }
 
 func (m *maker) pick(from ...string) string { return from[m.IntN(len(from))] }
 
-// command fills in one of some command lines.
+// command instantiates a random template.
 func (m *maker) command(name string, from []string) string {
 	words := strings.Fields(m.pick(from...))
 	keys := m.theme().keys
@@ -144,7 +143,7 @@ func (m *maker) command(name string, from []string) string {
 	return m.line(name, strings.Join(words, " "))
 }
 
-// line is a command of a client, the first one with its protocol.
+// line formats a client's command. The client's first command also selects its protocol.
 func (m *maker) line(name, command string) string {
 	if c := m.clients[name]; !c.begun {
 		c.begun = true

@@ -11,13 +11,13 @@ import (
 	"github.com/raftkv/raftkv/tests/scripts/script"
 )
 
-// Node is a cluster of one, for use outside of tests.
+// Node is a single-node cluster for use outside tests.
 type Node struct {
 	proc.Process
 	addr, dir string
 }
 
-// StartNode builds raftkv and starts a node, which answers when StartNode returns.
+// StartNode builds raftkv, starts a node, and waits until it is ready.
 func StartNode() (*Node, error) {
 	dir, err := os.MkdirTemp("", "raftkv-compat-")
 	if err != nil {
@@ -61,7 +61,7 @@ func (n *Node) start() error {
 	})
 }
 
-// Stop ends the node and removes its files.
+// Stop stops the node and removes its files.
 func (n *Node) Stop() {
 	n.KillProcess()
 	os.RemoveAll(n.dir)
@@ -70,5 +70,5 @@ func (n *Node) Stop() {
 // Dial connects a client.
 func (n *Node) Dial(string) (*script.Conn, error) { return script.Dial("tcp", n.addr) }
 
-// Orderly is false: the node sends to several clients at the same time.
+// Orderly returns false, because the node writes to clients concurrently.
 func (n *Node) Orderly() bool { return false }

@@ -3,8 +3,7 @@ package live
 // In these command lines K is a key and V a value. NEW is an id for a stream, higher than all
 // before it, and OLD an earlier one. {x} is the id of any client but the first.
 
-// theme is a type of keys, with what fills them, what empties or shows them, and what waits for
-// them.
+// theme holds, for one key type, the commands that add data, remove or read it, and block on it.
 type theme struct {
 	keys              []string
 	fill, take, await []string
@@ -52,10 +51,10 @@ var general = []string{
 	"SELECT 0", "SELECT 0", "SELECT 1", "SWAPDB 0 1", "FLUSHDB",
 }
 
-// others are the commands about other clients.
+// others are the commands that act on other clients.
 var others = []string{"CLIENT UNBLOCK {x}", "CLIENT UNBLOCK {x}", "CLIENT UNBLOCK {x} ERROR", "CLIENT KILL ID {x}"}
 
-// published are the commands of those who need no subscription.
+// published are the Pub/Sub commands that need no subscription.
 var published = []string{
 	"PUBLISH news V", "PUBLISH news V", "PUBLISH sport V", "PUBLISH none V", "SPUBLISH news V", "PUBSUB NUMSUB news sport", "PUBSUB NUMPAT",
 }

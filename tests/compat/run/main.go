@@ -46,8 +46,7 @@ func main() {
 	}
 }
 
-// What -only calls the comparisons besides that of commands: what several clients see, and what
-// scripts in Lua do.
+// Values of -only that select the multi-client and Lua comparisons.
 const (
 	several = "clients"
 	inLua   = "scripts"
@@ -61,7 +60,7 @@ func compare(o compat.Options) (differing int, err error) {
 		parts = []func(compat.Options) (int, error){together}
 	case o.Only == inLua:
 		parts = []func(compat.Options) (int, error){programs}
-	case o.Only == "" && o.Against == realredis.Followed: // 7.0 serves waiting clients in another way, and has other errors in scripts
+	case o.Only == "" && o.Against == realredis.Followed: // 7.0 serves blocked clients differently and has different script errors
 		parts = append(parts, together, programs)
 	}
 	for _, part := range parts {
@@ -74,7 +73,7 @@ func compare(o compat.Options) (differing int, err error) {
 	return differing, nil
 }
 
-// alone compares the commands of one client.
+// compareCommands runs the single-client comparison.
 func alone(o compat.Options) (differing int, err error) {
 	start := time.Now()
 	result, err := compat.Run(o)
@@ -86,9 +85,9 @@ func alone(o compat.Options) (differing int, err error) {
 	return len(result.Differing), nil
 }
 
-// together compares what several clients see, on a node.
+// compareClients runs the multi-client comparison on a node.
 func together(o compat.Options) (differing int, err error) {
-	const perScript = 2000 // a script takes as long as so many commands on a Machine
+	const perScript = 2000 // cost of one script, in Machine commands
 	redis, err := o.Against.Start()
 	if err != nil {
 		return 0, err
@@ -110,9 +109,9 @@ func together(o compat.Options) (differing int, err error) {
 	return result.Differing, nil
 }
 
-// programs compares what scripts in Lua do.
+// compareLua runs the Lua comparison.
 func programs(o compat.Options) (differing int, err error) {
-	const perScript = 5 // a script takes as long as so many commands
+	const perScript = 5 // cost of one script, in commands
 	redis, err := o.Against.Start()
 	if err != nil {
 		return 0, err

@@ -9,9 +9,9 @@ import (
 	"github.com/raftkv/raftkv/tests/compat/gen"
 )
 
-// leftOut are the commands that programs don't call, because their replies depend on chance, on the
-// clock, or on the order of a hash table. PFCOUNT stores what it has counted, and in some cases Valkey
-// refuses BITCOUNT, BITPOS, LSET and LREM. Package compat compares them all.
+// leftOut lists the commands that programs do not call, because their replies depend on randomness,
+// the clock, or hash table order. PFCOUNT caches its result, and Valkey rejects some uses of
+// BITCOUNT, BITPOS, LSET and LREM. Package compat covers all of these commands.
 var leftOut = strings.Fields(`randomkey srandmember hrandfield zrandmember spop scan hscan sscan zscan keys sunion sinter sdiff
 	ttl pttl expiretime pexpiretime object|idletime object|freq object|refcount object|encoding memory|usage dbsize
 	dump restore restore-asking migrate xpending xinfo|stream xinfo|consumers xinfo|groups xautoclaim xclaim
@@ -27,14 +27,14 @@ func (p *pair) newCommands(seed uint64) *gen.Generator {
 	return g
 }
 
-// call is a command that the program runs. Some arguments are values of the program.
+// call returns a Redis call, some of whose arguments are Lua values.
 func (m *maker) call() string {
 	_, args := m.commands.Command()
 	for odd(args) {
 		_, args = m.commands.Command()
 	}
 	words := make([]string, len(args))
-	timed := strings.Contains(strings.ToLower(string(args[0])), "ex") || strings.EqualFold(string(args[0]), "set") // could end at once
+	timed := strings.Contains(strings.ToLower(string(args[0])), "ex") || strings.EqualFold(string(args[0]), "set") // the key could expire immediately
 	for i, a := range args {
 		words[i] = literal(a)
 		if i > 1 && !timed && m.chance(12) {
@@ -44,9 +44,9 @@ func (m *maker) call() string {
 	return m.pick("redis.pcall(", "pcall(redis.call, ", "pcall(redis.call, ") + strings.Join(words, ", ") + ")"
 }
 
-// odd says whether the command would tell the time, or wait, or write half a gigabyte, or has more words
-// than a call in Lua may have. Redis refuses to wait before it looks at the rest of the command, and
-// Valkey explains why a group cannot read from +.
+// unsuitable reports whether a command would reveal the time, block, write half a gigabyte, or
+// exceed Lua's argument limit. Redis rejects blocking before it validates the rest of a command,
+// and Valkey has its own error for a group read from +.
 func odd(args [][]byte) bool {
 	return len(args) > 60 || slices.ContainsFunc(args[1:], func(a []byte) bool {
 		switch word := strings.ToLower(string(a)); word {
@@ -60,7 +60,7 @@ func odd(args [][]byte) bool {
 	})
 }
 
-// literal writes any bytes as a string of Lua.
+// literal quotes s as a Lua string.
 func literal(s []byte) string {
 	var b strings.Builder
 	b.WriteByte('"')

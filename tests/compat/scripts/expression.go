@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// any is an expression of any kind, simple one that is no table.
+// any returns an expression of any kind. simple returns a non-table expression.
 func (m *maker) any() string    { return m.value(kind(m.IntN(int(function)))) }
 func (m *maker) simple() string { return m.value(kind(m.IntN(int(list)))) }
 
@@ -18,9 +18,9 @@ func (m *maker) anyList() string {
 	return strings.Join(list, ", ")
 }
 
-// value is an expression of a kind. Sometimes it is another one, or nil.
+// value returns an expression of kind k, or occasionally nil or another kind.
 func (m *maker) value(k kind) string {
-	rarely := 400 // an error ends the program, unless it is caught
+	rarely := 400 // an uncaught error ends the program
 	if m.caught > 0 {
 		rarely = 60
 	}
@@ -30,7 +30,7 @@ func (m *maker) value(k kind) string {
 	if m.depth > 12 {
 		return literals[k]
 	}
-	m.depth += 2 // expressions end sooner than blocks
+	m.depth += 2 // expressions nest less deeply than blocks
 	defer func() { m.depth -= 2 }()
 	if name := m.variable(k); name != "" && m.chance(3) {
 		return name
@@ -50,7 +50,7 @@ func (m *maker) value(k kind) string {
 
 var literals = [kinds]string{"1", "'x'", "true", "{}", "{}", "type"}
 
-// wrong is an expression that fails.
+// wrong returns an expression that raises an error.
 func (m *maker) wrong() string {
 	name := m.variable(kind(m.IntN(int(kinds))))
 	if name == "" {
@@ -100,7 +100,7 @@ func (m *maker) number() string {
 	return m.literal()
 }
 
-// variableOr is a variable of a kind, or a literal in parentheses.
+// variableOr returns a variable of kind k or a parenthesized literal.
 func (m *maker) variableOr(k kind) string {
 	if name := m.variable(k); name != "" {
 		return name
@@ -152,7 +152,7 @@ func (m *maker) record() string {
 	return "{" + strings.Join(items, ", ") + "}"
 }
 
-// quoted is a literal string in one of its forms.
+// quoted returns a string literal in a random syntax.
 func (m *maker) quoted() string {
 	s := m.pick("", "a", "b", "abc", "x y", "10", " 7 ", "0x1F", "1e2", "hello world", "Key", "a,b,,c", "%d", "k=v; k2=v2", "é", "..", "-5")
 	switch m.IntN(8) {
@@ -206,7 +206,7 @@ func (m *maker) pattern() string {
 	return m.pick("a", ".", "%w+", "%s*", "[abc]", "^%s*(.-)%s*$", "(%w)(%w)", "%d+", "[^,]*", "%%", "()", "x?y", "b-", "(%a+)=(%w+)", "%b()", "%f[%w]%w+", "l+$", "[a-c%d]", "%", "[a", "(a", "%1", "[%w_]+")
 }
 
-// library is a call of one of the libraries, with all its results.
+// library returns a library call with all its results.
 func (m *maker) library() string {
 	return "pcall(" + m.pick(
 		"string.find, "+m.value(text)+", '"+m.pattern()+"'"+m.pick("", ", "+m.small(), ", 1, true"),

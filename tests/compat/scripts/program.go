@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/tests/compat/gen"
 )
 
-// prelude shows any value as text. The order of a table is a part of it.
+// prelude defines how values are formatted. The output includes table iteration order.
 const prelude = `local out = {}
 local function show(v, deep)
   if type(v) == 'string' then return string.format('%q', v) end
@@ -27,31 +27,31 @@ local function put(...)
   for i = 1, select('#', ...) do out[#out + 1] = show((select(i, ...))) end
 end`
 
-// kind is the type that the maker expects a value to have.
+// kind is the type that the generator expects a value to have.
 type kind int
 
 const (
 	number kind = iota
 	text
 	boolean
-	list     // a table with values from 1 on
-	record   // a table with names
-	function // of any arguments
+	list     // a table with keys 1 to n
+	record   // a table with string keys
+	function // takes any arguments
 	kinds
 )
 
-// maker makes one program.
+// generator generates one Lua program.
 type maker struct {
 	*rand.Rand
 	commands *gen.Generator
 	lines    program
 	scope    []variable
 	names    int
-	depth    int // of blocks
-	loops    int // around the current line
-	inside   int // functions around it
-	caught   int // calls of pcall around it
-	frozen   int // more than 0: tables must not change
+	depth    int // block nesting
+	loops    int // enclosing loops
+	inside   int // enclosing functions
+	caught   int // enclosing pcalls
+	frozen   int // if positive, tables must not be modified
 	variadic bool
 }
 
@@ -63,7 +63,7 @@ type variable struct {
 // program is the lines of a script.
 type program []string
 
-// makeProgram returns the one with this number.
+// makeProgram returns program number n.
 func makeProgram(seed, n uint64, commands *gen.Generator) program {
 	m := &maker{Rand: rand.New(rand.NewPCG(seed, n)), commands: commands, variadic: true}
 	if m.chance(12) {
@@ -80,7 +80,8 @@ func makeProgram(seed, n uint64, commands *gen.Generator) program {
 	return m.lines
 }
 
-// result is what a program returns: mostly what it put out, and something that is to be converted.
+// result returns the program's return expression: usually its output and a value for RESP
+// conversion.
 func (m *maker) result() string {
 	switch m.IntN(8) {
 	case 0:
@@ -95,7 +96,7 @@ func (m *maker) result() string {
 
 func (m *maker) line(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
-	if m.chance(8) { // errors name the line
+	if m.chance(8) { // errors include line numbers
 		at := m.pick(", ", " + ", " .. (", " == (")
 		text = strings.Replace(text, at, strings.TrimRight(at, " ")+"\n", 1+m.IntN(3))
 	}
@@ -104,7 +105,7 @@ func (m *maker) line(format string, args ...any) {
 
 func (m *maker) pick(from ...string) string { return from[m.IntN(len(from))] }
 
-// chance is true once in n times.
+// chance returns true with probability 1/n.
 func (m *maker) chance(n int) bool { return m.IntN(n) == 0 }
 
 func (m *maker) statement() {
@@ -174,7 +175,7 @@ func (m *maker) declare() {
 	m.line("local %s = %s", m.add(k), value)
 }
 
-// variable returns a name of this kind, or "" if there is none.
+// variable returns the name of a variable of kind k, or "" if there is none.
 func (m *maker) variable(k kind) string {
 	var names []string
 	for _, v := range m.scope {
@@ -188,7 +189,7 @@ func (m *maker) variable(k kind) string {
 	return m.pick(names...)
 }
 
-// assign changes variables. In a loop a text must not grow with each turn.
+// assign emits an assignment. Strings must not grow on each loop iteration.
 func (m *maker) assign() {
 	k := kind(m.IntN(int(function)))
 	name := m.variable(k)
@@ -259,7 +260,7 @@ func (m *maker) conditional() {
 	m.line("end")
 }
 
-// loop writes one that ends soon.
+// loop emits a short loop.
 func (m *maker) loop() {
 	if m.loops > 1 {
 		m.conditional()
@@ -289,7 +290,7 @@ func (m *maker) loop() {
 				table = m.value(list)
 			}
 		}
-		m.frozen++ // or the loop might never end
+		m.frozen++ // otherwise the loop might not terminate
 		defer func() { m.frozen-- }()
 		m.names++
 		key, value := fmt.Sprintf("k%d", m.names), fmt.Sprintf("v%d", m.names)
@@ -303,14 +304,14 @@ func (m *maker) loop() {
 	m.line("%s", end)
 }
 
-// body writes the lines of a function, in which the variables around it are upvalues.
+// body emits a function body, with enclosing variables as upvalues.
 func (m *maker) body(most int) {
 	m.inside++
 	m.block(most)
 	m.inside--
 }
 
-// protected runs lines that may fail.
+// protected emits statements that may raise errors.
 func (m *maker) protected() {
 	m.line("put(%s(function(...)", m.pick("pcall", "pcall", "pcall", "xpcall"))
 	xpcall := strings.Contains(m.lines[len(m.lines)-1], "xpcall")
@@ -339,7 +340,7 @@ func (m *maker) raise() {
 		"assert(false, "+message+")", "assert(nil)", "return "+m.value(text)))
 }
 
-// function writes one that later lines may call.
+// function emits a function that later statements may call.
 func (m *maker) function() {
 	if m.inside > 1 {
 		m.declare()

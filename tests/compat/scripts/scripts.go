@@ -1,7 +1,7 @@
-// Package scripts compares what scripts in Lua do. It makes random programs of arithmetic, strings,
-// tables, functions, errors and commands, and runs each on a Machine and on a real Redis. Replies must
-// be the same, byte by byte, and after each script also a digest of all keys. A program that differs is
-// made as short as possible.
+// Package scripts is a differential test of Lua scripting. It generates random programs with
+// arithmetic, strings, tables, functions, errors and commands, and runs each on a Machine and on a
+// real Redis. Replies must match byte for byte, as must a digest of all keys after each script.
+// Programs that differ are minimized.
 package scripts
 
 import (
@@ -20,23 +20,23 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// Options say what Run does.
+// Options configures Run.
 type Options struct {
 	Redis   *realredis.Server
 	Scripts int       // how many to run
-	Seed    uint64    // decides all of them
-	Most    int       // stop after so many that differ
+	Seed    uint64    // determines the scripts
+	Most    int       // stop after this many scripts differ
 	Out     io.Writer // where differences are printed
 }
 
-// Result is what Run found.
+// Result summarizes a run.
 type Result struct {
 	Scripts   int
 	Failed    int // ended with an error
 	Differing int
 }
 
-// Summary is the result as text.
+// Summary formats the result.
 func (r *Result) Summary() string {
 	text := fmt.Sprintf("%d scripts, %d of them ended with an error\n", r.Scripts, r.Failed)
 	if r.Differing > 0 {
@@ -50,7 +50,7 @@ type server interface {
 	Do(args [][]byte) ([]byte, error)
 }
 
-// machine is ours.
+// machine adapts a Machine to the server interface.
 type machine struct {
 	*peer.Machine
 	proto int
@@ -80,7 +80,7 @@ func Run(o Options) (*Result, error) {
 	return run(o, &machine{m, 2}, m.Specs())
 }
 
-// together is how many scripts work on the same keys.
+// groupSize is the number of scripts that share a keyspace.
 const together = 10
 
 func run(o Options, ours server, specs []spec.Command) (*Result, error) {
@@ -98,7 +98,7 @@ func run(o Options, ours server, specs []spec.Command) (*Result, error) {
 		return nil, err
 	}
 	p.valkey = bytes.Contains(info, []byte("server_name:valkey"))
-	for _, form := range []string{"hash-max-listpack", "set-max-listpack", "zset-max-listpack"} { // a hash table has an order of its own
+	for _, form := range []string{"hash-max-listpack", "set-max-listpack", "zset-max-listpack"} { // hash table order is unspecified
 		for _, limit := range []string{"-entries", "-value"} {
 			if _, err := p.both("CONFIG", "SET", form+limit, "100000"); err != nil {
 				return nil, err
@@ -120,7 +120,7 @@ func (r *Result) group(o *Options, p *pair, n uint64) error {
 	if err := p.fresh(); err != nil {
 		return err
 	}
-	if n%100 == 0 { // not more often: it takes a millisecond
+	if n%100 == 0 { // only occasionally, because it takes a millisecond
 		if _, err := p.both("SCRIPT", "FLUSH"); err != nil {
 			return err
 		}
@@ -154,12 +154,12 @@ func (r *Result) group(o *Options, p *pair, n uint64) error {
 	return nil
 }
 
-// outcome is what both sides answered to a script, or if that is the same, their digests of the keys.
+// outcome holds both sides' replies to a script or, if the replies match, their keyspace digests.
 type outcome struct{ ours, theirs []byte }
 
 func (d outcome) same() bool { return bytes.Equal(d.ours, d.theirs) }
 
-// Valkey names some errors of scripts anew.
+// Valkey rewords some script errors.
 var (
 	renamed = strings.NewReplacer(
 		"ERR Command arguments must be", "ERR Lua redis lib command arguments must be",
@@ -170,8 +170,8 @@ var (
 	lengths = regexp.MustCompile(`\$\d+\r\n`)
 )
 
-// likeRedis changes replies so that only other differences remain. Texts with NaN are not compared: its
-// sign depends on the C library.
+// likeRedis normalizes known differences. Strings containing NaN are not compared, because its sign
+// depends on the C library.
 func (d *outcome) likeRedis() {
 	if bytes.Contains(bytes.ToLower(d.theirs), []byte("nan")) {
 		d.ours = d.theirs
@@ -185,10 +185,10 @@ func (d *outcome) likeRedis() {
 // pair is the two sides.
 type pair struct {
 	ours, theirs server
-	valkey       bool // on their side
+	valkey       bool // the reference is Valkey
 	proto        []byte
-	specs        []spec.Command                   // of our commands
-	has          func(command, token string) bool // the real Redis
+	specs        []spec.Command                   // our command declarations
+	has          func(command, token string) bool // what the reference supports
 }
 
 // arguments are the keys and arguments of all scripts.
@@ -230,7 +230,7 @@ func (p *pair) fresh() error {
 	return err
 }
 
-// shorten leaves out scripts, and then lines of them, for as long as the last script differs.
+// shorten removes scripts, and then lines, as long as the last script still differs.
 func (p *pair) shorten(scripts []program, d outcome) ([]program, outcome, error) {
 	try := func(fewer []program) (differs bool, err error) {
 		if err = p.fresh(); err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// TestSameAsRedis is a short make compat, always of the same scripts.
+// TestSameAsRedis is a short, fixed-seed run of make compat.
 func TestSameAsRedis(t *testing.T) {
 	var out bytes.Buffer
 	o := Options{Redis: realredis.Followed.Run(t), Scripts: tier.Size(500, 2000), Seed: 1, Most: 3, Out: &out}
@@ -29,7 +29,7 @@ func TestSameAsRedis(t *testing.T) {
 	}
 }
 
-// wrong is a server with a planted mistake: floor rounds up.
+// wrong is a server with an injected bug: floor rounds up.
 type wrong struct{ server }
 
 func (w wrong) Do(args [][]byte) ([]byte, error) {
@@ -40,7 +40,7 @@ func (w wrong) Do(args [][]byte) ([]byte, error) {
 	return w.server.Do(args)
 }
 
-// TestFindsDifferences: a mistake must be found, and shown by a script of few lines.
+// An injected bug must be detected and reduced to a short script.
 func TestFindsDifferences(t *testing.T) {
 	var out bytes.Buffer
 	m, err := peer.NewMachine()

@@ -1,5 +1,5 @@
-// Package golden has the description of all commands from a real Redis 7.0.15, and compares
-// that of another server with it, field by field.
+// Package golden holds the command metadata of a real Redis 7.0.15 and compares another server's
+// metadata with it, field by field.
 package golden
 
 import (
@@ -16,9 +16,8 @@ import (
 //go:embed command-info-7.0.15.txt
 var commandInfo []byte
 
-// Command is one entry of COMMAND INFO. Lists are in the server's order. But the subcommands
-// of a container are separate entries after it, sorted by name, because Redis returns them in
-// the order of a hash table.
+// Command is one COMMAND INFO entry. Lists keep the server's order. Subcommands follow their
+// container as separate entries, sorted by name, because Redis returns them in hash table order.
 type Command struct {
 	Name  string    `json:"name"`            // "get", "client|kill"
 	Arity int64     `json:"arity"`           // as in Redis: negative is a minimum
@@ -29,7 +28,7 @@ type Command struct {
 	Specs []KeySpec `json:"specs,omitempty"`
 }
 
-// KeySpec is a key specification in a short form.
+// KeySpec is a key specification in compact form.
 type KeySpec struct {
 	Begin string `json:"begin"` // "index 1", "keyword STORE 5", "unknown"
 	Find  string `json:"find"`  // "range last step limit", "keynum at first step", "unknown"
@@ -47,8 +46,7 @@ func Commands() ([]Command, error) {
 	return all, nil
 }
 
-// Format renders commands in the form of the golden file: a JSON array with one
-// command a line.
+// Format renders commands in the golden file's format: a JSON array with one command per line.
 func Format(all []Command) ([]byte, error) {
 	var b strings.Builder
 	for i, c := range all {
@@ -64,8 +62,8 @@ func Format(all []Command) ([]byte, error) {
 	return []byte(b.String()), nil
 }
 
-// FromReply reads the reply of COMMAND or COMMAND INFO, of RESP2 or RESP3. Nulls
-// (commands that the server does not know) are left out.
+// FromReply parses a RESP2 or RESP3 reply to COMMAND or COMMAND INFO, skipping the nulls of unknown
+// commands.
 func FromReply(reply resp.Value) ([]Command, error) {
 	if err := reply.Err(); err != nil {
 		return nil, err
@@ -152,8 +150,8 @@ func texts(v resp.Value) []string {
 	return all
 }
 
-// Exceptions are intended differences, with their reasons. The keys are "name.field", as in
-// "ping.flags", or "name" for a command that Redis 7.0.15 does not have.
+// Exceptions maps intended differences to their reasons. Keys are "name.field", as in "ping.flags",
+// or "name" for a command that Redis 7.0.15 lacks.
 type Exceptions map[string]string
 
 // Compare returns one line for each field in which got differs from want, for each command

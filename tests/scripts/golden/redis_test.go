@@ -46,14 +46,13 @@ func TestCommandInfoIsRedis(t *testing.T) {
 	}
 }
 
-// startRedis runs a real Redis on a port of the kernel's choice for the time of
-// the test and returns a connection to it, and its version.
+// startRedis runs a real Redis until the test ends, and returns a connection to it and its version.
 func startRedis(t *testing.T) (net.Conn, string) {
 	t.Helper()
 	dir := t.TempDir()
 	binary, err := exec.LookPath("redis-server")
 	if err != nil {
-		// The Debian package redis-tools carries the server under another name.
+		// Debian's redis-tools ships the server under another name.
 		check, err := exec.LookPath("redis-check-rdb")
 		if err != nil {
 			t.Fatal("no redis-server on this machine: run make deps")
@@ -84,7 +83,7 @@ func startRedis(t *testing.T) (net.Conn, string) {
 		if time.Now().After(deadline) {
 			t.Fatalf("redis-server does not answer: %v", err)
 		}
-		time.Sleep(10 * time.Millisecond) // until the socket is there
+		time.Sleep(10 * time.Millisecond) // wait for the socket
 	}
 }
 

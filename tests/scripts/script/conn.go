@@ -11,14 +11,14 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Conn is a client on a socket.
+// Conn is a client connection.
 type Conn struct {
 	net   net.Conn
 	in    *resp.Reader
 	proto int
 }
 
-// Dial connects a client, which begins with RESP2.
+// Dial opens a connection, initially in RESP2.
 func Dial(network, addr string) (*Conn, error) {
 	c, err := net.DialTimeout(network, addr, 30*time.Second)
 	if err != nil {
@@ -27,10 +27,10 @@ func Dial(network, addr string) (*Conn, error) {
 	return &Conn{net: c, in: resp.NewReader(bufio.NewReader(c)), proto: 2}, nil
 }
 
-// Close ends the connection.
+// Close closes the connection.
 func (c *Conn) Close() { c.net.Close() }
 
-// Do sends a command in this protocol, and returns its reply.
+// Do sends a command using RESP version proto and returns the reply.
 func (c *Conn) Do(proto int, args []string) (resp.Value, error) {
 	if err := c.speak(proto); err != nil {
 		return resp.Value{}, err
@@ -38,7 +38,7 @@ func (c *Conn) Do(proto int, args []string) (resp.Value, error) {
 	return c.do(args)
 }
 
-// speak changes the protocol.
+// setProto switches the RESP version.
 func (c *Conn) speak(proto int) error {
 	if proto == c.proto {
 		return nil
@@ -60,7 +60,7 @@ func (c *Conn) do(args []string) (resp.Value, error) {
 	return c.in.Read()
 }
 
-// write sends commands together, and does not wait for the replies.
+// write pipelines commands without waiting for replies.
 func (c *Conn) write(commands ...[]string) error {
 	w := resp.NewWriter(2, nil)
 	for _, args := range commands {
@@ -76,8 +76,7 @@ func (c *Conn) write(commands ...[]string) error {
 	return err
 }
 
-// arrived says whether the client has received something, or the end of the connection. It
-// does not wait.
+// arrived reports, without blocking, whether data or EOF is pending.
 func (c *Conn) arrived() bool {
 	if c.in.Buffered() > 0 {
 		return true

@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// What a client has in place of a reply.
+// Placeholders for a missing reply.
 const (
 	Waits   = "(waits)"
 	Nothing = "(nothing)"
@@ -20,26 +20,26 @@ const (
 )
 
 const (
-	// grace is how long a node gets to send what must not come.
+	// grace is how long to wait for unexpected data from a node.
 	grace = 20 * time.Millisecond
-	// soonest is the shortest time after which a client can have waited in vain.
+	// minTimeout is the earliest that a blocked command can time out.
 	soonest = 50 * time.Millisecond
 )
 
-// Server is where a live script is played.
+// Server is the target of a live script.
 type Server interface {
-	// Dial connects the client of this name.
+	// Dial connects the named client.
 	Dial(name string) (*Conn, error)
-	// Orderly says whether the server's answer to one client proves that all others have what
-	// earlier commands sent them. Redis is so.
+	// Orderly reports whether a reply to one client proves that all other clients have been sent
+	// the output of earlier commands, as in Redis.
 	Orderly() bool
 }
 
-// Difference is where the replies were other than in the script.
+// Difference describes a reply that does not match the script.
 type Difference struct {
-	Step *Step // nil: at the end
+	Step *Step // nil at the end of the script
 	Got  string
-	More []Item // in place of Got: what arrived before this step, and no step shows
+	More []Item // instead of Got: unexpected data received before this step
 }
 
 func (d *Difference) String() string {
@@ -56,31 +56,31 @@ func (d *Difference) String() string {
 // Player plays live scripts.
 type Player struct {
 	Server Server
-	// Record says to write the replies into the script, and what else clients receive.
+	// Record writes replies and other received data into the script.
 	Record bool
-	// Patience is how long a reply may take that must come; 0 means 30 s.
+	// Timeout bounds the wait for an expected reply. Zero means 30 s.
 	Patience time.Duration
 }
 
-// play is a script that runs.
+// play is the state of a running script.
 type play struct {
 	Player
 	script    *Script
-	last      *Step // that was played
+	last      *Step // most recently played
 	clients   map[string]*listener
-	observers map[string]*Conn // by the address of the server
+	observers map[string]*Conn // keyed by server address
 }
 
-// listener is a client that stays connected while its reply has not come.
+// listener is a client that may be waiting for a reply.
 type listener struct {
 	*Conn
 	observer *Conn
-	id       string    // in CLIENT LIST; empty for a client that must authenticate first
-	sent     time.Time // its last command
-	early    []string  // what it has received before the step that shows it
+	id       string    // ID in CLIENT LIST; empty until the client authenticates
+	sent     time.Time // time of the last command
+	early    []string  // received before the step that expects it
 }
 
-// Play plays a live script on empty databases, up to the first difference.
+// Play plays a live script on empty databases and stops at the first difference.
 func (player Player) Play(s *Script) (*Difference, error) {
 	p := player.begin(s)
 	defer p.close()
@@ -133,7 +133,7 @@ func (p *play) flush() (string, error) {
 	return v.Text(), err
 }
 
-// complete looks before a step, and at the end, whether the script has shown all that arrived.
+// complete checks, before each step and at the end, that the script accounts for all received data.
 func (p *play) complete(next *Step) (*Difference, error) {
 	more, err := p.surplus(next == nil)
 	if len(more) == 0 || err != nil {
@@ -147,7 +147,8 @@ func (p *play) complete(next *Step) (*Difference, error) {
 	return nil, nil
 }
 
-// observer is a connection to the server of a client, which asks how the client is.
+// observer returns a second connection to the named client's server, used to query that client's
+// state.
 func (p *play) observer(name string) (*Conn, error) {
 	c, err := p.Server.Dial(name)
 	if err != nil {
@@ -186,7 +187,7 @@ func (p *play) client(name string) (*listener, error) {
 	return l, nil
 }
 
-// step plays one step. It returns what the client has received, in redis-cli's form.
+// step plays one step and returns what the client received, in redis-cli format.
 func (p *play) step(st *Step) (string, error) {
 	c, err := p.client(st.Client)
 	if err != nil {
@@ -198,14 +199,14 @@ func (p *play) step(st *Step) (string, error) {
 	} else {
 		got, err = p.run(c, st)
 	}
-	if got == Closed { // the next command opens another connection
+	if got == Closed { // the next command reconnects
 		c.Close()
 		delete(p.clients, st.Client)
 	}
 	return got, err
 }
 
-// run sends a step's commands, and again if the step says so.
+// run sends a step's commands, repeating them if the step requires it.
 func (p *play) run(c *listener, st *Step) (string, error) {
 	commands, err := p.withIDs(st)
 	if err == nil && st.Proto != 0 {
@@ -226,7 +227,7 @@ func (p *play) run(c *listener, st *Step) (string, error) {
 
 var idPlace = regexp.MustCompile(`^\{([a-z])\}$`)
 
-// withIDs returns a step's commands, with the ids of clients in the places of {a}, {b} ...
+// withIDs returns a step's commands with client IDs substituted for {a}, {b} and so on.
 func (p *play) withIDs(st *Step) (commands [][]string, err error) {
 	for _, args := range st.Commands() {
 		args = slices.Clone(args)
@@ -244,8 +245,8 @@ func (p *play) withIDs(st *Step) (commands [][]string, err error) {
 	return commands, nil
 }
 
-// outcome is the reply to a command, or that the server keeps the client waiting. The server
-// must say so three times, because it may answer the observer first.
+// outcome returns a command's reply, or a placeholder if the client is blocked. The server must
+// report the client as blocked three times, because it may serve the observer first.
 func (p *play) outcome(c *listener, st *Step) (string, error) {
 	for last, times := "", 0; ; {
 		if c.arrived() {
@@ -268,13 +269,13 @@ func (p *play) outcome(c *listener, st *Step) (string, error) {
 	}
 }
 
-// certain says whether no reply will come. Our node may take its time with a reply that the
-// script expects.
+// certain reports whether no reply will come. RaftKV gets extra time for a reply that the script
+// expects.
 func (p *play) certain(st *Step, state string, took time.Duration) bool {
 	return p.Server.Orderly() || took > p.Patience || st.Reply == state && (state == Waits || took > grace)
 }
 
-// state is Waits if the server keeps the client waiting, and else Nothing.
+// state returns Waits if the client is blocked, and Nothing otherwise.
 func (c *listener) state() (string, error) {
 	if c.id == "" {
 		return Nothing, nil
@@ -288,8 +289,8 @@ func (c *listener) state() (string, error) {
 	return Nothing, err
 }
 
-// arrival reads the reply that has arrived. If the client should wait, the reply may still
-// be in time: a busy machine may have been slower than a short timeout.
+// arrival reads a pending reply. A reply is acceptable even if the client should block, because a
+// short timeout can expire on a busy machine.
 func (p *play) arrival(c *listener, st *Step) string {
 	got := p.next(c, st)
 	if st.Reply == Waits && time.Since(c.sent) > soonest {
@@ -299,7 +300,7 @@ func (p *play) arrival(c *listener, st *Step) string {
 	return got
 }
 
-// receive is the next thing that the client receives without a command.
+// receive returns the next unsolicited message.
 func (p *play) receive(c *listener, st *Step) (string, error) {
 	if len(c.early) > 0 {
 		got := c.early[0]
@@ -332,16 +333,15 @@ func (p *play) next(c *listener, st *Step) string {
 	return Closed
 }
 
-// settle waits until everything has arrived that the last command caused. Redis does one thing
-// after another, so its answer to one client proves that the others have theirs. Our node
-// gets a moment.
+// settle waits for all output of the last command. Redis is single-threaded, so a reply to one
+// client proves that the others have been served. RaftKV gets a grace period.
 func (p *play) settle() error {
 	if !p.Server.Orderly() {
 		time.Sleep(grace)
 		return nil
 	}
 	for _, o := range p.observers {
-		for range 3 { // it closes connections, and goes on with what waits in them, one round later
+		for range 3 { // Redis closes connections and resumes their pending input one event loop iteration later
 			if _, err := o.do([]string{"CLIENT", "LIST", "ID", "0"}); err != nil {
 				return err
 			}
@@ -350,8 +350,8 @@ func (p *play) settle() error {
 	return nil
 }
 
-// surplus is what has arrived before the next command although no step shows it. It returns
-// the steps that would show it, and a blank line before each.
+// surplus returns steps, each preceded by a blank line, for received data that the script does not
+// account for.
 func (p *play) surplus(end bool) (more []Item, err error) {
 	if end || p.Server.Orderly() {
 		if err := p.settle(); err != nil {

@@ -14,7 +14,7 @@ func (r realRedis) Dial(string) (*Conn, error) { return Dial("unix", r.Socket) }
 
 func (realRedis) Orderly() bool { return true }
 
-// What a client receives must be noticed, even if the script does not mention it.
+// Play must report received data that the script does not mention.
 func TestPlayShowsAll(t *testing.T) {
 	p := Player{Server: realRedis{realredis.Followed.Run(t)}, Record: true}.begin(nil)
 	defer p.close()

@@ -1,5 +1,5 @@
-// Package script reads and writes the scripts of the corpus, and plays those whose clients wait
-// or listen. Package scripts describes their form.
+// Package script parses and formats corpus scripts, and plays the scripts with blocked or
+// subscribed clients. Package scripts documents the format.
 package script
 
 import (
@@ -22,30 +22,30 @@ type Script struct {
 
 // Item is a step, or the comment or blank line between steps.
 type Item struct {
-	Text string // of a comment; empty for a blank line
+	Text string // comment text; empty for a blank line
 	Step *Step
 }
 
-// Step is a command and its expected reply, or what a client receives without asking.
+// Step is a command and its expected reply, or an unsolicited message.
 type Step struct {
 	Line    int
 	Command string // the whole command line, as written
 	Client  string
 	Receive bool // no command: the client only receives
-	Proto   int  // 0: as before
+	Proto   int  // 0 keeps the current protocol
 	Sorted  bool
 	Until   bool
 	Args    []string
-	More    [][]string     // further commands, sent together with args
-	Reply   string         // in redis-cli's form; empty: not recorded yet
-	Pattern *regexp.Regexp // instead of reply
+	More    [][]string     // further commands, pipelined with Args
+	Reply   string         // in redis-cli format; empty if not yet recorded
+	Pattern *regexp.Regexp // alternative to Reply
 }
 
 var markLine = regexp.MustCompile(`^# @(\w+) ?(.*)$`)
 
 var knownMarks = []string{"session", "pinned", "timed", "live", "spread", "cluster", "former", "since", "differs"}
 
-// Parse reads a script. The path is for errors.
+// Parse parses a script. path is used in errors.
 func Parse(path, text string) (*Script, error) {
 	s := &Script{Path: path, Marks: map[string]string{}}
 	var open *Step
@@ -117,11 +117,11 @@ func Parse(path, text string) (*Script, error) {
 	return s, nil
 }
 
-// errOpen says that a command line ends within quotes.
+// errOpen indicates an unterminated quote.
 var errOpen = errors.New("no closing")
 
-// goesOn says whether the command of line i ends on a later line. If so, that one gets the
-// whole command.
+// joinContinuation reports whether the command on line i continues on the next line. If so, it
+// moves the command to that line.
 func goesOn(err error, lines []string, i int) bool {
 	if !errors.Is(err, errOpen) || i+1 == len(lines) {
 		return false
@@ -135,7 +135,7 @@ var (
 	receivePrefix = regexp.MustCompile(`^([a-z])<$`)
 )
 
-// ParseCommand reads a command line, or one like a<, as a step without a reply.
+// ParseCommand parses a command line, or a receive line such as a<, into a step without a reply.
 func ParseCommand(line string) (*Step, error) {
 	s := &Step{Command: line, Client: "a"}
 	if m := receivePrefix.FindStringSubmatch(line); m != nil {
@@ -168,7 +168,7 @@ func ParseCommand(line string) (*Step, error) {
 	}
 }
 
-// Format is the script's text, with its steps' replies.
+// Format returns the script's text, including replies.
 func (s *Script) Format() []byte {
 	var b bytes.Buffer
 	for _, it := range s.Items {
@@ -184,7 +184,7 @@ func (s *Script) Format() []byte {
 	return b.Bytes()
 }
 
-// Steps are the script's steps in their order.
+// Steps returns the script's steps in order.
 func (s *Script) Steps() (steps []*Step) {
 	for _, it := range s.Items {
 		if it.Step != nil {
@@ -194,13 +194,13 @@ func (s *Script) Steps() (steps []*Step) {
 	return steps
 }
 
-// Has says whether the script has a mark.
+// Has reports whether the script has mark.
 func (s *Script) Has(mark string) bool {
 	_, ok := s.Marks[mark]
 	return ok
 }
 
-// Commands are the ones that the step sends together.
+// Commands returns the commands that the step pipelines.
 func (st *Step) Commands() [][]string {
 	if st.Receive {
 		return nil
@@ -208,7 +208,7 @@ func (st *Step) Commands() [][]string {
 	return append([][]string{st.Args}, st.More...)
 }
 
-// Show is a reply in redis-cli's form, sorted if the step asks for it.
+// Show formats a reply like redis-cli, sorting it if the step requires.
 func (st *Step) Show(v resp.Value) string {
 	if st.Sorted {
 		sortInnermost(v)
@@ -216,7 +216,7 @@ func (st *Step) Show(v resp.Value) string {
 	return resp.FormatCLI(v)
 }
 
-// Matches says whether a reply is the expected one.
+// Matches reports whether reply is the expected reply.
 func (st *Step) Matches(reply string) bool {
 	if st.Pattern != nil {
 		return st.Pattern.MatchString(reply)
@@ -238,7 +238,7 @@ func sortInnermost(v resp.Value) {
 	}
 }
 
-// split cuts a command line into arguments as redis-cli does (sdssplitargs).
+// split splits a command line like redis-cli (sdssplitargs).
 func split(line string) (args []string, err error) {
 	for {
 		line = strings.TrimLeft(line, " \t")
