@@ -15,7 +15,7 @@ import (
 
 // startDroppingCluster starts three nodes. While the last node is a follower, it drops the tail of
 // every entry with multiple proposals.
-func dropping(t *testing.T, flags ...string) (c *proc.Cluster, bad *proc.Node) {
+func startDroppingCluster(t *testing.T, flags ...string) (c *proc.Cluster, bad *proc.Node) {
 	t.Helper()
 	var nodes []*proc.Node
 	for i := range 3 {
@@ -44,7 +44,7 @@ func verdict(t *testing.T, n *proc.Node) (all string, nodes map[string]string) {
 }
 
 // awaitDiverged waits until the node reports that it has diverged.
-func diverges(t *testing.T, n *proc.Node) {
+func awaitDiverged(t *testing.T, n *proc.Node) {
 	t.Helper()
 	proc.Eventually(t, proc.Patience, n.ID+" has diverged", func() error {
 		s, err := n.Status()
@@ -57,11 +57,11 @@ func diverges(t *testing.T, n *proc.Node) {
 
 // An audit finds a node that drops a batch's tail. The node stops serving, also after a
 // restart, and one command rebuilds it.
-func TestAuditFindsADroppedTail(t *testing.T) {
+func TestAuditDetectsDroppedTail(t *testing.T) {
 	t.Parallel()
-	c, bad := dropping(t)
+	c, bad := startDroppingCluster(t)
 	w := startWriters(t, c, 8) // so that entries hold several proposals
-	w.writes(t, proc.Patience, "at first")
+	w.awaitWrite(t, proc.Patience, "at first")
 	began := time.Now()
 	proc.Eventually(t, proc.Patience, "an audit finds node3", func() error {
 		all, nodes := verdict(t, c.Nodes[0])
@@ -71,7 +71,7 @@ func TestAuditFindsADroppedTail(t *testing.T) {
 		return nil
 	})
 	t.Logf("found after %.1f s", time.Since(began).Seconds())
-	diverges(t, bad)
+	awaitDiverged(t, bad)
 
 	reader := bad.ReadOnly()
 	if err := reader.Get(ctx, "w0:0").Err(); err == nil || !strings.HasPrefix(err.Error(), "MOVED") {
@@ -81,23 +81,23 @@ func TestAuditFindsADroppedTail(t *testing.T) {
 		t.Errorf("DBSIZE: %v", err)
 	}
 	if err := bad.Ready(); err == nil {
-		t.Error("the diverged node says that it is ready")
+		t.Error("the diverged node reports ready")
 	}
 	bad.Kill()
 	bad.Env = nil
 	bad.Start()
-	diverges(t, bad)
+	awaitDiverged(t, bad)
 	if err := bad.Ready(); err == nil {
 		t.Error("the diverged node is ready after a restart")
 	}
-	w.writes(t, proc.Patience, "with node3 diverged")
+	w.awaitWrite(t, proc.Patience, "with node3 diverged")
 
 	began = time.Now()
 	if reply := c.Nodes[0].MustDo("RAFT.REBUILD", bad.ID); reply != "OK" {
 		t.Fatalf("RAFT.REBUILD: %v", reply)
 	}
 	t.Logf("rebuilt in %.2f s", time.Since(began).Seconds())
-	w.writes(t, proc.Patience, "after the rebuild")
+	w.awaitWrite(t, proc.Patience, "after the rebuild")
 	w.end()
 	c.WaitCaughtUp(bad)
 	if all, nodes := verdict(t, bad); all != "ok" {
@@ -114,13 +114,13 @@ func TestAuditFindsADroppedTail(t *testing.T) {
 }
 
 // Audits run automatically and are reported in INFO and /metrics.
-func TestAuditByItself(t *testing.T) {
+func TestAutomaticAudit(t *testing.T) {
 	t.Parallel()
-	c, bad := dropping(t, "--audit-interval", "1s")
+	c, bad := startDroppingCluster(t, "--audit-interval", "1s")
 	w := startWriters(t, c, 8)
-	w.writes(t, proc.Patience, "at first")
+	w.awaitWrite(t, proc.Patience, "at first")
 	began := time.Now()
-	diverges(t, bad)
+	awaitDiverged(t, bad)
 	t.Logf("found after %.1f s", time.Since(began).Seconds())
 	// The node marks itself as diverged before the leader receives its response.
 	proc.Eventually(t, proc.Patience, "the leader shows it", func() error {

@@ -37,12 +37,12 @@ func TestRestoreOfRedisFiles(t *testing.T) {
 	cut := filepath.Join(dir, "cut.rdb")
 	whole := readFile(t, file)
 	proc.Must(t, os.WriteFile(cut, whole[:len(whole)-4], 0o600))
-	prints(t, 1, "cut off", append([]string{"restore", cut}, into...)...)
-	prints(t, 1, `"far"`, append([]string{"restore", file}, into...)...)
+	wantOutput(t, 1, "cut off", append([]string{"restore", cut}, into...)...)
+	wantOutput(t, 1, `"far"`, append([]string{"restore", file}, into...)...)
 	if left, _ := filepath.Glob(filepath.Join(n.Dir, "[^l]*")); left != nil {
 		t.Errorf("besides the lock there are %q", left)
 	}
-	prints(t, 0, "only node", append([]string{"restore", file, "--allow-loss"}, into...)...)
+	wantOutput(t, 0, "only node", append([]string{"restore", file, "--allow-loss"}, into...)...)
 	if got := n.Start().WaitReady(proc.Patience).MustDo("EXISTS", "a", "l"); got != int64(2) {
 		t.Errorf("%v of 2 keys", got)
 	}
@@ -58,7 +58,7 @@ func fillLarge(n *proc.Node, count int) {
 }
 
 // stallingProxy proxies one connection to n and stalls the response after 1 MB.
-func stalling(t *testing.T, n *proc.Node) (addr string, stalled <-chan struct{}, goOn chan<- struct{}) {
+func stallingProxy(t *testing.T, n *proc.Node) (addr string, stalled <-chan struct{}, unblock chan<- struct{}) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	proc.Must(t, err)
 	t.Cleanup(func() { ln.Close() })
@@ -92,7 +92,7 @@ func TestBrokenBackupLeavesTheOldFile(t *testing.T) {
 	small := proc.NewNode(t, "disk")
 	proc.SmallDisk(t, small, "size=8000000")
 	file := filepath.Join(small.Dir, "b.rdb")
-	prints(t, 0, "0 keys", "backup", file, "--node", n.RESP)
+	wantOutput(t, 0, "0 keys", "backup", file, "--node", n.RESP)
 	old := readFile(t, file)
 	unchanged := func(after string) {
 		t.Helper()
@@ -102,26 +102,26 @@ func TestBrokenBackupLeavesTheOldFile(t *testing.T) {
 	}
 	link := filepath.Join(t.TempDir(), "link.rdb")
 	proc.Must(t, os.Symlink("unmounted/b.rdb", link))
-	prints(t, 1, "which is not there", "backup", link, "--node", n.RESP)
+	wantOutput(t, 1, "which is not there", "backup", link, "--node", n.RESP)
 	fillLarge(n, 48) // more than the socket buffers hold
-	prints(t, 1, "no space left", "backup", file, "--node", n.RESP)
+	wantOutput(t, 1, "no space left", "backup", file, "--node", n.RESP)
 	unchanged("a full disk")
 
-	begin := func(file string) (cmd *exec.Cmd, out *bytes.Buffer, goOn chan<- struct{}) {
-		addr, stalled, goOn := stalling(t, n)
+	begin := func(file string) (cmd *exec.Cmd, out *bytes.Buffer, unblock chan<- struct{}) {
+		addr, stalled, unblock := stallingProxy(t, n)
 		cmd, out = subcommand(t, "backup", file, "--node", addr), new(bytes.Buffer)
 		cmd.Stderr = out
 		proc.Must(t, cmd.Start())
 		<-stalled
-		return cmd, out, goOn
+		return cmd, out, unblock
 	}
-	cmd, out, goOn := begin(file)
+	cmd, out, unblock := begin(file)
 	proc.Must(t, cmd.Process.Signal(syscall.SIGINT))
 	if cmd.Wait() == nil || !strings.Contains(out.String(), "interrupted") {
 		t.Errorf("after Ctrl-C: %s", out)
 	}
 	unchanged("Ctrl-C")
-	close(goOn)
+	close(unblock)
 
 	var res *http.Response
 	other := filepath.Join(t.TempDir(), "b.rdb")
@@ -132,10 +132,10 @@ func TestBrokenBackupLeavesTheOldFile(t *testing.T) {
 		res = getBackup(t, n, "")
 		return nil
 	})
-	cmd, out, goOn = begin(other)
-	prints(t, 1, "RDB files already", "backup", file, "--node", n.RESP)
+	cmd, out, unblock = begin(other)
+	wantOutput(t, 1, "RDB files already", "backup", file, "--node", n.RESP)
 	n.Kill()
-	close(goOn)
+	close(unblock)
 	if _, err := io.Copy(io.Discard, res.Body); err == nil || res.StatusCode != http.StatusOK {
 		t.Errorf("over HTTP the break went unnoticed: %s", res.Status)
 	}
@@ -152,7 +152,7 @@ func TestBackupOfAnOlderNode(t *testing.T) {
 	n := proc.NewNode(t, "n1", longLeaderWait)
 	n.Binary = proc.BuildReleased(t)
 	n.Start().WaitReady(proc.Patience)
-	prints(t, 1, "an older RaftKV", "backup", filepath.Join(t.TempDir(), "b.rdb"), "--node", n.RESP)
+	wantOutput(t, 1, "an older RaftKV", "backup", filepath.Join(t.TempDir(), "b.rdb"), "--node", n.RESP)
 }
 
 // Real servers load backups, which are consistent even if they are taken during writes.
@@ -163,7 +163,7 @@ func TestBackupLoadsInRedis(t *testing.T) {
 	acknowledged, stop := keepCounting(t, c.Client())
 	for _, ref := range []*realredis.Reference{realredis.Former, realredis.Followed} {
 		before := acknowledged.Load()
-		prints(t, 0, "keys in", "backup", file, "--node", c.Follower().RESP)
+		wantOutput(t, 0, "keys in", "backup", file, "--node", c.Follower().RESP)
 		got := startFrom(t, ref, file).MGet(ctx, "{n}a", "{n}b").Val()
 		if n, _ := strconv.ParseInt(fmt.Sprint(got[0]), 10, 64); n < before || got[0] != got[1] {
 			t.Errorf("%s: two keys that change together are %v; %d was acknowledged before", ref.Name, got, before)

@@ -31,7 +31,7 @@ func subcommand(t *testing.T, args ...string) *exec.Cmd {
 }
 
 // wantOutput runs a subcommand and checks its exit status and output.
-func prints(t *testing.T, status int, text string, args ...string) {
+func wantOutput(t *testing.T, status int, text string, args ...string) {
 	t.Helper()
 	cmd := subcommand(t, args...)
 	out, err := cmd.CombinedOutput()
@@ -91,7 +91,7 @@ func TestBackupAndRestore(t *testing.T) {
 	c, script := startBackupSource(t)
 	file := filepath.Join(t.TempDir(), "b.rdb")
 	_, stop := keepCounting(t, c.Client())
-	prints(t, 0, "keys in", "backup", file, "--node", c.Follower().RESP)
+	wantOutput(t, 0, "keys in", "backup", file, "--node", c.Follower().RESP)
 	stop()
 	digest := c.Leader().MustDo("DEBUG", "DIGEST")
 
@@ -110,8 +110,8 @@ func TestBackupAndRestore(t *testing.T) {
 	if out, err := restore.CombinedOutput(); err != nil {
 		t.Fatalf("restore: %v, %s", err, out)
 	}
-	prints(t, 0, "new1", "check", "--data-dir", first.Dir)
-	prints(t, 1, "nothing was changed", "restore", file, "--node-id", first.ID, "--data-dir", first.Dir)
+	wantOutput(t, 0, "new1", "check", "--data-dir", first.Dir)
+	wantOutput(t, 1, "nothing was changed", "restore", file, "--node-id", first.ID, "--data-dir", first.Dir)
 	readFile(t, filepath.Join(first.Dir, "users.json"))
 	first.Start().WaitReady(proc.Patience)
 	if tokens := fmt.Sprint(first.MustDo("RAFT.TOKEN", "LIST")); !strings.Contains(tokens, "required:yes") {
@@ -140,15 +140,15 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 	first.Kill()
 	second.Kill()
-	prints(t, 0, "only voter", "recover", "--yes", "--data-dir", first.Dir)
+	wantOutput(t, 0, "only voter", "recover", "--yes", "--data-dir", first.Dir)
 
 	// Restore into the old cluster from the file.
 	c.Leader().MustDo("SET", "l", "changed")
 	node := c.Follower().RESP
-	prints(t, 0, "Nothing was changed", "restore", file, "--dry-run")
-	prints(t, 0, "Loaded 1 key ", "restore", file, "--node", node, "--db", "3", "--replace")
-	prints(t, 1, "has kept its own", "restore", file, "--node", node, "--prefix", "l")
-	prints(t, 0, "a running one keeps its own", "restore", file, "--node", node, "--flush")
+	wantOutput(t, 0, "Nothing was changed", "restore", file, "--dry-run")
+	wantOutput(t, 0, "Loaded 1 key ", "restore", file, "--node", node, "--db", "3", "--replace")
+	wantOutput(t, 1, "has kept its own", "restore", file, "--node", node, "--prefix", "l")
+	wantOutput(t, 0, "a running one keeps its own", "restore", file, "--node", node, "--flush")
 	if got := c.Leader().MustDo("DEBUG", "DIGEST"); got != digest {
 		t.Errorf("after --flush: the digest is %v, want %v", got, digest)
 	}
@@ -163,7 +163,7 @@ func TestBackupWithTLSAndUsers(t *testing.T) {
 func testBackupWithTLSAndUsers(t *testing.T) string {
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
-	prints(t, 0, "", "certs", "--dir", dir, "--node-id", "n1")
+	wantOutput(t, 0, "", "certs", "--dir", dir, "--node-id", "n1")
 	n := proc.NewNode(t, "n1", longLeaderWait, "--tls-auth-clients", "no", "--tls-ca-cert-file", in("ca.crt"), "--tls-cert-file", in("n1.crt"), "--tls-key-file", in("n1.key"))
 	n.TLS = &tls.Config{InsecureSkipVerify: true}
 	n.Start().WaitReady(proc.Patience)
@@ -175,15 +175,15 @@ func testBackupWithTLSAndUsers(t *testing.T) string {
 		return append([]string{"backup", in("b.rdb"), "--node", "rediss://" + user + ":pw@" + n.RESP, "--cacert", in("ca.crt")}, more...)
 	}
 	hasUsers := func(file []byte) bool { return bytes.Contains(file, []byte("\x0braftkv-user")) }
-	prints(t, 1, "NOPERM", as("none")...)
-	prints(t, 0, "the users are not in it", as("data")...)
+	wantOutput(t, 1, "NOPERM", as("none")...)
+	wantOutput(t, 0, "the users are not in it", as("data")...)
 	if hasUsers(readFile(t, in("b.rdb"))) {
 		t.Error("the file has the users")
 	}
-	prints(t, 1, "would let anybody in", "restore", in("b.rdb"), "--node-id", "n2", "--data-dir", in("n2"))
-	prints(t, 0, "The new one has none", "restore", in("b.rdb"), "--node-id", "n2", "--data-dir", in("n2"), "--allow-loss")
-	prints(t, 1, `1 hash has fields that expire, which valkey-8 cannot hold: "timed"`, as("all", "--for", "valkey-8")...)
-	prints(t, 0, "stay for ever", as("all", "--for", "valkey-8", "--drop-field-expiry")...)
+	wantOutput(t, 1, "would let anybody in", "restore", in("b.rdb"), "--node-id", "n2", "--data-dir", in("n2"))
+	wantOutput(t, 0, "The new one has none", "restore", in("b.rdb"), "--node-id", "n2", "--data-dir", in("n2"), "--allow-loss")
+	wantOutput(t, 1, `1 hash has fields that expire, which valkey-8 cannot hold: "timed"`, as("all", "--for", "valkey-8")...)
+	wantOutput(t, 0, "stay for ever", as("all", "--for", "valkey-8", "--drop-field-expiry")...)
 	if !hasUsers(readFile(t, in("b.rdb"))) {
 		t.Error("the file lacks the users")
 	}

@@ -42,7 +42,7 @@ func receive(t *testing.T, from <-chan string) string {
 func TestBlockedWorkerAndNewLeader(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)
-	worker, pusher := attentive(t, c), attentive(t, c)
+	worker, pusher := fastReloadClient(t, c), fastReloadClient(t, c)
 	var got []string
 	for round, change := range []func(leader *proc.Node){
 		func(leader *proc.Node) { leader.Kill() },

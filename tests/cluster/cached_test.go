@@ -47,14 +47,14 @@ func (a *acked) age(value int, read time.Time) time.Duration {
 
 // rueidis caches reads at the leader and at followers while leaders are killed. Every write
 // invalidates the cached value. The timing tier checks the staleness bound given in the manual.
-func TestCachedValuesAreNotOld(t *testing.T) {
+func TestCachedValuesAreFresh(t *testing.T) {
 	t.Parallel()
-	testCachedValuesAreNotOld(t, relaxed)
+	testCachedValuesAreFresh(t, relaxed)
 }
 
-func testCachedValuesAreNotOld(t *testing.T, lim limits) {
+func testCachedValuesAreFresh(t *testing.T, lim limits) {
 	c := proc.StartCluster(t, 3, lim.network())
-	writer := attentive(t, c)
+	writer := fastReloadClient(t, c)
 	proc.Must(t, writer.Set(ctx, "counter", 0, 0).Err())
 	a := &acked{}
 	a.add()
@@ -118,7 +118,7 @@ func testCachedValuesAreNotOld(t *testing.T, lim limits) {
 	}
 	progress := func() {
 		want := a.count() + lim.size(50, 200)
-		proc.Eventually(t, proc.Patience, "writes go on", func() error {
+		proc.Eventually(t, proc.Patience, "writes make progress", func() error {
 			if got := a.count(); got < want {
 				return fmt.Errorf("%d of %d writes", got, want)
 			}

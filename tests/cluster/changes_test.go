@@ -48,7 +48,7 @@ func (f *feedReader) read(n *proc.Node, enough func() bool) error {
 		}
 		switch e.Event {
 		case "end":
-			return fmt.Errorf("%s ends the stream: %s", n.ID, e.Error)
+			return fmt.Errorf("%s closed the stream: %s", n.ID, e.Error)
 		case "change":
 			f.seen = append(f.seen, e.Command[2:]...)
 		}
@@ -123,6 +123,6 @@ func TestFeedAcrossNodes(t *testing.T) {
 		return false
 	})
 	if want := last.ID + " ends the stream: this node cannot tell whether it is up to date; go on at another one"; fmt.Sprint(err) != want {
-		t.Errorf("at a node that is cut off: %v", err)
+		t.Errorf("at a partitioned node: %v", err)
 	}
 }

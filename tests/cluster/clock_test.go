@@ -15,7 +15,7 @@ import (
 const day = 24 * time.Hour
 
 // withClockOffset gives an unstarted node a wall clock that setClock controls.
-func misset(t *testing.T, n *proc.Node, by time.Duration) *proc.Node {
+func withClockOffset(t *testing.T, n *proc.Node, by time.Duration) *proc.Node {
 	t.Helper()
 	n.Binary = proc.BuildFaults(t)
 	n.Env = []string{"RAFTKV_FAULT_CLOCK=" + n.Dir + ".clock"}
@@ -43,9 +43,9 @@ func wantTTL(t *testing.T, n *proc.Node, key string, seconds int64) {
 }
 
 // The bootstrap node's clock is a day ahead, and later leaders' clocks are correct.
-func TestFounderADayAhead(t *testing.T) {
+func TestBootstrapClockAhead(t *testing.T) {
 	t.Parallel()
-	c := proc.StartClusterOf(t, misset(t, proc.NewNode(t, "node1", stable), day), proc.NewNode(t, "node2", stable), proc.NewNode(t, "node3", stable))
+	c := proc.StartClusterOf(t, withClockOffset(t, proc.NewNode(t, "node1", stable), day), proc.NewNode(t, "node2", stable), proc.NewNode(t, "node3", stable))
 	old := c.Leader()
 	old.MustDo("SET", "relative", "v", "EX", "1000")
 	c.Nodes[0].Kill()
@@ -77,9 +77,9 @@ func TestFounderADayAhead(t *testing.T) {
 }
 
 // A single node's clock is 30 days behind at bootstrap and is corrected afterwards.
-func TestClockPutRight(t *testing.T) {
+func TestClockCorrected(t *testing.T) {
 	t.Parallel()
-	n := misset(t, proc.NewNode(t, "single", longLeaderWait), -30*day).Start().WaitReady(proc.Patience)
+	n := withClockOffset(t, proc.NewNode(t, "single", longLeaderWait), -30*day).Start().WaitReady(proc.Patience)
 	n.MustDo("SET", "relative", "v", "EX", "1000")
 	setClock(t, n, 0)
 	proc.Eventually(t, proc.Patience, "the right TTL of a key that expires in a minute", func() error {

@@ -18,7 +18,7 @@ const cloneRoundsEnv = "RAFTKV_CLONE_ROUNDS"
 
 // cloneNode returns a node with n's ID and a copy of its data directory, but different addresses. n
 // must be stopped.
-func copied(t *testing.T, n *proc.Node) *proc.Node {
+func cloneNode(t *testing.T, n *proc.Node) *proc.Node {
 	t.Helper()
 	twin := proc.NewNode(t, n.ID, n.Flags...)
 	twin.Binary = n.Binary
@@ -27,7 +27,7 @@ func copied(t *testing.T, n *proc.Node) *proc.Node {
 }
 
 // awaitSurvivor waits until one of two nodes exits.
-func remains(t *testing.T, limit time.Duration, a, b *proc.Node) (winner, loser *proc.Node) {
+func awaitSurvivor(t *testing.T, limit time.Duration, a, b *proc.Node) (winner, loser *proc.Node) {
 	t.Helper()
 	err := proc.Poll(limit, func() error {
 		if a.Running() && b.Running() {
@@ -62,17 +62,17 @@ func testClonedMember(t *testing.T, lim limits) {
 		others := without(c.Nodes, a)
 		b, down := others[round%2], others[1-round%2]
 		b.Term()
-		twin := copied(t, b)
+		twin := cloneNode(t, b)
 		b.Start()
 		twin.Start()
-		winner, loser := remains(t, lim.within(5*time.Second), b, twin)
+		winner, loser := awaitSurvivor(t, lim.within(5*time.Second), b, twin)
 		c.Nodes = []*proc.Node{a, winner, down}
 		c.WaitVoters(3)
 		down.Kill()
 		w := &audit{last: time.Now()}
 		stop := make(chan struct{})
 		var writer sync.WaitGroup
-		client := attentive(t, c)
+		client := fastReloadClient(t, c)
 		writer.Go(func() { w.write(client, round, stop) })
 		w.waitProgress(t, 300)
 		c.Leader().Kill()
@@ -102,7 +102,7 @@ func testClonedMember(t *testing.T, lim limits) {
 // A member's data directory is replaced with an older copy that lacks writes the member
 // acknowledged. It must not form a quorum with a member that was down at the time, because only the
 // third member has those writes. The writes must be present once the third member returns.
-func TestOlderCopyPutBack(t *testing.T) {
+func TestDataDirRolledBack(t *testing.T) {
 	t.Parallel()
 	c := proc.StartCluster(t, 3) // with the short election timeout, so that a wrong election would show
 	overwrite(t, c.Nodes, "before")
@@ -117,7 +117,7 @@ func TestOlderCopyPutBack(t *testing.T) {
 	c.WaitCaughtUp(b)
 	down.Kill()
 	var acked []string
-	client := attentive(t, c)
+	client := fastReloadClient(t, c)
 	for i := range 100 {
 		key := fmt.Sprint("k", i)
 		proc.Eventually(t, proc.Patience, "a write", func() error { return client.Set(ctx, key, key, 0).Err() })

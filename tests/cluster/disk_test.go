@@ -86,7 +86,7 @@ func (w *writers) end() {
 }
 
 // awaitWrite waits until a write sent after the call is acknowledged.
-func (w *writers) writes(t *testing.T, limit time.Duration, when string) {
+func (w *writers) awaitWrite(t *testing.T, limit time.Duration, when string) {
 	t.Helper()
 	since := time.Now()
 	proc.Eventually(t, limit, "a write "+when, func() error {
@@ -101,7 +101,7 @@ func (w *writers) writes(t *testing.T, limit time.Duration, when string) {
 }
 
 // awaitError waits until a write fails with the given error code.
-func (w *writers) refused(t *testing.T, limit time.Duration, word string) {
+func (w *writers) awaitError(t *testing.T, limit time.Duration, word string) {
 	t.Helper()
 	since := time.Now()
 	proc.Eventually(t, limit, "an error "+word, func() error {
@@ -116,7 +116,7 @@ func (w *writers) refused(t *testing.T, limit time.Duration, word string) {
 }
 
 // wantStableLeader fails the test if the leader or term changes within d.
-func steady(t *testing.T, c *proc.Cluster, d time.Duration) {
+func wantStableLeader(t *testing.T, c *proc.Cluster, d time.Duration) {
 	t.Helper()
 	leader := c.Leader()
 	before, err := leader.Status()
@@ -143,37 +143,37 @@ func testFullDisk(t *testing.T, lim limits) {
 	}
 	c := proc.StartClusterOf(t, nodes...)
 	w := startWriters(t, c, 4)
-	w.writes(t, proc.Patience, "at first")
+	w.awaitWrite(t, proc.Patience, "at first")
 
 	old := c.Leader()
 	fillDisk(t, old)
-	w.writes(t, lim.within(5*time.Second), "with the leader's disk full")
+	w.awaitWrite(t, lim.within(5*time.Second), "with the leader's disk full")
 	proc.Eventually(t, lim.within(5*time.Second), "leadership moves", func() error {
 		if now := c.Leader(); now == old {
-			return fmt.Errorf("%s still leads", now.ID)
+			return fmt.Errorf("%s is still the leader", now.ID)
 		}
 		return nil
 	})
-	steady(t, c, observe)
+	wantStableLeader(t, c, observe)
 
 	for _, n := range nodes {
 		if n != old {
 			fillDisk(t, n)
 		}
 	}
-	w.refused(t, lim.within(5*time.Second), "MISCONF")
-	steady(t, c, observe)
+	w.awaitError(t, lim.within(5*time.Second), "MISCONF")
+	wantStableLeader(t, c, observe)
 	if err := w.client.Get(ctx, "w0:0").Err(); err != nil {
-		t.Errorf("reads must go on: %v", err)
+		t.Errorf("read failed: %v", err)
 	}
 	for _, n := range nodes {
 		if !n.Running() {
-			t.Fatalf("%s ended", n.ID)
+			t.Fatalf("%s exited", n.ID)
 		}
 		proc.Must(t, os.Remove(filler(n)))
 	}
-	w.writes(t, lim.within(30*time.Second), "with space again")
-	steady(t, c, observe)
+	w.awaitWrite(t, lim.within(30*time.Second), "with space again")
+	wantStableLeader(t, c, observe)
 	w.end()
 	c.WaitVoters(3)
 	proc.WantKeys(t, nodes, w.acked)
@@ -215,14 +215,14 @@ func testHungDisk(t *testing.T, lim limits) {
 	nodes := hangingNodes(t, lim.network())
 	c := proc.StartClusterOf(t, nodes...)
 	w := startWriters(t, c, 4)
-	w.writes(t, proc.Patience, "at first")
+	w.awaitWrite(t, proc.Patience, "at first")
 
 	old := c.Leader()
 	hangDisk(t, old)
-	w.refused(t, lim.within(5*time.Second), "UNKNOWN")
-	w.writes(t, lim.within(5*time.Second), "with the leader's disk hanging")
+	w.awaitError(t, lim.within(5*time.Second), "UNKNOWN")
+	w.awaitWrite(t, lim.within(5*time.Second), "with the leader's disk hanging")
 	if now := c.Leader(); now == old {
-		t.Errorf("%s still leads", now.ID)
+		t.Errorf("%s is still the leader", now.ID)
 	}
 	// A client of the old leader finds the new one.
 	plain := redis.NewClient(&redis.Options{Addr: old.RESP, MaxRetries: -1, ReadTimeout: lim.within(10 * time.Second)})
@@ -234,13 +234,13 @@ func testHungDisk(t *testing.T, lim limits) {
 		return nil
 	})
 	freeDisk(t, old)
-	w.writes(t, lim.within(5*time.Second), "with the disk back")
+	w.awaitWrite(t, lim.within(5*time.Second), "with the disk back")
 
 	// A follower with a hung disk does not affect the cluster. Its clients are redirected to the
 	// leader.
 	follower := c.Follower()
 	hangDisk(t, follower)
-	w.writes(t, lim.within(5*time.Second), "with a follower's disk hanging")
+	w.awaitWrite(t, lim.within(5*time.Second), "with a follower's disk hanging")
 	time.Sleep(3 * time.Second) // past the watchdog's limit
 	if err := follower.Client().Set(ctx, "k", "v", 0).Err(); err == nil || !strings.HasPrefix(err.Error(), "MOVED") {
 		t.Errorf("SET at a follower whose disk hangs: %v, want MOVED", err)

@@ -17,7 +17,7 @@ import (
 // Clients send pipelines that span several reads. On shutdown, each pipeline is answered completely
 // or not at all, and exactly the answered commands are applied. The drain lasts only a few seconds,
 // so this test needs a quiet machine.
-func TestDrainCutsNoPipeline(t *testing.T) {
+func TestDrainCompletesPipelines(t *testing.T) {
 	t.Run("alone", func(t *testing.T) { drain(t, proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)) })
 	t.Run("leader", func(t *testing.T) { drain(t, proc.StartCluster(t, 3, "--follower-mode", "forward").Leader()) })
 	t.Run("follower", func(t *testing.T) { drain(t, proc.StartCluster(t, 3, "--follower-mode", "forward").Follower()) })

@@ -72,7 +72,7 @@ func TestReplicasReadStreamsWithEdgeSizes(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "n1", exporting...).Start().WaitReady(proc.Patience)
 	keys := append(writeEdgeStreams(n), writeDeletedEntries(n)...)
-	var replicas []*foreign
+	var replicas []*redisReplica
 	for _, ref := range []*realredis.Reference{realredis.Former, realredis.Redis8, realredis.Valkey9} {
 		replicas = append(replicas, follow(t, ref, n))
 	}

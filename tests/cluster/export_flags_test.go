@@ -63,6 +63,6 @@ func TestExportFlagsAndMetrics(t *testing.T) {
 	awaitMetrics(t, n, "changes_readers 0", "changes_gone_total 1", "export_slow_total 0")
 
 	n.Term()
-	prints(t, 2, "--export-target: argument(s) must be one of", "--export-target", "redis-5",
+	wantOutput(t, 2, "--export-target: argument(s) must be one of", "--export-target", "redis-5",
 		"--node-id", n.ID, "--data-dir", n.Dir, "--raft-addr", n.Raft, "--resp-addr", n.RESP, "--http-addr", n.HTTP)
 }

@@ -21,33 +21,33 @@ import (
 var exporting = []string{"--enable-debug-command", "yes", "--follower-mode", "forward", longLeaderWait}
 
 // redisReplica is a real Redis that replicates from a node.
-type foreign struct {
+type redisReplica struct {
 	*redis.Client
 	t *testing.T
 }
 
-func follow(t *testing.T, ref *realredis.Reference, n *proc.Node, flags ...string) *foreign {
+func follow(t *testing.T, ref *realredis.Reference, n *proc.Node, flags ...string) *redisReplica {
 	t.Helper()
-	r := &foreign{redis.NewClient(&redis.Options{Network: "unix", Addr: ref.Listen(t, flags...).Socket, ReadTimeout: proc.Patience}), t}
+	r := &redisReplica{redis.NewClient(&redis.Options{Network: "unix", Addr: ref.Listen(t, flags...).Socket, ReadTimeout: proc.Patience}), t}
 	t.Cleanup(func() { r.Close() })
 	r.follow(n)
 	return r
 }
 
-func (r *foreign) follow(n *proc.Node) {
+func (r *redisReplica) follow(n *proc.Node) {
 	r.t.Helper()
 	host, port, _ := net.SplitHostPort(n.RESP)
 	proc.Must(r.t, r.Do(ctx, "REPLICAOF", host, port).Err())
 }
 
 // awaitLink waits until the replica reports the given link state.
-func (r *foreign) awaitLink(state string) {
+func (r *redisReplica) awaitLink(state string) {
 	r.t.Helper()
 	awaitReplication(r.t, r.Client, "master_link_status:"+state)
 }
 
 // wantEqual waits until the replica has n's data, and checks that no replicated command failed.
-func (r *foreign) wantEqual(n *proc.Node) {
+func (r *redisReplica) wantEqual(n *proc.Node) {
 	r.t.Helper()
 	proc.Eventually(r.t, proc.Patience, "equal digests", func() error {
 		ours, err := n.Do("DEBUG", "DIGEST")
@@ -66,7 +66,7 @@ func awaitReplication(t *testing.T, client *redis.Client, want string) {
 	proc.Eventually(t, proc.Patience, want, func() error {
 		info, err := client.Info(ctx, "replication").Result()
 		if err == nil && !strings.Contains(info, want) {
-			err = fmt.Errorf("INFO says %s", info)
+			err = fmt.Errorf("unexpected INFO: %s", info)
 		}
 		return err
 	})
@@ -144,13 +144,13 @@ func keepWriting(t *testing.T, n *proc.Node) (more func(int64), stop func()) {
 
 // Every server version replicates under load, across broken links and leader failure, with a single
 // full sync.
-func TestEveryServerFollows(t *testing.T) {
+func TestEveryServerReplicates(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3, exporting...)
 	n := c.Follower()
 	more, stop := keepWriting(t, n)
 	more(500)
-	var replicas []*foreign
+	var replicas []*redisReplica
 	for _, ref := range realredis.All {
 		if ref != realredis.Redis6 {
 			replicas = append(replicas, follow(t, ref, n))
@@ -214,13 +214,13 @@ func TestReplicaOutlivesItsNode(t *testing.T) {
 	}
 	r.awaitLink("down")
 	if err := leader.Client().Do(ctx, "PSYNC", "?", -1).Err(); !strings.HasPrefix(fmt.Sprint(err), "NOMASTERLINK ") {
-		t.Errorf("PSYNC at a node that is cut off: %v", err)
+		t.Errorf("PSYNC at a partitioned node: %v", err)
 	}
 }
 
 // TestMigrateBackToRedis follows the manual's procedure while clients write. Redis must end up with
 // every acknowledged write.
-func TestWayBack(t *testing.T) {
+func TestMigrateBackToRedis(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3, exporting...)
 	n := c.Follower()
@@ -266,7 +266,7 @@ func TestExportOfFieldExpiry(t *testing.T) {
 	n := proc.NewNode(t, "node1", exporting...).Start().WaitReady(proc.Patience)
 	n.MustDo("HSET", "visits", "a", 1, "b", 2, "c", 3)
 	old := follow(t, realredis.Former, n)
-	newer := []*foreign{follow(t, realredis.Redis8, n), follow(t, realredis.Valkey9, n)}
+	newer := []*redisReplica{follow(t, realredis.Redis8, n), follow(t, realredis.Valkey9, n)}
 	awaitExports(t, n, 3)
 	n.MustDo("HEXPIRE", "visits", 10000, "FIELDS", 1, "a")
 	awaitReplication(t, n.Client(), `1 hash has fields that expire, which redis-7.0 cannot hold: "visits" in database 0`)

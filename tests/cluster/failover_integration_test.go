@@ -51,7 +51,7 @@ func TestRollingRestart(t *testing.T) {
 	progress := func() {
 		t.Helper()
 		want := done.Load() + 500
-		proc.Eventually(t, proc.Patience, "commands go on", func() error {
+		proc.Eventually(t, proc.Patience, "commands make progress", func() error {
 			if got := done.Load(); got < want {
 				return fmt.Errorf("%d of %d", got, want)
 			}
@@ -111,7 +111,7 @@ func testLeaderHangsWhileOthersStutter(t *testing.T, lim limits) {
 		return err
 	})
 	if err != nil {
-		t.Error("no other leads:", err)
+		t.Error("no new leader:", err)
 	}
 	close(done)
 	<-ended

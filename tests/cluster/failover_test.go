@@ -83,7 +83,7 @@ func TestKillUnderLoad(t *testing.T) {
 	stop := make(chan struct{})
 	var writers sync.WaitGroup
 	for w := range proc.EnvInt(t, writersEnv, 8) {
-		client := attentive(t, c)
+		client := fastReloadClient(t, c)
 		writers.Go(func() { a.write(client, w, stop) })
 	}
 	var stopOnce sync.Once
@@ -112,7 +112,7 @@ func TestKillUnderLoad(t *testing.T) {
 // fastReloadClient returns a client that reloads the topology four times a second. By default,
 // go-redis 9.23 reloads after MOVED or a minute, but not after a refused connection, so it would
 // keep dialing a dead leader.
-func attentive(t *testing.T, c *proc.Cluster) redis.UniversalClient {
+func fastReloadClient(t *testing.T, c *proc.Cluster) redis.UniversalClient {
 	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ClusterStateReloadInterval: 250 * time.Millisecond, DialerRetries: 1, ReadTimeout: proc.Patience})
 	t.Cleanup(func() { client.Close() })
 	return client
@@ -122,7 +122,7 @@ func attentive(t *testing.T, c *proc.Cluster) redis.UniversalClient {
 func (a *audit) waitProgress(t *testing.T, more int) {
 	t.Helper()
 	want := a.count() + more
-	proc.Eventually(t, proc.Patience, "writes go on", func() error {
+	proc.Eventually(t, proc.Patience, "writes make progress", func() error {
 		if got := a.count(); got < want {
 			return fmt.Errorf("%d of %d writes", got, want)
 		}

@@ -23,7 +23,7 @@ const (
 	killGoal           = time.Second            // from kill -9 of the leader to the next acknowledged write, p95
 	termGoal           = 150 * time.Millisecond // from SIGTERM to the next acknowledged write
 	// belowTimers is shorter than every timer that detects a dead leader.
-	noTimer = 250 * time.Millisecond
+	belowTimers = 250 * time.Millisecond
 )
 
 // TestFailoverTime measures the write outage after SIGKILL and SIGTERM of the leader.
@@ -40,7 +40,7 @@ func TestFailoverTime(t *testing.T) {
 	} {
 		var took, gaps []time.Duration
 		for range rounds {
-			first, gap := takeLeader(t, c, way.sig)
+			first, gap := signalLeader(t, c, way.sig)
 			took, gaps = append(took, first), append(gaps, gap)
 		}
 		fmt.Printf("%s of the leader to the next acknowledged write, %d times: %s; longest pause of a cluster client: %s\n",
@@ -48,15 +48,15 @@ func TestFailoverTime(t *testing.T) {
 		if got := percentile(took, 0.95); got > way.goal {
 			t.Errorf("%s: p95 %s, want at most %s", way.name, got, way.goal)
 		}
-		if got := percentile(took, 0.5); got > noTimer {
-			t.Errorf("%s: median %s, want less than %s: followers see that the process is gone", way.name, got, noTimer)
+		if got := percentile(took, 0.5); got > belowTimers {
+			t.Errorf("%s: median %s, want less than %s: followers see that the process is gone", way.name, got, belowTimers)
 		}
 	}
 }
 
 // signalLeader signals the leader and returns the time until another node acknowledges a write, and
 // the longest write gap seen by a cluster client. It restarts the node before returning.
-func takeLeader(t *testing.T, c *proc.Cluster, sig syscall.Signal) (first, gap time.Duration) {
+func signalLeader(t *testing.T, c *proc.Cluster, sig syscall.Signal) (first, gap time.Duration) {
 	t.Helper()
 	victim := c.Leader()
 	stop, answered := make(chan struct{}), make(chan time.Time, len(c.Nodes))
@@ -68,7 +68,7 @@ func takeLeader(t *testing.T, c *proc.Cluster, sig syscall.Signal) (first, gap t
 	}
 	client := c.Client()
 	if sig == syscall.SIGKILL {
-		client = attentive(t, c).(*redis.ClusterClient)
+		client = fastReloadClient(t, c).(*redis.ClusterClient)
 	}
 	a := &audit{}
 	for w := range proc.EnvInt(t, failoverWritersEnv, 1) {
@@ -116,7 +116,7 @@ func takeLeader(t *testing.T, c *proc.Cluster, sig syscall.Signal) (first, gap t
 
 // An unresponsive voter must not delay a leader's graceful shutdown: writes continue while the
 // leader picks a successor.
-func TestTermBesideASilentFollower(t *testing.T) {
+func TestTermWithUnresponsiveFollower(t *testing.T) {
 	const limit = 500 * time.Millisecond // a node waits one second for that voter
 	c := proc.StartCluster(t, 3)
 	leader := c.Leader()

@@ -133,7 +133,7 @@ func TestForwardedLargeValues(t *testing.T) {
 }
 
 // Eviction on the leader accounts for key accesses on all nodes.
-func TestEvictionKnowsUsesAtFollowers(t *testing.T) {
+func TestEvictionCountsFollowerAccesses(t *testing.T) {
 	t.Parallel()
 	c := forwarding(t, "--maxmemory", "1mb", "--maxmemory-policy", "allkeys-lfu")
 	client := plain(t, c.Follower())
@@ -245,7 +245,7 @@ func traffic(t *testing.T, workers int, step func(worker int) error) (steps *ato
 func awaitSteps(t *testing.T, steps *atomic.Int64, more int64) {
 	t.Helper()
 	want := steps.Load() + more
-	proc.Eventually(t, proc.Patience, "the clients go on", func() error {
+	proc.Eventually(t, proc.Patience, "clients make progress", func() error {
 		if steps.Load() < want && !t.Failed() {
 			return errors.New("not yet")
 		}

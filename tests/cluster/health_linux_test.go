@@ -56,7 +56,7 @@ func TestHealthReadsTheSettings(t *testing.T) {
 }
 
 // A node reports readiness to systemd, and is live, while it is still loading its snapshot.
-func TestSystemdIsTold(t *testing.T) {
+func TestSystemdNotify(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "notify")
 	systemd, err := net.ListenPacket("unixgram", path)

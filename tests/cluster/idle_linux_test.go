@@ -15,7 +15,7 @@ import (
 
 // An idle node rarely wakes up. The limits are generous even for a busy machine. Only voluntary
 // context switches count, because involuntary switches depend on other load.
-func TestIdleNodesWakeSeldom(t *testing.T) {
+func TestIdleNodesRarelyWake(t *testing.T) {
 	const window = 2 * time.Second
 	for size, most := range map[int]float64{1: 150, 3: 300} {
 		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
@@ -26,7 +26,7 @@ func TestIdleNodesWakeSeldom(t *testing.T) {
 				c.Add(proc.NewNode(t, fmt.Sprint("node", i)).Start("--join", first.Raft))
 			}
 			c.WaitVoters(size)
-			proc.Eventually(t, 30*time.Second, "a cluster at rest", func() error {
+			proc.Eventually(t, 30*time.Second, "cluster is idle", func() error {
 				before, began := switches(t, c), time.Now()
 				time.Sleep(window)
 				for i, n := range switches(t, c) {
@@ -55,7 +55,7 @@ func switches(t *testing.T, c *proc.Cluster) []int {
 			sums[i] += count
 		}
 		if sums[i] == 0 {
-			t.Fatalf("/proc tells no context switches of %s", n.ID)
+			t.Fatalf("/proc has no context switch counts for %s", n.ID)
 		}
 	}
 	return sums

@@ -56,7 +56,7 @@ func TestNodeReturnsWithoutItsDisk(t *testing.T) {
 	asking := proc.NewNode(t, old.ID, stable, "--join", leader.Raft).Start()
 	var status *exec.ExitError
 	if err := asking.Wait(proc.Patience); !errors.As(err, &status) {
-		t.Errorf("before it was removed it ended with %v, want a status other than 0", err)
+		t.Errorf("before removal, node exited with %v, want nonzero status", err)
 	}
 	if line := asking.LogTail(1); !strings.Contains(line, "RAFT.LEAVE "+old.ID) {
 		t.Errorf("its last line is %q", line)
@@ -75,7 +75,7 @@ func TestNodeReturnsWithoutItsDisk(t *testing.T) {
 		return err
 	})
 	if tail := old.LogTail(50); !strings.Contains(tail, "a fresh --data-dir to join again") {
-		t.Errorf("it says:\n%s", tail)
+		t.Errorf("unexpected log:\n%s", tail)
 	}
 	c.Leader().MustDo("SET", "k", "w")
 	c.WaitCaughtUp(asking)

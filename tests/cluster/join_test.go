@@ -22,7 +22,7 @@ func TestJoinUnderTakenID(t *testing.T) {
 		n := proc.NewNode(t, taken, "--join", c.Nodes[0].Raft).Start()
 		var status *exec.ExitError
 		if err := n.Wait(proc.Patience); !errors.As(err, &status) {
-			t.Errorf("%s: ended with %v, want a status other than 0", taken, err)
+			t.Errorf("%s: exited with %v, want nonzero status", taken, err)
 		}
 		if line := n.LogTail(1); !strings.Contains(line, "in use") || !strings.Contains(line, "--node-id") {
 			t.Errorf("%s: its last line is %q", taken, line)

@@ -18,12 +18,12 @@ func TestLoadingNodeWaitsForNewPassword(t *testing.T) {
 	n.Kill()
 	c.Leader().MustDo("CONFIG", "SET", "requirepass", "secret")
 	finish := startLoading(t, n)
-	one := talkTo(t, n)
-	one.say("PING\r\n")
+	one := dialInline(t, n)
+	one.send("PING\r\n")
 	for range 2 { // 2 s each, longer than a leaderless node would wait
 		wantStatus(t, n, "/readyz", http.StatusServiceUnavailable)
 	}
 	finish()
-	one.say("", "-NOAUTH")
-	one.say("AUTH secret\r\n", "+OK")
+	one.send("", "-NOAUTH")
+	one.send("AUTH secret\r\n", "+OK")
 }

@@ -47,23 +47,23 @@ func startLoading(t *testing.T, n *proc.Node) (finish func()) {
 }
 
 // inlineConn sends inline commands and reads single-line replies.
-type talk struct {
+type inlineConn struct {
 	t *testing.T
 	net.Conn
 	in *bufio.Reader
 }
 
-func talkTo(t *testing.T, n *proc.Node) talk {
+func dialInline(t *testing.T, n *proc.Node) inlineConn {
 	t.Helper()
 	conn, err := net.Dial("tcp", n.RESP)
 	proc.Must(t, err)
 	t.Cleanup(func() { conn.Close() })
 	proc.Must(t, conn.SetDeadline(time.Now().Add(proc.Patience)))
-	return talk{t, conn, bufio.NewReader(conn)}
+	return inlineConn{t, conn, bufio.NewReader(conn)}
 }
 
 // send sends text and checks the prefix of each reply.
-func (c talk) say(text string, want ...string) {
+func (c inlineConn) send(text string, want ...string) {
 	c.t.Helper()
 	_, err := io.WriteString(c, text)
 	proc.Must(c.t, err)
@@ -96,7 +96,7 @@ func awaitInfo(t *testing.T, n *proc.Node, line string) {
 	})
 }
 
-func TestLoadingNodeNamesTheLeader(t *testing.T) {
+func TestLoadingNodeRedirects(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)
 	n := c.Leader()
@@ -105,23 +105,23 @@ func TestLoadingNodeNamesTheLeader(t *testing.T) {
 	n.Kill()
 	finish := startLoading(t, n)
 	awaitInfo(t, n, "async_loading:1")
-	one := talkTo(t, n)
-	one.say("PING\r\nGET k\r\n", "+PONG", "-MOVED")
-	one.say("MULTI\r\nSET k w\r\nEXEC\r\n", "+OK", "-MOVED", "-EXECABORT")
+	one := dialInline(t, n)
+	one.send("PING\r\nGET k\r\n", "+PONG", "-MOVED")
+	one.send("MULTI\r\nSET k w\r\nEXEC\r\n", "+OK", "-MOVED", "-EXECABORT")
 	proc.Eventually(t, proc.Patience, "its slots name the leader", func() error {
 		//lint:ignore SA1019 most cluster clients ask this way
 		slots, err := n.Client().ClusterSlots(ctx).Result()
-		if err != nil || slots[0].Nodes[0].Addr != proc.ClusterOf(t, besides(c, n)...).Leader().RESP {
+		if err != nil || slots[0].Nodes[0].Addr != proc.ClusterOf(t, otherNodes(c, n)...).Leader().RESP {
 			return fmt.Errorf("%v, %v", slots, err)
 		}
 		return nil
 	})
 	wantStatus(t, n, "/key/k", http.StatusTemporaryRedirect)
-	talkTo(t, n).say("RAFT.READ LOCAL GET k\r\n", "-LOADING")
-	one.say("READONLY\r\nGET k\r\nDBSIZE\r\n", "+OK", "-LOADING", "-LOADING")
+	dialInline(t, n).send("RAFT.READ LOCAL GET k\r\n", "-LOADING")
+	one.send("READONLY\r\nGET k\r\nDBSIZE\r\n", "+OK", "-LOADING", "-LOADING")
 	finish()
 	n.WaitReady(proc.Patience)
-	one.say("GET k\r\n", "$1", "v")
+	one.send("GET k\r\n", "$1", "v")
 	awaitInfo(t, n, "async_loading:0")
 }
 
@@ -136,14 +136,14 @@ func TestLoadingNodeThatForwards(t *testing.T) {
 	n.Kill()
 	finish := startLoading(t, n)
 	awaitInfo(t, n, "loading:1")
-	one := talkTo(t, n)
-	one.say("GET k\r\nSET k w\r\n", "-LOADING", "-LOADING")
+	one := dialInline(t, n)
+	one.send("GET k\r\nSET k w\r\n", "-LOADING", "-LOADING")
 	finish()
 	n.WaitReady(proc.Patience)
-	one.say("GET k\r\n", "$1", "v")
+	one.send("GET k\r\n", "$1", "v")
 }
 
-func besides(c *proc.Cluster, than *proc.Node) (nodes []*proc.Node) {
+func otherNodes(c *proc.Cluster, than *proc.Node) (nodes []*proc.Node) {
 	for _, n := range c.Nodes {
 		if n != than {
 			nodes = append(nodes, n)
@@ -165,10 +165,10 @@ func TestLoadingNodeWithoutLeader(t *testing.T) {
 	wantStatus(t, n, "/readyz", http.StatusServiceUnavailable)
 	wantStatus(t, n, "/key/k", http.StatusUnauthorized)
 	awaitInfo(t, n, "loading:1")
-	one := talkTo(t, n)
-	one.say("PING\r\nAUTH secret\r\nPING\r\n", "-NOAUTH", "+OK", "+PONG")
-	one.say("GET k\r\nSET k w\r\nSAVE\r\nMULTI\r\nSET k x\r\nEXEC\r\n", "-LOADING", "-LOADING", "-LOADING", "+OK", "+QUEUED", "-EXECABORT")
+	one := dialInline(t, n)
+	one.send("PING\r\nAUTH secret\r\nPING\r\n", "-NOAUTH", "+OK", "+PONG")
+	one.send("GET k\r\nSET k w\r\nSAVE\r\nMULTI\r\nSET k x\r\nEXEC\r\n", "-LOADING", "-LOADING", "-LOADING", "+OK", "+QUEUED", "-EXECABORT")
 	finish()
 	n.WaitReady(proc.Patience)
-	one.say("GET k\r\n", "$1", "v")
+	one.send("GET k\r\n", "$1", "v")
 }

@@ -17,10 +17,10 @@ import (
 )
 
 // logLine is a parsed line of a node's log.
-type line struct{ Level, Msg, Member string }
+type logLine struct{ Level, Msg, Member string }
 
 // linesOf parses n's log. It fails the test on duplicate keys or values that are not plain text.
-func linesOf(t *testing.T, n *proc.Node) (lines []line) {
+func linesOf(t *testing.T, n *proc.Node) (lines []logLine) {
 	t.Helper()
 	for text := range strings.Lines(n.LogTail(1000)) {
 		if !strings.HasPrefix(text, "{") {
@@ -40,7 +40,7 @@ func linesOf(t *testing.T, n *proc.Node) (lines []line) {
 			}
 			seen[key.(string)] = true
 		}
-		var l line
+		var l logLine
 		proc.Must(t, json.Unmarshal([]byte(text), &l))
 		lines = append(lines, l)
 	}
@@ -49,12 +49,12 @@ func linesOf(t *testing.T, n *proc.Node) (lines []line) {
 
 // Routine operations must not log warnings: joins, leadership transfers, individual and full
 // restarts, and removals.
-func TestAHealthyDayIsQuiet(t *testing.T) {
+func TestRoutineOperationsLogNoWarnings(t *testing.T) {
 	t.Parallel()
-	testAHealthyDayIsQuiet(t, relaxed)
+	testRoutineOperationsLogNoWarnings(t, relaxed)
 }
 
-func testAHealthyDayIsQuiet(t *testing.T, lim limits) {
+func testRoutineOperationsLogNoWarnings(t *testing.T, lim limits) {
 	c := proc.StartCluster(t, 4, lim.network(), "--log-format", "json")
 	for range 3 {
 		proc.Eventually(t, proc.Patience, "another leader", func() error {
@@ -93,7 +93,7 @@ func testAHealthyDayIsQuiet(t *testing.T, lim limits) {
 }
 
 // A member's failure and recovery are each logged once, and all member listings agree.
-func TestADeadMemberIsToldOfOnce(t *testing.T) {
+func TestDeadMemberIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3, "--log-format", "json")
 	leader, dead := c.Leader(), c.Follower()

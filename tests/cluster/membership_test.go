@@ -148,16 +148,16 @@ func TestTransfer(t *testing.T) {
 	old, target := c.Leader(), c.Follower()
 	target.MustDo("RAFT.TRANSFER", target.ID)
 	if now := c.Leader(); now != target {
-		t.Errorf("%s leads, want %s", now.ID, target.ID)
+		t.Errorf("leader is %s, want %s", now.ID, target.ID)
 	}
 	start := time.Now()
 	target.MustDo("RAFT.TRANSFER")
 	if now := c.Leader(); now == target {
-		t.Errorf("%s still leads after %s", now.ID, time.Since(start))
+		t.Errorf("%s is still the leader after %s", now.ID, time.Since(start))
 	}
 	old.MustDo("RAFT.TRANSFER", old.ID)
 	if _, err := old.Do("RAFT.TRANSFER", "nobody"); err == nil {
-		t.Error("leadership went to nobody")
+		t.Error("leadership did not move")
 	}
 	c.Leader().MustDo("SET", "k", "v")
 }

@@ -24,15 +24,15 @@ func TestOnceOnThreeNodes(t *testing.T) {
 	leader.MustDo("ACL", "SETUSER", "bob", "on", ">secret", "~*", "+@all")
 	follower, ann := connectAs(t, c.Follower(), "ann", 2), connectAs(t, leader, "ann", 2)
 	once := onceOf(t, follower)
-	says(t, follower, once+" 1 INCR a", "MOVED 15495 ")
-	says(t, follower, once+" 1 EVAL return␣redis.call('INCR','a') 0", "1")
-	says(t, follower, once+" 2 EVAL return␣redis.call('INCR','b') 0", "ERR ACL failure in script")
-	says(t, follower, once+" 3 EVAL_RO return␣redis.call('GET','a') 0", "1")
-	says(t, ann, "ZADD az 1.5 m 2 n", "2")
-	says(t, ann, once+" 4 ZPOPMIN az 1", "[m 1.5]")
+	wantReply(t, follower, once+" 1 INCR a", "MOVED 15495 ")
+	wantReply(t, follower, once+" 1 EVAL return␣redis.call('INCR','a') 0", "1")
+	wantReply(t, follower, once+" 2 EVAL return␣redis.call('INCR','b') 0", "ERR ACL failure in script")
+	wantReply(t, follower, once+" 3 EVAL_RO return␣redis.call('GET','a') 0", "1")
+	wantReply(t, ann, "ZADD az 1.5 m 2 n", "2")
+	wantReply(t, ann, once+" 4 ZPOPMIN az 1", "[m 1.5]")
 	long := once + " 5 APPEND along " + strings.Repeat("x", 12<<20) // chunked
-	says(t, ann, long, "12582912")
-	says(t, ann, "SET ah v", "OK")
+	wantReply(t, ann, long, "12582912")
+	wantReply(t, ann, "SET ah v", "OK")
 	if got := idempotent(t, leader, "ann DELETE /key/ah", `"one"`); got != `200  {"key":"ah","deleted":true}` {
 		t.Errorf("the first DELETE: %s", got)
 	}
@@ -43,10 +43,10 @@ func TestOnceOnThreeNodes(t *testing.T) {
 	leader.Kill()
 	leader = c.Leader()
 	ann = connectAs(t, leader, "ann", 3)
-	says(t, ann, once+" 1 EVAL return␣redis.call('INCR','a') 0", "1")
-	says(t, ann, once+" 4 ZPOPMIN az 1", "[[m 1.5]]")
-	says(t, ann, long, "12582912")
-	says(t, connectAs(t, leader, "bob", 3), once+" 4 ZPOPMIN az 1", "NOSESSION")
+	wantReply(t, ann, once+" 1 EVAL return␣redis.call('INCR','a') 0", "1")
+	wantReply(t, ann, once+" 4 ZPOPMIN az 1", "[[m 1.5]]")
+	wantReply(t, ann, long, "12582912")
+	wantReply(t, connectAs(t, leader, "bob", 3), once+" 4 ZPOPMIN az 1", "NOSESSION")
 	for _, step := range [][3]string{
 		{"ann DELETE /key/ah", "one", `200 true {"key":"ah","deleted":true}`},
 		{"bob DELETE /key/ah", "one", `200  {"key":"ah","deleted":false}`},
@@ -61,7 +61,7 @@ func TestOnceOnThreeNodes(t *testing.T) {
 			t.Errorf("%q: got %s", step, got)
 		}
 	}
-	says(t, ann, "GET ah", "third")
+	wantReply(t, ann, "GET ah", "third")
 }
 
 // A forwarding follower builds the reply itself, and the other nodes store the same reply.
@@ -73,11 +73,11 @@ func TestOnceIsForwarded(t *testing.T) {
 	once := onceOf(t, follower)
 	long := once + " 3 APPEND long " + strings.Repeat("x", 12<<20) // chunked
 	for _, client := range []*redis.Client{follower, connectAs(t, c.Leader(), "ann", 3), follower} {
-		says(t, client, once+" 1 INCR n", "1")
-		says(t, client, once+" 2 RAFT.FENCE SET lock me NX", "[OK ")
-		says(t, client, long, "12582912")
+		wantReply(t, client, once+" 1 INCR n", "1")
+		wantReply(t, client, once+" 2 RAFT.FENCE SET lock me NX", "[OK ")
+		wantReply(t, client, long, "12582912")
 	}
-	says(t, c.Follower().Client(), once+" 1 INCR n", "NOSESSION")
+	wantReply(t, c.Follower().Client(), once+" 1 INCR n", "NOSESSION")
 	for _, want := range []string{`200  {"key":"n","deleted":true}`, `200 true {"key":"n","deleted":true}`} {
 		if got := idempotent(t, c.Follower(), "ann DELETE /key/n", "one"); got != want {
 			t.Errorf("DELETE at a follower: %s", got)

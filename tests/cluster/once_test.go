@@ -11,7 +11,7 @@ import (
 )
 
 // wantReply checks that a command's reply or error starts with want.
-func says(t *testing.T, c redis.UniversalClient, line, want string) {
+func wantReply(t *testing.T, c redis.UniversalClient, line, want string) {
 	t.Helper()
 	reply, err := c.Do(ctx, words(line)...).Result()
 	if err != nil {
@@ -47,22 +47,22 @@ func TestOnceKeepsTheRules(t *testing.T) {
 		t.Helper()
 		proc.Eventually(t, proc.Patience, what, func() error {
 			if info := admin.Info(ctx, section).Val(); !strings.Contains(info, want) {
-				return fmt.Errorf("INFO says %s", info)
+				return fmt.Errorf("unexpected INFO: %s", info)
 			}
 			return nil
 		})
 	}
 
-	says(t, ann, once+" 1 MSET a 1 b 2", "NOPERM No permissions to access a key")
+	wantReply(t, ann, once+" 1 MSET a 1 b 2", "NOPERM No permissions to access a key")
 	if log := admin.ACLLog(ctx, 1).Val(); len(log) != 1 || log[0].Object != "b" {
 		t.Errorf("ACL LOG has %+v", log)
 	}
-	says(t, ann, once+" 1 DEL a", "NOPERM User ann has no permissions to run the 'del' command")
-	says(t, ann, once+" 1 RAFT.FENCE SET a 1", "NOPERM User ann has no permissions to run the 'raft.fence' command")
-	says(t, admin, "ACL DRYRUN ann "+once+" 1 DEL a", "User ann has no permissions to run the 'del' command")
-	says(t, ann, "RAFT.IDEMPOTENT name SET a 1", "ERR unknown command")
+	wantReply(t, ann, once+" 1 DEL a", "NOPERM User ann has no permissions to run the 'del' command")
+	wantReply(t, ann, once+" 1 RAFT.FENCE SET a 1", "NOPERM User ann has no permissions to run the 'raft.fence' command")
+	wantReply(t, admin, "ACL DRYRUN ann "+once+" 1 DEL a", "User ann has no permissions to run the 'del' command")
+	wantReply(t, ann, "RAFT.IDEMPOTENT name SET a 1", "ERR unknown command")
 
-	says(t, admin, "CONFIG SET notify-keyspace-events El", "OK")
+	wantReply(t, admin, "CONFIG SET notify-keyspace-events El", "OK")
 	events := admin.Subscribe(ctx, "__keyevent@0__:rpush")
 	defer events.Close()
 	_, err := events.Receive(ctx)
@@ -70,38 +70,38 @@ func TestOnceKeepsTheRules(t *testing.T) {
 	popped := make(chan []string)
 	go func() { popped <- admin.BLPop(ctx, 0, "aq").Val() }()
 	eventually("a client to wait", "clients", "blocked_clients:1")
-	says(t, ann, once+" 1 RPUSH aq x", "1")
+	wantReply(t, ann, once+" 1 RPUSH aq x", "1")
 	if got := fmt.Sprint(<-popped, (<-events.Channel()).Payload); got != "[aq x]aq" {
 		t.Errorf("the client that waited and the one that listened got %s", got)
 	}
 
-	says(t, ann, "CLIENT TRACKING ON", "OK")
-	says(t, ann, once+" 2 STRLEN a", "0")
+	wantReply(t, ann, "CLIENT TRACKING ON", "OK")
+	wantReply(t, ann, once+" 2 STRLEN a", "0")
 	eventually("the key to be tracked", "stats", "tracking_total_keys:1")
-	says(t, ann, "CLIENT TRACKING OFF", "OK")
+	wantReply(t, ann, "CLIENT TRACKING OFF", "OK")
 
 	transaction := func() {
 		t.Helper()
 		for _, step := range [][2]string{{"MULTI", "OK"}, {once + " 3 INCR a", "QUEUED"}, {once + " 4 INCR a", "QUEUED"}, {"EXEC", "[1 2]"}} {
-			says(t, ann, step[0], step[1])
+			wantReply(t, ann, step[0], step[1])
 		}
 	}
 	transaction()
 	transaction()
 
-	says(t, admin, "CONFIG SET maxmemory 1", "OK")
-	says(t, ann, once+" 5 INCR a", "OOM")
-	says(t, ann, once+" 3 INCR a", "1")
+	wantReply(t, admin, "CONFIG SET maxmemory 1", "OK")
+	wantReply(t, ann, once+" 5 INCR a", "OOM")
+	wantReply(t, ann, once+" 3 INCR a", "1")
 	transaction()
-	says(t, admin, "CONFIG SET maxmemory 0", "OK")
-	says(t, ann, "MULTI", "OK")
-	says(t, ann, once+" 3 INCR a", "QUEUED")
-	says(t, ann, once+" 5 INCR a", "QUEUED")
-	says(t, admin, "CONFIG SET maxmemory 1", "OK")
-	says(t, ann, "EXEC", "EXECABORT Transaction discarded because of: OOM")
-	says(t, admin, "CONFIG SET maxmemory 0", "OK")
+	wantReply(t, admin, "CONFIG SET maxmemory 0", "OK")
+	wantReply(t, ann, "MULTI", "OK")
+	wantReply(t, ann, once+" 3 INCR a", "QUEUED")
+	wantReply(t, ann, once+" 5 INCR a", "QUEUED")
+	wantReply(t, admin, "CONFIG SET maxmemory 1", "OK")
+	wantReply(t, ann, "EXEC", "EXECABORT Transaction discarded because of: OOM")
+	wantReply(t, admin, "CONFIG SET maxmemory 0", "OK")
 
-	says(t, admin, "ACL DELUSER ann", "1")
-	says(t, admin, "ACL SETUSER ann on >secret ~* +@all", "OK")
-	says(t, connectAs(t, n, "ann", 2), once+" 3 INCR a", "NOSESSION")
+	wantReply(t, admin, "ACL DELUSER ann", "1")
+	wantReply(t, admin, "ACL SETUSER ann on >secret ~* +@all", "OK")
+	wantReply(t, connectAs(t, n, "ann", 2), once+" 3 INCR a", "NOSESSION")
 }

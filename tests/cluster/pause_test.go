@@ -35,16 +35,16 @@ func TestPauseOfSeveralNodes(t *testing.T) {
 		nodes := leaderFirst(c)
 		var took []time.Duration
 		for range tries {
-			took = append(took, pauseOf(t, nodes, tt.nodes, tt.apart, tt.pause))
+			took = append(took, pauseNodes(t, nodes, tt.nodes, tt.apart, tt.pause))
 		}
 		fmt.Printf("%s, %s: the same node acknowledges a write after %s\n", tt.name, tt.pause, spread(took))
 		// Typically a tenth of this limit, or more on a busy machine.
-		if median := percentile(took, 0.5); median > noTimer {
-			t.Errorf("%s, %s: median %s, want less than %s: nobody is to wait for a timer", tt.name, tt.pause, median, noTimer)
+		if median := percentile(took, 0.5); median > belowTimers {
+			t.Errorf("%s, %s: median %s, want less than %s: recovery must not wait for a timer", tt.name, tt.pause, median, belowTimers)
 		}
 		time.Sleep(900 * time.Millisecond) // long enough for an election timeout
 		if now := c.Leader(); now != nodes[0] {
-			t.Errorf("%s, %s: %s leads in place of %s", tt.name, tt.pause, now.ID, nodes[0].ID)
+			t.Errorf("%s, %s: leader is %s, want %s", tt.name, tt.pause, now.ID, nodes[0].ID)
 		}
 	}
 }
@@ -52,7 +52,7 @@ func TestPauseOfSeveralNodes(t *testing.T) {
 // pauseNodes pauses some nodes in quick succession and later resumes them. It returns the time from
 // resumption until the leader, nodes[0], acknowledges a write. A client that writes to the leader
 // throughout must get every reply.
-func pauseOf(t *testing.T, nodes []*proc.Node, stopped []int, apart, pause time.Duration) time.Duration {
+func pauseNodes(t *testing.T, nodes []*proc.Node, stopped []int, apart, pause time.Duration) time.Duration {
 	t.Helper()
 	leader := nodes[0]
 	client := func() *redis.Client {

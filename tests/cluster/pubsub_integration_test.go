@@ -34,7 +34,7 @@ func TestMessagesWhileLeadersStop(t *testing.T) {
 		p.more(t)
 		<-leader.Signal(syscall.SIGTERM)
 		p.more(t)
-		p.wantAllHeard(t, listeners)
+		p.wantAllDelivered(t, listeners)
 		c.WaitCaughtUp(leader.Start())
 	}
 }

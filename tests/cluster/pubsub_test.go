@@ -111,7 +111,7 @@ func (p *publishers) end() {
 
 // wantAllDelivered stops the publishers and checks that every listener received every message in
 // the same order.
-func (p *publishers) wantAllHeard(t *testing.T, listeners []*listener) {
+func (p *publishers) wantAllDelivered(t *testing.T, listeners []*listener) {
 	t.Helper()
 	p.end()
 	for _, l := range listeners {
@@ -172,5 +172,5 @@ func TestMessagesInOneOrder(t *testing.T) {
 		c.Leader().MustDo("RAFT.TRANSFER")
 	}
 	p.more(t)
-	p.wantAllHeard(t, listeners)
+	p.wantAllDelivered(t, listeners)
 }

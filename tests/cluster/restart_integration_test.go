@@ -20,7 +20,7 @@ func TestKillAll(t *testing.T) {
 	stop := make(chan struct{})
 	var writers sync.WaitGroup
 	for w := range 4 {
-		client := attentive(t, c)
+		client := fastReloadClient(t, c)
 		writers.Go(func() { a.write(client, w, stop) })
 	}
 	a.waitProgress(t, 200)
@@ -40,7 +40,7 @@ func TestKillAll(t *testing.T) {
 }
 
 // All nodes come back at once with new addresses, and find each other by --join.
-func TestRestartAllElsewhere(t *testing.T) {
+func TestRestartAllWithNewAddresses(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)
 	keys := proc.Fill(t, c.Client(), "k", 100)

@@ -33,7 +33,7 @@ func TestKillSingle(t *testing.T) {
 
 // A node comes back with all its addresses changed while the others run. They learn the new
 // addresses from it.
-func TestRestartElsewhere(t *testing.T) {
+func TestRestartWithNewAddresses(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)
 	keys := proc.Fill(t, c.Client(), "k", 100)
@@ -88,13 +88,13 @@ func TestRefusedStarts(t *testing.T) {
 			c.setup(n)
 			n.Start()
 			if err := n.Wait(proc.Patience); err == nil {
-				t.Error("it ended with status 0")
+				t.Error("node exited with status 0")
 			} else if n.Running() {
 				t.Errorf("it runs: %v", err)
 			}
 			line := n.LogTail(1)
 			if !strings.Contains(line, c.want) {
-				t.Errorf("it said %q, want something about %q", line, c.want)
+				t.Errorf("got %q, want a message containing %q", line, c.want)
 			}
 			if strings.Contains(n.LogTail(100), "goroutine ") {
 				t.Errorf("it panicked:\n%s", n.LogTail(100))

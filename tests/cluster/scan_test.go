@@ -37,7 +37,7 @@ func TestScanDuringWrites(t *testing.T) {
 		old := c.Leader()
 		scanAll(t, load, throughLeaders(t, c), old.Kill)
 		if now := c.Leader(); now == old {
-			t.Errorf("%s leads as before", old.ID)
+			t.Errorf("%s is still the leader", old.ID)
 		}
 		old.Start()
 		c.WaitCaughtUp(old)
@@ -47,7 +47,7 @@ func TestScanDuringWrites(t *testing.T) {
 		via := func() *route { return throughFollower(t, c, follower) }
 		scanAll(t, load, via, func() { restoreFollower(t, c, follower) })
 	})
-	t.Run("planted", func(t *testing.T) { scanSpoilt(t, c, total) })
+	t.Run("planted", func(t *testing.T) { scanWithBadCursors(t, c, total) })
 }
 
 func throughLeaders(t *testing.T, c *proc.Cluster) func() *route {
@@ -76,7 +76,7 @@ func scanAll(t *testing.T, load *scanLoad, via func() *route, halfWay func()) {
 	run(0.5)
 	for _, w := range walks {
 		if w.over {
-			t.Errorf("%s ended before half of what lasts was found", w.name)
+			t.Errorf("%s finished before finding half of the permanent names", w.name)
 		}
 	}
 	halfWay()
@@ -85,7 +85,7 @@ func scanAll(t *testing.T, load *scanLoad, via func() *route, halfWay func()) {
 	for i, w := range walks {
 		wanted, missing, twice, first := w.result()
 		t.Logf("%-11s %d of %d seen, %d more than once; %d calls in %v, the longest %v; %d sent again",
-			w.name, wanted-missing, wanted, twice, w.calls, w.took.Round(time.Millisecond), w.longest.Round(time.Millisecond), routes[i].again)
+			w.name, wanted-missing, wanted, twice, w.calls, w.took.Round(time.Millisecond), w.longest.Round(time.Millisecond), routes[i].retries)
 		if missing > 0 {
 			t.Errorf("%s: %d of %d that were there all the time were not shown, first %s", w.name, missing, wanted, first)
 		}
@@ -100,7 +100,7 @@ func restoreFollower(t *testing.T, c *proc.Cluster, follower *proc.Node) {
 	proc.Must(t, err)
 	killedAt := s.AppliedIndex
 	follower.Kill()
-	proc.Eventually(t, proc.Patience, "the log goes on", func() error {
+	proc.Eventually(t, proc.Patience, "log advances", func() error {
 		s, err := c.Leader().Status()
 		if err == nil && s.AppliedIndex < killedAt+200 {
 			err = fmt.Errorf("applied %d, the follower was killed at %d", s.AppliedIndex, killedAt)
@@ -123,14 +123,14 @@ func restoreFollower(t *testing.T, c *proc.Cluster, follower *proc.Node) {
 
 // scanWithBadCursors checks that the test detects faulty cursors: cursors that skip ahead, lose
 // their low bits, or differ in meaning between nodes.
-func scanSpoilt(t *testing.T, c *proc.Cluster, total int) {
+func scanWithBadCursors(t *testing.T, c *proc.Cluster, total int) {
 	for _, name := range []string{"skips a thousandth", "has bit 45 set", "is mirrored"} {
 		for _, w := range allWalks(total) {
 			shift := 53 // bits of a key's position; a member's has more
 			if w.words[0] != "SCAN" {
 				shift = 64
 			}
-			w.spoil = map[string]func(uint64) uint64{
+			w.corrupt = map[string]func(uint64) uint64{
 				"skips a thousandth": func(c uint64) uint64 { return c + 1<<(shift-10) },
 				"has bit 45 set":     func(c uint64) uint64 { return c | 1<<(shift-8) },
 				"is mirrored":        func(c uint64) uint64 { return 1<<(shift-1) | c },

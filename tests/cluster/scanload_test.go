@@ -40,7 +40,7 @@ func fillScanned(t *testing.T, client redis.UniversalClient, total int) {
 		_, err := client.Pipelined(ctx, func(p redis.Pipeliner) error {
 			fields, members, scored := []any{"HSET", "big:hash"}, []any{"SADD", "big:set"}, []any{"ZADD", "big:zset"}
 			for n := from; n < min(from+each, total); n++ {
-				name := fmt.Sprint(lasting, n)
+				name := fmt.Sprint(permanentPrefix, n)
 				switch scannedType(n) {
 				case "hash":
 					p.HSet(ctx, name, "f", n)
@@ -71,19 +71,19 @@ type scanLoad struct {
 	stop  chan struct{}
 	wg    sync.WaitGroup
 
-	mu     sync.Mutex
-	times  []time.Duration // latencies of successful pipelines; guarded by mu
-	writes int             // guarded by mu
-	failed int             // pipelines with an error; guarded by mu
-	words  map[string]int  // error counts by code; guarded by mu
+	mu         sync.Mutex
+	times      []time.Duration // latencies of successful pipelines; guarded by mu
+	writes     int             // guarded by mu
+	failed     int             // pipelines with an error; guarded by mu
+	errorCodes map[string]int  // error counts by code; guarded by mu
 }
 
 const scanPipeline = 32
 
 func startScanLoad(t *testing.T, c *proc.Cluster, writers, total int) *scanLoad {
-	l := &scanLoad{total: total, stop: make(chan struct{}), words: map[string]int{}}
+	l := &scanLoad{total: total, stop: make(chan struct{}), errorCodes: map[string]int{}}
 	for w := range writers {
-		client := attentive(t, c)
+		client := fastReloadClient(t, c)
 		l.wg.Go(func() { l.write(client, w) })
 	}
 	return l
@@ -126,7 +126,7 @@ func (l *scanLoad) note(cmds []redis.Cmder, err error, took time.Duration) {
 	for _, cmd := range cmds {
 		if e := cmd.Err(); e != nil && e != redis.Nil {
 			word, _, _ := strings.Cut(e.Error(), " ")
-			l.words[word]++
+			l.errorCodes[word]++
 		} else {
 			l.writes++
 		}
@@ -177,7 +177,7 @@ func (l *scanLoad) shrink(p redis.Pipeliner, rnd *rand.Rand, name string) {
 // touch modifies a permanent key or member.
 func (l *scanLoad) touch(p redis.Pipeliner, rnd *rand.Rand) {
 	n := rnd.IntN(l.total)
-	name := fmt.Sprint(lasting, n)
+	name := fmt.Sprint(permanentPrefix, n)
 	switch rnd.IntN(12) {
 	case 0:
 		if scannedType(n) == "string" {
@@ -210,7 +210,7 @@ func (l *scanLoad) report() string {
 		return l.times[int(q*float64(len(l.times)-1))].Round(10 * time.Microsecond)
 	}
 	text := fmt.Sprintf("%d writes; a pipeline of some %d took p50 %v, p99 %v, at most %v; %d failed %v",
-		l.writes, 2*scanPipeline, at(0.5), at(0.99), at(1), l.failed, l.words)
-	l.times, l.writes, l.failed, l.words = nil, 0, 0, map[string]int{}
+		l.writes, 2*scanPipeline, at(0.5), at(0.99), at(1), l.failed, l.errorCodes)
+	l.times, l.writes, l.failed, l.errorCodes = nil, 0, 0, map[string]int{}
 	return text
 }

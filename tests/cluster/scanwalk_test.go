@@ -25,8 +25,8 @@ type walk struct {
 	each  int // reply items per element
 
 	// passes reports whether the command's filter should match a name. nil matches all names.
-	passes func(name string) bool
-	spoil  func(cursor uint64) uint64 // injected fault
+	passes  func(name string) bool
+	corrupt func(cursor uint64) uint64 // injected fault
 
 	rnd     *rand.Rand
 	seen    []int // times returned, by number
@@ -39,10 +39,10 @@ type walk struct {
 }
 
 // permanentPrefix marks keys and members that exist throughout the test.
-const lasting = "lasting:"
+const permanentPrefix = "lasting:"
 
 // maxScanCount is the largest COUNT that a walk uses.
-const mostScanned = 1000
+const maxScanCount = 1000
 
 // allWalks returns walks over the data written by fillScanned.
 func allWalks(total int) []*walk {
@@ -56,7 +56,9 @@ func allWalks(total int) []*walk {
 	}
 	match := make("SCAN MATCH", "SCAN %cursor MATCH lasting:*7 COUNT %count", 1)
 	match.wants = func(n int) bool { return n%10 == 7 }
-	match.passes = func(name string) bool { return strings.HasPrefix(name, lasting) && strings.HasSuffix(name, "7") }
+	match.passes = func(name string) bool {
+		return strings.HasPrefix(name, permanentPrefix) && strings.HasSuffix(name, "7")
+	}
 	typed := make("SCAN TYPE", "SCAN %cursor COUNT %count TYPE zset", 1)
 	typed.wants = func(n int) bool { return scannedType(n) == "zset" }
 	typed.passes = func(name string) bool {
@@ -76,7 +78,7 @@ func allWalks(total int) []*walk {
 
 // numberOf returns the number in a permanent name, and whether the name is permanent.
 func numberOf(name string) (n int, is bool) {
-	digits, is := strings.CutPrefix(name, lasting)
+	digits, is := strings.CutPrefix(name, permanentPrefix)
 	if !is {
 		return 0, false
 	}
@@ -101,7 +103,7 @@ func (w *walk) run(via *route, share float64) error {
 			case "%cursor":
 				args[i] = strconv.FormatUint(w.cursor, 10)
 			case "%count":
-				args[i] = 1 + w.rnd.IntN(mostScanned)
+				args[i] = 1 + w.rnd.IntN(maxScanCount)
 			}
 		}
 		asked := time.Now()
@@ -128,8 +130,8 @@ func (w *walk) take(reply any) (err error) {
 	}
 	w.calls++
 	w.over = w.cursor == 0
-	if w.spoil != nil && !w.over {
-		w.cursor = w.spoil(w.cursor)
+	if w.corrupt != nil && !w.over {
+		w.cursor = w.corrupt(w.cursor)
 	}
 	items, _ := pair[1].([]any)
 	for i := 0; i < len(items); i += w.each {
@@ -163,7 +165,7 @@ func (w *walk) result() (wanted, missing, twice int, first string) {
 		}
 		if times == 0 {
 			if missing++; missing == 1 {
-				first = fmt.Sprint(lasting, n)
+				first = fmt.Sprint(permanentPrefix, n)
 			}
 		}
 	}
@@ -173,11 +175,11 @@ func (w *walk) result() (wanted, missing, twice int, first string) {
 // route directs a walk's commands. It either follows MOVED, like redis-cli -c, and fails over to
 // another node, or stays on one follower.
 type route struct {
-	t      *testing.T
-	c      *proc.Cluster
-	at     *proc.Node
-	client *redis.Client // READONLY client, for a follower route
-	again  int           // retried commands
+	t       *testing.T
+	c       *proc.Cluster
+	at      *proc.Node
+	client  *redis.Client // READONLY client, for a follower route
+	retries int           // retried commands
 }
 
 // throughLeader begins at the leader and follows it.
@@ -189,7 +191,7 @@ func throughFollower(t *testing.T, c *proc.Cluster, n *proc.Node) *route {
 }
 
 func (r *route) do(args []any) (reply any, err error) {
-	for deadline := time.Now().Add(2 * proc.Patience); time.Now().Before(deadline); r.again++ {
+	for deadline := time.Now().Add(2 * proc.Patience); time.Now().Before(deadline); r.retries++ {
 		client := r.client
 		if client == nil {
 			client = r.at.Client()
@@ -211,7 +213,7 @@ func (r *route) do(args []any) (reply any, err error) {
 			time.Sleep(10 * time.Millisecond) // the node is restarting; retry
 		}
 	}
-	return nil, errors.Join(errors.New("nobody answers"), err)
+	return nil, errors.Join(errors.New("no node responded"), err)
 }
 
 func (r *route) follow(addr string) {

@@ -65,5 +65,5 @@ func TestSaveWritesWhereRedisDoes(t *testing.T) {
 		t.Error("the file is not the new one")
 	}
 	n.Term()
-	prints(t, 0, "n1", "check", "--data-dir", n.Dir)
+	wantOutput(t, 0, "n1", "check", "--data-dir", n.Dir)
 }

@@ -18,13 +18,13 @@ import (
 )
 
 // Errors, fields, field order and types match a real Sentinel that monitors the cluster.
-func TestSentinelIsRedis(t *testing.T) {
+func TestSentinelMatchesRedis(t *testing.T) {
 	t.Parallel()
 	path, err := exec.LookPath("redis-check-rdb") // the full server binary; argv[0] selects the mode
 	if err != nil {
 		realredis.Must(t, fmt.Errorf("%w: %w", realredis.ErrUnavailable, err))
 	}
-	f := startFaced(t, "sentinel")
+	f := startMultiPortCluster(t, "sentinel")
 	dir, addr := t.TempDir(), ports.Free(t)
 	conf := fmt.Sprintf("bind 127.0.0.1\nport %s\ndir %s\nsentinel monitor mymaster 127.0.0.1 %s 2\n", portOf(addr), dir, portOf(f.Leader().RESP))
 	for i, n := range f.Nodes[1:] {
@@ -92,7 +92,7 @@ func shape(reply any) any {
 
 // A member running the last release can be the master but not a Sentinel, and cannot parse ACL
 // rules about SENTINEL.
-func TestSentinelBesideAnOlderMember(t *testing.T) {
+func TestSentinelWithOlderMember(t *testing.T) {
 	t.Parallel()
 	old, fresh := proc.NewNode(t, "node1", stable), proc.NewNode(t, "node2", stable, "--forward-addr", ports.Free(t))
 	old.Binary = proc.BuildReleased(t)

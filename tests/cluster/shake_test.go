@@ -65,7 +65,7 @@ func shakeScans(t *testing.T, from, to *redis.Client) {
 func TestRedisShakeWritesAndScans(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "node1", exporting...).Start().WaitReady(proc.Patience)
-	r := &foreign{redis.NewClient(&redis.Options{Network: "unix", Addr: realredis.Followed.Run(t).Socket}), t}
+	r := &redisReplica{redis.NewClient(&redis.Options{Network: "unix", Addr: realredis.Followed.Run(t).Socket}), t}
 	defer r.Close()
 	shakeWrites(t, n.Client(), shakeData)
 	shakeWrites(t, r.Client, shakeData)
@@ -166,7 +166,7 @@ func TestRedisShakeSyncs(t *testing.T) {
 		}
 		path := filepath.Join(t.TempDir(), "dump.rdb")
 		proc.Must(t, os.WriteFile(path, file, 0o600))
-		r := &foreign{startFrom(t, realredis.Former, path), t}
+		r := &redisReplica{startFrom(t, realredis.Former, path), t}
 		target := r.Conn()
 		for last := false; !last; {
 			count, _ := strconv.Atoi(l.line()[1:])

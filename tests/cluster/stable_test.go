@@ -73,7 +73,7 @@ func TestLeaderStaysUnderFullLoad(t *testing.T) {
 	all.Wait()
 	fmt.Printf("full load: %d writes in %d s\n", done.Load(), seconds)
 	if after := leadership(t, c); after != before {
-		t.Errorf("%s leads, want %s", after, before)
+		t.Errorf("leader is %s, want %s", after, before)
 	}
 }
 
@@ -123,6 +123,6 @@ func TestLeaderStaysWhileDisksAreSlow(t *testing.T) {
 		}
 	}
 	if after := leadership(t, c); after != before {
-		t.Errorf("%s leads, want %s", after, before)
+		t.Errorf("leader is %s, want %s", after, before)
 	}
 }

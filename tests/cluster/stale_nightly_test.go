@@ -12,7 +12,7 @@ import (
 // barrier. It misses only if the machine is so slow that the lease expires first.
 func TestStaleProbeFindsVerifyLeader(t *testing.T) {
 	t.Parallel()
-	for _, tt := range misleaders {
+	for _, tt := range staleSignals {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			const tries = 5
@@ -21,7 +21,7 @@ func TestStaleProbeFindsVerifyLeader(t *testing.T) {
 				for _, n := range nodes {
 					n.Binary, n.Env = proc.BuildFaults(t), []string{"RAFTKV_FAULT=verify-leader"}
 				}
-				if p := cutOffLeader(t, nodes); p.stale > 0 {
+				if p := partitionLeader(t, nodes); p.stale > 0 {
 					t.Logf("the planted bug was found in try %d: %d stale reads", i+1, p.stale)
 					return
 				}

@@ -50,18 +50,18 @@ func TestNoStaleRead(t *testing.T) {
 }
 
 // staleSignals lists what could convince a partitioned leader that it still leads.
-var misleaders = []struct {
+var staleSignals = []struct {
 	name    string
 	learner bool
 }{{"late answers", false}, {"a learner", true}}
 
 // A leader deposed before its lease expires must not serve reads either.
-func TestNoStaleReadWhileCutOff(t *testing.T) {
+func TestNoStaleReadWhilePartitioned(t *testing.T) {
 	t.Parallel()
-	for _, tt := range misleaders {
+	for _, tt := range staleSignals {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			cutOffLeader(t, staleNodes(t, tt.learner)).wantNoneStale(t)
+			partitionLeader(t, staleNodes(t, tt.learner)).wantNoneStale(t)
 		})
 	}
 }
@@ -112,7 +112,7 @@ func (p *staleProbe) roles() (leader *proc.Node, others []*proc.Node) {
 // partitionLeader starts the nodes and partitions the leader while the responses to a write are in
 // flight. The other voters immediately elect a new leader. A learner stays with the old leader;
 // without a learner, the responses arrive after the reads.
-func cutOffLeader(t *testing.T, nodes []*proc.Node) *staleProbe {
+func partitionLeader(t *testing.T, nodes []*proc.Node) *staleProbe {
 	t.Helper()
 	for _, n := range nodes {
 		n.Flags = append(n.Flags, "--network", "wan", "--leader-wait", "500ms") // a lease of 1.5 s
@@ -127,11 +127,11 @@ func cutOffLeader(t *testing.T, nodes []*proc.Node) *staleProbe {
 	for _, learner := range nodes[3:] {
 		inside[learner.ID] = true
 	}
-	release := board.holdAnswers(func(from, to string) bool { return from == old.ID && !inside[to] })
+	release := board.holdResponses(func(from, to string) bool { return from == old.ID && !inside[to] })
 	defer release()
 	send(t, writer, "SET other 1")
 	time.Sleep(staleLead)
-	board.cutOff(inside)
+	board.partition(inside)
 	overwrite(t, others, "new")
 	send(t, readers, "GET k")
 	if len(nodes) == 3 {

@@ -27,8 +27,8 @@ import (
 //
 //	go test ./tests/cluster -run TestStoredData -record 4 -by PROGRAM
 var (
-	record = flag.String("record", "", "write the data directories of this cluster version anew")
-	by     = flag.String("by", "", "the program that writes them")
+	record = flag.String("record", "", "record the data directories of this cluster version")
+	by     = flag.String("by", "", "binary to record with")
 )
 
 // writes populate a recorded directory with each type in its compact and large encodings, a second

@@ -17,12 +17,12 @@ import (
 // switchboard proxies all connections between nodes. It knows both ends of each connection, so a
 // test can control which messages reach a node, and when.
 type switchboard struct {
-	doors map[string]net.Listener // by node id
-	all   sync.WaitGroup
+	listeners map[string]net.Listener // by node id
+	all       sync.WaitGroup
 
-	mu     sync.Mutex
-	wires  []*wire                    // guarded by mu
-	barred func(from, to string) bool // guarded by mu; rejects new connections
+	mu      sync.Mutex
+	wires   []*wire                    // guarded by mu
+	blocked func(from, to string) bool // guarded by mu; rejects new connections
 }
 
 // wire is one proxied connection, dialed by node from.
@@ -36,17 +36,17 @@ type wire struct {
 // startSwitchboard places a proxy in front of unstarted nodes.
 func startSwitchboard(t *testing.T, nodes []*proc.Node) *switchboard {
 	t.Helper()
-	b := &switchboard{doors: map[string]net.Listener{}, barred: func(_, _ string) bool { return false }}
+	b := &switchboard{listeners: map[string]net.Listener{}, blocked: func(_, _ string) bool { return false }}
 	for _, n := range nodes {
 		ln, err := net.Listen("tcp", ports.Free(t))
 		proc.Must(t, err)
-		b.doors[n.ID] = ln
+		b.listeners[n.ID] = ln
 		n.Flags = append(n.Flags, "--raft-advertise", ln.Addr().String())
 	}
 	for _, n := range nodes {
 		b.all.Go(func() {
 			for {
-				conn, err := b.doors[n.ID].Accept()
+				conn, err := b.listeners[n.ID].Accept()
 				if err != nil {
 					return
 				}
@@ -63,7 +63,7 @@ func (b *switchboard) connect(dialler net.Conn, to *proc.Node) {
 	l := &wire{to: to.ID, dialler: dialler}
 	greeting := make([]byte, 4<<10)
 	n, err := dialler.Read(greeting)
-	for id := range b.doors {
+	for id := range b.listeners {
 		if id != to.ID && bytes.Contains(greeting[:n], []byte(id)) {
 			l.from = id
 		}
@@ -79,7 +79,7 @@ func (b *switchboard) connect(dialler net.Conn, to *proc.Node) {
 	if !b.add(l) {
 		return
 	}
-	b.all.Go(l.carryAnswers)
+	b.all.Go(l.relayResponses)
 	_, _ = io.Copy(l.target, io.MultiReader(bytes.NewReader(greeting[:n]), dialler))
 }
 
@@ -87,12 +87,12 @@ func (b *switchboard) add(l *wire) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.wires = append(b.wires, l)
-	return !b.barred(l.from, l.to)
+	return !b.blocked(l.from, l.to)
 }
 
 // relayResponses keeps reading while the gate is shut, so that held responses survive the sender's
 // close.
-func (l *wire) carryAnswers() {
+func (l *wire) relayResponses() {
 	answers := make(chan []byte, 1<<10)
 	go func() {
 		defer close(answers)
@@ -133,7 +133,7 @@ func (b *switchboard) each(which func(from, to string) bool, do func(*wire)) {
 }
 
 // holdResponses holds the responses on the selected wires until release is called.
-func (b *switchboard) holdAnswers(which func(from, to string) bool) (release func()) {
+func (b *switchboard) holdResponses(which func(from, to string) bool) (release func()) {
 	gate := make(chan struct{})
 	b.each(which, func(l *wire) { l.gate.Store(&gate) })
 	return sync.OnceFunc(func() { close(gate) })
@@ -141,13 +141,13 @@ func (b *switchboard) holdAnswers(which func(from, to string) bool) (release fun
 
 // partition permanently isolates the nodes in inside. The other nodes see closed and refused
 // connections, as if the processes had exited. The isolated nodes see no error.
-func (b *switchboard) cutOff(inside map[string]bool) {
+func (b *switchboard) partition(inside map[string]bool) {
 	crosses := func(from, to string) bool { return inside[from] != inside[to] }
 	b.mu.Lock()
-	b.barred = crosses
+	b.blocked = crosses
 	b.mu.Unlock()
 	for id := range inside {
-		b.doors[id].Close()
+		b.listeners[id].Close()
 	}
 	b.each(crosses, func(l *wire) {
 		if l.quiet.Store(true); inside[l.from] {
@@ -159,11 +159,11 @@ func (b *switchboard) cutOff(inside map[string]bool) {
 }
 
 func (b *switchboard) close() {
-	for _, ln := range b.doors {
+	for _, ln := range b.listeners {
 		ln.Close()
 	}
 	b.mu.Lock()
-	b.barred = func(_, _ string) bool { return true }
+	b.blocked = func(_, _ string) bool { return true }
 	for _, l := range b.wires {
 		l.quiet.Store(false)
 		l.end()

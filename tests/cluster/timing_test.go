@@ -16,7 +16,7 @@ func TestWaitAOFInTime(t *testing.T) { testBlockedReaderAtFollower(t, strict) }
 func TestWaitAtAFollowerInTime(t *testing.T) { testWaitAndHTTPAtAFollower(t, strict) }
 
 // No cached value is older than tracking.Oldest.
-func TestCachedValuesAgeLimit(t *testing.T) { testCachedValuesAreNotOld(t, strict) }
+func TestCachedValuesAgeLimit(t *testing.T) { testCachedValuesAreFresh(t, strict) }
 
 // One of two processes with the same identity exits within 5 s.
 func TestClonedMemberExitsInTime(t *testing.T) { testClonedMember(t, strict) }
@@ -36,7 +36,7 @@ func TestLeaderHangsWhileOthersStutterInTime(t *testing.T) {
 }
 
 // Normal operations cause no warning at all, not even about a delay.
-func TestAHealthyDayHasNoDelays(t *testing.T) { testAHealthyDayIsQuiet(t, strict) }
+func TestRoutineOperationsLogNoDelays(t *testing.T) { testRoutineOperationsLogNoWarnings(t, strict) }
 
 // A cluster that only serves logs nothing at all, not even about a delay.
 func TestServingHasNoDelays(t *testing.T) { testServingIsQuiet(t, strict) }

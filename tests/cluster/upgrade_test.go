@@ -132,24 +132,24 @@ func TestRollingUpgrade(t *testing.T) {
 	if all, nodes := verdict(t, c.Leader()); all != "ok" {
 		t.Errorf("audit: %s, %v", all, nodes)
 	}
-	checkOldProgram(t, c, old) // by now, a node has started from a snapshot
+	checkOldBinary(t, c, old) // by now, a node has started from a snapshot
 	for _, n := range c.Nodes {
 		c.Leader().MustDo("RAFT.TRANSFER", n.ID)
 		if got, err := c.Client().Do(ctx, "FCALL", "double", 0, 21).Int(); err != nil || got != 42 {
-			t.Errorf("%s leads: a function from before the upgrade gives %d, %v", n.ID, got, err)
+			t.Errorf("leader %s: function loaded before the upgrade returned %d, %v", n.ID, got, err)
 		}
 	}
 }
 
 // checkOldBinary checks that the old binary can neither join a cluster with a newer version nor
 // open a member's data directory.
-func checkOldProgram(t *testing.T, c *proc.Cluster, old int64) {
+func checkOldBinary(t *testing.T, c *proc.Cluster, old int64) {
 	t.Helper()
 	ends := func(n *proc.Node, parts ...string) {
 		t.Helper()
 		var status *exec.ExitError
 		if err := n.Wait(proc.Patience); !errors.As(err, &status) {
-			t.Errorf("%s ended with %v, want a status other than 0", n.ID, err)
+			t.Errorf("%s exited with %v, want nonzero status", n.ID, err)
 		}
 		line := n.LogTail(1)
 		for _, part := range parts {

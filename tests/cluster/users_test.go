@@ -46,7 +46,7 @@ func TestUsers(t *testing.T) {
 	}
 
 	for _, n := range c.Nodes {
-		proc.Eventually(t, proc.Patience, n.ID+" keeps the users beside its log", func() error {
+		proc.Eventually(t, proc.Patience, n.ID+" has persisted its users", func() error {
 			text, err := os.ReadFile(filepath.Join(n.Dir, "users.json"))
 			if err == nil && !strings.Contains(string(text), `"ZGVmYXVsdA=="`) { // default
 				err = errors.New(string(text))
@@ -139,7 +139,7 @@ func leaderBy(t *testing.T, c *proc.Cluster, password string) (leader *proc.Node
 				return nil
 			}
 		}
-		return errors.New("nobody leads")
+		return errors.New("no leader")
 	})
 	return leader
 }

@@ -15,7 +15,7 @@ import (
 // The bootstrap node restarts with its original flags and an empty disk. It must neither bootstrap
 // a second cluster nor serve an empty keyspace. It must exit with a remedy while the other nodes
 // keep running.
-func TestFounderWithoutItsDisk(t *testing.T) {
+func TestBootstrapNodeLosesDisk(t *testing.T) {
 	t.Parallel()
 	first := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Patience)
 	first.MustDo("SET", "balance", "100")
@@ -31,7 +31,7 @@ func TestFounderWithoutItsDisk(t *testing.T) {
 	first.Start()
 	var status *exec.ExitError
 	if err := first.Wait(proc.Patience); !errors.As(err, &status) {
-		t.Errorf("it ended with %v, want a status other than 0", err)
+		t.Errorf("node exited with %v, want nonzero status", err)
 	}
 	if line := first.LogTail(1); !strings.Contains(line, "RAFT.LEAVE node1") {
 		t.Errorf("its last line is %q", line)

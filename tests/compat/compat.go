@@ -21,7 +21,7 @@ type Options struct {
 	Commands int       // minimum number to run, excluding state checks
 	Seed     uint64    // determines the commands
 	Only     string    // restricts typed commands to one group or command
-	Most     int       // stop after this many distinct commands differ
+	MaxDiffs int       // stop after this many distinct commands differ
 	Out      io.Writer // where differences are printed
 }
 
@@ -34,7 +34,7 @@ type Result struct {
 	Sequences int            // sequences run
 	Ran       map[string]int // successful runs, by command
 	Rarely    []string       // commands that succeeded in fewer than 1 of 20,000 runs
-	Parted    map[string]int // sequences that ended early, by reason
+	Diverged  map[string]int // sequences that ended early, by reason
 	LeftOut   []string       // commands not generated: Redis lacks them, or rules.go excludes them
 	Differing map[string]int // sequences that ended in a difference, by command
 }
@@ -72,7 +72,7 @@ func newRig(ref *realredis.Reference) (*rig, error) {
 	}
 	r := &rig{ref: ref, redis: server}
 	if r.conn, err = server.Dial(); err == nil {
-		r.known, err = ask(r.conn)
+		r.known, err = queryKnown(r.conn)
 	}
 	if err == nil {
 		r.settings, err = settingsOf(r.conn)
@@ -85,7 +85,7 @@ func newRig(ref *realredis.Reference) (*rig, error) {
 		return nil, err
 	}
 	r.specs = r.ours.Specs()
-	r.result.Ran, r.result.Differing, r.result.Parted = map[string]int{}, map[string]int{}, map[string]int{}
+	r.result.Ran, r.result.Differing, r.result.Diverged = map[string]int{}, map[string]int{}, map[string]int{}
 	return r, nil
 }
 
@@ -100,11 +100,11 @@ func (r *rig) run(o Options) (*Result, error) {
 	if err := r.generator(o); err != nil {
 		return nil, err
 	}
-	for n := uint64(0); r.result.Commands < o.Commands && len(r.result.Differing) < o.Most; n++ {
+	for n := uint64(0); r.result.Commands < o.Commands && len(r.result.Differing) < o.MaxDiffs; n++ {
 		s := r.sequence(o.Seed, n)
 		d, err := r.play(s)
 		if errors.Is(err, io.EOF) {
-			return nil, fmt.Errorf("%s: %w: the real Redis has ended during%s\n%s", s.title(), err, lines(s.steps), r.redis.LastWords())
+			return nil, fmt.Errorf("%s: %w: Redis exited during%s\n%s", s.title(), err, lines(s.steps), r.redis.WaitLog())
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", s.title(), err)
@@ -160,7 +160,7 @@ type known struct {
 // Known returns a predicate for gen.New that reports which commands and options the server
 // supports.
 func Known(c *realredis.Conn) (has func(command, token string) bool, err error) {
-	k, err := ask(c)
+	k, err := queryKnown(c)
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +172,7 @@ func (k *known) has(command, token string) bool {
 }
 
 // queryKnown fetches the commands and options that Redis supports.
-func ask(c *realredis.Conn) (*known, error) {
+func queryKnown(c *realredis.Conn) (*known, error) {
 	raw, err := c.Do(words("COMMAND", "DOCS"))
 	if err != nil {
 		return nil, err
@@ -226,15 +226,15 @@ func (r *Result) Summary() string {
 	}
 	text := fmt.Sprintf("%d commands (RESP2 %d, RESP3 %d; %d of them ran in transactions) and %d looks at the state in %d sequences; %d commands without an error, of %d names\n",
 		r.Commands, r.ByProto[2], r.ByProto[3], r.Queued, r.Checks, r.Sequences, good, len(r.Ran))
-	text += fmt.Sprintf("%d rules about allowed differences, %d of them end the sequence\n", len(rules)+len(parting)+len(between), len(parting))
+	text += fmt.Sprintf("%d rules about allowed differences, %d of them end the sequence\n", len(rules)+len(undefinedCases)+len(divergences), len(undefinedCases))
 	if len(r.LeftOut) > 0 {
 		text += "left out: " + strings.Join(r.LeftOut, ", ") + "\n"
 	}
 	if len(r.Rarely) > 0 {
 		text += "rarely without an error: " + strings.Join(r.Rarely, ", ") + "\n"
 	}
-	for _, p := range parting {
-		if n := r.Parted[p.why]; n > 0 {
+	for _, p := range undefinedCases {
+		if n := r.Diverged[p.why]; n > 0 {
 			text += fmt.Sprintf("%d sequences ended early: %s\n", n, p.why)
 		}
 	}

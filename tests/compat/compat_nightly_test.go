@@ -38,7 +38,7 @@ func TestFindsDifferences(t *testing.T) {
 				return reply
 			}
 			var out bytes.Buffer
-			result, err := r.run(Options{Commands: 100_000, Seed: 2, Only: tt.only, Most: 1, Out: &out})
+			result, err := r.run(Options{Commands: 100_000, Seed: 2, Only: tt.only, MaxDiffs: 1, Out: &out})
 			if err != nil {
 				t.Fatal(err)
 			}

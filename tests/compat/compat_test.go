@@ -18,7 +18,7 @@ func TestSameAsRedis(t *testing.T) {
 }
 
 func sameAs(t *testing.T, ref *realredis.Reference) {
-	o := Options{Against: ref, Commands: tier.Size(4000, 10_000), Seed: 1, Most: 3}
+	o := Options{Against: ref, Commands: tier.Size(4000, 10_000), Seed: 1, MaxDiffs: 3}
 	var out bytes.Buffer
 	o.Out = &out
 	result, err := Run(o)
@@ -29,7 +29,7 @@ func sameAs(t *testing.T, ref *realredis.Reference) {
 	}
 }
 
-func TestSeedDecides(t *testing.T) {
+func TestSeedIsDeterministic(t *testing.T) {
 	r, err := newRig(redis72)
 	realredis.Must(t, err)
 	defer r.close()

@@ -43,7 +43,7 @@ func sameDump(x *exchange, a, b resp.Value) bool {
 // sameStreams compares streams, and allows small differences in times.
 func sameStreams(a, b *rdb.StreamObject) bool {
 	near := func(p, q *int64) {
-		if max(*p-*q, *q-*p) <= late {
+		if max(*p-*q, *q-*p) <= maxSkew {
 			*p = *q
 		}
 	}

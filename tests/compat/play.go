@@ -36,7 +36,7 @@ type player struct {
 	// enlarged is set if a compact sorted set may have the large encoding in Redis, as after SORT.
 	// shuffled is set if compact sets may be ordered differently. diverged is set if the rest of
 	// the sequence must be ignored.
-	enlarged, shuffled, parted bool
+	enlarged, shuffled, diverged bool
 	// putBack is set if a member popped by our SPOP was re-added, under the thresholds in force at
 	// that time.
 	putBack bool
@@ -49,8 +49,8 @@ func (r *rig) play(s *sequence) (*difference, error) {
 		return nil, err
 	}
 	for steps := s.steps; len(steps) > 0; {
-		n := segment(steps)
-		if d, err := p.segment(steps[:n], s.reload); d != nil || err != nil || p.parted {
+		n := batchLen(steps)
+		if d, err := p.runBatch(steps[:n], s.reload); d != nil || err != nil || p.diverged {
 			return d, err
 		}
 		steps = steps[n:]
@@ -77,7 +77,7 @@ func (p *player) begin() (err error) {
 
 // batchLen returns how many steps can be pipelined to Redis. A batch ends at a step whose reply
 // triggers further commands.
-func segment(steps []step) int {
+func batchLen(steps []step) int {
 	n := 0
 	for n < len(steps) && n < 64 {
 		n++
@@ -89,7 +89,7 @@ func segment(steps []step) int {
 }
 
 // runBatch runs steps in one pipeline.
-func (p *player) segment(steps []step, reload int) (*difference, error) {
+func (p *player) runBatch(steps []step, reload int) (*difference, error) {
 	p.now = max(p.now, time.Now().UnixMilli())
 	forms := make([]form, len(steps))
 	for i, st := range steps {
@@ -110,8 +110,8 @@ func (p *player) segment(steps []step, reload int) (*difference, error) {
 		}
 		p.log = append(p.log, x)
 		switch verdict, name := x.compare(); {
-		case verdict == part || p.parted:
-			p.parted = true
+		case verdict == diverged || p.diverged:
+			p.diverged = true
 			return nil, p.drain(forms[i+1:])
 		case verdict == differs:
 			d := &difference{name: name, ours: x.ours, theirs: x.theirs, log: p.log}
@@ -145,12 +145,12 @@ func (p *player) exchange(x *exchange, f form) (err error) {
 	if x.theirs, x.after, err = p.receive(f); err != nil {
 		return err
 	}
-	p.follow(x)
+	p.syncClock(x)
 	var ran []entry.Command
 	if f == wrapped {
-		x.ours, err = p.ownWrapped(x.args)
+		x.ours, err = p.runWrapped(x.args)
 	} else {
-		x.ours, ran, err = p.own(x.args)
+		x.ours, ran, err = p.runOurs(x.args)
 	}
 	if err != nil {
 		return err
@@ -159,8 +159,8 @@ func (p *player) exchange(x *exchange, f form) (err error) {
 		x.ours = p.distort(x.args, x.ours)
 	}
 	if f == followed && strings.EqualFold(string(x.args[0]), "PFCOUNT") && x.ours[0] == ':' {
-		if key := string(x.args[1]); p.tell("EXISTS", key).Int == 1 { // mirrors invalidateCount
-			p.tell("SETRANGE", key, "8", "\x00\x00\x00\x00\x00\x00\x00\x80")
+		if key := string(x.args[1]); p.query("EXISTS", key).Int == 1 { // mirrors invalidateCount
+			p.query("SETRANGE", key, "8", "\x00\x00\x00\x00\x00\x00\x00\x80")
 		}
 	}
 	if p.ref == redis70 {
@@ -244,7 +244,7 @@ func (p *player) send(st step) (form, error) {
 	case "EXEC", "DISCARD":
 		p.multi = false
 	}
-	after := aftermath(st.args)
+	after := followUp(st.args)
 	list, f := [][][]byte{st.args}, alone
 	switch {
 	case p.multi:
@@ -283,11 +283,11 @@ func unwrapped(queued, exec []byte) []byte {
 }
 
 // runWrapped runs a command in its own transaction on our side.
-func (p *player) ownWrapped(args [][]byte) ([]byte, error) {
+func (p *player) runWrapped(args [][]byte) ([]byte, error) {
 	var replies [3][]byte
 	for i, line := range [][][]byte{words("MULTI"), args, words("EXEC")} {
 		var err error
-		if replies[i], _, err = p.own(line); err != nil {
+		if replies[i], _, err = p.runOurs(line); err != nil {
 			return nil, err
 		}
 	}
@@ -297,7 +297,7 @@ func (p *player) ownWrapped(args [][]byte) ([]byte, error) {
 // invalidateCount marks a HyperLogLog's cached count as stale. Redis's PFCOUNT stores its result in
 // the value and ours does not. Both sides are marked, because SETRANGE may have overwritten the
 // cache.
-const forget = `local n = redis.pcall('PFCOUNT', KEYS[1])
+const invalidateCount = `local n = redis.pcall('PFCOUNT', KEYS[1])
 if type(n) == 'number' and redis.call('EXISTS', KEYS[1]) == 1 then
 	redis.call('SETRANGE', KEYS[1], 8, '\0\0\0\0\0\0\0\128')
 end
@@ -305,11 +305,11 @@ return 1`
 
 // followUp returns a command to send to Redis after args, for its effect or to reveal state that
 // the reply omits. It returns nil for most commands.
-func aftermath(args [][]byte) [][]byte {
+func followUp(args [][]byte) [][]byte {
 	switch strings.ToUpper(string(args[0])) {
 	case "PFCOUNT":
 		if len(args) == 2 {
-			return append(words("EVAL", forget, "1"), args[1])
+			return append(words("EVAL", invalidateCount, "1"), args[1])
 		}
 	case "SORT":
 		if at := lastWord(args, "STORE"); at > 0 && at+1 < len(args) && sortsByTexts(args) {
@@ -330,7 +330,7 @@ func lastWord(args [][]byte, word string) int {
 }
 
 // query runs a command on our side, in RESP3.
-func (p *player) tell(list ...string) resp.Value {
+func (p *player) query(list ...string) resp.Value {
 	raw, err := p.ours.Do(peer.Call{Proto: 3, DB: p.session.db, Now: p.now, Args: words(list...)})
 	if err == nil {
 		var v resp.Value
@@ -342,7 +342,7 @@ func (p *player) tell(list ...string) resp.Value {
 }
 
 // syncClock sets our clock to the time that Redis used for a stream ID.
-func (p *player) follow(x *exchange) {
+func (p *player) syncClock(x *exchange) {
 	if !strings.EqualFold(string(x.args[0]), "XADD") || len(x.theirs) == 0 || x.theirs[0] != '$' {
 		return
 	}
@@ -355,7 +355,7 @@ func (p *player) follow(x *exchange) {
 }
 
 // valueChecks lists, by type, the commands that read a whole value.
-var looks = map[string][][]string{
+var valueChecks = map[string][][]string{
 	"string": {{"GET", ""}},
 	"hash":   {{"HGETALL", ""}},
 	"list":   {{"LRANGE", "", "0", "-1"}},
@@ -380,7 +380,7 @@ func (p *player) checkState() (*difference, error) {
 			if kind == "none" {
 				continue
 			}
-			for _, line := range append(looks[kind], []string{"OBJECT", "ENCODING", ""}, []string{"PEXPIRETIME", ""}, []string{"DUMP", ""}) {
+			for _, line := range append(valueChecks[kind], []string{"OBJECT", "ENCODING", ""}, []string{"PEXPIRETIME", ""}, []string{"DUMP", ""}) {
 				line = slices.Clone(line)
 				line[slices.Index(line, "")] = key
 				look(line...)
@@ -388,8 +388,8 @@ func (p *player) checkState() (*difference, error) {
 		}
 		look("KEYS", "*")
 		for len(steps) > 0 {
-			n := segment(steps)
-			if d, err := p.segment(steps[:n], 0); d != nil || err != nil || p.parted {
+			n := batchLen(steps)
+			if d, err := p.runBatch(steps[:n], 0); d != nil || err != nil || p.diverged {
 				return d, err
 			}
 			steps = steps[n:]
@@ -402,7 +402,7 @@ func (p *player) typeOf(db int, key string) string {
 	before := p.session.db
 	defer func() { p.session.db = before }()
 	p.session.db = db
-	return p.tell("TYPE", key).Text()
+	return p.query("TYPE", key).Text()
 }
 
 // fullName returns a command's name in the format of spec.Command.FullName.

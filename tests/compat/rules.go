@@ -31,10 +31,10 @@ var leftOut = map[string]string{
 
 // rule defines how the replies of some commands may differ.
 type rule struct {
-	commands string // space-separated full names
-	why      string
-	same     func(x *exchange, ours, theirs resp.Value) bool
-	asks     bool // same queries our side's state
+	commands   string // space-separated full names
+	why        string
+	same       func(x *exchange, ours, theirs resp.Value) bool
+	needsState bool // same queries our side's state
 }
 
 // rules lists all permitted differences. Every other reply, and every error, must match byte for
@@ -53,14 +53,14 @@ var rules = []rule{
 	{"randomkey", "random: any existing key", sameRandomKey, true},
 	{"srandmember hrandfield zrandmember", "random: members, in the same shape", samePicks, true},
 	{"spop", "random: the same number; then our set is made the same as Redis's again", samePops, true},
-	{"scan hscan sscan zscan", "cursors and order are those of a hash table; whole walks must find the same", sameWalk, true},
+	{"scan hscan sscan zscan", "cursors and order are those of a hash table; whole walks must find the same", sameScan, true},
 	{"sort sort_ro", "if a set is not to be sorted, the order is that of a hash table", sameSort, true},
 	{"xpending xinfo|consumers xinfo|stream", "the clock goes on, so idle and delivery times differ; a consumer has one more field, inactive or active-time as in 7.2, and also counts as seen when it gets nothing; radix-tree-nodes describes a tree that we do not have", sameStream, false},
 }
 
 // undefinedCases lists cases in which Redis does not define the result. The states may diverge
 // afterwards, so the sequence ends there.
-var parting = []struct {
+var undefinedCases = []struct {
 	commands string
 	why      string
 	open     func(x *exchange) bool
@@ -68,7 +68,7 @@ var parting = []struct {
 	{"zrangebylex zrevrangebylex zremrangebylex zlexcount zrange zrangestore", "the order of members is defined only if all scores are equal", unequalScores},
 	{"sort sort_ro", "elements that are equal by the text of other keys, or up to a zero byte, have no defined order in Redis", sortsTexts},
 	{"sort sort_ro", "Redis never resets errno, so it blames this command for an earlier number that was too large", staleErrno},
-	{"xread", "an empty stream has no last entry; Valkey returns an error", says("last element ID is")},
+	{"xread", "an empty stream has no last entry; Valkey returns an error", errorContains("last element ID is")},
 	{"exec", "for WATCH, a change of a stream's groups or last id changes the key here, and not in Redis", groupsChanged},
 	{"zscore zmscore zincrby zpopmin zpopmax zmpop zrange zrevrange zrangebyscore zrevrangebyscore zrandmember zscan zunion zinter zdiff",
 		"a small sorted set stores -0 as 0 and a large one does not, and in Redis SORT, a read, converts it to a large one", sortedZero},
@@ -92,19 +92,19 @@ type verdict int
 const (
 	same verdict = iota
 	differs
-	part // the replies may differ, and so may the states from now on
+	diverged // the replies may differ, and so may the states from now on
 )
 
 // needsState reports whether a command's replies can be compared only in the state that produced
 // them.
-func asks(name string) bool {
+func needsState(name string) bool {
 	for i := range rules {
-		if rules[i].asks && slices.Contains(strings.Fields(rules[i].commands), name) {
+		if rules[i].needsState && slices.Contains(strings.Fields(rules[i].commands), name) {
 			return true
 		}
 	}
-	for i := range parting {
-		if slices.Contains(strings.Fields(parting[i].commands), name) {
+	for i := range undefinedCases {
+		if slices.Contains(strings.Fields(undefinedCases[i].commands), name) {
 			return name != "exec"
 		}
 	}
@@ -124,17 +124,17 @@ func (x *exchange) compare() (verdict, string) {
 			at = i
 		}
 	}
-	if verdict != part && x.player.ref == redis70 && slices.ContainsFunc(x.inner[:at], gotNothing) {
-		x.player.result.Parted[madeInside]++
-		return part, name
+	if verdict != diverged && x.player.ref == redis70 && slices.ContainsFunc(x.inner[:at], gotNothing) {
+		x.player.result.Diverged[madeInside]++
+		return diverged, name
 	}
 	return verdict, name
 }
 
 func (x *exchange) compareAs(name string) verdict {
-	x.alike(name)
+	x.normalize(name)
 	switch {
-	case x.within && asks(name): // never generated, but shrinking can produce it; the result is unknown
+	case x.within && needsState(name): // never generated, but shrinking can produce it; the result is unknown
 		return same
 	case name == "spop": // even after equal replies the sets may differ
 		if x.matches(name) {
@@ -142,8 +142,8 @@ func (x *exchange) compareAs(name string) verdict {
 		}
 		return differs
 	case name == "restore" && x.player.ref == redis72 && overflows(x.args):
-		x.player.result.Parted[endless]++
-		return part
+		x.player.result.Diverged[endless]++
+		return diverged
 	case name == "sort" && x.after != nil && bytes.Equal(x.ours, x.theirs):
 		return x.storedOtherwise()
 	case bytes.Equal(x.ours, x.theirs), x.matches(name):
@@ -151,14 +151,14 @@ func (x *exchange) compareAs(name string) verdict {
 	}
 	if ok, parts := x.excused(name); ok {
 		if parts || x.player.session.multi { // an error aborted the transaction on one side
-			return part
+			return diverged
 		}
 		return same
 	}
-	for i := range parting {
-		if slices.Contains(strings.Fields(parting[i].commands), name) && parting[i].open(x) {
-			x.player.result.Parted[parting[i].why]++
-			return part
+	for i := range undefinedCases {
+		if slices.Contains(strings.Fields(undefinedCases[i].commands), name) && undefinedCases[i].open(x) {
+			x.player.result.Diverged[undefinedCases[i].why]++
+			return diverged
 		}
 	}
 	return differs
@@ -199,7 +199,7 @@ func sortsByTexts(args [][]byte) bool { return has(args, "BY") && has(args, "ALP
 
 // storedOtherwise compares the lists stored by SORT, ignoring order.
 func (x *exchange) storedOtherwise() verdict {
-	raw, _, err := x.player.own(aftermath(x.args))
+	raw, _, err := x.player.runOurs(followUp(x.args))
 	if err != nil {
 		return differs
 	}
@@ -209,7 +209,7 @@ func (x *exchange) storedOtherwise() verdict {
 	case bytes.Equal(raw, x.after):
 		return same
 	case err == nil && err2 == nil && len(ours.Elems) == len(theirs.Elems):
-		return part
+		return diverged
 	}
 	return differs
 }
@@ -252,7 +252,7 @@ func unequalScores(x *exchange) bool {
 	if name == "ZREMRANGEBYLEX" {
 		return true
 	}
-	all := x.player.tell("ZRANGE", string(x.args[key]), "0", "-1", "WITHSCORES").Elems
+	all := x.player.query("ZRANGE", string(x.args[key]), "0", "-1", "WITHSCORES").Elems
 	return len(all) > 0 && all[0].Elems[1].Double != all[len(all)-1].Elems[1].Double
 }
 
@@ -282,8 +282,8 @@ func sameEncoding(x *exchange, a, b resp.Value) bool {
 		return a.Kind == b.Kind && slices.Contains(ofLists, a.Text()) && slices.Contains(ofLists, b.Text())
 	case "set":
 		// After SPOP, 7.2 keeps the encoding of a small set of strings; 7.0 chooses it again.
-		anew := b.Text() == "intset" && x.player.shuffled && x.player.ref == redis70
-		return a.Text() == "listpack" && (b.Text() == "hashtable" || anew) ||
+		reencoded := b.Text() == "intset" && x.player.shuffled && x.player.ref == redis70
+		return a.Text() == "listpack" && (b.Text() == "hashtable" || reencoded) ||
 			a.Text() == "hashtable" && b.Text() == "listpack" && x.player.putBack
 	}
 	if a.Text() == "listpack" && (b.Text() == "skiplist" || b.Text() == "hashtable") {
@@ -314,7 +314,7 @@ func sameMembers(_ *exchange, a, b resp.Value) bool {
 // unordered reports whether the two sides may order a key's members differently. This holds for a
 // hash table, a compact set after differing SPOPs, and a set that may be a hash table in Redis.
 func (p *player) unordered(key string) bool {
-	return p.tell("OBJECT", "ENCODING", key).Text() == "hashtable" ||
+	return p.query("OBJECT", "ENCODING", key).Text() == "hashtable" ||
 		p.shuffled && p.ref == redis72 && p.typeOf(p.session.db, key) == "hash" ||
 		(p.shuffled || p.ref == redis70) && p.typeOf(p.session.db, key) == "set"
 }

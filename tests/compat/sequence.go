@@ -118,7 +118,7 @@ func (r *rig) plain(s *sequence, queued bool) {
 	for {
 		c, args := r.command()
 		name, blocks := c.FullName(), c.Flags&spec.Blocking != 0
-		if !asks(name) && (queued || !blocks) && name != "pfcount" && !(name == "xadd" && has(args, "*")) {
+		if !needsState(name) && (queued || !blocks) && name != "pfcount" && !(name == "xadd" && has(args, "*")) {
 			s.steps = append(s.steps, step{args: args, blocking: blocks})
 			return
 		}

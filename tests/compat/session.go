@@ -29,7 +29,7 @@ const (
 )
 
 // runOurs runs a command on our side. For EXEC it also returns the commands that ran.
-func (p *player) own(args [][]byte) (reply []byte, ran []entry.Command, err error) {
+func (p *player) runOurs(args [][]byte) (reply []byte, ran []entry.Command, err error) {
 	s := &p.session
 	switch name := strings.ToUpper(string(args[0])); {
 	case name == "MULTI" && s.multi:
@@ -52,7 +52,7 @@ func (p *player) own(args [][]byte) (reply []byte, ran []entry.Command, err erro
 	case name == "UNWATCH":
 		s.watches, s.ran = nil, nil
 	case name == "SELECT" && len(args) != 2:
-		p.parted = true
+		p.diverged = true
 	case name == "SELECT":
 		s.db, _ = strconv.Atoi(string(args[1]))
 	case name == "CONFIG":
@@ -141,12 +141,12 @@ func (s *session) isWatched(key []byte) bool {
 // of the sequence is ignored.
 func (p *player) configure(args [][]byte) error {
 	if len(args) != 4 {
-		p.parted = true
+		p.diverged = true
 		return nil
 	}
 	n, err := strconv.ParseInt(string(args[3]), 10, 64)
 	if err != nil {
-		p.parted = true
+		p.diverged = true
 		return nil
 	}
 	return p.ours.Set(string(args[2]), n, p.now)

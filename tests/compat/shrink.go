@@ -12,7 +12,7 @@ import (
 // report minimizes the sequence that led to d and prints it as a script.
 func (r *rig) report(out io.Writer, s *sequence, d *difference) error {
 	counts := r.result
-	counts.Ran, counts.Parted = maps.Clone(counts.Ran), maps.Clone(counts.Parted)
+	counts.Ran, counts.Diverged = maps.Clone(counts.Ran), maps.Clone(counts.Diverged)
 	defer func() { r.result = counts }()
 	short, d, err := r.shrink(s, d)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // maxSkew is the permitted difference between the two sides' timestamps, in milliseconds.
-const late = 5000
+const maxSkew = 5000
 
 // sameStream compares consumer group replies, allowing small differences in the fields listed in
 // timeNames and in the third element of a pending entry.
@@ -35,7 +35,7 @@ func sameTimes(a, b resp.Value, pending bool) bool {
 			if i > 0 && seenLater(a.Elems[i-1].Text(), p.Int, q.Int) {
 				continue
 			}
-			if max(p.Int-q.Int, q.Int-p.Int) > late {
+			if max(p.Int-q.Int, q.Int-p.Int) > maxSkew {
 				return false
 			}
 			continue

@@ -38,18 +38,18 @@ func startRedisCluster(t *testing.T) (all []member) {
 		}
 		all = append(all, m)
 	}
-	proc.Eventually(t, patience, "the replica has a master", func() error { return all[3].ClusterReplicate(ctx, all[2].id).Err() })
+	proc.Eventually(t, timeout, "the replica has a master", func() error { return all[3].ClusterReplicate(ctx, all[2].id).Err() })
 	for _, m := range all {
-		until(t, m.Client, "CLUSTER INFO", "cluster_state:ok")
+		awaitReply(t, m.Client, "CLUSTER INFO", "cluster_state:ok")
 	}
-	until(t, all[3].Client, "INFO replication", "master_link_status:up")
+	awaitReply(t, all[3].Client, "INFO replication", "master_link_status:up")
 	return all
 }
 
 // awaitReply repeats a command until its reply contains text.
-func until(t *testing.T, c *redis.Client, line, text string) {
+func awaitReply(t *testing.T, c *redis.Client, line, text string) {
 	t.Helper()
-	proc.Eventually(t, patience, line+" has "+text, func() error {
+	proc.Eventually(t, timeout, line+" has "+text, func() error {
 		if reply, err := try(c, line); !strings.Contains(fmt.Sprint(reply), text) {
 			return fmt.Errorf("%v, %v", reply, err)
 		}
@@ -67,7 +67,7 @@ func TestMoveFromARedisCluster(t *testing.T) {
 		do(t, master.Client, library)
 	}
 	url := "redis://" + m[1].Addr
-	run := start(t, n, url).says("Following")
+	run := start(t, n, url).awaitOutput("Following")
 	fill(t, all, "stream:")
 	for key, i := range map[string]int{"{b}": 0, "{c}": 1, "{a}": 2} {
 		c := m[i].Conn()
@@ -76,43 +76,43 @@ func TestMoveFromARedisCluster(t *testing.T) {
 		c.Close()
 		do(t, m[i].Client, "EVAL redis.call('PUBLISH','channel',1)redis.call('SPUBLISH',KEYS[1],1)redis.call('INCR',KEYS[1]) 1 "+key)
 	}
-	becomesSame(t, n, m[0].Addr, m[1].Addr, m[2].Addr)
+	awaitSameKeys(t, n, m[0].Addr, m[1].Addr, m[2].Addr)
 	if got := strings.Count(run.output(), "Copying all keys"); got != 3 {
 		t.Fatalf("%d full resyncs of 3 masters hide what the streams have done", got)
 	}
 
 	do(t, m[1].Client, "FLUSHALL")
-	becomesSame(t, n, m[0].Addr, m[1].Addr, m[2].Addr)
+	awaitSameKeys(t, n, m[0].Addr, m[1].Addr, m[2].Addr)
 
 	do(t, all, "RPUSH {b}moves 1 2") // slot 3300
 	do(t, m[1].Client, "CLUSTER SETSLOT 3300 IMPORTING "+m[0].id)
 	migrate := "MIGRATE " + strings.Replace(m[1].Addr, ":", " ", 1)
 	do(t, m[0].Client, "CLUSTER SETSLOT 3300 MIGRATING "+m[1].id, migrate+" {b}moves 0 60000", migrate+" {b} 0 60000")
-	run.says("slots of the source move")
+	run.awaitOutput("slots of the source move")
 	for _, i := range []int{1, 0, 2} {
 		do(t, m[i].Client, "CLUSTER SETSLOT 3300 NODE "+m[1].id)
 	}
 	do(t, m[1].Client, "RPUSH {b}moves 3")
-	becomesSame(t, n, m[0].Addr, m[1].Addr, m[2].Addr)
+	awaitSameKeys(t, n, m[0].Addr, m[1].Addr, m[2].Addr)
 
 	m[2].Stop()
 	do(t, m[3].Client, "CLUSTER FAILOVER TAKEOVER")
-	until(t, m[3].Client, "INCR {a}after", "1") // slot 15495
-	becomesSame(t, n, m[0].Addr, m[1].Addr, m[3].Addr)
-	until(t, m[1].Client, "CLUSTER SLOTS", m[3].id)
+	awaitReply(t, m[3].Client, "INCR {a}after", "1") // slot 15495
+	awaitSameKeys(t, n, m[0].Addr, m[1].Addr, m[3].Addr)
+	awaitReply(t, m[1].Client, "CLUSTER SLOTS", m[3].id)
 
-	start(t, n, "--cut-over", url).ends(0, "Cut over")
-	same(t, n, m[0].Addr, m[1].Addr, m[3].Addr)
+	start(t, n, "--cut-over", url).wantExit(0, "Cut over")
+	wantSameKeys(t, n, m[0].Addr, m[1].Addr, m[3].Addr)
 	for key, i := range map[string]int{"{f}": 0, "{b}": 1, "{a}": 3} {
-		refuses(t, m[i].Client, "SET "+key+" 1", "NOREPLICAS")
+		wantError(t, m[i].Client, "SET "+key+" 1", "NOREPLICAS")
 	}
 	do(t, client(t, n.RESP, 0), "FCALL seven 0", "SET late 1")
 
 	for _, i := range []int{0, 1, 3} {
 		do(t, m[i].Client, "CONFIG SET min-replicas-to-write 0")
 	}
-	start(t, n, "--scan", "--flush", "--cut-over", url).ends(0, "Cut over")
-	same(t, n, m[0].Addr, m[1].Addr, m[3].Addr)
+	start(t, n, "--scan", "--flush", "--cut-over", url).wantExit(0, "Cut over")
+	wantSameKeys(t, n, m[0].Addr, m[1].Addr, m[3].Addr)
 }
 
 // A waiting import must not repeat its --flush on a cluster that has since accepted writes.
@@ -120,13 +120,13 @@ func TestAbortEndsAnImportThatWaitsForSlots(t *testing.T) {
 	t.Parallel()
 	m, n := startRedisCluster(t), node(t)
 	ours := client(t, n.RESP, 0)
-	run := start(t, n, "--flush", "redis://"+m[0].Addr).says("Following")
+	run := start(t, n, "--flush", "redis://"+m[0].Addr).awaitOutput("Following")
 	do(t, m[0].Client, "CLUSTER SETSLOT 3300 MIGRATING "+m[1].id)
-	run.says("slots of the source move")
-	start(t, n, "--abort").ends(0)
+	run.awaitOutput("slots of the source move")
+	start(t, n, "--abort").wantExit(0)
 	do(t, ours, "SET ours 1")
 	do(t, m[0].Client, "CLUSTER SETSLOT 3300 STABLE")
-	run.says("Another process has ended").ends(0)
+	run.awaitOutput("Another process has ended").wantExit(0)
 	if do(t, ours, "INCR ours") != int64(2) {
 		t.Error("the key is gone")
 	}

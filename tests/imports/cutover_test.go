@@ -15,10 +15,10 @@ import (
 
 // pausedCutOver runs a SCAN cutover and pauses it once the fence is set and the final pass starts.
 // resume continues it.
-func held(t *testing.T, source string, n *proc.Node) (c *command, url string, goOn func()) {
+func pausedCutOver(t *testing.T, source string, n *proc.Node) (c *command, url string, resume func()) {
 	reached, release := make(chan struct{}), make(chan struct{})
-	goOn = sync.OnceFunc(func() { close(release) })
-	t.Cleanup(goOn)
+	resume = sync.OnceFunc(func() { close(release) })
+	t.Cleanup(resume)
 	url = "redis://" + newTrap(t, source, "SCAN", func() {
 		close(reached)
 		<-release
@@ -27,9 +27,9 @@ func held(t *testing.T, source string, n *proc.Node) (c *command, url string, go
 	select {
 	case <-reached:
 	case <-c.done:
-		t.Fatal("it has ended without a SCAN")
+		t.Fatal("import exited without a SCAN")
 	}
-	return c, url, goOn
+	return c, url, resume
 }
 
 func TestOvertakenCutOverLeavesTheFence(t *testing.T) {
@@ -37,13 +37,13 @@ func TestOvertakenCutOverLeavesTheFence(t *testing.T) {
 	source, n := realredis.Former.Listen(t), node(t)
 	old := client(t, source.Addr, 0)
 	do(t, old, "SET k v")
-	first, url, goOn := held(t, source.Addr, n)
-	start(t, n, "--scan", "--cut-over", url).ends(0, "Cut over")
-	goOn()
-	first.ends(1)
-	refuses(t, old, "SET late 1", "NOREPLICAS")
+	first, url, resume := pausedCutOver(t, source.Addr, n)
+	start(t, n, "--scan", "--cut-over", url).wantExit(0, "Cut over")
+	resume()
+	first.wantExit(1)
+	wantError(t, old, "SET late 1", "NOREPLICAS")
 	if strings.Contains(first.output(), "takes no writes") {
-		t.Error("it says that the cluster takes no writes")
+		t.Error("import reports that the cluster refuses writes")
 	}
 }
 
@@ -52,11 +52,11 @@ func TestCutOverSeesThatItsFenceIsGone(t *testing.T) {
 	source, n := realredis.Former.Listen(t), node(t)
 	old := client(t, source.Addr, 0)
 	do(t, old, "SET k v")
-	run, _, goOn := held(t, source.Addr, n)
+	run, _, resume := pausedCutOver(t, source.Addr, n)
 	do(t, old, "CONFIG SET min-replicas-to-write 0", "SET k w")
-	goOn()
-	run.ends(1, "takes writes again")
-	refuses(t, client(t, n.RESP, 0), "SET k here", "READONLY")
+	resume()
+	run.wantExit(1, "takes writes again")
+	wantError(t, client(t, n.RESP, 0), "SET k here", "READONLY")
 }
 
 func TestFenceIsUndoneAfterItsConnectionBreaks(t *testing.T) {
@@ -64,21 +64,21 @@ func TestFenceIsUndoneAfterItsConnectionBreaks(t *testing.T) {
 	source, n := realredis.Former.Listen(t), node(t)
 	old := client(t, source.Addr, 0)
 	do(t, old, "SET k v")
-	run, _, goOn := held(t, source.Addr, n)
+	run, _, resume := pausedCutOver(t, source.Addr, n)
 	do(t, old, "CLIENT KILL TYPE normal")
-	goOn()
-	run.ends(1)
+	resume()
+	run.wantExit(1)
 	do(t, old, "SET k w")
 }
 
-func TestCutOverSaysIfAnotherImportKeepsTheClusterShut(t *testing.T) {
+func TestCutOverReportsOtherImportBlockingWrites(t *testing.T) {
 	t.Parallel()
 	source, n := realredis.Former.Listen(t), node(t)
 	do(t, client(t, source.Addr, 0), "SET k v")
-	run, _, goOn := held(t, source.Addr, n)
+	run, _, resume := pausedCutOver(t, source.Addr, n)
 	do(t, client(t, n.RESP, 0), "RAFT.IMPORT OPEN other owner EXCLUSIVE")
-	goOn()
-	run.ends(1, `"other"`)
+	resume()
+	run.wantExit(1, `"other"`)
 }
 
 // newTrap returns the address of a relay that calls spring before it first forwards word.

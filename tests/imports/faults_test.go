@@ -65,7 +65,7 @@ func startWriters(t *testing.T, addr string) *writers {
 // await waits for the given number of additional rounds.
 func (w *writers) await(t *testing.T, rounds int64) {
 	goal := w.rounds.Load() + rounds
-	proc.Eventually(t, patience, "writes go on", func() error {
+	proc.Eventually(t, timeout, "writes make progress", func() error {
 		if have := w.rounds.Load(); have < goal {
 			return fmt.Errorf("%d of %d rounds", have, goal)
 		}
@@ -85,7 +85,7 @@ func TestLiveImportThroughFaults(t *testing.T) {
 	old, way := client(t, source.Addr, 0), newRelay(t, source.Addr)
 	fill(t, old, "k:")
 	w, url, began := startWriters(t, source.Addr), "redis://"+way.addr, time.Now()
-	run := start(t, c.Follower(), url).says("Following")
+	run := start(t, c.Follower(), url).awaitOutput("Following")
 	faults := proc.EnvInt(t, "RAFTKV_IMPORT_FAULTS", tier.Size(4, 12))
 	rnd := rand.New(rand.NewPCG(3, 4))
 	for i := range faults {
@@ -97,21 +97,21 @@ func TestLiveImportThroughFaults(t *testing.T) {
 			}
 			victim.Kill()
 			w.await(t, 20)
-			victim.Start().WaitReady(patience)
+			victim.Start().WaitReady(timeout)
 		case 2:
 			way.cut(false)
 		case 3:
 			if !run.running() {
-				t.Fatal("the import has ended by itself")
+				t.Fatal("import exited unexpectedly")
 			}
 			run.kill()
-			run = start(t, c.Follower(), url).says("Going on")
+			run = start(t, c.Follower(), url).awaitOutput("Going on")
 		}
 		w.await(t, 20+rnd.Int64N(60))
 	}
-	last := start(t, c.Follower(), "--cut-over", url).ends(0)
+	last := start(t, c.Follower(), "--cut-over", url).wantExit(0)
 	w.stop()
-	same(t, c.Leader(), source.Addr)
+	wantSameKeys(t, c.Leader(), source.Addr)
 	if got := do(t, c.Leader().Client(), "GET rounds"); got != fmt.Sprint(w.rounds.Load()) {
 		t.Errorf("the cluster has %v rounds, and %d were acknowledged", got, w.rounds.Load())
 	}
@@ -123,12 +123,12 @@ func TestLiveImportThroughFaults(t *testing.T) {
 }
 
 // The source accepts writes again if the final writes cannot be stored.
-func TestCutOverIsGivenUpWithoutACluster(t *testing.T) {
+func TestCutOverAbortsWithoutCluster(t *testing.T) {
 	t.Parallel()
 	source, n := realredis.Former.Listen(t, diskless...), node(t)
 	old, url := client(t, source.Addr, 0), "redis://"+source.Addr
 	do(t, old, "SET k v", "ACL SETUSER default -config|set")
-	start(t, n, "--cut-over", url).ends(1, "does not allow CONFIG SET")
+	start(t, n, "--cut-over", url).wantExit(1, "does not allow CONFIG SET")
 	do(t, old, "SET k w", "ACL SETUSER default +config|set")
 
 	// The pause immediately precedes the wait, so kill the node when the source sees it.
@@ -136,25 +136,25 @@ func TestCutOverIsGivenUpWithoutACluster(t *testing.T) {
 		n.Kill()
 		do(t, old, "SET k last")
 	})
-	start(t, n, "--flush", "--cut-over", "redis://"+way).ends(1, "given up, and the source takes writes as before")
+	start(t, n, "--flush", "--cut-over", "redis://"+way).wantExit(1, "given up, and the source takes writes as before")
 	do(t, old, "SET k afterwards")
-	n.Start().WaitReady(patience)
-	refuses(t, client(t, n.RESP, 0), "SET k here", "READONLY")
+	n.Start().WaitReady(timeout)
+	wantError(t, client(t, n.RESP, 0), "SET k here", "READONLY")
 }
 
 // A large value arrives both in the RDB file and in the stream while leaders are killed.
 // RAFTKV_IMPORT_MB sets its size.
-func TestLargeValuesComeWhole(t *testing.T) {
+func TestLargeValuesArriveIntact(t *testing.T) {
 	source, c := realredis.Former.Listen(t, append(diskless, "--repl-backlog-size", "256mb", "--rdbcompression", "no")...), proc.StartCluster(t, 3)
 	old, size := client(t, source.Addr, 0), proc.EnvInt(t, "RAFTKV_IMPORT_MB", 40)<<20
 	large := strings.Repeat("0123456789abcdef", size/16)
 	proc.Must(t, old.Set(ctx, "file", large, 0).Err())
-	start(t, c.Follower(), "redis://"+source.Addr).says("Copying")
+	start(t, c.Follower(), "redis://"+source.Addr).awaitOutput("Copying")
 	for _, key := range []string{"file", "stream"} {
 		victim := c.Leader()
 		victim.Kill()
 		victim.Start()
-		proc.Eventually(t, 2*patience, "the value has come", func() error {
+		proc.Eventually(t, 2*timeout, "the value has come", func() error {
 			n, err := c.Leader().Client().StrLen(ctx, key).Result()
 			if err == nil && n != int64(size) {
 				if err = redis.Nil; n > 0 {
@@ -167,41 +167,41 @@ func TestLargeValuesComeWhole(t *testing.T) {
 			proc.Must(t, old.Set(ctx, "stream", large, 0).Err())
 		}
 	}
-	same(t, c.Leader(), source.Addr)
+	wantSameKeys(t, c.Leader(), source.Addr)
 }
 
 // The disk fills up during replication. The next attempt resumes after the last stored step.
-func TestImportGoesOnAfterAFullDisk(t *testing.T) {
+func TestImportResumesAfterFullDisk(t *testing.T) {
 	t.Parallel()
 	source, n := realredis.Former.Listen(t, append(diskless, "--repl-backlog-size", "256mb")...), proc.NewNode(t, "n1", "--disk-reserve", "8mb")
 	proc.SmallDisk(t, n, "size=200m")
-	n.Start().WaitReady(patience)
+	n.Start().WaitReady(timeout)
 	old, url, filler := client(t, source.Addr, 0), "redis://"+source.Addr, filepath.Join(n.Dir, "filler")
 	fill(t, old, "k:")
 	w := startWriters(t, source.Addr)
-	run := start(t, n, url).says("Following")
+	run := start(t, n, url).awaitOutput("Following")
 	if err := os.WriteFile(filler, make([]byte, 200<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("the disk is not full: %v", err)
 	}
-	run.ends(1, "No space is left", "Run this command again")
+	run.wantExit(1, "No space is left", "Run this command again")
 	proc.Must(t, os.Remove(filler))
-	proc.Eventually(t, patience, "the node stores again", func() error { return n.Client().Do(ctx, "RAFT.IMPORT", "CLOSE", "none").Err() })
-	start(t, n, "--cut-over", url).ends(0, "Going on")
+	proc.Eventually(t, timeout, "the node stores again", func() error { return n.Client().Do(ctx, "RAFT.IMPORT", "CLOSE", "none").Err() })
+	start(t, n, "--cut-over", url).wantExit(0, "Going on")
 	w.stop()
-	same(t, n, source.Addr)
+	wantSameKeys(t, n, source.Addr)
 }
 
 // Source errors are printed as plain text, with any echoed password redacted.
-func TestErrorsOfTheSourceAreHarmless(t *testing.T) {
+func TestSourceErrorsAreSanitized(t *testing.T) {
 	t.Parallel()
 	source, n := realredis.Former.Listen(t, append(diskless, "--rename-command", "AUTH", "", "--repl-diskless-sync", "no")...), node(t)
-	if run := start(t, n, "redis://me:secret@"+source.Addr).ends(1, "unknown command"); strings.Contains(run.output(), "secret") {
+	if run := start(t, n, "redis://me:secret@"+source.Addr).wantExit(1, "unknown command"); strings.Contains(run.output(), "secret") {
 		t.Error("the password is shown")
 	}
 	replica := realredis.Former.Listen(t, "--replica-announce-ip", "\x1b[2J")
 	do(t, client(t, replica.Addr, 0), "REPLICAOF "+strings.Replace(source.Addr, ":", " ", 1))
-	until(t, client(t, source.Addr, 0), "INFO replication", "[2J")
-	if run := start(t, n, "--cut-over", "redis://"+source.Addr).ends(0, "[2J"); strings.Contains(run.output(), "\x1b") {
+	awaitReply(t, client(t, source.Addr, 0), "INFO replication", "[2J")
+	if run := start(t, n, "--cut-over", "redis://"+source.Addr).wantExit(0, "[2J"); strings.Contains(run.output(), "\x1b") {
 		t.Error("an escape is shown")
 	}
 }
@@ -214,14 +214,14 @@ func TestLargeValueWaitsForTheLeader(t *testing.T) {
 	to := c.Follower()
 	follower := client(t, to.RESP, 0)
 	do(t, follower, "ACL SETUSER default -raft.status")
-	proc.Eventually(t, patience, "the follower has the rule", func() error {
+	proc.Eventually(t, timeout, "the follower has the rule", func() error {
 		if _, err := try(follower, "RAFT.STATUS"); err == nil {
 			return errors.New("it answers")
 		}
 		return nil
 	})
-	run := start(t, to, "--cut-over", "redis://"+source.Addr).says("the leader's own address")
+	run := start(t, to, "--cut-over", "redis://"+source.Addr).awaitOutput("the leader's own address")
 	do(t, follower, "ACL SETUSER default +raft.status")
-	run.ends(0)
-	same(t, c.Leader(), source.Addr)
+	run.wantExit(0)
+	wantSameKeys(t, c.Leader(), source.Addr)
 }

@@ -53,7 +53,7 @@ func testChoosingWhatAFileReplaces(t *testing.T, source origin) {
 		leader := c.Leader()
 		do(t, client(t, leader.RESP, 0), "FLUSHALL", "SET a:1 own", "SET a:3 own", "SET a:list own", "SET b:1 own")
 		do(t, client(t, leader.RESP, 1), "SET a:1 own", "SET c own")
-		start(t, to, append(strings.Fields(tt.flags), file)...).ends(tt.status)
+		start(t, to, append(strings.Fields(tt.flags), file)...).wantExit(tt.status)
 		var keys []string
 		for key, value := range content(t, leader.RESP) {
 			keys = append(keys, key+"="+strings.TrimSuffix(value, " 0"))
@@ -88,7 +88,7 @@ func testDamagedFileChangesNothing(t *testing.T, source origin) {
 	} {
 		path := filepath.Join(t.TempDir(), "file")
 		proc.Must(t, os.WriteFile(path, data, 0o600))
-		start(t, n, "--flush", path).ends(1, cause, "nothing was changed")
+		start(t, n, "--flush", path).wantExit(1, cause, "nothing was changed")
 	}
 	if do(t, ours, "INCR own") != int64(2) {
 		t.Error("the key is gone")
@@ -99,10 +99,10 @@ func testDamagedFileChangesNothing(t *testing.T, source origin) {
 	if out, err := piped.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	same(t, n, source.Addr)
+	wantSameKeys(t, n, source.Addr)
 }
 
-func TestKeysOfModulesAreNamed(t *testing.T) {
+func TestModuleKeysAreReported(t *testing.T) {
 	t.Parallel()
 	// Two values of the module type ReJSON-RL, each a single string, and a string. There is no checksum.
 	module := func(key string) string {
@@ -111,11 +111,11 @@ func TestKeysOfModulesAreNamed(t *testing.T) {
 	path, n := filepath.Join(t.TempDir(), "dump.rdb"), node(t)
 	file := "REDIS0010\xfe\x00" + module("doc:1") + module("doc:2") + "\x00\x01k\x01v" + "\xff" + strings.Repeat("\x00", 8)
 	proc.Must(t, os.WriteFile(path, []byte(file), 0o600))
-	start(t, n, "--dry-run", path).ends(1, `"doc:1"`, `"doc:2"`, "ReJSON-RL", "left out: 2", "Nothing was changed")
+	start(t, n, "--dry-run", path).wantExit(1, `"doc:1"`, `"doc:2"`, "ReJSON-RL", "left out: 2", "Nothing was changed")
 	if got := do(t, client(t, n.RESP, 0), "DBSIZE"); got != int64(0) {
 		t.Errorf("%v keys after a dry run", got)
 	}
-	start(t, n, path).ends(1, `"doc:1"`, "left out: 2", "Loaded 1 key")
+	start(t, n, path).wantExit(1, `"doc:1"`, "left out: 2", "Loaded 1 key")
 }
 
 // A full cluster reports the error, keeps no partial values, and accepts the file once it has
@@ -129,9 +129,9 @@ func testFileThatDoesNotFit(t *testing.T, source origin) {
 	n := node(t, "--maxmemory", "2mb")
 	do(t, client(t, source.Addr, 0), "DEBUG POPULATE 20000 key 300")
 	file := saved(t, source)
-	start(t, n, file).ends(1, "OOM", "only some of the keys")
+	start(t, n, file).wantExit(1, "OOM", "only some of the keys")
 	do(t, client(t, n.RESP, 0), "CONFIG SET maxmemory 0")
-	start(t, n, "--replace", file).ends(0, "Loaded 20,000 keys")
+	start(t, n, "--replace", file).wantExit(0, "Loaded 20,000 keys")
 }
 
 // An append-only file may begin with an RDB file, and a directory has a manifest that lists such files.
@@ -163,10 +163,10 @@ func TestAppendOnlyFiles(t *testing.T) {
 		proc.Must(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
 	}
 	for _, path := range []string{filepath.Join(dir, "single.aof"), dir} {
-		start(t, nil, "--dry-run", path).ends(0, "Nothing was changed", "commands")
-		start(t, n, "--flush", path).ends(0, "Loaded")
-		same(t, n, source.Addr)
+		start(t, nil, "--dry-run", path).wantExit(0, "Nothing was changed", "commands")
+		start(t, n, "--flush", path).wantExit(0, "Loaded")
+		wantSameKeys(t, n, source.Addr)
 		do(t, client(t, n.RESP, 0), "FCALL seven 0", "SET own 1")
 	}
-	start(t, n, dir).ends(1, "--flush")
+	start(t, n, dir).wantExit(1, "--flush")
 }

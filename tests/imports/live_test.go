@@ -35,24 +35,24 @@ func TestMoveFromEveryServer(t *testing.T) {
 			_, noFunctions := try(old, library)
 			_, noFieldExpiry := try(old, "HEXPIRE file:largehash 100000 FIELDS 1 1")
 
-			first := start(t, n, url).says("Following")
+			first := start(t, n, url).awaitOutput("Following")
 			fill(t, client(t, source.Addr, 3), "stream:")
 			do(t, old, "DEL file:number", "MOVE file:list 7", "SWAPDB 15 14", "PUBLISH channel message")
 			if noFieldExpiry == nil {
 				do(t, old, "HEXPIRE file:largehash 200000 FIELDS 1 2")
 			}
-			becomesSame(t, n, source.Addr)
-			refuses(t, ours, "SET early 1", "READONLY")
+			awaitSameKeys(t, n, source.Addr)
+			wantError(t, ours, "SET early 1", "READONLY")
 
 			if strings.HasPrefix(info(t, old, "redis_version"), "6.") { // Redis 6 scripts bypass the fence
-				start(t, n, "--cut-over", url).ends(1, "older than Redis 7", "SCRIPT FLUSH")
+				start(t, n, "--cut-over", url).wantExit(1, "older than Redis 7", "SCRIPT FLUSH")
 				do(t, old, "SCRIPT FLUSH", "SET still 1")
 			}
-			start(t, n, "--cut-over", url).ends(0, "Going on", "Cut over", "CONFIG SET min-replicas-to-write 0")
-			same(t, n, source.Addr)
-			refuses(t, old, "SET late 1", "NOREPLICAS")
+			start(t, n, "--cut-over", url).wantExit(0, "Going on", "Cut over", "CONFIG SET min-replicas-to-write 0")
+			wantSameKeys(t, n, source.Addr)
+			wantError(t, old, "SET late 1", "NOREPLICAS")
 			if !strings.HasPrefix(info(t, old, "redis_version"), "6.") {
-				refuses(t, old, "EVAL redis.call('SET','late',1) 0", "NOREPLICAS")
+				wantError(t, old, "EVAL redis.call('SET','late',1) 0", "NOREPLICAS")
 			}
 			do(t, ours, "SET late 1")
 			if noFunctions == nil && do(t, ours, "FCALL seven 0") != int64(7) {
@@ -61,9 +61,9 @@ func TestMoveFromEveryServer(t *testing.T) {
 			if got := fmt.Sprint(do(t, ours, "HTTL file:largehash FIELDS 2 1 2")); noFieldExpiry == nil && strings.Contains(got, "-") {
 				t.Errorf("the fields live for %s", got)
 			}
-			first.ends(0, "Another process")
+			first.wantExit(0, "Another process")
 
-			start(t, n, "--flush", "--cut-over", url).ends(1, "was cut over already")
+			start(t, n, "--flush", "--cut-over", url).wantExit(1, "was cut over already")
 			do(t, old, "CONFIG SET min-replicas-to-write 0", "SET undone 1")
 		})
 	}
@@ -75,40 +75,40 @@ func TestFullResyncBringsDeletions(t *testing.T) {
 	old, way := client(t, source.Addr, 0), newRelay(t, source.Addr)
 	fill(t, old, "a:")
 	do(t, old, library)
-	start(t, n, "redis://"+way.addr).says("Following")
+	start(t, n, "redis://"+way.addr).awaitOutput("Following")
 	way.cut(true)
 	do(t, old, "DEL a:list a:string", "FUNCTION FLUSH", "SET filler "+strings.Repeat("x", 200_000), "SET more 1")
 	way.cut(false)
-	becomesSame(t, n, source.Addr)
-	refuses(t, client(t, n.RESP, 0), "FCALL_RO seven 0", "ERR Function not found")
+	awaitSameKeys(t, n, source.Addr)
+	wantError(t, client(t, n.RESP, 0), "FCALL_RO seven 0", "ERR Function not found")
 	if got := info(t, old, "sync_full"); got != "2" {
 		t.Errorf("%s full resyncs", got)
 	}
 }
 
 // The source extends a key's TTL, and the original deadline passes while the import is paused.
-func TestProlongedKeySurvivesALateImport(t *testing.T) {
+func TestExtendedTTLSurvivesLaggingImport(t *testing.T) {
 	t.Parallel()
 	source, n := realredis.Former.Listen(t, diskless...), node(t)
 	old, ours, url := client(t, source.Addr, 0), client(t, n.RESP, 0), "redis://"+source.Addr
-	run := start(t, n, url).says("Following")
+	run := start(t, n, url).awaitOutput("Following")
 	do(t, old, "SET session me PX 10000", "SET marker 1")
-	proc.Eventually(t, patience, "the key has come", func() error { return ours.Get(ctx, "marker").Err() })
+	proc.Eventually(t, timeout, "the key has come", func() error { return ours.Get(ctx, "marker").Err() })
 	run.kill()
 	if do(t, old, "PERSIST session") != int64(1) {
 		t.Fatal("the machine has stalled for ten seconds")
 	}
-	proc.Eventually(t, patience, "the key expires here", func() error {
+	proc.Eventually(t, timeout, "the key expires here", func() error {
 		if do(t, ours, "EXISTS session") == int64(1) {
 			return os.ErrExist
 		}
 		return nil
 	})
-	start(t, n, "--cut-over", url).ends(0, "Going on")
-	same(t, n, source.Addr)
+	start(t, n, "--cut-over", url).wantExit(0, "Going on")
+	wantSameKeys(t, n, source.Addr)
 }
 
-func TestImportOverTLSAsAUserWithFewRights(t *testing.T) {
+func TestImportOverTLSAsRestrictedUser(t *testing.T) {
 	t.Parallel()
 	dir, secure := t.TempDir(), ports.Free(t)
 	if out, err := exec.Command(proc.Build(t), "certs", "--dir", dir, "--node-id", "old", "--client", "mover").CombinedOutput(); err != nil {
@@ -123,18 +123,18 @@ func TestImportOverTLSAsAUserWithFewRights(t *testing.T) {
 	fill(t, old, "k:")
 	certs := []string{"--source-cacert", file("ca.crt"), "--source-cert", file("client-mover.crt"), "--source-key", file("client-mover.key")}
 
-	start(t, n, "redis://"+secure).ends(1, "for TLS, write rediss://")
-	if wrong := start(t, n, append(certs, "rediss://mover:guess@"+secure)...).ends(1, "WRONGPASS"); strings.Contains(wrong.output(), "guess") {
+	start(t, n, "redis://"+secure).wantExit(1, "for TLS, write rediss://")
+	if wrong := start(t, n, append(certs, "rediss://mover:guess@"+secure)...).wantExit(1, "WRONGPASS"); strings.Contains(wrong.output(), "guess") {
 		t.Error("the password is shown")
 	}
 	url := "rediss://mover:p%2Fw@" + secure
-	start(t, n, append(certs, url)...).says("Following").says("not known how far")
+	start(t, n, append(certs, url)...).awaitOutput("Following").awaitOutput("not known how far")
 	do(t, old, "INCR k:number")
-	becomesSame(t, n, source.Addr)
-	start(t, n, append(certs, "--cut-over", url)...).ends(1, "NOPERM", "takes no writes")
+	awaitSameKeys(t, n, source.Addr)
+	start(t, n, append(certs, "--cut-over", url)...).wantExit(1, "NOPERM", "takes no writes")
 	do(t, old, "SET still 1", "ACL SETUSER mover +info +config +client")
-	start(t, n, append(certs, "--cut-over", url)...).ends(0)
-	same(t, n, source.Addr)
+	start(t, n, append(certs, "--cut-over", url)...).wantExit(0)
+	wantSameKeys(t, n, source.Addr)
 }
 
 func TestMistakesDestroyNothing(t *testing.T) {
@@ -143,40 +143,40 @@ func TestMistakesDestroyNothing(t *testing.T) {
 	ours, url := client(t, n.RESP, 0), "redis://"+source.Addr
 	do(t, client(t, source.Addr, 0), "SET theirs 1")
 	do(t, ours, "SET ours 1")
-	start(t, n, url).ends(1, "--flush")
-	start(t, n, "--flush", "redis://"+n.RESP).ends(1, "is a node of the cluster")
-	start(t, n, "--flush", "redis://"+ports.Free(t)).ends(1, "cannot connect")
-	start(t, nil, "--node", other.Addr, url).ends(1, "is not a node of RaftKV")
-	start(t, n, url+"/3").ends(2, "copied whole")
-	start(t, n, "--dry-run", url).ends(2, "--check")
+	start(t, n, url).wantExit(1, "--flush")
+	start(t, n, "--flush", "redis://"+n.RESP).wantExit(1, "is a node of the cluster")
+	start(t, n, "--flush", "redis://"+ports.Free(t)).wantExit(1, "cannot connect")
+	start(t, nil, "--node", other.Addr, url).wantExit(1, "is not a node of RaftKV")
+	start(t, n, url+"/3").wantExit(2, "copied whole")
+	start(t, n, "--dry-run", url).wantExit(2, "--check")
 	if do(t, ours, "INCR ours") != int64(2) {
 		t.Fatal("the key is gone")
 	}
 
-	run := start(t, n, "--flush", url).says("Following")
-	same(t, n, source.Addr)
-	start(t, n, "redis://"+other.Addr).ends(1, "unfinished import")
+	run := start(t, n, "--flush", url).awaitOutput("Following")
+	wantSameKeys(t, n, source.Addr)
+	start(t, n, "redis://"+other.Addr).wantExit(1, "unfinished import")
 	proc.Must(t, run.cmd.Process.Signal(os.Interrupt))
-	run.ends(0, "--abort")
-	refuses(t, ours, "SET ours 1", "READONLY")
-	start(t, n, "--abort").ends(0, "takes writes again")
+	run.wantExit(0, "--abort")
+	wantError(t, ours, "SET ours 1", "READONLY")
+	start(t, n, "--abort").wantExit(0, "takes writes again")
 	do(t, ours, "SET ours 1")
-	start(t, n, url).ends(1, "--flush")
+	start(t, n, url).wantExit(1, "--flush")
 }
 
-func TestCutOverWantsAWholeCopy(t *testing.T) {
+func TestCutOverRequiresFullCopy(t *testing.T) {
 	t.Parallel()
 	source, n := realredis.Former.Listen(t, append(diskless, "--databases", "32")...), node(t)
 	far, url := client(t, source.Addr, 20), "redis://"+source.Addr
 	do(t, far, "SET in\x1bfile 1")
-	run := start(t, n, url).says(`the key "in\x1bfile"`).says("Following")
+	run := start(t, n, url).awaitOutput(`the key "in\x1bfile"`).awaitOutput("Following")
 	do(t, far, "SET instream 1")
 	do(t, client(t, source.Addr, 0), "SET near 1")
-	proc.Eventually(t, patience, "the key has come", func() error { return client(t, n.RESP, 0).Get(ctx, "near").Err() })
-	run.says("instream").kill()
-	start(t, n, "--cut-over", url).ends(1, "left out: 2", "--allow-loss")
+	proc.Eventually(t, timeout, "the key has come", func() error { return client(t, n.RESP, 0).Get(ctx, "near").Err() })
+	run.awaitOutput("instream").kill()
+	start(t, n, "--cut-over", url).wantExit(1, "left out: 2", "--allow-loss")
 	do(t, far, "PERSIST instream")
-	start(t, n, "--cut-over", "--allow-loss", url).ends(0, "Cut over")
+	start(t, n, "--cut-over", "--allow-loss", url).wantExit(0, "Cut over")
 }
 
 func TestServerThatRefusesPSYNC(t *testing.T) {
@@ -188,24 +188,24 @@ func TestServerThatRefusesPSYNC(t *testing.T) {
 		fill(t, old, "a:")
 		fill(t, client(t, source.Addr, 9), "b:")
 		do(t, old, library)
-		run := start(t, n, url).says("refuses PSYNC").says("never its state of any one moment").says("Pass 1")
-		same(t, n, source.Addr)
+		run := start(t, n, url).awaitOutput("refuses PSYNC").awaitOutput("never its state of any one moment").awaitOutput("Pass 1")
+		wantSameKeys(t, n, source.Addr)
 		do(t, old, "DEL a:list", "SET new 1")
 		do(t, client(t, source.Addr, 9), "FLUSHDB")
-		becomesSame(t, n, source.Addr)
+		awaitSameKeys(t, n, source.Addr)
 		run.kill()
 
 		if len(flags) == len(managed) {
 			w := startWriters(t, source.Addr)
-			start(t, n, "--cut-over", url).ends(1, "cannot be made to refuse writes", "was written during the pass")
+			start(t, n, "--cut-over", url).wantExit(1, "cannot be made to refuse writes", "was written during the pass")
 			w.stop()
 			do(t, old, "DEL sliding")
 		}
-		start(t, n, "--cut-over", url).ends(0, "Cut over")
-		same(t, n, source.Addr)
+		start(t, n, "--cut-over", url).wantExit(0, "Cut over")
+		wantSameKeys(t, n, source.Addr)
 		do(t, client(t, n.RESP, 0), "FCALL seven 0", "SET late 1")
 		if len(flags) < len(managed) {
-			refuses(t, old, "SET late 1", "NOREPLICAS")
+			wantError(t, old, "SET late 1", "NOREPLICAS")
 		}
 	}
 }
@@ -219,38 +219,38 @@ func TestMoveBetweenClusters(t *testing.T) {
 	host, port, _ := net.SplitHostPort(n.RESP)
 	do(t, ours, "SET flushed 1")
 	do(t, follower, "REPLICAOF "+host+" "+port)
-	exported(t, ours)
+	awaitExported(t, ours)
 	fill(t, old, "file:")
 	do(t, old, library)
 
-	start(t, n, "--flush", "--cut-over", "redis://"+source.RESP).ends(1, "cannot be cut over")
-	run := start(t, n, "--flush", "redis://"+source.RESP).says("Following")
+	start(t, n, "--flush", "--cut-over", "redis://"+source.RESP).wantExit(1, "cannot be cut over")
+	run := start(t, n, "--flush", "redis://"+source.RESP).awaitOutput("Following")
 	fill(t, client(t, source.RESP, 3), "stream:")
 	do(t, old, "DEL file:number", "MOVE file:list 7", "SWAPDB 3 4", "PEXPIRE file:set 1")
-	proc.Eventually(t, patience, "the key expires", func() error {
+	proc.Eventually(t, timeout, "the key expires", func() error {
 		if do(t, old, "EXISTS file:set") == int64(1) {
 			return os.ErrExist
 		}
 		return nil
 	})
-	exported(t, old)
+	awaitExported(t, old)
 	run.kill()
-	start(t, n, "--abort").ends(0)
-	same(t, n, source.RESP)
+	start(t, n, "--abort").wantExit(0)
+	wantSameKeys(t, n, source.RESP)
 
 	do(t, ours, "SET late 1")
-	exported(t, ours)
+	awaitExported(t, ours)
 	do(t, follower, "REPLICAOF NO ONE")
-	same(t, n, last.Addr)
+	wantSameKeys(t, n, last.Addr)
 	if do(t, follower, "FCALL seven 0") != int64(7) || info(t, follower, "unexpected_error_replies") != "0" || info(t, ours, "export_sync_full") != "1" {
 		t.Errorf("the Redis has missed something:\n%s", do(t, follower, "INFO everything"))
 	}
 }
 
 // awaitExported waits until the node's only replica has acknowledged every write.
-func exported(t *testing.T, c *redis.Client) {
+func awaitExported(t *testing.T, c *redis.Client) {
 	t.Helper()
-	proc.Eventually(t, patience, "the replica's confirmation", func() error {
+	proc.Eventually(t, timeout, "the replica's confirmation", func() error {
 		if got := do(t, c, "RAFT.WAITEXPORT 1 1000"); got != int64(1) {
 			return fmt.Errorf("%v have confirmed", got)
 		}

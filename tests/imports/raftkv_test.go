@@ -17,24 +17,24 @@ func TestLiveImportFromANode(t *testing.T) {
 	fill(t, old, "file:")
 	do(t, old, library)
 	do(t, ours, "SET ours 1")
-	start(t, n, url).ends(1, "--flush")
-	start(t, n, "--flush", "redis://"+n.RESP).ends(1, "is a node of the cluster")
-	start(t, n, "--flush", "--cut-over", url).ends(1, "cannot be cut over")
+	start(t, n, url).wantExit(1, "--flush")
+	start(t, n, "--flush", "redis://"+n.RESP).wantExit(1, "is a node of the cluster")
+	start(t, n, "--flush", "--cut-over", url).wantExit(1, "cannot be cut over")
 
-	run := start(t, n, "--flush", url).says("Following")
+	run := start(t, n, "--flush", url).awaitOutput("Following")
 	fill(t, client(t, source.Addr, 3), "stream:")
 	way.cut(false)
 	do(t, old, "DEL file:number", "MOVE file:list 7", "SWAPDB 3 4")
-	becomesSame(t, n, source.Addr)
-	refuses(t, ours, "SET early 1", "READONLY")
+	awaitSameKeys(t, n, source.Addr)
+	wantError(t, ours, "SET early 1", "READONLY")
 	run.kill()
 
 	do(t, old, "INCR missed")
-	run = start(t, n, url).says("Going on")
-	becomesSame(t, n, source.Addr)
+	run = start(t, n, url).awaitOutput("Going on")
+	awaitSameKeys(t, n, source.Addr)
 	proc.Must(t, run.cmd.Process.Signal(os.Interrupt))
-	run.ends(0, "--abort")
-	start(t, n, "--abort").ends(0, "takes writes again")
+	run.wantExit(0, "--abort")
+	start(t, n, "--abort").wantExit(0, "takes writes again")
 	do(t, ours, "FCALL seven 0", "SET late 1")
 }
 
@@ -45,13 +45,13 @@ func TestImportFromANodeByScan(t *testing.T) {
 	old := client(t, source.Addr, 0)
 	fill(t, old, "a:")
 	do(t, client(t, source.Addr, 9), "SET b 1")
-	run := start(t, n, "--scan", "redis://"+source.Addr).says("Pass 1")
-	same(t, n, source.Addr)
+	run := start(t, n, "--scan", "redis://"+source.Addr).awaitOutput("Pass 1")
+	wantSameKeys(t, n, source.Addr)
 	do(t, old, "DEL a:list", "SET new 1")
 	do(t, client(t, source.Addr, 9), "FLUSHDB")
-	becomesSame(t, n, source.Addr)
+	awaitSameKeys(t, n, source.Addr)
 	proc.Must(t, run.cmd.Process.Signal(os.Interrupt))
-	run.ends(0, "--abort")
+	run.wantExit(0, "--abort")
 }
 
 // --check reports on a source without changing it.
@@ -60,7 +60,7 @@ func TestCheckOfANode(t *testing.T) {
 	source := nodeOrigin(t)
 	old := client(t, source.Addr, 0)
 	do(t, old, "SET a 1", "RPUSH l a", library)
-	start(t, nil, "--check", "redis://"+source.Addr).ends(1, "with 2 keys", "looked at: 2.", "cannot be cut over", "block the move: 1")
+	start(t, nil, "--check", "redis://"+source.Addr).wantExit(1, "with 2 keys", "looked at: 2.", "cannot be cut over", "block the move: 1")
 	if got := do(t, old, "DBSIZE"); got != int64(2) {
 		t.Errorf("the source has %v keys after the check, want 2", got)
 	}

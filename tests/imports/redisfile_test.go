@@ -18,18 +18,18 @@ func TestFilesOfEveryServer(t *testing.T) {
 		fill(t, old, ref.Name)
 		_, noFunctions := try(old, library)
 		do(t, old, "SET prolonged 1 PX 2000", "BGREWRITEAOF")
-		until(t, old, "INFO persistence", "aof_rewrite_in_progress:0")
+		awaitReply(t, old, "INFO persistence", "aof_rewrite_in_progress:0")
 		do(t, old, "PERSIST prolonged")
 		fill(t, client(t, source.Addr, 5), "later")
-		start(t, n, "--flush", saved(t, origin{source.Addr, source.Dir})).ends(0, "Loaded")
-		same(t, n, source.Addr)
+		start(t, n, "--flush", saved(t, origin{source.Addr, source.Dir})).wantExit(0, "Loaded")
+		wantSameKeys(t, n, source.Addr)
 		if i == 0 {
 			time.Sleep(2 * time.Second) // let the key's original deadline pass
 		}
-		start(t, n, source.Dir).ends(1, "--flush")
-		start(t, nil, "--dry-run", source.Dir).ends(0, "Nothing was changed", "commands")
-		start(t, n, "--flush", source.Dir).ends(0, "Loaded")
-		same(t, n, source.Addr)
+		start(t, n, source.Dir).wantExit(1, "--flush")
+		start(t, nil, "--dry-run", source.Dir).wantExit(0, "Nothing was changed", "commands")
+		start(t, n, "--flush", source.Dir).wantExit(0, "Loaded")
+		wantSameKeys(t, n, source.Addr)
 		if _, err := try(client(t, n.RESP, 0), "FCALL seven 0"); (err == nil) != (noFunctions == nil) {
 			t.Errorf("%s: FCALL: %v", ref.Name, err)
 		}

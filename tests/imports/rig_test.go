@@ -24,7 +24,7 @@ func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
 var ctx = context.Background()
 
 // timeout bounds every wait in these tests.
-const patience = time.Minute
+const timeout = time.Minute
 
 const library = "FUNCTION LOAD #!lua␣name=lib⏎redis.register_function('seven',function()return␣7␣end)"
 
@@ -85,15 +85,15 @@ func (c *command) running() bool {
 }
 
 // awaitOutput waits until the output contains text.
-func (c *command) says(text string) *command {
+func (c *command) awaitOutput(text string) *command {
 	c.t.Helper()
-	proc.Eventually(c.t, patience, "raftkv import says "+text, func() error {
+	proc.Eventually(c.t, timeout, "raftkv import prints "+text, func() error {
 		running := c.running()
 		if strings.Contains(c.output(), text) {
 			return nil
 		}
 		if !running {
-			c.t.Fatalf("it has ended without %q", text)
+			c.t.Fatalf("import exited without printing %q", text)
 		}
 		return io.EOF
 	})
@@ -101,29 +101,29 @@ func (c *command) says(text string) *command {
 }
 
 // wantExit waits for the command to exit and checks its status and output.
-func (c *command) ends(status int, texts ...string) *command {
+func (c *command) wantExit(status int, texts ...string) *command {
 	c.t.Helper()
 	select {
 	case <-c.done:
-	case <-time.After(3 * patience):
+	case <-time.After(3 * timeout):
 		c.t.Fatal("raftkv import does not end")
 	}
 	if got := c.cmd.ProcessState.ExitCode(); got != status {
 		c.t.Fatalf("exit status %d, want %d", got, status)
 	}
 	for _, text := range texts {
-		c.says(text)
+		c.awaitOutput(text)
 	}
 	return c
 }
 
 func node(t *testing.T, flags ...string) *proc.Node {
-	return proc.NewNode(t, "n1", flags...).Start().WaitReady(patience)
+	return proc.NewNode(t, "n1", flags...).Start().WaitReady(timeout)
 }
 
 // client returns a client that does not retry.
 func client(t *testing.T, addr string, db int) *redis.Client {
-	c := redis.NewClient(&redis.Options{Addr: addr, DB: db, Protocol: 2, MaxRetries: -1, DisableIdentity: true, ReadTimeout: patience})
+	c := redis.NewClient(&redis.Options{Addr: addr, DB: db, Protocol: 2, MaxRetries: -1, DisableIdentity: true, ReadTimeout: timeout})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -148,7 +148,7 @@ func try(c redis.UniversalClient, line string) (any, error) {
 	return c.Do(ctx, args...).Result()
 }
 
-func refuses(t *testing.T, c redis.UniversalClient, line, code string) {
+func wantError(t *testing.T, c redis.UniversalClient, line, code string) {
 	t.Helper()
 	if _, err := try(c, line); err == nil || !strings.HasPrefix(err.Error(), code) {
 		t.Errorf("%s: %v, want %s", line, err, code)
@@ -221,7 +221,7 @@ func differences(got, want map[string]string) error {
 }
 
 // wantSameKeys checks that n has exactly the sources' keys.
-func same(t *testing.T, n *proc.Node, sources ...string) {
+func wantSameKeys(t *testing.T, n *proc.Node, sources ...string) {
 	t.Helper()
 	want := content(t, sources...)
 	if err := differences(content(t, n.RESP), want); err != nil || len(want) == 0 {
@@ -230,10 +230,10 @@ func same(t *testing.T, n *proc.Node, sources ...string) {
 }
 
 // awaitSameKeys waits until n has exactly the sources' keys.
-func becomesSame(t *testing.T, n *proc.Node, sources ...string) {
+func awaitSameKeys(t *testing.T, n *proc.Node, sources ...string) {
 	t.Helper()
 	want := content(t, sources...)
-	proc.Eventually(t, patience, "the cluster has the source's keys", func() error { return differences(content(t, n.RESP), want) })
+	proc.Eventually(t, timeout, "the cluster has the source's keys", func() error { return differences(content(t, n.RESP), want) })
 }
 
 // relay is a proxy that can break its connections.
@@ -243,7 +243,7 @@ type relay struct {
 	mu    sync.Mutex
 	conns []net.Conn
 	down  bool
-	sees  seeing
+	sees  writeHook
 }
 
 func newRelay(t *testing.T, to string) *relay {
@@ -269,7 +269,7 @@ func (r *relay) join(near net.Conn, to string) {
 	}
 	r.conns = append(r.conns, near, far)
 	for _, ends := range [][2]net.Conn{{near, far}, {far, near}} {
-		go func(down bool, sees seeing) {
+		go func(down bool, sees writeHook) {
 			if !down {
 				_, _ = io.Copy(ends[0], io.TeeReader(ends[1], sees))
 			}
@@ -288,9 +288,9 @@ func (r *relay) cut(down bool) {
 	r.conns, r.down = nil, down
 }
 
-type seeing func([]byte)
+type writeHook func([]byte)
 
-func (s seeing) Write(b []byte) (int, error) {
+func (s writeHook) Write(b []byte) (int, error) {
 	if s != nil {
 		s(b)
 	}

@@ -27,19 +27,19 @@ func TestFailoverOfTheSourceSkipsTheImporter(t *testing.T) {
 	t.Parallel()
 	source, replica, n := realredis.Former.Listen(t, diskless...), realredis.Former.Listen(t, diskless...), node(t)
 	old, next := client(t, source.Addr, 0), client(t, replica.Addr, 0)
-	start(t, n, "redis://"+source.Addr).says("Following") // makes the importer first in the source's replica list
+	start(t, n, "redis://"+source.Addr).awaitOutput("Following") // makes the importer first in the source's replica list
 	do(t, next, "REPLICAOF "+strings.Replace(source.Addr, ":", " ", 1))
-	until(t, next, "INFO replication", "master_link_status:up")
+	awaitReply(t, next, "INFO replication", "master_link_status:up")
 	writer := old.Conn()
 	defer writer.Close()
 	proc.Must(t, writer.Set(ctx, "a", 1, 0).Err())
-	if got, err := writer.Wait(ctx, 2, patience).Result(); got != 2 {
+	if got, err := writer.Wait(ctx, 2, timeout).Result(); got != 2 {
 		t.Fatalf("WAIT returns %d, %v", got, err)
 	}
 	do(t, old, "FAILOVER")
-	until(t, next, "INFO replication", "role:master")
+	awaitReply(t, next, "INFO replication", "role:master")
 	do(t, next, "SET b 2")
-	becomesSame(t, n, replica.Addr) // through the former master
+	awaitSameKeys(t, n, replica.Addr) // through the former master
 }
 
 // On shutdown the source waits for its replicas, here for up to an hour.
@@ -47,14 +47,14 @@ func TestShutdownOfTheSourceIsNotDelayed(t *testing.T) {
 	t.Parallel()
 	source, n := realredis.Former.Listen(t, append(diskless, "--shutdown-timeout", "3600")...), node(t)
 	old := client(t, source.Addr, 0)
-	run := start(t, n, "redis://"+source.Addr).says("Following")
+	run := start(t, n, "redis://"+source.Addr).awaitOutput("Following")
 	do(t, old, "SET a 1")
 	_, _ = try(old, "SHUTDOWN NOSAVE") // exits without replying
-	run.says("Connecting to")
+	run.awaitOutput("Connecting to")
 }
 
 // A fake Redis 8.12 sends a file with a hash template, followed by its new commands.
-func TestStreamOfALaterServer(t *testing.T) {
+func TestStreamFromNewerServer(t *testing.T) {
 	t.Parallel()
 	source, n := realredis.Former.Listen(t), node(t)
 	do(t, client(t, source.Addr, 0), "HSET file f 1", "HSET stream g 2", "RPUSH a 3", "RPUSH b 1 2", "SADD s m")
@@ -76,8 +76,8 @@ func TestStreamOfALaterServer(t *testing.T) {
 		}
 		return cmp.Or(map[string]string{"PSYNC ? 1": sync}[line], withoutInfo(line))
 	})
-	start(t, n, url).says("members of sets do not expire here")
-	becomesSame(t, n, source.Addr)
+	start(t, n, url).awaitOutput("members of sets do not expire here")
+	awaitSameKeys(t, n, source.Addr)
 }
 
 // namedCertificate writes a self-signed certificate that is valid for one DNS name, and its key.
@@ -121,18 +121,18 @@ func TestClusterWhoseCertificatesHaveOnlyNames(t *testing.T) {
 	seed, seedPort, _ := startMaster(seedCert, seedKey, "0 8000")
 	other, otherPort, bus := startMaster(otherCert, otherKey, "8001 16383")
 	do(t, seed.Client, "CLUSTER MEET 127.0.0.1 "+otherPort+" "+bus)
-	until(t, seed.Client, "SET b 1", "OK")
-	until(t, other.Client, "SET a 1", "OK")
+	awaitReply(t, seed.Client, "SET b 1", "OK")
+	awaitReply(t, other.Client, "SET a 1", "OK")
 	n, source := node(t), []string{"--source-cacert", ca, "rediss://localhost:" + seedPort}
 
 	// The importer has not been configured to accept the name other.test yet.
-	start(t, nil, append(source, "--check")...).ends(1, "A master cannot be asked")
-	start(t, n, source...).ends(1, "certificate")
+	start(t, nil, append(source, "--check")...).wantExit(1, "A master cannot be asked")
+	start(t, n, source...).wantExit(1, "certificate")
 	do(t, client(t, n.RESP, 0), "SET ours 1", "DEL ours")
 
 	do(t, other.Client, "CONFIG SET cluster-announce-hostname other.test")
-	until(t, seed.Client, "CLUSTER NODES", "other.test")
-	start(t, nil, append(source, "--check")...).ends(0, "a cluster of 2 masters")
-	start(t, n, append(source, "--cut-over")...).ends(0, "has all data")
-	same(t, n, seed.Server.Addr, other.Server.Addr)
+	awaitReply(t, seed.Client, "CLUSTER NODES", "other.test")
+	start(t, nil, append(source, "--check")...).wantExit(0, "a cluster of 2 masters")
+	start(t, n, append(source, "--cut-over")...).wantExit(0, "has all data")
+	wantSameKeys(t, n, seed.Server.Addr, other.Server.Addr)
 }

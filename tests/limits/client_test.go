@@ -23,7 +23,7 @@ type client struct {
 // dial opens a connection that is closed when the test ends.
 func dial(t *testing.T, addr string) *client {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", addr, attack.Patience)
+	conn, err := net.DialTimeout("tcp", addr, attack.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func dial(t *testing.T, addr string) *client {
 
 // try sends raw and checks the exact reply.
 func (c *client) try(raw, want string) error {
-	_ = c.SetDeadline(time.Now().Add(attack.Patience))
+	_ = c.SetDeadline(time.Now().Add(attack.Timeout))
 	if _, err := io.WriteString(c, raw); err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func (c *client) roundTrip(raw, want string) {
 
 // rest reads until EOF.
 func (c *client) rest() (string, error) {
-	_ = c.SetReadDeadline(time.Now().Add(attack.Patience))
+	_ = c.SetReadDeadline(time.Now().Add(attack.Timeout))
 	var got bytes.Buffer
 	_, err := io.Copy(&got, io.LimitReader(c, 1<<20))
 	if err != nil && !errors.Is(err, net.ErrClosed) && !isReset(err) {

@@ -37,10 +37,10 @@ func readers(t *testing.T, tg *target) {
 	tg.attack(t, "a pipeline read back slowly", atMost(128), func(t *testing.T) (string, string) {
 		total := size(1<<24, 1<<28) / 6 * 6
 		c := dial(t, tg.leader.RESP)
-		go c.flood([]byte(strings.Repeat("PING\r\n", 10_000)), total, attack.Patience)
+		go c.flood([]byte(strings.Repeat("PING\r\n", 10_000)), total, attack.Timeout)
 		pongs, buf := 0, make([]byte, 64<<10)
 		for want := total / 6 * len("+PONG\r\n"); pongs < want; {
-			_ = c.SetReadDeadline(time.Now().Add(attack.Patience))
+			_ = c.SetReadDeadline(time.Now().Add(attack.Timeout))
 			n, err := c.Read(buf)
 			if pongs += n; err != nil {
 				t.Fatalf("after %d bytes of %d: %v", pongs, want, err)
@@ -58,7 +58,7 @@ func readers(t *testing.T, tg *target) {
 			}
 		}
 		const line = "overcoming of output buffer limits"
-		proc.Eventually(t, attack.Patience, "the stuck readers are cut", func() error {
+		proc.Eventually(t, attack.Timeout, "stuck readers are disconnected", func() error {
 			if n := logged(t, tg.leader, line); n != connections {
 				return fmt.Errorf("%d of %d", n, connections)
 			}
@@ -67,13 +67,13 @@ func readers(t *testing.T, tg *target) {
 		large.roundTrip("CONFIG SET client-output-buffer-limit \"normal 0 0 0\"\r\n", "+OK\r\n")
 		return fmt.Sprintf("%d that asked for 16 MB and read none; soft limit 1mb for 1 s", connections), "cut, with Redis's line in the log"
 	})
-	tg.attack(t, "client-query-buffer-limit", everyday, func(t *testing.T) (string, string) {
+	tg.attack(t, "client-query-buffer-limit", defaultBounds, func(t *testing.T) (string, string) {
 		large.roundTrip("CONFIG SET client-query-buffer-limit 1mb\r\n", "+OK\r\n")
 		connections := size(20, 200)
 		for range connections {
 			c := dial(t, tg.leader.RESP)
 			_, _ = c.Write([]byte("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$15000000\r\n"))
-			if sent := c.flood(make([]byte, 64<<10), 15_000_000, attack.Patience); sent > 12_000_000 {
+			if sent := c.flood(make([]byte, 64<<10), 15_000_000, attack.Timeout); sent > 12_000_000 {
 				t.Errorf("%d bytes were taken", sent)
 			}
 			if got, err := c.rest(); got != "" || err != nil {
@@ -83,7 +83,7 @@ func readers(t *testing.T, tg *target) {
 		large.roundTrip("CONFIG SET client-query-buffer-limit 1gb\r\n", "+OK\r\n")
 		return fmt.Sprintf("%d commands of 15 MB at a limit of 1mb", connections), "closed, as in Redis"
 	})
-	tg.attack(t, "timeout", everyday, func(t *testing.T) (string, string) {
+	tg.attack(t, "timeout", defaultBounds, func(t *testing.T) (string, string) {
 		idle := dial(t, tg.leader.RESP)
 		idle.roundTrip("PING\r\n", "+PONG\r\n")
 		seconds := 3 // a stall must not make the bystander look idle
@@ -131,7 +131,7 @@ func memory(t *testing.T, tg *target) {
 		}
 		const oom = "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
 		// In-flight commands may have left some space.
-		proc.Eventually(t, attack.Patience, "memory is full", func() error { return admin.try("APPEND fill:0:0 "+strings.Repeat("x", 50_000)+"\r\n", oom) })
+		proc.Eventually(t, attack.Timeout, "memory is full", func() error { return admin.try("APPEND fill:0:0 "+strings.Repeat("x", 50_000)+"\r\n", oom) })
 		used := dataset(t, tg.leader)
 		if used <= limit || used > limit+2*length {
 			t.Errorf("%d bytes are used at a limit of %d", used, limit)

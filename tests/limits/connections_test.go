@@ -40,7 +40,7 @@ func testDescriptors(t *testing.T, timed bool) {
 	if got, err := tg.leader.Do("CONFIG", "SET", "maxclients", "5000"); err == nil || !strings.Contains(err.Error(), "The operating system is not able to handle the specified number of clients, try with") {
 		t.Errorf("CONFIG SET maxclients: %v, %v", got, err)
 	}
-	tg.attack(t, "idle connections at 1,024 descriptors", everyday, func(t *testing.T) (string, string) {
+	tg.attack(t, "idle connections at 1,024 descriptors", defaultBounds, func(t *testing.T) (string, string) {
 		idle := size(2000, 9000)
 		const refusal = "-ERR max number of clients reached\r\n"
 		kept := 0
@@ -83,12 +83,12 @@ func openFiles(t *testing.T, n *proc.Node) int {
 
 // TestIdleConnsOnRaftPort opens more silent connections to the Raft port than there are file
 // descriptors. Enough descriptors must remain for the log and for peers.
-func TestStrangersOnRaftPort(t *testing.T) { testStrangersOnRaftPort(t, full()) }
+func TestIdleConnsOnRaftPort(t *testing.T) { testIdleConnsOnRaftPort(t, full()) }
 
-func testStrangersOnRaftPort(t *testing.T, timed bool) {
+func testIdleConnsOnRaftPort(t *testing.T, timed bool) {
 	const descriptors = 1024
 	tg := startWith(t, descriptors, timed)
-	tg.attack(t, "silent strangers on the Raft port", everyday, func(t *testing.T) (string, string) {
+	tg.attack(t, "silent strangers on the Raft port", defaultBounds, func(t *testing.T) (string, string) {
 		connections := size(1500, 9000)
 		most := 0
 		for i := range connections {
@@ -106,7 +106,7 @@ func testStrangersOnRaftPort(t *testing.T, timed bool) {
 }
 
 func overHTTP(t *testing.T, tg *target) {
-	tg.attack(t, "HTTP: one header byte at a time", everyday, func(t *testing.T) (string, string) {
+	tg.attack(t, "HTTP: one header byte at a time", defaultBounds, func(t *testing.T) (string, string) {
 		connections := size(200, 2000)
 		var slow []*client
 		for range connections {
@@ -132,20 +132,20 @@ func overHTTP(t *testing.T, tg *target) {
 			for _, c := range slow {
 				_, _ = c.rest()
 			}
-			if waited := time.Since(begin); waited > attack.Patience {
-				t.Errorf("they were cut after %s", waited)
+			if waited := time.Since(begin); waited > attack.Timeout {
+				t.Errorf("connections were closed after %s", waited)
 			}
 			return fmt.Sprintf("%d connections", connections), "another request at once; they are cut after 10 s"
 		}
 		return fmt.Sprintf("%d connections", connections), fmt.Sprintf("another request took %s", took.Round(time.Millisecond))
 	})
-	tg.attack(t, "HTTP: giant headers", everyday, func(t *testing.T) (string, string) {
+	tg.attack(t, "HTTP: giant headers", defaultBounds, func(t *testing.T) (string, string) {
 		connections := size(100, 2000)
 		header := "GET /healthz HTTP/1.1\r\nHost: x\r\nX: " + strings.Repeat("x", 1<<20)
 		for range connections {
 			c := dial(t, tg.leader.HTTP)
-			go c.flood([]byte(header), len(header), attack.Patience)
-			_ = c.SetReadDeadline(time.Now().Add(attack.Patience))
+			go c.flood([]byte(header), len(header), attack.Timeout)
+			_ = c.SetReadDeadline(time.Now().Add(attack.Timeout))
 			res, err := http.ReadResponse(bufio.NewReader(c), nil)
 			if err != nil || res.StatusCode != http.StatusRequestHeaderFieldsTooLarge {
 				t.Fatalf("%v, %v", res, err)
@@ -154,7 +154,7 @@ func overHTTP(t *testing.T, tg *target) {
 		}
 		return fmt.Sprintf("%d of a megabyte", connections), "431"
 	})
-	tg.attack(t, "HTTP: half-sent bodies", everyday, func(t *testing.T) (string, string) {
+	tg.attack(t, "HTTP: half-sent bodies", defaultBounds, func(t *testing.T) (string, string) {
 		connections := size(200, 2000)
 		for range connections {
 			c := dial(t, tg.leader.HTTP)

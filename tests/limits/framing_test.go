@@ -39,7 +39,7 @@ var malformed = []struct{ in, want string }{
 }
 
 func framing(t *testing.T, tg *target) {
-	tg.attack(t, "malformed framing", everyday, func(t *testing.T) (string, string) {
+	tg.attack(t, "malformed framing", defaultBounds, func(t *testing.T) (string, string) {
 		rounds := size(20, 500)
 		for range rounds {
 			for _, m := range malformed {
@@ -54,17 +54,17 @@ func framing(t *testing.T, tg *target) {
 		}
 		return fmt.Sprintf("%d kinds, %d times each", len(malformed), rounds), "Redis's error text, closed"
 	})
-	tg.attack(t, "nothing, as Redis takes it", everyday, func(t *testing.T) (string, string) {
+	tg.attack(t, "nothing, as Redis takes it", defaultBounds, func(t *testing.T) (string, string) {
 		c := dial(t, tg.leader.RESP)
 		const line = "*0\r\n*-1\r\n\r\n"
 		n := size(100_000, 20_000_000) * len(line)
-		if sent := c.flood([]byte(strings.Repeat(line, 1000)), n, attack.Patience); sent != n {
+		if sent := c.flood([]byte(strings.Repeat(line, 1000)), n, attack.Timeout); sent != n {
 			t.Fatalf("%d bytes of %d were taken", sent, n)
 		}
 		c.roundTrip("*0\r\n*-1\r\n\r\n*1\r\n$4\r\nPING\r\n", "+PONG\r\n")
 		return fmt.Sprintf("%d KB of *0, *-1 and empty lines", n/1000), "passed over"
 	})
-	tg.attack(t, "one byte at a time", everyday, func(t *testing.T) (string, string) {
+	tg.attack(t, "one byte at a time", defaultBounds, func(t *testing.T) (string, string) {
 		connections, length := size(20, 200), size(2000, 20_000)
 		value := strings.Repeat("v", length)
 		command := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$4\r\nslow\r\n$%d\r\n%s\r\n", length, value)
@@ -86,7 +86,7 @@ func framing(t *testing.T, tg *target) {
 		work.Wait()
 		return fmt.Sprintf("%d connections, a SET of %d bytes each", connections, len(command)), "+OK"
 	})
-	tg.attack(t, "half-open giant bulks", everyday, func(t *testing.T) (string, string) {
+	tg.attack(t, "half-open giant bulks", defaultBounds, func(t *testing.T) (string, string) {
 		connections := size(500, 5000)
 		for i := range connections {
 			c := dial(t, tg.leader.RESP)
@@ -108,7 +108,7 @@ func framing(t *testing.T, tg *target) {
 			if _, err := c.Write([]byte(head)); err != nil {
 				t.Fatal(err)
 			}
-			if sent := c.flood(make([]byte, 1<<20), length, attack.Patience); sent != length {
+			if sent := c.flood(make([]byte, 1<<20), length, attack.Timeout); sent != length {
 				t.Fatalf("%d bytes of %d were taken", sent, length)
 			}
 		}

@@ -22,7 +22,7 @@ func large(t *testing.T, tg *target) {
 			t.Errorf("CONFIG GET proto-max-bulk-len: %s", limit)
 		}
 		tg.do(t, "SET", "large", value)
-		tg.isStored(t, "large", value)
+		tg.wantStored(t, "large", value)
 		return fmt.Sprintf("SET and GET of %d MB", length/1_000_000), "OK, and the same bytes"
 	})
 	tg.attack(t, "a large list, restored", memory, func(t *testing.T) (string, string) {
@@ -63,7 +63,7 @@ func large(t *testing.T, tg *target) {
 				t.Errorf("%d bytes came back, not those that were sent", len(body))
 			}
 		}
-		tg.isStored(t, "large", value)
+		tg.wantStored(t, "large", value)
 		tg.do(t, "DEL", "large")
 		return fmt.Sprintf("PUT and GET of %d MB", length/1_000_000), "200, and the same bytes"
 	})
@@ -81,7 +81,7 @@ func (tg *target) do(t *testing.T, args ...any) any {
 }
 
 // wantStored checks a key's value on the leader and on a caught-up follower.
-func (tg *target) isStored(t *testing.T, key string, value []byte) {
+func (tg *target) wantStored(t *testing.T, key string, value []byte) {
 	t.Helper()
 	follower := tg.Follower()
 	tg.WaitCaughtUp(follower)

@@ -101,11 +101,11 @@ type bounds struct {
 }
 
 // defaultBounds applies to low-volume attacks.
-var everyday = bounds{memory: 96, p99: time.Second}
+var defaultBounds = bounds{memory: 96, p99: time.Second}
 
 // atMost returns defaultBounds with a different memory limit.
 func atMost(memory int) bounds {
-	b := everyday
+	b := defaultBounds
 	b.memory = memory
 	return b
 }
@@ -116,16 +116,16 @@ func (tg *target) attack(t *testing.T, name string, b bounds, fn func(t *testing
 	t.Run(name, func(t *testing.T) {
 		before := resident(tg.leader)
 		if before == 0 {
-			t.Fatal("this system does not tell how much memory a process takes")
+			t.Fatal("cannot read process memory usage on this system")
 		}
-		other := attack.Work(t, dial(t, tg.leader.RESP), b.reads)
+		other := attack.StartBystander(t, dial(t, tg.leader.RESP), b.reads)
 		memory := tg.watchMemory(t)
 		other.AtLeast(t, 200) // collect enough samples even if the attack is short
 		tried, did := fn(t)
 		other.AtLeast(t, 400)
 		peak := memory()
 		other.Stop()
-		waits := other.Waits(0)
+		waits := other.Latencies(0)
 		p99 := waits[len(waits)*99/100]
 		grown := (peak - before) >> 20
 		leader := tg.Leader()

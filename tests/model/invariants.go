@@ -4,7 +4,7 @@ package model
 const (
 	Replaced   = "an applied entry was lost or replaced"
 	TwoLeaders = "a term has had two leaders"
-	Mismatch   = "two logs have the same entry after different ones"
+	Mismatch   = "two logs have the same entry after different prefixes"
 	StaleRead  = "a read can miss an applied entry"
 )
 

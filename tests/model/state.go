@@ -10,16 +10,16 @@ type Clause uint16
 
 // The clauses of the commit rule. Model.Without can disable each of them.
 const (
-	TermWaits         Clause = 1 << iota // a term or vote is written only after all appends are durable
-	FollowerWaits                        // a follower's append returns only once durable
-	OwnEntriesWait                       // no-op and configuration appends return only once durable
-	OneAppend                            // an append starts only after the previous append is durable
-	ApplyWaits                           // an entry is applied only once locally durable
-	LowerLeaderCommit                    // LeaderCommitIndex is capped at the durable index
-	LowerToldIndex                       // read and feed indexes are capped at the durable index
-	FailureEnds                          // the process exits after a failed write
-	StartSyncs                           // the log is synced at startup, before use
-	ReadersFirst                         // a ReadIndex round starts after its readers arrive
+	TermWaits          Clause = 1 << iota // a term or vote is written only after all appends are durable
+	FollowerWaits                         // a follower's append returns only once durable
+	OwnEntriesWait                        // no-op and configuration appends return only once durable
+	OneAppend                             // an append starts only after the previous append is durable
+	ApplyWaits                            // an entry is applied only once locally durable
+	LowerLeaderCommit                     // LeaderCommitIndex is capped at the durable index
+	LowerReportedIndex                    // read and feed indexes are capped at the durable index
+	FailureExits                          // the process exits after a failed write
+	StartSyncs                            // the log is synced at startup, before use
+	ReadersFirst                          // a ReadIndex round starts after its readers arrive
 )
 
 // Model is a three-node cluster and its exploration bounds.
@@ -46,10 +46,10 @@ type state struct {
 	late  [maxLate]message
 
 	// Ghost state, used only by the invariants.
-	applied log   // the longest log that a node has ever applied
-	led     set   // the terms that have had a leader
-	twice   bool  // some term has had two leaders
-	founded uint8 // the voters before the first configuration entry
+	applied       log   // the longest log that a node has ever applied
+	led           set   // the terms that have had a leader
+	twice         bool  // some term has had two leaders
+	initialVoters uint8 // the voters before the first configuration entry
 }
 
 type role uint8
@@ -138,7 +138,7 @@ func (s *state) configuration(i uint8) (voters set, index uint8) {
 			return voters, index
 		}
 	}
-	return s.founded, 0
+	return s.initialVoters, 0
 }
 
 type kind uint8
@@ -149,7 +149,7 @@ const (
 	voteGranted
 	appendEntries
 	appended
-	toldIndex // a read index, or the index in the feed of forwarded writes
+	reportedIndex // a read index, or the index in the feed of forwarded writes
 )
 
 // message carries the sender's whole log, whereas a real message carries a suffix. The receiver

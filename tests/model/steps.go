@@ -14,7 +14,7 @@ func (m *Model) has(c Clause) bool { return m.Without&c == 0 }
 
 // first returns the initial state: node 0 leads term 1 and all entries are durable everywhere.
 func (m *Model) first() state {
-	s := state{founded: only(m.Voters) - 1, led: only(1)}
+	s := state{initialVoters: only(m.Voters) - 1, led: only(1)}
 	for i := range s.nodes {
 		s.nodes[i] = node{term: 1, vote: only(0)}
 	}
@@ -66,7 +66,7 @@ func (m *Model) disk(s *state, i uint8, visit visitor) {
 		t := *s
 		t.nodes[i].sync()
 		visit(step{node: i, does: "learns that its log is durable"}, t)
-		if !m.has(FailureEnds) { // otherwise a failed write is one of the crashes above
+		if !m.has(FailureExits) { // otherwise a failed write is one of the crashes above
 			t.nodes[i].hole = sure + 1
 			visit(step{node: i, does: "goes on after its write has failed"}, t)
 		}
@@ -151,7 +151,7 @@ func (m *Model) lead(s *state, i uint8, visit visitor) {
 		}
 		if j != i {
 			m.send(s, message{appendEntries, i, j, n.term, m.lowered(n, LowerLeaderCommit), n.log}, visit)
-			m.send(s, message{toldIndex, i, j, n.term, m.lowered(n, LowerToldIndex), n.log}, visit)
+			m.send(s, message{reportedIndex, i, j, n.term, m.lowered(n, LowerReportedIndex), n.log}, visit)
 		}
 	}
 }
@@ -239,7 +239,7 @@ func (m *Model) receive(s *state, st step, visit visitor) {
 		m.enter(n, msg.term)
 		n.follow()
 		m.appendEntries(&t, st, visit)
-	case toldIndex: // transport.Committed
+	case reportedIndex: // transport.Committed
 		if msg.term == n.term {
 			n.commit = max(n.commit, min(msg.index, n.log.shared(&msg.log)))
 			visit(st, t)
@@ -307,7 +307,7 @@ func (s *state) matters(msg *message) bool {
 		return msg.term == n.term && n.role == candidate
 	case appended:
 		return msg.term == n.term && n.role == leader && msg.index > n.commit
-	case toldIndex:
+	case reportedIndex:
 		return msg.term >= n.term && msg.index > 0
 	}
 	return msg.term >= n.term

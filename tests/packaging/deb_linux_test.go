@@ -151,7 +151,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	m.want("redis-cli RAFT.SNAPSHOT >/dev/null; redis-cli SET later w", "OK")
 	m.run("rm -r /etc/systemd/system/raftkv.service.d; echo 'timeout: 77' >>/etc/raftkv/raftkv.yaml")
 	if said := m.install(deb); strings.Contains(said, "To add machines") {
-		t.Errorf("an upgrade says:\n%s", said)
+		t.Errorf("unexpected upgrade output:\n%s", said)
 	}
 	m.awaitVoter()
 	m.want("redis-cli MGET k later; redis-cli CONFIG GET timeout; stat -c %a /etc/raftkv/raftkv.yaml", "v\nw\ntimeout\n77\n640")

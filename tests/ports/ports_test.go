@@ -30,7 +30,7 @@ func TestTakenPortIsNotFree(t *testing.T) {
 	}
 	defer ln.Close()
 	if port := ln.Addr().(*net.TCPAddr).Port; claim(port, 1) == nil {
-		t.Errorf("port %d is called free while somebody listens there", port)
+		t.Errorf("port %d reported free despite a listener", port)
 	}
 }
 

@@ -27,7 +27,7 @@ func TestSubscribersThroughFailover(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := proc.StartCluster(t, 3)
 			messages := subscribe(t, c)
-			p := &publisher{client: attentive(t, c)}
+			p := &publisher{client: fastReloadClient(t, c)}
 			p.until(t, messages, 20)
 			leader := c.Leader()
 			leader.Kill()
@@ -73,14 +73,14 @@ func (p *publisher) until(t *testing.T, messages <-chan string, more int) {
 
 // fastReloadClient returns a go-redis client that reloads the topology frequently. The default is
 // once a minute or on a redirect, and PUBLISH is never redirected.
-func attentive(t *testing.T, c *proc.Cluster) *redis.ClusterClient {
+func fastReloadClient(t *testing.T, c *proc.Cluster) *redis.ClusterClient {
 	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ClusterStateReloadInterval: 250 * time.Millisecond, DialerRetries: 1})
 	t.Cleanup(func() { client.Close() })
 	return client
 }
 
 func subscribeGoRedis(t *testing.T, c *proc.Cluster) <-chan string {
-	sub := attentive(t, c).Subscribe(ctx, "news")
+	sub := fastReloadClient(t, c).Subscribe(ctx, "news")
 	t.Cleanup(func() { _ = sub.Close() })
 	_, err := sub.Receive(ctx)
 	proc.Must(t, err)
@@ -120,14 +120,14 @@ func TestScriptsThroughFailover(t *testing.T) {
 	t.Parallel()
 	t.Run("BullMQ", func(t *testing.T) {
 		need(t, "node", "-e", `require("bullmq")`)
-		lines := through(t, 100, "bullmq_failover.js", "300")
+		lines := runWithKills(t, 100, "bullmq_failover.js", "300")
 		if last := lines[len(lines)-1]; last != "300" {
 			t.Errorf("%s of 300 jobs were done", last)
 		}
 	})
 	t.Run("rate-limiter-flexible", func(t *testing.T) {
 		need(t, "node", "-e", `require("rate-limiter-flexible")`)
-		lines := through(t, 200, "limiter_failover.js")
+		lines := runWithKills(t, 200, "limiter_failover.js")
 		if allowed := len(lines) - 1; allowed > 1000 || allowed < 900 { // some replies are lost
 			t.Errorf("%d were allowed, and the limit is 1000", allowed)
 		}
@@ -156,7 +156,7 @@ func TestPHPThroughFailover(t *testing.T) {
 
 // runWithKills runs a Node.js application and returns its output. It kills the leader after each
 // lines, and a follower after as many more.
-func through(t *testing.T, each int, args ...string) (lines []string) {
+func runWithKills(t *testing.T, each int, args ...string) (lines []string) {
 	t.Helper()
 	c := proc.StartCluster(t, 3)
 	cmd := program(c, "node", args...)

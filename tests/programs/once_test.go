@@ -98,7 +98,7 @@ func startCounter(t *testing.T, cmd *exec.Cmd, sample string) *counter {
 
 func (c *counter) line(t *testing.T) string {
 	if !c.out.Scan() {
-		t.Fatal("a program has ended early", c.out.Err())
+		t.Fatal("application exited early:", c.out.Err())
 	}
 	return c.out.Text()
 }

@@ -133,7 +133,7 @@ func applied(t *testing.T, n *proc.Node) int64 {
 
 // Sidekiq keeps scheduled and retried jobs in a sorted set. A script dequeues them, so that each
 // runs once.
-func TestSidekiqLater(t *testing.T) {
+func TestSidekiqScheduledJobs(t *testing.T) {
 	t.Parallel()
 	need(t, "sidekiq", "--version")
 	c := proc.StartCluster(t, 3)

@@ -119,7 +119,7 @@ func (r *Server) ready() error {
 		}
 		select {
 		case <-r.done:
-			return fmt.Errorf("redis-server ended: %w", err)
+			return fmt.Errorf("redis-server exited: %w", err)
 		case <-last:
 			return fmt.Errorf("redis-server does not answer: %w", err)
 		case <-retry.C:
@@ -128,7 +128,7 @@ func (r *Server) ready() error {
 }
 
 // WaitLog waits for an exiting server and returns its log.
-func (r *Server) LastWords() string {
+func (r *Server) WaitLog() string {
 	<-r.done
 	return r.log.String()
 }

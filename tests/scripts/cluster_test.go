@@ -131,7 +131,7 @@ func (c *threeNodes) find() {
 // leaderChanged reports whether leadership changed unexpectedly, which can happen under load. MOVED
 // or a closed connection without a new leader or term is a failure. Restarting the script also
 // resets its faults.
-func (c *threeNodes) unasked(reply string) bool {
+func (c *threeNodes) leaderChanged(reply string) bool {
 	if !strings.Contains(reply, "MOVED ") && reply != script.Closed {
 		return false
 	}
@@ -139,13 +139,13 @@ func (c *threeNodes) unasked(reply string) bool {
 	if c.find(); c.leader == leader && c.term == term {
 		return false
 	}
-	c.mend()
+	c.restartKilled()
 	c.step = 0
 	return true
 }
 
 // restartKilled restarts the node that a script killed.
-func (c *threeNodes) mend() {
+func (c *threeNodes) restartKilled() {
 	if c.down == nil {
 		return
 	}
@@ -218,26 +218,26 @@ func TestThreeNodes(t *testing.T) {
 				transfers++
 			}
 		}
-		c.mend()
+		c.restartKilled()
 	}
-	t.Logf("the leader handed over %d times, and was killed %d times", transfers, kills)
+	t.Logf("%d leadership transfers, %d leader kills", transfers, kills)
 }
 
 // surpriseTransfer is a three-node cluster that transfers leadership once without informing the
 // runner.
-type hasty struct {
+type surpriseTransfer struct {
 	*threeNodes
 	at, steps int
 }
 
-func (h *hasty) open() (client, error) {
+func (h *surpriseTransfer) open() (client, error) {
 	return &intruder{client: &follower{cluster: h.threeNodes}, h: h}, nil
 }
 
 // intruder is a client that triggers a leader change before its nth command.
 type intruder struct {
 	client
-	h *hasty
+	h *surpriseTransfer
 }
 
 func (i *intruder) Do(proto int, args []string) (resp.Value, error) {
@@ -250,7 +250,7 @@ func (i *intruder) Do(proto int, args []string) (resp.Value, error) {
 
 // TestUnplannedLeaderChange checks that a script restarts after an unplanned leader change at any
 // point, including inside a transaction and before the first command.
-func TestLeaderChangesUnasked(t *testing.T) {
+func TestUnplannedLeaderChange(t *testing.T) {
 	t.Parallel()
 	s, err := script.Parse("unasked.txt", "# What a transaction sees.\n\nINCR k\n(integer) 1\n\nMULTI\nOK\n\nINCR k\nQUEUED\n\nEXEC\n1) (integer) 2\n\nGET k\n\"2\"\n")
 	if err != nil {
@@ -260,9 +260,9 @@ func TestLeaderChangesUnasked(t *testing.T) {
 	for at := 1; at <= 6; at++ {
 		t.Run(fmt.Sprint("command ", at), func(t *testing.T) {
 			c.find()
-			h := &hasty{threeNodes: c, at: at}
+			h := &surpriseTransfer{threeNodes: c, at: at}
 			if run(t, h, s); h.steps <= len(s.Steps())+1 {
-				t.Errorf("%d commands: it did not begin anew", h.steps)
+				t.Errorf("%d commands: script did not restart", h.steps)
 			}
 		})
 	}

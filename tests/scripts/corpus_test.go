@@ -9,14 +9,14 @@ import (
 
 // Every script must describe itself and justify any restriction on its targets. Every step must
 // have a reply, and every data command must appear in a script.
-func TestCorpusIsWhole(t *testing.T) {
+func TestCorpusIsComplete(t *testing.T) {
 	used := map[string]bool{}
 	for _, s := range corpus(t) {
 		if len(s.Items) == 0 || !strings.HasPrefix(s.Items[0].Text, "# ") || strings.HasPrefix(s.Items[0].Text, "# @") {
-			t.Errorf("%s does not say what it shows", s.Path)
+			t.Errorf("%s has no description", s.Path)
 		}
 		if s.Marks["differs"] == "" && s.Has("differs") {
-			t.Errorf("%s differs from Redis, but does not say why", s.Path)
+			t.Errorf("%s differs from Redis without a stated reason", s.Path)
 		}
 		for _, st := range s.Steps() {
 			if st.Reply == "" {

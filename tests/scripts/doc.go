@@ -1,11 +1,9 @@
-// Package scripts has the script corpus: the replies of every command, written as sessions
-// with redis-cli and recorded from a real Redis. The corpus runs on four targets: a Machine in
-// memory, one node, three nodes whose leader changes or dies during the script, and the real
-// Redis 7.2 (Valkey 8.0).
+// Package scripts holds the script corpus: redis-cli sessions that cover every command, with
+// replies recorded from a real Redis. The corpus runs on four targets: an in-memory Machine, one
+// node, three nodes whose leader changes or dies mid-script, and Redis 7.2 (Valkey 8.0).
 //
-// A script is a file GROUP/TOPIC.txt. It begins with comment lines that say what it shows.
-// Then come steps, with a blank line between them. A step is a command line, and below it the
-// reply as redis-cli prints it:
+// A script is a file GROUP/TOPIC.txt. It starts with a comment that describes it, followed by
+// steps separated by blank lines. A step is a command line and its reply in redis-cli format:
 //
 //	# SET stores a string, whatever was there before.
 //
@@ -15,19 +13,19 @@
 //	b> GET k
 //	"v"
 //
-// The command line is split as in redis-cli (quotes, \x00). It ends with the line on which the
-// last quote is closed. It may begin with
+// Command lines are split as in redis-cli (quotes, \x00) and continue until the last quote is
+// closed. They accept these prefixes:
 //
-//	b>        the client that sends it; each has its own connection; the default is a>
-//	!3, !2    the protocol of this client from here on; it begins with 2
-//	@sorted   the order does not matter: innermost arrays are sorted before comparing
-//	@until    the command is repeated until the reply is the expected one (expiry)
+//	b>        the sending client, each with its own connection; the default is a>
+//	!3, !2    the client's RESP version from here on; the default is 2
+//	@sorted   sort the innermost arrays before comparing
+//	@until    repeat the command until the reply matches (for expiry)
 //
-// The reply may be a pattern instead of text, if it depends on time or chance:
+// A reply that depends on time or randomness can be a pattern:
 //
 //	~ \(integer\) 9\d   a regular expression (flag s), matched against the whole reply
 //
-// In a script with the mark @live, clients wait, and receive what they did not ask for:
+// In a script marked @live, clients can block and receive unsolicited messages:
 //
 //	a> BLPOP q 0
 //	(waits)
@@ -39,34 +37,32 @@
 //	1) "q"
 //	2) "x"
 //
-// A line like a< sends nothing. It shows what this client receives next, after its reply or
-// without any command: further replies, messages, invalidations. Command lines of one client
-// that follow each other directly are sent together; the first reply comes below them, and
-// each other one below an a< of its own. Nothing may arrive that the script does not show. An
-// argument {a} stands for this client's id.
-// The elements of pushes, which exist only in RESP3, are numbered 1> and not 1). In place of
-// a reply there may be
+// A line such as a< sends nothing and shows what the client receives next: a further reply, a
+// message or an invalidation. Consecutive command lines of one client are pipelined; the first
+// reply follows them, and each further reply follows its own a<. The script must account for
+// everything that arrives. The argument {a} stands for the ID of client a. Elements of RESP3
+// pushes are numbered 1> instead of 1). These placeholders can replace a reply:
 //
-//	(waits)     the server keeps the client waiting: CLIENT LIST says so
-//	(closed)    the server has closed the connection; the client's next command opens another
-//	(nothing)   neither
+//	(waits)     the client is blocked, according to CLIENT LIST
+//	(closed)    the server closed the connection; the client's next command reconnects
+//	(nothing)   no reply, and the client is neither blocked nor disconnected
 //
-// Comment lines of the form "# @word reason" at the top of a file say where it runs:
+// Header comments of the form "# @word reason" control where a script runs:
 //
-//	@session    needs a server (MULTI, CLIENT ...), so the Machine in memory cannot run it
-//	@live       clients wait or listen; it needs a server, and the leader must not change
-//	@spread     of three nodes, a> is at the leader, b> and c> are at the others
-//	@pinned     shows the state of a connection, so the leader must not change
-//	@timed      a stall between two steps changes a reply, so a real server gets several attempts
+//	@session    needs a server (MULTI, CLIENT ...), so the in-memory Machine skips it
+//	@live       clients block or subscribe; needs a server and a stable leader
+//	@spread     on three nodes, a> connects to the leader, and b> and c> to the followers
+//	@pinned     depends on connection state, so the leader must not change
+//	@timed      a stall between steps changes a reply, so real servers get several attempts
 //	@cluster    recorded from a Redis in cluster mode
-//	@former     recorded from Redis 7.0.15, with the reason why we follow that version
-//	@since 7.4  written by hand, because the recorded Redis is older
-//	@differs    we differ from Redis on purpose: written by hand, with the reason
+//	@former     recorded from Redis 7.0.15; the reason explains why RaftKV follows that version
+//	@since 7.4  not recorded, because the reference Redis is older
+//	@differs    not recorded, because RaftKV differs on purpose; the reason is required
 //
-// Each script begins with empty databases and new connections. The command
+// Each script starts with empty databases and new connections. The command
 //
 //	go test -tags integration ./tests/scripts -run TestRedis -rewrite
 //
-// records the replies, and adds what else the clients of live scripts receive. All of it comes
-// from the real Redis, and never from our server. Patterns stay.
+// records the replies, and any other data that the clients of live scripts receive. It always
+// records from the real Redis, never from RaftKV, and leaves patterns unchanged.
 package scripts

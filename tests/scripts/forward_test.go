@@ -28,7 +28,7 @@ func (f *throughFollower) between(t *testing.T, st *script.Step) {
 }
 
 // leaderChanged returns false, because leader changes must be invisible to these clients.
-func (f *throughFollower) unasked(string) bool { return false }
+func (f *throughFollower) leaderChanged(string) bool { return false }
 
 // TestThroughFollower runs the scripts on a forwarding follower, except scripts that query the
 // cluster.
@@ -44,6 +44,6 @@ func TestThroughFollower(t *testing.T) {
 			c.plan(s)
 			run(t, &throughFollower{c, c.cluster.Follower()}, s)
 		})
-		c.mend()
+		c.restartKilled()
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 // machine is a Machine with a log of its own and a simulated clock.
 type machine struct {
-	stay
+	noFaults
 	*peer.Machine
 	now  time.Time
 	tick time.Duration // clock advance per command

@@ -11,7 +11,7 @@ import (
 
 // oneNode is a single-node cluster.
 type oneNode struct {
-	stay
+	noFaults
 	node *proc.Node
 }
 

@@ -17,7 +17,7 @@ import (
 
 // realRedis is a redis-server on a Unix socket.
 type realRedis struct {
-	stay
+	noFaults
 	socket string
 }
 

@@ -60,18 +60,18 @@ type target interface {
 	between(t *testing.T, st *script.Step)
 	// leaderChanged reports whether reply is a rejection caused by a leader change that between did
 	// not make. If so, the script restarts.
-	unasked(reply string) bool
+	leaderChanged(reply string) bool
 }
 
 // noFaults is embedded by targets that do nothing between steps.
-type stay struct{}
+type noFaults struct{}
 
-func (stay) between(*testing.T, *script.Step) {}
+func (noFaults) between(*testing.T, *script.Step) {}
 
-func (stay) unasked(string) bool { return false }
+func (noFaults) leaderChanged(string) bool { return false }
 
 // Orderly is true only for the real Redis.
-func (stay) Orderly() bool { return false }
+func (noFaults) Orderly() bool { return false }
 
 // session is a running script.
 type session struct {
@@ -91,7 +91,7 @@ func run(t *testing.T, target target, s *script.Script) {
 	t.Helper()
 	left, deadline := 3, time.Now().Add(30*time.Second)
 	again := func(reply string) bool {
-		if left > 0 && target.unasked(reply) {
+		if left > 0 && target.leaderChanged(reply) {
 			left--
 			return true
 		}
@@ -128,7 +128,7 @@ func play(t *testing.T, target target, s *script.Script, again retryPolicy) (don
 		if len(x.held) == 0 {
 			target.between(t, st)
 		}
-		if !judge(t, s, st, x.step(st), again) {
+		if !checkReply(t, s, st, x.step(st), again) {
 			return false
 		}
 		if t.Failed() && len(x.held) > 0 {
@@ -139,7 +139,7 @@ func play(t *testing.T, target target, s *script.Script, again retryPolicy) (don
 }
 
 // checkReply compares or records a step's reply. It returns false if the script must restart.
-func judge(t *testing.T, s *script.Script, st *script.Step, got string, again retryPolicy) bool {
+func checkReply(t *testing.T, s *script.Script, st *script.Step, got string, again retryPolicy) bool {
 	t.Helper()
 	switch {
 	case st.Matches(got):

@@ -100,13 +100,13 @@ var keyed = []string{
 }
 
 // entryNodes returns the nodes to which a restricted user connects.
-func places(w *witness) []*proc.Node { return []*proc.Node{w.leader, w.c.Follower()} }
+func entryNodes(w *observer) []*proc.Node { return []*proc.Node{w.leader, w.c.Follower()} }
 
 // TestRestrictedUser checks that ACL rules hold for every form of every command at every node.
-func TestARestrictedUser(t *testing.T) {
+func TestRestrictedUser(t *testing.T) {
 	t.Parallel()
 	// Enable DEBUG, so that only the ACL restricts it.
-	w := before(t, guarded(t, append([]string{"--enable-debug-command", "yes"}, patient...)...))
+	w := observe(t, startWithPassword(t, append([]string{"--enable-debug-command", "yes"}, longTimeouts...)...))
 	for _, user := range [][]any{
 		{"nothing", "on", ">pw", "~*", "&*", "+ping", "+multi", "+exec", "+hello"},
 		{"app", "on", ">pw", "~app:*", "%R~ro:*", "%W~wo:*", "&*", "+@all", "-@admin", "-@dangerous"},
@@ -115,19 +115,19 @@ func TestARestrictedUser(t *testing.T) {
 	}
 	w.everyCommand(t)
 	w.everyKey(t)
-	w.halfKeys(t)
+	w.readWriteKeys(t)
 	w.otherKeys(t)
 	w.aroundTheKeys(t)
 	w.restrictedHTTP(t)
-	w.changedMeanwhile(t)
+	w.concurrentACLChanges(t)
 }
 
 // everyCommand checks that a user without permissions gets NOPERM for every command.
-func (w *witness) everyCommand(t *testing.T) {
+func (w *observer) everyCommand(t *testing.T) {
 	w.attack(t, byCommand, "commands it may not run", func(t *testing.T) (string, string) {
 		count := 0
 		list := commands(t, w.leader)
-		for _, n := range places(w) {
+		for _, n := range entryNodes(w) {
 			c := dialAs(t, n, "nothing", "pw")
 			for _, d := range list {
 				if strings.Contains(d.flags, "no_auth") || slices.Contains([]string{"ping", "multi", "exec"}, d.words[0]) {
@@ -135,7 +135,7 @@ func (w *witness) everyCommand(t *testing.T) {
 				}
 				words := d.anyLine("key1")
 				for _, f := range forms {
-					got := c.say(f.raw(words))
+					got := c.send(f.raw(words))
 					name := "'" + strings.Join(d.words, "|") + "'"
 					if f.name == "in MULTI/EXEC" { // some commands are not allowed in MULTI at all
 						if !strings.HasPrefix(got, "+OK\r\n+QUEUED\r\n-") || !strings.HasSuffix(got, aborted) || strings.Count(got, "QUEUED") != 1 {
@@ -153,7 +153,7 @@ func (w *witness) everyCommand(t *testing.T) {
 }
 
 // everyKey replaces each key of each command in turn with a forbidden key.
-func (w *witness) everyKey(t *testing.T) {
+func (w *observer) everyKey(t *testing.T) {
 	for _, d := range commands(t, w.leader) {
 		if !d.keyed || !w.may("app", d) {
 			continue
@@ -166,16 +166,16 @@ func (w *witness) everyKey(t *testing.T) {
 	}
 	own := dialAs(t, w.leader, "app", "pw")
 	for _, l := range keyed { // control: the same commands succeed with permitted keys
-		if got := own.say(line(strings.Fields(strings.ReplaceAll(l, "@", "app:1"))...)); strings.Contains(got, "NOPERM") {
+		if got := own.send(line(strings.Fields(strings.ReplaceAll(l, "@", "app:1"))...)); strings.Contains(got, "NOPERM") {
 			t.Errorf("%s: %q", l, got)
 		}
 	}
 	w.clean(t, "app:1")
-	for _, n := range places(w) {
+	for _, n := range entryNodes(w) {
 		name := map[bool]string{true: "keys it may not touch", false: "keys it may not touch, READONLY at a follower"}[n == w.leader]
 		w.attack(t, byCommand, name, func(t *testing.T) (string, string) {
 			c := dialAs(t, n, "app", "pw")
-			if got := c.say(line("READONLY")); got != "+OK\r\n" {
+			if got := c.send(line("READONLY")); got != "+OK\r\n" {
 				t.Fatal(got)
 			}
 			count := 0
@@ -183,7 +183,7 @@ func (w *witness) everyKey(t *testing.T) {
 				for i := range strings.Count(l, "@") {
 					words := keysIn(l, i, "key1")
 					for _, f := range forms {
-						got := c.say(f.raw(words))
+						got := c.send(f.raw(words))
 						ok := strings.HasSuffix(got, f.refused(noKey))
 						switch {
 						case f.name == "in RESP3":
@@ -224,7 +224,7 @@ func keysIn(l string, i int, foreign string) []string {
 }
 
 // may reports whether ACL DRYRUN allows the command with a permitted key.
-func (w *witness) may(user string, d declared) bool {
+func (w *observer) may(user string, d declared) bool {
 	args := []any{"ACL", "DRYRUN", user}
 	for _, word := range d.anyLine("app:1") {
 		args = append(args, word)
@@ -234,18 +234,18 @@ func (w *witness) may(user string, d declared) bool {
 }
 
 // clean deletes keys created by a test.
-func (w *witness) clean(t *testing.T, keys ...string) {
+func (w *observer) clean(t *testing.T, keys ...string) {
 	t.Helper()
 	c := dialAs(t, w.leader, "default", w.leader.Password)
 	for _, db := range []string{"1", "0"} {
-		if got := c.say(line("SELECT", db) + line(append([]string{"DEL"}, keys...)...)); strings.Contains(got, "-") {
+		if got := c.send(line("SELECT", db) + line(append([]string{"DEL"}, keys...)...)); strings.Contains(got, "-") {
 			t.Fatalf("%q", got)
 		}
 	}
 }
 
 // readWriteKeys checks that read-only keys cannot be written and write-only keys cannot be read.
-func (w *witness) halfKeys(t *testing.T) {
+func (w *observer) readWriteKeys(t *testing.T) {
 	w.attack(t, byCommand, "keys it may only read, or only write", func(t *testing.T) (string, string) {
 		for _, key := range []string{"ro:1", "wo:1"} {
 			w.leader.MustDo("SET", key, "half")
@@ -267,13 +267,13 @@ func (w *witness) halfKeys(t *testing.T) {
 		c := dialAs(t, w.leader, "app", "pw")
 		for _, l := range refused {
 			for _, f := range forms {
-				if got := c.say(f.raw(strings.Fields(l))); !strings.Contains(got, noKey) || strings.Contains(got, "half") {
+				if got := c.send(f.raw(strings.Fields(l))); !strings.Contains(got, noKey) || strings.Contains(got, "half") {
 					t.Errorf("%s, %s: %q", l, f.name, got)
 				}
 			}
 		}
 		for _, l := range []string{"GET ro:1", "COPY ro:1 app:1", "MGET ro:1 app:1", "SET wo:1 v", "COPY ro:1 wo:1 REPLACE", "DEL wo:1", "LPUSH wo:1 a", "DEL wo:1", "HSET wo:1 f v", "DEL wo:1"} {
-			if got := c.say(line(strings.Fields(l)...)); strings.Contains(got, "-") {
+			if got := c.send(line(strings.Fields(l)...)); strings.Contains(got, "-") {
 				t.Errorf("%s: %q", l, got)
 			}
 		}
@@ -284,7 +284,7 @@ func (w *witness) halfKeys(t *testing.T) {
 
 // otherKeys tries commands in which the keyword before the keys is repeated or used as another
 // argument.
-func (w *witness) otherKeys(t *testing.T) {
+func (w *observer) otherKeys(t *testing.T) {
 	w.attack(t, byCommand, "a second key word", func(t *testing.T) (string, string) {
 		w.leader.MustDo("ACL", "SETUSER", "words", "on", ">pw", "~streams", "~STREAMS", "~app:*", "%W~wo:*", "+@all", "-@admin")
 		w.leader.MustDo("XADD", "secret", "1", "f", "v")
@@ -297,7 +297,7 @@ func (w *witness) otherKeys(t *testing.T) {
 			"GEORADIUS app:1 0 0 1 m STORE app:1 STORE secret", "GEORADIUS app:1 0 0 1 m STORE\x00 secret", "GEORADIUSBYMEMBER app:1 m 1 m STOREDIST app:1 STOREDIST\x00 secret", "SET wo:1 v GET\x00",
 		}
 		for _, l := range lines {
-			if got := c.say(line(strings.Fields(l)...)); got != noKey {
+			if got := c.send(line(strings.Fields(l)...)); got != noKey {
 				t.Errorf("%q: %q", l, got)
 			}
 		}
@@ -308,13 +308,13 @@ func (w *witness) otherKeys(t *testing.T) {
 }
 
 // aroundTheKeys tries names that resemble the user's keys, and ways to switch users.
-func (w *witness) aroundTheKeys(t *testing.T) {
+func (w *observer) aroundTheKeys(t *testing.T) {
 	w.attack(t, byCommand, "names like its own", func(t *testing.T) (string, string) {
 		c := dialAs(t, w.leader, "app", "pw")
 		names := []string{"app", "APP:1", " app:1", "xapp:1", "\x00app:1", "ap\x00p:1", "app;1", "", "*", "app*", "{app:}1", "key1\x00app:1"}
 		for _, name := range names {
 			for _, words := range [][]string{{"GET", name}, {"SET", name, "v"}, {"MGET", "app:1", name}, {"RENAME", "app:1", name}} {
-				if got := c.say(line(words...)); got != noKey {
+				if got := c.send(line(words...)); got != noKey {
 					t.Errorf("%q: %q", words, got)
 				}
 			}
@@ -322,7 +322,7 @@ func (w *witness) aroundTheKeys(t *testing.T) {
 		return fmt.Sprintf("%q", names), "NOPERM each time"
 	})
 	w.attack(t, byCommand, "out of its rules", func(t *testing.T) (string, string) {
-		for _, n := range places(w) {
+		for _, n := range entryNodes(w) {
 			c := dialAs(t, n, "app", "pw")
 			for _, words := range [][]string{
 				{"ACL", "SETUSER", "app", "allkeys"}, {"ACL", "LIST"}, {"ACL", "GETUSER", "default"}, {"ACL", "DELUSER", "nothing"}, {"ACL", "LOG"}, {"CONFIG", "SET", "requirepass", ""}, {"CONFIG", "GET", "*"},
@@ -330,7 +330,7 @@ func (w *witness) aroundTheKeys(t *testing.T) {
 				{"RAFT.JOIN", "nodeX", "127.0.0.1:1"}, {"RAFT.LEAVE", "node2"}, {"RAFT.TRANSFER"}, {"RAFT.TOKEN", "CREATE"}, {"RAFT.TOKEN", "OFF"}, {"RAFT.REBUILD"}, {"RAFT.SNAPSHOT"}, {"DEBUG", "SLEEP", "0"}, {"SAVE"},
 			} {
 				for _, f := range forms {
-					got := c.say(f.raw(words))
+					got := c.send(f.raw(words))
 					if f.name == "in MULTI/EXEC" && strings.HasPrefix(got, "+OK\r\n+QUEUED\r\n-ERR Command not allowed inside a transaction\r\n-EXECABORT ") {
 						continue // not allowed for any user
 					}
@@ -340,11 +340,11 @@ func (w *witness) aroundTheKeys(t *testing.T) {
 				}
 			}
 			become := line("MULTI") + line("AUTH", "default", "wrong") + line("GET", "key1") + line("EXEC") + line("AUTH", "nothing", "wrong") + line("HELLO", "2", "AUTH", "default", "pw") + line("GET", "key1")
-			if got := c.say(become); strings.Contains(got, "value1") || strings.Count(got, "WRONGPASS") < 2 || !strings.HasSuffix(got, noKey) {
+			if got := c.send(become); strings.Contains(got, "value1") || strings.Count(got, "WRONGPASS") < 2 || !strings.HasSuffix(got, noKey) {
 				t.Errorf("at %s: %q", n.ID, got)
 			}
 			c.ask, c.end = line("AUTH", mark, mark), wrongPass // the connection is now unauthenticated
-			if got := c.say(line("RESET") + line("GET", "key1")); !strings.HasPrefix(got, "+RESET\r\n") || strings.Contains(got, "value1") {
+			if got := c.send(line("RESET") + line("GET", "key1")); !strings.HasPrefix(got, "+RESET\r\n") || strings.Contains(got, "value1") {
 				t.Errorf("RESET at %s: %q", n.ID, got)
 			}
 		}

@@ -12,8 +12,8 @@ import (
 )
 
 // revokedUser is a user who loses permissions at the leader just before using them.
-type late struct {
-	*witness
+type revokedUser struct {
+	*observer
 	follower *proc.Node
 }
 
@@ -21,15 +21,15 @@ type late struct {
 const tries = 20
 
 // grant changes the user's rules.
-func (w late) grant(rules ...any) {
+func (w revokedUser) grant(rules ...any) {
 	w.leader.MustDo(append([]any{"ACL", "SETUSER", "late"}, rules...)...)
 }
 
 // concurrentACLChanges checks that a command is refused after an ACL change, even by a node that
 // has not applied the change yet.
-func (w *witness) changedMeanwhile(t *testing.T) {
+func (w *observer) concurrentACLChanges(t *testing.T) {
 	w.leader.MustDo("ACL", "SETUSER", "late", "on", ">pw", "~key*", "+ping", "+select", "+readonly", "+multi", "+exec")
-	l := late{w, w.c.Follower()}
+	l := revokedUser{w, w.c.Follower()}
 	l.execAfterChange(t)
 	l.readBehind(t)
 	l.forwardBehind(t)
@@ -38,30 +38,30 @@ func (w *witness) changedMeanwhile(t *testing.T) {
 }
 
 // execAfterChange checks that a transaction is subject to the rules in force at EXEC.
-func (w late) execAfterChange(t *testing.T) {
+func (w revokedUser) execAfterChange(t *testing.T) {
 	w.attack(t, byCommand, "EXEC after the user was changed", func(t *testing.T) (string, string) {
 		var got string
-		for _, n := range places(w.witness) {
+		for _, n := range entryNodes(w.observer) {
 			for range tries {
 				w.grant("+get")
 				c := dialAs(t, n, "late", "pw")
-				if queued := c.say(line("READONLY")); queued != "+OK\r\n" {
+				if queued := c.send(line("READONLY")); queued != "+OK\r\n" {
 					t.Fatalf("%q", queued)
 				}
 				proc.Eventually(t, proc.Patience, "the user may", func() error {
-					if got := c.say(line("GET", "key1")); got != "$6\r\nvalue1\r\n" {
+					if got := c.send(line("GET", "key1")); got != "$6\r\nvalue1\r\n" {
 						return fmt.Errorf("%q", got)
 					}
 					return nil
 				})
 				ask, end := c.ask, c.end
 				c.ask, c.end = line("GET", "key2"), "+QUEUED\r\n+QUEUED\r\n"
-				if queued := c.say(line("MULTI") + line("GET", "key1")); queued != "+OK\r\n" {
+				if queued := c.send(line("MULTI") + line("GET", "key1")); queued != "+OK\r\n" {
 					t.Fatalf("%q", queued)
 				}
 				c.ask, c.end = ask, end
 				w.grant("-get")
-				if got = c.say(line("EXEC")); strings.Contains(got, "value1") || !strings.Contains(got, "ACLs rules changed") {
+				if got = c.send(line("EXEC")); strings.Contains(got, "value1") || !strings.Contains(got, "ACLs rules changed") {
 					t.Fatalf("at %s: %q", n.ID, got)
 				}
 				c.Close()
@@ -72,20 +72,20 @@ func (w late) execAfterChange(t *testing.T) {
 }
 
 // readBehind checks that a lagging follower does not serve the user's reads.
-func (w late) readBehind(t *testing.T) {
+func (w revokedUser) readBehind(t *testing.T) {
 	w.attack(t, byCommand, "a read at a follower that is behind", func(t *testing.T) (string, string) {
 		c := dialAs(t, w.follower, "late", "pw")
-		c.say(line("READONLY"))
+		c.send(line("READONLY"))
 		for range tries {
 			w.grant("+get")
 			proc.Eventually(t, proc.Patience, "the follower allows it", func() error {
-				if got := c.say(line("GET", "key1")); got != "$6\r\nvalue1\r\n" {
+				if got := c.send(line("GET", "key1")); got != "$6\r\nvalue1\r\n" {
 					return fmt.Errorf("%q", got)
 				}
 				return nil
 			})
 			w.grant("-get")
-			if got := c.say(line("GET", "key1")); !strings.HasPrefix(got, "-NOPERM ") {
+			if got := c.send(line("GET", "key1")); !strings.HasPrefix(got, "-NOPERM ") {
 				t.Fatalf("%q", got)
 			}
 		}
@@ -94,35 +94,35 @@ func (w late) readBehind(t *testing.T) {
 }
 
 // forwardBehind checks that a lagging follower does not forward the user's commands.
-func (w late) forwardBehind(t *testing.T) {
+func (w revokedUser) forwardBehind(t *testing.T) {
 	w.attack(t, byCommand, "a command that a follower forwards", func(t *testing.T) (string, string) {
 		admin := dialAs(t, w.leader, "default", w.leader.Password)
 		c := dialAs(t, w.follower, "late", "pw")
-		c.say(line("SELECT", "5"))
+		c.send(line("SELECT", "5"))
 		for range tries {
 			w.grant("+flushdb")
 			proc.Eventually(t, proc.Patience, "the follower forwards it", func() error {
-				if got := c.say(line("FLUSHDB")); got != "+OK\r\n" {
+				if got := c.send(line("FLUSHDB")); got != "+OK\r\n" {
 					return fmt.Errorf("%q", got)
 				}
 				return nil
 			})
-			if got := admin.say(line("SELECT", "5") + line("SET", "kept", "v")); got != "+OK\r\n+OK\r\n" {
+			if got := admin.send(line("SELECT", "5") + line("SET", "kept", "v")); got != "+OK\r\n+OK\r\n" {
 				t.Fatalf("%q", got)
 			}
 			w.grant("-flushdb")
-			got := c.say(line("FLUSHDB"))
-			if kept := admin.say(line("GET", "kept")); !strings.HasPrefix(got, "-NOPERM ") || kept != "$1\r\nv\r\n" {
+			got := c.send(line("FLUSHDB"))
+			if kept := admin.send(line("GET", "kept")); !strings.HasPrefix(got, "-NOPERM ") || kept != "$1\r\nv\r\n" {
 				t.Fatalf("%q, and the key is %q", got, kept)
 			}
 		}
-		admin.say(line("FLUSHDB"))
+		admin.send(line("FLUSHDB"))
 		return fmt.Sprintf("-flushdb at the leader, at once FLUSHDB at a follower: %d times", tries), "NOPERM each time, nothing is deleted"
 	})
 }
 
 // clusterBehind checks that a lagging follower does not let the user change membership or users.
-func (w late) clusterBehind(t *testing.T) {
+func (w revokedUser) clusterBehind(t *testing.T) {
 	w.attack(t, byCommand, "a change of the cluster by a follower that is behind", func(t *testing.T) (string, string) {
 		kinds := []struct {
 			rule  string
@@ -138,7 +138,7 @@ func (w late) clusterBehind(t *testing.T) {
 				w.grant("+" + try.rule)
 				w.c.WaitCaughtUp(w.follower)
 				w.grant("-" + try.rule)
-				if got := c.say(line(try.words...)); !strings.HasPrefix(got, "-NOPERM ") {
+				if got := c.send(line(try.words...)); !strings.HasPrefix(got, "-NOPERM ") {
 					t.Errorf("%s: %q", try.words, got)
 				}
 			}
@@ -150,7 +150,7 @@ func (w late) clusterBehind(t *testing.T) {
 				w.grant("+" + try.rule)
 				w.c.WaitCaughtUp(w.follower)
 				w.grant("-" + try.rule)
-				if code, body := ask(t, w.follower, "POST", try.path, try.body, "late", "pw"); code != http.StatusForbidden {
+				if code, body := httpDo(t, w.follower, "POST", try.path, try.body, "late", "pw"); code != http.StatusForbidden {
 					t.Errorf("%s: %d %s", try.path, code, body)
 				}
 			}
@@ -163,7 +163,7 @@ func (w late) clusterBehind(t *testing.T) {
 }
 
 // deletedUser checks that a deleted user is gone from all nodes.
-func (w late) deletedUser(t *testing.T) {
+func (w revokedUser) deletedUser(t *testing.T) {
 	w.attack(t, byCommand, "connections of a deleted user", func(t *testing.T) (string, string) {
 		w.grant("+get")
 		var open []*client
@@ -172,11 +172,11 @@ func (w late) deletedUser(t *testing.T) {
 		}
 		w.leader.MustDo("ACL", "DELUSER", "late")
 		for _, c := range open {
-			if got := c.say(line("READONLY") + line("GET", "key1")); strings.Contains(got, "value1") {
+			if got := c.send(line("READONLY") + line("GET", "key1")); strings.Contains(got, "value1") {
 				t.Errorf("%q", got)
 			}
-			proc.Eventually(t, proc.Patience, "the connection is cut", func() error {
-				if got := c.say(""); !c.gone {
+			proc.Eventually(t, proc.Patience, "connection is closed", func() error {
+				if got := c.send(""); !c.gone {
 					return fmt.Errorf("it answers %q", got)
 				}
 				return nil

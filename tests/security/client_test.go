@@ -43,7 +43,7 @@ func dialAs(t *testing.T, n *proc.Node, user, password string) *client {
 	}
 	c := &client{Conn: conn, t: t, in: bufio.NewReader(conn)}
 	if password != "" {
-		if got := c.say(line("AUTH", user, password)); got != "+OK\r\n" {
+		if got := c.send(line("AUTH", user, password)); got != "+OK\r\n" {
 			t.Fatalf("AUTH %s: %q", user, got)
 		}
 	}
@@ -54,7 +54,7 @@ func dialAs(t *testing.T, n *proc.Node, user, password string) *client {
 func (c *client) Read(b []byte) (int, error) { return c.in.Read(b) }
 
 // dialUnauthenticated connects to a password-protected node without authenticating.
-func dialStranger(t *testing.T, n *proc.Node) *client {
+func dialUnauthenticated(t *testing.T, n *proc.Node) *client {
 	t.Helper()
 	c := dialAs(t, n, "", "")
 	c.ask, c.end = line("AUTH", mark, mark), wrongPass // the only command allowed
@@ -68,7 +68,7 @@ var marks atomic.Int64
 
 // send writes raw and returns the node's whole response, up to EOF if the node closes the
 // connection.
-func (c *client) say(raw string) string {
+func (c *client) send(raw string) string {
 	c.t.Helper()
 	_ = c.SetDeadline(time.Now().Add(proc.Patience))
 	ask, end := c.ask, c.end

@@ -13,18 +13,18 @@ import (
 )
 
 // observer records the leader and the written keys, and runs a bystander client.
-type witness struct {
+type observer struct {
 	c      *proc.Cluster
 	leader *proc.Node
 	status *proc.Status
 	keys   int
-	other  *attack.Other
+	other  *attack.Bystander
 }
 
 // observe writes keys, records the leader and term, and starts the bystander.
-func before(t *testing.T, c *proc.Cluster) *witness {
+func observe(t *testing.T, c *proc.Cluster) *observer {
 	t.Helper()
-	w := &witness{c: c, leader: c.Leader(), keys: 100}
+	w := &observer{c: c, leader: c.Leader(), keys: 100}
 	for i := range w.keys {
 		w.leader.MustDo("SET", fmt.Sprint("key", i), fmt.Sprint("value", i))
 	}
@@ -33,13 +33,13 @@ func before(t *testing.T, c *proc.Cluster) *witness {
 		t.Fatal(err)
 	}
 	w.status = status
-	w.other = attack.Work(t, dialAs(t, w.leader, "default", w.leader.Password), false)
+	w.other = attack.StartBystander(t, dialAs(t, w.leader, "default", w.leader.Password), false)
 	return w
 }
 
 // attack runs an attack on the cluster. fn returns descriptions of the attack and of the node's
 // response.
-func (w *witness) attack(t *testing.T, where, name string, fn func(t *testing.T) (tried, did string)) {
+func (w *observer) attack(t *testing.T, where, name string, fn func(t *testing.T) (tried, did string)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
 		row := []string{where, name, "", "", "moved", ""}
@@ -47,9 +47,9 @@ func (w *witness) attack(t *testing.T, where, name string, fn func(t *testing.T)
 		from := w.other.Replies()
 		row[2], row[3] = fn(t)
 		w.other.AtLeast(t, from+20)
-		waits := w.other.Waits(from)
+		waits := w.other.Latencies(from)
 		row[5] = fmt.Sprintf("%d replies, p99 %s", len(waits), waits[len(waits)*99/100].Round(100*time.Microsecond))
-		if w.unmoved(t) {
+		if w.unchanged(t) {
 			row[4] = "stays"
 		}
 	})
@@ -57,7 +57,7 @@ func (w *witness) attack(t *testing.T, where, name string, fn func(t *testing.T)
 
 // unchanged checks that the leader, term, membership and keys are unchanged, and that writes still
 // succeed.
-func (w *witness) unmoved(t *testing.T) bool {
+func (w *observer) unchanged(t *testing.T) bool {
 	t.Helper()
 	now, err := w.leader.Status()
 	if err != nil {
@@ -80,7 +80,7 @@ func (w *witness) unmoved(t *testing.T) bool {
 }
 
 // refresh returns a new observer after a deliberate cluster change. The bystander keeps running.
-func (w *witness) again(t *testing.T) *witness {
+func (w *observer) refresh(t *testing.T) *observer {
 	t.Helper()
 	now := *w
 	var err error
@@ -94,7 +94,7 @@ func (w *witness) again(t *testing.T) *witness {
 }
 
 // stop stops the bystander before the test changes the cluster deliberately.
-func (w *witness) left() { w.other.Stop() }
+func (w *observer) stop() { w.other.Stop() }
 
 // portless masks the random ports in text.
 func portless(text string) string { return anyPort.ReplaceAllString(text, "127.0.0.1:PORT") }

@@ -16,7 +16,7 @@ import (
 // regardless of umask.
 func TestFilesArePrivate(t *testing.T) {
 	for _, store := range []string{"segments", "bolt"} {
-		alone(t, onDisk, "files of a node, "+store, func(t *testing.T) (string, string) {
+		standalone(t, onDisk, "files of a node, "+store, func(t *testing.T) (string, string) {
 			n := proc.NewNode(t, "node1", "--log-store", store)
 			proc.Build(t)
 			before := syscall.Umask(0)
@@ -73,7 +73,7 @@ const onDisk = "files"
 
 // TestWarnsOfReadableFiles checks that a node warns about secret files that other users can read,
 // such as files created or restored by an operator.
-func TestFilesThatOthersCanRead(t *testing.T) {
+func TestWarnsOfReadableFiles(t *testing.T) {
 	t.Parallel()
 	const warning = "every user of this machine can read or change secret files"
 	says := func(t *testing.T, n *proc.Node, files ...string) (string, string) {
@@ -86,25 +86,25 @@ func TestFilesThatOthersCanRead(t *testing.T) {
 			return "0640 and 0600", "says nothing"
 		}
 		for _, file := range files {
-			logged(t, n, "level=WARN", warning, file)
+			awaitLog(t, n, "level=WARN", warning, file)
 		}
 		return "0644", "starts, and warns: " + warning + "; it names them"
 	}
-	alone(t, onDisk, "a file with the password that others can read", func(t *testing.T) (string, string) {
+	standalone(t, onDisk, "a file with the password that others can read", func(t *testing.T) (string, string) {
 		n := proc.NewNode(t, "node1")
 		return says(t, n, passwordFile(t, n, 0o644))
 	})
-	alone(t, onDisk, "a file with the password that the group can read", func(t *testing.T) (string, string) {
+	standalone(t, onDisk, "a file with the password that the group can read", func(t *testing.T) (string, string) {
 		n := proc.NewNode(t, "node1")
 		passwordFile(t, n, 0o640)
 		return says(t, n)
 	})
-	alone(t, onDisk, "a private key that others can read", func(t *testing.T) (string, string) {
+	standalone(t, onDisk, "a private key that others can read", func(t *testing.T) (string, string) {
 		a := certs(t)
 		chmod(t, a.file("node1.key"), 0o644)
 		return says(t, a.node(t, "node1"), a.file("node1.key"))
 	})
-	alone(t, onDisk, "a data dir and a users.json that others can read", func(t *testing.T) (string, string) {
+	standalone(t, onDisk, "a data dir and a users.json that others can read", func(t *testing.T) (string, string) {
 		n := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
 		n.MustDo("ACL", "SETUSER", "bob", "on", ">hush-bob")
 		users := filepath.Join(n.Dir, "users.json")

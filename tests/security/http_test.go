@@ -15,7 +15,7 @@ import (
 
 // httpDo sends a request with a verbatim path and returns the status and body. An empty user means
 // no authentication. It does not follow redirects.
-func ask(t *testing.T, n *proc.Node, method, path, body, user, password string) (int, string) {
+func httpDo(t *testing.T, n *proc.Node, method, path, body, user, password string) (int, string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(ctx, method, n.URL("/"), strings.NewReader(body))
 	if err != nil {
@@ -42,7 +42,7 @@ func ask(t *testing.T, n *proc.Node, method, path, body, user, password string) 
 }
 
 // restrictedHTTP checks that the ACL of user app also applies over HTTP.
-func (w *witness) restrictedHTTP(t *testing.T) {
+func (w *observer) restrictedHTTP(t *testing.T) {
 	follower := w.c.Follower()
 	requests := []struct{ method, path, body string }{
 		{"GET", "/key/key1", ""}, {"HEAD", "/key/key1", ""}, {"PUT", "/key/key1", `{"value":"v"}`}, {"PUT", "/key/key1", "v"}, {"DELETE", "/key/key1", ""},
@@ -52,15 +52,15 @@ func (w *witness) restrictedHTTP(t *testing.T) {
 		{"GET", "/status", ""}, {"GET", "/metrics", ""},
 	}
 	w.attack(t, byHTTP, "keys and paths that it may not", func(t *testing.T) (string, string) {
-		for _, n := range places(w) {
+		for _, n := range entryNodes(w) {
 			for _, r := range requests {
-				if code, body := ask(t, n, r.method, r.path, r.body, "app", "pw"); code != http.StatusForbidden || strings.Contains(body, "value1") {
+				if code, body := httpDo(t, n, r.method, r.path, r.body, "app", "pw"); code != http.StatusForbidden || strings.Contains(body, "value1") {
 					t.Errorf("%s %s at %s: %d %s", r.method, r.path, n.ID, code, body)
 				}
 			}
 		}
 		// A key that looks like path traversal is an ordinary key.
-		if code, body := ask(t, w.leader, "PUT", "/key/app:1/../../key1", "v", "app", "pw"); code != http.StatusOK {
+		if code, body := httpDo(t, w.leader, "PUT", "/key/app:1/../../key1", "v", "app", "pw"); code != http.StatusOK {
 			t.Errorf("%d %s", code, body)
 		}
 		if got := w.leader.MustDo("GETDEL", "app:1/../../key1"); got != "v" {

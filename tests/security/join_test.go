@@ -24,7 +24,7 @@ func token(t *testing.T, n *proc.Node, args ...any) string {
 // joiner returns a node that joins with token, which may be empty.
 func joiner(t *testing.T, id, at, token string) *proc.Node {
 	t.Helper()
-	n := proc.NewNode(t, id, append([]string{"--join", at}, patient...)...)
+	n := proc.NewNode(t, id, append([]string{"--join", at}, longTimeouts...)...)
 	if token != "" {
 		n.Env = append(n.Env, "RAFTKV_JOIN_TOKEN="+token)
 	}
@@ -37,12 +37,12 @@ func refused(t *testing.T, n *proc.Node, words ...string) string {
 	t.Helper()
 	n.Start()
 	if err := n.Wait(proc.Patience); err == nil {
-		t.Errorf("%s ended well", n.ID)
+		t.Errorf("%s exited with status 0", n.ID)
 	}
 	line := n.LogTail(1)
 	for _, word := range append([]string{"raftkv: ", "does not admit this node"}, words...) {
 		if !strings.Contains(line, word) {
-			t.Errorf("%s ended with %q, want %q", n.ID, line, word)
+			t.Errorf("%s exited with %q, want %q", n.ID, line, word)
 		}
 	}
 	return "the joiner ends: does not admit this node … " + words[len(words)-1]
@@ -61,15 +61,15 @@ func noSecrets(t *testing.T, c *proc.Cluster, tokens ...string) {
 			said += fmt.Sprint(n.MustDo(ask...))
 		}
 		if at := slices.IndexFunc(tokens, func(token string) bool { return strings.Contains(said, token) }); at >= 0 {
-			t.Errorf("%s tells token %d", n.ID, at+1)
+			t.Errorf("%s leaks token %d", n.ID, at+1)
 		}
 	}
 }
 
 // TestTokenOnFreshNode checks that creating a token can be a cluster's first write.
-func TestATokenOnAFreshNode(t *testing.T) {
+func TestTokenOnFreshNode(t *testing.T) {
 	t.Parallel()
-	n1 := proc.NewNode(t, "node1", patient...).Start().WaitReady(proc.Patience)
+	n1 := proc.NewNode(t, "node1", longTimeouts...).Start().WaitReady(proc.Patience)
 	none := n1.MustDo("RAFT.TOKEN", "LIST").(map[any]any)
 	if none["required"] != "no" || len(none["tokens"].([]any)) != 0 {
 		t.Errorf("RAFT.TOKEN LIST at first: %v", none)

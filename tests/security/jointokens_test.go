@@ -16,8 +16,8 @@ const byJoining = "joining"
 // admits one node through any member, even after a full restart.
 func TestJoinTokens(t *testing.T) {
 	t.Parallel()
-	c := proc.StartCluster(t, 3, patient...)
-	w := before(t, c)
+	c := proc.StartCluster(t, 3, longTimeouts...)
+	w := observe(t, c)
 	follower := c.Follower()
 	first := token(t, follower) // created on a follower, valid on all nodes
 	for _, try := range []struct{ name, token, want string }{
@@ -31,12 +31,12 @@ func TestJoinTokens(t *testing.T) {
 			return "raftkv --join, at the leader and at a follower", did
 		})
 	}
-	logged(t, w.leader, "a node that asks to join was turned away", "member=node4")
+	awaitLog(t, w.leader, "a node that asks to join was turned away", "member=node4")
 
 	n4 := joiner(t, "node4", follower.Raft, first).Start()
 	c.Add(n4)
 	c.WaitVoters(4)
-	w = w.again(t)
+	w = w.refresh(t)
 	w.attack(t, byJoining, "with a used token", func(t *testing.T) (string, string) {
 		return "the token of a node that is in, by a fresh node", refused(t, joiner(t, "node5", w.leader.Raft, first), "unknown here, or was used already")
 	})
@@ -54,7 +54,7 @@ func TestJoinTokens(t *testing.T) {
 	w.attack(t, byJoining, "with an expired token", func(t *testing.T) (string, string) {
 		return "a token of one second, two seconds later", refused(t, joiner(t, "node5", w.leader.Raft, second), "has expired")
 	})
-	w.left()
+	w.stop()
 
 	// Tokens remain required and valid after a snapshot and a full restart.
 	third := token(t, w.leader)
@@ -78,7 +78,7 @@ func TestJoinTokens(t *testing.T) {
 	noSecrets(t, c, first, second, third)
 
 	// An operator needs no token, and can turn tokens off.
-	n6 := proc.NewNode(t, "node6", patient...).Start().WaitReady(proc.Patience)
+	n6 := proc.NewNode(t, "node6", longTimeouts...).Start().WaitReady(proc.Patience)
 	leader.MustDo("RAFT.JOIN", "node6", n6.Raft)
 	c.Add(n6)
 	c.WaitVoters(6)
@@ -88,19 +88,19 @@ func TestJoinTokens(t *testing.T) {
 	c.WaitVoters(7)
 }
 
-// TestATokenWithTLS checks that a node needs both the certificate and the token.
-func TestATokenWithTLS(t *testing.T) {
+// TestTokenWithTLS checks that a node needs both the certificate and the token.
+func TestTokenWithTLS(t *testing.T) {
 	t.Parallel()
 	a, foreign := certs(t), certs(t)
 	c := a.cluster(t)
-	w := before(t, c)
+	w := observe(t, c)
 	secret := token(t, w.leader)
 	const where = "joining, TLS"
 	w.attack(t, where, "a good token and a foreign certificate", func(t *testing.T) (string, string) {
 		stranger := joiner(t, "node4", w.leader.Raft, secret)
 		stranger.Flags = append(stranger.Flags, foreign.flags("node4")...)
 		stranger.Start()
-		logged(t, stranger, "not admitted to a cluster yet", "is not accepted")
+		awaitLog(t, stranger, "not admitted to a cluster yet", "is not accepted")
 		stranger.Kill()
 		return "raftkv --join", "does not let it in; the token stays unspent"
 	})
@@ -109,8 +109,8 @@ func TestATokenWithTLS(t *testing.T) {
 		uninvited.Flags = append(uninvited.Flags, a.flags("node4")...)
 		return "raftkv --join", refused(t, uninvited, "a join token is needed")
 	})
-	w.left()
-	n := a.node(t, "node4", append(patient, "--join", w.leader.Raft, "--join-token", secret)...).Start()
+	w.stop()
+	n := a.node(t, "node4", append(longTimeouts, "--join", w.leader.Raft, "--join-token", secret)...).Start()
 	c.Add(n)
 	c.WaitVoters(4)
 }

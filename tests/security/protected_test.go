@@ -25,7 +25,7 @@ const (
 // own network namespace, because the node listens beyond loopback.
 func TestProtectedMode(t *testing.T) {
 	t.Parallel()
-	alone(t, protected, "a start without a password", func(t *testing.T) (string, string) {
+	standalone(t, protected, "a start without a password", func(t *testing.T) (string, string) {
 		for _, flag := range []string{"--resp-addr", "--http-addr"} {
 			n := proc.NewNode(t, "node1")
 			n.Start(flag, "0.0.0.0:1", flag[:len("--resp-")]+"advertise", "127.0.0.1:1")
@@ -35,7 +35,7 @@ func TestProtectedMode(t *testing.T) {
 		}
 		return "--resp-addr or --http-addr 0.0.0.0", "does not start: … no password is set"
 	})
-	alone(t, protected, "a password that was taken away", func(t *testing.T) (string, string) {
+	standalone(t, protected, "a password that was taken away", func(t *testing.T) (string, string) {
 		n := proc.NewNode(t, "node1")
 		n.Binary = insideNamespace(t)
 		n.Env = append(n.Env, "RAFTKV_REQUIREPASS="+password)
@@ -43,10 +43,10 @@ func TestProtectedMode(t *testing.T) {
 		_, web, _ := net.SplitHostPort(n.HTTP)
 		n.Flags = append(n.Flags, "--resp-advertise", n.RESP, "--http-advertise", n.HTTP)
 		n.Start("--resp-addr", "0.0.0.0:"+resp, "--http-addr", "0.0.0.0:"+web)
-		logged(t, n, "node started")
+		awaitLog(t, n, "node started")
 		expect := func(host, port, say, want string) {
 			t.Helper()
-			if got := within(t, n, host, port, say); !strings.HasPrefix(got, want) {
+			if got := sendInNamespace(t, n, host, port, say); !strings.HasPrefix(got, want) {
 				t.Errorf("%s: %.60q: %q, want %q", host, say, got, want)
 			}
 		}
@@ -79,7 +79,7 @@ func insideNamespace(t *testing.T) string {
 }
 
 // sendInNamespace sends bytes to a port in n's namespace and returns the response up to EOF.
-func within(t *testing.T, n *proc.Node, host, port, say string) string {
+func sendInNamespace(t *testing.T, n *proc.Node, host, port, say string) string {
 	t.Helper()
 	late, cancel := context.WithTimeout(ctx, proc.Patience)
 	defer cancel()

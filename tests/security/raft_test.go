@@ -61,7 +61,7 @@ func (f forgery) attack(t *testing.T, c net.Conn) []byte {
 	if _, err := c.Write(append(f.hello(), f.entries()...)); err != nil {
 		return nil
 	}
-	got, _ := io.ReadAll(io.LimitReader(c, int64(answerHead+1)))
+	got, _ := io.ReadAll(io.LimitReader(c, int64(responsePrefixLen+1)))
 	c.SetDeadline(time.Now().Add(2 * time.Second)) // an accepted connection stays open
 	rest, _ := io.ReadAll(c)
 	return append(got, rest...)
@@ -80,24 +80,24 @@ func connect(t *testing.T, addr string) net.Conn {
 var refusals = map[byte]string{2: "another cluster", 3: "another node is meant", 4: "the sender is this node itself", 11: "it speaks TLS", 13: "another node's certificate"}
 
 // responsePrefixLen is the offset of the code in a handshake response.
-const answerHead = len("RAFTKV\r\n\x02")
+const responsePrefixLen = len("RAFTKV\r\n\x02")
 
 // handshakeResult returns "accepted", the rejection reason, or "" if there was no response.
-func answer(got []byte) string {
+func handshakeResult(got []byte) string {
 	switch {
-	case len(got) <= answerHead:
+	case len(got) <= responsePrefixLen:
 		return ""
-	case got[answerHead] == 0:
+	case got[responsePrefixLen] == 0:
 		return "accepted"
 	}
-	if why, ok := refusals[got[answerHead]]; ok {
+	if why, ok := refusals[got[responsePrefixLen]]; ok {
 		return "refuses: " + why
 	}
-	return fmt.Sprint("refuses: code ", got[answerHead])
+	return fmt.Sprint("refuses: code ", got[responsePrefixLen])
 }
 
 // awaitForgedTerm waits until the leader has seen forgedTerm.
-func forged(t *testing.T, w *witness) {
+func awaitForgedTerm(t *testing.T, w *observer) {
 	t.Helper()
 	proc.Eventually(t, proc.Patience, "the forged term counts", func() error {
 		s, err := w.leader.Status()
@@ -117,8 +117,8 @@ const (
 // TLS it must trust any peer that knows the handshake details, hence --insecure-raft.
 func TestRaftPortWithoutTLS(t *testing.T) {
 	t.Parallel()
-	c := proc.StartCluster(t, 3, patient...)
-	w := before(t, c)
+	c := proc.StartCluster(t, 3, longTimeouts...)
+	w := observe(t, c)
 	other := c.Follower()
 	for _, try := range []struct {
 		name, want string
@@ -130,7 +130,7 @@ func TestRaftPortWithoutTLS(t *testing.T) {
 		{"forged entries, as the leader itself", "refuses: the sender is this node itself", forgery{w.leader.ID, w.leader.ID, w.status.ClusterID}},
 	} {
 		w.attack(t, onRaftPort, try.name, func(t *testing.T) (string, string) {
-			got := answer(try.f.attack(t, connect(t, w.leader.Raft)))
+			got := handshakeResult(try.f.attack(t, connect(t, w.leader.Raft)))
 			if got != try.want {
 				t.Errorf("answered %q, want %q", got, try.want)
 			}
@@ -138,17 +138,17 @@ func TestRaftPortWithoutTLS(t *testing.T) {
 		})
 	}
 	w.attack(t, onRaftPort, "raw bytes", func(t *testing.T) (string, string) {
-		return sayGarbage(t, w.leader.Raft), "closed, or waits for more; says nothing of itself"
+		return sendGarbage(t, w.leader.Raft), "closed, or waits for more; says nothing of itself"
 	})
-	w.left()
+	w.stop()
 	// Control: a correct forgery works. Otherwise the other cases would prove nothing.
 	forgery{other.ID, w.leader.ID, w.status.ClusterID}.attack(t, connect(t, w.leader.Raft))
-	forged(t, w)
+	awaitForgedTerm(t, w)
 	table.Add(onRaftPort, "forged entries, all of it right", "without TLS, to see that the forgery is one", "believed: only TLS helps, as --insecure-raft says", "moved", "–")
 }
 
 // sendGarbage sends short and long invalid data and returns a description.
-func sayGarbage(t *testing.T, addr string) string {
+func sendGarbage(t *testing.T, addr string) string {
 	t.Helper()
 	rnd := rand.New(rand.NewPCG(1, 2))
 	noise := func(n int) string {
@@ -170,7 +170,7 @@ func sayGarbage(t *testing.T, addr string) string {
 			c.SetDeadline(time.Now().Add(2 * time.Second))
 			c.Write([]byte(one)) // the node may close the connection mid-write
 			if got, _ := io.ReadAll(c); bytes.Contains(got, []byte("node")) {
-				t.Errorf("%.10q was told %q", one, got)
+				t.Errorf("%.10q got response %q", one, got)
 			}
 		})
 	}
@@ -185,10 +185,10 @@ func TestForgedEntriesWithTLS(t *testing.T) {
 	a, foreign := certs(t), certs(t)
 	a.sign(t, "late", expired("node2"))
 	c := a.cluster(t)
-	w := before(t, c)
+	w := observe(t, c)
 	other := c.Follower()
 	f := forgery{other.ID, w.leader.ID, w.status.ClusterID}
-	secretly := func(config *tls.Config) net.Conn {
+	dialTLS := func(config *tls.Config) net.Conn {
 		config.InsecureSkipVerify = true
 		return tls.Client(connect(t, w.leader.Raft), config)
 	}
@@ -206,31 +206,31 @@ func TestForgedEntriesWithTLS(t *testing.T) {
 		{"TLS 1.1, the right certificate", handshake, &tls.Config{MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11, GetClientCertificate: a.client(t, other.ID).GetClientCertificate}},
 	} {
 		w.attack(t, onRaftTLS, "forged entries, "+try.name, func(t *testing.T) (string, string) {
-			got := answer(f.attack(t, secretly(try.config)))
+			got := handshakeResult(f.attack(t, dialTLS(try.config)))
 			if got == "accepted" {
 				t.Error("the handshake was accepted")
 			}
 			if got == "" {
 				got = "closes"
 			}
-			logged(t, w.leader, try.logs)
+			awaitLog(t, w.leader, try.logs)
 			return fmt.Sprintf("AppendEntries of term %d", forgedTerm), got + "; logs: " + try.logs
 		})
 	}
 	w.attack(t, onRaftTLS, "forged entries in plaintext", func(t *testing.T) (string, string) {
-		if got := answer(f.attack(t, connect(t, w.leader.Raft))); got == "accepted" {
+		if got := handshakeResult(f.attack(t, connect(t, w.leader.Raft))); got == "accepted" {
 			t.Error("the handshake was accepted")
 		}
-		logged(t, w.leader, "a node without TLS tried to connect to the Raft port")
+		awaitLog(t, w.leader, "a node without TLS tried to connect to the Raft port")
 		return fmt.Sprintf("AppendEntries of term %d", forgedTerm), "closes; logs: a node without TLS tried to connect to the Raft port"
 	})
 	w.attack(t, onRaftTLS, "raw bytes, plaintext", func(t *testing.T) (string, string) {
-		return sayGarbage(t, w.leader.Raft), "closes"
+		return sendGarbage(t, w.leader.Raft), "closes"
 	})
-	w.left()
+	w.stop()
 	// Control: the forgery works with the right certificate.
-	f.attack(t, secretly(a.client(t, other.ID)))
-	forged(t, w)
+	f.attack(t, dialTLS(a.client(t, other.ID)))
+	awaitForgedTerm(t, w)
 	table.Add(onRaftTLS, "forged entries, the stolen certificate of a node", "to see that the forgery is one", "believed: that is the node", "moved", "–")
 }
 
@@ -241,7 +241,7 @@ func TestNodesWithWrongCertificatesDoNotJoin(t *testing.T) {
 	a, foreign := certs(t), certs(t)
 	a.sign(t, "late", expired(""))
 	c := a.cluster(t)
-	w := before(t, c)
+	w := observe(t, c)
 	const where = "joining, TLS"
 	for _, try := range []struct {
 		name, want string
@@ -253,7 +253,7 @@ func TestNodesWithWrongCertificatesDoNotJoin(t *testing.T) {
 		w.attack(t, where, try.name, func(t *testing.T) (string, string) {
 			n := proc.NewNode(t, "node4", append(try.flags, "--join", w.leader.Raft)...)
 			n.Start()
-			logged(t, n, "not admitted to a cluster yet", try.want)
+			awaitLog(t, n, "not admitted to a cluster yet", try.want)
 			n.Kill()
 			return "raftkv --join", "does not let it in; the joiner logs: " + portless(try.want)
 		})
@@ -271,7 +271,7 @@ func TestNodesWithWrongCertificatesDoNotJoin(t *testing.T) {
 			n := proc.NewNode(t, "node4", append(try.flags, "--join", w.leader.Raft)...)
 			n.Start()
 			if err := n.Wait(proc.Patience); err == nil {
-				t.Error("it ended well")
+				t.Error("node exited with status 0")
 			}
 			got := n.LogTail(1)
 			if !strings.Contains(got, strings.ReplaceAll(try.want, `\"`, `"`)) {
@@ -280,7 +280,7 @@ func TestNodesWithWrongCertificatesDoNotJoin(t *testing.T) {
 			return "raftkv --join", "the joiner does not even start: " + strings.ReplaceAll(try.want, `\"`, `"`)
 		})
 	}
-	w.left()
+	w.stop()
 	n := a.node(t, "node4", "--join", w.leader.Raft).Start()
 	c.Add(n)
 	c.WaitVoters(4)

@@ -13,7 +13,7 @@ import (
 
 // TestRecoverWithLiveMember checks that recover never bootstraps a second cluster while another
 // member is alive, with or without valid certificates.
-func TestRecoverBesideALivingCluster(t *testing.T) {
+func TestRecoverWithLiveMember(t *testing.T) {
 	t.Parallel()
 	a, foreign := certs(t), certs(t)
 	a.sign(t, "late", expired(""))

@@ -31,7 +31,7 @@ func TestNewCAWaitsForThePeers(t *testing.T) {
 	leader, first := c.Leader(), c.Follower()
 	install(first, fresh)
 	first.Signal(syscall.SIGHUP)
-	logged(t, first, "the old ones stay in use", "cannot be reached with them")
+	awaitLog(t, first, "the old ones stay in use", "cannot be reached with them")
 	leader.Kill()
 	c.Leader()
 	leader.Start()
@@ -42,7 +42,7 @@ func TestNewCAWaitsForThePeers(t *testing.T) {
 		n.Signal(syscall.SIGHUP)
 	}
 	for _, n := range nodes {
-		logged(t, n, "certificates loaded")
+		awaitLog(t, n, "certificates loaded")
 	}
 	c.Leader().Kill()
 	c.Leader()

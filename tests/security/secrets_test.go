@@ -27,15 +27,15 @@ const (
 
 // TestPasswordsDoNotLeak sends valid and invalid passwords in every possible way to a cluster with
 // verbose logging, then searches all readable output for them.
-func TestPasswordsAreNowhere(t *testing.T) {
+func TestPasswordsDoNotLeak(t *testing.T) {
 	t.Parallel()
-	c := guarded(t, append(slices.Clone(patient), "--enable-debug-command", "yes", "--log-level", "debug", "--slowlog-log-slower-than", "0", "--slowlog-max-len", "100000")...)
-	w := before(t, c)
+	c := startWithPassword(t, append(slices.Clone(longTimeouts), "--enable-debug-command", "yes", "--log-level", "debug", "--slowlog-log-slower-than", "0", "--slowlog-max-len", "100000")...)
+	w := observe(t, c)
 	var told []string // replies to clients
 	monitors := map[*proc.Node]*client{}
 	for _, n := range c.Nodes {
 		monitors[n] = dialAs(t, n, "default", password)
-		monitors[n].say(line("MONITOR"))
+		monitors[n].send(line("MONITOR"))
 		told = append(told, sendSecrets(t, n))
 	}
 	join := token(t, w.leader)
@@ -49,14 +49,14 @@ func TestPasswordsAreNowhere(t *testing.T) {
 		"the answers to those who sent them": func(n *proc.Node) string { return told[slices.Index(c.Nodes, n)] },
 		"the log, level debug":               func(n *proc.Node) string { return read(t, n.LogPath) },
 		"/metrics": func(n *proc.Node) string {
-			code, body := ask(t, n, "GET", "/metrics", "", "default", password)
+			code, body := httpDo(t, n, "GET", "/metrics", "", "default", password)
 			if code != 200 {
 				t.Errorf("/metrics: %d", code)
 			}
 			return body
 		},
 		"/status": func(n *proc.Node) string {
-			_, body := ask(t, n, "GET", "/status", "", "default", password)
+			_, body := httpDo(t, n, "GET", "/status", "", "default", password)
 			return body
 		},
 		"MONITOR":                   func(n *proc.Node) string { return watched(t, n, monitors[n]) },
@@ -69,7 +69,7 @@ func TestPasswordsAreNowhere(t *testing.T) {
 	} {
 		places[words] = func(n *proc.Node) string {
 			c := dialAs(t, n, "default", password)
-			return c.say(line(strings.Fields(words)...))
+			return c.send(line(strings.Fields(words)...))
 		}
 	}
 	forms := secretForms(join)
@@ -89,8 +89,8 @@ func TestPasswordsAreNowhere(t *testing.T) {
 			return fmt.Sprintf("%d bytes of three nodes, for %d forms of the secrets", size, len(forms)), "none" + shows(t, name, places[name](c.Nodes[0]))
 		})
 	}
-	w.left()
-	alone(t, inOutputs, "/proc/PID/cmdline, password in a file", func(t *testing.T) (string, string) {
+	w.stop()
+	standalone(t, inOutputs, "/proc/PID/cmdline, password in a file", func(t *testing.T) (string, string) {
 		n := proc.NewNode(t, "node1")
 		passwordFile(t, n, 0o600)
 		cmdline := fmt.Sprintf("/proc/%d/cmdline", n.Start().WaitReady(proc.Patience).PID())
@@ -105,7 +105,7 @@ func TestPasswordsAreNowhere(t *testing.T) {
 		}
 		return "--config FILE with requirepass", "none; by the flag it is there, as --help says"
 	})
-	alone(t, inOutputs, "raftkv check", func(t *testing.T) (string, string) {
+	standalone(t, inOutputs, "raftkv check", func(t *testing.T) (string, string) {
 		n := c.Nodes[0]
 		n.Kill()
 		out, err := exec.Command(proc.Build(t), "check", "--data-dir", n.Dir).CombinedOutput()
@@ -119,8 +119,8 @@ func TestPasswordsAreNowhere(t *testing.T) {
 		}
 		return "of a node after kill -9", "none"
 	})
-	if code := mistakes(t); code > 0 {
-		t.Errorf("%d errors of the configuration tell a password", code)
+	if code := leaksInConfigErrors(t); code > 0 {
+		t.Errorf("%d configuration errors leak a password", code)
 	}
 }
 
@@ -162,9 +162,9 @@ func shows(t *testing.T, name, text string) string {
 // watched returns the MONITOR output received so far.
 func watched(t *testing.T, n *proc.Node, monitor *client) string {
 	last := fmt.Sprint("the-last-", marks.Add(1))
-	dialAs(t, n, "default", password).say(line("ECHO", last))
+	dialAs(t, n, "default", password).send(line("ECHO", last))
 	proc.Eventually(t, proc.Patience, "MONITOR to show the last command", func() error {
-		monitor.say("")
+		monitor.send("")
 		if !strings.Contains(monitor.all.String(), last) {
 			return fmt.Errorf("%.300q", monitor.all.String())
 		}
@@ -201,13 +201,13 @@ func secretForms(join string) []string {
 func sendSecrets(t *testing.T, n *proc.Node) string {
 	t.Helper()
 	var told strings.Builder
-	s := dialStranger(t, n)
+	s := dialUnauthenticated(t, n)
 	s.ask, s.end = line("PING"), noAuth
 	for _, words := range [][]string{
 		{"AUTH", "hush-wrong"}, {"AUTH", "default", "hush-wrong"}, {"AUTH", "a", "hush-b", "c"}, {"HELLO", "3", "AUTH", "bob", "hush-wrong"}, {"HELLO", "3", "SETNAME", "x", "AUTH", "bob", "hush-wrong"},
 		{"HELLO", "9", "AUTH", "default", "hush-wrong"}, {"auth", "hush-lower"}, {"HELLO", "3", "AUTH", "hush-alone"},
 	} {
-		told.WriteString(s.say(line(words...)))
+		told.WriteString(s.send(line(words...)))
 	}
 	c := dialAs(t, n, "default", password)
 	for _, words := range [][]string{
@@ -221,18 +221,18 @@ func sendSecrets(t *testing.T, n *proc.Node) string {
 		{"COMMAND", "GETKEYS", "MIGRATE", "h", "1", "k", "0", "1", "AUTH", "hush-keys"}, {"COMMAND", "GETKEYSANDFLAGS", "AUTH", "hush-keys"}, {"COMMAND", "GETKEYS", "ACL", "SETUSER", "bob", ">hush-keys"},
 	} {
 		for _, raw := range []string{line(words...), inline(words...), line("MULTI") + line(words...) + line("EXEC")} {
-			told.WriteString(c.say(raw))
+			told.WriteString(c.send(raw))
 		}
 	}
 	for _, p := range [][2]string{{"bob", "hush-bob"}, {"bob", "hush-wrong"}, {"nobody", "hush-wrong"}, {"default", password}} {
-		_, body := ask(t, n, "GET", "/key/key1", "", p[0], p[1])
+		_, body := httpDo(t, n, "GET", "/key/key1", "", p[0], p[1])
 		told.WriteString(body)
-		_, body = ask(t, n, "GET", "/nosuch?password=hush-query", "", p[0], p[1])
+		_, body = httpDo(t, n, "GET", "/nosuch?password=hush-query", "", p[0], p[1])
 		told.WriteString(body)
 	}
-	told.WriteString(speak(t, n.HTTP, "GET /key/key1 HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: Bearer hush-wrong\r\nAuthorization hush-broken\r\n\r\n"))
-	told.WriteString(speak(t, n.RESP, "*2\r\n$4\r\nAUTH\r\n$10\r\nhush-broken-framing\r\n"))
-	told.WriteString(speak(t, n.RESP, "AUTH \"hush-unbalanced\r\n"))
+	told.WriteString(sendRaw(t, n.HTTP, "GET /key/key1 HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: Bearer hush-wrong\r\nAuthorization hush-broken\r\n\r\n"))
+	told.WriteString(sendRaw(t, n.RESP, "*2\r\n$4\r\nAUTH\r\n$10\r\nhush-broken-framing\r\n"))
+	told.WriteString(sendRaw(t, n.RESP, "AUTH \"hush-unbalanced\r\n"))
 	return told.String()
 }
 
@@ -259,9 +259,9 @@ func files(t *testing.T, dir string) string {
 
 // leaksInConfigErrors starts raftkv with invalid settings in or near a password and counts the
 // errors that reveal the password.
-func mistakes(t *testing.T) (told int) {
+func leaksInConfigErrors(t *testing.T) (told int) {
 	t.Helper()
-	alone(t, inOutputs, "errors of the configuration", func(t *testing.T) (string, string) {
+	standalone(t, inOutputs, "errors of the configuration", func(t *testing.T) (string, string) {
 		tries := 0
 		start := func(env []string, args ...string) {
 			tries++

@@ -37,13 +37,13 @@ func guesses(user, password string) []guess {
 
 // tolerance is the relative latency difference below which two guesses count as equal. With these
 // password lengths, skipping a hash changes latency by 30% for AUTH and 7% for HTTP.
-const alike = 0.03
+const tolerance = 0.03
 
 // TestAuthTakesConstantTime checks that latency reveals neither whether a user exists nor how much
 // of a password is correct. Passwords are long enough for hashing and comparison to dominate.
 // Attempts are interleaved and compared with their neighbors to cancel out external load. To rule
 // out noise, a difference counts only if it appears in all five series.
-func TestAnswersTakeTheSameTime(t *testing.T) {
+func TestAuthTakesConstantTime(t *testing.T) {
 	n := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
 	long := func(size int) string {
 		rnd := rand.New(rand.NewPCG(3, uint64(size)))
@@ -58,7 +58,7 @@ func TestAnswersTakeTheSameTime(t *testing.T) {
 		n.MustDo("ACL", "SETUSER", user, "on", ">"+password, "+@all", "~*")
 		n.MustDo("ACL", "SETUSER", "off-"+user, "off", ">"+password, "+@all", "~*")
 	}
-	alone(t, "timing", "AUTH", func(t *testing.T) (string, string) {
+	standalone(t, "timing", "AUTH", func(t *testing.T) (string, string) {
 		c := bufio.NewReadWriter(both(connect(t, n.RESP)))
 		const burst = 8
 		return compare(t, bursts{250, burst}, guesses("redis", redis), func(g guess) {
@@ -70,7 +70,7 @@ func TestAnswersTakeTheSameTime(t *testing.T) {
 			}
 		})
 	})
-	alone(t, "timing", "HTTP Basic", func(t *testing.T) (string, string) {
+	standalone(t, "timing", "HTTP Basic", func(t *testing.T) (string, string) {
 		c := bufio.NewReadWriter(both(connect(t, n.HTTP)))
 		// One request is long enough to be timed, and short enough that most are not interrupted.
 		return compare(t, bursts{1200, 1}, guesses("web", web), func(g guess) {
@@ -121,9 +121,9 @@ func compare(t *testing.T, b bursts, all []guess, try func(guess)) (tried, did s
 		var list []string
 		for i, q := range usual {
 			switch low, high := min(usual[0], usual[1]), max(usual[0], usual[1]); {
-			case float64(q) >= float64(high)*(1+alike):
+			case float64(q) >= float64(high)*(1+tolerance):
 				slower[i]++
-			case float64(q) <= float64(low)*(1-alike):
+			case float64(q) <= float64(low)*(1-tolerance):
 				faster[i]++
 			}
 			off := float64(q)/float64(usual[0]) - 1
@@ -136,7 +136,7 @@ func compare(t *testing.T, b bursts, all []guess, try func(guess)) (tried, did s
 			return tried + fmt.Sprintf("%d tries", n*b.rounds*b.tries*len(all)), "one answer, after " + did
 		}
 	}
-	t.Errorf("in each of %d series the time tells what is wrong: %s", series, did)
+	t.Errorf("in each of %d series latency reveals which credential is wrong: %s", series, did)
 	return tried, did
 }
 

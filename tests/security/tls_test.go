@@ -19,7 +19,7 @@ import (
 
 // TestClusterWithTLS checks cluster clients, HTTP redirects, failover and restart with TLS on all
 // ports.
-func TestAClusterWithTLS(t *testing.T) {
+func TestClusterWithTLS(t *testing.T) {
 	t.Parallel()
 	a := certs(t)
 	c := a.cluster(t)
@@ -89,8 +89,8 @@ func TestPlaintextOnATLSPort(t *testing.T) {
 		{"inline", n.RESP, "PING\r\n", "-ERR this port accepts only TLS"},
 		{"HTTP", n.HTTP, "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n", "HTTP/1.1 400 "},
 	} {
-		alone(t, withTLS, "plaintext: "+c.name, func(t *testing.T) (string, string) {
-			got := speak(t, c.addr, c.say)
+		standalone(t, withTLS, "plaintext: "+c.name, func(t *testing.T) (string, string) {
+			got := sendRaw(t, c.addr, c.say)
 			if !strings.HasPrefix(got, c.want) || !strings.Contains(got, "TLS") {
 				t.Errorf("%q, want %q", got, c.want)
 			}
@@ -98,21 +98,21 @@ func TestPlaintextOnATLSPort(t *testing.T) {
 			return fmt.Sprintf("%q", c.say), first
 		})
 	}
-	logged(t, n, "a client uses plaintext on a TLS port", "port=resp")
-	logged(t, n, "a client uses plaintext on a TLS port", "port=http")
+	awaitLog(t, n, "a client uses plaintext on a TLS port", "port=resp")
+	awaitLog(t, n, "a client uses plaintext on a TLS port", "port=http")
 
 	plain := proc.NewNode(t, "node2").Start().WaitReady(proc.Patience)
 	if err := clientOf(t, plain.RESP, a.client(t, "client-app")).Ping(ctx).Err(); err == nil || !strings.Contains(err.Error(), "does not look like a TLS handshake") {
 		t.Errorf("TLS on a plaintext port: %v", err)
 	}
-	logged(t, plain, "a client uses TLS on a port without TLS", "port=resp")
+	awaitLog(t, plain, "a client uses TLS on a port without TLS", "port=resp")
 	if got := plain.MustDo("PING"); got != "PONG" {
 		t.Errorf("PING: %v", got)
 	}
 }
 
 // sendRaw sends raw bytes and returns the whole response.
-func speak(t *testing.T, addr, say string) string {
+func sendRaw(t *testing.T, addr, say string) string {
 	t.Helper()
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -129,7 +129,7 @@ func speak(t *testing.T, addr, say string) string {
 
 // TestCertificateReload checks that new connections use a replaced certificate, both after a delay
 // and after SIGHUP, which must not stop the node.
-func TestCertificatesChangeWithoutARestart(t *testing.T) {
+func TestCertificateReload(t *testing.T) {
 	t.Parallel()
 	a, fresh := certs(t), certs(t)
 	n := a.node(t, "node1").Start().WaitReady(proc.Patience)
@@ -159,10 +159,10 @@ func TestCertificatesChangeWithoutARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.Signal(syscall.SIGHUP)
-	logged(t, n, "SIGHUP: the certificates cannot be loaded")
+	awaitLog(t, n, "SIGHUP: the certificates cannot be loaded")
 	replace(t, renewed.file("node1.crt"), a.file("node1.crt"))
 	n.Signal(syscall.SIGHUP)
-	logged(t, n, "certificates loaded")
+	awaitLog(t, n, "certificates loaded")
 	if n.MustDo("PING") != "PONG" || n.PID() != pid {
 		t.Error("the node was restarted")
 	}

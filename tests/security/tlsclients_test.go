@@ -10,20 +10,20 @@ import (
 
 // TestClientsWithoutCertificate checks that clients without a certificate from the CA are always
 // refused.
-func TestClientsWithoutACertificate(t *testing.T) {
+func TestClientsWithoutCertificate(t *testing.T) {
 	t.Parallel()
 	a, foreign := certs(t), certs(t)
 	a.sign(t, "late", expired(""))
 	c := a.cluster(t)
-	w := before(t, c)
+	w := observe(t, c)
 	for _, try := range []struct {
 		name   string
 		config *tls.Config
 	}{
 		{"no certificate", a.client(t)},
-		{"a certificate of another CA", mixed(t, a, foreign)},
+		{"a certificate of another CA", mixedCAConfig(t, a, foreign)},
 		{"an expired certificate", a.client(t, "late")},
-		{"TLS 1.1, a good certificate", old(t, a)},
+		{"TLS 1.1, a good certificate", oldTLSConfig(t, a)},
 	} {
 		w.attack(t, withTLS, try.name, func(t *testing.T) (string, string) {
 			if err := clientOf(t, w.leader.RESP, try.config).Ping(ctx).Err(); err == nil {
@@ -35,22 +35,22 @@ func TestClientsWithoutACertificate(t *testing.T) {
 				t.Errorf("HTTP %s", res.Status)
 			}
 			web.CloseIdleConnections()
-			logged(t, w.leader, "a client's TLS handshake failed", "port=resp")
-			logged(t, w.leader, "a client's TLS handshake failed", "port=http")
+			awaitLog(t, w.leader, "a client's TLS handshake failed", "port=resp")
+			awaitLog(t, w.leader, "a client's TLS handshake failed", "port=http")
 			return "PING, and GET /healthz over HTTPS", "no handshake; logs: a client's TLS handshake failed"
 		})
 	}
 }
 
 // oldTLSConfig returns a configuration with a valid certificate and an obsolete TLS version.
-func old(t *testing.T, a authority) *tls.Config {
+func oldTLSConfig(t *testing.T, a authority) *tls.Config {
 	c := a.client(t, "client-app")
 	c.MinVersion, c.MaxVersion = tls.VersionTLS10, tls.VersionTLS11
 	return c
 }
 
 // mixedCAConfig returns a configuration that trusts one CA and presents a certificate from another.
-func mixed(t *testing.T, a, foreign authority) *tls.Config {
+func mixedCAConfig(t *testing.T, a, foreign authority) *tls.Config {
 	c := a.client(t)
 	c.GetClientCertificate = foreign.client(t, "client-app").GetClientCertificate
 	return c

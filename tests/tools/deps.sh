@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs what a tier needs besides Go, and does nothing for what is there already. It is written
+# Installs a tier's dependencies other than Go, skipping any that are present. It is written
 # for Debian 12, whose Redis 7.0.15 the tests compare with. Debian packages are installed with
 # apt-get, through sudo unless this runs as root. Everything else goes into .build.
 #
@@ -43,7 +43,7 @@ conda() {
 }
 
 # node_packages TESTDATA DIRECTORY. npm ci starts by removing node_modules, so a copy of the lock file
-# in there shows that it finished.
+# there marks a completed install.
 node_packages() {
 	dir=.build/$2
 	! cmp -s "$1/package-lock.json" "$dir/node_modules/installed.json" || return 0
@@ -55,7 +55,7 @@ node_packages() {
 }
 
 # redis-tools has the server under the name redis-check-rdb, and starts no service. Valkey 8.0
-# continues Redis 7.2, which Debian lacks.
+# stands in for Redis 7.2, which Debian lacks.
 redis() {
 	debian redis-tools
 	[ ! -x .build/valkey/usr/bin/valkey-check-rdb ] || return 0
@@ -81,7 +81,7 @@ integration() {
 	conda actionlint actionlint
 }
 
-# tests/packaging starts systemd in namespaces, and has Helm and Compose read their files.
+# tests/packaging starts systemd in namespaces, and renders files with Helm and Compose.
 packaging() {
 	debian adduser iproute2 systemd
 	conda packaging/tools kubernetes-helm=4.2.0 docker-compose=5.5.1

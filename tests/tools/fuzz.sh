@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs each fuzz target for a while.
+# Runs each fuzz target for DURATION.
 #
 # usage: fuzz.sh DURATION
 set -eu
@@ -9,7 +9,7 @@ log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 
 # fuzz DIRECTORY TARGET. Go before 1.27 sometimes reports the end of the fuzz time as a failure
-# (golang/go#75804), so a failure without a failing input is tried again, up to twice.
+# (golang/go#75804), so a failure without a failing input is retried up to twice.
 fuzz() {
 	for _ in 1 2 3; do
 		if "${GO:-go}" test -C "$1" -tags integration,nightly -run '^$' -fuzz "^$2\$" -fuzztime "$duration" >"$log" 2>&1; then

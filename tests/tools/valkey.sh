@@ -1,8 +1,8 @@
 #!/bin/sh
-# Unpacks Debian's valkey-tools, which carries the server as valkey-check-rdb, into the
-# directory $1: nothing is installed, and no service starts. It is in the backports of the
-# Debian that runs here, on the mirror that apt has for it. The lists for that lie in $1,
-# too, so that what apt knows of this machine's packages stays as it is.
+# Unpacks Debian's valkey-tools, which ships the server as valkey-check-rdb, into directory $1
+# without installing anything or starting a service. The package comes from this release's
+# backports on apt's configured mirror. Package lists are kept in $1, so the host's apt state is
+# unchanged.
 set -eu
 rm -rf "$1"
 mkdir -p "$1/apt/lists/partial" "$1/apt/cache/archives/partial"

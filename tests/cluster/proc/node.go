@@ -120,7 +120,7 @@ func (n *Node) WaitReady(limit time.Duration) *Node {
 // Ready returns nil if the node currently serves linearizable reads.
 func (n *Node) Ready() error {
 	if !n.Running() {
-		return fmt.Errorf("the process has ended: %s", n.LogTail(3))
+		return fmt.Errorf("process exited: %s", n.LogTail(3))
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()

@@ -21,11 +21,11 @@ func Must(tb testing.TB, err error) {
 }
 
 // EnvInt returns the integer value of an environment variable, or fallback if it is unset.
-func EnvInt(tb testing.TB, name string, otherwise int) int {
+func EnvInt(tb testing.TB, name string, fallback int) int {
 	tb.Helper()
 	text := os.Getenv(name)
 	if text == "" {
-		return otherwise
+		return fallback
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil {

@@ -99,7 +99,7 @@ func (g *Generator) Theme() {
 	g.theme = g.theme[:0]
 	for _, c := range g.all {
 		if slices.Contains(groups, c.Group) {
-			for range 1 + makers[c.FullName()] {
+			for range 1 + weights[c.FullName()] {
 				g.theme = append(g.theme, c)
 			}
 		}
@@ -126,7 +126,7 @@ func (g *Generator) Command() (*spec.Command, [][]byte) {
 	names := len(args)
 	args = g.sequence(args, g.syntax[c])
 	g.fit(args)
-	return c, g.spoil(args, names)
+	return c, g.mutate(args, names)
 }
 
 func (g *Generator) choose() *spec.Command {
@@ -137,7 +137,7 @@ func (g *Generator) choose() *spec.Command {
 }
 
 // mutate injects typical user mistakes into some commands.
-func (g *Generator) spoil(args [][]byte, names int) [][]byte {
+func (g *Generator) mutate(args [][]byte, names int) [][]byte {
 	switch g.IntN(60) {
 	case 0:
 		return append(args, g.any())
@@ -145,7 +145,7 @@ func (g *Generator) spoil(args [][]byte, names int) [][]byte {
 		return args[:max(len(args)-1, 1)]
 	case 2:
 		if at := g.IntN(len(args)); at >= names {
-			args[at] = g.odd()
+			args[at] = g.extreme()
 		}
 	case 3:
 		if at := names + 1; at < len(args) {

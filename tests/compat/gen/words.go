@@ -25,7 +25,7 @@ func Keys() (keys []string) {
 }
 
 // weights boosts commands that create state needed by many other commands.
-var makers = map[string]int{"xadd": 9, "xgroup|create": 3, "xreadgroup": 7, "xclaim": 2, "xautoclaim": 1, "xpending": 1, "xack": 1, "pfadd": 1, "setbit": 2}
+var weights = map[string]int{"xadd": 9, "xgroup|create": 3, "xreadgroup": 7, "xclaim": 2, "xautoclaim": 1, "xpending": 1, "xack": 1, "pfadd": 1, "setbit": 2}
 
 // AnyKey returns a key that the next commands may use.
 func (g *Generator) AnyKey() []byte {
@@ -129,14 +129,14 @@ var words = map[string]func(*Generator) string{
 	"radius":               (*Generator).distance,
 	"rank":                 (*Generator).small,
 	"score":                (*Generator).score,
-	"seconds":              func(g *Generator) string { return g.life(1) },
-	"milliseconds":         func(g *Generator) string { return g.life(1000) },
+	"seconds":              func(g *Generator) string { return g.ttl(1) },
+	"milliseconds":         func(g *Generator) string { return g.ttl(1000) },
 	"serialized-value":     (*Generator).dump,
 	"start":                (*Generator).bound,
 	"stop":                 (*Generator).bound,
 	"threshold":            func(g *Generator) string { return g.pick(g.small(), g.id()) },
 	"timeout":              func(g *Generator) string { return g.pick("0", "0.01", "1", "100", "-1", "x", "1e3", "inf") },
-	"ttl":                  func(g *Generator) string { return g.pick("0", "0", g.life(1000)) },
+	"ttl":                  func(g *Generator) string { return g.pick("0", "0", g.ttl(1000)) },
 	"type": func(g *Generator) string {
 		return g.pick("string", "hash", "list", "set", "zset", "stream", "ZSET", "x")
 	},
@@ -154,7 +154,7 @@ func (g *Generator) word(a *spec.Argument) []byte {
 		}
 		return strconv.AppendInt(nil, int64(g.times), 10)
 	case g.IntN(60) == 0:
-		return g.odd()
+		return g.extreme()
 	case a.Type == spec.UnixTime:
 		return []byte(g.time(a.Name))
 	case g.name == "setbit" && a.Name == "value":
@@ -183,13 +183,13 @@ func (g *Generator) any() []byte {
 	case 1:
 		return []byte(g.pick("NX", "XX", "GT", "LT", "COUNT", "WITHSCORES", "LIMIT", "GET", "STORE", "KEEPTTL", "REPLACE", "MATCH", "*"))
 	case 2:
-		return g.odd()
+		return g.extreme()
 	}
 	return []byte(g.member())
 }
 
 // extreme returns an edge-case value that cannot create or return gigabytes.
-func (g *Generator) odd() []byte {
+func (g *Generator) extreme() []byte {
 	word := g.pick("", "-1", "0", "-0", "+1", "01", " 1", "1 ", "1.5", "1e3", "0x10", "nan", "inf", "-inf", "abc", "-", "+", "(", "[", "*", "$", "\x00", "\xff",
 		"2147483647", "2147483648", "-2147483649", "4294967296", "9223372036854775807", "-9223372036854775808", "9223372036854775808",
 		"18446744073709551615", "18446744073709551616", "1-1", "0-0", "1-", "1e400", "NX", "COUNT")
@@ -215,7 +215,7 @@ func (g *Generator) member() string {
 	case n == 33:
 		return strings.Repeat("m", 65)
 	case n == 34:
-		return string(g.odd())
+		return string(g.extreme())
 	case n == 35:
 		return g.pick("100", "127", "128", "4095", "4096", "32767", "32768", "-32769", "8388607", "8388608", "2147483648", "-4096", "-4097", "-8388609")
 	case n == 36:
@@ -251,7 +251,7 @@ func (g *Generator) integer() string {
 	if g.IntN(4) > 0 {
 		return strconv.Itoa(g.IntN(140) - 20)
 	}
-	return string(g.odd())
+	return string(g.extreme())
 }
 
 // count returns a count that keeps replies well below a gigabyte.
@@ -404,7 +404,7 @@ func (g *Generator) dump() string {
 }
 
 // ttl returns a time to live, in seconds times scale.
-func (g *Generator) life(scale int64) string {
+func (g *Generator) ttl(scale int64) string {
 	switch {
 	case g.IntN(10) == 0:
 		return g.pick("0", "-1", "x", "", "9223372036854775807", "-9223372036854775808", "9223372036854775")

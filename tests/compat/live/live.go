@@ -13,12 +13,12 @@ import (
 
 // Options configures Run.
 type Options struct {
-	Redis   *realredis.Server
-	Ours    script.Server
-	Scripts int       // how many to play
-	Seed    uint64    // determines the scripts
-	Most    int       // stop after this many scripts differ
-	Out     io.Writer // where differences are printed
+	Redis    *realredis.Server
+	Ours     script.Server
+	Scripts  int       // how many to play
+	Seed     uint64    // determines the scripts
+	MaxDiffs int       // stop after this many scripts differ
+	Out      io.Writer // where differences are printed
 }
 
 // Result summarizes a run.
@@ -67,7 +67,7 @@ func Run(o Options) (*Result, error) {
 		}
 		fmt.Fprintf(o.Out, "# seed %d, script %d. The replies are Redis's.\n%s\n# Ours differs %s\n\n",
 			o.Seed, n, s.Format(), strings.ReplaceAll(d.String(), "\n", "\n# "))
-		if r.Differing++; r.Differing == o.Most {
+		if r.Differing++; r.Differing == o.MaxDiffs {
 			break
 		}
 	}
@@ -90,12 +90,12 @@ func (r *Result) count(s *script.Script) {
 
 // play records a script from Redis and replays it on our node, waiting up to timeout for each
 // expected reply.
-func (o *Options) play(lines []string, patience time.Duration) (*script.Script, *script.Difference, error) {
+func (o *Options) play(lines []string, timeout time.Duration) (*script.Script, *script.Difference, error) {
 	s, err := o.record(lines)
 	if err != nil {
 		return nil, nil, err
 	}
-	d, err := script.Player{Server: o.Ours, Patience: patience}.Play(s)
+	d, err := script.Player{Server: o.Ours, Timeout: timeout}.Play(s)
 	return s, d, err
 }
 

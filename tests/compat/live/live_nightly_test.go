@@ -13,7 +13,7 @@ import (
 // Recording a script twice from the same Redis must give the same result.
 func TestRecordingsAgree(t *testing.T) {
 	var out bytes.Buffer
-	r, err := Run(Options{Redis: realredis.Followed.Run(t), Ours: redis{realredis.Followed.Run(t)}, Scripts: 100, Seed: 2, Most: 3, Out: &out})
+	r, err := Run(Options{Redis: realredis.Followed.Run(t), Ours: redis{realredis.Followed.Run(t)}, Scripts: 100, Seed: 2, MaxDiffs: 3, Out: &out})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +26,7 @@ func TestRecordingsAgree(t *testing.T) {
 // and reduce it to a short script.
 func TestFindsDifferences(t *testing.T) {
 	var out bytes.Buffer
-	r, err := Run(Options{Redis: realredis.Followed.Run(t), Ours: redis{realredis.Former.Run(t)}, Scripts: 300, Seed: 3, Most: 1, Out: &out})
+	r, err := Run(Options{Redis: realredis.Followed.Run(t), Ours: redis{realredis.Former.Run(t)}, Scripts: 300, Seed: 3, MaxDiffs: 1, Out: &out})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ func TestSameAsRedis(t *testing.T) {
 	}
 	defer n.Stop()
 	var out bytes.Buffer
-	r, err := Run(Options{Redis: realredis.Followed.Run(t), Ours: n, Scripts: 60, Seed: 1, Most: 3, Out: &out})
+	r, err := Run(Options{Redis: realredis.Followed.Run(t), Ours: n, Scripts: 60, Seed: 1, MaxDiffs: 3, Out: &out})
 	if err != nil {
 		t.Fatal(err)
 	}

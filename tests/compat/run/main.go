@@ -20,7 +20,7 @@ func main() {
 	flag.IntVar(&o.Commands, "commands", 1_000_000, "how many commands to run")
 	flag.Uint64Var(&o.Seed, "seed", 0, "decides all of them; 0 draws one")
 	flag.StringVar(&o.Only, "only", "", "a group (hash, sorted-set ...), a command, scripts: in Lua, or clients: several that wait and listen; all if empty")
-	flag.IntVar(&o.Most, "most", 10, "end when so many commands differ")
+	flag.IntVar(&o.MaxDiffs, "most", 10, "end when so many commands differ")
 	against := flag.String("against", realredis.Followed.Name, "the Redis to compare with: "+realredis.Followed.Name+" or "+realredis.Former.Name)
 	flag.Parse()
 	switch *against {
@@ -54,14 +54,14 @@ const (
 
 // compare returns how many commands and scripts differ.
 func compare(o compat.Options) (differing int, err error) {
-	parts := []func(compat.Options) (int, error){alone}
+	parts := []func(compat.Options) (int, error){compareCommands}
 	switch {
 	case o.Only == several:
-		parts = []func(compat.Options) (int, error){together}
+		parts = []func(compat.Options) (int, error){compareClients}
 	case o.Only == inLua:
-		parts = []func(compat.Options) (int, error){programs}
+		parts = []func(compat.Options) (int, error){compareLua}
 	case o.Only == "" && o.Against == realredis.Followed: // 7.0 serves blocked clients differently and has different script errors
-		parts = append(parts, together, programs)
+		parts = append(parts, compareClients, compareLua)
 	}
 	for _, part := range parts {
 		more, err := part(o)
@@ -74,7 +74,7 @@ func compare(o compat.Options) (differing int, err error) {
 }
 
 // compareCommands runs the single-client comparison.
-func alone(o compat.Options) (differing int, err error) {
+func compareCommands(o compat.Options) (differing int, err error) {
 	start := time.Now()
 	result, err := compat.Run(o)
 	if err != nil {
@@ -86,7 +86,7 @@ func alone(o compat.Options) (differing int, err error) {
 }
 
 // compareClients runs the multi-client comparison on a node.
-func together(o compat.Options) (differing int, err error) {
+func compareClients(o compat.Options) (differing int, err error) {
 	const perScript = 2000 // cost of one script, in Machine commands
 	redis, err := o.Against.Start()
 	if err != nil {
@@ -100,7 +100,7 @@ func together(o compat.Options) (differing int, err error) {
 	defer node.Stop()
 	start := time.Now()
 	result, err := live.Run(live.Options{
-		Redis: redis, Ours: node, Scripts: max(1, o.Commands/perScript), Seed: o.Seed, Most: o.Most, Out: o.Out,
+		Redis: redis, Ours: node, Scripts: max(1, o.Commands/perScript), Seed: o.Seed, MaxDiffs: o.MaxDiffs, Out: o.Out,
 	})
 	if err != nil {
 		return 0, err
@@ -110,7 +110,7 @@ func together(o compat.Options) (differing int, err error) {
 }
 
 // compareLua runs the Lua comparison.
-func programs(o compat.Options) (differing int, err error) {
+func compareLua(o compat.Options) (differing int, err error) {
 	const perScript = 5 // cost of one script, in commands
 	redis, err := o.Against.Start()
 	if err != nil {
@@ -119,7 +119,7 @@ func programs(o compat.Options) (differing int, err error) {
 	defer redis.Stop()
 	start := time.Now()
 	result, err := scripts.Run(scripts.Options{
-		Redis: redis, Scripts: max(1, o.Commands/perScript), Seed: o.Seed, Most: o.Most, Out: o.Out,
+		Redis: redis, Scripts: max(1, o.Commands/perScript), Seed: o.Seed, MaxDiffs: o.MaxDiffs, Out: o.Out,
 	})
 	if err != nil {
 		return 0, err

@@ -28,9 +28,9 @@ func (p *pair) newCommands(seed uint64) *gen.Generator {
 }
 
 // call returns a Redis call, some of whose arguments are Lua values.
-func (m *maker) call() string {
+func (m *generator) call() string {
 	_, args := m.commands.Command()
-	for odd(args) {
+	for unsuitable(args) {
 		_, args = m.commands.Command()
 	}
 	words := make([]string, len(args))
@@ -47,7 +47,7 @@ func (m *maker) call() string {
 // unsuitable reports whether a command would reveal the time, block, write half a gigabyte, or
 // exceed Lua's argument limit. Redis rejects blocking before it validates the rest of a command,
 // and Valkey has its own error for a group read from +.
-func odd(args [][]byte) bool {
+func unsuitable(args [][]byte) bool {
 	return len(args) > 60 || slices.ContainsFunc(args[1:], func(a []byte) bool {
 		switch word := strings.ToLower(string(a)); word {
 		case "*":

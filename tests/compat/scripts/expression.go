@@ -7,10 +7,10 @@ import (
 )
 
 // any returns an expression of any kind. simple returns a non-table expression.
-func (m *maker) any() string    { return m.value(kind(m.IntN(int(function)))) }
-func (m *maker) simple() string { return m.value(kind(m.IntN(int(list)))) }
+func (m *generator) any() string    { return m.value(kind(m.IntN(int(function)))) }
+func (m *generator) simple() string { return m.value(kind(m.IntN(int(list)))) }
 
-func (m *maker) anyList() string {
+func (m *generator) anyList() string {
 	list := []string{m.any()}
 	for m.chance(3) {
 		list = append(list, m.any())
@@ -19,7 +19,7 @@ func (m *maker) anyList() string {
 }
 
 // value returns an expression of kind k, or occasionally nil or another kind.
-func (m *maker) value(k kind) string {
+func (m *generator) value(k kind) string {
 	rarely := 400 // an uncaught error ends the program
 	if m.caught > 0 {
 		rarely = 60
@@ -51,7 +51,7 @@ func (m *maker) value(k kind) string {
 var literals = [kinds]string{"1", "'x'", "true", "{}", "{}", "type"}
 
 // wrong returns an expression that raises an error.
-func (m *maker) wrong() string {
+func (m *generator) wrong() string {
 	name := m.variable(kind(m.IntN(int(kinds))))
 	if name == "" {
 		name = "nothing"
@@ -60,9 +60,9 @@ func (m *maker) wrong() string {
 		"{[nil] = 1}", name+".x.y.z", "nothing.at.all", "string.rep()", "('x'):bad()", name+" % 'y'")
 }
 
-func (m *maker) small() string { return strconv.Itoa(m.IntN(9) - 1) }
+func (m *generator) small() string { return strconv.Itoa(m.IntN(9) - 1) }
 
-func (m *maker) literal() string {
+func (m *generator) literal() string {
 	switch m.IntN(12) {
 	case 0:
 		return m.pick("0.1", "1e15", "1e100", "0x10", "2^53", "1/3", "1e-5", ".5", "3.", "1e14", "123456789012", "1/0", "-1/0", "2^31", "2^63", "-2^31", "0xffffffff")
@@ -72,7 +72,7 @@ func (m *maker) literal() string {
 	return strconv.Itoa(m.IntN(30) - 3)
 }
 
-func (m *maker) number() string {
+func (m *generator) number() string {
 	switch m.IntN(16) {
 	case 0, 1, 2, 3:
 		return fmt.Sprintf("%s %s %s", m.value(number), m.pick("+", "-", "*", "/", "%", "+", "-"), m.value(number))
@@ -101,14 +101,14 @@ func (m *maker) number() string {
 }
 
 // variableOr returns a variable of kind k or a parenthesized literal.
-func (m *maker) variableOr(k kind) string {
+func (m *generator) variableOr(k kind) string {
 	if name := m.variable(k); name != "" {
 		return name
 	}
 	return "(" + literals[k] + ")"
 }
 
-func (m *maker) boolean() string {
+func (m *generator) boolean() string {
 	switch m.IntN(8) {
 	case 0:
 		return m.pick("true", "false")
@@ -124,7 +124,7 @@ func (m *maker) boolean() string {
 	return fmt.Sprintf("(%s) %s (%s)", m.value(number), m.pick("<", "<=", "==", "~=", ">", ">="), m.value(number))
 }
 
-func (m *maker) list() string {
+func (m *generator) list() string {
 	var items []string
 	for range m.IntN(6) {
 		items = append(items, m.pick(m.simple(), m.simple(), m.value(number), m.literal(), "nil"))
@@ -135,7 +135,7 @@ func (m *maker) list() string {
 	return "{" + strings.Join(items, m.pick(", ", "; ")) + "}"
 }
 
-func (m *maker) record() string {
+func (m *generator) record() string {
 	var items []string
 	for range m.IntN(6) {
 		switch m.IntN(6) {
@@ -153,7 +153,7 @@ func (m *maker) record() string {
 }
 
 // quoted returns a string literal in a random syntax.
-func (m *maker) quoted() string {
+func (m *generator) quoted() string {
 	s := m.pick("", "a", "b", "abc", "x y", "10", " 7 ", "0x1F", "1e2", "hello world", "Key", "a,b,,c", "%d", "k=v; k2=v2", "é", "..", "-5")
 	switch m.IntN(8) {
 	case 0:
@@ -166,7 +166,7 @@ func (m *maker) quoted() string {
 	return "'" + s + "'"
 }
 
-func (m *maker) text() string {
+func (m *generator) text() string {
 	switch m.IntN(16) {
 	case 0, 1:
 		return fmt.Sprintf("(%s) .. (%s)", m.value(text), m.pick(m.value(text), m.value(number)))
@@ -190,7 +190,7 @@ func (m *maker) text() string {
 	return m.quoted()
 }
 
-func (m *maker) format() string {
+func (m *generator) format() string {
 	switch m.IntN(4) {
 	case 0:
 		return fmt.Sprintf("string.format('%%%s%s', %s)", m.pick("", "5", "-8", "05", "+", " ", "#", ".3", "10.2"), m.pick("d", "i", "u", "x", "X", "o", "c"), m.pick(m.literal(), m.small()))
@@ -202,12 +202,12 @@ func (m *maker) format() string {
 	return fmt.Sprintf("string.format('%%s and %%d%%%%', %s, %s)", m.value(text), m.literal())
 }
 
-func (m *maker) pattern() string {
+func (m *generator) pattern() string {
 	return m.pick("a", ".", "%w+", "%s*", "[abc]", "^%s*(.-)%s*$", "(%w)(%w)", "%d+", "[^,]*", "%%", "()", "x?y", "b-", "(%a+)=(%w+)", "%b()", "%f[%w]%w+", "l+$", "[a-c%d]", "%", "[a", "(a", "%1", "[%w_]+")
 }
 
 // library returns a library call with all its results.
-func (m *maker) library() string {
+func (m *generator) library() string {
 	return "pcall(" + m.pick(
 		"string.find, "+m.value(text)+", '"+m.pattern()+"'"+m.pick("", ", "+m.small(), ", 1, true"),
 		"string.match, "+m.value(text)+", '"+m.pattern()+"'",
@@ -228,10 +228,10 @@ func (m *maker) library() string {
 	) + ")"
 }
 
-func (m *maker) layout() string {
+func (m *generator) layout() string {
 	return m.pick("", ">", "<", "!") + m.pick("b", "B", "h", "H", "i", "I", "l", "L", "f", "d", "i3", "I7", "s", "c0", "c2", "x", "z") + m.pick("", "b", "I", "d", "s")
 }
 
-func (m *maker) json() string {
+func (m *generator) json() string {
 	return "'" + m.pick("[1,2,3]", `{"a":1,"b":[true,null]}`, "[]", "{}", `"x"`, `{"a":{"b":{"c":1.5e3}}}`, "[1,,2]", "nul", `["\\u00e9\\n"]`, "1e5", "[0x10]", `{"1":1}`, "[[[[1]]]]", " [ 1 ] ", "[1] x") + "'"
 }

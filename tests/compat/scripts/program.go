@@ -41,7 +41,7 @@ const (
 )
 
 // generator generates one Lua program.
-type maker struct {
+type generator struct {
 	*rand.Rand
 	commands *gen.Generator
 	lines    program
@@ -65,7 +65,7 @@ type program []string
 
 // makeProgram returns program number n.
 func makeProgram(seed, n uint64, commands *gen.Generator) program {
-	m := &maker{Rand: rand.New(rand.NewPCG(seed, n)), commands: commands, variadic: true}
+	m := &generator{Rand: rand.New(rand.NewPCG(seed, n)), commands: commands, variadic: true}
 	if m.chance(12) {
 		m.lines = program{"#!lua" + m.pick("", " flags=no-writes", " flags=allow-oom", " flags=no-writes,allow-stale", " flags=", " flag=x", " flags=x")}
 	}
@@ -82,7 +82,7 @@ func makeProgram(seed, n uint64, commands *gen.Generator) program {
 
 // result returns the program's return expression: usually its output and a value for RESP
 // conversion.
-func (m *maker) result() string {
+func (m *generator) result() string {
 	switch m.IntN(8) {
 	case 0:
 		return m.any()
@@ -94,7 +94,7 @@ func (m *maker) result() string {
 	return "table.concat(out, ' ')"
 }
 
-func (m *maker) line(format string, args ...any) {
+func (m *generator) line(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if m.chance(8) { // errors include line numbers
 		at := m.pick(", ", " + ", " .. (", " == (")
@@ -103,12 +103,12 @@ func (m *maker) line(format string, args ...any) {
 	m.lines = append(m.lines, strings.Split(text, "\n")...)
 }
 
-func (m *maker) pick(from ...string) string { return from[m.IntN(len(from))] }
+func (m *generator) pick(from ...string) string { return from[m.IntN(len(from))] }
 
 // chance returns true with probability 1/n.
-func (m *maker) chance(n int) bool { return m.IntN(n) == 0 }
+func (m *generator) chance(n int) bool { return m.IntN(n) == 0 }
 
-func (m *maker) statement() {
+func (m *generator) statement() {
 	if m.depth > 3 {
 		m.line("put(%s)", m.any())
 		return
@@ -146,10 +146,10 @@ func (m *maker) statement() {
 }
 
 // block writes lines with a scope of their own.
-func (m *maker) block(most int) {
+func (m *generator) block(limit int) {
 	scope := len(m.scope)
 	m.depth++
-	for range 1 + m.IntN(most) {
+	for range 1 + m.IntN(limit) {
 		m.statement()
 	}
 	m.depth--
@@ -157,14 +157,14 @@ func (m *maker) block(most int) {
 }
 
 // add brings a new variable into scope.
-func (m *maker) add(k kind) string {
+func (m *generator) add(k kind) string {
 	m.names++
 	name := fmt.Sprintf("%c%d", "nsbtrf"[k], m.names)
 	m.scope = append(m.scope, variable{name, k})
 	return name
 }
 
-func (m *maker) declare() {
+func (m *generator) declare() {
 	k := kind(m.IntN(int(function)))
 	value := m.value(k)
 	if m.chance(5) {
@@ -176,7 +176,7 @@ func (m *maker) declare() {
 }
 
 // variable returns the name of a variable of kind k, or "" if there is none.
-func (m *maker) variable(k kind) string {
+func (m *generator) variable(k kind) string {
 	var names []string
 	for _, v := range m.scope {
 		if v.kind == k {
@@ -190,7 +190,7 @@ func (m *maker) variable(k kind) string {
 }
 
 // assign emits an assignment. Strings must not grow on each loop iteration.
-func (m *maker) assign() {
+func (m *generator) assign() {
 	k := kind(m.IntN(int(function)))
 	name := m.variable(k)
 	switch {
@@ -210,7 +210,7 @@ func (m *maker) assign() {
 	}
 }
 
-func (m *maker) changeTable() {
+func (m *generator) changeTable() {
 	if m.frozen > 0 {
 		m.declare()
 		return
@@ -244,9 +244,9 @@ func (m *maker) changeTable() {
 	m.line("%s.%s = %s", name, m.field(), m.pick(m.simple(), "nil"))
 }
 
-func (m *maker) field() string { return m.pick("a", "b", "c", "x", "y", "name", "n", "id") }
+func (m *generator) field() string { return m.pick("a", "b", "c", "x", "y", "name", "n", "id") }
 
-func (m *maker) conditional() {
+func (m *generator) conditional() {
 	m.line("if %s then", m.value(boolean))
 	m.block(3)
 	for m.chance(4) {
@@ -261,7 +261,7 @@ func (m *maker) conditional() {
 }
 
 // loop emits a short loop.
-func (m *maker) loop() {
+func (m *generator) loop() {
 	if m.loops > 1 {
 		m.conditional()
 		return
@@ -305,14 +305,14 @@ func (m *maker) loop() {
 }
 
 // body emits a function body, with enclosing variables as upvalues.
-func (m *maker) body(most int) {
+func (m *generator) body(limit int) {
 	m.inside++
-	m.block(most)
+	m.block(limit)
 	m.inside--
 }
 
 // protected emits statements that may raise errors.
-func (m *maker) protected() {
+func (m *generator) protected() {
 	m.line("put(%s(function(...)", m.pick("pcall", "pcall", "pcall", "xpcall"))
 	xpcall := strings.Contains(m.lines[len(m.lines)-1], "xpcall")
 	m.caught++
@@ -330,7 +330,7 @@ func (m *maker) protected() {
 	m.line("end%s))", m.pick("", "", ", 1, 'x'"))
 }
 
-func (m *maker) raise() {
+func (m *generator) raise() {
 	if m.chance(3) {
 		m.line("do local x = %s end", m.wrong())
 		return
@@ -341,7 +341,7 @@ func (m *maker) raise() {
 }
 
 // function emits a function that later statements may call.
-func (m *maker) function() {
+func (m *generator) function() {
 	if m.inside > 1 {
 		m.declare()
 		return
@@ -362,7 +362,7 @@ func (m *maker) function() {
 	m.scope = append(m.scope, variable{name, function})
 }
 
-func (m *maker) metatable() {
+func (m *generator) metatable() {
 	name := m.variable(record)
 	if name == "" {
 		m.declare()
@@ -378,7 +378,7 @@ func (m *maker) metatable() {
 	m.line("setmetatable(%s, nil)", name)
 }
 
-func (m *maker) coroutine() {
+func (m *generator) coroutine() {
 	m.names++
 	name := fmt.Sprintf("co%d", m.names)
 	m.line("local %s = coroutine.%s(function(...)", name, m.pick("create", "wrap"))

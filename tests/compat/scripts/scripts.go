@@ -22,11 +22,11 @@ import (
 
 // Options configures Run.
 type Options struct {
-	Redis   *realredis.Server
-	Scripts int       // how many to run
-	Seed    uint64    // determines the scripts
-	Most    int       // stop after this many scripts differ
-	Out     io.Writer // where differences are printed
+	Redis    *realredis.Server
+	Scripts  int       // how many to run
+	Seed     uint64    // determines the scripts
+	MaxDiffs int       // stop after this many scripts differ
+	Out      io.Writer // where differences are printed
 }
 
 // Result summarizes a run.
@@ -81,7 +81,7 @@ func Run(o Options) (*Result, error) {
 }
 
 // groupSize is the number of scripts that share a keyspace.
-const together = 10
+const groupSize = 10
 
 func run(o Options, ours server, specs []spec.Command) (*Result, error) {
 	c, err := o.Redis.Dial()
@@ -106,9 +106,9 @@ func run(o Options, ours server, specs []spec.Command) (*Result, error) {
 		}
 	}
 	r := &Result{}
-	for n := uint64(0); r.Scripts < o.Scripts && r.Differing < o.Most; n++ {
+	for n := uint64(0); r.Scripts < o.Scripts && r.Differing < o.MaxDiffs; n++ {
 		if err := r.group(&o, &p, n); err != nil {
-			return nil, fmt.Errorf("seed %d, scripts from %d on: %w", o.Seed, n*together, err)
+			return nil, fmt.Errorf("seed %d, scripts from %d on: %w", o.Seed, n*groupSize, err)
 		}
 	}
 	return r, nil
@@ -127,8 +127,8 @@ func (r *Result) group(o *Options, p *pair, n uint64) error {
 	}
 	var before []program
 	commands := p.newCommands(o.Seed<<32 + n)
-	for i := range uint64(together) {
-		before = append(before, makeProgram(o.Seed, n*together+i, commands))
+	for i := range uint64(groupSize) {
+		before = append(before, makeProgram(o.Seed, n*groupSize+i, commands))
 		d, err := p.run(before[i])
 		if err != nil {
 			return fmt.Errorf("%w in\n%s", err, strings.Join(before[i], "\n"))
@@ -144,7 +144,7 @@ func (r *Result) group(o *Options, p *pair, n uint64) error {
 		if before, d, err = p.shorten(before, d); err != nil {
 			return err
 		}
-		fmt.Fprintf(o.Out, "# seed %d, script %d, RESP%s\n", o.Seed, n*together+i, p.proto)
+		fmt.Fprintf(o.Out, "# seed %d, script %d, RESP%s\n", o.Seed, n*groupSize+i, p.proto)
 		for _, script := range before {
 			fmt.Fprintf(o.Out, "EVAL %q %s\n", strings.Join(script, "\n"), strings.Join(arguments, " "))
 		}

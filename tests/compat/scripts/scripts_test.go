@@ -15,7 +15,7 @@ import (
 // TestSameAsRedis is a short, fixed-seed run of make compat.
 func TestSameAsRedis(t *testing.T) {
 	var out bytes.Buffer
-	o := Options{Redis: realredis.Followed.Run(t), Scripts: tier.Size(500, 2000), Seed: 1, Most: 3, Out: &out}
+	o := Options{Redis: realredis.Followed.Run(t), Scripts: tier.Size(500, 2000), Seed: 1, MaxDiffs: 3, Out: &out}
 	r, err := Run(o)
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func TestFindsDifferences(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := run(Options{Redis: realredis.Followed.Run(t), Scripts: 3000, Seed: 2, Most: 1, Out: &out}, wrong{&machine{m, 2}}, m.Specs())
+	r, err := run(Options{Redis: realredis.Followed.Run(t), Scripts: 3000, Seed: 2, MaxDiffs: 1, Out: &out}, wrong{&machine{m, 2}}, m.Specs())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -41,7 +41,7 @@ func TestCommandInfoIsRedis(t *testing.T) {
 				t.Fatal(err)
 			}
 		} else if !bytes.Equal(text, commandInfo) {
-			t.Errorf("%s is not what Redis says over RESP%s; record it anew with -rewrite", goldenFile, proto)
+			t.Errorf("%s does not match Redis over RESP%s; re-record it with -rewrite", goldenFile, proto)
 		}
 	}
 }

@@ -32,14 +32,14 @@ func (c *Conn) Close() { c.net.Close() }
 
 // Do sends a command using RESP version proto and returns the reply.
 func (c *Conn) Do(proto int, args []string) (resp.Value, error) {
-	if err := c.speak(proto); err != nil {
+	if err := c.setProto(proto); err != nil {
 		return resp.Value{}, err
 	}
 	return c.do(args)
 }
 
 // setProto switches the RESP version.
-func (c *Conn) speak(proto int) error {
+func (c *Conn) setProto(proto int) error {
 	if proto == c.proto {
 		return nil
 	}

@@ -23,7 +23,7 @@ const (
 	// grace is how long to wait for unexpected data from a node.
 	grace = 20 * time.Millisecond
 	// minTimeout is the earliest that a blocked command can time out.
-	soonest = 50 * time.Millisecond
+	minTimeout = 50 * time.Millisecond
 )
 
 // Server is the target of a live script.
@@ -59,7 +59,7 @@ type Player struct {
 	// Record writes replies and other received data into the script.
 	Record bool
 	// Timeout bounds the wait for an expected reply. Zero means 30 s.
-	Patience time.Duration
+	Timeout time.Duration
 }
 
 // play is the state of a running script.
@@ -109,8 +109,8 @@ func (player Player) Play(s *Script) (*Difference, error) {
 }
 
 func (player Player) begin(s *Script) *play {
-	if player.Patience == 0 {
-		player.Patience = 30 * time.Second
+	if player.Timeout == 0 {
+		player.Timeout = 30 * time.Second
 	}
 	return &play{Player: player, script: s, clients: map[string]*listener{}, observers: map[string]*Conn{}}
 }
@@ -210,9 +210,9 @@ func (p *play) step(st *Step) (string, error) {
 func (p *play) run(c *listener, st *Step) (string, error) {
 	commands, err := p.withIDs(st)
 	if err == nil && st.Proto != 0 {
-		err = c.speak(st.Proto)
+		err = c.setProto(st.Proto)
 	}
-	for end := time.Now().Add(p.Patience); err == nil; time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(p.Timeout); err == nil; time.Sleep(5 * time.Millisecond) {
 		c.sent = time.Now()
 		if err = c.write(commands...); err != nil {
 			break
@@ -272,7 +272,7 @@ func (p *play) outcome(c *listener, st *Step) (string, error) {
 // certain reports whether no reply will come. RaftKV gets extra time for a reply that the script
 // expects.
 func (p *play) certain(st *Step, state string, took time.Duration) bool {
-	return p.Server.Orderly() || took > p.Patience || st.Reply == state && (state == Waits || took > grace)
+	return p.Server.Orderly() || took > p.Timeout || st.Reply == state && (state == Waits || took > grace)
 }
 
 // state returns Waits if the client is blocked, and Nothing otherwise.
@@ -293,7 +293,7 @@ func (c *listener) state() (string, error) {
 // short timeout can expire on a busy machine.
 func (p *play) arrival(c *listener, st *Step) string {
 	got := p.next(c, st)
-	if st.Reply == Waits && time.Since(c.sent) > soonest {
+	if st.Reply == Waits && time.Since(c.sent) > minTimeout {
 		c.early = append(c.early, got)
 		return Waits
 	}
@@ -317,7 +317,7 @@ func (p *play) receive(c *listener, st *Step) (string, error) {
 
 // next reads one reply.
 func (p *play) next(c *listener, st *Step) string {
-	if err := c.net.SetReadDeadline(time.Now().Add(p.Patience)); err != nil {
+	if err := c.net.SetReadDeadline(time.Now().Add(p.Timeout)); err != nil {
 		return Closed
 	}
 	v, err := c.in.Read()

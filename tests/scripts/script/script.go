@@ -71,7 +71,7 @@ func Parse(path, text string) (*Script, error) {
 		switch {
 		case open != nil && len(reply) == 0 && !open.Receive && strings.HasPrefix(line, open.Client+"> "):
 			next, err := ParseCommand(line)
-			if goesOn(err, lines, i) {
+			if joinContinuation(err, lines, i) {
 				continue
 			}
 			if err != nil {
@@ -96,7 +96,7 @@ func Parse(path, text string) (*Script, error) {
 			s.Items = append(s.Items, Item{Text: line})
 		default:
 			st, err := ParseCommand(line)
-			if goesOn(err, lines, i) {
+			if joinContinuation(err, lines, i) {
 				continue
 			}
 			if err != nil {
@@ -122,7 +122,7 @@ var errOpen = errors.New("no closing")
 
 // joinContinuation reports whether the command on line i continues on the next line. If so, it
 // moves the command to that line.
-func goesOn(err error, lines []string, i int) bool {
+func joinContinuation(err error, lines []string, i int) bool {
 	if !errors.Is(err, errOpen) || i+1 == len(lines) {
 		return false
 	}

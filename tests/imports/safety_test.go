@@ -18,9 +18,9 @@ func TestScanFindsDatabasesThatInfoOmits(t *testing.T) {
 	do(t, client(t, source.Addr, 0), "SET a 1")
 	do(t, client(t, source.Addr, 15), "SET b 2")
 	url := newProxy(t, source.Addr, withoutInfo)
-	start(t, nil, "--check", url).says("looked at: 2.")
-	start(t, n, "--cut-over", "--allow-loss", url).ends(0, "may lack data (writes to the source during the pass)")
-	same(t, n, source.Addr)
+	start(t, nil, "--check", url).awaitOutput("looked at: 2.")
+	start(t, n, "--cut-over", "--allow-loss", url).wantExit(0, "may lack data (writes to the source during the pass)")
+	wantSameKeys(t, n, source.Addr)
 }
 
 // The cluster keeps its keys and accepts writes.
@@ -41,7 +41,7 @@ func TestEarlyFailureLeavesTheClusterAlone(t *testing.T) {
 			}
 			return withoutInfo(line)
 		})
-		start(t, n, "--flush", url).ends(1, c.says, "The cluster is unchanged")
+		start(t, n, "--flush", url).wantExit(1, c.says, "The cluster is unchanged")
 		if got := do(t, ours, "INCR ours"); got != int64(i+1) {
 			t.Errorf("%s: INCR returns %v, want %d", c.says, got, i+1)
 		}
@@ -49,7 +49,7 @@ func TestEarlyFailureLeavesTheClusterAlone(t *testing.T) {
 }
 
 // --check and the import agree on payloads from a newer server.
-func TestPayloadsOfALaterServer(t *testing.T) {
+func TestPayloadsFromNewerServer(t *testing.T) {
 	t.Parallel()
 	source, n := nodeOrigin(t), node(t)
 	old := client(t, source.Addr, 0)
@@ -61,13 +61,13 @@ func TestPayloadsOfALaterServer(t *testing.T) {
 		"FUNCTION DUMP": bulk(string(rdb.Seal([]byte(functions[:len(functions)-10]), 15))),
 	}
 	url := newProxy(t, source.Addr, func(line string) string { return cmp.Or(replies[line], withoutInfo(line)) })
-	start(t, nil, "--check", url).ends(0)
-	run := start(t, n, url).says("Pass 1 has copied 1 key")
-	same(t, n, source.Addr)
+	start(t, nil, "--check", url).wantExit(0)
+	run := start(t, n, url).awaitOutput("Pass 1 has copied 1 key")
+	wantSameKeys(t, n, source.Addr)
 	do(t, old, "SET unknown 1")
-	start(t, nil, "--check", url).ends(1, `"unknown"`)
-	run.says(`"unknown"`).kill()
-	start(t, n, "--abort").ends(0)
+	start(t, nil, "--check", url).wantExit(1, `"unknown"`)
+	run.awaitOutput(`"unknown"`).kill()
+	start(t, n, "--abort").wantExit(0)
 	do(t, client(t, n.RESP, 0), "FCALL seven 0")
 }
 
@@ -86,18 +86,18 @@ func TestLiveImportEvictsNothing(t *testing.T) {
 		})
 		proc.Must(t, err)
 	}
-	run := start(t, n, url).says("Following")
+	run := start(t, n, url).awaitOutput("Following")
 	write("first", strings.Repeat("x", 10_000))
 	write("second", "v")
-	run.ends(1, "OOM", "Raise maxmemory")
+	run.wantExit(1, "OOM", "Raise maxmemory")
 
 	do(t, ours, "CONFIG SET maxmemory 0")
-	run = start(t, n, url).says("Going on")
-	becomesSame(t, n, source.Addr)
+	run = start(t, n, url).awaitOutput("Going on")
+	awaitSameKeys(t, n, source.Addr)
 	run.kill()
 	do(t, ours, "CONFIG SET maxmemory 1mb")
-	start(t, n, "--abort").ends(0)
-	proc.Eventually(t, patience, "the policy applies again", func() error {
+	start(t, n, "--abort").wantExit(0)
+	proc.Eventually(t, timeout, "the policy applies again", func() error {
 		if do(t, ours, "SET late 1", "DBSIZE").(int64) >= hashes {
 			return redis.Nil
 		}

@@ -14,29 +14,29 @@ import (
 )
 
 // delayProxy simulates a distant node by delaying traffic by half a round trip in each direction.
-type far struct {
+type delayProxy struct {
 	ln     net.Listener
 	target string
 	delay  time.Duration
 	all    sync.WaitGroup
 
-	mu    sync.Mutex
-	ended bool              // guarded by mu
-	conns map[net.Conn]bool // guarded by mu
+	mu     sync.Mutex
+	closed bool              // guarded by mu
+	conns  map[net.Conn]bool // guarded by mu
 }
 
 // startDelayProxy starts a proxy to target.
-func startFar(t *testing.T, target string, roundTrip time.Duration) *far {
+func startDelayProxy(t *testing.T, target string, roundTrip time.Duration) *delayProxy {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	proc.Must(t, err)
-	f := &far{ln: ln, target: target, delay: roundTrip / 2, conns: map[net.Conn]bool{}}
+	f := &delayProxy{ln: ln, target: target, delay: roundTrip / 2, conns: map[net.Conn]bool{}}
 	f.all.Go(f.accept)
 	t.Cleanup(f.close)
 	return f
 }
 
-func (f *far) accept() {
+func (f *delayProxy) accept() {
 	for {
 		near, err := f.ln.Accept()
 		if err != nil {
@@ -47,9 +47,9 @@ func (f *far) accept() {
 }
 
 // serve proxies one connection until either end closes it.
-func (f *far) serve(near net.Conn) {
+func (f *delayProxy) serve(near net.Conn) {
 	defer near.Close()
-	if !f.keep(near) {
+	if !f.track(near) {
 		return
 	}
 	there, err := net.Dial("tcp", f.target)
@@ -57,17 +57,17 @@ func (f *far) serve(near net.Conn) {
 		return
 	}
 	defer there.Close()
-	if !f.keep(there) {
+	if !f.track(there) {
 		return
 	}
 	var both sync.WaitGroup
-	both.Go(func() { f.carry(near, there) })
-	both.Go(func() { f.carry(there, near) })
+	both.Go(func() { f.pipe(near, there) })
+	both.Go(func() { f.pipe(there, near) })
 	both.Wait()
 }
 
 // pipe copies data with a delay, then closes the destination.
-func (f *far) carry(from, to net.Conn) {
+func (f *delayProxy) pipe(from, to net.Conn) {
 	type parcel struct {
 		bytes []byte
 		due   time.Time
@@ -96,17 +96,17 @@ func (f *far) carry(from, to net.Conn) {
 }
 
 // track registers a connection to be closed at shutdown.
-func (f *far) keep(c net.Conn) bool {
+func (f *delayProxy) track(c net.Conn) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.conns[c] = true
-	return !f.ended
+	return !f.closed
 }
 
-func (f *far) close() {
+func (f *delayProxy) close() {
 	f.ln.Close()
 	f.mu.Lock()
-	f.ended = true
+	f.closed = true
 	for c := range f.conns {
 		c.Close()
 	}
@@ -117,7 +117,7 @@ func (f *far) close() {
 // With each --network value, leadership is stable at the intended latency, and a killed leader is
 // replaced before pending requests time out. The proxies stay up, so only the timers can detect the
 // failure.
-func TestNetworkFitsItsDistance(t *testing.T) {
+func TestNetworkProfileLatency(t *testing.T) {
 	for _, tt := range []struct {
 		network   string
 		roundTrip time.Duration
@@ -129,7 +129,7 @@ func TestNetworkFitsItsDistance(t *testing.T) {
 			var nodes []*proc.Node
 			for i := range 3 {
 				n := proc.NewNode(t, fmt.Sprintf("node%d", i+1), "--network", tt.network)
-				n.Flags = append(n.Flags, "--raft-advertise", startFar(t, n.Raft, tt.roundTrip).ln.Addr().String())
+				n.Flags = append(n.Flags, "--raft-advertise", startDelayProxy(t, n.Raft, tt.roundTrip).ln.Addr().String())
 				nodes = append(nodes, n)
 			}
 			c := proc.StartClusterOf(t, nodes...)
@@ -143,7 +143,7 @@ func TestNetworkFitsItsDistance(t *testing.T) {
 				}
 			}
 			if after := leadership(t, c); after != before {
-				t.Errorf("%s leads, want %s", after, before)
+				t.Errorf("leader is %s, want %s", after, before)
 			}
 			follower := c.Follower()
 			began := time.Now()

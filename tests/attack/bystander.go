@@ -16,11 +16,11 @@ import (
 const Key = "other"
 
 // Timeout bounds waits for operations that take milliseconds on an idle machine.
-const Patience = 30 * time.Second
+const Timeout = 30 * time.Second
 
 // Bystander is a well-behaved client. It writes and reads Key sequentially and checks each reply
 // byte for byte.
-type Other struct {
+type Bystander struct {
 	tb     testing.TB
 	conn   net.Conn
 	ended  chan struct{}
@@ -34,9 +34,9 @@ type Other struct {
 // StartBystander runs a Bystander until the test ends. conn must already be authenticated and may
 // use TLS. If reads is set, the Bystander writes once and then only reads, for tests in which
 // writes are refused.
-func Work(tb testing.TB, conn net.Conn, reads bool) *Other {
+func StartBystander(tb testing.TB, conn net.Conn, reads bool) *Bystander {
 	tb.Helper()
-	o := &Other{tb: tb, conn: conn, ended: make(chan struct{}), ending: make(chan struct{})}
+	o := &Bystander{tb: tb, conn: conn, ended: make(chan struct{}), ending: make(chan struct{})}
 	if err := o.try("SET "+Key+" 12345678\r\n", "+OK\r\n"); err != nil {
 		tb.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func Work(tb testing.TB, conn net.Conn, reads bool) *Other {
 	return o
 }
 
-func (o *Other) run(reads bool) {
+func (o *Bystander) run(reads bool) {
 	defer close(o.ended)
 	for i := 0; ; i++ {
 		select {
@@ -81,8 +81,8 @@ func (o *Other) run(reads bool) {
 }
 
 // try sends a command and checks the exact reply.
-func (o *Other) try(raw, want string) error {
-	_ = o.conn.SetDeadline(time.Now().Add(Patience))
+func (o *Bystander) try(raw, want string) error {
+	_ = o.conn.SetDeadline(time.Now().Add(Timeout))
 	if _, err := io.WriteString(o.conn, raw); err != nil {
 		return err
 	}
@@ -94,19 +94,19 @@ func (o *Other) try(raw, want string) error {
 }
 
 // Replies returns the number of replies so far.
-func (o *Other) Replies() int {
+func (o *Bystander) Replies() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return len(o.waits)
 }
 
 // AtLeast waits for at least n replies.
-func (o *Other) AtLeast(tb testing.TB, n int) {
+func (o *Bystander) AtLeast(tb testing.TB, n int) {
 	tb.Helper()
 	proc.Eventually(tb, time.Minute, "the other client's replies", func() error {
 		select {
 		case <-o.ended:
-			tb.Fatal("the other client has ended")
+			tb.Fatal("bystander client stopped")
 		default:
 		}
 		if got := o.Replies(); got < n {
@@ -117,13 +117,13 @@ func (o *Other) AtLeast(tb testing.TB, n int) {
 }
 
 // Stop stops the Bystander.
-func (o *Other) Stop() {
+func (o *Bystander) Stop() {
 	o.end()
 	<-o.ended
 }
 
 // Latencies returns the sorted command latencies, skipping the first from commands.
-func (o *Other) Waits(from int) []time.Duration {
+func (o *Bystander) Latencies(from int) []time.Duration {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	waits := slices.Clone(o.waits[from:])

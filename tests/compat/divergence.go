@@ -14,7 +14,7 @@ import (
 
 // divergence is a case in which the two reference servers disagree. Replies must match the followed
 // reference byte for byte; the other reference's replies are excused.
-type apart struct {
+type divergence struct {
 	commands string // space-separated full names
 	what     string
 	example  []string // command lines; the replies to the last one show the difference
@@ -23,35 +23,35 @@ type apart struct {
 	// before comparison.
 	excuse func(x *exchange) bool
 	// diverges is set if the two states differ afterwards.
-	parts bool
+	diverges bool
 }
 
 var redis72, redis70 = realredis.Followed, realredis.Former
 
 // divergences is the source of the table in DESIGN.md. TestTable keeps the two in sync.
-var between = []apart{
+var divergences = []divergence{
 	{"zadd zincrby zscore zmscore zrange zrangebyscore zrevrange zrevrangebyscore zpopmin zpopmax zmpop bzmpop bzpopmin bzpopmax zrank zrevrank zinter zunion zdiff",
 		"scores have the fewest digits that read back", []string{"ZADD k 0.1 a", "ZSCORE k a"}, redis72, nil, false},
 	{"zadd zscore", "scores up to 2^62 are whole numbers", []string{"ZADD k 1e17 a", "ZSCORE k a"}, redis72, nil, false},
 	{"object|encoding", "a short list is a listpack", []string{"RPUSH k a", "OBJECT ENCODING k"}, redis72, named("quicklist"), false},
 	{"object|encoding", "a small set of texts is a listpack", []string{"SADD k a", "OBJECT ENCODING k"}, redis72, named("hashtable"), false},
 	{"blpop brpop blmpop blmove brpoplpush bzpopmin bzpopmax bzmpop xread xreadgroup", "a timeout that is too large", []string{"BLPOP k inf"}, redis72, tooLong, true},
-	{"xread", "keys without an id", []string{"XREAD STREAMS a b 0"}, redis72, says("Unbalanced XREAD list"), false},
-	{"xreadgroup", "keys without an id, of a group", []string{"XREADGROUP GROUP g c STREAMS a b >"}, redis72, says("Unbalanced XREAD list"), false},
-	{"zrank zrevrank", "WITHSCORE", []string{"ZADD k 1 a", "ZRANK k a WITHSCORE"}, redis72, says("wrong number of arguments"), true},
+	{"xread", "keys without an id", []string{"XREAD STREAMS a b 0"}, redis72, errorContains("Unbalanced XREAD list"), false},
+	{"xreadgroup", "keys without an id, of a group", []string{"XREADGROUP GROUP g c STREAMS a b >"}, redis72, errorContains("Unbalanced XREAD list"), false},
+	{"zrank zrevrank", "WITHSCORE", []string{"ZADD k 1 a", "ZRANK k a WITHSCORE"}, redis72, errorContains("wrong number of arguments"), true},
 	{"lpos", "the lowest rank is refused", []string{"RPUSH k a", "LPOS k a RANK -9223372036854775808"}, redis72, lowestRank, false},
-	{"xread", "+ is the last entry (Redis 7.4)", []string{"XADD k 1-1 a b", "XREAD STREAMS k +"}, redis72, says("Invalid stream ID"), true},
+	{"xread", "+ is the last entry (Redis 7.4)", []string{"XADD k 1-1 a b", "XREAD STREAMS k +"}, redis72, errorContains("Invalid stream ID"), true},
 	{"xsetid", "an id below that of an entry that was deleted", []string{"XADD k 2-1 a b", "XDEL k 2-1", "XSETID k 1-1"}, redis72, always, true},
 
 	{"scan sscan hscan zscan", "Valkey refuses a negative or empty cursor, but takes one after a space", []string{"SCAN -1"}, redis70, cursor, false},
-	{"scan", "Valkey refuses an unknown type", []string{"SCAN 0 TYPE x"}, redis70, says("unknown type name"), false},
-	{"xreadgroup", "Valkey explains why a group cannot read from +", []string{"XGROUP CREATE k g 0 MKSTREAM", "XREADGROUP GROUP g c STREAMS k +"}, redis70, says("+ ID is meaningless"), false},
+	{"scan", "Valkey refuses an unknown type", []string{"SCAN 0 TYPE x"}, redis70, errorContains("unknown type name"), false},
+	{"xreadgroup", "Valkey explains why a group cannot read from +", []string{"XGROUP CREATE k g 0 MKSTREAM", "XREADGROUP GROUP g c STREAMS k +"}, redis70, errorContains("+ ID is meaningless"), false},
 	{"bitcount bitpos", "Valkey checks the range even if the key does not exist, its unit before its end, and accepts a start alone",
 		[]string{"BITCOUNT k x y"}, redis70, ranges, false},
 	{"lset", "7.2 and Valkey truncate the index of a short list to 32 bits", []string{"RPUSH k a", "LSET k 9223372036854775807 b"}, redis70, always, true},
-	{"lrem", "Valkey refuses the lowest count", []string{"LREM k -9223372036854775808 a"}, redis70, says("value is out of range"), true},
-	{"multi", "in Valkey, MULTI inside a transaction aborts it", []string{"MULTI", "MULTI"}, redis70, says("not allowed inside a transaction"), true},
-	{"watch", "in Valkey, WATCH inside a transaction aborts it", []string{"MULTI", "WATCH k"}, redis70, says("not allowed inside a transaction"), true},
+	{"lrem", "Valkey refuses the lowest count", []string{"LREM k -9223372036854775808 a"}, redis70, errorContains("value is out of range"), true},
+	{"multi", "in Valkey, MULTI inside a transaction aborts it", []string{"MULTI", "MULTI"}, redis70, errorContains("not allowed inside a transaction"), true},
+	{"watch", "in Valkey, WATCH inside a transaction aborts it", []string{"MULTI", "WATCH k"}, redis70, errorContains("not allowed inside a transaction"), true},
 	{"evalsha evalsha_ro", "Valkey's error for an unknown script is shorter", []string{"EVALSHA x 0"}, redis70, unknownScript, false},
 	{"object|encoding", "Valkey enlarges a sorted set for a long member that it does not add",
 		[]string{"ZADD k 1 a", "ZADD k XX 1 " + strings.Repeat("m", 65), "OBJECT ENCODING k"}, redis70, nil, false},
@@ -67,7 +67,7 @@ func tooLong(x *exchange) bool { return bytes.Contains(x.ours, []byte("timeout i
 func lowestRank(x *exchange) bool { return bytes.Contains(x.ours, []byte("value must between")) }
 
 func unknownScript(x *exchange) bool {
-	return says("NOSCRIPT")(x) && bytes.HasPrefix(x.ours, []byte("-NOSCRIPT"))
+	return errorContains("NOSCRIPT")(x) && bytes.HasPrefix(x.ours, []byte("-NOSCRIPT"))
 }
 
 func corrupt(x *exchange) bool {
@@ -81,12 +81,12 @@ func offersLong(args [][]byte) bool {
 		slices.ContainsFunc(args, func(a []byte) bool { return len(a) > 64 })
 }
 
-func cursor(x *exchange) bool { return says("invalid cursor")(x) || x.ours[0] == '-' }
+func cursor(x *exchange) bool { return errorContains("invalid cursor")(x) || x.ours[0] == '-' }
 
 func ranges(x *exchange) bool { return x.theirs[0] == '-' || len(x.args) == 3 }
 
 // errorContains excuses errors that contain words.
-func says(words string) func(*exchange) bool {
+func errorContains(words string) func(*exchange) bool {
 	return func(x *exchange) bool { return x.theirs[0] == '-' && bytes.Contains(x.theirs, []byte(words)) }
 }
 
@@ -99,10 +99,10 @@ func named(name string) func(*exchange) bool {
 
 // excused reports whether the reply is a known divergence from the followed reference.
 func (x *exchange) excused(name string) (ok, parts bool) {
-	for i := range between {
-		a := &between[i]
+	for i := range divergences {
+		a := &divergences[i]
 		if a.follows != x.player.ref && a.excuse != nil && slices.Contains(strings.Fields(a.commands), name) && a.excuse(x) {
-			return true, a.parts
+			return true, a.diverges
 		}
 	}
 	return false, false
@@ -110,8 +110,8 @@ func (x *exchange) excused(name string) (ok, parts bool) {
 
 // normalize rewrites the scores in both replies to one format, because the references format them
 // differently.
-func (x *exchange) alike(name string) {
-	if x.player.ref == redis70 && slices.Contains(strings.Fields(between[0].commands), name) {
+func (x *exchange) normalize(name string) {
+	if x.player.ref == redis70 && slices.Contains(strings.Fields(divergences[0].commands), name) {
 		x.ours, x.theirs = shortScores(x.ours), shortScores(x.theirs)
 	}
 }

@@ -24,7 +24,7 @@ const (
 )
 
 // startWithPassword starts three nodes with a password in their environment.
-func guarded(t *testing.T, flags ...string) *proc.Cluster {
+func startWithPassword(t *testing.T, flags ...string) *proc.Cluster {
 	t.Helper()
 	var nodes []*proc.Node
 	for _, id := range []string{"node1", "node2", "node3"} {
@@ -38,35 +38,35 @@ func guarded(t *testing.T, flags ...string) *proc.Cluster {
 
 // TestUnauthenticatedClients checks that clients without a password are refused on every port and
 // path.
-func TestStrangers(t *testing.T) {
+func TestUnauthenticatedClients(t *testing.T) {
 	t.Parallel()
-	w := before(t, guarded(t, patient...))
-	w.strangersCommands(t)
-	w.strangersRequests(t)
+	w := observe(t, startWithPassword(t, longTimeouts...))
+	w.unauthenticatedCommands(t)
+	w.unauthenticatedRequests(t)
 	w.wrongUsers(t)
-	w.fooledBrowser(t)
+	w.crossProtocol(t)
 	w.openPorts(t)
 }
 
-func (w *witness) strangersCommands(t *testing.T) {
+func (w *observer) unauthenticatedCommands(t *testing.T) {
 	w.attack(t, byStranger, "every command", func(t *testing.T) (string, string) {
 		list := commands(t, w.leader)
 		count := 0
-		for _, n := range places(w) {
-			c := dialStranger(t, n)
+		for _, n := range entryNodes(w) {
+			c := dialUnauthenticated(t, n)
 			for _, d := range list {
 				if strings.Contains(d.flags, "no_auth") {
 					continue
 				}
 				words := d.anyLine("key1")
 				if len(words) > 10 {
-					t.Fatalf("%v: more arguments than a stranger may send", words)
+					t.Fatalf("%v: more arguments than an unauthenticated client may send", words)
 				}
 				for _, f := range forms {
 					if f.name == "in RESP3" { // HELLO itself requires authentication
 						continue
 					}
-					got := c.say(f.raw(words))
+					got := c.send(f.raw(words))
 					left := strings.ReplaceAll(got, "-EXECABORT Transaction discarded because of: "+noAuth[1:], "")
 					if left = strings.ReplaceAll(left, noAuth, ""); left != "" || got == "" {
 						t.Errorf("%s at %s, %s: %q", words, n.ID, f.name, got)
@@ -81,28 +81,28 @@ func (w *witness) strangersCommands(t *testing.T) {
 
 // unauthenticatedRequests checks that only the two health probes respond over HTTP, and in
 // particular not pprof.
-func (w *witness) strangersRequests(t *testing.T) {
+func (w *observer) unauthenticatedRequests(t *testing.T) {
 	w.attack(t, byStranger, "every HTTP path, pprof", func(t *testing.T) (string, string) {
 		paths := []string{
 			"/", "/key/key1", "/key/", "/join", "/leave", "/status", "/metrics", "/debug/pprof/", "/debug/pprof/heap", "/debug/pprof/cmdline", "/debug/vars", "/debug/requests", "/admin", "/config",
 			"/healthz/../status", "/healthz/", "/readyz/../metrics", "//status", "/%73tatus", "/STATUS",
 		}
-		for _, n := range places(w) {
+		for _, n := range entryNodes(w) {
 			for _, path := range paths {
 				for _, method := range []string{"GET", "PUT", "POST", "DELETE", "HEAD", "OPTIONS", "TRACE", "PATCH"} {
-					if code, body := ask(t, n, method, path, "", "", ""); code != http.StatusUnauthorized && !(method == "TRACE" && code == http.StatusMethodNotAllowed) {
+					if code, body := httpDo(t, n, method, path, "", "", ""); code != http.StatusUnauthorized && !(method == "TRACE" && code == http.StatusMethodNotAllowed) {
 						t.Errorf("%s %s at %s: %d %s", method, path, n.ID, code, body)
 					}
 				}
 			}
 			// pprof is unavailable even with the password.
 			for _, path := range []string{"/debug/pprof/", "/debug/vars", "/admin"} {
-				if code, body := ask(t, n, "GET", path, "", "default", password); code != http.StatusNotFound {
+				if code, body := httpDo(t, n, "GET", path, "", "default", password); code != http.StatusNotFound {
 					t.Errorf("GET %s with the password: %d %s", path, code, body)
 				}
 			}
 			for _, path := range []string{"/healthz", "/readyz"} {
-				if code, body := ask(t, n, "GET", path, "", "", ""); code != http.StatusOK || strings.Contains(body, "node") {
+				if code, body := httpDo(t, n, "GET", path, "", "", ""); code != http.StatusOK || strings.Contains(body, "node") {
 					t.Errorf("GET %s: %d %s", path, code, body)
 				}
 			}
@@ -112,7 +112,7 @@ func (w *witness) strangersRequests(t *testing.T) {
 }
 
 // wrongUsers checks that the reply does not reveal whether the name or the password was wrong.
-func (w *witness) wrongUsers(t *testing.T) {
+func (w *observer) wrongUsers(t *testing.T) {
 	w.leader.MustDo("ACL", "SETUSER", "known", "on", ">pw", "allkeys", "+@all")
 	w.leader.MustDo("ACL", "SETUSER", "off", "off", ">pw", "allkeys", "+@all")
 	pairs := [][2]string{
@@ -120,12 +120,12 @@ func (w *witness) wrongUsers(t *testing.T) {
 		{"known ", "pw"}, {"off", "pw"}, {"", password},
 	}
 	w.attack(t, byStranger, "wrong users and passwords, AUTH and HELLO", func(t *testing.T) (string, string) {
-		for _, n := range places(w) {
-			c := dialStranger(t, n)
+		for _, n := range entryNodes(w) {
+			c := dialUnauthenticated(t, n)
 			c.ask, c.end = line("PING"), noAuth
 			for _, p := range pairs {
 				for _, l := range []string{line("AUTH", p[0], p[1]), line("HELLO", "3", "AUTH", p[0], p[1])} {
-					if got := c.say(l); got != wrongPass {
+					if got := c.send(l); got != wrongPass {
 						t.Errorf("%q at %s: %q", l, n.ID, got)
 					}
 				}
@@ -134,13 +134,13 @@ func (w *witness) wrongUsers(t *testing.T) {
 		return fmt.Sprintf("%d pairs: no such user, case, empty, right prefix, one too many, a user that is off", len(pairs)), "one answer: WRONGPASS"
 	})
 	w.attack(t, byStranger, "wrong users and passwords, HTTP", func(t *testing.T) (string, string) {
-		for _, n := range places(w) {
-			_, want := ask(t, n, "GET", "/key/key1", "", "", "")
+		for _, n := range entryNodes(w) {
+			_, want := httpDo(t, n, "GET", "/key/key1", "", "", "")
 			for _, p := range pairs {
 				if p[0] == "" {
 					continue // over HTTP, an empty name means the default user
 				}
-				if code, body := ask(t, n, "GET", "/key/key1", "", p[0], p[1]); code != http.StatusUnauthorized || body != want {
+				if code, body := httpDo(t, n, "GET", "/key/key1", "", p[0], p[1]); code != http.StatusUnauthorized || body != want {
 					t.Errorf("%q at %s: %d %s", p, n.ID, code, body)
 				}
 			}
@@ -148,13 +148,13 @@ func (w *witness) wrongUsers(t *testing.T) {
 				"Bearer ", "Bearer wrong", "Bearer known:", "Bearer known:pW", "Bearer nobody:" + password, "Bearer off:pw", "Bearer : " + password, "Basic", "Basic !", "Digest username=default",
 				"Basic " + base64.StdEncoding.EncodeToString([]byte("known")), "bearer\t" + password, password,
 			} {
-				got := speak(t, n.HTTP, "GET /key/key1 HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: "+header+"\r\n\r\n")
+				got := sendRaw(t, n.HTTP, "GET /key/key1 HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: "+header+"\r\n\r\n")
 				if !strings.HasPrefix(got, "HTTP/1.1 401 ") || !strings.HasSuffix(got, want) {
 					t.Errorf("%q at %s: %q", header, n.ID, got)
 				}
 			}
 			// Only the first Authorization header counts, so a second header cannot switch users.
-			got := speak(t, n.HTTP, "GET /key/key1 HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: Bearer wrong\r\nAuthorization: Bearer "+password+"\r\n\r\n")
+			got := sendRaw(t, n.HTTP, "GET /key/key1 HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: Bearer wrong\r\nAuthorization: Bearer "+password+"\r\n\r\n")
 			if !strings.HasPrefix(got, "HTTP/1.1 401 ") {
 				t.Errorf("two headers at %s: %q", n.ID, got)
 			}
@@ -164,11 +164,11 @@ func (w *witness) wrongUsers(t *testing.T) {
 }
 
 // crossProtocol sends HTTP to the RESP port, as a malicious web page could make a browser do.
-func (w *witness) fooledBrowser(t *testing.T) {
+func (w *observer) crossProtocol(t *testing.T) {
 	w.attack(t, "POST and Host:", "commands in the body of an HTTP request", func(t *testing.T) (string, string) {
 		n := 0
 		for _, c := range []func() *client{
-			func() *client { return dialStranger(t, w.leader) },
+			func() *client { return dialUnauthenticated(t, w.leader) },
 			func() *client { return dialAs(t, w.leader, "default", password) },
 			func() *client { return dialAs(t, w.c.Follower(), "default", password) },
 		} {
@@ -180,7 +180,7 @@ func (w *witness) fooledBrowser(t *testing.T) {
 				line("hOsT:", "x") + line("AUTH", password) + line("SET", "pwn", "1"),
 			} {
 				one := c()
-				if got := one.say(raw); !one.gone || strings.Contains(got, "+OK") {
+				if got := one.send(raw); !one.gone || strings.Contains(got, "+OK") {
 					t.Errorf("%.30q: %q, and the connection is there: %v", raw, got, !one.gone)
 				}
 				n++
@@ -189,14 +189,14 @@ func (w *witness) fooledBrowser(t *testing.T) {
 		if got := w.leader.MustDo("EXISTS", "pwn"); got != int64(0) {
 			t.Error("it was written")
 		}
-		logged(t, w.leader, "Possible SECURITY ATTACK detected")
+		awaitLog(t, w.leader, "Possible SECURITY ATTACK detected")
 		return fmt.Sprintf("POST and Host: in RESP and as text, AUTH and SET behind it, with and without a password before: %d connections", n), "cut off at once, nothing behind it runs; logs: Possible SECURITY ATTACK detected"
 	})
 	w.attack(t, "POST and Host:", "a page of another origin, HTTP port", func(t *testing.T) (string, string) {
 		auth := "Authorization: Bearer " + password + "\r\n"
 		for _, from := range []string{"Origin: http://evil.example\r\n", "Sec-Fetch-Site: cross-site\r\n"} {
 			for _, what := range []string{"PUT /key/key1", "DELETE /key/key1", "POST /leave", "POST /join"} {
-				got := speak(t, w.leader.HTTP, what+" HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\nContent-Length: 0\r\n"+from+auth+"\r\n")
+				got := sendRaw(t, w.leader.HTTP, what+" HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\nContent-Length: 0\r\n"+from+auth+"\r\n")
 				if !strings.HasPrefix(got, "HTTP/1.1 403 ") {
 					t.Errorf("%s, %s: %q", what, from, got)
 				}
@@ -207,7 +207,7 @@ func (w *witness) fooledBrowser(t *testing.T) {
 }
 
 // openPorts checks that a node listens only on its three ports.
-func (w *witness) openPorts(t *testing.T) {
+func (w *observer) openPorts(t *testing.T) {
 	w.attack(t, byStranger, "ports that nobody was told of", func(t *testing.T) (string, string) {
 		for _, n := range w.c.Nodes {
 			want := []string{n.RESP, n.HTTP, n.Raft}
@@ -229,7 +229,7 @@ func listening(t *testing.T, pid int) (addrs []string) {
 		t.Fatal(err)
 	}
 	if len(fds) == 0 {
-		t.Fatal("this system does not tell what a process has open")
+		t.Fatal("cannot list a process's open files on this system")
 	}
 	for _, fd := range fds {
 		to, _ := os.Readlink(fd) // may be closed concurrently

@@ -14,14 +14,14 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the table of DESIGN.md anew")
+var rewrite = flag.Bool("rewrite", false, "regenerate the table in DESIGN.md")
 
 // TestTable checks that the two references differ in each example of the table, that we answer
 // like the one that we follow, and that DESIGN.md says so.
 func TestTable(t *testing.T) {
 	latest, former := examples(t, redis72), examples(t, redis70)
 	table := "| what | for example | Redis 7.0.15 | Valkey 8.0 | ours follows |\n|---|---|---|---|---|\n"
-	for i, a := range between {
+	for i, a := range divergences {
 		theirs, follows := former[i].theirs, "7.0"
 		if a.follows == redis72 {
 			theirs, follows = latest[i].theirs, "7.2"
@@ -62,7 +62,7 @@ func examples(t *testing.T, ref *realredis.Reference) (all []answers) {
 	r, err := newRig(ref)
 	realredis.Must(t, err)
 	defer r.close()
-	for _, a := range between {
+	for _, a := range divergences {
 		p := &player{rig: r, session: session{proto: 2}}
 		if err := p.begin(); err != nil {
 			t.Fatal(err)
@@ -74,7 +74,7 @@ func examples(t *testing.T, ref *realredis.Reference) (all []answers) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			ours, _, err := p.own(args)
+			ours, _, err := p.runOurs(args)
 			if err != nil {
 				t.Fatal(err)
 			}

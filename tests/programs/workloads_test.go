@@ -15,7 +15,7 @@ import (
 )
 
 // workloads lists typical application workloads, with the output they produce on a real Redis.
-var usual = []struct {
+var workloads = []struct {
 	name   string
 	need   []string // command that fails if a dependency is missing
 	worker []string // runs in the background
@@ -147,10 +147,10 @@ readers [true,true,false]`,
 	},
 }
 
-func TestUsualWork(t *testing.T) {
+func TestWorkloads(t *testing.T) {
 	t.Parallel()
 	c := proc.StartCluster(t, 3)
-	for _, p := range usual {
+	for _, p := range workloads {
 		t.Run(p.name, func(t *testing.T) {
 			need(t, p.need[0], p.need[1:]...)
 			if p.worker != nil {
@@ -165,10 +165,10 @@ func TestUsualWork(t *testing.T) {
 }
 
 // The workloads also succeed through a forwarding follower while the leader is stopped.
-func TestUsualWorkAtAFollower(t *testing.T) {
+func TestWorkloadsAtFollower(t *testing.T) {
 	t.Parallel()
 	c := proc.StartCluster(t, 3, "--follower-mode", "forward")
-	for _, p := range usual {
+	for _, p := range workloads {
 		leader, url := c.Leader(), "redis://"+c.Follower().RESP+"/0"
 		t.Run(p.name, func(t *testing.T) {
 			need(t, p.need[0], p.need[1:]...)
@@ -184,7 +184,7 @@ func TestUsualWorkAtAFollower(t *testing.T) {
 			if p.listens {
 				end = syscall.SIGTERM
 			}
-			cmd, ended := atFollower(p.run), endWhenBusy(leader, applied(t, leader)+4, end)
+			cmd, ended := atFollower(p.run), signalAtIndex(leader, applied(t, leader)+4, end)
 			got := run(t, cmd)
 			if want := strings.Split(strings.TrimSpace(p.want), "\n"); !slices.Equal(got, want) {
 				t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
@@ -198,12 +198,12 @@ func TestUsualWorkAtAFollower(t *testing.T) {
 }
 
 // signalAtIndex signals n once it has applied index.
-func endWhenBusy(n *proc.Node, index int64, signal syscall.Signal) <-chan error {
+func signalAtIndex(n *proc.Node, index int64, signal syscall.Signal) <-chan error {
 	ended := make(chan error, 1)
 	go func() {
 		err := proc.Poll(time.Minute, func() error {
 			if s, err := n.Status(); err != nil || s.AppliedIndex < index {
-				return errors.Join(errors.New("the program has not written enough"), err)
+				return errors.Join(errors.New("application wrote too little"), err)
 			}
 			return nil
 		})

@@ -27,7 +27,7 @@ func samePicks(x *exchange, a, b resp.Value) bool {
 	}
 	isMember := memberOf[strings.ToUpper(string(x.args[0]))]
 	for _, pick := range picks {
-		if there := x.player.tell(isMember, string(x.args[1]), pick); there.IsNull() || there.Err() != nil || there.Kind == resp.KindInt && there.Int != 1 {
+		if there := x.player.query(isMember, string(x.args[1]), pick); there.IsNull() || there.Err() != nil || there.Kind == resp.KindInt && there.Int != 1 {
 			return false
 		}
 	}
@@ -37,7 +37,7 @@ func samePicks(x *exchange, a, b resp.Value) bool {
 // sameRandomKey compares RANDOMKEY replies: both sides or neither must return a key, and our key
 // must exist.
 func sameRandomKey(x *exchange, a, b resp.Value) bool {
-	return a.Kind == b.Kind && (a.IsNull() || x.player.tell("EXISTS", a.Text()).Int == 1)
+	return a.Kind == b.Kind && (a.IsNull() || x.player.query("EXISTS", a.Text()).Int == 1)
 }
 
 // picked returns the members in a reply, without their values.
@@ -81,12 +81,12 @@ func samePops(x *exchange, a, b resp.Value) bool {
 	if slices.Equal(ours, theirs) {
 		return true
 	}
-	if x.player.tell("EXISTS", key).Int == 0 {
+	if x.player.query("EXISTS", key).Int == 0 {
 		return false // both popped the whole set, and the sets differed
 	}
 	x.player.putBack = true
-	added := x.player.tell(append([]string{"SADD", key}, ours...)...)
-	taken := x.player.tell(append([]string{"SREM", key}, theirs...)...)
+	added := x.player.query(append([]string{"SADD", key}, ours...)...)
+	taken := x.player.query(append([]string{"SREM", key}, theirs...)...)
 	return added.Int == int64(len(ours)) && taken.Int == int64(len(theirs))
 }
 
@@ -116,23 +116,23 @@ func cursorAt(args [][]byte) int {
 
 // sameScan compares the results of full iterations. Mid-iteration cursors mean something else in
 // Redis, so for those cursors only the reply's shape is compared.
-func sameWalk(x *exchange, a, b resp.Value) bool {
+func sameScan(x *exchange, a, b resp.Value) bool {
 	if a.Kind != b.Kind || len(a.Elems) != 2 || len(b.Elems) != 2 {
 		return false
 	}
 	if !isScan(x.args) {
 		return true
 	}
-	ours, ok := x.walk(a, func(args [][]byte) ([]byte, error) {
-		reply, _, err := x.player.own(args)
+	ours, ok := x.finishScan(a, func(args [][]byte) ([]byte, error) {
+		reply, _, err := x.player.runOurs(args)
 		return reply, err
 	})
-	theirs, ok2 := x.walk(b, x.player.conn.Do)
+	theirs, ok2 := x.finishScan(b, x.player.conn.Do)
 	return ok && ok2 && slices.Equal(ours, theirs)
 }
 
 // finishScan completes an iteration and returns its deduplicated results.
-func (x *exchange) walk(v resp.Value, do func([][]byte) ([]byte, error)) (found []string, ok bool) {
+func (x *exchange) finishScan(v resp.Value, do func([][]byte) ([]byte, error)) (found []string, ok bool) {
 	name := strings.ToUpper(string(x.args[0]))
 	pairs := name == "HSCAN" || name == "ZSCAN"
 	args := slices.Clone(x.args)

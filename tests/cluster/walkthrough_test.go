@@ -46,7 +46,7 @@ func expectJSON(t *testing.T, method, url, body string, status int, field, want 
 
 // The basic curl walkthrough, from starting two nodes to reading a key, must keep working
 // unchanged.
-func TestSeedsWalk(t *testing.T) {
+func TestCurlWalkthrough(t *testing.T) {
 	t.Parallel()
 	n1 := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Patience)
 	n2 := proc.NewNode(t, "node2", stable).Start().WaitReady(proc.Patience)

@@ -22,7 +22,7 @@ func TestSentinelClients(t *testing.T) {
 	for _, kinds := range [][]string{nil, {"forward", "sentinel"}} {
 		t.Run(fmt.Sprint(kinds), func(t *testing.T) {
 			t.Parallel()
-			f := startFaced(t, kinds...)
+			f := startMultiPortCluster(t, kinds...)
 			var sentinels []string
 			events := map[*proc.Node]*redis.PubSub{}
 			for _, n := range f.Nodes {
@@ -99,7 +99,7 @@ func awaitEvent(t *testing.T, events *redis.PubSub, channel, part string) {
 // as a replica.
 func TestSentinelClientsFindReplicas(t *testing.T) {
 	t.Parallel()
-	f := startFaced(t)
+	f := startMultiPortCluster(t)
 	f.Leader().MustDo("SET", "k", "v")
 	replicas := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: []string{f.Leader().RESP}, ReplicaOnly: true})
 	defer replicas.Close()
@@ -126,7 +126,7 @@ func TestMembersInDifferentModes(t *testing.T) {
 	for i, n := range []*proc.Node{single, c.Nodes[2], single, c.Nodes[0]} {
 		c.Leader().MustDo("RAFT.TRANSFER", n.ID)
 		if got, err := client.Incr(ctx, "n").Result(); got != int64(i+1) {
-			t.Fatalf("while %s leads: %d, %v", n.ID, got, err)
+			t.Fatalf("with leader %s: %d, %v", n.ID, got, err)
 		}
 	}
 	proc.Must(t, has(single.MustDo("GET", "n"), "4"))

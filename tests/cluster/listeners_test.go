@@ -15,13 +15,13 @@ import (
 )
 
 // multiPortCluster is a three-node cluster with extra listeners.
-type faced struct {
+type multiPortCluster struct {
 	*proc.Cluster
 	ports map[string]map[*proc.Node]string // keyed by flag prefix
 }
 
-func startFaced(t *testing.T, kinds ...string) faced {
-	f := faced{ports: map[string]map[*proc.Node]string{}}
+func startMultiPortCluster(t *testing.T, kinds ...string) multiPortCluster {
+	f := multiPortCluster{ports: map[string]map[*proc.Node]string{}}
 	nodes := []*proc.Node{proc.NewNode(t, "node1", stable), proc.NewNode(t, "node2", stable), proc.NewNode(t, "node3", stable)}
 	for _, kind := range kinds {
 		f.ports[kind] = map[*proc.Node]string{}
@@ -32,7 +32,7 @@ func startFaced(t *testing.T, kinds ...string) faced {
 	}
 	f.Cluster = proc.StartClusterOf(t, nodes...)
 	for _, n := range nodes {
-		proc.Eventually(t, proc.Patience, n.ID+" has heard the others", func() error {
+		proc.Eventually(t, proc.Patience, n.ID+" has discovered its peers", func() error {
 			return has(fmt.Sprint(n.Do("SENTINEL", "CKQUORUM", "mymaster")), "OK 3 ")
 		})
 	}
@@ -40,7 +40,7 @@ func startFaced(t *testing.T, kinds ...string) faced {
 }
 
 // at returns the address of n's listener of the given kind, or of its main listener.
-func (f faced) at(kind string, n *proc.Node) string {
+func (f multiPortCluster) at(kind string, n *proc.Node) string {
 	if addr := f.ports[kind][n]; addr != "" {
 		return addr
 	}
@@ -73,9 +73,9 @@ func portOf(addr string) string {
 	return port
 }
 
-func TestFurtherPorts(t *testing.T) {
+func TestExtraPorts(t *testing.T) {
 	t.Parallel()
-	f := startFaced(t, "forward", "outside")
+	f := startMultiPortCluster(t, "forward", "outside")
 	leader, follower := f.Leader(), f.Follower()
 
 	t.Run("clients outside stay outside", func(t *testing.T) {
@@ -103,7 +103,7 @@ func TestFurtherPorts(t *testing.T) {
 }
 
 // The extra ports enforce the same limits as the main port.
-func TestFurtherPortsShareTheLimits(t *testing.T) {
+func TestExtraPortsShareLimits(t *testing.T) {
 	t.Parallel()
 	forward, sentinel, outside := ports.Free(t), ports.Free(t), ports.Free(t)
 	n := proc.NewNode(t, "node1", longLeaderWait, "--forward-addr", forward, "--sentinel-addr", sentinel, "--outside-addr", outside,
@@ -129,7 +129,7 @@ func TestFurtherPortsShareTheLimits(t *testing.T) {
 // discovery gets MOVED.
 func TestFormerMasterServesItsSentinelClients(t *testing.T) {
 	t.Parallel()
-	f := startFaced(t)
+	f := startMultiPortCluster(t)
 	leader, next := f.Leader(), f.Follower()
 	other, referred := plainAt(t, leader.RESP).Conn(), plainAt(t, leader.RESP).Conn()
 	defer other.Close()

@@ -11,7 +11,7 @@ import (
 var names = []string{"a", "b", "c", "d", "e"}
 
 // generator generates the command lines of one script.
-type maker struct {
+type generator struct {
 	*rand.Rand
 	themes  []theme
 	listen  bool // some clients subscribe
@@ -21,14 +21,14 @@ type maker struct {
 
 // client is the generator's view of a client.
 type client struct {
-	begun    bool // its protocol is chosen
+	protoSet bool // its protocol is chosen
 	proto    int
 	channels []string // "SUBSCRIBE news"
 }
 
 // makeLines returns the lines of the script with the given number.
 func makeLines(seed, number uint64) []string {
-	m := &maker{Rand: rand.New(rand.NewPCG(seed, number)), clients: map[string]*client{}}
+	m := &generator{Rand: rand.New(rand.NewPCG(seed, number)), clients: map[string]*client{}}
 	for _, name := range names {
 		m.clients[name] = &client{proto: 2 + m.IntN(2)}
 	}
@@ -44,14 +44,14 @@ func makeLines(seed, number uint64) []string {
 }
 
 // next returns one command or transaction of a random client.
-func (m *maker) next() []string {
+func (m *generator) next() []string {
 	name := names[0]
 	if m.IntN(5) > 1 {
 		name = names[1+m.IntN(len(names)-1)]
 	}
 	c := m.clients[name]
 	switch {
-	case name != names[0] && m.listen && (c.deaf() || m.IntN(4) == 0):
+	case name != names[0] && m.listen && (c.subscribedRESP2() || m.IntN(4) == 0):
 		return []string{m.line(name, c.subscription(m))}
 	case name != names[0] && m.IntN(3) > 0:
 		return []string{m.command(name, m.theme().await)}
@@ -64,11 +64,11 @@ func (m *maker) next() []string {
 }
 
 // subscribedRESP2 reports whether the client is limited to subscription commands.
-func (c *client) deaf() bool { return c.proto == 2 && len(c.channels) > 0 }
+func (c *client) subscribedRESP2() bool { return c.proto == 2 && len(c.channels) > 0 }
 
 // subscription subscribes or unsubscribes. A client has at most one pattern, because Redis does not
 // order patterns.
-func (c *client) subscription(m *maker) string {
+func (c *client) subscription(m *generator) string {
 	if len(c.channels) > 0 && m.IntN(2) == 0 {
 		i := m.IntN(len(c.channels))
 		kind, channel, _ := strings.Cut(c.channels[i], "SUBSCRIBE")
@@ -82,7 +82,7 @@ func (c *client) subscription(m *maker) string {
 	return one
 }
 
-func (m *maker) transaction(name string) []string {
+func (m *generator) transaction(name string) []string {
 	lines := []string{m.line(name, "MULTI")}
 	for range 1 + m.IntN(4) {
 		lines = append(lines, m.any(name))
@@ -94,7 +94,7 @@ func (m *maker) transaction(name string) []string {
 }
 
 // any returns a non-blocking command.
-func (m *maker) any(name string) string {
+func (m *generator) any(name string) string {
 	switch n := m.IntN(20); {
 	case n < 10:
 		return m.command(name, m.theme().fill)
@@ -106,12 +106,12 @@ func (m *maker) any(name string) string {
 	return m.command(name, general)
 }
 
-func (m *maker) theme() *theme { return &m.themes[m.IntN(len(m.themes))] }
+func (m *generator) theme() *theme { return &m.themes[m.IntN(len(m.themes))] }
 
-func (m *maker) pick(from ...string) string { return from[m.IntN(len(from))] }
+func (m *generator) pick(from ...string) string { return from[m.IntN(len(from))] }
 
 // command instantiates a random template.
-func (m *maker) command(name string, from []string) string {
+func (m *generator) command(name string, from []string) string {
 	words := strings.Fields(m.pick(from...))
 	keys := m.theme().keys
 	for _, t := range m.themes { // mostly keys of the command's type
@@ -144,9 +144,9 @@ func (m *maker) command(name string, from []string) string {
 }
 
 // line formats a client's command. The client's first command also selects its protocol.
-func (m *maker) line(name, command string) string {
-	if c := m.clients[name]; !c.begun {
-		c.begun = true
+func (m *generator) line(name, command string) string {
+	if c := m.clients[name]; !c.protoSet {
+		c.protoSet = true
 		if c.proto == 3 {
 			command = "!3 " + command
 		}
