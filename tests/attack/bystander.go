@@ -71,7 +71,7 @@ func (o *Bystander) run(reads bool) {
 			err = o.try("GET "+Key+"\r\n", want)
 		}
 		if err != nil {
-			o.tb.Errorf("the other client: %v", err)
+			o.tb.Errorf("bystander client: %v", err)
 			return
 		}
 		o.mu.Lock()
@@ -103,7 +103,7 @@ func (o *Bystander) Replies() int {
 // AtLeast waits for at least n replies.
 func (o *Bystander) AtLeast(tb testing.TB, n int) {
 	tb.Helper()
-	proc.Eventually(tb, time.Minute, "the other client's replies", func() error {
+	proc.Eventually(tb, time.Minute, "bystander replies", func() error {
 		select {
 		case <-o.ended:
 			tb.Fatal("bystander client stopped")

@@ -125,7 +125,7 @@ func TestBrokenBackupLeavesTheOldFile(t *testing.T) {
 
 	var res *http.Response
 	other := filepath.Join(t.TempDir(), "b.rdb")
-	proc.Eventually(t, proc.Patience, "the end of the other backups", func() error {
+	proc.Eventually(t, proc.Patience, "other backups finish", func() error {
 		if log := n.LogTail(100); strings.Count(log, "not sent to its end") < 2 {
 			return errors.New(log)
 		}

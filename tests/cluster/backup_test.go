@@ -136,7 +136,7 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 	old, _ := c.Leader().Status()
 	if now, err := first.Status(); err != nil || now.ClusterID == old.ClusterID {
-		t.Errorf("the cluster's id is the old one: %v", err)
+		t.Errorf("cluster ID is unchanged: %v", err)
 	}
 	first.Kill()
 	second.Kill()

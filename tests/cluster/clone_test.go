@@ -129,7 +129,7 @@ func TestDataDirRolledBack(t *testing.T) {
 	a.Kill()
 	a.Start()
 	b.Start()
-	proc.Eventually(t, proc.Patience, "b knows from a that it has an older copy", func() error {
+	proc.Eventually(t, proc.Patience, "b learns from a that its data is outdated", func() error {
 		if !strings.Contains(b.LogTail(50), "older copy") {
 			return errors.New("not yet")
 		}
@@ -148,9 +148,9 @@ func TestDataDirRolledBack(t *testing.T) {
 }
 
 // without returns nodes with one node removed.
-func without(nodes []*proc.Node, but *proc.Node) (rest []*proc.Node) {
+func without(nodes []*proc.Node, except *proc.Node) (rest []*proc.Node) {
 	for _, n := range nodes {
-		if n != but {
+		if n != except {
 			rest = append(rest, n)
 		}
 	}

@@ -143,6 +143,6 @@ func (a *audit) report(t *testing.T, c *proc.Cluster, rounds int) {
 	fmt.Printf("kill -9 under load: %d rounds, %d writes acknowledged, %d refused or unknown, %d lost, longest pause %s\n",
 		rounds, len(a.acked), a.refused.Load(), len(gone), a.longest.Round(time.Millisecond))
 	for _, key := range a.stale {
-		t.Errorf("%s was acknowledged, and a read after that did not see it", key)
+		t.Errorf("%s was acknowledged, but a later read missed it", key)
 	}
 }

@@ -49,7 +49,7 @@ func TestFailoverTime(t *testing.T) {
 			t.Errorf("%s: p95 %s, want at most %s", way.name, got, way.goal)
 		}
 		if got := percentile(took, 0.5); got > belowTimers {
-			t.Errorf("%s: median %s, want less than %s: followers see that the process is gone", way.name, got, belowTimers)
+			t.Errorf("%s: median %s, want less than %s: followers should detect the process exit", way.name, got, belowTimers)
 		}
 	}
 }
@@ -142,7 +142,7 @@ func TestTermWithUnresponsiveFollower(t *testing.T) {
 	select {
 	case <-answered:
 	case <-time.After(proc.Patience):
-		t.Error("the other node does not lead")
+		t.Error("the other node is not the leader")
 	}
 	a.waitProgress(t, 10)
 	a.mu.Lock()
@@ -154,7 +154,7 @@ func TestTermWithUnresponsiveFollower(t *testing.T) {
 	close(stop)
 	all.Wait()
 	for _, key := range a.stale {
-		t.Errorf("%s was acknowledged, and a read after that did not see it", key)
+		t.Errorf("%s was acknowledged, but a later read missed it", key)
 	}
 }
 

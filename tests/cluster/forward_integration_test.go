@@ -66,7 +66,7 @@ func TestForwardedWaitsThroughFailovers(t *testing.T) {
 	}
 	c.Leader().MustDo("XADD", "log", "1-1", "a", "b")
 	if got := receive(t, entries); !strings.Contains(got, "1-1") {
-		t.Errorf("XREAD has waited all along, and got %s", got)
+		t.Errorf("blocked XREAD got %s", got)
 	}
 }
 
@@ -153,7 +153,7 @@ func TestEvictionCountsFollowerAccesses(t *testing.T) {
 		proc.Must(t, err)
 	}
 	if left := client.Exists(ctx, hot...).Val(); left < 45 {
-		t.Errorf("%d of the 50 keys that are read all the time are left", left)
+		t.Errorf("%d of the 50 hot keys remain", left)
 	}
 }
 

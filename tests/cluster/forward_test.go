@@ -54,7 +54,7 @@ func TestForwardingAsTheSameUser(t *testing.T) {
 		leader.MustDo("ACL", "SETUSER", "ann", rule)
 		leader.MustDo("RPUSH", "jobs", "job")
 		if got := receive(t, served); strings.Contains(got, "NOPERM") != (rule == "-blpop") {
-			t.Errorf("after %s the client that waited got %s", rule, got)
+			t.Errorf("after %s the blocked client got %s", rule, got)
 		}
 	}
 	if left := leader.MustDo("LLEN", "jobs"); left != int64(1) {

@@ -15,13 +15,13 @@ import (
 )
 
 // wantHealth runs raftkv health with a node's address in the environment.
-func wantHealth(t *testing.T, addr, flags string, code int, says string) {
+func wantHealth(t *testing.T, addr, flags string, code int, wantText string) {
 	t.Helper()
 	cmd := exec.Command(proc.Build(t), append([]string{"health"}, strings.Fields(flags)...)...)
 	cmd.Env = append(proc.Environ(), "RAFTKV_HTTP_ADDR="+addr)
 	out, _ := cmd.CombinedOutput()
-	if got := cmd.ProcessState.ExitCode(); got != code || !strings.Contains(string(out), says) {
-		t.Errorf("health %s: status %d, %q; want %d, %q", flags, got, out, code, says)
+	if got := cmd.ProcessState.ExitCode(); got != code || !strings.Contains(string(out), wantText) {
+		t.Errorf("health %s: status %d, %q; want %d, %q", flags, got, out, code, wantText)
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 // context switches count, because involuntary switches depend on other load.
 func TestIdleNodesRarelyWake(t *testing.T) {
 	const window = 2 * time.Second
-	for size, most := range map[int]float64{1: 150, 3: 300} {
+	for size, maxRate := range map[int]float64{1: 150, 3: 300} {
 		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
 			first := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
 			first.MustDo("SET", "k", "v", "EX", 3600)
@@ -31,8 +31,8 @@ func TestIdleNodesRarelyWake(t *testing.T) {
 				time.Sleep(window)
 				for i, n := range switches(t, c) {
 					rate := float64(n-before[i]) / time.Since(began).Seconds()
-					if t.Logf("%s: %.0f switches a second", c.Nodes[i].ID, rate); rate > most {
-						return fmt.Errorf("%s makes %.0f context switches a second, want at most %.0f", c.Nodes[i].ID, rate, most)
+					if t.Logf("%s: %.0f switches a second", c.Nodes[i].ID, rate); rate > maxRate {
+						return fmt.Errorf("%s makes %.0f context switches a second, want at most %.0f", c.Nodes[i].ID, rate, maxRate)
 					}
 				}
 				return nil

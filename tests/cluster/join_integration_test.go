@@ -15,8 +15,8 @@ import (
 func TestJoinUnreachableSeed(t *testing.T) {
 	t.Parallel()
 	first := proc.NewNode(t, "node1", longLeaderWait)
-	stranger := proc.NewNode(t, "stranger").Start().WaitReady(proc.Patience)
-	n := proc.NewNode(t, "node2", "--join", first.Raft+","+stranger.RESP).Start()
+	outsider := proc.NewNode(t, "stranger").Start().WaitReady(proc.Patience)
+	n := proc.NewNode(t, "node2", "--join", first.Raft+","+outsider.RESP).Start()
 	warnings := func() (count int, line string) {
 		for l := range strings.Lines(n.LogTail(1000)) {
 			if strings.Contains(l, "keeps trying") {
@@ -32,9 +32,9 @@ func TestJoinUnreachableSeed(t *testing.T) {
 		return nil
 	})
 	first.Start().WaitReady(proc.Patience)
-	proc.Eventually(t, proc.Patience, "it has joined", func() error { return n.Ready() })
+	proc.Eventually(t, proc.Patience, "node joins", func() error { return n.Ready() })
 	count, line := warnings()
-	for _, part := range []string{"cannot reach " + first.Raft, stranger.RESP + " is not the Raft address"} {
+	for _, part := range []string{"cannot reach " + first.Raft, outsider.RESP + " is not the Raft address"} {
 		if !strings.Contains(line, part) {
 			t.Errorf("it warned %q, want %q in it", line, part)
 		}
@@ -59,7 +59,7 @@ func TestNodeReturnsWithoutItsDisk(t *testing.T) {
 		t.Errorf("before removal, node exited with %v, want nonzero status", err)
 	}
 	if line := asking.LogTail(1); !strings.Contains(line, "RAFT.LEAVE "+old.ID) {
-		t.Errorf("its last line is %q", line)
+		t.Errorf("last log line is %q", line)
 	}
 	leader.MustDo("RAFT.LEAVE", old.ID)
 	asking.Start().WaitReady(proc.Patience)
@@ -67,7 +67,7 @@ func TestNodeReturnsWithoutItsDisk(t *testing.T) {
 	c.WaitVoters(3)
 
 	old.Start()
-	proc.Eventually(t, proc.Patience, "the old one knows that it was removed", func() error {
+	proc.Eventually(t, proc.Patience, "old node detects its removal", func() error {
 		s, err := old.Status()
 		if err == nil && s.Role != "removed" {
 			err = errors.New(s.Role)

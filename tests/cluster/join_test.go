@@ -25,7 +25,7 @@ func TestJoinUnderTakenID(t *testing.T) {
 			t.Errorf("%s: exited with %v, want nonzero status", taken, err)
 		}
 		if line := n.LogTail(1); !strings.Contains(line, "in use") || !strings.Contains(line, "--node-id") {
-			t.Errorf("%s: its last line is %q", taken, line)
+			t.Errorf("%s: last log line is %q", taken, line)
 		}
 	}
 	c.WaitVoters(3)
@@ -40,7 +40,7 @@ func TestClientsOfRemovedNode(t *testing.T) {
 	leader := c.Leader()
 	leader.MustDo("SET", "k", "v")
 	leader.MustDo("RAFT.LEAVE", gone.ID)
-	proc.Eventually(t, proc.Patience, "it knows that it was removed", func() error {
+	proc.Eventually(t, proc.Patience, "node detects its removal", func() error {
 		s, err := gone.Status()
 		if err == nil && (s.Role != "removed" || s.Leader != leader.RESP || len(s.Nodes) != 2) {
 			err = errors.New(s.Role + " " + s.Leader)
@@ -53,14 +53,14 @@ func TestClientsOfRemovedNode(t *testing.T) {
 		}
 	}
 	if _, err := gone.ReadOnly().Get(ctx, "k").Result(); err == nil {
-		t.Error("it answered a read after READONLY")
+		t.Error("node served a read after READONLY")
 	}
 	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{gone.RESP}})
 	defer client.Close()
 	if got, err := client.Get(ctx, "k").Result(); got != "v" || err != nil {
 		t.Errorf("a cluster client that knows the removed node only: %q, %v", got, err)
 	}
-	proc.Eventually(t, proc.Patience, "its slots name the remaining two", func() error {
+	proc.Eventually(t, proc.Patience, "slot map lists the remaining two", func() error {
 		reply, err := gone.Do("CLUSTER", "SLOTS")
 		if err != nil {
 			return err

@@ -68,26 +68,26 @@ func (f *delayProxy) serve(near net.Conn) {
 
 // pipe copies data with a delay, then closes the destination.
 func (f *delayProxy) pipe(from, to net.Conn) {
-	type parcel struct {
+	type chunk struct {
 		bytes []byte
 		due   time.Time
 	}
-	parcels := make(chan parcel, 1<<10)
+	chunks := make(chan chunk, 1<<10)
 	f.all.Go(func() {
 		defer to.Close()
-		for p := range parcels {
+		for p := range chunks {
 			time.Sleep(time.Until(p.due)) // simulated latency
 			if _, err := to.Write(p.bytes); err != nil {
 				from.Close() // stop the reader
 			}
 		}
 	})
-	defer close(parcels)
+	defer close(chunks)
 	for {
 		b := make([]byte, 32<<10)
 		n, err := from.Read(b)
 		if n > 0 {
-			parcels <- parcel{b[:n], time.Now().Add(f.delay)}
+			chunks <- chunk{b[:n], time.Now().Add(f.delay)}
 		}
 		if err != nil {
 			return
@@ -139,7 +139,7 @@ func TestNetworkProfileLatency(t *testing.T) {
 				began := time.Now()
 				leader.MustDo("SET", "k", "v")
 				if took := time.Since(began); took < tt.roundTrip {
-					t.Fatalf("a write took %s: the others are not far", took)
+					t.Fatalf("a write took %s: the proxies add no latency", took)
 				}
 			}
 			if after := leadership(t, c); after != before {

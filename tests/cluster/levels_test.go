@@ -21,8 +21,8 @@ func TestLevelsWithoutALeader(t *testing.T) {
 	conn := plain(t, node).Conn()
 	read := func(level ...any) (value, how string, age int64, err error) {
 		value, err = conn.Do(ctx, append(append([]any{"RAFT.READ"}, level...), "GET", "k")...).Text()
-		told, _ := conn.Do(ctx, "RAFT.LEVEL").Val().(map[any]any)
-		return value, told["last_read_level"].(string), told["last_read_age_ms"].(int64), err
+		reported, _ := conn.Do(ctx, "RAFT.LEVEL").Val().(map[any]any)
+		return value, reported["last_read_level"].(string), reported["last_read_age_ms"].(int64), err
 	}
 	proc.Eventually(t, proc.Patience, "a read within 0 ms", func() error {
 		value, how, age, err := read("BOUNDED", 0)
@@ -65,7 +65,7 @@ func TestLevelsWithoutALeader(t *testing.T) {
 		}
 	}
 	if err := conn.Get(ctx, "k").Err(); err == nil {
-		t.Error("the level of one request has stayed")
+		t.Error("per-request consistency level persisted")
 	}
 	proc.Must(t, conn.Do(ctx, "RAFT.LEVEL", "LOCAL").Err())
 	if left, err := conn.PTTL(ctx, "k").Result(); err != nil || left.Milliseconds() > 3_599_000 {

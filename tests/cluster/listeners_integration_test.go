@@ -35,7 +35,7 @@ func TestSentinelClients(t *testing.T) {
 			failover := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: sentinels, DB: 3})
 			defer failover.Close()
 			rue := openRueidis(t, rueidis.ClientOption{InitAddress: sentinels, Sentinel: rueidis.SentinelOption{MasterSet: "mymaster"}, SelectDB: 3})
-			told := func(channel, before string, about *proc.Node, listeners ...*proc.Node) {
+			wantEvent := func(channel, before string, about *proc.Node, listeners ...*proc.Node) {
 				t.Helper()
 				for _, n := range listeners {
 					awaitEvent(t, events[n], channel, before+" "+strings.Replace(f.at("forward", about), ":", " ", 1))
@@ -55,24 +55,24 @@ func TestSentinelClients(t *testing.T) {
 			write("first")
 			next := f.Follower()
 			f.Leader().MustDo("RAFT.TRANSFER", next.ID)
-			told("+switch-master", "", next, f.Nodes...)
+			wantEvent("+switch-master", "", next, f.Nodes...)
 			write("transferred")
 
 			dead := f.Leader()
 			dead.Kill()
 			write("killed")
-			told("+sdown", "", dead, f.Leader(), f.Follower())
+			wantEvent("+sdown", "", dead, f.Leader(), f.Follower())
 			if slots := f.Leader().MustDo("CLUSTER", "SLOTS"); has(slots, portOf(dead.RESP)) == nil {
 				t.Errorf("the dead node is in %v", slots)
 			}
 			living := []*proc.Node{f.Leader(), f.Follower()}
 			dead.Start()
-			told("-sdown", "", dead, living...)
+			wantEvent("-sdown", "", dead, living...)
 
 			before := f.Leader()
 			proc.Must(t, has(f.Follower().MustDo("SENTINEL", "FAILOVER", "mymaster"), "OK"))
 			if f.Leader() == before {
-				t.Error("SENTINEL FAILOVER has left the leader")
+				t.Error("SENTINEL FAILOVER did not change the leader")
 			}
 			write("failed over")
 		})

@@ -89,7 +89,7 @@ func TestExtraPorts(t *testing.T) {
 	t.Run("rueidis finds a single Redis", func(t *testing.T) {
 		rue := openRueidis(t, rueidis.ClientOption{InitAddress: []string{f.at("forward", follower)}, SelectDB: 5})
 		if rue.Mode() != rueidis.ClientModeStandalone {
-			t.Errorf("its mode is %s", rue.Mode())
+			t.Errorf("client mode is %s", rue.Mode())
 		}
 		proc.Must(t, rue.Do(ctx, rue.B().Mset().KeyValue().KeyValue("foo", "1").KeyValue("bar", "2").Build()).Error())
 		proc.Must(t, has(plainAt(t, f.at("forward", follower)).Info(ctx).Val(), "role:master"))

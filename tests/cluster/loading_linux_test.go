@@ -37,7 +37,7 @@ func startLoading(t *testing.T, n *proc.Node) (finish func()) {
 	}
 	fcntl(syscall.F_SETLEASE, syscall.F_WRLCK)
 	n.Start()
-	proc.Eventually(t, proc.Patience, "it opens its snapshot", func() error {
+	proc.Eventually(t, proc.Patience, "node opens its snapshot", func() error {
 		if fcntl(syscall.F_GETLEASE, 0) == syscall.F_WRLCK {
 			return errors.New("the lease is not asked for")
 		}
@@ -108,7 +108,7 @@ func TestLoadingNodeRedirects(t *testing.T) {
 	one := dialInline(t, n)
 	one.send("PING\r\nGET k\r\n", "+PONG", "-MOVED")
 	one.send("MULTI\r\nSET k w\r\nEXEC\r\n", "+OK", "-MOVED", "-EXECABORT")
-	proc.Eventually(t, proc.Patience, "its slots name the leader", func() error {
+	proc.Eventually(t, proc.Patience, "slot map lists the leader", func() error {
 		//lint:ignore SA1019 most cluster clients ask this way
 		slots, err := n.Client().ClusterSlots(ctx).Result()
 		if err != nil || slots[0].Nodes[0].Addr != proc.ClusterOf(t, otherNodes(c, n)...).Leader().RESP {
@@ -143,9 +143,9 @@ func TestLoadingNodeThatForwards(t *testing.T) {
 	one.send("GET k\r\n", "$1", "v")
 }
 
-func otherNodes(c *proc.Cluster, than *proc.Node) (nodes []*proc.Node) {
+func otherNodes(c *proc.Cluster, except *proc.Node) (nodes []*proc.Node) {
 	for _, n := range c.Nodes {
-		if n != than {
+		if n != except {
 			nodes = append(nodes, n)
 		}
 	}

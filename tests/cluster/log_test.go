@@ -33,7 +33,7 @@ func linesOf(t *testing.T, n *proc.Node) (lines []logLine) {
 			key, keyErr := tokens.Token()
 			value, valueErr := tokens.Token()
 			if proc.Must(t, errors.Join(err, keyErr, valueErr)); seen[key.(string)] {
-				t.Errorf("%s: %v is there twice: %s", n.ID, key, text)
+				t.Errorf("%s: duplicate key %v: %s", n.ID, key, text)
 			}
 			if _, opens := value.(json.Delim); opens {
 				t.Fatalf("%s: %v is no plain value: %s", n.ID, key, text)

@@ -36,7 +36,7 @@ func TestJoinAndLeave(t *testing.T) {
 		s, err := n.Status()
 		proc.Must(t, err)
 		if _, still := s.Member(old.ID); still || s.Voters() != 3 {
-			t.Errorf("%s counts %d voters, the one that left among them: %v", n.ID, s.Voters(), still)
+			t.Errorf("%s counts %d voters, including the removed node: %v", n.ID, s.Voters(), still)
 		}
 	}
 
@@ -46,7 +46,7 @@ func TestJoinAndLeave(t *testing.T) {
 	waitGone(t, c, self)
 	proc.WantKeys(t, c.Nodes, append(keys, proc.Fill(t, c.Client(), "last", 100)...))
 	if _, err := c.Leader().Do("RAFT.LEAVE", "nobody"); err == nil {
-		t.Error("a node that is none left without an error")
+		t.Error("removing an unknown node succeeded")
 	}
 }
 
@@ -63,7 +63,7 @@ func waitGone(t *testing.T, c *proc.Cluster, left *proc.Node) {
 	c.WaitVoters(len(c.Nodes))
 	if left.Running() {
 		if _, err := left.Do("SET", "from the one that left", "1"); err == nil {
-			t.Errorf("%s left and still takes writes", left.ID)
+			t.Errorf("%s was removed but still accepts writes", left.ID)
 		}
 	}
 	left.Kill()
@@ -108,7 +108,7 @@ func TestTwoClustersRefuseEachOther(t *testing.T) {
 	for _, c := range []struct{ asked, joining *proc.Node }{{a, b}, {b, a}} {
 		_, err := c.asked.Do("RAFT.JOIN", c.joining.ID, c.joining.Raft)
 		if err == nil || !strings.Contains(err.Error(), "already holds") {
-			t.Errorf("%s took in %s: %v, want an error that it already holds state", c.asked.ID, c.joining.ID, err)
+			t.Errorf("%s adding %s: %v, want an error that it already holds state", c.asked.ID, c.joining.ID, err)
 		}
 	}
 	if ga, gb := a.MustDo("GET", "k"), b.MustDo("GET", "k"); ga != "a" || gb != "b" {

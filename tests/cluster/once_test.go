@@ -72,7 +72,7 @@ func TestOnceKeepsTheRules(t *testing.T) {
 	eventually("a client to wait", "clients", "blocked_clients:1")
 	wantReply(t, ann, once+" 1 RPUSH aq x", "1")
 	if got := fmt.Sprint(<-popped, (<-events.Channel()).Payload); got != "[aq x]aq" {
-		t.Errorf("the client that waited and the one that listened got %s", got)
+		t.Errorf("the blocked client and the subscriber got %s", got)
 	}
 
 	wantReply(t, ann, "CLIENT TRACKING ON", "OK")

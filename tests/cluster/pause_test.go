@@ -62,7 +62,7 @@ func pauseNodes(t *testing.T, nodes []*proc.Node, stopped []int, apart, pause ti
 	defer busy.Close()
 	defer probe.Close()
 	if err := probe.Set(ctx, "n", 0, 0).Err(); err != nil {
-		t.Fatalf("SET at %s, which is to lead: %v", leader.ID, err)
+		t.Fatalf("SET at %s, the expected leader: %v", leader.ID, err)
 	}
 	stop, ended, under := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	go func() {

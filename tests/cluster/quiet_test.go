@@ -45,7 +45,7 @@ func testServingIsQuiet(t *testing.T, lim limits) {
 	c.WaitVoters(3)
 
 	// A busy host can cause a transient message. A periodic message would appear in every attempt.
-	var said string
+	var logged string
 	for range 3 {
 		before := logs(t, lim, nodes)
 		if all := strings.Join(before, ""); strings.Contains(all, "level=WARN") || strings.Contains(all, "level=ERROR") {
@@ -54,15 +54,15 @@ func testServingIsQuiet(t *testing.T, lim limits) {
 		for end := time.Now().Add(1500 * time.Millisecond); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
 			serve(t, c)
 		}
-		said = ""
+		logged = ""
 		for i, text := range logs(t, lim, nodes) {
-			said += strings.TrimPrefix(text, before[i])
+			logged += strings.TrimPrefix(text, before[i])
 		}
-		if said == "" {
+		if logged == "" {
 			return
 		}
 	}
-	t.Errorf("a cluster that only serves writes to its log:\n%s", said)
+	t.Errorf("unexpected log output in steady state:\n%s", logged)
 }
 
 // serve generates routine traffic.

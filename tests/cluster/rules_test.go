@@ -54,7 +54,7 @@ func TestUsersDuringUpgrade(t *testing.T) {
 	for i, n := range nodes {
 		for _, rule := range []string{"-monitor", "+script|kill", "(+subscribe)"} {
 			if _, err := n.Do("ACL", "SETUSER", "app", rule); err == nil {
-				t.Errorf("%s takes %s while %s cannot read it", n.ID, rule, nodes[2].ID)
+				t.Errorf("%s accepts %s, which %s cannot parse", n.ID, rule, nodes[2].ID)
 			}
 		}
 		n.MustDo("ACL", "SETUSER", "app", "+@read", "-@admin")
@@ -64,7 +64,7 @@ func TestUsersDuringUpgrade(t *testing.T) {
 	for _, n := range nodes[:2] { // test suites typically start with this
 		n.MustDo("FUNCTION", "FLUSH")
 		if _, err := n.Do("FCALL", "f", 0); err == nil || !strings.Contains(err.Error(), "unknown command") {
-			t.Errorf("%s knows functions while %s does not: %v", n.ID, nodes[2].ID, err)
+			t.Errorf("%s supports functions while %s does not: %v", n.ID, nodes[2].ID, err)
 		}
 	}
 

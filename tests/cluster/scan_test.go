@@ -87,7 +87,7 @@ func scanAll(t *testing.T, load *scanLoad, via func() *route, halfWay func()) {
 		t.Logf("%-11s %d of %d seen, %d more than once; %d calls in %v, the longest %v; %d sent again",
 			w.name, wanted-missing, wanted, twice, w.calls, w.took.Round(time.Millisecond), w.longest.Round(time.Millisecond), routes[i].retries)
 		if missing > 0 {
-			t.Errorf("%s: %d of %d that were there all the time were not shown, first %s", w.name, missing, wanted, first)
+			t.Errorf("%s: %d of %d permanent names were not returned, first %s", w.name, missing, wanted, first)
 		}
 	}
 }

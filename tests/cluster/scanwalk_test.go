@@ -144,7 +144,7 @@ func (w *walk) take(reply any) (err error) {
 			continue
 		}
 		if n >= len(w.seen) {
-			return fmt.Errorf("it shows %q, which was never there", name)
+			return fmt.Errorf("scan returned %q, which never existed", name)
 		}
 		if w.seen[n]++; w.seen[n] == 1 {
 			w.found++
@@ -202,7 +202,7 @@ func (r *route) do(args []any) (reply any, err error) {
 		text := err.Error()
 		switch moved, isMoved := strings.CutPrefix(text, "MOVED "); {
 		case isMoved && r.client != nil:
-			return nil, fmt.Errorf("a follower sends elsewhere what READONLY lets it answer: %w", err)
+			return nil, fmt.Errorf("follower redirected a READONLY read: %w", err)
 		case isMoved:
 			r.follow(moved[strings.IndexByte(moved, ' ')+1:])
 		case strings.HasPrefix(text, "ERR"), strings.HasPrefix(text, "WRONGTYPE"):

@@ -43,7 +43,7 @@ func TestSnapshotAndInstall(t *testing.T) {
 	s, err := fresh.Status()
 	proc.Must(t, err)
 	if want := snapshots[c.Leader()]; s.SnapshotIndex < want {
-		t.Errorf("the fresh node's snapshot index is %d, want at least %d: it was not brought up by a snapshot", s.SnapshotIndex, want)
+		t.Errorf("the fresh node's snapshot index is %d, want at least %d: no snapshot was installed", s.SnapshotIndex, want)
 	}
 	proc.WantKeys(t, c.Nodes, keys)
 

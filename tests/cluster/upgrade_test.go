@@ -36,7 +36,7 @@ func versions(nodes []*proc.Node) (at, knows []int64, err error) {
 // awaitVersions waits until versions returns at and knows.
 func awaitVersions(t *testing.T, nodes []*proc.Node, at, knows []int64) {
 	t.Helper()
-	proc.Eventually(t, proc.Patience, fmt.Sprintf("cluster versions %d of programs that know %d", at, knows), func() error {
+	proc.Eventually(t, proc.Patience, fmt.Sprintf("cluster versions %d with binaries that support %d", at, knows), func() error {
 		gotAt, gotKnows, err := versions(nodes)
 		if err == nil && (fmt.Sprint(gotAt) != fmt.Sprint(at) || fmt.Sprint(gotKnows) != fmt.Sprint(knows)) {
 			err = fmt.Errorf("%d and %d", gotAt, gotKnows)
@@ -81,9 +81,9 @@ func checkCounters(t *testing.T, nodes []*proc.Node, want map[string]int64) {
 	}
 	for _, n := range nodes {
 		client := n.ReadOnly()
-		for key, least := range want {
-			if got, err := client.Get(ctx, key).Int64(); err != nil || got < least {
-				t.Errorf("%s: %s is %d, %v, want at least %d", n.ID, key, got, err, least)
+		for key, minValue := range want {
+			if got, err := client.Get(ctx, key).Int64(); err != nil || got < minValue {
+				t.Errorf("%s: %s is %d, %v, want at least %d", n.ID, key, got, err, minValue)
 			}
 		}
 	}
@@ -154,7 +154,7 @@ func checkOldBinary(t *testing.T, c *proc.Cluster, old int64) {
 		line := n.LogTail(1)
 		for _, part := range parts {
 			if !strings.Contains(line, part) {
-				t.Errorf("%s: its last line is %q, want %q in it", n.ID, line, part)
+				t.Errorf("%s: last log line is %q, want %q in it", n.ID, line, part)
 			}
 		}
 	}

@@ -61,12 +61,12 @@ func TestUsers(t *testing.T) {
 		n.Start()
 		// Check the first node alone too. Without a leader, it uses its last known ACL.
 		proc.Eventually(t, proc.Patience, n.ID+" answers", func() error {
-			stranger := redis.NewClient(&redis.Options{Addr: n.RESP, Protocol: 2, MaxRetries: -1, DisableIdentity: true})
-			defer stranger.Close()
-			err := stranger.Do(ctx, "CONFIG", "GET", "port").Err()
+			anonymous := redis.NewClient(&redis.Options{Addr: n.RESP, Protocol: 2, MaxRetries: -1, DisableIdentity: true})
+			defer anonymous.Close()
+			err := anonymous.Do(ctx, "CONFIG", "GET", "port").Err()
 			switch {
 			case err == nil:
-				t.Errorf("%s lets anybody in", n.ID)
+				t.Errorf("%s accepts unauthenticated clients", n.ID)
 			case !strings.HasPrefix(err.Error(), "NOAUTH "):
 				return err
 			}
@@ -75,7 +75,7 @@ func TestUsers(t *testing.T) {
 	}
 	admin := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), Password: "sesame"})
 	defer admin.Close()
-	proc.Eventually(t, proc.Patience, "the user is there again", func() error { return app.Get(ctx, "app:1").Err() })
+	proc.Eventually(t, proc.Patience, "user is restored", func() error { return app.Get(ctx, "app:1").Err() })
 	leader = leaderBy(t, c, "sesame")
 	for _, tt := range []struct {
 		user, path string

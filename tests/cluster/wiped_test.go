@@ -34,7 +34,7 @@ func TestBootstrapNodeLosesDisk(t *testing.T) {
 		t.Errorf("node exited with %v, want nonzero status", err)
 	}
 	if line := first.LogTail(1); !strings.Contains(line, "RAFT.LEAVE node1") {
-		t.Errorf("its last line is %q", line)
+		t.Errorf("last log line is %q", line)
 	}
 	rest := proc.ClusterOf(t, others...)
 	if got := rest.Leader().MustDo("GET", "balance"); got != "100" {

@@ -46,6 +46,6 @@ func TestSeedIsDeterministic(t *testing.T) {
 	}
 	nine := made(9)
 	if again := made(9); again != nine || made(10) == nine {
-		t.Error("the same seed gives others, or another one the same")
+		t.Error("commands are not determined by the seed")
 	}
 }

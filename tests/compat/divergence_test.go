@@ -43,14 +43,14 @@ func TestTable(t *testing.T) {
 	shown, after, ok2 := bytes.Cut(rest, []byte(end))
 	switch {
 	case !ok || !ok2:
-		t.Fatalf("%s has no place for the table", file)
+		t.Fatalf("%s has no table markers", file)
 	case string(shown) == table:
 	case *rewrite && !t.Failed():
 		if err := os.WriteFile(file, fmt.Appendf(nil, "%s%s%s%s%s", before, begin, table, end, after), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("%s has another table (go test -tags integration ./tests/compat -run TestTable -rewrite):\n%s", file, table)
+		t.Errorf("%s has an outdated table (go test -tags integration ./tests/compat -run TestTable -rewrite):\n%s", file, table)
 	}
 }
 

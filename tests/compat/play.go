@@ -193,15 +193,15 @@ func (x *exchange) open(ran []entry.Command) {
 
 // keepDump gives the generator a payload for RESTORE.
 func (p *player) keepDump(reply []byte) {
-	const most, longest = 64, 4096
+	const maxDumps, longest = 64, 4096
 	v, err := resp.Parse(reply)
 	if err != nil || v.Kind != resp.KindBulk || len(v.Str) > longest {
 		return
 	}
-	if g := p.gen; len(g.Dumps) < most {
+	if g := p.gen; len(g.Dumps) < maxDumps {
 		g.Dumps = append(g.Dumps, v.Str)
 	} else {
-		g.Dumps[p.result.Commands%most] = v.Str
+		g.Dumps[p.result.Commands%maxDumps] = v.Str
 	}
 }
 

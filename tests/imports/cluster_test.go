@@ -78,7 +78,7 @@ func TestMoveFromARedisCluster(t *testing.T) {
 	}
 	awaitSameKeys(t, n, m[0].Addr, m[1].Addr, m[2].Addr)
 	if got := strings.Count(run.output(), "Copying all keys"); got != 3 {
-		t.Fatalf("%d full resyncs of 3 masters hide what the streams have done", got)
+		t.Fatalf("%d full resyncs of 3 masters mask errors in the replication streams", got)
 	}
 
 	do(t, m[1].Client, "FLUSHALL")

@@ -116,7 +116,7 @@ func TestLiveImportThroughFaults(t *testing.T) {
 		t.Errorf("the cluster has %v rounds, and %d were acknowledged", got, w.rounds.Load())
 	}
 	if got := info(t, old, "sync_full"); got != "1" {
-		t.Errorf("%s full resyncs hide what the stream has done", got)
+		t.Errorf("%s full resyncs mask errors in the replication stream", got)
 	}
 	t.Logf("%d faults, %d writes in %s, %s continuations; the cut-over stopped writes %s", faults, w.rounds.Load()*writesInRound,
 		time.Since(began).Round(time.Second), info(t, old, "sync_partial_ok"), regexp.MustCompile(`for [0-9.]+m?s`).FindString(last.output()))
@@ -154,7 +154,7 @@ func TestLargeValuesArriveIntact(t *testing.T) {
 		victim := c.Leader()
 		victim.Kill()
 		victim.Start()
-		proc.Eventually(t, 2*timeout, "the value has come", func() error {
+		proc.Eventually(t, 2*timeout, "value arrives", func() error {
 			n, err := c.Leader().Client().StrLen(ctx, key).Result()
 			if err == nil && n != int64(size) {
 				if err = redis.Nil; n > 0 {

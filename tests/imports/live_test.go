@@ -56,7 +56,7 @@ func TestMoveFromEveryServer(t *testing.T) {
 			}
 			do(t, ours, "SET late 1")
 			if noFunctions == nil && do(t, ours, "FCALL seven 0") != int64(7) {
-				t.Error("the function is another one")
+				t.Error("function differs")
 			}
 			if got := fmt.Sprint(do(t, ours, "HTTL file:largehash FIELDS 2 1 2")); noFieldExpiry == nil && strings.Contains(got, "-") {
 				t.Errorf("the fields live for %s", got)
@@ -93,7 +93,7 @@ func TestExtendedTTLSurvivesLaggingImport(t *testing.T) {
 	old, ours, url := client(t, source.Addr, 0), client(t, n.RESP, 0), "redis://"+source.Addr
 	run := start(t, n, url).awaitOutput("Following")
 	do(t, old, "SET session me PX 10000", "SET marker 1")
-	proc.Eventually(t, timeout, "the key has come", func() error { return ours.Get(ctx, "marker").Err() })
+	proc.Eventually(t, timeout, "key arrives", func() error { return ours.Get(ctx, "marker").Err() })
 	run.kill()
 	if do(t, old, "PERSIST session") != int64(1) {
 		t.Fatal("the machine has stalled for ten seconds")
@@ -172,7 +172,7 @@ func TestCutOverRequiresFullCopy(t *testing.T) {
 	run := start(t, n, url).awaitOutput(`the key "in\x1bfile"`).awaitOutput("Following")
 	do(t, far, "SET instream 1")
 	do(t, client(t, source.Addr, 0), "SET near 1")
-	proc.Eventually(t, timeout, "the key has come", func() error { return client(t, n.RESP, 0).Get(ctx, "near").Err() })
+	proc.Eventually(t, timeout, "key arrives", func() error { return client(t, n.RESP, 0).Get(ctx, "near").Err() })
 	run.awaitOutput("instream").kill()
 	start(t, n, "--cut-over", url).wantExit(1, "left out: 2", "--allow-loss")
 	do(t, far, "PERSIST instream")
@@ -243,7 +243,7 @@ func TestMoveBetweenClusters(t *testing.T) {
 	do(t, follower, "REPLICAOF NO ONE")
 	wantSameKeys(t, n, last.Addr)
 	if do(t, follower, "FCALL seven 0") != int64(7) || info(t, follower, "unexpected_error_replies") != "0" || info(t, ours, "export_sync_full") != "1" {
-		t.Errorf("the Redis has missed something:\n%s", do(t, follower, "INFO everything"))
+		t.Errorf("Redis missed writes:\n%s", do(t, follower, "INFO everything"))
 	}
 }
 

@@ -90,18 +90,18 @@ func testIdleConnsOnRaftPort(t *testing.T, timed bool) {
 	tg := startWith(t, descriptors, timed)
 	tg.attack(t, "silent strangers on the Raft port", defaultBounds, func(t *testing.T) (string, string) {
 		connections := size(1500, 9000)
-		most := 0
+		highest := 0
 		for i := range connections {
 			dial(t, tg.leader.Raft)
 			if i%100 == 0 {
-				most = max(most, openFiles(t, tg.leader))
+				highest = max(highest, openFiles(t, tg.leader))
 			}
 		}
-		if most > descriptors-256 {
-			t.Errorf("%d files were open", most)
+		if highest > descriptors-256 {
+			t.Errorf("%d files were open", highest)
 		}
 		tg.leader.MustDo("SAVE")
-		return fmt.Sprintf("%d connections at %d descriptors", connections, descriptors), fmt.Sprintf("%d files open at the most", most)
+		return fmt.Sprintf("%d connections at %d descriptors", connections, descriptors), fmt.Sprintf("%d files open at the most", highest)
 	})
 }
 

@@ -60,7 +60,7 @@ func large(t *testing.T, tg *target) {
 				t.Fatalf("%s: status %d, %.200s, %v", method, res.StatusCode, body, err)
 			}
 			if method == http.MethodGet && !bytes.Equal(body, value) {
-				t.Errorf("%d bytes came back, not those that were sent", len(body))
+				t.Errorf("got a different value of %d bytes", len(body))
 			}
 		}
 		tg.wantStored(t, "large", value)
@@ -86,9 +86,9 @@ func (tg *target) wantStored(t *testing.T, key string, value []byte) {
 	follower := tg.Follower()
 	tg.WaitCaughtUp(follower)
 	if got, _ := tg.do(t, "GET", key).(string); got != string(value) {
-		t.Errorf("%d bytes came back from the leader, not those that were sent", len(got))
+		t.Errorf("leader returned a different value of %d bytes", len(got))
 	}
 	if got, err := follower.ReadOnly().Get(t.Context(), key).Bytes(); err != nil || !bytes.Equal(got, value) {
-		t.Errorf("%d bytes came back from a follower, not those that were sent: %v", len(got), err)
+		t.Errorf("follower returned a different value of %d bytes: %v", len(got), err)
 	}
 }

@@ -137,7 +137,7 @@ func (tg *target) attack(t *testing.T, name string, b bounds, fn func(t *testing
 			t.Errorf("the node took %d MiB more, at most %d are allowed", grown, b.memory)
 		}
 		if tg.timed && p99 > b.p99 {
-			t.Errorf("p99 of the other client was %s, at most %s is allowed", p99, b.p99)
+			t.Errorf("bystander p99 = %s, want at most %s", p99, b.p99)
 		}
 		addRow(name, tried, did, fmt.Sprintf("%d → %d MiB", before>>20, peak>>20), waits)
 	})
@@ -156,7 +156,7 @@ func resident(n *proc.Node) int {
 
 // watchMemory samples the node's memory until peak is called.
 func (tg *target) watchMemory(t *testing.T) (peak func() int) {
-	most := resident(tg.leader)
+	highest := resident(tg.leader)
 	ending, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -165,7 +165,7 @@ func (tg *target) watchMemory(t *testing.T) (peak func() int) {
 			case <-ending:
 				return
 			case <-time.After(10 * time.Millisecond):
-				most = max(most, resident(tg.leader))
+				highest = max(highest, resident(tg.leader))
 			}
 		}
 	}()
@@ -176,7 +176,7 @@ func (tg *target) watchMemory(t *testing.T) (peak func() int) {
 	t.Cleanup(end)
 	return func() int {
 		end()
-		return most
+		return highest
 	}
 }
 

@@ -21,9 +21,9 @@ func TestInstallRemovePurge(t *testing.T) {
 	n, deb := newNetwork(t), released(t, "*_ARCH.deb")
 	m := n.boot("kv1.example", withSystemd, deb)
 	began := time.Now()
-	said := m.install(deb)
-	t.Logf("apt install took %s:\n%s", time.Since(began), said)
-	wantIn(t, said, "RaftKV runs as node kv1. Try it: redis-cli -p 6379 PING")
+	printed := m.install(deb)
+	t.Logf("apt install took %s:\n%s", time.Since(began), printed)
+	wantIn(t, printed, "RaftKV runs as node kv1. Try it: redis-cli -p 6379 PING")
 	m.want("redis-cli SET k v; systemctl is-enabled raftkv", "OK\nenabled")
 	m.want("cd /etc/raftkv; stat -c '%a %U:%G' . raftkv.yaml node.yaml /var/lib/raftkv", "750 root:raftkv\n640 root:raftkv\n640 root:raftkv\n700 raftkv:raftkv")
 	m.want("systemd-analyze verify raftkv.service", "")
@@ -48,9 +48,9 @@ func TestInstallRemovePurge(t *testing.T) {
 	// A configuration error is logged, and restarts happen at most once a second.
 	began = time.Now()
 	m.run("echo 'maxmemroy: 1gb' >>/etc/raftkv/raftkv.yaml; systemctl restart --no-block raftkv")
-	const told = "$(journalctl -u raftkv | grep -c 'unknown setting .maxmemroy')"
-	m.until("[ " + told + " -ge 3 ]")
-	if tries, _ := strconv.Atoi(m.run("echo " + told)); float64(tries-1) > time.Since(began).Seconds() {
+	const errorCount = "$(journalctl -u raftkv | grep -c 'unknown setting .maxmemroy')"
+	m.until("[ " + errorCount + " -ge 3 ]")
+	if tries, _ := strconv.Atoi(m.run("echo " + errorCount)); float64(tries-1) > time.Since(began).Seconds() {
 		t.Errorf("%d starts in %s", tries, time.Since(began))
 	}
 	m.run("sed -i 's/^maxmemroy.*/backup-every: 1s/; s/^#backup-to/backup-to/' /etc/raftkv/raftkv.yaml")
@@ -88,12 +88,12 @@ func addMachines(t *testing.T, value string) {
 	all := []machine{n.boot("kv1", withSystemd, deb), n.boot("kv2", withSystemd, deb), n.boot("kv3", withSystemd, deb)}
 	all[0].run(`ln -s "$(command -v redis-server || command -v redis-check-rdb)" /tmp/redis-server; systemd-run /tmp/redis-server --dir /tmp`)
 	all[0].until("redis-cli PING")
-	said := all[0].install(deb)
-	wantIn(t, said, "redis-cli -p 6380 PING", "Port 6379 is in use", "In /etc/raftkv/node.yaml, replace 127.0.0.1", "systemctl restart raftkv")
+	printed := all[0].install(deb)
+	wantIn(t, printed, "redis-cli -p 6380 PING", "Port 6379 is in use", "In /etc/raftkv/node.yaml, replace 127.0.0.1", "systemctl restart raftkv")
 	if value != "" {
 		all[0].want("redis-cli -p 6380 SET k "+value, "OK")
 	}
-	lines := strings.Join(regexp.MustCompile(`(?m)^ {7}[a-z-]+: [^\r\n]*`).FindAllString(said, -1), "\n")
+	lines := strings.Join(regexp.MustCompile(`(?m)^ {7}[a-z-]+: [^\r\n]*`).FindAllString(printed, -1), "\n")
 	lines = strings.NewReplacer("ADDRESS", "10.0.0.", "PASSWORD", "secret", "       ", "").Replace(lines)
 	for i, m := range all {
 		if i > 0 {
@@ -150,8 +150,8 @@ func TestUpgradeFromRelease(t *testing.T) {
 	m.until("redis-cli SET k v | grep OK")
 	m.want("redis-cli RAFT.SNAPSHOT >/dev/null; redis-cli SET later w", "OK")
 	m.run("rm -r /etc/systemd/system/raftkv.service.d; echo 'timeout: 77' >>/etc/raftkv/raftkv.yaml")
-	if said := m.install(deb); strings.Contains(said, "To add machines") {
-		t.Errorf("unexpected upgrade output:\n%s", said)
+	if printed := m.install(deb); strings.Contains(printed, "To add machines") {
+		t.Errorf("unexpected upgrade output:\n%s", printed)
 	}
 	m.awaitVoter()
 	m.want("redis-cli MGET k later; redis-cli CONFIG GET timeout; stat -c %a /etc/raftkv/raftkv.yaml", "v\nw\ntimeout\n77\n640")

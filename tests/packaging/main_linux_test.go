@@ -52,11 +52,11 @@ func tool(t *testing.T, name string) string {
 // output runs a command, which must succeed, and returns its standard output.
 func output(t *testing.T, cmd *exec.Cmd) string {
 	t.Helper()
-	var said strings.Builder
-	cmd.Stderr = &said
+	var printed strings.Builder
+	cmd.Stderr = &printed
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%s: %v\n%s%s", cmd, err, out, &said)
+		t.Fatalf("%s: %v\n%s%s", cmd, err, out, &printed)
 	}
 	return string(out)
 }

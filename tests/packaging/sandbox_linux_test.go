@@ -109,7 +109,7 @@ func (s *sandbox) await(text string) {
 	s.t.Helper()
 	proc.Eventually(s.t, proc.Patience, text, func() error {
 		if !strings.Contains(s.printed(), text) {
-			return fmt.Errorf("%s has not printed it", s.ip)
+			return fmt.Errorf("%s has not printed the text", s.ip)
 		}
 		return nil
 	})

@@ -76,7 +76,7 @@ const onDisk = "files"
 func TestWarnsOfReadableFiles(t *testing.T) {
 	t.Parallel()
 	const warning = "every user of this machine can read or change secret files"
-	says := func(t *testing.T, n *proc.Node, files ...string) (string, string) {
+	wantWarning := func(t *testing.T, n *proc.Node, files ...string) (string, string) {
 		t.Helper()
 		n.Start().WaitReady(proc.Patience)
 		if len(files) == 0 {
@@ -92,17 +92,17 @@ func TestWarnsOfReadableFiles(t *testing.T) {
 	}
 	standalone(t, onDisk, "a file with the password that others can read", func(t *testing.T) (string, string) {
 		n := proc.NewNode(t, "node1")
-		return says(t, n, passwordFile(t, n, 0o644))
+		return wantWarning(t, n, passwordFile(t, n, 0o644))
 	})
 	standalone(t, onDisk, "a file with the password that the group can read", func(t *testing.T) (string, string) {
 		n := proc.NewNode(t, "node1")
 		passwordFile(t, n, 0o640)
-		return says(t, n)
+		return wantWarning(t, n)
 	})
 	standalone(t, onDisk, "a private key that others can read", func(t *testing.T) (string, string) {
 		a := certs(t)
 		chmod(t, a.file("node1.key"), 0o644)
-		return says(t, a.node(t, "node1"), a.file("node1.key"))
+		return wantWarning(t, a.node(t, "node1"), a.file("node1.key"))
 	})
 	standalone(t, onDisk, "a data dir and a users.json that others can read", func(t *testing.T) (string, string) {
 		n := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
@@ -115,7 +115,7 @@ func TestWarnsOfReadableFiles(t *testing.T) {
 		n.Term()
 		chmod(t, n.Dir, 0o755)
 		chmod(t, users, 0o644)
-		return says(t, n, n.Dir, users)
+		return wantWarning(t, n, n.Dir, users)
 	})
 }
 

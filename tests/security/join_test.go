@@ -56,11 +56,11 @@ func noSecrets(t *testing.T, c *proc.Cluster, tokens ...string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		said := string(text)
+		logText := string(text)
 		for _, ask := range [][]any{{"INFO", "everything"}, {"CONFIG", "GET", "*"}, {"SLOWLOG", "GET", "-1"}, {"RAFT.STATUS"}, {"RAFT.TOKEN", "LIST"}} {
-			said += fmt.Sprint(n.MustDo(ask...))
+			logText += fmt.Sprint(n.MustDo(ask...))
 		}
-		if at := slices.IndexFunc(tokens, func(token string) bool { return strings.Contains(said, token) }); at >= 0 {
+		if at := slices.IndexFunc(tokens, func(token string) bool { return strings.Contains(logText, token) }); at >= 0 {
 			t.Errorf("%s leaks token %d", n.ID, at+1)
 		}
 	}

@@ -31,7 +31,7 @@ func TestJoinTokens(t *testing.T) {
 			return "raftkv --join, at the leader and at a follower", did
 		})
 	}
-	awaitLog(t, w.leader, "a node that asks to join was turned away", "member=node4")
+	awaitLog(t, w.leader, "join request was rejected", "member=node4")
 
 	n4 := joiner(t, "node4", follower.Raft, first).Start()
 	c.Add(n4)
@@ -97,11 +97,11 @@ func TestTokenWithTLS(t *testing.T) {
 	secret := token(t, w.leader)
 	const where = "joining, TLS"
 	w.attack(t, where, "a good token and a foreign certificate", func(t *testing.T) (string, string) {
-		stranger := joiner(t, "node4", w.leader.Raft, secret)
-		stranger.Flags = append(stranger.Flags, foreign.flags("node4")...)
-		stranger.Start()
-		awaitLog(t, stranger, "not admitted to a cluster yet", "is not accepted")
-		stranger.Kill()
+		outsider := joiner(t, "node4", w.leader.Raft, secret)
+		outsider.Flags = append(outsider.Flags, foreign.flags("node4")...)
+		outsider.Start()
+		awaitLog(t, outsider, "not admitted to a cluster yet", "is not accepted")
+		outsider.Kill()
 		return "raftkv --join", "does not let it in; the token stays unspent"
 	})
 	w.attack(t, where, "a good certificate and no token", func(t *testing.T) (string, string) {

@@ -53,6 +53,6 @@ func TestRecoverWithLiveMember(t *testing.T) {
 	}
 	lives.Kill()
 	if out, err := recover(nil); err != nil || !strings.Contains(out, "is now the only voter") {
-		t.Errorf("where all others are gone: %v, %s", err, out)
+		t.Errorf("with all other members down: %v, %s", err, out)
 	}
 }

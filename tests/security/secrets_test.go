@@ -31,12 +31,12 @@ func TestPasswordsDoNotLeak(t *testing.T) {
 	t.Parallel()
 	c := startWithPassword(t, append(slices.Clone(longTimeouts), "--enable-debug-command", "yes", "--log-level", "debug", "--slowlog-log-slower-than", "0", "--slowlog-max-len", "100000")...)
 	w := observe(t, c)
-	var told []string // replies to clients
+	var replies []string // replies to clients
 	monitors := map[*proc.Node]*client{}
 	for _, n := range c.Nodes {
 		monitors[n] = dialAs(t, n, "default", password)
 		monitors[n].send(line("MONITOR"))
-		told = append(told, sendSecrets(t, n))
+		replies = append(replies, sendSecrets(t, n))
 	}
 	join := token(t, w.leader)
 	for _, n := range c.Nodes {
@@ -46,7 +46,7 @@ func TestPasswordsDoNotLeak(t *testing.T) {
 		t.Fatalf("the token is %q", join)
 	}
 	places := map[string]func(*proc.Node) string{
-		"the answers to those who sent them": func(n *proc.Node) string { return told[slices.Index(c.Nodes, n)] },
+		"the answers to those who sent them": func(n *proc.Node) string { return replies[slices.Index(c.Nodes, n)] },
 		"the log, level debug":               func(n *proc.Node) string { return read(t, n.LogPath) },
 		"/metrics": func(n *proc.Node) string {
 			code, body := httpDo(t, n, "GET", "/metrics", "", "default", password)
@@ -200,14 +200,14 @@ func secretForms(join string) []string {
 // with the password hush-bob.
 func sendSecrets(t *testing.T, n *proc.Node) string {
 	t.Helper()
-	var told strings.Builder
+	var replies strings.Builder
 	s := dialUnauthenticated(t, n)
 	s.ask, s.end = line("PING"), noAuth
 	for _, words := range [][]string{
 		{"AUTH", "hush-wrong"}, {"AUTH", "default", "hush-wrong"}, {"AUTH", "a", "hush-b", "c"}, {"HELLO", "3", "AUTH", "bob", "hush-wrong"}, {"HELLO", "3", "SETNAME", "x", "AUTH", "bob", "hush-wrong"},
 		{"HELLO", "9", "AUTH", "default", "hush-wrong"}, {"auth", "hush-lower"}, {"HELLO", "3", "AUTH", "hush-alone"},
 	} {
-		told.WriteString(s.send(line(words...)))
+		replies.WriteString(s.send(line(words...)))
 	}
 	c := dialAs(t, n, "default", password)
 	for _, words := range [][]string{
@@ -221,19 +221,19 @@ func sendSecrets(t *testing.T, n *proc.Node) string {
 		{"COMMAND", "GETKEYS", "MIGRATE", "h", "1", "k", "0", "1", "AUTH", "hush-keys"}, {"COMMAND", "GETKEYSANDFLAGS", "AUTH", "hush-keys"}, {"COMMAND", "GETKEYS", "ACL", "SETUSER", "bob", ">hush-keys"},
 	} {
 		for _, raw := range []string{line(words...), inline(words...), line("MULTI") + line(words...) + line("EXEC")} {
-			told.WriteString(c.send(raw))
+			replies.WriteString(c.send(raw))
 		}
 	}
 	for _, p := range [][2]string{{"bob", "hush-bob"}, {"bob", "hush-wrong"}, {"nobody", "hush-wrong"}, {"default", password}} {
 		_, body := httpDo(t, n, "GET", "/key/key1", "", p[0], p[1])
-		told.WriteString(body)
+		replies.WriteString(body)
 		_, body = httpDo(t, n, "GET", "/nosuch?password=hush-query", "", p[0], p[1])
-		told.WriteString(body)
+		replies.WriteString(body)
 	}
-	told.WriteString(sendRaw(t, n.HTTP, "GET /key/key1 HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: Bearer hush-wrong\r\nAuthorization hush-broken\r\n\r\n"))
-	told.WriteString(sendRaw(t, n.RESP, "*2\r\n$4\r\nAUTH\r\n$10\r\nhush-broken-framing\r\n"))
-	told.WriteString(sendRaw(t, n.RESP, "AUTH \"hush-unbalanced\r\n"))
-	return told.String()
+	replies.WriteString(sendRaw(t, n.HTTP, "GET /key/key1 HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: Bearer hush-wrong\r\nAuthorization hush-broken\r\n\r\n"))
+	replies.WriteString(sendRaw(t, n.RESP, "*2\r\n$4\r\nAUTH\r\n$10\r\nhush-broken-framing\r\n"))
+	replies.WriteString(sendRaw(t, n.RESP, "AUTH \"hush-unbalanced\r\n"))
+	return replies.String()
 }
 
 // files returns the contents of all files below a directory.
@@ -259,7 +259,7 @@ func files(t *testing.T, dir string) string {
 
 // leaksInConfigErrors starts raftkv with invalid settings in or near a password and counts the
 // errors that reveal the password.
-func leaksInConfigErrors(t *testing.T) (told int) {
+func leaksInConfigErrors(t *testing.T) (leaks int) {
 	t.Helper()
 	standalone(t, inOutputs, "errors of the configuration", func(t *testing.T) (string, string) {
 		tries := 0
@@ -274,7 +274,7 @@ func leaksInConfigErrors(t *testing.T) (told int) {
 				t.Fatalf("%v %v: it started", env, args)
 			}
 			if strings.Contains(string(out), secret) {
-				told++
+				leaks++
 				t.Errorf("%v %v: %s", env, args, out)
 			}
 		}
@@ -295,5 +295,5 @@ func leaksInConfigErrors(t *testing.T) (told int) {
 		start([]string{"RAFTKV_REQUIREPASS=hush-a"}, "--raft-addr", "0.0.0.0:1")
 		return fmt.Sprintf("%d files and environments with a mistake at or near the password", tries), "none: the error names the place"
 	})
-	return told
+	return leaks
 }

@@ -181,7 +181,7 @@ func (w *observer) crossProtocol(t *testing.T) {
 			} {
 				one := c()
 				if got := one.send(raw); !one.gone || strings.Contains(got, "+OK") {
-					t.Errorf("%.30q: %q, and the connection is there: %v", raw, got, !one.gone)
+					t.Errorf("%.30q: %q, and the connection is still open: %v", raw, got, !one.gone)
 				}
 				n++
 			}

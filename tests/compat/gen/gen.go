@@ -272,7 +272,7 @@ func (g *Generator) Only(name string) error {
 		return !strings.EqualFold(string(c.Group), name) && !strings.EqualFold(c.FullName(), name) && !strings.EqualFold(c.Container, name)
 	})
 	if len(kept) == 0 {
-		return fmt.Errorf("no command is %q, nor in a group of that name", name)
+		return fmt.Errorf("no command or group is named %q", name)
 	}
 	g.all = kept
 	g.Theme()

@@ -18,9 +18,9 @@ import (
 func main() {
 	o := compat.Options{Out: os.Stdout}
 	flag.IntVar(&o.Commands, "commands", 1_000_000, "how many commands to run")
-	flag.Uint64Var(&o.Seed, "seed", 0, "decides all of them; 0 draws one")
-	flag.StringVar(&o.Only, "only", "", "a group (hash, sorted-set ...), a command, scripts: in Lua, or clients: several that wait and listen; all if empty")
-	flag.IntVar(&o.MaxDiffs, "most", 10, "end when so many commands differ")
+	flag.Uint64Var(&o.Seed, "seed", 0, "random seed; 0 picks one")
+	flag.StringVar(&o.Only, "only", "", "run only a group (hash, sorted-set ...), a command, scripts (Lua) or clients (blocking and Pub/Sub)")
+	flag.IntVar(&o.MaxDiffs, "most", 10, "stop after this many commands differ")
 	against := flag.String("against", realredis.Followed.Name, "the Redis to compare with: "+realredis.Followed.Name+" or "+realredis.Former.Name)
 	flag.Parse()
 	switch *against {

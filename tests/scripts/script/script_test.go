@@ -62,7 +62,7 @@ GET nothing
 		t.Fatal(err)
 	}
 	if got := string(s.Format()); got != text {
-		t.Errorf("format gives another text:\n%s", got)
+		t.Errorf("Format does not round-trip:\n%s", got)
 	}
 	if !s.Has("session") || s.Has("pinned") || s.Marks["session"] != "it has to" {
 		t.Errorf("marks = %v", s.Marks)
@@ -85,7 +85,7 @@ GET nothing
 	}
 	for _, bad := range []string{"# @nosuch mark", `SET "k`, "b> !3", "GET k\n~ ("} {
 		if _, err := Parse("x/y.txt", bad); err == nil {
-			t.Errorf("parse(%q) gives no error", bad)
+			t.Errorf("parse(%q) succeeded, want an error", bad)
 		}
 	}
 }
@@ -109,7 +109,7 @@ a<
 		t.Fatal(err)
 	}
 	if got := string(s.Format()); got != text {
-		t.Errorf("format gives another text:\n%s", got)
+		t.Errorf("Format does not round-trip:\n%s", got)
 	}
 	steps := s.Steps()
 	if len(steps) != 3 {
