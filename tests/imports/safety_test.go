@@ -30,7 +30,7 @@ func TestEarlyFailureLeavesTheClusterAlone(t *testing.T) {
 	do(t, client(t, source.Addr, 0), "SET theirs 1")
 	ours := client(t, n.RESP, 0)
 	file := "REDIS0018\x00\x01k\x01v\x63"
-	for i, c := range []struct{ command, reply, says string }{
+	for i, c := range []struct{ command, reply, wantText string }{
 		{"PSYNC", fmt.Sprintf("+FULLRESYNC id 0\r\n$%d\r\n%s", len(file), file), "unknown type 99"},
 		{"PSYNC", "+NONSENSE\r\n", "answers PSYNC with"},
 		{"DUMP", "-NOPERM no DUMP\r\n", "no DUMP"},
@@ -41,9 +41,9 @@ func TestEarlyFailureLeavesTheClusterAlone(t *testing.T) {
 			}
 			return withoutInfo(line)
 		})
-		start(t, n, "--flush", url).wantExit(1, c.says, "The cluster is unchanged")
+		start(t, n, "--flush", url).wantExit(1, c.wantText, "The cluster is unchanged")
 		if got := do(t, ours, "INCR ours"); got != int64(i+1) {
-			t.Errorf("%s: INCR returns %v, want %d", c.says, got, i+1)
+			t.Errorf("%s: INCR returns %v, want %d", c.wantText, got, i+1)
 		}
 	}
 }

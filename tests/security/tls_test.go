@@ -174,9 +174,9 @@ func TestCertificateReload(t *testing.T) {
 	proc.Eventually(t, proc.Patience, "clients of the new CA are served", func() error {
 		return clientOf(t, n.RESP, fresh.client(t, "client-app")).Ping(ctx).Err()
 	})
-	noCert := fresh.client(t)
-	noCert.GetClientCertificate = renewed.client(t, "client-app").GetClientCertificate
-	if err := clientOf(t, n.RESP, noCert).Ping(ctx).Err(); err == nil {
+	oldCA := fresh.client(t)
+	oldCA.GetClientCertificate = renewed.client(t, "client-app").GetClientCertificate
+	if err := clientOf(t, n.RESP, oldCA).Ping(ctx).Err(); err == nil {
 		t.Error("a client of another CA is served")
 	}
 }
