@@ -49,7 +49,7 @@ func TestRestartWithNewAddresses(t *testing.T) {
 				return err
 			}
 			if m, _ := s.Member(moved.ID); m.RESP != moved.RESP || m.HTTP != moved.HTTP || m.Raft != moved.Raft {
-				return errors.New(n.ID + " keeps the old certificates")
+				return errors.New(n.ID + " still has the old addresses")
 			}
 		}
 		return nil
