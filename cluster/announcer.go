@@ -16,7 +16,7 @@ import (
 
 const announcePause = 500 * time.Millisecond
 
-// announcer makes the leader log this node's addresses when they have changed.
+// announcer keeps this node's addresses up to date in the replicated member list.
 type announcer struct {
 	*core
 	clock      *clock.Clock
@@ -27,7 +27,7 @@ type announcer struct {
 	reader     *reader
 }
 
-// watch tells the leader this node's addresses if the replicated ones differ.
+// run announces this node's addresses to the leader whenever the replicated copy differs.
 func (a *announcer) watch() {
 	const patience = 3 * time.Second
 	led, failing := time.Now(), time.Time{}
@@ -38,17 +38,16 @@ func (a *announcer) watch() {
 			a.former.lookBack()
 			continue
 		}
-		// A node that knows no leader for a long time may have been removed while nobody
-		// could tell it. So it asks.
+		// A node that has had no leader for a while may have been removed while unreachable.
+		// Announcing itself is how it finds out.
 		if _, _, ok := a.leadership.leader(); ok {
 			led = time.Now()
 		}
 		lost := time.Since(led) > patience
 		a.greetSeeds()
 		a.syncClock()
-		// After a restart the Machine is empty until there is contact with a leader, and
-		// the leader may not know how to reach this node. So unknown addresses count as
-		// different.
+		// After a restart the state machine is empty until a leader makes contact, and the leader
+		// may not know this node's address. So treat unknown addresses as changed.
 		me := a.self()
 		r := a.raft.Load()
 		if known, _ := a.machine.Member(me.ID); r == nil || known == me && !lost {
@@ -65,7 +64,8 @@ func (a *announcer) watch() {
 		case errors.Is(err, api.ErrNoLeader), errors.Is(err, transport.ErrNotSent):
 			continue
 		}
-		// This may fail for a while, because members or the leader are changing.
+		// Errors are expected while the membership or the leader changes; warn only if they
+		// persist.
 		if err == nil {
 			failing = time.Time{}
 		} else if failing.IsZero() {
@@ -76,9 +76,8 @@ func (a *announcer) watch() {
 	}
 }
 
-// greetSeeds looks for members at the Join addresses and the seeds while no leader is
-// known. If all nodes of a cluster have moved, their address books are useless. A
-// handshake with a node that answers there updates them.
+// greetSeeds contacts the seed addresses while no leader is known. If every node has moved, all
+// address books are stale, and a handshake with any member refreshes them.
 func (a *announcer) greetSeeds() {
 	if _, _, ok := a.leadership.leader(); ok || a.raft.Load() == nil {
 		return
@@ -87,7 +86,7 @@ func (a *announcer) greetSeeds() {
 	ctx, cancel := context.WithTimeout(a.ctx, roundWait)
 	defer cancel()
 	var greeted sync.WaitGroup
-	for _, seed := range seeds { // all at once: the addresses of pods that are gone stay silent
+	for _, seed := range seeds { // in parallel, because addresses of deleted pods time out
 		greeted.Go(func() {
 			if err := a.askAddr(ctx, seed, request{kind: kindHello}); err != nil {
 				a.log.Debug("no answer from seed", "seed", seed, "error", err)
@@ -97,9 +96,8 @@ func (a *announcer) greetSeeds() {
 	greeted.Wait()
 }
 
-// to sends this node's addresses to the leader. A leader that does not know them cannot
-// reach this node, so this node may not know the leader. Then it asks the other members
-// to pass them on.
+// announce sends this node's addresses to the leader. A leader with a stale address cannot reach
+// this node, so the leader may be unknown here; in that case another member relays the request.
 func (a *announcer) to(ctx context.Context, me system.Member) error {
 	if _, _, ok := a.leadership.leader(); ok {
 		return a.leadership.atLeader(ctx, kindAnnounce, me, func(ctx context.Context) error { return a.here(ctx, me) })
@@ -117,8 +115,8 @@ func (a *announcer) to(ctx context.Context, me system.Member) error {
 	return err
 }
 
-// syncClock takes over the leader's clock once after a start. From then on this node's
-// own monotonic clock continues it, so that the time does not jump if this node leads.
+// syncClock adopts the leader's clock once after startup. The local monotonic clock advances it
+// from then on, so time does not jump if this node becomes leader.
 func (a *announcer) syncClock() {
 	if _, self, ok := a.leadership.leader(); !ok || self || a.clock.Synced() {
 		return
@@ -130,7 +128,7 @@ func (a *announcer) syncClock() {
 	}
 }
 
-// here logs a member's new addresses, on the leader.
+// handleAnnounce commits a member's new addresses. It runs on the leader.
 func (a *announcer) here(ctx context.Context, m system.Member) error {
 	if _, ok := a.leadership.serving(); !ok {
 		return api.ErrNoLeader
@@ -145,9 +143,9 @@ func (a *announcer) here(ctx context.Context, m system.Member) error {
 	return a.proposer.logSystem(ctx, system.MemberSet(m))
 }
 
-// disown refuses a node that is not a member, on the leader. A deposed leader that does
-// not know it yet might refuse a node that was added since. So the refusal is final only
-// after a read round. It tells a node that was down that it was removed.
+// rejectNonMember refuses an announcement from a non-member, which is how a node that was down
+// learns of its removal. A deposed leader could reject a node that was added later, so the refusal
+// is final only after a read barrier.
 func (a *announcer) disown(ctx context.Context, m system.Member) error {
 	if _, err := a.reader.leaderBarrier(ctx); err != nil {
 		return api.ErrNoLeader

@@ -22,8 +22,8 @@ import (
 
 var _ raft.ConfigurationStore = (*applier)(nil)
 
-// applier is the Machine as the library sees it (raft.FSM). The library calls all of its
-// methods from one goroutine.
+// applier adapts fsm.Machine to raft.FSM. hashicorp/raft calls all of its methods from one
+// goroutine.
 type applier struct {
 	*core
 	audits      *audits
@@ -38,16 +38,16 @@ type applier struct {
 	snapshotter *snapshotter
 	terms       *terms
 
-	start uint64 // the index of this node's own newest snapshot at start; 0: none
-	// unreadable says why the snapshot at start could not be restored. The library's own error
-	// does not.
+	start uint64 // index of the newest local snapshot at startup, or 0
+	// restoreErr is why the startup snapshot could not be restored. hashicorp/raft's error omits
+	// the cause.
 	unreadable error
-	decoder    entry.Decoder // has the memory of the last entry, which the next one takes
+	decoder    entry.Decoder // reuses its buffers from entry to entry
 }
 
 var errBroken = errors.New("this node stopped at an entry that it could not apply")
 
-// Apply applies one entry, and answers its proposals if they come from this node.
+// Apply applies one entry and replies to the proposals that originated on this node.
 func (a *applier) Apply(l *raft.Log) any {
 	if !faults.On(faults.ApplyEarly) && !a.disk.Await(l.Index) {
 		a.applied.broken.Store(true)
@@ -91,7 +91,7 @@ func (a *applier) Apply(l *raft.Log) any {
 	a.applied.index.Store(l.Index)
 	if b.ID == a.terms.opening.Load() {
 		a.clock.Lead()
-		if a.raft.Load().State() != raft.Leader { // leadership was lost before the clock was told of it
+		if a.raft.Load().State() != raft.Leader { // leadership was lost before the call to Lead
 			a.clock.Follow()
 		}
 		a.leadership.ready.Store(l.Term)
@@ -101,9 +101,8 @@ func (a *applier) Apply(l *raft.Log) any {
 	return nil
 }
 
-// reply gives a flight's proposals their replies. If an audit found this node's state wrong
-// after the entry was sent, the replies are worth nothing. The outcome is unknown then,
-// because this node does not know what the others made of the entry.
+// reply completes an in-flight entry. If an audit has found this node diverged since the entry was
+// proposed, the local replies cannot be trusted, so the outcome is unknown.
 func (a *applier) reply(f *flight, cut entry.Cut) {
 	if a.diverged.on() {
 		a.outbox.abandon(f, api.ErrUnknownOutcome)
@@ -113,7 +112,7 @@ func (a *applier) reply(f *flight, cut entry.Cut) {
 	close(f.done)
 }
 
-// replyRelayed does the same for the proposals that another node has logged for this one.
+// replyForwarded is like reply for proposals that this node forwarded to the leader.
 func (a *applier) replyRelayed(b *entry.Batch, cut entry.Cut, writers []*resp.Writer) {
 	var err error
 	if a.diverged.on() {
@@ -124,7 +123,7 @@ func (a *applier) replyRelayed(b *entry.Batch, cut entry.Cut, writers []*resp.Wr
 
 func hasTicket(p entry.Proposal) bool { return p.Ticket.Term != 0 }
 
-// plant damages an entry if a fault is switched on. Normal builds have no faults.
+// injectFaults corrupts an entry if a fault is enabled. It is a no-op in normal builds.
 func plant(b *entry.Batch, f *flight) {
 	if faults.On(faults.LocalClock) {
 		b.Now = faults.Now().UnixMilli()
@@ -134,9 +133,9 @@ func plant(b *entry.Batch, f *flight) {
 	}
 }
 
-// own decodes an entry, into memory that the next one will take. If it is the entry that is on
-// its way from here, own takes it out of flight, and f says whom to answer. A leader gets back
-// the very bytes that it sent, so it knows its entry by them; otherwise by the ID.
+// claim decodes an entry; the batch is valid until dec is used again. If the entry is the one in
+// flight from this node, claim takes ownership and returns it as f. The leader gets back the slice
+// it proposed, so comparing pointers usually avoids decoding; otherwise the batch ID decides.
 func (a *applier) own(l *raft.Log) (b *entry.Batch, f *flight, err error) {
 	f = a.outbox.flight.Load()
 	same := f != nil && len(l.Data) > 0 && &l.Data[0] == &f.data[0]
@@ -155,11 +154,11 @@ func (a *applier) own(l *raft.Log) (b *entry.Batch, f *flight, err error) {
 	return b, nil, err
 }
 
-// learn updates the address book with the members. Entries from before the start of this
-// process may be older than the book.
+// updateAddressBook records membership changes in the address book. Entries replayed after a
+// restart may be older than the book.
 func (a *applier) learn(b *entry.Batch, index uint64) {
 	for i := range b.Proposals {
-		if p := &b.Proposals[i]; !p.System || fsm.Evicts(p) { // evictions come with every write at the limit
+		if p := &b.Proposals[i]; !p.System || fsm.Evicts(p) { // at maxmemory every write carries an eviction
 			continue
 		}
 		a.book.Note(a.machine.Members(), index, index > a.applied.boot.Load())
@@ -168,11 +167,10 @@ func (a *applier) learn(b *entry.Batch, index uint64) {
 	}
 }
 
-// mark is one Audit command of an entry.
+// auditMarker is an Audit command in a log entry.
 type mark struct{ nonce, rebuild string }
 
-// marks returns the audits and rebuilds that an entry names. After a start, old entries are
-// applied again. Their marks do not count.
+// auditMarkers returns the Audit commands in an entry. It ignores entries replayed after a restart.
 func (a *applier) marks(l *raft.Log, b *entry.Batch) []mark {
 	var found []mark
 	for i := range b.Proposals {
@@ -192,7 +190,8 @@ func (a *applier) marks(l *raft.Log, b *entry.Batch) []mark {
 	return found
 }
 
-// reach does what a mark asks for: right after its entry was applied, and before the next one.
+// handleMarker starts a digest or a rebuild copy. It runs after the marker's entry and before the
+// next.
 func (a *applier) reach(m mark) {
 	if m.rebuild == "" {
 		a.audits.digests.Take(m.nonce, a.machine.Snapshot())
@@ -201,7 +200,7 @@ func (a *applier) reach(m mark) {
 	}
 }
 
-// StoreConfiguration notes that a change of membership was committed.
+// StoreConfiguration records that a configuration change was committed.
 func (a *applier) StoreConfiguration(index uint64, _ raft.Configuration) {
 	if a.applied.broken.Load() {
 		return
@@ -225,14 +224,14 @@ func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
 	return &snapshot{s: a.snapshotter, state: a.machine.Snapshot(), covers: a.snapshotter.recent.applied.now()}, nil
 }
 
-// Restore replaces the state by a snapshot's. At the start that is this node's own newest
-// snapshot, later one that a leader sent.
+// Restore replaces the state with a snapshot: the newest local snapshot at startup, and later any
+// snapshot sent by a leader.
 func (a *applier) Restore(rc io.ReadCloser) error {
 	defer rc.Close()
 	in := &counted{Reader: rc}
 	if err := a.machine.Restore(in); err != nil {
 		a.unreadable = withWayOut(err)
-		if fsm.Newer(err) { // the leader would send it again and again
+		if fsm.Newer(err) { // the leader would resend it forever
 			a.fail(a.unreadable)
 		}
 		return err
@@ -243,7 +242,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	}
 	a.snapshotter.recent.note(a.snapshotter.recent.applied.now(), in.bytes)
 	a.outbox.relayed.Abandon()
-	a.applied.restored.Store(at) // before index, or resolve would take a skipped index for a lost one
+	a.applied.restored.Store(at) // before index, or resolve would mistake a skipped entry for a lost entry
 	a.applied.index.Store(at)
 	a.clock.Observe(a.machine.Clocks())
 	a.book.Note(a.machine.Members(), at, false)
@@ -252,7 +251,6 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	return nil
 }
 
-// counted counts the bytes that are read.
 type counted struct {
 	io.Reader
 	bytes int64

@@ -19,25 +19,25 @@ import (
 )
 
 const (
-	// The other members have more time for their digests than the leader took:
-	// auditPatience times as long, plus auditGrace.
+	// Followers get auditTimeoutFactor times as long as the leader needed for its digest, plus
+	// auditGrace.
 	auditGrace    = 10 * time.Second
 	auditPatience = 4
 )
 
-// digestRequest asks a node for the digest of its state at a place in the log.
+// digestRequest asks a node for the digest of its state at a log index.
 type digestRequest struct {
 	Nonce string
 	Index uint64
 }
 
-// digestReply is the answer. Form is fsm.DigestForm of the program that made it.
+// digestReply answers a digestRequest. Form is the responder's fsm.DigestForm.
 type digestReply struct {
 	Form int
 	Sum  string
 }
 
-// audits compare the states of all members, where the log marks a place for it.
+// auditor compares the states of all members at the same log index.
 type audits struct {
 	*core
 	diverged   *diverged
@@ -46,10 +46,10 @@ type audits struct {
 	proposer   *proposer
 
 	digests *audit.Digests
-	turn    chan struct{} // held by the audit under way on this node
+	turn    chan struct{} // semaphore held by the running audit
 
 	mu   sync.Mutex
-	last api.AuditReport // guarded by mu; of the last audit that this node was told of
+	last api.AuditReport // guarded by mu; the latest report that this node has received
 }
 
 func newAudits(a *audits) *audits {
@@ -57,8 +57,7 @@ func newAudits(a *audits) *audits {
 	return a
 }
 
-// run compares the states of all members at one place in the log; see
-// server.Replicator.
+// audit runs an audit on the leader and returns its report. It may be called on any node.
 func (a *audits) run(ctx context.Context) (report api.AuditReport, err error) {
 	if a.identity().State == datadir.Pristine {
 		return report, refusedf("%s is alone, and nothing was written; there is nothing to compare", a.cfg.NodeID)
@@ -73,7 +72,7 @@ func (a *audits) run(ctx context.Context) (report api.AuditReport, err error) {
 	return report, err
 }
 
-// here runs an audit, on the leader.
+// handleAudit runs an audit. It runs on the leader.
 func (a *audits) here(ctx context.Context) (api.AuditReport, error) {
 	select {
 	case a.turn <- struct{}{}:
@@ -90,7 +89,7 @@ func (a *audits) here(ctx context.Context) (api.AuditReport, error) {
 		return api.AuditReport{}, err
 	}
 	own := a.digests.Find(nonce)
-	if own == nil { // at that index, this node had applied another entry, which was removed before it led
+	if own == nil { // this node once applied another entry at that index, truncated before it became leader
 		return api.AuditReport{}, refusedf("the audit was not finished: %v; run it again", audit.ErrNoDigest)
 	}
 	answers, err := a.collect(ctx, own)
@@ -106,8 +105,7 @@ func (a *audits) here(ctx context.Context) (api.AuditReport, error) {
 	return r.Report, nil
 }
 
-// collect asks all members of the latest configuration for their digests. The others get
-// more time than this node needs for its own.
+// collect gathers a digest from every member of the latest configuration.
 func (a *audits) collect(ctx context.Context, own *audit.Digest) ([]audit.Answer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -144,7 +142,7 @@ func (a *audits) collect(ctx context.Context, own *audit.Digest) ([]audit.Answer
 	return answers, err
 }
 
-// digest returns the digest of this node's state at a place in the log, once it is there.
+// digest waits until this node has applied the requested index and returns the digest taken there.
 func (a *audits) digest(ctx context.Context, r digestRequest) (string, error) {
 	for {
 		applied := a.applied.C()
@@ -163,7 +161,7 @@ func (a *audits) digest(ctx context.Context, r digestRequest) (string, error) {
 	}
 }
 
-// askDigest asks a node for its digest at the same place as one of this node's.
+// fetchDigest requests a peer's digest at the same index as own.
 func (a *audits) askDigest(ctx context.Context, id string, own *audit.Digest) (string, error) {
 	var r digestReply
 	err := a.ask(ctx, id, request{kind: kindDigest, body: digestRequest{own.Nonce, own.Index}, answer: &r})
@@ -176,9 +174,9 @@ func (a *audits) askDigest(ctx context.Context, id string, own *audit.Digest) (s
 	return r.Sum, nil
 }
 
-// tell sends the result to every member that answered. When it returns, a member that
-// differs has stored that on disk; otherwise this node has logged an error. This node
-// itself comes last, because it may have to give up the lead.
+// broadcastResult sends the result to every member that responded. On return, each diverged member
+// has persisted its marker, or an error has been logged. This node goes last because it may have to
+// give up leadership.
 func (a *audits) tell(ctx context.Context, r audit.Ruling) {
 	ctx, cancel := context.WithTimeout(ctx, adminWait)
 	defer cancel()
@@ -205,9 +203,9 @@ func (a *audits) tell(ctx context.Context, r audit.Ruling) {
 	}
 }
 
-// heed takes note of how an audit ended: a node whose state is not the right one
-// serves no more, and one with the state of most voters does. It goes by what the
-// ruling says of this node, which may have restarted since it made its digest.
+// applyResult marks this node diverged if its digest was wrong, and clears the marker if it matched
+// a majority. It relies only on the result, because the node may have restarted since it computed
+// the digest.
 func (a *audits) heed(r audit.Ruling) error {
 	a.note(r.Report)
 	for _, d := range r.Report.Nodes {
@@ -222,8 +220,8 @@ func (a *audits) heed(r audit.Ruling) error {
 	return nil
 }
 
-// watch runs audits regularly, on the leader. The interval varies by up to a tenth, so
-// that several clusters do not do it at the same time.
+// run audits periodically while this node is the leader. The interval has 10% jitter so that
+// clusters do not audit in lockstep.
 func (a *audits) watch() {
 	interval := a.cfg.AuditInterval
 	for interval > 0 {
@@ -239,7 +237,7 @@ func (a *audits) watch() {
 		report, err := a.here(ctx)
 		cancel()
 		if err != nil {
-			if _, leads := a.leadership.serving(); leads { // otherwise the next leader runs an audit
+			if _, leads := a.leadership.serving(); leads { // otherwise the next leader audits
 				a.log.Warn("the states of the members were not compared; RAFT.AUDIT tries again", "error", err)
 			}
 			continue
@@ -252,7 +250,7 @@ func (a *audits) watch() {
 	}
 }
 
-// note keeps the report of an audit, if it is newer than the last one.
+// record keeps r if it is newer than the current report.
 func (a *audits) note(r api.AuditReport) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -261,7 +259,7 @@ func (a *audits) note(r api.AuditReport) {
 	}
 }
 
-// report returns the report of the last audit that this node knows.
+// report returns the latest audit report known to this node.
 func (a *audits) report() api.AuditReport {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -8,13 +8,13 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// entrySteps is the work after which an entry starts no further command: about 100 ms. It is
-// logged with each entry, so changing it needs no new cluster version.
+// defaultEntrySteps is the amount of work, about 100 ms, after which an entry starts no further
+// command. Each entry records its budget, so changing this needs no new cluster version.
 const entrySteps = 10_000_000
 
 // Evictor enforces maxmemory on the leader.
 type Evictor interface {
-	// Used notes that a client of another node has used a key.
+	// Used records a key access by a client of another node.
 	Used(db int, key []byte)
 	// Overfull reports whether there are keys to evict. It is cheap.
 	Overfull() bool
@@ -23,10 +23,10 @@ type Evictor interface {
 	Plan(ps []entry.Proposal) (entry.Budget, []fsm.Victim)
 }
 
-// EvictBy sets the evictor. Call it before Start.
+// EvictBy sets the evictor. It must be called before Start.
 func (n *Node) EvictBy(e Evictor) { n.proposer.evictor = e }
 
-// limit gives a flight's entry its budget, and appends the keys to evict as the last proposal.
+// setBudget sets an entry's budget and appends the keys to evict as its last proposal.
 func (p *proposer) limit(f *flight) {
 	b := &f.batch
 	if p.evictor != nil {
@@ -41,5 +41,5 @@ func (p *proposer) limit(f *flight) {
 	}
 }
 
-// overfull reports whether keys must be evicted although no client writes.
+// overfull reports whether keys must be evicted even without client writes.
 func (p *proposer) overfull() bool { return p.evictor != nil && p.evictor.Overfull() }

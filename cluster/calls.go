@@ -13,39 +13,40 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// The kinds of calls between nodes. They are part of the wire format.
+// RPC kinds. The values are part of the wire format. Kinds marked "open" are accepted from nodes
+// outside the cluster.
 const (
 	kindTerm transport.Kind = iota + 1
 	kindReadIndex
 	kindForward
 	kindProgress
-	kindJoin   // open to strangers: a node asks for admission
-	kindPledge // open to strangers: a cluster asks a new node for its pledge
+	kindJoin   // open: a node asks to be admitted
+	kindPledge // open: a cluster invites an uninitialized node
 	kindLeave
 	kindTransfer
 	kindAnnounce
 	kindRemoved
-	kindRelay // an announcement that another member forwards to the leader
-	kindHello // open to strangers: does nothing, but its handshake exchanges addresses
+	kindRelay // an announcement relayed to the leader by another member
+	kindHello // open: a no-op whose handshake exchanges addresses
 	kindMembers
-	kindVoid // open to strangers: a pledged node asks whether its cluster can never exist
+	kindVoid // open: asks whether a cluster can never be bootstrapped
 	kindAudit
-	kindDigest         // asks for the digest of the state at a place in the log
-	kindRuling         // the result of an audit
-	kindRebuild        // rebuilds the node that is asked
-	kindSpool          // asks the leader to prepare its state
-	kindChunk          // asks for a part of that state
-	kindSuccession     // asks a voter what it knows about a leader that may have ended
-	kindInvite         // a member forwards an operator's request to add a node
-	kindToken          // join tokens
-	kindOwnTerm        // kindReadIndex from a voter that tells its term
-	kindHolders        // asks how many members have the log up to an index
-	kindBulletin       // asks a member whether it leads; only the leader answers
-	kindRestart        // open to strangers, so that its connection is not taken for one of the leader's
+	kindDigest         // requests the state digest at a log index
+	kindRuling         // delivers the result of an audit
+	kindRebuild        // asks the receiver to rebuild itself
+	kindSpool          // asks the leader to copy its state to a file
+	kindChunk          // fetches part of that file
+	kindSuccession     // asks a voter whether it has evidence that the leader is dead
+	kindInvite         // an operator's join request, forwarded by a member
+	kindToken          // creates or drops join tokens
+	kindOwnTerm        // a ReadIndex request that carries the voter's own term
+	kindHolders        // asks how many members have stored a log index
+	kindBulletin       // requests a leader hint; only the leader responds
+	kindRestart        // open, so that the connection is not mistaken for the old leader's
 	kindPrepareVersion // the leader is about to raise the cluster version
 )
 
-// handleCalls sets the handlers of all kinds.
+// registerHandlers installs the handlers for all RPC kinds.
 func (n *Node) handleCalls() {
 	n.handleAudits()
 	n.trans.HandleFeeds(transport.Messages, func(f *transport.Feed) { n.publisher.hub.Accept(f) })
@@ -101,7 +102,6 @@ func (n *Node) handleCalls() {
 	})
 }
 
-// handleAudits sets the handlers of audits and rebuilds.
 func (n *Node) handleAudits() {
 	handle(n.trans, kindAudit, false, func(ctx context.Context, _ *struct{}) (any, error) { return n.audits.here(ctx) })
 	handle(n.trans, kindDigest, false, func(ctx context.Context, r *digestRequest) (any, error) {
@@ -118,16 +118,16 @@ func refusedf(format string, args ...any) error {
 	return &api.RefusedError{Reason: fmt.Sprintf(format, args...)}
 }
 
-// refusedForGood makes a final refusal: it does not help to ask again.
+// refusedFinalf returns a RefusedError that retrying cannot fix.
 func refusedForGood(format string, args ...any) error {
 	return &api.RefusedError{Reason: fmt.Sprintf(format, args...), Final: true}
 }
 
-// target names a node in a request.
+// transferRequest names the target of a leadership transfer; "" lets the leader choose.
 type target struct{ ID string }
 
-// handle sets a handler whose request and answer are JSON. A refusal is part of the
-// answer, so that its text reaches the person who asked.
+// handle registers a JSON handler. If open is set, nodes outside the cluster may call it. Refusals
+// travel in the response, so their text reaches the operator unchanged.
 func handle[R any](t *transport.Transport, k transport.Kind, intro bool, run func(context.Context, *R) (any, error)) {
 	t.Handle(k, intro, func(ctx context.Context, _ transport.Peer, text []byte) ([]byte, error) {
 		var r R
@@ -153,7 +153,7 @@ func handle[R any](t *transport.Transport, k transport.Kind, intro bool, run fun
 	})
 }
 
-// answer is the envelope of JSON answers.
+// response is the envelope of a JSON response.
 type answer struct {
 	Refused   string          `json:",omitempty"`
 	Final     bool            `json:",omitempty"`
@@ -161,7 +161,7 @@ type answer struct {
 	Value     json.RawMessage `json:",omitempty"`
 }
 
-// open decodes an answer: its value into v, or its error.
+// decodeResponse decodes a response into v, or returns the error that it carries.
 func open(text []byte, v any) error {
 	var a answer
 	if err := json.Unmarshal(text, &a); err != nil {
@@ -178,14 +178,14 @@ func open(text []byte, v any) error {
 	return json.Unmarshal(a.Value, v)
 }
 
-// request is a call with a JSON request and answer.
+// request is an RPC with a JSON body and a JSON response.
 type request struct {
 	kind   transport.Kind
 	body   any
-	answer any // a pointer; nil if only success matters
+	answer any // pointer to decode the response into, or nil
 }
 
-// ask calls a member.
+// call sends a request to the member with the given ID.
 func (c *core) ask(ctx context.Context, id string, r request) error {
 	text, err := json.Marshal(r.body)
 	if err != nil {
@@ -198,7 +198,7 @@ func (c *core) ask(ctx context.Context, id string, r request) error {
 	return open(text, r.answer)
 }
 
-// askAddr calls the node at an address, whichever it is.
+// callAddr sends a request to whichever node listens at addr.
 func (c *core) askAddr(ctx context.Context, addr string, r request) error {
 	text, err := json.Marshal(r.body)
 	if err != nil {

@@ -12,28 +12,26 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// Fresh nodes that are all told to join each other must become one cluster, not several. A
-// generated configuration with one list for all does that. So one of them begins: the one with
-// the smallest id. It waits until every address of its list has answered and none of those nodes
-// is in a cluster. A silent node might be a member of one, or begin another at the same moment.
-// So might a node that DNS does not list yet: a name that stands for several nodes counts only if
-// the list says how many there are.
+// Uninitialized nodes that share one join list must form exactly one cluster. The node with the
+// smallest ID bootstraps it, but only after every address has responded and no responder belongs to
+// a cluster. A silent node might be a member already, or be bootstrapping concurrently. So might a
+// node missing from DNS, which is why a name with several addresses counts only with expect=N.
 
-// census is who answered a fresh node at its seeds, in one round.
+// seedSurvey records which nodes responded at the seed addresses in one round.
 type census struct {
 	me     datadir.Identity
-	addr   string // that this node advertises
-	expect int    // how many nodes there are; 0 if the list must name each
+	addr   string // this node's advertised address
+	expect int    // expected number of nodes; 0 if the list must name each node
 
-	others  map[string]bool // the ids that answered
-	blocked bool            // a node is silent, is in a cluster, or comes before this one
-	vague   bool            // a seed is not the address of one node
+	others  map[string]bool // IDs of the responders
+	blocked bool            // a node is silent, belongs to a cluster, or has a smaller ID
+	vague   bool            // a seed does not identify a single node
 }
 
-// count notes who answered at each IP address of a seed. The zero Peer is silence, and nil is
-// this node itself.
+// add records the responder at each IP address of a seed. A zero Peer means no response, and nil
+// means this node.
 func (c *census) count(s seed, answers []*transport.Peer) {
-	// A node may listen on IPv4 or IPv6 alone, although its name has both.
+	// A name may have both IPv4 and IPv6 addresses while its node listens on only one family.
 	heard, missed := map[int]bool{}, map[int]bool{}
 	for i, by := range answers {
 		family := s.ips[i].BitLen()
@@ -59,7 +57,7 @@ func (c *census) count(s seed, answers []*transport.Peer) {
 	c.vague = c.vague || s.listed
 }
 
-// founders returns the nodes with which this one may found a cluster, or none.
+// bootstrapPeers returns the nodes with which this node may bootstrap a cluster, if any.
 func (c *census) founders() []string {
 	if c.blocked || c.doubt() != "" {
 		return nil
@@ -67,7 +65,7 @@ func (c *census) founders() []string {
 	return slices.Collect(maps.Keys(c.others))
 }
 
-// doubt says why those who answered may not be all nodes, or returns "".
+// incomplete explains why the responders may not be all the nodes, or returns "".
 func (c *census) doubt() string {
 	switch nodes := len(c.others) + 1; {
 	case c.expect == 0 && c.vague:
@@ -78,15 +76,14 @@ func (c *census) doubt() string {
 	return ""
 }
 
-// leads reports whether this node comes before another, if the two are to found a cluster. A node
-// that has pledged itself to this one counts as fresh.
+// bootstrapsBefore reports whether this node takes precedence over other for bootstrapping. A node
+// that has accepted this node's invitation counts as uninitialized.
 func leads(id datadir.Identity, other transport.Peer) bool {
 	return id.NodeID < other.ID && (other.Cluster == "" || other.Cluster == id.UUID)
 }
 
-// sameAddress reports whether two addresses name the same node. One may have a shorter host name:
-// kv-0.kv for kv-0.kv.default.svc.cluster.local. The name of a load balancer, which stands for
-// several nodes, is not the name of any of them.
+// sameAddress reports whether two addresses name the same node. Either host may be abbreviated:
+// kv-0.kv matches kv-0.kv.default.svc.cluster.local. A load balancer's name matches no node.
 func sameAddress(a, b string) bool {
 	hostA, portA, errA := net.SplitHostPort(a)
 	hostB, portB, errB := net.SplitHostPort(b)

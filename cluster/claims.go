@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// claimsNode is this node as package claims asks about it.
+// guardedNode is the view of this node that package cloneguard needs.
 type claimsNode struct {
 	core       *core
 	leadership *leadership
@@ -48,7 +48,7 @@ func (n *claimsNode) Raft() *raft.Raft {
 	return nil
 }
 
-// newClaims returns the claims of a node whose other parts are made later.
+// newCloneGuard creates the clone guard. The caller completes g once the remaining parts exist.
 func newClaims(n *claimsNode, book *datadir.Book, s *suffrage) *cloneguard.Claims {
 	c := n.core
 	return cloneguard.New(cloneguard.Config{

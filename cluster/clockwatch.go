@@ -10,20 +10,16 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// A machine's clock may be wrong, by a second or by a day, and the leader's clock sets
-// the time for all replicas. So each node regularly asks the other voters for their
-// clocks. If its own differs from most of them, it uses theirs, logs a warning, and lets
-// another node lead.
-
 const (
-	clockPause = 5 * time.Second // between two rounds of questions
+	clockPause = 5 * time.Second
 
-	// kindClock is the call that asks for a node's clock. Its number is outside the range
-	// of the other kinds, and is also part of the wire format.
+	// kindClock requests a node's wall clock. It is numbered apart from the other kinds.
 	kindClock transport.Kind = 100
 )
 
-// clockWatch compares this machine's clock with the other voters'.
+// clockMonitor compares the local wall clock with those of the other voters. The leader's clock
+// sets the time for all replicas, so a node that disagrees with the majority uses their time, logs
+// a warning and gives up leadership.
 type clockWatch struct {
 	*core
 	clock      *clock.Clock
@@ -32,13 +28,13 @@ type clockWatch struct {
 	transfers  *transfers
 }
 
-// answer returns this machine's own clock, in Unix microseconds.
+// handleClock returns the local wall clock in Unix microseconds.
 func (w *clockWatch) answer([]byte) []byte {
 	return binary.LittleEndian.AppendUint64(nil, uint64(w.clock.Own().UnixMicro()))
 }
 
-// askClocks asks the other voters for their clocks. It returns once all have answered, or
-// enough of them to know that this node's clock is right.
+// sampleClocks queries the other voters' clocks. It returns when all have responded, or enough of
+// them to confirm the local clock.
 func (w *clockWatch) askClocks() {
 	others := w.otherVoters()
 	answers := make(chan struct{}, len(others))
@@ -55,8 +51,7 @@ func (w *clockWatch) askClocks() {
 	}
 }
 
-// askClock asks one voter. Its clock was read at some moment between the question and the
-// answer.
+// sampleClock queries one voter, whose reading lies somewhere between request and response.
 func (w *clockWatch) askClock(id string) {
 	ctx, cancel := context.WithTimeout(w.ctx, roundWait)
 	defer cancel()
@@ -67,9 +62,8 @@ func (w *clockWatch) askClock(id string) {
 	}
 }
 
-// watch asks the others regularly. If this node's clock differs from most of theirs, it
-// logs a warning once. If this node's clock is the wrong one, it lets another node lead.
-// If none can, it leads itself and uses their clocks.
+// run samples the clocks periodically and warns once per disagreement. A leader with a wrong clock
+// transfers leadership; if no voter can take over, it stays leader and uses the majority's time.
 func (w *clockWatch) watch() {
 	told := false
 	for ; w.ctx.Err() == nil; pause(w.ctx, clockPause) {
@@ -87,7 +81,7 @@ func (w *clockWatch) watch() {
 	}
 }
 
-// yield hands leadership to a voter whose clock is right, if one answers.
+// yield transfers leadership to a responsive voter with a correct clock, if there is one.
 func (w *clockWatch) yield() {
 	ctx, cancel := context.WithTimeout(w.ctx, adminWait)
 	defer cancel()

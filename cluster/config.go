@@ -15,36 +15,34 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// Limits in bytes for waiting proposals and for one entry, and how long to wait. Below
-// cluster version 4, commands and transactions above MaxCommand are refused; later only
-// those above MaxLarge.
+// Timeouts and intervals that do not depend on the network.
 const (
 	MaxCommand  = 16 << 20
 	maxEntry    = 1 << 20
 	maxQueued   = 256 << 20
 	retryPause  = 20 * time.Millisecond
 	sweepPause  = ticker.Shortest
-	outcomeWait = 10 * time.Second // for the outcome of an entry after leadership was lost
-	roundWait   = time.Second      // for a majority to answer a read round
+	outcomeWait = 10 * time.Second // for an entry's outcome after leadership is lost
+	roundWait   = time.Second      // for one round of RPCs, such as a quorum check
 	adminWait   = 10 * time.Second
 )
 
-// DefaultDiskReserve leaves room for some pending entries, and for what a node must write
-// to take part in an election.
+// DefaultDiskReserve leaves space for some pending entries and for the writes that an election
+// requires.
 const DefaultDiskReserve = 64 << 20
 
-// Config is what Open needs.
+// Config configures a Node.
 type Config struct {
 	NodeID  string
 	DataDir string
-	// RaftAddr is the address to listen on for other nodes. The three Advertise addresses
-	// are what others are told. Each is host:port.
+	// RaftAddr is the listen address for peers. The Advertise addresses are published to peers and
+	// clients. All are host:port.
 	RaftAddr, RaftAdvertise, RESPAdvertise, HTTPAdvertise string
-	// Ports are this node's further addresses for clients. The other members are told.
+	// Ports lists this node's additional client addresses, which it shares with its peers.
 	Ports api.Ports
-	// Join are Raft addresses of members. Only a new node asks them for admission.
+	// Join lists Raft addresses of members. Only a new node uses them to request admission.
 	Join []string
-	// JoinToken is the token that it shows them.
+	// JoinToken is presented with that request.
 	JoinToken string
 	// Network selects the timeouts; empty means LAN.
 	Network Network
@@ -54,21 +52,20 @@ type Config struct {
 	Logger     *slog.Logger
 	// OnBatch, if set, is called with the number of proposals in each entry.
 	OnBatch func(proposals int)
-	// OnDiskWrite, if set, is called with how long each write to the log or the vote took.
+	// OnDiskWrite, if set, is called with the duration of each write to the log or the vote.
 	OnDiskWrite func(took time.Duration)
-	// DiskReserve is how many bytes must be free on the data directory's disk. With less,
-	// this node lets one with more space lead, or refuses clients' writes if there is
-	// none. 0 means DefaultDiskReserve.
+	// DiskReserve is the minimum free space in bytes on the data directory's disk. Below it, the
+	// node yields leadership to a voter with space, or rejects client writes if there is none. 0
+	// means DefaultDiskReserve.
 	DiskReserve int64
 	// AuditInterval is how often the leader compares the states of all members; 0 means
 	// never.
 	AuditInterval time.Duration
-	// LogStore is the kind of log for a new data directory; empty means
-	// logstore.DefaultKind. An existing log keeps its kind, and Open fails if LogStore
-	// names another one.
+	// LogStore is the log format for a new data directory; empty means logstore.DefaultKind. Open
+	// fails if it is set and differs from the format of an existing log.
 	LogStore logstore.Kind
-	// RetryEntry is the index of a poison entry that the node applies although it has crashed there
-	// repeatedly; 0 means none.
+	// RetryEntry is the index of a poison entry to apply even though it has repeatedly crashed the
+	// node; 0 means none.
 	RetryEntry uint64
 	// OwnsProcess reports that this is the only node in the process, so that the runtime's crash
 	// reports belong in its data directory.
@@ -85,24 +82,23 @@ type Config struct {
 	// Ticker schedules all of the node's periodic work; nil means the process-wide ticker.
 	Ticker *ticker.Ticker
 
-	// knows is the newest cluster version that the node claims to support, so that tests can
-	// simulate older programs. 0 means system.NewestVersion.
+	// maxVersion overrides the newest supported cluster version, so tests can simulate older
+	// binaries. 0 means feature.Newest.
 	knows uint64
-	// entrySteps replaces the constant of that name in tests, unless it is 0.
+	// entrySteps overrides the work budget of an entry in tests; 0 means the default.
 	entrySteps int64
-	// newAddress says that no other node can know RaftAddr yet. Then a new node in a test
-	// does not wait for calls from members of a cluster.
+	// newAddress indicates that no peer can know RaftAddr yet, so a new node in a test need not
+	// wait for calls from an existing cluster.
 	newAddress bool
-	// elapsed is the monotonic clock behind the log's time; nil means clock.SinceBoot, which asks
-	// the kernel and so does not follow simulated time.
+	// elapsed is the monotonic clock that drives log time. nil means clock.SinceBoot, which asks
+	// the kernel and therefore ignores simulated time.
 	elapsed func() time.Duration
 	// segmentSize and ballast are the sizes in bytes of a log segment and of the ballast file, both
 	// of which a new node writes in full; 0 means the default.
 	segmentSize, ballast int64
 }
 
-// Network names the timeouts that suit a kind of network. All members of a cluster should
-// run with the same one; if one does not, the others log a warning.
+// Network selects a set of timeouts. All members should use the same value; a mismatch is logged.
 type Network string
 
 const (
@@ -112,17 +108,17 @@ const (
 	WAN Network = "wan"
 )
 
-// timing has Raft's timeouts, and those derived from them. hashicorp/raft sends
-// heartbeats every tenth to fifth of the heartbeat timeout.
+// timing holds the Raft timeouts and the timeouts derived from them. hashicorp/raft sends
+// heartbeats at a tenth to a fifth of the heartbeat timeout.
 type timing struct {
-	heartbeat time.Duration // how long a follower hears nothing before it stands for election; also the time for one election
-	lease     time.Duration // how long a leader has no majority before it steps down
-	commit    time.Duration // how long until followers learn the commit index if no entries follow
-	// turn is the time between two followers that stand for election one after the other
-	// when the leader is gone (succession.go). It is long enough for one election.
+	heartbeat time.Duration // heartbeat and election timeout
+	lease     time.Duration // a leader steps down after this long without a quorum
+	commit    time.Duration // how soon followers learn the commit index when no entries follow
+	// stagger separates successive candidates in a fast failover. It is long enough for one
+	// election.
 	turn time.Duration
-	// leaderless is how long there must be no leader before more seems wrong than an
-	// election. It is long enough for several elections.
+	// leaderless is how long the cluster may lack a leader before that counts as an outage. It is
+	// long enough for several elections.
 	leaderless time.Duration
 }
 
@@ -133,7 +129,7 @@ var timings = map[Network]timing{
 		turn: 600 * time.Millisecond, leaderless: 15 * time.Second},
 }
 
-// timingOf returns the timeouts for a network; "" means LAN.
+// timingOf returns the effective network and its timeouts; "" means LAN.
 func timingOf(n Network) (Network, timing, error) {
 	if n == "" {
 		n = LAN
@@ -145,10 +141,10 @@ func timingOf(n Network) (Network, timing, error) {
 	return n, t, nil
 }
 
-// beat is the longest time between two of the library's heartbeats.
+// heartbeatInterval returns the maximum time between two Raft heartbeats.
 func (t timing) beat() time.Duration { return t.heartbeat / 5 }
 
-// set sets the library's timeouts.
+// configure copies the timeouts into c.
 func (t timing) set(c *raft.Config) {
 	c.HeartbeatTimeout, c.ElectionTimeout = t.heartbeat, t.heartbeat
 	c.LeaderLeaseTimeout, c.CommitTimeout = t.lease, t.commit

@@ -17,7 +17,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// core is what all parts of a node share.
+// core is the local replica's view of Raft: its identity, the latest configuration, and how far the
+// log has been applied. It is safe for concurrent use.
 type core struct {
 	cfg     Config
 	log     *slog.Logger
@@ -38,20 +39,19 @@ type core struct {
 	wg     sync.WaitGroup // all goroutines that Stop waits for
 }
 
-// applied is how far this node has applied the log. Its signal says that index moved, or
-// the logged clock.
+// applied tracks how far the log has been applied. Its signal fires when the index or the log clock
+// advances.
 type applied struct {
 	signal
-	index    atomic.Uint64 // the last entry that was applied and answered
-	restored atomic.Uint64 // the index of the last snapshot that the state was restored from
-	// boot is the last index of the log at the start, or less if the log has lost its end since.
-	// Entries up to here are old: they are applied again.
+	index    atomic.Uint64 // last entry applied and replied to
+	restored atomic.Uint64 // index of the last restored snapshot
+	// boot is the last log index at startup, lowered if the log is truncated. Entries up to boot
+	// are replays.
 	boot   atomic.Uint64
-	broken atomic.Bool // an entry could not be applied, so no more are applied
+	broken atomic.Bool // an entry failed to apply, so no later entry is applied
 }
 
-// cut notes that the log has lost its entries from an index on. What is applied there from now
-// on is new.
+// truncated records that the log was truncated at from, so later entries are no longer replays.
 func (a *applied) cut(from uint64) {
 	for old := a.boot.Load(); from > 0 && from <= old && !a.boot.CompareAndSwap(old, from-1); old = a.boot.Load() {
 	}
@@ -72,7 +72,7 @@ func (c *core) awaitApplied(ctx context.Context, index uint64) error {
 	}
 }
 
-// fail reports an error on Fatal. Only the first one counts.
+// fail reports a fatal error. Only the first error is kept.
 func (c *core) fail(err error) {
 	select {
 	case c.fatal <- err:
@@ -80,10 +80,10 @@ func (c *core) fail(err error) {
 	}
 }
 
-// identity returns who this node is, and which state its data directory is in.
+// identity returns this node's identity and the state of its data directory.
 func (c *core) identity() datadir.Identity { return c.dir.Identity() }
 
-// wireIdentity is the identity that this node tells others.
+// wireIdentity returns the identity that this node presents in handshakes.
 func (c *core) wireIdentity() transport.Identity {
 	id := c.identity()
 	if id.State == datadir.Pristine {
@@ -92,7 +92,7 @@ func (c *core) wireIdentity() transport.Identity {
 	return transport.Identity{ID: id.NodeID, Cluster: id.Cluster}
 }
 
-// self returns this node with the addresses that it advertises.
+// self returns this node's member record with its advertised addresses.
 func (c *core) self() system.Member {
 	m := c.selfAsVoter()
 	if known, ok := c.machine.Member(m.ID); ok {
@@ -101,7 +101,7 @@ func (c *core) self() system.Member {
 	return m
 }
 
-// selfAsVoter is self for a node that is known to vote. It does not need the Machine's lock.
+// selfAsVoter is like self for a node known to be a voter. It avoids the state machine's lock.
 func (c *core) selfAsVoter() system.Member {
 	return system.Member{
 		ID: c.cfg.NodeID, Raft: c.trans.Addr(), RESP: c.cfg.RESPAdvertise, HTTP: c.cfg.HTTPAdvertise,
@@ -109,13 +109,13 @@ func (c *core) selfAsVoter() system.Member {
 	}
 }
 
-// reign is the leadership of a node in a term.
+// leaderTerm identifies a leader and its term.
 type reign struct {
 	Leader string
 	Term   uint64
 }
 
-// reign returns the current leadership, if this node knows it.
+// leaderTerm returns the current leader and term, if a leader is known.
 func (c *core) reign() (now reign, known bool) {
 	r := c.raft.Load()
 	if r == nil {
@@ -124,17 +124,16 @@ func (c *core) reign() (now reign, known bool) {
 	for {
 		_, before := r.LeaderWithID()
 		now = reign{string(before), r.CurrentTerm()}
-		// The library forgets the leader before it changes the term. So if the leader is still
-		// the same, it belongs to that term.
+		// hashicorp/raft clears the leader before it changes the term, so an unchanged leader
+		// belongs to the term just read.
 		if _, after := r.LeaderWithID(); before == after {
 			return now, before != ""
 		}
 	}
 }
 
-// servers returns the latest configuration, committed or not. The library does not tell its
-// index, so its own guard of changes is of no use. Each change holds oneChange instead, on the
-// leader.
+// servers returns the latest configuration, committed or not. hashicorp/raft does not expose its
+// index, so the prevIndex guard is unusable; the leader serializes changes with a lock instead.
 func (c *core) servers() []raft.Server {
 	r := c.raft.Load()
 	if r == nil {
@@ -147,7 +146,7 @@ func (c *core) servers() []raft.Server {
 	return f.Configuration().Servers
 }
 
-// voters returns the ids of all voters, including this node if it is one.
+// voters returns the IDs of all voters, including this node.
 func (c *core) voters() (ids []string) {
 	for _, s := range c.servers() {
 		if s.Suffrage == raft.Voter {
@@ -157,7 +156,7 @@ func (c *core) voters() (ids []string) {
 	return ids
 }
 
-// otherVoters returns the ids of all other voters.
+// otherVoters returns the IDs of all voters except this node.
 func (c *core) otherVoters() []string {
 	servers := c.servers()
 	var ids []string
@@ -169,19 +168,18 @@ func (c *core) otherVoters() []string {
 	return ids
 }
 
-// configured reports whether a node is in the latest configuration.
+// inConfig reports whether id is in the latest configuration.
 func (c *core) configured(id string) bool {
 	return slices.ContainsFunc(c.servers(), func(s raft.Server) bool { return string(s.ID) == id })
 }
 
-// replicates reports whether this node leads in a term and has another one in its
-// configuration.
+// replicatesTo reports whether this node is the leader of term and has id in its configuration.
 func (c *core) replicates(id string, term uint64) bool {
 	r := c.raft.Load()
 	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term && c.configured(id)
 }
 
-// pause sleeps for d or until ctx ends.
+// sleep waits for d or until ctx is done.
 func pause(ctx context.Context, d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -191,11 +189,11 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// signal wakes all goroutines that wait for a change. Call C, then look, then wait: a change
-// after C is never missed. The zero value is ready to use.
+// signal broadcasts a change to any number of waiters. Call C, check the condition, then wait: a
+// change after C is never missed. The zero value is ready to use.
 type signal struct {
 	mu sync.Mutex
-	ch chan struct{} // guarded by mu; nil while nobody waits
+	ch chan struct{} // guarded by mu; nil while there are no waiters
 }
 
 // C returns a channel that the next Broadcast closes.
@@ -208,7 +206,7 @@ func (s *signal) C() <-chan struct{} {
 	return s.ch
 }
 
-// Broadcast wakes all that wait.
+// Broadcast wakes all waiters.
 func (s *signal) Broadcast() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

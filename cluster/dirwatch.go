@@ -12,24 +12,24 @@ import (
 )
 
 const (
-	// lookPause is the time between two checks of the data directory. A fault counts only
-	// if it is still there after sureAfter.
+	// The data directory is checked every dirCheckInterval. A fault counts only if it is still
+	// present after confirmDelay.
 	lookPause = 250 * time.Millisecond
 	sureAfter = 100 * time.Millisecond
-	// mendPause is the time between two attempts to make a file again.
+	// recreateBackoff is the delay after a failed attempt to recreate a file.
 	mendPause = 10 * time.Second
-	// partingTime is what a leader without its directory may take to hand over.
+	// exitTransferTimeout limits the leadership transfer of a node that has lost its directory.
 	partingTime = 2 * time.Second
 )
 
-// finding is what a check of the data directory found.
+// dirFault is the result of checking the data directory.
 type finding struct {
 	err  error        // what is missing, or nil
-	mend func() error // makes the file again from memory; nil if that is impossible
+	mend func() error // recreates the file from memory; nil if that is impossible
 }
 
-// dirWatch checks whether the paths still lead to the files that this node writes. If
-// they were deleted, moved or hidden by another mount, writes succeed but are lost.
+// dirMonitor checks that the data directory's paths still lead to the open files. If the files are
+// deleted, moved or hidden by a mount, writes succeed but are lost.
 type dirWatch struct {
 	*core
 	leadership  *leadership
@@ -38,19 +38,17 @@ type dirWatch struct {
 	snapshotter *snapshotter
 	transfers   *transfers
 
-	writing chan error // the result of a snapshot that replaces a removed one; nil if none is being written
-	again   time.Time  // when to try again after a failed attempt to make a file
+	writing chan error // result of the replacement snapshot in progress, or nil
+	again   time.Time  // earliest retry after a failure to recreate a file
 }
 
-// watch ends the process if the data directory is lost, and replaces files that can be
-// made again. The directory of a removed node may be deleted, because that node writes
-// nothing important.
+// run recreates missing files where possible and reports a fatal error otherwise. It ignores the
+// directory of a removed node, which no longer writes anything important.
 func (w *dirWatch) watch() {
-	// Some file systems give a file a new inode number each time. On those, only missing
-	// names mean anything.
+	// Some file systems have unstable inode numbers. There, only a missing name is a fault.
 	numberless := errors.Is(w.aside(w.look).err, logstore.ErrReplaced)
 	before := ""
-	var quiet lull // what is not written cannot be lost
+	var quiet lull // an idle node has no new writes to lose
 	for w.ctx.Err() == nil {
 		f := w.aside(w.look)
 		switch {
@@ -72,8 +70,8 @@ func (w *dirWatch) watch() {
 	}
 }
 
-// mend makes the missing file again. If that fails, for example because the disk is full,
-// this node continues, because everything is in memory, and tries again later.
+// recreate restores a missing file. A failure, such as a full disk, is retried later; the node
+// keeps running because the contents are in memory.
 func (w *dirWatch) mend(f finding) {
 	if time.Now().Before(w.again) {
 		return
@@ -84,8 +82,8 @@ func (w *dirWatch) mend(f finding) {
 	}
 }
 
-// aside runs look in a goroutine that Stop does not wait for. If a file server is gone,
-// look may never return.
+// detached runs check in a goroutine that shutdown does not wait for, because check can hang
+// forever on a dead file server.
 func (w *dirWatch) aside(look func() finding) finding {
 	found := make(chan finding, 1)
 	go func() { found <- look() }()
@@ -97,7 +95,7 @@ func (w *dirWatch) aside(look func() finding) finding {
 	}
 }
 
-// look checks the directory and all open files, then the files that can be made again.
+// check verifies the directory and the open files, then the files that can be recreated.
 func (w *dirWatch) look() finding {
 	d, r := w.dir, w.raft.Load()
 	if err := d.CheckPath(); err != nil {
@@ -120,7 +118,7 @@ func (w *dirWatch) look() finding {
 	return finding{}
 }
 
-// made logs that a file was made again, unless there was an error.
+// logRecreated logs a recreated file if err is nil, and returns err.
 func (w *dirWatch) made(what string, err error) error {
 	if err == nil {
 		w.log.Warn("somebody removed a file of the data directory; it was made anew, but the next one may be one that cannot be: find out who removes files there", "data-dir", w.dir.Path(), "file", what)
@@ -128,8 +126,7 @@ func (w *dirWatch) made(what string, err error) error {
 	return err
 }
 
-// writeIdentity writes identity.json again, unless a change of the node's state is about
-// to do that.
+// writeIdentity rewrites identity.json, unless a concurrent state transition is about to.
 func (w *dirWatch) writeIdentity() error {
 	if !w.lifecycle.mu.TryLock() {
 		return nil
@@ -138,9 +135,8 @@ func (w *dirWatch) writeIdentity() error {
 	return w.made(datadir.IdentityFile, w.dir.Save(w.dir.Identity()))
 }
 
-// writeSnapshot writes a snapshot to replace the newest one, which was removed. Without
-// it, the log would begin in the middle, and this node could not start again. It does not
-// wait until the snapshot is written.
+// writeSnapshot starts a snapshot to replace a deleted one, or collects its result. Without a
+// snapshot the compacted log could not be replayed at the next start. It does not block.
 func (w *dirWatch) writeSnapshot(r *raftNode) error {
 	if w.writing == nil {
 		w.writing = make(chan error, 1)
@@ -155,12 +151,12 @@ func (w *dirWatch) writeSnapshot(r *raftNode) error {
 	}
 }
 
-// part ends the process, because everything that it acknowledges would be lost. If this
-// node leads, it first hands over to another one, which has everything by then. A
-// follower ends at once, so that it no longer counts for a majority.
+// exit reports a fatal error, because anything this node acknowledges would be lost. A leader first
+// transfers leadership, which brings its successor up to date. A follower exits at once so that it
+// stops counting toward the quorum.
 func (w *dirWatch) part(why error) {
 	if _, leads := w.leadership.serving(); leads && len(w.otherVoters()) > 0 {
-		w.outbox.sealed.Store(true) // nothing more is acknowledged from here on
+		w.outbox.sealed.Store(true) // acknowledge nothing further
 		ctx, cancel := context.WithTimeout(w.ctx, partingTime)
 		defer cancel()
 		if err := w.transfers.to(ctx, ""); err != nil {

@@ -13,26 +13,25 @@ import (
 )
 
 const (
-	// hangLimit is how long one write may take before this node gives up leading: far above
-	// what a busy disk needs, well below a client's patience.
+	// hangTimeout is how long a write may take before this node gives up leadership. It is far
+	// above the latency of a busy disk and well below typical client timeouts.
 	hangLimit = 2 * time.Second
 	hangPause = ticker.Shortest
-	// storeLimit is how long one write of entries may take on a follower before its leader no
-	// longer hears that the follower is alive.
+	// maxStoreTime is how long a follower keeps answering heartbeats during one log write.
 	storeLimit = time.Second
 	spacePause = 250 * time.Millisecond
 )
 
-// diskState is this node's disk, and whether it lets the node lead. A disk that is full or hangs
-// costs a node only its leadership, until it is well again. diskWatch keeps it up to date.
+// diskHealth records whether the disk is full or hung. Either condition costs the node only its
+// leadership, and only until the disk recovers. failover.DiskMonitor keeps it up to date.
 type diskState struct {
 	*core
 	*disk.Disk
-	now func() time.Duration // which stands still when this process does
+	now func() time.Duration // excludes time during which the process was stalled
 
 	hanging atomic.Bool
-	next    atomic.Pointer[system.Member] // who leads while this node hangs, if known
-	refuse  atomic.Bool                   // it is short of space, and nobody else could lead
+	next    atomic.Pointer[system.Member] // the leader while the disk is hung, if known
+	refuse  atomic.Bool                   // the disk is nearly full and no other voter can lead
 }
 
 func newDiskState(c *core, p *clock.StallDetector) *diskState {
@@ -50,19 +49,19 @@ func newDiskState(c *core, p *clock.StallDetector) *diskState {
 	})}
 }
 
-// hangs reports whether a write has been under way for longer than hangLimit. This node then
-// leads no more. The library may not know it yet.
+// hung reports whether a write has been in progress for longer than the hang timeout. If so, this
+// node no longer acts as leader, even if hashicorp/raft still thinks it is.
 func (d *diskState) hangs() bool { return d.hanging.Load() }
 
-// deposed reports whether this node hangs in a write that it began as the leader. The library cannot
-// learn of the next leader before that has ended.
+// deposed reports whether the disk is hung in a write that this node began as leader.
+// hashicorp/raft cannot learn of a new leader until the write returns.
 func (d *diskState) deposed() bool {
 	r := d.raft.Load()
 	return d.hangs() && r != nil && (r.State() == raft.Leader || d.Overlaps())
 }
 
-// successor is who leads while this node hangs. The library cannot know, on a follower either: it
-// hears nothing during the write.
+// successor returns the leader while the disk is hung. hashicorp/raft cannot know it, even on a
+// follower, because its main loop is blocked in the write.
 func (d *diskState) successor() (m system.Member, ok bool) {
 	if next := d.next.Load(); next != nil {
 		return *next, true
@@ -70,12 +69,11 @@ func (d *diskState) successor() (m system.Member, ok bool) {
 	return system.Member{}, false
 }
 
-// refuses reports whether clients' writes are refused for lack of space.
+// rejectsWrites reports whether client writes are rejected for lack of space.
 func (d *diskState) refuses() bool { return d.refuse.Load() }
 
-// storesFor returns whose entries this node is writing to its log as a follower, and in which
-// term. After storeLimit it does so no more. The library's main loop is inside that write, so
-// neither can change before the write ends.
+// storingFor returns the leader and term whose entries this follower is writing, for up to
+// maxStoreTime. Neither can change during the write, because it blocks hashicorp/raft's main loop.
 func (d *diskState) storesFor() (leader string, term uint64, ok bool) {
 	began := d.StoringSince()
 	r := d.raft.Load()

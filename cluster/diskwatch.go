@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// diskWatch lets another node lead while this one's disk is full or hangs.
+// diskMonitor gives up leadership while the disk is full or hung.
 type diskWatch struct {
 	*core
 	disk       *diskState
@@ -18,13 +18,12 @@ type diskWatch struct {
 	suffrage   *suffrage
 	transfers  *transfers
 
-	moving atomic.Bool // leadership is being handed over to a node with more space
+	moving atomic.Bool // a transfer to a node with more space is in progress
 }
 
-// watchHang takes leadership away from this node if its disk hangs. The library sends
-// heartbeats outside its main loop, so the other nodes would wait as long as the disk
-// hangs. So this node stops sending Raft messages, the others elect a new leader, and
-// clients are redirected there.
+// watchHang mutes this node while its disk is hung. hashicorp/raft sends heartbeats outside its
+// main loop, so followers would otherwise wait out the hang. Once muted, they elect a new leader
+// and clients are redirected.
 func (w *diskWatch) watchHang() {
 	for w.ctx.Err() == nil {
 		w.awaitBeat(w.disk.WritingSince() > 0 || w.disk.hangs(), hangPause)
@@ -50,11 +49,11 @@ func (w *diskWatch) setHanging(hanging bool) {
 	}
 	w.log.Error("the disk hangs: a write to the Raft log has not ended; until it does this node stores nothing and cannot lead", "after", hangLimit)
 	if f := w.outbox.flight.Load(); f != nil {
-		w.outbox.giveUp(f, api.ErrUnknownOutcome) // its outcome will be known when the disk answers again
+		w.outbox.giveUp(f, api.ErrUnknownOutcome) // the outcome is unknown until the disk recovers
 	}
 }
 
-// findSuccessor asks the other voters which of them leads now, in this term or a later one.
+// findSuccessor asks the other voters which of them is the leader of term or a later term.
 func (w *diskWatch) findSuccessor(term uint64) {
 	ctx, cancel := context.WithTimeout(w.ctx, 4*hangPause)
 	defer cancel()
@@ -72,9 +71,9 @@ func (w *diskWatch) findSuccessor(term uint64) {
 	}
 }
 
-// watchSpace prevents that a node with a nearly full disk leads while another voter has
-// more space. If none has, it refuses writes. That happens before the log, so that
-// nothing is done by halves, and the remaining space can be used for elections.
+// watchSpace keeps a node with a nearly full disk from leading while another voter has space. If
+// none has, writes are rejected before they reach the log, so nothing is half applied and the
+// remaining space is left for elections.
 func (w *diskWatch) watchSpace() {
 	led := w.disk.now()
 	w.disk.Begin()
@@ -92,14 +91,14 @@ func (w *diskWatch) watchSpace() {
 			w.disk.refuse.Store(w.disk.Short())
 			continue
 		}
-		// Nodes with more space should win the election. But this node does not wait for
-		// ever, because they may lack entries that only this node has.
+		// Let nodes with more space win the election, but not forever: they may lack entries that
+		// only this node has.
 		w.makeWay(w.disk.now()-led > w.timing.leaderless)
 	}
 }
 
-// makeWay lets a voter with more space lead, if there is one. alone means that there has
-// been no leader for a long time.
+// yield defers to a voter with more space, if there is one. leaderless indicates that the cluster
+// has had no leader for a long time.
 func (w *diskWatch) makeWay(alone bool) {
 	ctx, cancel := context.WithTimeout(w.ctx, roundWait)
 	defer cancel()
@@ -113,7 +112,7 @@ func (w *diskWatch) makeWay(alone bool) {
 		return
 	}
 	if !w.moving.CompareAndSwap(false, true) {
-		return // it may be waiting for a change of membership, and the disk must still be watched
+		return // the earlier transfer may be waiting for a membership change; keep monitoring
 	}
 	w.wg.Go(func() {
 		defer w.moving.Store(false)

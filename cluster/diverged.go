@@ -13,10 +13,10 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 )
 
-// diverged marks a node whose state differs from the others'. Such a node answers no
-// reads and no writes, does not lead, and neither stores its state nor sends it to
-// others. Its log is right, so it still stores entries and votes. The mark is removed by
-// a rebuild, or by an audit that finds the same state on most voters.
+// divergence records that this node's state differs from the rest of the cluster. A diverged node
+// serves no reads or writes, does not lead, and takes no snapshots. Its log is intact, so it still
+// stores entries and votes. A rebuild clears the marker, as does an audit in which the node matches
+// a majority.
 type diverged struct {
 	*core
 	outbox   *outbox
@@ -24,9 +24,9 @@ type diverged struct {
 
 	mark atomic.Pointer[datadir.Divergence] // nil if this node has not diverged
 
-	mu      sync.Mutex // held while the mark changes
-	rebuilt uint64     // guarded by mu; the state was replaced at this index, so findings before it no longer count
-	replace bool       // guarded by mu; the right state has replaced the wrong one since, and may be stored
+	mu      sync.Mutex // serializes changes to the marker
+	rebuilt uint64     // guarded by mu; index at which the state was replaced; earlier findings are obsolete
+	replace bool       // guarded by mu; a rebuild has replaced the state, which may now be persisted
 }
 
 var errDiverged = errors.New("this node's state differs from the others'; RAFT.REBUILD replaces it")
@@ -36,7 +36,7 @@ const (
 	makeWayPause = 250 * time.Millisecond
 )
 
-// openDiverged reads the mark, if there is one.
+// load reads the marker from the data directory.
 func openDiverged(c *core, o *outbox, s *suffrage) *diverged {
 	d := &diverged{core: c, outbox: o, suffrage: s}
 	mark, err := c.dir.Divergence()
@@ -47,19 +47,18 @@ func openDiverged(c *core, o *outbox, s *suffrage) *diverged {
 	return d
 }
 
-// on reports whether this node is diverged.
+// isDiverged reports whether this node is marked as diverged.
 func (d *diverged) on() bool { return d.mark.Load() != nil }
 
-// keeps reports whether the state may be written to disk.
+// canSnapshot reports whether the state may be written to disk.
 func (d *diverged) keeps() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return !d.on() || d.replace
 }
 
-// set marks this node as diverged. It stops serving at once. If set returns nil, that
-// also holds after a restart. set ignores a finding from before the state was replaced by
-// a rebuild or by a leader's snapshot.
+// set marks this node as diverged, which stops it from serving immediately. If set returns nil, the
+// marker survives a restart. Findings that predate a rebuild or an installed snapshot are ignored.
 func (d *diverged) set(mark datadir.Divergence) error {
 	d.mu.Lock()
 	past := mark.Index <= d.rebuilt
@@ -74,35 +73,35 @@ func (d *diverged) set(mark datadir.Divergence) error {
 	}
 	d.changed.Broadcast()
 	if f := d.outbox.flight.Load(); f != nil {
-		d.outbox.giveUp(f, api.ErrUnknownOutcome) // its replies would be based on the wrong state
+		d.outbox.giveUp(f, api.ErrUnknownOutcome) // its replies would come from the wrong state
 	}
 	d.alarm()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if m := d.mark.Load(); m == nil || *m != mark {
-		return nil // replaced meanwhile
+		return nil // superseded concurrently
 	}
 	return d.dir.NoteDivergence(mark)
 }
 
-// replaced notes that the right state has replaced the wrong one at an index. The mark
-// stays until that state is on disk.
+// replaced records that a rebuild replaced the state at index. The marker stays until the new state
+// is on disk.
 func (d *diverged) replaced(index uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.rebuilt, d.replace = index, true
 }
 
-// installed notes that a leader's snapshot, made at that index, is the state now. The
-// mark stays until the next audit.
+// installed records that the leader's snapshot at index replaced the state. The marker stays until
+// the next audit.
 func (d *diverged) installed(index uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.rebuilt, d.replace = max(index, d.rebuilt), false
 }
 
-// clear removes the mark after the state of that index was stored on disk. It fails if an
-// audit has found something since.
+// clear removes the marker once the state rebuilt at index is on disk. It fails if a later audit
+// has found another divergence.
 func (d *diverged) clear(index uint64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -112,9 +111,8 @@ func (d *diverged) clear(index uint64) error {
 	return d.remove()
 }
 
-// acquit removes the mark because at a later index most voters had the same state as this
-// node. During a rebuild it does nothing: then the mark is removed once the new state is
-// on disk.
+// clearAfterAudit removes the marker because this node matched a majority of the voters at a later
+// index. It is a no-op during a rebuild, which removes the marker itself.
 func (d *diverged) acquit(index uint64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -126,7 +124,7 @@ func (d *diverged) acquit(index uint64) error {
 	return d.remove()
 }
 
-// remove removes the mark, first on disk. The caller holds mu.
+// remove deletes the marker, from disk first. The caller must hold mu.
 func (d *diverged) remove() error {
 	if err := d.dir.ForgetDivergence(); err != nil {
 		return err
@@ -138,7 +136,6 @@ func (d *diverged) remove() error {
 	return nil
 }
 
-// alarm logs the error.
 func (d *diverged) alarm() {
 	if m := d.mark.Load(); m != nil {
 		d.log.Error("THIS NODE HAS DIVERGED: its state differs from the others' at the same log index; it serves no data until RAFT.REBUILD",
@@ -146,7 +143,7 @@ func (d *diverged) alarm() {
 	}
 }
 
-// divergedWatch lets another node lead while this one is diverged.
+// divergenceMonitor keeps a diverged node from holding leadership.
 type divergedWatch struct {
 	*core
 	diverged  *diverged
@@ -154,7 +151,7 @@ type divergedWatch struct {
 	transfers *transfers
 }
 
-// watch repeats the alarm. If this node gets the leadership, watch hands it over.
+// run logs the divergence periodically and transfers leadership whenever this node gains it.
 func (w *divergedWatch) watch() {
 	w.diverged.alarm()
 	last := time.Now()
@@ -179,7 +176,7 @@ func (w *divergedWatch) watch() {
 	}
 }
 
-// makeWay hands leadership over to a voter that may serve.
+// yield transfers leadership to a healthy voter.
 func (w *divergedWatch) makeWay() {
 	ctx, cancel := context.WithTimeout(w.ctx, adminWait)
 	defer cancel()

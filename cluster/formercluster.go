@@ -11,18 +11,15 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// The Machine of a removed node gets no more entries, so the node does not serve it.
-// While its process runs, it keeps asking the members who leads. So it can redirect
-// clients that still connect to it, and tell them the remaining nodes.
-
-// formerCluster is what a removed node knows of the cluster that it has left.
+// formerCluster is a removed node's view of the cluster that it left. The node's state is stale, so
+// it serves no data, but it keeps polling the members in order to redirect clients.
 type formerCluster struct {
 	*core
 	book *datadir.Book
-	told atomic.Pointer[outlook] // the latest answer of a member
+	told atomic.Pointer[outlook] // latest response from a member
 }
 
-// hear notes a member's answer.
+// observe records a member's view.
 func (f *formerCluster) hear(o outlook) {
 	if len(o.Members) == 0 {
 		return
@@ -31,8 +28,7 @@ func (f *formerCluster) hear(o outlook) {
 	f.told.Store(&o)
 }
 
-// refusal returns the error that a removed node answers instead of data. It names the
-// leader if this node knows it. If this node was not removed, it returns nil.
+// checkRemoved returns nil unless this node was removed. The error names the leader if it is known.
 func (f *formerCluster) refusal() error {
 	if f.identity().State != datadir.Left {
 		return nil
@@ -43,8 +39,7 @@ func (f *formerCluster) refusal() error {
 	return api.ErrRemoved
 }
 
-// leader returns the leader of the cluster that this node has left, if a member has named
-// it recently.
+// leader returns the leader most recently reported by a member, unless that report is stale.
 func (f *formerCluster) leader() (system.Member, bool) {
 	const valid = 2 * time.Second
 	o := f.told.Load()
@@ -54,7 +49,7 @@ func (f *formerCluster) leader() (system.Member, bool) {
 	return o.Leader, true
 }
 
-// members returns the members of the cluster that this node has left, as far as it knows.
+// members returns the last known members, excluding this node.
 func (f *formerCluster) members() []system.Member {
 	members := f.machine.Members()
 	if noted, newer := f.book.Members(f.applied.index.Load()); newer {
@@ -66,7 +61,7 @@ func (f *formerCluster) members() []system.Member {
 	return slices.DeleteFunc(slices.Clone(members), func(m system.Member) bool { return m.ID == f.cfg.NodeID })
 }
 
-// lookBack asks the members one by one, until one knows the leader.
+// poll asks the members in turn until one of them knows the leader.
 func (f *formerCluster) lookBack() {
 	for _, m := range f.members() {
 		ctx, cancel := context.WithTimeout(f.ctx, roundWait)
@@ -84,15 +79,15 @@ func (f *formerCluster) lookBack() {
 	}
 }
 
-// outlook is the cluster as seen by a member.
+// clusterView is the cluster as seen by one member.
 type outlook struct {
-	Leader  system.Member   // zero if it is unknown
-	Members []system.Member // ordered by id
-	heard   time.Time       // when this node was told
+	Leader  system.Member   // zero if unknown
+	Members []system.Member // sorted by ID
+	heard   time.Time
 }
 
-// outlook returns this node's own outlook. A removed node has none. Otherwise two removed
-// nodes could keep telling each other about a former leader.
+// view returns this node's view of the cluster. A removed node returns an empty view; otherwise two
+// removed nodes could keep reporting a stale leader to each other.
 func (l *leadership) outlook() outlook {
 	var o outlook
 	if l.identity().State == datadir.Left {

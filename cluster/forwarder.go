@@ -9,16 +9,16 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// forwarder runs commands on the leader for clients of its followers.
+// commandForwarder runs single commands on the leader on behalf of a follower's clients.
 type forwarder struct {
 	*core
 	former     *formerCluster
 	leadership *leadership
 
-	run func(context.Context, api.Caller, [][]byte) ([]byte, error) // runs a command here
+	run func(context.Context, api.Caller, [][]byte) ([]byte, error) // executes a command locally
 }
 
-// The outcomes of a forwarded command: the first byte of the answer.
+// Status codes, sent as the first byte of the response.
 const (
 	forwardReply byte = iota
 	forwardNoLeader
@@ -29,14 +29,14 @@ const (
 	forwardDiskFull
 )
 
-// forwardSaid are the leader's refusals that a follower passes on unchanged: nothing was
-// done, and the client learns why.
+// forwardErrors maps status codes to errors that the follower returns to its client unchanged. In
+// each case the command was not executed.
 var forwardSaid = map[byte]error{
 	forwardTooLarge: api.ErrTooLarge, forwardOverloaded: api.ErrOverloaded, forwardDiskFull: api.ErrDiskFull,
 }
 
-// forward runs a command on the leader; see server.Replicator. If this node cannot tell
-// whether the leader ran it, the error is ErrUnknownOutcome.
+// forward runs a command on the leader. It returns ErrUnknownOutcome if it cannot tell whether the
+// command was executed.
 func (f *forwarder) forward(ctx context.Context, c api.Caller, args [][]byte) ([]byte, error) {
 	if err := f.former.refusal(); err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func (f *forwarder) forward(ctx context.Context, c api.Caller, args [][]byte) ([
 	}
 }
 
-// to sends a command to one node. ErrNoLeader means that it was not run.
+// send sends a command to one node. ErrNoLeader means that the command was not executed.
 func (f *forwarder) to(ctx context.Context, id string, c api.Caller, args [][]byte) ([]byte, error) {
 	req := binary.AppendUvarint(nil, uint64(c.DB))
 	req = binary.AppendUvarint(req, uint64(c.Proto))
@@ -70,7 +70,7 @@ func (f *forwarder) to(ctx context.Context, id string, c api.Caller, args [][]by
 	}
 	text, err := f.trans.Call(ctx, id, kindForward, req)
 	switch {
-	case errors.Is(err, transport.ErrTooLarge): // before it was sent
+	case errors.Is(err, transport.ErrTooLarge): // nothing was sent
 		return nil, api.ErrTooLarge
 	case errors.Is(err, transport.ErrNotSent):
 		return nil, api.ErrNoLeader
@@ -86,7 +86,7 @@ func (f *forwarder) to(ctx context.Context, id string, c api.Caller, args [][]by
 	return nil, api.ErrNoLeader
 }
 
-// answer is the other side of to.
+// handleForward executes a command forwarded by a follower.
 func (f *forwarder) answer(ctx context.Context, req []byte) ([]byte, error) {
 	next := func() (uint64, bool) {
 		v, size := binary.Uvarint(req)
@@ -115,9 +115,9 @@ func (f *forwarder) answer(ctx context.Context, req []byte) ([]byte, error) {
 	return forwarded(f.run(ctx, api.Caller{DB: int(db), Proto: int(proto)}, args)), nil
 }
 
-// forwarded is the answer to a forwarded command. A leader that shuts down, or was removed, did
-// nothing, and the follower asks the next one. Only an error that is not a known refusal means
-// that the outcome is unknown.
+// encodeResult encodes the result of a forwarded command. A leader that is shutting down or was
+// removed executed nothing, so the follower retries at the next leader. Any unrecognized error is
+// an unknown outcome.
 func forwarded(reply []byte, err error) []byte {
 	var moved *api.NotLeaderError
 	var refused *api.RefusedError

@@ -14,36 +14,35 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// Raft runs only once the snapshot is restored, which takes seconds with much data. But calls can
-// be made at once. So a node that starts asks the members who leads, and sends its clients there.
-
 const (
-	scoutSoon  = 5 * time.Millisecond // the first pause between two questions: an election may be under way
+	scoutSoon  = 5 * time.Millisecond // initial backoff; an election may be in progress
 	scoutPause = 100 * time.Millisecond
-	// bulletinLasts is how long an answer counts: a few questions may be late.
+	// hintTTL is how long a hint is valid. It tolerates a few late responses.
 	bulletinLasts = time.Second
-	// usersLast is how long its word on the users counts. That outlasts an election, in which a
-	// password that was replaced must not open the node.
+	// usersTTL is how long a hint's ACL revision is valid. It outlasts an election, so a replaced
+	// password is not accepted while there is no leader.
 	usersLast = 3 * time.Second
 )
 
-// bulletin is what the leader tells a node that has not caught up yet.
+// leaderHint is what the leader reports to a node that has not caught up yet.
 type bulletin struct {
 	Leader  system.Member
 	Members []api.MemberStatus
-	Users   uint64 // the revision of the users, with every change that was acknowledged
+	Users   uint64 // ACL revision, including every acknowledged change
 
 	asked time.Time
 }
 
-// hearsay is what a node knows of its cluster while it starts.
+// hintCache holds the leader hints that a node receives during startup. Raft starts only after the
+// snapshot is restored, which can take seconds, but RPCs work immediately, so the node can already
+// redirect clients.
 type hearsay struct {
 	loading atomic.Bool
-	told    atomic.Pointer[bulletin] // nil once its sender fails to answer
-	last    atomic.Pointer[bulletin] // stays then
+	told    atomic.Pointer[bulletin] // cleared when its sender stops responding
+	last    atomic.Pointer[bulletin] // never cleared
 }
 
-// latest returns the leader's last answer, or nil if there is none that counts.
+// latest returns the current hint, or nil if there is none or it has expired.
 func (h *hearsay) latest() *bulletin {
 	if b := h.told.Load(); b != nil && time.Since(b.asked) < bulletinLasts {
 		return b
@@ -51,7 +50,6 @@ func (h *hearsay) latest() *bulletin {
 	return nil
 }
 
-// leader is leadership.leader while the node loads.
 func (h *hearsay) leader() (m system.Member, self, ok bool) {
 	if b := h.latest(); b != nil {
 		return b.Leader, false, true
@@ -59,7 +57,8 @@ func (h *hearsay) leader() (m system.Member, self, ok bool) {
 	return system.Member{}, false, false
 }
 
-// members is status.members while the node loads. Without a leader's word, none is known to live.
+// members returns the member list while the node is loading. Without a hint it falls back to the
+// address book and reports no member as alive.
 func (h *hearsay) members(book *datadir.Book) (all []api.MemberStatus) {
 	if b := h.latest(); b != nil {
 		return append(all, b.Members...)
@@ -71,7 +70,7 @@ func (h *hearsay) members(book *datadir.Book) (all []api.MemberStatus) {
 	return all
 }
 
-// awaitLoaded waits for the state as long as for a leader. No read round runs before it is there.
+// awaitLoaded waits up to the leader timeout for the snapshot to be restored.
 func (r *reader) awaitLoaded(ctx context.Context) error {
 	wait, cancel := context.WithTimeout(ctx, r.cfg.LeaderWait)
 	defer cancel()
@@ -84,10 +83,10 @@ func (r *reader) awaitLoaded(ctx context.Context) error {
 	return nil
 }
 
-// Loading reports whether the node has a state that Start has not restored yet.
+// Loading reports whether Start has yet to restore the node's state.
 func (n *Node) Loading() bool { return n.lifecycle.hearsay.loading.Load() }
 
-// LeadersUsers returns the revision of the users that a leader has lately told Scout of.
+// LeadersUsers returns the ACL revision from a recent leader hint.
 func (n *Node) LeadersUsers() (revision uint64, ok bool) {
 	if b := n.lifecycle.hearsay.last.Load(); b != nil && time.Since(b.asked) < usersLast {
 		return b.Users, true
@@ -95,7 +94,7 @@ func (n *Node) LeadersUsers() (revision uint64, ok bool) {
 	return 0, false
 }
 
-// Scout asks the other members who leads, until ctx ends. It may be called before Start.
+// Scout polls the other members for leader hints until ctx is done. It may be called before Start.
 func (n *Node) Scout(ctx context.Context) {
 	members, _ := n.book.Members(0)
 	var scouts sync.WaitGroup
@@ -107,8 +106,8 @@ func (n *Node) Scout(ctx context.Context) {
 	scouts.Wait()
 }
 
-// catchesUp reports whether waiting helps this node. It does not help one that was removed, or whose
-// restored state is wrong: that one goes by the users that it has.
+// canCatchUp reports whether waiting for the leader can bring this node up to date. A removed or
+// diverged node cannot catch up, and uses the ACLs that it has.
 func (n *Node) catchesUp() bool {
 	return n.identity().State != datadir.Left && (n.Loading() || !n.diverged.on())
 }
@@ -131,7 +130,7 @@ func (n *Node) scoutAt(ctx context.Context, id string) {
 	}
 }
 
-// answerScout is the other side of scoutAt.
+// handleLeaderHint returns a hint if this node is the leader and the caller is a member.
 func (n *Node) answerScout(ctx context.Context, from transport.Peer, _ []byte) ([]byte, error) {
 	if _, ok := n.leadership.serving(); !ok || !n.configured(from.ID) {
 		return nil, api.ErrNoLeader

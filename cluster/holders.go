@@ -14,27 +14,27 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 )
 
-// holders knows, on the leader, how much of the log the other members have on their disks.
-// Their answers to the leader's entries tell. Nobody is asked.
+// ackTracker tracks, on the leader, how much of the log each follower has stored durably. It learns
+// this from AppendEntries responses and sends no requests of its own.
 type holders struct {
 	*core
 	leadership *leadership
 
 	mu      sync.Mutex
-	term    uint64            // guarded by mu; the term of the answers
-	last    map[string]uint64 // guarded by mu; the last index that each member has
-	waiting []*holderWait     // guarded by mu; ordered by index
+	term    uint64            // guarded by mu; term of the acknowledgements
+	last    map[string]uint64 // guarded by mu; last stored index by member
+	waiting []*holderWait     // guarded by mu; sorted by index
 }
 
-// holderWait is a number of members that a caller wants to have an index.
+// ackWaiter waits for a number of followers to store an index.
 type holderWait struct {
 	index uint64
 	want  int
 	tell  func()
 }
 
-// stored notes that a member has the log up to an index. An answer of an earlier term says
-// nothing, because the log may have changed since.
+// stored records that a follower has stored the log up to index. Acknowledgements from earlier
+// terms are ignored, because the log may have been truncated since.
 func (h *holders) stored(id string, term, index uint64) {
 	h.mu.Lock()
 	if term > h.term {
@@ -56,8 +56,8 @@ func (h *holders) stored(id string, term, index uint64) {
 	}
 }
 
-// reachedLocked removes and returns what was waited for, now that a member has got from one
-// index to another. Only those in between can have changed.
+// reachedLocked removes and returns the waiters satisfied by a follower's advance between two
+// indexes. Only waiters in that range can be affected.
 func (h *holders) reachedLocked(from, to uint64) (reached []*holderWait) {
 	if len(h.waiting) == 0 {
 		return nil
@@ -84,7 +84,7 @@ func (h *holders) reachedLocked(from, to uint64) (reached []*holderWait) {
 
 func byIndex(q *holderWait, index uint64) int { return cmp.Compare(q.index, index) }
 
-// countLocked counts the other members that have an index.
+// countLocked returns the number of followers that have stored index.
 func (h *holders) countLocked(index uint64) (n int) {
 	for id, last := range h.last {
 		if _, member := h.machine.Member(id); member && last >= index {
@@ -94,7 +94,7 @@ func (h *holders) countLocked(index uint64) (n int) {
 	return n
 }
 
-// count returns how many other members have the log up to an index on their disks.
+// count returns the number of followers that have stored index durably. It fails on a follower.
 func (h *holders) count(index uint64) (int, error) {
 	if h.identity().State == datadir.Pristine {
 		return 0, nil
@@ -114,8 +114,7 @@ func (h *holders) count(index uint64) (int, error) {
 	return h.countLocked(index), nil
 }
 
-// await calls tell when that many other members have an index, or when this node no longer
-// leads.
+// await calls notify once want followers have stored index, or this node is no longer the leader.
 func (h *holders) await(index uint64, want int, tell func()) (stop func()) {
 	q := &holderWait{index, want, tell}
 	h.mu.Lock()
@@ -137,13 +136,13 @@ func (h *holders) await(index uint64, want int, tell func()) (stop func()) {
 	}
 }
 
-// holding asks the leader how many other members have an index.
+// ackRequest asks the leader how many followers have stored an index.
 type holding struct {
 	Index uint64
-	Want  int // it need not answer at once while there are fewer
+	Want  int // the leader may delay its response while the count is lower
 }
 
-// ask asks whichever node leads.
+// query sends q to the leader, retrying if leadership changes.
 func (h *holders) ask(ctx context.Context, q holding) (n int, err error) {
 	for tries := 0; tries < 3; tries++ {
 		was, _ := h.reign()
@@ -163,7 +162,7 @@ func (h *holders) ask(ctx context.Context, q holding) (n int, err error) {
 	return 0, api.ErrNoLeader
 }
 
-// answer is the other side of ask.
+// handleQuery waits up to a second for q.Want acknowledgements and returns the count.
 func (h *holders) answer(ctx context.Context, q holding) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -172,13 +171,13 @@ func (h *holders) answer(ctx context.Context, q holding) (int, error) {
 	return h.count(q.Index)
 }
 
-// leads reports whether other members' answers can still come.
+// isLeader reports whether further acknowledgements can arrive.
 func (h *holders) leads() bool {
 	r := h.raft.Load()
 	return r == nil && h.leadership.lifecycle.alone() || r != nil && r.State() == raft.Leader
 }
 
-// watch tells all who wait when this node no longer leads.
+// run releases all waiters whenever this node loses leadership.
 func (h *holders) watch() {
 	for h.ctx.Err() == nil {
 		changed := h.changed.C()

@@ -9,17 +9,17 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// A node at rest should wake its machine seldom. So all loops wait for a common beat, and look
-// often only while there is something to look after (DESIGN.md, "At rest").
+// To keep an idle node from waking the CPU, all loops share one ticker and poll quickly only while
+// they have work. See "Idle nodes" in cluster/DESIGN.md.
 const (
-	// calmPause is the time between two looks of a loop that has nothing to look after.
+	// idleInterval is the polling interval of a loop with no pending work.
 	calmPause = 4 * ticker.Shortest
-	// restPause is the time between two looks that cost system calls or messages, while the log
-	// does not grow.
+	// quiescentInterval is the interval of checks that cost system calls or RPCs while the log is
+	// not growing.
 	restPause = 4 * calmPause
 )
 
-// awaitBeat waits for the next beat: of period d if busy, else of calmPause.
+// awaitTick waits for the next tick of period d, or of at least idleInterval if busy is false.
 func (c *core) awaitBeat(busy bool, d time.Duration) {
 	if !busy {
 		d = max(d, calmPause)
@@ -27,16 +27,16 @@ func (c *core) awaitBeat(busy bool, d time.Duration) {
 	c.cfg.Ticker.Await(c.ctx, d)
 }
 
-// hasCompany reports whether the cluster has another member.
+// hasPeers reports whether the cluster has another member.
 func (c *core) hasCompany() bool { return len(c.servers()) > 1 }
 
-// lull lets a loop leave out looks while the log does not grow. The zero value is ready to use.
+// idleFilter lets a loop skip checks while the log is not growing. The zero value is ready to use.
 type lull struct {
-	last uint64          // the end of the log at the last look
-	over <-chan struct{} // closed when a look is due anyway
+	last uint64          // last log index at the previous check
+	over <-chan struct{} // closed when a check is due regardless
 }
 
-// lasts reports whether a look may be left out. If not, the look counts as done.
+// skip reports whether this check may be skipped. If not, it assumes that the caller performs it.
 func (l *lull) lasts(c *core) bool {
 	var last uint64
 	if r := c.raft.Load(); r != nil {
@@ -53,7 +53,7 @@ func (l *lull) lasts(c *core) bool {
 	return false
 }
 
-// rousingLog tells the transport of each append, which ends the rest of its pipelines.
+// wakingLog notifies the transport of each append, which wakes its quiesced pipelines.
 type rousingLog struct {
 	raft.LogStore
 	trans *transport.Transport

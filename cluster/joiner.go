@@ -18,22 +18,22 @@ import (
 )
 
 const (
-	// askSoon is the pause after the first request. It is short for nodes that are started
-	// together, and doubles up to askPause.
+	// The delay between join attempts doubles from minJoinBackoff to maxJoinBackoff. It starts
+	// short for nodes that are launched together.
 	askSoon  = 50 * time.Millisecond
 	askPause = 500 * time.Millisecond
-	// inviterWait is how long an invited node waits for its inviter to add it.
+	// inviterTimeout is how long an invited node waits for its inviter to add it.
 	inviterWait = 3 * time.Second
 )
 
-// joiner asks for admission to a cluster, as long as this node wants to join one.
+// joiner requests admission to a cluster on behalf of this node.
 type joiner struct {
 	*core
 	lifecycle *lifecycle
 }
 
-// watch asks for admission whenever this node wants it and does not have it. It asks the
-// Join addresses, or the seeds of a pledge.
+// run retries the join list, or the seeds from an invitation, for as long as this node needs to be
+// admitted.
 func (j *joiner) watch() {
 	j.warnOfForeignSeeds()
 	var c logadapter.Complaint
@@ -59,9 +59,9 @@ func (j *joiner) watch() {
 	}
 }
 
-// seeks reports whether this node should ask for admission: it was told to join, or it has
-// pledged itself and was not added yet. A node that Raft has reached was admitted once. It must
-// not ask again, because it may have been removed since.
+// wantsToJoin reports whether this node should request admission: it is configured to join, or has
+// accepted an invitation and not been added yet. A node that Raft has contacted was admitted once
+// and must not ask again, because it may have been removed since.
 func (j *joiner) seeks(id datadir.Identity) bool {
 	switch id.State {
 	case datadir.Pristine:
@@ -73,20 +73,19 @@ func (j *joiner) seeks(id datadir.Identity) bool {
 	return false
 }
 
-// untouched reports whether the Raft state of a pledged node is still empty. Then nobody has
-// counted on it yet.
+// untouched reports whether r's Raft state is still empty, so that no peer can have relied on it.
 func untouched(r *raftNode) bool {
 	return r.CurrentTerm() == 0 && r.LastIndex() == 0
 }
 
-// seek asks each seed once. A refusal that cannot change ends the process.
+// attempt tries each seed once. A final refusal is fatal.
 func (j *joiner) seek(id datadir.Identity, c *logadapter.Complaint) {
 	reasons, final := j.askSeeds(id)
 	now := j.identity()
 	switch {
 	case reasons == "" || j.ctx.Err() != nil:
 	case now.State != id.State || now.Cluster != id.Cluster || !j.seeks(now):
-		// It was invited meanwhile, so the answers no longer matter.
+		// An invitation arrived in the meantime, so the responses are obsolete.
 	case id.State == datadir.Pledged && j.releaseIfVoid(id):
 	case final != nil:
 		j.fail(final)
@@ -95,8 +94,8 @@ func (j *joiner) seek(id datadir.Identity, c *logadapter.Complaint) {
 	}
 }
 
-// askSeeds returns why no seed admitted this node, or "" if one did. final is set if one of them
-// never will: it is the error to end with.
+// trySeeds returns "" if a seed admitted this node, and otherwise the reason for each failure.
+// final is set if a seed refused permanently.
 func (j *joiner) askSeeds(id datadir.Identity) (reasons string, final error) {
 	expect, err := api.Expected(j.cfg.Join)
 	if err != nil {
@@ -135,7 +134,7 @@ func (j *joiner) askSeeds(id datadir.Identity) (reasons string, final error) {
 	return strings.Join(all, "; "), final
 }
 
-// finalRefusal returns the error to end with if a seed will never admit this node, or else nil.
+// finalRefusal returns a fatal error if err is a permanent refusal, and nil otherwise.
 func finalRefusal(id datadir.Identity, seed string, err error) error {
 	var refused *api.RefusedError
 	if !errors.As(err, &refused) || !refused.Final {
@@ -148,7 +147,7 @@ func finalRefusal(id datadir.Identity, seed string, err error) error {
 	return final
 }
 
-// askToJoin asks the node at an address for admission, and returns which node that is.
+// requestJoin requests admission from the node at addr and returns that node's identity.
 func (j *joiner) askToJoin(id datadir.Identity, addr string) (transport.Peer, error) {
 	ctx, cancel := context.WithTimeout(j.ctx, 3*adminWait)
 	defer cancel()
@@ -163,8 +162,8 @@ func (j *joiner) askToJoin(id datadir.Identity, addr string) (transport.Peer, er
 	return peer, open(text, nil)
 }
 
-// explain is what the warning says besides its text. It also says what to do, because there may
-// be nobody who could ever admit this node, or release it.
+// logAttrs returns the attributes of the "not admitted" warning. They include a remedy, because
+// there may be no node left that could admit or release this one.
 func (j *joiner) explain(id datadir.Identity, reasons string) []any {
 	args := []any{"reason", reasons}
 	switch {
@@ -179,8 +178,8 @@ func (j *joiner) explain(id datadir.Identity, reasons string) []any {
 	return args
 }
 
-// plainly says why a seed did not help. The text is the same each time, so that it is
-// logged only once.
+// describeFailure describes why a seed failed. The text is stable across attempts, so repeats can
+// be suppressed.
 func plainly(seed string, err error) string {
 	var refused *api.RefusedError
 	var handshake *transport.HandshakeError
@@ -194,14 +193,14 @@ func plainly(seed string, err error) string {
 		return seed + " knows no leader"
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return "cannot reach " + seed + ": no answer in time"
-	case errors.As(err, &op): // without the ports, which differ each time
+	case errors.As(err, &op): // omit the ports, which vary
 		return "cannot reach " + seed + ": " + op.Err.Error()
 	}
 	return "cannot reach " + seed + ": " + err.Error()
 }
 
-// warnOfForeignSeeds warns if this node holds a cluster of its own and --join names another one.
-// The node goes on serving its own.
+// warnOfForeignSeeds warns if this node has bootstrapped its own cluster but --join names another.
+// The node keeps serving its own.
 func (j *joiner) warnOfForeignSeeds() {
 	id := j.identity()
 	if id.State != datadir.Founded {
@@ -218,12 +217,12 @@ func (j *joiner) warnOfForeignSeeds() {
 	}
 }
 
-// voidRequest asks a node whether it proves that a cluster can never exist.
+// voidRequest asks a node whether it can prove that a cluster will never be bootstrapped.
 type voidRequest struct{ Cluster string }
 
-// releaseIfVoid takes back this node's pledge if a seed proves that the cluster was never
-// founded and never will be. That happens if the inviter did not get the pledge's answer, and
-// then joined another cluster.
+// releaseIfVoid cancels a pending join if a seed proves that the cluster will never be
+// bootstrapped. This happens when the inviter misses the response to its invitation and then joins
+// another cluster.
 func (j *joiner) releaseIfVoid(id datadir.Identity) bool {
 	for _, seed := range seedAddresses(j.ctx, j.lifecycle.seeds(id)) {
 		ctx, cancel := context.WithTimeout(j.ctx, roundWait)

@@ -9,9 +9,9 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 )
 
-// journal has the log say who leads and which members are gone. It writes one line when that
-// changes, and one a minute while something is missing. The leader speaks for all. If there is
-// no leader for long, each node speaks.
+// eventLog logs leader changes and member outages: one line per change, and a reminder every minute
+// while an outage lasts. Only the leader reports on members. During a long leaderless period every
+// node logs.
 type journal struct {
 	*core
 	leadership *leadership
@@ -19,23 +19,23 @@ type journal struct {
 
 	log    *slog.Logger
 	absent map[string]*absence
-	leader string // the last leader that was logged, and its term
+	leader string // last logged leader and its term
 	term   uint64
-	led    time.Time // when there last was a leader
-	said   time.Time // when the log last said that something is missing
+	led    time.Time // when a leader was last known
+	said   time.Time // when an outage was last logged
 }
 
-// absence is how long a member has not answered, and whether the log says so.
+// outage is a period during which a member does not respond.
 type absence struct {
 	since     time.Time
 	told      bool
-	oldBinary bool // the log says that it runs a binary that is too old
+	oldBinary bool // an outdated binary has been logged
 }
 
 const (
-	// absentFor is how long a member must be silent before the log says so.
+	// outageThreshold is how long a member must be unresponsive before it is logged.
 	absentFor = time.Second
-	// remindEvery is how often the log repeats what is still missing.
+	// reminderInterval is how often an ongoing outage is logged again.
 	remindEvery = time.Minute
 )
 
@@ -43,7 +43,7 @@ func newJournal(c *core, l *leadership, p *peers) *journal {
 	return &journal{core: c, leadership: l, peers: p, log: c.log, absent: make(map[string]*absence), led: time.Now()}
 }
 
-// watch keeps asking the other members whether they are there, and logs what changed.
+// run polls the other members and logs what changes.
 func (j *journal) watch() {
 	j.led = time.Now()
 	var quiet lull
@@ -58,10 +58,10 @@ func (j *journal) watch() {
 	}
 }
 
-// look logs what has changed since the last line.
+// check logs what has changed since the previous call.
 func (j *journal) look(now time.Time) {
 	r := j.raft.Load()
-	if r == nil || j.identity().State == datadir.Left || len(j.servers()) == 0 { // alone, removed, or not admitted yet
+	if r == nil || j.identity().State == datadir.Left || len(j.servers()) == 0 { // standalone, removed, or not yet admitted
 		j.led = now
 		return
 	}
@@ -82,7 +82,7 @@ func (j *journal) look(now time.Time) {
 	}
 }
 
-// roll records who is there and who is not.
+// updateOutages opens and closes outages according to the latest responses.
 func (j *journal) roll(now time.Time) {
 	members := make(map[string]bool)
 	for _, s := range j.servers() {
@@ -103,14 +103,14 @@ func (j *journal) roll(now time.Time) {
 		}
 	}
 	for id := range j.absent {
-		if !members[id] { // it was removed
+		if !members[id] { // removed from the cluster
 			delete(j.absent, id)
 		}
 	}
 }
 
-// miss tells of members that are gone, as the leader. If a member said that it ends, nobody need
-// do anything, unless it stays away.
+// reportMembers logs unresponsive members. A graceful shutdown becomes a warning only if the member
+// stays down. It runs on the leader.
 func (j *journal) miss(now time.Time) {
 	var stay []string
 	for id, a := range j.absent {
@@ -137,7 +137,7 @@ func (j *journal) miss(now time.Time) {
 	}
 }
 
-// missLeader logs that there is no leader, and who does not answer.
+// reportNoLeader logs that there is no leader and which members are unresponsive.
 func (j *journal) missLeader(now time.Time) {
 	if now.Sub(j.said) < remindEvery {
 		return
@@ -164,7 +164,7 @@ func (j *journal) missLeader(now time.Time) {
 	j.log.Warn(what, about...)
 }
 
-// answering lists the members that answer, this one among them.
+// responsive lists the responsive members, including this node.
 func (j *journal) answering() string {
 	var all []string
 	for _, s := range j.servers() {

@@ -20,16 +20,15 @@ import (
 )
 
 const (
-	// maxAppend is how many entries one message has at most. The transport shortens it to 4 MiB.
-	// Only a follower that catches up gets more than one or two. But the library makes room for
-	// that many each time, at three places. For 1,024 that is 24 KiB of garbage for each entry
-	// of the log.
+	// maxAppend caps the entries in one AppendEntries request; the transport also caps it at 4 MiB.
+	// Only a lagging follower gets more than one or two, but hashicorp/raft allocates for the
+	// maximum in three places, so 1,024 would produce 24 KiB of garbage per entry.
 	maxAppend     = 64
-	trailingLogs  = 4096 // kept after a snapshot, so that a node needs none after a short absence
+	trailingLogs  = 4096 // entries kept after a snapshot, so a brief outage needs no snapshot transfer
 	snapshotsKept = 2
 )
 
-// launcher starts the library's node.
+// launcher opens the stores and starts hashicorp/raft.
 type launcher struct {
 	*core
 	applier    *applier
@@ -39,8 +38,7 @@ type launcher struct {
 	terms      *terms
 }
 
-// start opens the stores and starts the library's node. If the data directory has no stores yet,
-// start makes them. A founder writes its first configuration, once. lifecycle.mu is held.
+// start opens or creates the stores and starts Raft. The caller must hold the lifecycle lock.
 func (l *launcher) start() error {
 	defer l.succession.tellRestart(l.applier.book.Others(l.cfg.NodeID))()
 	l.disk.Arm(false)
@@ -110,8 +108,8 @@ func (l *launcher) start() error {
 	return nil
 }
 
-// screen sees Raft's requests before the library does, and before they leave for other nodes. It
-// refuses a vote that this node may not give.
+// screen returns a filter for incoming and outgoing Raft requests. It rejects votes that this node
+// must not grant.
 func (l *launcher) screen(joint *logstore.Joint) transport.Screen {
 	return func(req any) any {
 		switch req := req.(type) {
@@ -131,13 +129,13 @@ func (l *launcher) screen(joint *logstore.Joint) transport.Screen {
 	}
 }
 
-// restorer is the applier. It also tells the log of each snapshot that was restored.
+// restorer wraps the applier to notify the log store of each restored snapshot.
 type restorer struct {
 	*applier
 	joint *logstore.Joint
 }
 
-// Restore returns before the library continues after the snapshot.
+// Restore updates the log store before hashicorp/raft resumes from the snapshot.
 func (r restorer) Restore(rc io.ReadCloser) error {
 	if err := r.applier.Restore(rc); err != nil {
 		return err
@@ -156,7 +154,8 @@ func newestIndex(metas []*raft.SnapshotMeta) uint64 {
 	return metas[0].Index
 }
 
-// bootstrap writes the founder's first configuration, once.
+// bootstrap writes the initial configuration if this node created the cluster and has not done so
+// yet.
 func (l *launcher) bootstrap(logs raft.LogStore, votes raft.StableStore, snaps raft.SnapshotStore) error {
 	id := l.dir.Identity()
 	if id.State != datadir.Founded {
@@ -188,8 +187,8 @@ func (l *launcher) bootstrap(logs raft.LogStore, votes raft.StableStore, snaps r
 	return nil
 }
 
-// finishBootstrap finishes a bootstrap that a crash cut off. The library stores the term first,
-// then the configuration as the first entry. It takes a term alone for existing state.
+// finishBootstrap completes a bootstrap that a crash interrupted. hashicorp/raft stores the term
+// before the configuration entry, and treats a term alone as existing state.
 func (l *launcher) finishBootstrap(logs raft.LogStore) error {
 	last, err := logs.LastIndex()
 	if err != nil || last > 0 {
@@ -200,7 +199,7 @@ func (l *launcher) finishBootstrap(logs raft.LogStore) error {
 	})
 }
 
-// firstConfiguration has the founder as its only voter.
+// firstConfiguration returns a configuration with this node as the only voter.
 func (l *launcher) firstConfiguration() raft.Configuration {
 	me := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(l.cfg.NodeID), Address: raft.ServerAddress(l.cfg.NodeID)}
 	return raft.Configuration{Servers: []raft.Server{me}}
@@ -212,7 +211,7 @@ func (l *launcher) raftConfig() *raft.Config {
 	l.timing.set(c)
 	c.MaxAppendEntries = maxAppend
 	c.TrailingLogs = trailingLogs
-	// The snapshotter decides by bytes when a snapshot is due. The library's count is a backstop.
+	// The snapshotter triggers by bytes. The entry count is only a backstop.
 	c.SnapshotThreshold = 1 << 20
 	c.ShutdownOnRemove = false
 	c.NoLegacyTelemetry = true
@@ -220,7 +219,7 @@ func (l *launcher) raftConfig() *raft.Config {
 	return c
 }
 
-// raftNode is the library's node, with its stores.
+// raftNode is a running hashicorp/raft instance and its stores.
 type raftNode struct {
 	*raft.Raft
 	disk  *disk.Disk
@@ -228,19 +227,18 @@ type raftNode struct {
 	votes *logstore.Vote
 	snaps *logstore.Snapshots
 
-	asked   sync.RWMutex // held for reading while a caller waits for the library's answer
+	asked   sync.RWMutex // read-locked while a caller waits on a future
 	ending  atomic.Bool
-	stopped chan struct{} // closed when the library's goroutines have ended
+	stopped chan struct{} // closed when hashicorp/raft's goroutines have exited
 }
 
-// CommitIndex returns how far the log is known to be committed. The library's own figure may count an
-// entry that this node is still writing.
+// CommitIndex returns the commit index, capped at the last durable local entry. hashicorp/raft's
+// own value may include an entry that is still being written.
 func (r *raftNode) CommitIndex() uint64 { return r.disk.Durable(r.Raft.CommitIndex()) }
 
-// ask makes a request of the library and waits for its answer. Every request whose answer passes
-// the library's buffers must be made here. If the library ends while one waits in them, it is
-// never answered (raft/fsm.go:runFSM). That can be an entry that is committed and not applied
-// yet. So stop lets them be answered first.
+// do issues a request and waits for its future. Every request that passes through hashicorp/raft's
+// buffered channels must use do: shutdown drops buffered futures without resolving them
+// (raft/fsm.go:runFSM), even for committed entries, so stop lets them drain first.
 func (r *raftNode) ask(request func() raft.Future) error {
 	r.asked.RLock()
 	defer r.asked.RUnlock()
@@ -250,11 +248,11 @@ func (r *raftNode) ask(request func() raft.Future) error {
 	return request().Error()
 }
 
-// lastAnswers is how long stop waits for answers. A committed entry is answered within
-// that time. The library answers the others when it shuts down.
+// drainTimeout is how long stop waits for pending futures. Committed entries resolve within that
+// time, and shutdown fails the rest.
 const lastAnswers = 2 * time.Second
 
-// stop shuts the library's node down and waits for it. It may be called more than once.
+// stop shuts Raft down and waits for it to exit. It may be called more than once.
 func (r *raftNode) stop() error {
 	if r.ending.Swap(true) {
 		<-r.stopped
@@ -270,13 +268,13 @@ func (r *raftNode) stop() error {
 	return r.Shutdown().Error()
 }
 
-// close closes the stores. The node must have been stopped.
+// close closes the stores. It must be called after stop.
 func (r *raftNode) close() error {
 	r.snaps.Close()
 	return errors.Join(r.logs.Close(), r.votes.Close())
 }
 
-// cut removes all entries before the one that the newest snapshot ends with.
+// compact deletes all entries before the last one covered by the newest snapshot.
 func (r *raftNode) cut() error {
 	end, err := strconv.ParseUint(r.Stats()["last_snapshot_index"], 10, 64)
 	if err != nil {
@@ -289,12 +287,12 @@ func (r *raftNode) cut() error {
 	return r.logs.DeleteRange(first, end-1)
 }
 
-// lastEntry returns term and index of the last entry, which may be a snapshot's. Voters compare
-// logs by them.
+// lastEntry returns the term and index of the last entry in the log or snapshot, as compared in
+// elections.
 func (r *raftNode) lastEntry() (term, index uint64) {
 	stats := r.Stats()
 	number := func(name string) uint64 {
-		v, _ := strconv.ParseUint(stats[name], 10, 64) // the library writes them in this form
+		v, _ := strconv.ParseUint(stats[name], 10, 64) // always decimal
 		return v
 	}
 	term, index = number("last_log_term"), number("last_log_index")

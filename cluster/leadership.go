@@ -14,8 +14,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// leadership knows who leads, and whether this node may serve. It also runs requests that only
-// the leader can do: here, or by a call to the leader.
+// tracker knows who the leader is and whether this node may serve. It also routes requests to the
+// leader.
 type leadership struct {
 	*core
 	book      *datadir.Book
@@ -24,12 +24,12 @@ type leadership struct {
 	former    *formerCluster
 	lifecycle *lifecycle
 
-	ready atomic.Uint64 // the term whose first entry of ours is applied
+	ready atomic.Uint64 // the term whose opening entry has been applied
 }
 
-// serving returns the current term, and whether this node may propose and answer reads in it.
-// It must lead, and its process must count as the node (claimant). An entry of its own of this
-// term must be applied here: then everything of earlier terms is applied, too.
+// serving returns the current term and reports whether this node may propose and serve reads in it.
+// The node must be the leader, be admitted by the clone guard, be healthy, and have applied its
+// opening entry, which implies that all earlier terms are applied.
 func (l *leadership) serving() (term uint64, ok bool) {
 	r := l.raft.Load()
 	if r == nil {
@@ -39,15 +39,14 @@ func (l *leadership) serving() (term uint64, ok bool) {
 	return term, r.State() == raft.Leader && l.ready.Load() == term && r.CurrentTerm() == term && l.trans.Admitted() && !l.disk.hangs() && !l.diverged.on()
 }
 
-// settled reports, on the leader, whether everything acknowledged before its term is applied
-// here.
+// settled reports whether this leader has applied everything acknowledged before its term.
 func (l *leadership) settled() bool {
 	r := l.raft.Load()
 	return r == nil && l.lifecycle.alone() || r != nil && l.ready.Load() == r.CurrentTerm()
 }
 
-// leader returns the leader with its announced addresses. self says whether it is this node;
-// ok is false if no leader is known to be alive.
+// leader returns the leader and its advertised addresses. self reports whether it is this node; ok
+// is false if no live leader is known.
 func (l *leadership) leader() (m system.Member, self, ok bool) {
 	r := l.raft.Load()
 	switch {
@@ -68,23 +67,23 @@ func (l *leadership) leader() (m system.Member, self, ok bool) {
 	switch {
 	case id == "":
 		return system.Member{}, false, false
-	case string(id) == l.cfg.NodeID && l.diverged.on(): // not for long
+	case string(id) == l.cfg.NodeID && l.diverged.on(): // about to step down
 		return system.Member{}, false, false
 	case string(id) == l.cfg.NodeID:
 		return l.selfAsVoter(), true, true
 	}
 	if !l.trans.Linked(string(id)) {
-		// Its process is gone. Clients are not sent there, but wait for the next leader.
+		// The leader's process is gone. Make clients wait for the next leader instead of
+		// redirecting them.
 		return system.Member{}, false, false
 	}
-	// If the member is not known, an entry that announces it is still to come.
+	// An unknown member means that its announcement has not been applied yet.
 	m, ok = l.member(string(id))
 	return m, false, ok
 }
 
-// member returns the addresses that a node announced, as applied here. While this node has not
-// caught up after a restart, the address book knows newer ones. Of itself this node knows best:
-// it may have moved since.
+// member returns a member's advertised addresses. For this node it returns the current addresses,
+// which may be newer than the replicated record.
 func (l *leadership) member(id string) (system.Member, bool) {
 	m, ok := l.known(id)
 	if id == l.cfg.NodeID {
@@ -95,7 +94,8 @@ func (l *leadership) member(id string) (system.Member, bool) {
 	return m, ok
 }
 
-// known is like member, but without what this node knows about itself.
+// lookup returns a member's record from the state machine, or from the address book if that is
+// newer, as it is during replay.
 func (l *leadership) known(id string) (system.Member, bool) {
 	members, newer := l.book.Members(l.applied.index.Load())
 	if !newer {
@@ -109,8 +109,8 @@ func (l *leadership) known(id string) (system.Member, bool) {
 	return system.Member{}, false
 }
 
-// elsewhere returns an error if another node leads (NotLeaderError), or if this node was
-// removed.
+// checkLeader returns a NotLeaderError if another node is known to lead, or an error if this node
+// was removed.
 func (l *leadership) elsewhere() error {
 	if err := l.former.refusal(); err != nil {
 		return err
@@ -124,8 +124,7 @@ func (l *leadership) elsewhere() error {
 	return nil
 }
 
-// astray is the error that a diverged node answers with instead of data. It names the leader.
-// It is nil if this node has not diverged, or knows no leader.
+// checkDiverged returns a NotLeaderError if this node has diverged and knows the leader.
 func (l *leadership) astray() error {
 	if !l.diverged.on() {
 		return nil
@@ -136,7 +135,7 @@ func (l *leadership) astray() error {
 	return nil
 }
 
-// absent is the error that a node answers reads with if it was removed or has diverged.
+// checkReadable returns the error with which a removed or diverged node rejects reads.
 func (l *leadership) absent() error {
 	if err := l.former.refusal(); err != nil {
 		return err
@@ -144,7 +143,7 @@ func (l *leadership) absent() error {
 	return l.astray()
 }
 
-// awaitServing waits until this node leads and is ready.
+// awaitServing waits until this node is the leader and ready to serve.
 func (l *leadership) awaitServing(ctx context.Context) error {
 	for {
 		changed := l.changed.C()
@@ -159,13 +158,13 @@ func (l *leadership) awaitServing(ctx context.Context) error {
 	}
 }
 
-// atLeader is askLeader for a request that has no answer but success.
+// atLeader is like callLeader for a request without a response body.
 func (l *leadership) atLeader(ctx context.Context, k transport.Kind, req any, here func(context.Context) error) error {
 	return l.askLeader(ctx, request{kind: k, body: req}, here)
 }
 
-// askLeader runs a request on the leader: here, or by a call. It waits for a leader for as long
-// as all requests do.
+// callLeader runs a request on the leader, by calling local or by RPC. It waits up to the leader
+// timeout for a leader.
 func (l *leadership) askLeader(ctx context.Context, req request, here func(context.Context) error) error {
 	if l.identity().State == datadir.Left {
 		return refusedf("%s was removed from its cluster; ask a member", l.cfg.NodeID)
@@ -192,7 +191,8 @@ func (l *leadership) askLeader(ctx context.Context, req request, here func(conte
 	}
 }
 
-// nextTry waits for a change, or for a moment. It reports whether there is time for another try.
+// awaitRetry waits briefly or until changed fires, and reports whether time remains for another
+// attempt.
 func (l *leadership) nextTry(wait context.Context, changed <-chan struct{}) bool {
 	t := time.NewTimer(5 * retryPause)
 	defer t.Stop()

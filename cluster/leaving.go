@@ -18,7 +18,7 @@ type leaveRequest struct {
 	Force bool `json:",omitempty"` // even if no quorum remains
 }
 
-// leave removes a node; see server.Replicator.
+// leave removes a node, by default this one. It may be called on any member.
 func (m *members) leave(ctx context.Context, r leaveRequest) error {
 	if r.ID == "" {
 		r.ID = m.cfg.NodeID
@@ -34,7 +34,7 @@ func (m *members) leave(ctx context.Context, r leaveRequest) error {
 	return m.leadership.atLeader(ctx, kindLeave, r, func(ctx context.Context) error { return m.leaveHere(ctx, r) })
 }
 
-// mayRemove refuses a removal that leaves no quorum, unless it is forced.
+// checkRemoval rejects a removal that would leave no quorum, unless it is forced.
 func (m *members) mayRemove(ctx context.Context, r leaveRequest) error {
 	if r.Force {
 		return nil
@@ -42,8 +42,8 @@ func (m *members) mayRemove(ctx context.Context, r leaveRequest) error {
 	return m.guard.allowRemoval(ctx, r.ID)
 }
 
-// leaveHere removes a node, on the leader. If the leader itself is to leave, it hands over first,
-// and its successor removes it.
+// handleLeave removes a node. It runs on the leader. To remove itself, the leader transfers
+// leadership and asks its successor.
 func (m *members) leaveHere(ctx context.Context, r leaveRequest) error {
 	id := r.ID
 	if _, ok := m.leadership.serving(); !ok {
@@ -80,21 +80,20 @@ func (m *members) leaveHere(ctx context.Context, r leaveRequest) error {
 			return err
 		}
 	}
-	// The log says that it has left before it leaves the configuration. So a member that is in
-	// no configuration has never been in one, and reconcile can finish a leave that was cut off.
+	// Commit the departure before changing the configuration. That way a member missing from the
+	// configuration was never in it, and reconcile can finish an interrupted leave.
 	if known {
 		if err := m.proposer.logSystem(ctx, system.MemberLeft(id)); err != nil {
 			return err
 		}
 	}
-	if !configured { // a join that was interrupted
+	if !configured { // an interrupted join
 		return nil
 	}
 	return m.takeOut(ctx, id)
 }
 
-// takeOut removes a node that has left from the configuration. The caller holds
-// m.oneChange.
+// removeServer removes a departed node from the configuration. The caller must hold changeMu.
 func (m *members) takeOut(ctx context.Context, id string) error {
 	if err := m.mayChange(); err != nil {
 		return err
@@ -104,8 +103,8 @@ func (m *members) takeOut(ctx context.Context, id string) error {
 		return err
 	}
 	m.log.Info("node removed", "node", id)
-	// The node is told. If it is down, it does no harm, because it has no vote. It hears of it
-	// when it asks to be let back in (announcer.here).
+	// Notification is best effort. A node that is down has no vote and can do no harm; it learns of
+	// its removal when it next announces itself.
 	tell, cancel := context.WithTimeout(ctx, roundWait)
 	defer cancel()
 	if err := m.ask(tell, id, request{kind: kindRemoved, body: m.leadership.outlook()}); err != nil {
@@ -114,12 +113,12 @@ func (m *members) takeOut(ctx context.Context, id string) error {
 	return nil
 }
 
-// finishLeaving removes a node that has left from the configuration. Voters may have failed since
-// the leave began, so it asks the guard again, and returns its refusal.
+// finishLeaving completes an interrupted leave. Voters may have failed since it began, so the
+// quorum is checked again; only that check returns an error.
 func (m *members) finishLeaving(id string) error {
 	ctx, cancel := context.WithTimeout(m.ctx, adminWait)
 	defer cancel()
-	if id == m.cfg.NodeID { // its successor does it
+	if id == m.cfg.NodeID { // the next leader removes this node
 		if err := m.transfers.to(ctx, ""); err != nil {
 			if m.stays.Due() {
 				m.log.Warn("this node was removed and cannot hand leadership over; start a voter that has all entries", "error", err)

@@ -16,24 +16,22 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// lifecycle changes the state of the data directory while its node runs: from pristine to
-// founded (a cluster of its own) or pledged (to another node's cluster), and finally to
-// left.
+// lifecycle moves the data directory through its states: from uninitialized to bootstrapped (its
+// own cluster) or joining (another cluster), and finally to left.
 type lifecycle struct {
 	*core
 	disk      *diskState
 	former    *formerCluster
-	startRaft func() error // launcher.start; mu is held
+	startRaft func() error // called with mu held
 
-	mu       sync.Mutex    // held while the state of the data directory changes
-	inviting string        // guarded by mu; the node that this fresh node is asking for a pledge
-	pledges  atomic.Uint64 // pledges given, including repeated ones
+	mu       sync.Mutex    // held during state transitions
+	inviting string        // guarded by mu; the node that this uninitialized node is inviting
+	pledges  atomic.Uint64 // accepted invitations, including repeats
 	outset   outset
 	hearsay  hearsay
 }
 
-// step saves a new state of the data directory durably, and tells the transport. The caller
-// holds l.mu.
+// transition persists a new identity and passes it to the transport. The caller must hold mu.
 func (l *lifecycle) step(id datadir.Identity) error {
 	if err := l.dir.Save(id); err != nil {
 		return fmt.Errorf("data dir: %w", err)
@@ -43,7 +41,7 @@ func (l *lifecycle) step(id datadir.Identity) error {
 	return nil
 }
 
-// requireVersion makes the data directory refuse binaries that do not know a cluster version.
+// requireVersion records version in the data directory, so that older binaries refuse to open it.
 func (l *lifecycle) requireVersion(version uint64) error {
 	if id := l.identity(); id.WithVersion(version).ClusterVersion == id.ClusterVersion {
 		return nil
@@ -56,16 +54,16 @@ func (l *lifecycle) requireVersion(version uint64) error {
 	return l.dir.Save(l.dir.Identity().WithVersion(version))
 }
 
-// alone reports whether this is a fresh node that serves as a cluster of one.
+// standalone reports whether this node is uninitialized and serving as a cluster of one.
 func (l *lifecycle) alone() bool {
 	id := l.identity()
 	return id.State == datadir.Pristine && !l.joins(id) && l.outset.listened.Load()
 }
 
-// joins reports whether a fresh node should join a cluster instead of founding one.
+// shouldJoin reports whether an uninitialized node should join a cluster instead of bootstrapping.
 func (l *lifecycle) joins(id datadir.Identity) bool { return len(l.cfg.Join) > 0 || len(id.Seeds) > 0 }
 
-// seeds say where to ask, without this node's own address. findSeeds looks them up.
+// seeds returns the unresolved join addresses, excluding this node's own.
 func (l *lifecycle) seeds(id datadir.Identity) []string {
 	var all []string
 	for _, seed := range append(slices.Clone(l.cfg.Join), id.Seeds...) {
@@ -76,8 +74,8 @@ func (l *lifecycle) seeds(id datadir.Identity) []string {
 	return all
 }
 
-// mayFound says why a fresh node must not found a cluster. ErrNoLeader means: not yet. Callers
-// try again then.
+// checkBootstrap returns an error if an uninitialized node must not bootstrap. ErrNoLeader means
+// not yet, and callers retry.
 func (l *lifecycle) mayFound() error {
 	id := l.identity()
 	switch {
@@ -91,7 +89,7 @@ func (l *lifecycle) mayFound() error {
 	return nil
 }
 
-// foundCluster makes a pristine node a cluster of one, durably. Raft then elects it.
+// bootstrap durably turns an uninitialized node into a cluster of one and starts Raft.
 func (l *lifecycle) foundCluster() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -111,32 +109,32 @@ func (l *lifecycle) foundCluster() error {
 	}
 	l.log.Info("founding a cluster of one", "cluster", id.Cluster)
 	if err := l.startRaft(); err != nil {
-		// The new state is saved; only a restart can continue from it.
+		// The new state is already on disk, so only a restart can recover.
 		l.fail(err)
 		return err
 	}
 	return nil
 }
 
-// pledgeRequest asks a node to promise that it belongs to a cluster.
+// invitation asks a node to commit to joining a cluster.
 type pledgeRequest struct {
 	Cluster string
-	Inviter string   // the id of the node that asks
-	ID      string   // the id that the asked node should have
+	Inviter string   // ID of the sender
+	ID      string   // expected ID of the receiver
 	Seeds   []string // Raft addresses of members
-	// Known: the id is already in the configuration. So a node that is still pristine has
-	// lost its data, and must not be taken for the old one.
+	// Known indicates that ID is already a member. A receiver that is still uninitialized has lost
+	// its data and must not take the old member's place.
 	Known bool
-	// Learner: the node should stay without a vote, even if it has to ask again.
+	// Learner keeps the node a non-voter, even if it has to repeat the join.
 	Learner bool
 	// Version is the cluster version.
 	Version uint64
-	// Incarnation counts the nodes that have had this id, if it was used before.
+	// Incarnation distinguishes this node from earlier nodes with the same ID.
 	Incarnation uint64 `json:",omitempty"`
 }
 
-// pledge answers a pledgeRequest. It durably promises to belong to that cluster and never to
-// found one. It can be repeated.
+// acceptInvitation durably commits this node to joining the inviter's cluster and never
+// bootstrapping its own. It is idempotent.
 func (l *lifecycle) pledge(r pledgeRequest) (system.Member, error) {
 	if err := l.tooOld(r.Version); err != nil {
 		return system.Member{}, err
@@ -154,7 +152,7 @@ func (l *lifecycle) pledge(r pledgeRequest) (system.Member, error) {
 	case id.State == datadir.Left:
 		return system.Member{}, refusedf("%s has left this cluster; start it with a fresh --data-dir", id.NodeID)
 	case id.State == datadir.Pledged && r.Incarnation > id.Incarnation && untouched(l.raft.Load()):
-		// Its join was cancelled before it had any data.
+		// The previous join was canceled before the node received any data.
 		id.Incarnation = r.Incarnation
 		if err := l.step(id); err != nil {
 			return system.Member{}, err
@@ -183,7 +181,7 @@ func (l *lifecycle) pledge(r pledgeRequest) (system.Member, error) {
 	return l.self(), nil
 }
 
-// diskIsLost says what to do with a member that came back without its data.
+// lostDiskAdvice returns the remedy for a member that came back without its data.
 func diskIsLost(id string, version uint64) string {
 	again := "start this node again"
 	if version < feature.ReusedNodeIDs {
@@ -192,9 +190,9 @@ func diskIsLost(id string, version uint64) string {
 	return fmt.Sprintf("node id %q is in use by a member, and this node has no data of it: if it is a new node, choose another --node-id; if its disk did not come back, mount it and start the node again; if the disk is lost, run RAFT.LEAVE %s at a member, and %s", id, id, again)
 }
 
-// release makes a node pristine again if its pledge is void. The node gets a new UUID, so what
-// others were told of the old one stays true. Its Raft state must be empty. If it is not, the
-// cluster exists after all, and nothing is changed.
+// release cancels a pending join to a cluster that will never exist, making the node uninitialized
+// again. The node gets a new UUID, so anything it proved about the old UUID stays true. If it has
+// Raft state, the cluster does exist and release fails.
 func (l *lifecycle) release(cluster string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -212,8 +210,8 @@ func (l *lifecycle) release(cluster string) error {
 	if err := r.close(); err != nil {
 		return err
 	}
-	// A crash after this step leaves files of the old pledge. They are without state, and the
-	// next founding or pledge replaces them.
+	// A crash after this point leaves empty stores behind, which the next bootstrap or join
+	// replaces.
 	if err := l.step(id.Renewed()); err != nil {
 		return err
 	}
@@ -223,8 +221,9 @@ func (l *lifecycle) release(cluster string) error {
 	return nil
 }
 
-// removed notes that this node was removed, and ends its service. pledges is what l.pledges was
-// before the node heard of it. If it has changed, the node was invited again, and is a member.
+// markRemoved records this node's removal and stops Raft. invitations is the invitation count from
+// before the removal was learned; if it has changed, the node was invited back and remains a
+// member.
 func (l *lifecycle) removed(o outlook, pledges uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -244,32 +243,31 @@ func (l *lifecycle) removed(o outlook, pledges uint64) error {
 	return nil
 }
 
-// A fresh node serves alone and founds a cluster of its own, unless it was told to join one.
-// But its directory may be empty because the disk did not come back. Then the node is a member
-// of a cluster that goes on without it, and must not found a second one. It cannot know that by
-// itself, but the other members call it all the while. So it listens before its first answer.
-// If a member of a cluster calls it, it asks there for admission.
+// An empty data directory may belong to a member whose disk was not mounted or was lost. Such a
+// node must not bootstrap a second cluster. It cannot detect this locally, but its peers keep
+// calling it, so an uninitialized node listens briefly before it serves, and joins any cluster that
+// calls.
 
 const (
-	// listenTime is how long a fresh node waits for calls of members that know it. Each of
-	// them calls four times a second; the first call came within 31 ms.
+	// listenTime is how long an uninitialized node waits for such calls. Each peer calls four times
+	// a second; the first call was measured to arrive within 31 ms.
 	listenTime = 500 * time.Millisecond
-	// maxCallers is how many members' addresses it notes. It needs fewer, and a stranger must
-	// not make it write more.
+	// maxCallers caps the caller addresses stored on disk, so unauthenticated peers cannot grow the
+	// file.
 	maxCallers = 16
 )
 
-// outset is what a fresh node learns about other nodes before it founds a cluster.
+// discovery is what an uninitialized node learns about other nodes before it bootstraps.
 type outset struct {
-	listened atomic.Bool // it has waited for calls of members that know it
-	// founders are the other fresh nodes with which this one may found a cluster: all of them
-	// are told to join each other. It is empty if another one of them is to begin.
+	listened atomic.Bool // the listening period is over
+	// peers are the uninitialized nodes with which this node may bootstrap. It is empty if another
+	// node takes precedence.
 	founders atomic.Pointer[[]string]
-	twin     atomic.Bool // it was told that another cluster has a node of its name
+	twin     atomic.Bool // a duplicate of this node's ID in another cluster has been logged
 }
 
-// listen has a fresh node wait for calls from members of a cluster. Then its first answers may
-// leave. A node that is told to join need not listen: it asks.
+// listen holds an uninitialized node back for listenTime. A node that is configured to join skips
+// the wait.
 func (l *lifecycle) listen() {
 	if id := l.identity(); id.State == datadir.Pristine && !l.joins(id) && !l.cfg.newAddress {
 		pause(l.ctx, listenTime)
@@ -278,7 +276,7 @@ func (l *lifecycle) listen() {
 	l.changed.Broadcast()
 }
 
-// awaitSilence returns once this node knows whether it serves alone.
+// awaitDiscovery waits until this node knows whether it serves standalone.
 func (l *lifecycle) awaitSilence() {
 	for {
 		changed := l.changed.C()
@@ -293,21 +291,21 @@ func (l *lifecycle) awaitSilence() {
 	}
 }
 
-// foundsWith reports whether this fresh node, which was told to join, may found a cluster
-// with another node that asks it for admission.
+// mayBootstrapWith reports whether this uninitialized node may bootstrap a cluster with the node
+// id.
 func (l *lifecycle) foundsWith(id string) bool {
 	ids := l.outset.founders.Load()
 	return ids != nil && slices.Contains(*ids, id)
 }
 
-// claimed is called if a node of another cluster calls this one as a member of its own. A
-// fresh node notes the caller on disk, so that it asks there for admission after a
-// restart, too. A node that has founded a cluster can only log it.
+// claimed is called when a node of another cluster addresses this node as a member. An
+// uninitialized node persists the caller as a seed, so it joins that cluster even after a restart.
+// A node that has already bootstrapped can only log the conflict.
 func (l *lifecycle) claimed(by transport.Peer) {
 	id := l.identity()
 	switch {
 	case by.Cluster == "" || by.Addr == "" || by.Cluster == id.UUID || slices.Contains(id.Former, by.Cluster):
-		// Only this data directory could have founded that cluster, so it has no other
+		// Only this data directory could have bootstrapped that cluster, so it has no other
 		// members.
 	case id.State == datadir.Pristine:
 		if !slices.Contains(id.Seeds, by.Addr) && !l.wasRemoved(by) {
@@ -319,9 +317,8 @@ func (l *lifecycle) claimed(by transport.Peer) {
 	}
 }
 
-// wasRemoved reports whether a caller says that it was removed from its cluster. Its process may
-// still run, and ask the nodes that it knew who leads. A caller that says nothing counts as a
-// member.
+// wasRemoved reports whether the caller says it was removed from its cluster; removed nodes keep
+// polling their former peers. A caller that does not respond counts as a member.
 func (l *lifecycle) wasRemoved(by transport.Peer) bool {
 	ctx, cancel := context.WithTimeout(l.ctx, listenTime/2)
 	defer cancel()

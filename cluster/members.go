@@ -18,7 +18,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// members admits nodes and removes them, on the leader.
+// admin adds and removes members. Requests may start on any node and are executed on the leader.
 type members struct {
 	*core
 	book       *datadir.Book
@@ -32,11 +32,11 @@ type members struct {
 	transfers  *transfers
 	oneChange  turn
 
-	stays     logadapter.OnceAMinute // limits the warning that this node was removed but still leads
-	postponed logadapter.OnceAMinute // limits the warning that a change waits for a quorum
+	stays     logadapter.OnceAMinute // rate-limits the warning that a removed node still leads
+	postponed logadapter.OnceAMinute // rate-limits the warning that a change is waiting for a quorum
 }
 
-// join adds a node for an operator; see server.Replicator.
+// join adds a node at an operator's request.
 func (m *members) join(ctx context.Context, r api.JoinRequest) error {
 	return m.admit(ctx, admission{r, false})
 }
@@ -56,9 +56,8 @@ func (m *members) admit(ctx context.Context, r admission) error {
 	return m.leadership.atLeader(ctx, kind, r.JoinRequest, func(ctx context.Context) error { return m.joinHere(ctx, r) })
 }
 
-// answerJoin answers a node that asks for admission, or a member that forwards such a
-// request. If this node is new and wants to join a cluster itself, it invites only nodes
-// with which it may found one.
+// handleJoin handles a node's own request for admission, possibly forwarded by a member. If this
+// node is itself waiting to join, it accepts only nodes with which it may bootstrap.
 func (m *members) answerJoin(ctx context.Context, r api.JoinRequest) error {
 	if id := m.identity(); id.State == datadir.Pristine && m.lifecycle.joins(id) && !m.lifecycle.foundsWith(r.ID) {
 		return refusedf("%s is itself waiting to join a cluster", m.cfg.NodeID)
@@ -66,9 +65,9 @@ func (m *members) answerJoin(ctx context.Context, r api.JoinRequest) error {
 	return m.admit(ctx, admission{r, true})
 }
 
-// joinHere adds a node, on the leader: it takes the node's pledge, adds it as a learner, and
-// makes it a voter when it has caught up. Each step can be repeated. reconcile takes the last
-// one, so the next leader finishes what this one leaves undone.
+// addNode runs on the leader. It invites the node, adds it as a learner, and waits for its
+// promotion. Every step is idempotent, and reconcile does the promotion, so a new leader finishes
+// an interrupted join.
 func (m *members) joinHere(ctx context.Context, r admission) error {
 	if err := m.lifecycle.mayFound(); err != nil {
 		return err
@@ -79,8 +78,8 @@ func (m *members) joinHere(ctx context.Context, r admission) error {
 	return m.awaitVoter(ctx, r.ID, r.Force && !r.asked)
 }
 
-// mayChange refuses a change of membership if the disk has no room for it. The library would
-// work by a configuration that it could not store.
+// checkSpace rejects membership changes on a nearly full disk, because hashicorp/raft would adopt a
+// configuration that it failed to store.
 func (m *members) mayChange() error {
 	if m.disk.Short() {
 		return refusedf("the disk of the leader, %s, is nearly full: make space first", m.cfg.NodeID)
@@ -88,7 +87,7 @@ func (m *members) mayChange() error {
 	return nil
 }
 
-// addLearner takes a node's pledge and adds the node without a vote.
+// addLearner invites a node and adds it as a non-voter.
 func (m *members) addLearner(ctx context.Context, r admission) error {
 	if err := m.oneChange.lock(ctx); err != nil {
 		return err
@@ -109,7 +108,7 @@ func (m *members) addLearner(ctx context.Context, r admission) error {
 	if version := m.machine.Version(); returns && version < feature.ReusedNodeIDs {
 		return refusedForGood("%s", system.IDIsSpent(r.ID, version))
 	}
-	if returns && at >= 0 { // its removal was interrupted
+	if returns && at >= 0 { // finish its interrupted removal
 		if err := m.guard.allowRemoval(ctx, r.ID); err != nil {
 			return err
 		}
@@ -118,7 +117,7 @@ func (m *members) addLearner(ctx context.Context, r admission) error {
 		}
 		at = -1
 	}
-	// If a member is in no configuration, its join was cut off.
+	// A member that is missing from the configuration had its join interrupted.
 	known, ok := m.machine.Member(r.ID)
 	if err := m.tokens.check(r, at >= 0 || ok); err != nil {
 		return err
@@ -156,8 +155,8 @@ func (m *members) addLearner(ctx context.Context, r admission) error {
 	return nil
 }
 
-// invite gets the pledge of the node at an address. If this node is pristine, it founds
-// its cluster only after it has the pledge. So a refusal leaves it pristine.
+// invite sends an invitation to r.Raft. An uninitialized inviter bootstraps only after the
+// invitation is accepted, so a refusal leaves it uninitialized.
 func (m *members) invite(ctx context.Context, r api.JoinRequest, known bool) (newcomer system.Member, err error) {
 	ctx, cancel := context.WithTimeout(ctx, adminWait)
 	defer cancel()
@@ -203,8 +202,8 @@ func (m *members) invite(ctx context.Context, r api.JoinRequest, known bool) (ne
 	return newcomer, m.leadership.awaitServing(ctx)
 }
 
-// nextIncarnation is the number of the incarnation that a join of that id begins. It is the
-// place in the log, which is above all earlier numbers. A new id needs none.
+// nextIncarnation returns the incarnation for a rejoining ID: the next log index, which exceeds all
+// earlier incarnations. It returns 0 for a new ID.
 func (m *members) nextIncarnation(id string) uint64 {
 	if _, returns := m.machine.Departure(id); !returns {
 		return 0
@@ -212,8 +211,8 @@ func (m *members) nextIncarnation(id string) uint64 {
 	return m.raft.Load().LastIndex() + 1
 }
 
-// awaitVoter waits until a node is a voter. With force it promotes the node itself, because reconcile
-// would wait for a quorum.
+// awaitVoter waits until a node is a voter. With force it promotes the node itself, because
+// reconcile would wait for a quorum.
 func (m *members) awaitVoter(ctx context.Context, id string, force bool) error {
 	wait, cancel := context.WithTimeout(ctx, 3*adminWait)
 	defer cancel()
@@ -231,13 +230,13 @@ func (m *members) awaitVoter(ctx context.Context, id string, force bool) error {
 		case wait.Err() != nil:
 			return m.whyLearner(ctx, id, term)
 		case force && m.caughtUp(id, term):
-			_ = m.promote(raft.ServerID(id), true) // only the guard returns errors
+			_ = m.promote(raft.ServerID(id), true) // fails only in the quorum check, which force skips
 		}
 		pause(wait, retryPause)
 	}
 }
 
-// whyLearner returns the refusal for a node that has not got its vote in time.
+// explainLearner returns the refusal for a node that was not promoted in time.
 func (m *members) whyLearner(ctx context.Context, id string, term uint64) error {
 	if ctx.Err() == nil && m.caughtUp(id, term) {
 		if err := m.guard.allowPromotion(ctx, id); err != nil {
@@ -247,7 +246,7 @@ func (m *members) whyLearner(ctx context.Context, id string, term uint64) error 
 	return refusedf("%s is a learner now, and becomes a voter once it has caught up", id)
 }
 
-// postpone logs that reconcile leaves a change for later, and pauses so that others get oneChange.
+// postpone logs a deferred change and sleeps, so that other changes can take changeMu.
 func (m *members) postpone(why error) {
 	if m.postponed.Due() && m.ctx.Err() == nil {
 		m.log.Warn("a membership change is postponed", "error", why)
@@ -255,8 +254,8 @@ func (m *members) postpone(why error) {
 	pause(m.ctx, time.Second)
 }
 
-// reconcile finishes, on the leader, what an earlier leader may have begun. It gives members
-// their vote when they have caught up, and takes removed ones out of the configuration.
+// reconcile completes membership changes, including those begun by earlier leaders. It promotes
+// learners that have caught up and removes departed nodes from the configuration.
 func (m *members) reconcile() {
 	for m.ctx.Err() == nil {
 		m.awaitBeat(m.hasCompany(), 2*ticker.Shortest)
@@ -278,14 +277,14 @@ func (m *members) reconcile() {
 	}
 }
 
-// promotable reports whether a server should get a vote.
+// promotable reports whether s is a non-voter that is meant to become a voter.
 func (m *members) promotable(s raft.Server) bool {
 	logged, known := m.machine.Member(string(s.ID))
 	return s.Suffrage != raft.Voter && known && !logged.Learner
 }
 
-// promote makes a learner a voter, unless it was removed meanwhile. It returns the guard's refusal,
-// if any. After other failures the caller tries again.
+// promote makes a learner a voter, unless it has been removed. Only a failed quorum check returns
+// an error; the caller retries after other failures.
 func (m *members) promote(id raft.ServerID, force bool) error {
 	if m.oneChange.lock(m.ctx) != nil {
 		return nil
@@ -309,7 +308,7 @@ func (m *members) promote(id raft.ServerID, force bool) error {
 	return nil
 }
 
-// caughtUp asks a learner whether it has applied all but the last few entries.
+// caughtUp reports whether a learner is within a few entries of the commit index.
 func (m *members) caughtUp(id string, term uint64) bool {
 	const few = 64
 	target := m.raft.Load().CommitIndex()
@@ -319,7 +318,7 @@ func (m *members) caughtUp(id string, term uint64) bool {
 	return err == nil && p.Term == term && p.Commit+few >= target
 }
 
-// membershipError converts the library's errors for a change of membership.
+// membershipError translates the hashicorp/raft error from a configuration change.
 func membershipError(err error) error {
 	switch {
 	case err == nil:

@@ -1,7 +1,9 @@
-// Package cluster has the Node: one member of a Raft group. It collects proposals into log
-// entries and answers them once a majority has them on disk. It makes reads linearizable and
-// manages the cluster's members. It adapts fsm.Machine to hashicorp/raft. It does not know
-// RESP sessions. DESIGN.md has its rules and the reasons for them.
+// Package cluster implements Node, one member of a Raft group. A Node batches proposals into log
+// entries and replies once a majority has synced them, serves linearizable reads, and manages
+// membership. It knows nothing about RESP sessions.
+//
+// This package wires the parts under cluster/internal together and adapts fsm.Machine to
+// hashicorp/raft. DESIGN.md describes the protocols and the reasons for them.
 package cluster
 
 import (
@@ -20,9 +22,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// Node is a member of a cluster, or a fresh node that may become one. It consists of
-// parts. Each part has the core and the other parts that it uses; none has the Node. The
-// methods for other packages are in replicator.go.
+// Node is a member of a cluster, or an uninitialized node that may become one. It delegates to its
+// parts, which are created in wire.go and never refer back to the Node.
 type Node struct {
 	*core
 	stopOnce sync.Once
@@ -72,8 +73,8 @@ type Node struct {
 	dirWatch      *dirWatch      // looks whether the data directory is still there
 }
 
-// Open opens the data directory and binds the port. Its errors are one line and say what to
-// do.
+// Open opens the data directory and binds the Raft port. Its errors are single lines that include a
+// remedy.
 func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 	if cfg.Clock == nil {
 		cfg.Clock = faults.Now
@@ -116,10 +117,10 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 	return n, nil
 }
 
-// Start begins to work. A member continues where it was. A fresh node asks the Join
-// addresses for admission, or serves alone. If it serves alone, Start first waits a
-// moment for calls of members that know it: a node that has lost its data looks fresh,
-// too.
+// Start starts the node. A member resumes from its stored state. An uninitialized node requests
+// admission at the Join addresses, or else serves standalone. Before serving standalone, Start
+// waits briefly for calls from an existing cluster, because a member that lost its data also looks
+// uninitialized.
 func (n *Node) Start() error {
 	n.lifecycle.mu.Lock()
 	if n.dir.Identity().State != datadir.Pristine {
@@ -146,12 +147,12 @@ func (n *Node) Start() error {
 	return nil
 }
 
-// Fatal receives the error after which the process must end: the disk or the log can no
-// longer be trusted or understood.
+// Fatal returns a channel that receives an error if the process must exit because the disk or the
+// log can no longer be trusted or read.
 func (n *Node) Fatal() <-chan error { return n.fatal }
 
-// Stop ends the node. Waiting proposals are refused. The outcome of the entry on its way is
-// unknown, unless ctx leaves enough time to finish it.
+// Stop shuts the node down. Queued proposals fail with ErrShutdown. The outcome of the entry in
+// flight is unknown unless it completes before ctx is done.
 func (n *Node) Stop(ctx context.Context) error {
 	var err error
 	n.stopOnce.Do(func() {

@@ -11,18 +11,17 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// outbox has this node's unanswered proposals: those that wait for the next entry, those
-// that wait for something to come, those in the entry that is on its way, and those that another
-// node is to log.
+// outbox holds this node's unanswered proposals: queued, blocked on a key, in flight, or forwarded
+// to the leader.
 type outbox struct {
 	queue   *batch.Queue
 	waiters *blocking.List
 	relayed *forward.Follower
-	crowd   *batch.Linger          // the clients whose proposals wait
-	takers  *batch.Linger          // those with blocking commands, which may have to work before they come again
-	flight  atomic.Pointer[flight] // the entry on its way
-	held    atomic.Bool            // nothing is proposed, because leadership is being transferred
-	sealed  atomic.Bool            // nothing is proposed any more, because this process ends
+	crowd   *batch.Linger          // batches ordinary clients
+	takers  *batch.Linger          // batches blocking clients, which may do work before they return
+	flight  atomic.Pointer[flight] // the entry in flight, or nil
+	held    atomic.Bool            // proposing is paused for a leadership transfer
+	sealed  atomic.Bool            // proposing has stopped because the process is exiting
 }
 
 func newOutbox(c *core) *outbox {
@@ -36,25 +35,25 @@ func newOutbox(c *core) *outbox {
 	return o
 }
 
-// flight is the entry on its way. Whichever goroutine takes it out of outbox.flight answers
-// its proposals: the applier with their replies, or the proposer with an error.
+// inflight is a proposed entry that has not completed. The goroutine that swaps it out of the
+// outbox owns it and must answer its proposals: the applier with replies, any other with an error.
 type flight struct {
 	batch   entry.Batch
-	data    []byte // its binary form
+	data    []byte // encoded batch
 	waiters []*blocking.Waiter
 	items   []*batch.Item
-	writers []*resp.Writer // of the waiters, then of the items
-	done    chan struct{}  // closed once the proposals are answered or put back
+	writers []*resp.Writer // reply buffers: waiters first, then items
+	done    chan struct{}  // closed once the proposals are answered or requeued
 }
 
-// refuse refuses all that waits, with an error. Nothing of it was done.
+// rejectAll fails every queued and blocked proposal with err. None of them was applied.
 func (o *outbox) refuse(err error) {
 	o.queue.Refuse(o.queue.TakeAll(), err)
 	o.waiters.Refuse(err, 0)
 }
 
-// answer gives a flight's proposals their replies. A blocking command without one waits on, and
-// the proposals from the cut on return to the queue.
+// reply delivers an entry's replies. Blocking commands without a reply stay blocked, and proposals
+// from the cut onward are requeued.
 func (o *outbox) answer(f *flight, cut entry.Cut) {
 	served := 0
 	for _, w := range f.writers[:len(f.waiters)] {
@@ -71,14 +70,14 @@ func (o *outbox) answer(f *flight, cut entry.Cut) {
 	}
 }
 
-// deferRest returns the proposals from the cut on to the queue, without the commands that were
-// applied. It returns the number of the other proposals.
+// deferRest requeues the unapplied commands from the cut onward and returns the number of completed
+// proposals.
 func (o *outbox) deferRest(f *flight, cut entry.Cut) (answered int) {
 	if !cut.Set {
 		return len(f.items)
 	}
 	var rest []*batch.Item
-	var last *batch.Item // the last client proposal of which something was applied
+	var last *batch.Item // last client proposal that was at least partly applied
 	for i, it := range f.items {
 		applied, deferred := cut.Defers(&f.batch, len(f.waiters)+i)
 		if !it.System && (applied > 0 || !deferred) {
@@ -93,15 +92,14 @@ func (o *outbox) deferRest(f *flight, cut entry.Cut) (answered int) {
 	return len(f.items) - len(rest)
 }
 
-// abandon refuses a flight's proposals with an error that says that their outcome is not
-// known.
+// abandon fails an entry's proposals with err, which must indicate an unknown outcome.
 func (o *outbox) abandon(f *flight, err error) {
 	o.waiters.Abandon(f.waiters, err)
 	o.queue.Refuse(f.items, err)
 }
 
-// putBack returns a flight's proposals to the queue. They were certainly not done. It does
-// nothing if somebody else has answered them.
+// requeue returns the proposals of an entry that is known not to have been applied. It is a no-op
+// if another goroutine owns the entry.
 func (o *outbox) putBack(f *flight) {
 	if o.flight.CompareAndSwap(f, nil) {
 		o.waiters.PutBack(f.waiters)
@@ -110,7 +108,7 @@ func (o *outbox) putBack(f *flight) {
 	}
 }
 
-// giveUp abandons a flight's proposals, unless the applier was faster.
+// abort abandons an entry, or waits for its completion if another goroutine owns it.
 func (o *outbox) giveUp(f *flight, err error) {
 	if o.flight.CompareAndSwap(f, nil) {
 		o.abandon(f, err)

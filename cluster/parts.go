@@ -112,7 +112,7 @@ func (n *Node) makeParts() error {
 	return nil
 }
 
-// dropFeeds ends the waiters and subscriptions that this node holds for nodes that are gone.
+// dropFeeds releases the blocked commands and subscriptions held on behalf of dead nodes.
 func (n *Node) dropFeeds(gone func(id string) bool) {
 	n.relayer.leader.Drop(gone)
 	n.publisher.hub.Drop(gone)

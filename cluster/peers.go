@@ -17,7 +17,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// peers asks the other nodes for their progress, and tells them this node's.
+// peers polls the other members for their progress and reports this node's own.
 type peers struct {
 	*core
 	disk      *diskState
@@ -25,36 +25,36 @@ type peers struct {
 	lifecycle *lifecycle
 	recent    *recent
 	claims    *cloneguard.Claims
-	// dropFeeds ends what this node holds, as the leader, for the nodes for which gone returns true.
+	// dropFeeds releases what the leader holds on behalf of nodes for which gone returns true.
 	dropFeeds func(gone func(id string) bool)
 
 	liveness  liveness
 	referrals referrals
 }
 
-// progress is what a node tells the others about its state.
+// progress is the status that a node reports to its peers. It is encoded as JSON.
 type progress struct {
 	Role        api.Role
 	Term        uint64
-	Last        uint64  // the last index in its log; a leader may still be writing it
-	Commit      uint64  // the last index that it has and knows to be committed
-	LastContact int64   // ms since it heard from the leader; 0 on the leader
-	Short       bool    // its disk is nearly full, or hangs
-	Diverged    bool    // its state differs from the others'
-	Ending      bool    // it was told to stop
-	Network     Network // the network whose timeouts it uses; empty from an older version
-	Knows       uint64  // the newest cluster version that its program knows; 0 if it does not say
+	Last        uint64  // last log index; a leader may still be writing it
+	Commit      uint64  // highest stored index known to be committed
+	LastContact int64   // milliseconds since the leader's last contact; 0 on the leader
+	Short       bool    // the disk is nearly full or hung
+	Diverged    bool    // the state differs from the rest of the cluster
+	Ending      bool    // the node is shutting down
+	Network     Network // empty from older binaries
+	Knows       uint64  // newest supported cluster version; 0 if unreported
 	Snapshot    snapshotState
-	Waits       bool       `json:",omitempty"` // it has no vote yet (claimant)
-	Ports       *api.Ports `json:",omitempty"` // nil from an older version
-	// Busy reports that it is applying a slow entry, or is replaying its log after a start.
+	Waits       bool       `json:",omitempty"` // the clone guard has not yet allowed the node to vote
+	Ports       *api.Ports `json:",omitempty"` // nil from older binaries
+	// Busy indicates that the node is applying a slow entry or replaying its log.
 	Busy bool `json:",omitempty"`
-	// Unreachable has the members that it cannot connect to, with the errors.
+	// Unreachable maps the members that the node cannot connect to, to the errors.
 	Unreachable map[string]string `json:",omitempty"`
 }
 
-// question is what a node may say when it asks for another's progress. An older program's question
-// is empty, or only its progress.
+// progressRequest is the optional body of a progress RPC. Older binaries send nothing, or only
+// their progress.
 type question struct {
 	progress
 	Referral *referral `json:",omitempty"`
@@ -85,7 +85,7 @@ func (p *peers) role() api.Role {
 	r := p.raft.Load()
 	if r == nil {
 		if p.lifecycle.alone() {
-			return api.Leader // of one
+			return api.Leader // a cluster of one
 		}
 		return api.Follower
 	}
@@ -104,13 +104,13 @@ func (p *peers) role() api.Role {
 		}
 	}
 	if len(servers) == 0 && p.identity().State == datadir.Pledged && r.State() != raft.Shutdown {
-		return api.Learner // it has just joined, and does not know its cluster yet
+		return api.Learner // just joined; no configuration received yet
 	}
 	return api.Follower
 }
 
-// askProgress asks a node for its progress. A node whose binary is too old for the cluster can apply
-// nothing, so its answer comes with an *oldBinaryError.
+// fetchProgress requests a node's progress. If the node's binary is too old to apply the log, the
+// result comes with an *OldBinaryError.
 func (p *peers) askProgress(ctx context.Context, id string) (its progress, err error) {
 	if id == p.cfg.NodeID {
 		return p.progress(), nil
@@ -125,7 +125,7 @@ func (p *peers) askProgress(ctx context.Context, id string) (its progress, err e
 	return its, err
 }
 
-// askVoters asks the other voters for their progress. The result has those that answer.
+// pollVoters returns the progress of every other voter that responds.
 func (p *peers) askVoters(ctx context.Context) map[string]progress {
 	type reply struct {
 		id string
@@ -149,16 +149,16 @@ func (p *peers) askVoters(ctx context.Context) map[string]progress {
 	return answered
 }
 
-// fittest returns the other voter that should get leadership, and how far it is. id is "" if no
-// voter answers that may lead.
+// bestSuccessor returns the best voter to transfer leadership to, and its progress. id is "" if no
+// eligible voter responds.
 func (p *peers) fittest(ctx context.Context) (id string, its progress) {
 	ctx, cancel := context.WithTimeout(ctx, roundWait)
 	defer cancel()
 	return fittestOf(p.askVoters(ctx))
 }
 
-// fittestOf chooses among the voters whose state is right. Those with disk space come first, and
-// among them the one with the longest log.
+// pickSuccessor picks a voter that has not diverged, preferring free disk space and then the
+// longest log.
 func fittestOf(voters map[string]progress) (best string, of progress) {
 	for id, p := range voters {
 		better := best == "" || of.Short && !p.Short || of.Short == p.Short && p.Last > of.Last
@@ -169,7 +169,7 @@ func fittestOf(voters map[string]progress) (best string, of progress) {
 	return best, of
 }
 
-// round asks all other members at once.
+// pollAll polls all other members concurrently and records the results.
 func (p *peers) round() {
 	ctx, cancel := context.WithTimeout(p.ctx, livenessAsk)
 	defer cancel()
@@ -196,8 +196,8 @@ func (p *peers) round() {
 	p.dropFeeds(func(id string) bool { return p.liveness.hangs(id) || !p.configured(id) })
 }
 
-// allThere reports whether every other member answered the last question, and nothing says that
-// one has gone since. A member that hangs keeps its connections, but is soon missed as a leader.
+// allHealthy reports whether a leader is known and every other member answered the last poll and is
+// still connected. A hung member keeps its connections, but a hung leader is soon deposed.
 func (p *peers) allThere() bool {
 	if _, known := p.reign(); !known {
 		return false
@@ -212,7 +212,7 @@ func (p *peers) allThere() bool {
 	return true
 }
 
-// note records something about a member, and signals if clients are told something else now.
+// update calls record and signals a change if the member's client-visible status differs afterward.
 func (p *peers) note(id string, record func()) {
 	before := p.liveness.status(id)
 	record()
@@ -222,8 +222,8 @@ func (p *peers) note(id string, record func()) {
 	}
 }
 
-// takeLeave tells the other members that somebody is stopping this node, so that they do not
-// log a warning. It does not wait long for members that do not answer.
+// announceShutdown notifies the other members of a graceful shutdown, so they do not log warnings.
+// It waits only briefly for them.
 func (p *peers) takeLeave(ctx context.Context) {
 	p.liveness.ending.Store(true)
 	text, err := json.Marshal(p.progress())
@@ -235,14 +235,14 @@ func (p *peers) takeLeave(ctx context.Context) {
 	var told sync.WaitGroup
 	for _, s := range p.servers() {
 		if id := string(s.ID); id != p.cfg.NodeID && p.liveness.alive(id) {
-			told.Go(func() { _, _ = p.trans.Call(ctx, id, kindProgress, text) }) // a member that does not hear it logs a warning
+			told.Go(func() { _, _ = p.trans.Call(ctx, id, kindProgress, text) }) // best effort
 		}
 	}
 	told.Wait()
 }
 
-// answer tells another node how far this one is. A node that is about to end says so in its
-// question.
+// handleProgress returns this node's progress. The request may carry a shutdown notice or a
+// referral.
 func (p *peers) answer(from string, text []byte) ([]byte, error) {
 	var q question
 	if len(text) > 0 && json.Unmarshal(text, &q) == nil {
@@ -256,44 +256,42 @@ func (p *peers) answer(from string, text []byte) ([]byte, error) {
 	return json.Marshal(p.progress())
 }
 
-// liveness is what this node knows of who answers it. Every CLUSTER SLOTS needs it, so it must be
-// there at once. A loop asks the other members.
+// liveness caches which members respond, so that CLUSTER SLOTS never waits for the network.
 type liveness struct {
-	ending atomic.Bool // this node has announced that it stops
+	ending atomic.Bool // this node has announced its shutdown
 
 	mu       sync.Mutex
-	answered map[string]sign    // guarded by mu; each member's last answer, without members that are gone
-	odd      map[string]Network // guarded by mu; the networks of members that run with other timeouts
-	parted   map[string]bool    // guarded by mu; members that announced that they stop
-	why      map[string]error   // guarded by mu; the error that came instead of a member's last answer
-	timeouts map[string]int     // guarded by mu; how many questions in a row a member has left unanswered
-	redial   map[string]error   // guarded by mu; members that answer, but to which a new connection fails
-	told     map[string]told    // guarded by mu; from each member's last answer, also if it is gone
+	answered map[string]sign    // guarded by mu; last response of each member not known to be down
+	odd      map[string]Network // guarded by mu; members with a different network setting
+	parted   map[string]bool    // guarded by mu; members that announced a shutdown
+	why      map[string]error   // guarded by mu; error from the last poll, if it failed
+	timeouts map[string]int     // guarded by mu; consecutive timeouts
+	redial   map[string]error   // guarded by mu; responsive members to which new connections fail
+	told     map[string]told    // guarded by mu; kept while the member is down
 }
 
-// told is what a member said about itself.
+// peerInfo is what a member last reported about itself.
 type told struct {
-	at    time.Time // when; if it has never answered, when it was first missed
+	at    time.Time // time of the report, or of the first failed poll if there was none
 	last  uint64
 	ports api.Ports
 	older bool
 }
 
-// sign is a sign of life.
+// contact is a successful poll of a member.
 type sign struct {
 	at     time.Time
-	serves bool // a diverged member answers, but does not serve clients
+	serves bool // false for a diverged member
 }
 
 const (
-	livenessPause = 250 * time.Millisecond // between two rounds of questions
-	livenessAsk   = api.AnswerWait         // the wait for one answer
-	// livenessLasts is how long an answer counts, unless something says that the member is
-	// gone: two answers may be late.
+	livenessPause = 250 * time.Millisecond
+	livenessAsk   = api.AnswerWait
+	// livenessTTL is how long a response counts as proof of life. It tolerates two late responses.
 	livenessLasts = 2 * time.Second
 )
 
-// hear records a member's answer.
+// recordResponse records a successful poll.
 func (l *liveness) hear(id string, p progress) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -311,7 +309,7 @@ func (l *liveness) hear(id string, p progress) {
 	l.tellLocked(id, t)
 }
 
-// overhear takes the leader's word for the ports of members that this node has not asked yet.
+// recordHint adopts the leader's information about members that this node has not polled yet.
 func (l *liveness) overhear(members []api.MemberStatus) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -329,8 +327,8 @@ func (l *liveness) tellLocked(id string, t told) {
 	l.told[id] = t
 }
 
-// status returns what is known of a member from its answers. One that has announced that it stops
-// takes no more clients.
+// status returns a member's cached status. A member that announced a shutdown is reported as
+// missed, so clients are not sent there.
 func (l *liveness) status(id string) api.MemberStatus {
 	m := api.MemberStatus{Alive: l.alive(id)}
 	l.mu.Lock()
@@ -342,8 +340,8 @@ func (l *liveness) status(id string) api.MemberStatus {
 	return m
 }
 
-// miss notes that a member did not answer, and why. If a connection was refused or ended, the
-// member is gone. Silence says so only after a while.
+// recordFailure records a failed poll. down marks the member as down immediately, as after a
+// refused or closed connection; a timeout counts only after livenessTTL.
 func (l *liveness) miss(id string, why error, gone bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -362,8 +360,9 @@ func (l *liveness) miss(id string, why error, gone bool) {
 	}
 }
 
-// hangs reports whether a member has been silent for livenessLasts. One timeout is not enough,
-// because this node may have been paused itself. A member answers while it applies a slow entry.
+// hung reports whether a member has been unresponsive for livenessTTL. It requires two timeouts,
+// because this node may have been paused itself. A member that is applying a slow entry still
+// responds.
 func (l *liveness) hangs(id string) bool {
 	_, recent := l.last(id)
 	l.mu.Lock()
@@ -378,7 +377,7 @@ func (l *liveness) setReconnectErrors(errs map[string]error) {
 	l.redial = errs
 }
 
-// unreachable returns the errors of those members that are down or accept no new connection.
+// unreachable returns the errors for members that are down or reject new connections.
 func (l *liveness) unreachable(members []raft.Server) (errs map[string]string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -407,7 +406,7 @@ func (l *liveness) runsOldBinary(id string) bool {
 	return errors.As(l.why[id], &old)
 }
 
-// reason says why a member does not answer.
+// reason describes why a member is unresponsive.
 func (l *liveness) reason(id string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -417,15 +416,15 @@ func (l *liveness) reason(id string) string {
 	return l.why[id].Error()
 }
 
-// refuses reports whether nothing listened at a member's address when it was last asked.
+// connRefused reports whether the last poll of a member failed with a refused connection.
 func (l *liveness) refuses(id string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return errors.Is(l.why[id], syscall.ECONNREFUSED)
 }
 
-// differs reports whether a member has begun to run with the timeouts of another network
-// than this node's. Older versions do not tell their network.
+// newMismatch reports whether a member's network setting differs from this node's and has not been
+// reported before. Older binaries do not send the setting.
 func (l *liveness) differs(id string, its, ours Network) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -441,13 +440,13 @@ func (l *liveness) differs(id string, its, ours Network) bool {
 	return was != its
 }
 
-// alive reports whether a member answered lately and serves clients.
+// alive reports whether a member responded recently and serves clients.
 func (l *liveness) alive(id string) bool {
 	s, ok := l.last(id)
 	return ok && s.serves
 }
 
-// last returns a member's last sign of life, and whether it still counts.
+// lastContact returns a member's last response and reports whether it is recent.
 func (l *liveness) last(id string) (sign, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -455,7 +454,7 @@ func (l *liveness) last(id string) (sign, bool) {
 	return s, ok && time.Since(s.at) < livenessLasts
 }
 
-// hasParted reports whether a member announced that it stops.
+// isStopping reports whether a member has announced a shutdown.
 func (l *liveness) hasParted(id string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

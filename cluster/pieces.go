@@ -13,19 +13,17 @@ import (
 )
 
 const (
-	// MaxLarge is the size in bytes of the largest command or transaction that is taken if
-	// large ones are logged in pieces. It has room for the longest string, its key and some
-	// options.
+	// MaxLarge is the maximum size in bytes of a command or transaction when chunking is available.
+	// It fits the longest string plus its key and options.
 	MaxLarge = 513 << 20
-	// pieceSize is the size of a piece while others write, because they wait until the piece is
-	// on the disks. If nobody else writes, a piece is as large as any entry.
+	// chunkSize is the chunk size while other clients write, since they wait for each chunk to be
+	// synced. Otherwise a chunk fills a whole entry.
 	pieceSize = 256 << 10
-	// keyRoom lets a value of exactly 1 MiB go into one entry, with its key.
+	// keyAllowance lets a value of exactly 1 MiB fit in one entry with its key.
 	keyRoom = 4 << 10
 )
 
-// maxProposal returns the size of the largest proposal that is accepted at a cluster
-// version.
+// maxProposal returns the maximum proposal size at a cluster version.
 func maxProposal(version uint64) int {
 	if version >= feature.Chunks {
 		return MaxLarge
@@ -33,25 +31,24 @@ func maxProposal(version uint64) int {
 	return MaxCommand
 }
 
-// inPieces reports whether a proposal is logged in pieces.
+// needsChunking reports whether a proposal must be split into chunks.
 func (p *proposer) inPieces(it *batch.Item) bool {
 	whole := batch.Whole
-	if it.Ticket.Term == 0 { // a follower counts on the exact limit
+	if it.Ticket.Term == 0 { // forwarding followers rely on the exact limit
 		whole += keyRoom
 	}
 	return it.Size > whole && !it.System && (p.machine.Version() >= feature.Chunks || it.Size > MaxCommand)
 }
 
-// proposePiece logs the next piece of a large proposal and waits for its outcome. Until
-// the last piece is sent, the proposal is certainly not done. Between two pieces it lies
-// in the queue like any other. If anything goes wrong with a piece, the proposal begins
-// again.
+// proposeChunk proposes the next chunk of a large proposal and waits for the outcome. The proposal
+// has no effect until its last chunk, and returns to the queue between chunks. If a chunk fails,
+// the proposal starts over.
 func (p *proposer) proposePiece(it *batch.Item) {
-	if p.machine.Version() < feature.Chunks { // it was accepted before this node joined an older cluster
+	if p.machine.Version() < feature.Chunks { // accepted before this node joined an older cluster
 		p.outbox.queue.Refuse([]*batch.Item{it}, api.ErrTooLarge)
 		return
 	}
-	if term, _ := p.leadership.serving(); it.Ticket.Term != 0 && it.Ticket.Term != term { // it would never be taken
+	if term, _ := p.leadership.serving(); it.Ticket.Term != 0 && it.Ticket.Term != term { // Apply would reject the stale ticket
 		p.outbox.queue.Refuse([]*batch.Item{it}, api.ErrOutdated)
 		return
 	}
@@ -87,8 +84,8 @@ func (p *proposer) proposePiece(it *batch.Item) {
 	p.outbox.queue.Continue(it, time.Since(start), time.Now().Add(p.cfg.LeaderWait))
 }
 
-// rested waits until it is time for the next piece. It reports false if something else came
-// that is to be logged first.
+// awaitChunkDelay waits until the next chunk is due. It returns false if another proposal arrives
+// first.
 func (p *proposer) rested() bool {
 	rest := time.Until(p.outbox.queue.Rest())
 	if rest <= 0 {
@@ -105,9 +102,9 @@ func (p *proposer) rested() bool {
 	return false
 }
 
-// begin has a proposal logged in pieces. The Machine replies nothing to a last piece that does
-// not follow the others, as after a change of leaders. Nothing was done then, and all pieces
-// are sent again.
+// startChunking splits a proposal into chunks. The state machine gives an empty reply to a final
+// chunk that is out of sequence, as after a leader change. Nothing was applied in that case, so all
+// chunks are sent again.
 func (p *proposer) begin(it *batch.Item) {
 	it.Pieces = chunk.Cut(&it.Proposal.Proposal, rand.Uint64(), p.batchVersion(nil))
 	done := it.Done

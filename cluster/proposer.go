@@ -25,8 +25,8 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// proposer turns proposals into log entries, one at a time, and makes sure that each
-// proposal gets its outcome.
+// proposer batches proposals into log entries, with one entry in flight at a time, and ensures that
+// every proposal gets an outcome.
 type proposer struct {
 	*core
 	clock      *clock.Clock
@@ -34,17 +34,17 @@ type proposer struct {
 	leadership *leadership
 	lifecycle  *lifecycle
 	outbox     *outbox
-	evictor    Evictor // nil: nothing is evicted
+	evictor    Evictor // nil disables eviction
 
-	tick  atomic.Int64 // somebody waits for the logged clock to reach this
+	tick  atomic.Int64 // the log clock value that a reader is waiting for
 	tickC chan struct{}
 
-	// Only the goroutine that runs propose uses these:
-	replies []*resp.Writer // spare writers
-	encoded []byte         // memory for the next entry's binary form
+	// Owned by the run goroutine.
+	replies []*resp.Writer // free list of reply buffers
+	encoded []byte         // scratch buffer for encoding
 }
 
-// submit hands over proposals to be logged in this order; see server.Replicator.
+// submit queues proposals to be committed in the given order.
 func (p *proposer) submit(ps []api.Proposal) {
 	if err := p.refusal(); err != nil {
 		refuseAll(ps, err)
@@ -59,7 +59,7 @@ func refuseAll(ps []api.Proposal, err error) {
 	}
 }
 
-// refusal says why this node takes no proposals; nil if it does.
+// checkWritable returns an error if this node cannot accept proposals.
 func (p *proposer) refusal() error {
 	if p.ctx.Err() != nil {
 		return api.ErrShutdown
@@ -73,11 +73,11 @@ func (p *proposer) refusal() error {
 	return nil
 }
 
-// propose makes entries from the waiting proposals, one at a time. Whatever arrives while
-// an entry is on its way goes into the next.
+// run is the group commit loop. Proposals that arrive while an entry is in flight share the next
+// entry.
 func (p *proposer) propose() {
 	for p.ctx.Err() == nil {
-		runtime.Gosched() // clients whose commands have arrived go first, and share the entry
+		runtime.Gosched() // let runnable clients submit first and share the entry
 		changed := p.changed.C()
 		wanted := p.wanted()
 		if (wanted || p.outbox.waiters.Any()) && p.mayPropose() && wanted {
@@ -98,13 +98,13 @@ func (p *proposer) propose() {
 	}
 }
 
-// wanted reports whether there is something for the next entry.
+// hasWork reports whether there is anything to propose.
 func (p *proposer) wanted() bool {
 	return p.outbox.queue.Len() > 0 || p.tickWanted() || p.outbox.waiters.Due() && !p.disk.refuses()
 }
 
-// mayPropose reports whether this node can log entries now. A pristine node founds its
-// cluster first. If another node leads, all that waits is refused with its name.
+// mayPropose reports whether this node can propose now. An uninitialized node bootstraps first. If
+// another node leads, all pending proposals are redirected to it.
 func (p *proposer) mayPropose() bool {
 	if p.identity().State == datadir.Pristine {
 		if !p.wanted() || !p.lifecycle.alone() {
@@ -125,7 +125,7 @@ func (p *proposer) mayPropose() bool {
 	return false
 }
 
-// proposeOne logs the next entry and waits for its outcome.
+// proposeOne proposes the next entry and waits for its outcome.
 func (p *proposer) proposeOne() {
 	items := p.refuseNewer(p.outbox.queue.Take(maxEntry))
 	if p.disk.refuses() {
@@ -135,14 +135,14 @@ func (p *proposer) proposeOne() {
 		p.proposeWhole(items)
 		return
 	}
-	if p.outbox.waiters.Due() { // something is there for them, and there may be hundreds of pieces
+	if p.outbox.waiters.Due() { // serve blocked clients first; hundreds of chunks may follow
 		p.proposeWhole(nil)
 	}
 	p.proposePiece(items[0])
 }
 
-// proposeWhole logs proposals in one entry, with the blocking commands that it may serve, and
-// waits for its outcome.
+// proposeWhole proposes items in one entry, together with the blocked commands that they may
+// unblock, and waits for the outcome.
 func (p *proposer) proposeWhole(items []*batch.Item) {
 	waiters := p.pickWaiters(items)
 	if len(items) == 0 && len(waiters) == 0 && !p.tickWanted() {
@@ -155,8 +155,7 @@ func (p *proposer) proposeWhole(items []*batch.Item) {
 	p.send(f)
 }
 
-// pickWaiters returns the blocking commands that may be served in an entry with these
-// proposals.
+// pickWaiters returns the blocked commands that an entry containing items may serve.
 func (p *proposer) pickWaiters(items []*batch.Item) (ws []*blocking.Waiter) {
 	if !p.outbox.waiters.Any() || p.disk.refuses() {
 		return nil
@@ -171,7 +170,7 @@ func (p *proposer) pickWaiters(items []*batch.Item) (ws []*blocking.Waiter) {
 	return ws
 }
 
-// send logs an entry and waits for its outcome.
+// send submits an entry to Raft and waits for its outcome.
 func (p *proposer) send(f *flight) {
 	r := p.raft.Load()
 	p.outbox.flight.Store(f)
@@ -186,7 +185,7 @@ func (p *proposer) send(f *flight) {
 	case err == nil:
 	case notDone(err):
 		p.outbox.putBack(f)
-		pause(p.ctx, time.Millisecond) // until the library's state shows it, too
+		pause(p.ctx, time.Millisecond) // give hashicorp/raft's state time to catch up
 	case errors.Is(err, raft.ErrLeadershipLost):
 		p.resolve(f, future.Index())
 	default:
@@ -194,7 +193,7 @@ func (p *proposer) send(f *flight) {
 	}
 }
 
-// newFlight makes an entry from proposals. Those that wait come first.
+// newEntry builds an entry with the blocked commands first.
 func (p *proposer) newFlight(waiters []*blocking.Waiter, items []*batch.Item) *flight {
 	f := &flight{waiters: waiters, items: items, done: make(chan struct{})}
 	n := len(waiters) + len(items)
@@ -202,7 +201,7 @@ func (p *proposer) newFlight(waiters []*blocking.Waiter, items []*batch.Item) *f
 	f.writers = make([]*resp.Writer, 0, n)
 	add := func(it *api.Proposal) {
 		ps = append(ps, it.Proposal)
-		if it.Ticket.Term != 0 && !it.Waits { // its follower makes the reply
+		if it.Ticket.Term != 0 && !it.Waits { // the forwarding follower builds the reply
 			f.writers = append(f.writers, nil)
 		} else {
 			f.writers = append(f.writers, p.writer(it.Proto))
@@ -218,7 +217,7 @@ func (p *proposer) newFlight(waiters []*blocking.Waiter, items []*batch.Item) *f
 	return f
 }
 
-// seal completes a flight with the entry for these proposals.
+// seal builds and encodes the batch for f.
 func (p *proposer) seal(f *flight, ps []entry.Proposal) {
 	f.batch = p.newBatch(ps)
 	p.limit(f)
@@ -229,7 +228,7 @@ func (p *proposer) seal(f *flight, ps []entry.Proposal) {
 	f.data = p.encode(&f.batch, size)
 }
 
-// newBatch makes an entry that tells the present time.
+// newBatch returns a batch stamped with the current time.
 func (p *proposer) newBatch(ps []entry.Proposal) entry.Batch {
 	now, ahead, _ := p.clock.Stamp()
 	return entry.Batch{
@@ -237,11 +236,11 @@ func (p *proposer) newBatch(ps []entry.Proposal) entry.Batch {
 	}
 }
 
-// encode returns the binary form of a batch, which has at most that size. The log's cache
-// keeps it for long, so it gets little more memory than it needs. Only the goroutine of propose
-// calls this, writer and reuse.
+// encode encodes a batch of at most size bytes. The log cache retains the result, so it is
+// allocated with little spare capacity. Like writer and reuse, encode must be called from the run
+// goroutine.
 func (p *proposer) encode(b *entry.Batch, size int) []byte {
-	const large = 64 << 10 // from here on, the copy costs more than the spare bytes
+	const large = 64 << 10 // above this, copying costs more than the spare capacity
 	if size >= large {
 		return entry.Append(make([]byte, 0, size), b)
 	}
@@ -261,7 +260,7 @@ func (p *proposer) writer(proto int) *resp.Writer {
 	return w
 }
 
-// reuse keeps the writers of a flight that was answered.
+// reuse returns a completed entry's reply buffers to the free list.
 func (p *proposer) reuse(f *flight) {
 	const most, largest = 1024, 16 << 10
 	for _, w := range f.writers {
@@ -271,8 +270,7 @@ func (p *proposer) reuse(f *flight) {
 	}
 }
 
-// refuseClients refuses the proposals of clients, because there is no disk space, and
-// returns those of the cluster itself.
+// rejectClients fails client proposals with ErrDiskFull and returns the system proposals.
 func (p *proposer) refuseClients(items []*batch.Item) (rest []*batch.Item) {
 	var refused []*batch.Item
 	for _, it := range items {
@@ -286,8 +284,8 @@ func (p *proposer) refuseClients(items []*batch.Item) (rest []*batch.Item) {
 	return rest
 }
 
-// refuseNewer refuses system commands that not all members would understand, and returns
-// the rest.
+// rejectUnsupported fails system commands that the cluster version does not support and returns the
+// remaining proposals.
 func (p *proposer) refuseNewer(items []*batch.Item) (rest []*batch.Item) {
 	if p.machine.Version() >= feature.Newest {
 		return items
@@ -306,15 +304,13 @@ func (p *proposer) refuseNewer(items []*batch.Item) (rest []*batch.Item) {
 	})
 }
 
-// notDone reports whether an error of raft.Apply means that the entry was
-// certainly not logged.
+// notAppended reports whether a raft.Apply error guarantees that the entry was not appended.
 func notDone(err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrEnqueueTimeout) ||
 		errors.Is(err, raft.ErrLeadershipTransferInProgress) || errors.Is(err, logstore.ErrNoSpace)
 }
 
-// await waits for the applier to answer a committed entry, and reports whether it did so in
-// time.
+// await waits for the applier to complete a committed entry and reports whether it did so in time.
 func (p *proposer) await(f *flight, limit time.Duration) bool {
 	select {
 	case <-f.done:
@@ -333,10 +329,10 @@ func (p *proposer) await(f *flight, limit time.Duration) bool {
 	return false
 }
 
-// resolve finds out what became of an entry if this node lost its leadership while the entry
-// was on its way. If this node's own Machine applies it, the applier answers. If the Machine
-// applies something else at its index, it was certainly not done. If a snapshot skips the
-// index, or time runs out, the outcome is not known.
+// resolve determines the outcome of an entry that was in flight when leadership was lost. If the
+// entry is applied locally, the applier replies. If another entry is applied at its index, the
+// proposals are requeued. If a snapshot skips the index or the wait times out, the outcome is
+// unknown.
 func (p *proposer) resolve(f *flight, index uint64) {
 	ctx, cancel := context.WithTimeout(p.ctx, outcomeWait)
 	defer cancel()
@@ -368,9 +364,9 @@ func (p *proposer) resolve(f *flight, index uint64) {
 	}
 }
 
-// logSystem logs system commands as an entry like any other, and waits for it. If the
-// replicated state refuses them, the error is a RefusedError. Only that state knows what was
-// logged after this node looked at it and before the entry.
+// proposeSystem commits system commands and waits until they are applied. It returns a RefusedError
+// if the state machine rejects them, which can happen when other entries commit after the caller's
+// own checks.
 func (p *proposer) logSystem(ctx context.Context, cmds ...entry.Command) error {
 	done := make(chan error, 1)
 	p.outbox.queue.Add([]api.Proposal{{
@@ -390,18 +386,18 @@ func (p *proposer) logSystem(ctx context.Context, cmds ...entry.Command) error {
 	}
 }
 
-// logMark logs an Audit command, on the leader.
+// proposeMarker commits an Audit command. It must be called on the leader.
 func (p *proposer) logMark(ctx context.Context, nonce, rebuild string) error {
 	err := p.logSystem(ctx, system.Audit(nonce, rebuild))
 	var moved *api.NotLeaderError
 	if errors.As(err, &moved) {
-		return api.ErrNoLeader // the caller then looks for the new leader
+		return api.ErrNoLeader // makes the caller retry at the new leader
 	}
 	return err
 }
 
-// batchVersion is the version of an entry of these proposals. It is the cluster's version as
-// applied here, or the one that the entry raises it to.
+// batchVersion returns the format version for an entry containing ps: the applied cluster version,
+// or the version that the entry raises it to.
 func (c *core) batchVersion(ps []entry.Proposal) uint16 {
 	v := max(c.machine.Version(), feature.First)
 	for i := range ps {
@@ -415,5 +411,5 @@ func (c *core) batchVersion(ps []entry.Proposal) uint16 {
 	return uint16(v)
 }
 
-// tickWanted reports whether somebody waits for the logged clock to move.
+// tickWanted reports whether a reader is waiting for the log clock to advance.
 func (p *proposer) tickWanted() bool { return p.tick.Load() > p.machine.Now() }

@@ -10,8 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// publisher brings published messages to all nodes. It tells the hub, which does the work, who
-// leads.
+// publisher connects the pub/sub hub to the current leader.
 type publisher struct {
 	*core
 	leadership *leadership
@@ -27,7 +26,7 @@ func newPublisher(p *publisher) *publisher {
 	return p
 }
 
-// watch has the hub lead or follow as this node does.
+// run switches the hub between leading and following as this node's role changes.
 func (p *publisher) watch() {
 	defer p.hub.Leave()
 	for p.ctx.Err() == nil {
@@ -48,8 +47,8 @@ func (p *publisher) watch() {
 	}
 }
 
-// role returns who leads, as far as this node knows. If it is this node, still says for how
-// long.
+// role returns the known leader. If that is this node, stillLeads is non-nil and reports whether it
+// remains so.
 func (p *publisher) role() (now reign, still func() bool) {
 	if p.raft.Load() == nil {
 		if !p.lifecycle.alone() {
@@ -69,8 +68,8 @@ func (p *publisher) role() (now reign, still func() bool) {
 	return reign{}, nil
 }
 
-// others are the members that are expected to follow. One that was silent lately is among them: it
-// may just be back, and may have heard the last leader all along.
+// followers returns the members expected to connect. It includes recently unresponsive members,
+// which may be back or may have been following the previous leader all along.
 func (p *publisher) others() (ids []string) {
 	for _, s := range p.servers() {
 		if id := string(s.ID); id != p.cfg.NodeID && !p.gone(id) {
@@ -80,11 +79,11 @@ func (p *publisher) others() (ids []string) {
 	return ids
 }
 
-// gone reports whether a member's process has ended. One that refused the last question may have
-// started again since, and then it has called this node.
+// exited reports whether a member's process has exited. A member that refused the last poll but has
+// connected since has restarted.
 func (p *publisher) gone(id string) bool { return p.peers.liveness.refuses(id) && !p.trans.Linked(id) }
 
-// awaitEnd waits until this node no longer leads.
+// awaitStepDown waits until this node is no longer the leader.
 func (p *publisher) awaitEnd(still func() bool) {
 	for {
 		changed := p.changed.C()
@@ -99,11 +98,11 @@ func (p *publisher) awaitEnd(still func() bool) {
 	}
 }
 
-// pause waits until it makes sense to ask a leader again that could not be joined.
+// backoff waits before reconnecting to the leader.
 func (p *publisher) pause(why error) {
 	changed, d := p.changed.C(), retryPause
 	var refused *transport.HandshakeError
-	if errors.As(why, &refused) { // an older program, until somebody starts a newer one
+	if errors.As(why, &refused) { // an older binary; it will refuse until it is upgraded
 		d = time.Second
 	}
 	t := time.NewTimer(d)
@@ -116,11 +115,11 @@ func (p *publisher) pause(why error) {
 	}
 }
 
-// lastWords is how long a former leader may still send what it had put into the order. The new
-// one waits a little longer than that for this node.
+// feedDrainTimeout is how long a former leader may keep sending messages that it has already
+// sequenced. The new leader waits slightly longer for this node.
 const lastWords = 200 * time.Millisecond
 
-// follow joins a leader until there is another one.
+// follow subscribes to a leader's feed until the leader changes.
 func (p *publisher) follow(leader reign) {
 	ctx, cancel := context.WithTimeout(p.ctx, p.timing.heartbeat)
 	f, err := p.trans.OpenFeed(ctx, leader.Leader, transport.Messages)

@@ -13,8 +13,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/quorum"
 )
 
-// quorumGuard checks that a quorum remains before a voter is added, removed or stopped. It asks the
-// voters themselves, so it works on any member.
+// quorumGuard checks that a quorum remains before a voter is added, removed or stopped. It polls
+// the voters directly, so it works on any member.
 type quorumGuard struct {
 	*core
 	leadership *leadership
@@ -22,7 +22,7 @@ type quorumGuard struct {
 }
 
 const (
-	// surveyTime is how long voters get to catch up, or to notice that a member is back.
+	// surveyTimeout is how long voters get to catch up or to notice that a member is back.
 	surveyTime  = time.Second
 	surveyPause = 50 * time.Millisecond
 )
@@ -48,7 +48,8 @@ func (g *quorumGuard) allowPromotion(ctx context.Context, id string) error {
 	return nil
 }
 
-// safeToStop returns nil if the cluster keeps its quorum without this node; see Node.SafeToStop.
+// safeToStop returns nil if the cluster keeps its quorum without this node. The refusal is final if
+// waiting cannot help.
 func (g *quorumGuard) safeToStop(ctx context.Context) error {
 	self, voters, lifecycle := g.cfg.NodeID, g.voters(), g.leadership.lifecycle
 	switch {
@@ -74,7 +75,7 @@ func (g *quorumGuard) safeToStop(ctx context.Context) error {
 	return &api.RefusedError{Reason: err.Error()}
 }
 
-// check returns nil if these voters have a quorum while one of them is stopped ("" for none).
+// check returns nil if voters have a quorum without the voter named by stopped, which may be "".
 func (g *quorumGuard) check(ctx context.Context, voters []string, stopped string) error {
 	var commit uint64
 	err := quorum.Check(g.survey(ctx, voters, stopped, &commit))
@@ -85,8 +86,8 @@ func (g *quorumGuard) check(ctx context.Context, voters []string, stopped string
 	return err
 }
 
-// survey asks the voters for their progress. A voter counts once it has reached *commit. If that is
-// 0, survey sets it to the highest commit index known; a moving target could not be reached under load.
+// survey polls the voters. A voter counts once it has reached *commit. If *commit is 0, survey sets
+// it to the highest known commit index; a moving target would be unreachable under load.
 func (g *quorumGuard) survey(ctx context.Context, ids []string, stopped string, commit *uint64) []quorum.Voter {
 	ctx, cancel := context.WithTimeout(ctx, livenessAsk)
 	defer cancel()

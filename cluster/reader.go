@@ -16,7 +16,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
 )
 
-// reader makes reads linearizable, on the leader and on followers.
+// reader implements ReadIndex barriers on the leader and on followers.
 type reader struct {
 	*core
 	clock      *clock.Clock
@@ -26,12 +26,12 @@ type reader struct {
 	claims     *cloneguard.Claims
 	proposer   *proposer
 
-	leading   rounds       // for reads on the leader, including those that followers ask for
-	following rounds       // for a follower's own reads
-	wanted    atomic.Int64 // a reader on this follower waits for the logged clock to reach this
+	leading   rounds       // rounds on the leader, including those requested by followers
+	following rounds       // rounds for a follower's own reads
+	wanted    atomic.Int64 // the log clock value that a reader on this follower is waiting for
 
 	mu     sync.Mutex
-	proven *round // guarded by mu; of the rounds that succeeded, the one that began last
+	proven *round // guarded by mu; the successful round that started last
 }
 
 func newReader(r *reader) *reader {
@@ -43,14 +43,14 @@ func (r *reader) serveLeading() { r.leading.serve(r.ctx, r.noted(r.leaderRound))
 
 func (r *reader) serveFollowing() { r.following.serve(r.ctx, r.noted(r.followerRound)) }
 
-// leaderBarrier returns once everything acknowledged before the call is applied
-// here; see server.Replicator.
+// leaderBarrier waits until every write acknowledged before the call is applied locally, and
+// returns the time to read at. It fails on a follower.
 func (r *reader) leaderBarrier(ctx context.Context) (now int64, err error) {
 	_, err = r.barrier(ctx, &r.leading, r.leadership.elsewhere)
 	return r.clock.Now(), err
 }
 
-// followerBarrier does the same on any node.
+// followerBarrier is like leaderBarrier but works on any node.
 func (r *reader) followerBarrier(ctx context.Context) (now int64, err error) {
 	for {
 		if r.leads() {
@@ -72,19 +72,18 @@ func (r *reader) followerBarrier(ctx context.Context) (now int64, err error) {
 	}
 }
 
-// errLeads says that this node leads now, and has nobody to ask.
+// errBecameLeader aborts a follower's barrier when this node becomes the leader.
 var errLeads = errors.New("this node has become leader")
 
 func (r *reader) leads() bool {
-	if library := r.raft.Load(); library != nil && library.State() != raft.Leader { // the rest takes longer
+	if library := r.raft.Load(); library != nil && library.State() != raft.Leader { // fast path
 		return false
 	}
 	_, self, ok := r.leadership.leader()
 	return ok && self
 }
 
-// barrier joins rounds until one succeeds, giveUp returns an error, or the leader wait is
-// over.
+// barrier joins rounds until one succeeds, check returns an error, or the leader timeout expires.
 func (r *reader) barrier(ctx context.Context, rs *rounds, giveUp func() error) (now int64, err error) {
 	if r.lifecycle.alone() {
 		return r.clock.Now(), nil
@@ -131,10 +130,9 @@ func (r *reader) barrier(ctx context.Context, rs *rounds, giveUp func() error) (
 	}
 }
 
-// leaderRound proves that this node led while the round's readers were waiting. Then it waits
-// until all that was committed at that time is applied here. The proof depends on the order of
-// the steps (DESIGN.md). The readers are fixed already. Now the commit index and the
-// configuration are read. Only then are the voters asked for their terms, by new calls.
+// leaderRound confirms leadership with a quorum, then waits until the commit index is applied.
+// Linearizability depends on the order: the round's readers are already fixed, then the commit
+// index and configuration are read, and only then are new term requests sent to the voters.
 func (r *reader) leaderRound(rd *round) error {
 	term, ok := r.leadership.serving()
 	if !ok {
@@ -157,14 +155,14 @@ func (r *reader) leaderRound(rd *round) error {
 	if r.awaitApplied(ctx, rd.index) != nil {
 		return errRound
 	}
-	// Followers wait for this index. It must be one that their Machines get to see: Raft's own
-	// entries (no-ops, configurations) do not reach them.
+	// Followers wait for this index, so it must be visible to their state machines. Raft's own
+	// entries (no-ops and configurations) are not.
 	rd.index, rd.now = r.machine.Applied().Index, r.clock.Now()
 	return nil
 }
 
-// majorityAt asks the voters for their current term, and reports whether a majority is in
-// this one. This node counts if it is a voter. One voter in a later term ends the round.
+// quorumInTerm reports whether a majority of the voters, counting this node, is still in term. A
+// single voter in a later term fails the check.
 func (r *reader) majorityAt(term uint64, servers []raft.Server) bool {
 	var others []string
 	voters, votes := 0, 0
@@ -187,8 +185,8 @@ func (r *reader) majorityAt(term uint64, servers []raft.Server) bool {
 	return p.run(r.leading.promptFirst(others), need)
 }
 
-// committed returns the commit index if this node leads, else 0. A read round proves that it
-// leads. A process that has no vote yet does not answer in that round.
+// confirmedCommit returns the commit index after a read round has confirmed leadership, and 0
+// otherwise. Processes that may not vote yet do not count in that round.
 func (r *reader) committed(ctx context.Context) uint64 {
 	if _, ok := r.leadership.serving(); !ok {
 		return 0
@@ -205,9 +203,9 @@ func (r *reader) committed(ctx context.Context) uint64 {
 	return rd.index
 }
 
-// answerTerm is the other side of a poll. It answers nothing if this process has no vote: it
-// may be an older copy of its node. A term is on disk before a vote in it leaves. So a
-// majority that is still in term T has elected nobody in a later one.
+// handleTerm returns this node's current term. It returns nothing if the process may not vote,
+// because it could be a stale clone. A voter persists a term before it votes in it, so a majority
+// still in term T has elected no later leader.
 func (r *reader) answerTerm(req []byte) []byte {
 	library := r.raft.Load()
 	if library == nil || len(req) != 8 || !r.claims.Votes() {
@@ -216,7 +214,7 @@ func (r *reader) answerTerm(req []byte) []byte {
 	return binary.LittleEndian.AppendUint64(req[:8:8], library.CurrentTerm())
 }
 
-// noted returns a function that runs a round, and notes when it began if it succeeds.
+// recording wraps run to remember the most recently started successful round.
 func (r *reader) noted(run func(*round) error) func(*round) error {
 	return func(rd *round) error {
 		rd.began = r.clock.Elapsed()
@@ -232,7 +230,8 @@ func (r *reader) noted(run func(*round) error) func(*round) error {
 	}
 }
 
-// freshness says how old this node's state is at most; see Node.Freshness.
+// freshness returns an upper bound on the staleness of the local state. If the bound exceeds renew,
+// it starts a round in the background.
 func (r *reader) freshness(renew time.Duration) (api.Freshness, error) {
 	f := api.Freshness{Age: -1, Now: r.clock.Now()}
 	if err := r.leadership.absent(); err != nil {

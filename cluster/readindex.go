@@ -12,10 +12,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// A follower reads at an index that the leader gives it. This file has both sides of that.
-
-// followerRound asks the leader for an index that is not before anything that was acknowledged when
-// the round began, and waits until this node has applied it.
+// followerRound asks the leader for an index that covers every write acknowledged before the round
+// started, and waits until that index is applied locally.
 func (r *reader) followerRound(rd *round) error {
 	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.LeaderWait)
 	defer cancel()
@@ -32,7 +30,7 @@ func (r *reader) followerRound(rd *round) error {
 		answer, _ = r.askLeader(ctx, kindReadIndex, binary.LittleEndian.AppendUint64(nil, uint64(wanted)))
 	}
 	if len(answer) != 24 {
-		raise(&r.wanted, wanted) // its reader joins the next round
+		raise(&r.wanted, wanted) // the reader retries in the next round
 		return errRound
 	}
 	rd.term, rd.index = binary.LittleEndian.Uint64(answer), binary.LittleEndian.Uint64(answer[8:])
@@ -50,8 +48,8 @@ func (r *reader) followerRound(rd *round) error {
 	return nil
 }
 
-// askLeader calls the leader. It gives up as soon as this node knows another one, or none: a leader
-// that is cut off never answers.
+// callLeader sends an RPC to the leader. It gives up as soon as the known leader changes, because a
+// partitioned leader never responds.
 func (r *reader) askLeader(ctx context.Context, k transport.Kind, req []byte) ([]byte, error) {
 	changed := r.changed.C()
 	leader, self, ok := r.leadership.leader()
@@ -79,15 +77,15 @@ func (r *reader) askLeader(ctx context.Context, k transport.Kind, req []byte) ([
 	}
 }
 
-// decides reports whether a follower and a leader that votes are a majority by themselves.
+// quorumWithLeader reports whether follower and the leader form a majority by themselves.
 func (r *reader) decides(follower string) bool {
 	voters := r.voters()
 	return len(voters) <= 3 && slices.Contains(voters, follower)
 }
 
-// answerAtOnce gives an index to a follower that has read its own term after its round began. If
-// the two are a majority and in the same term, that is the proof of a leader's round, and nobody has
-// to be asked. Otherwise it answers nothing.
+// handleFastReadIndex serves a follower that read its own term after its round started. If the
+// follower and the leader form a majority and are in the same term, leadership is confirmed without
+// further RPCs. Otherwise the response is empty.
 func (r *reader) answerAtOnce(req []byte) []byte {
 	term, ok := r.leadership.serving()
 	if !ok || len(req) <= 8 || binary.LittleEndian.Uint64(req) != term {
@@ -101,23 +99,23 @@ func (r *reader) answerAtOnce(req []byte) []byte {
 	if now, ok := r.leadership.serving(); !ok || now != term {
 		return nil
 	}
-	if r.applied.index.Load() >= index { // it may be a configuration, which a snapshot's state does not count
+	if r.applied.index.Load() >= index { // index may be a configuration entry, which a restored state machine does not count
 		index = r.machine.Applied().Index
 	}
 	return r.indexAnswer(term, index)
 }
 
-// answerIndex gives a follower the index of a round that begins after its question came. The log has
-// the time that the follower asks for by then.
+// handleReadIndex returns the index from a round that starts after the request arrived. It first
+// advances the log clock to the time that the follower asks for.
 func (r *reader) answerIndex(ctx context.Context, req []byte) ([]byte, error) {
 	var wanted int64
-	if len(req) == 8 { // older programs send nothing
+	if len(req) == 8 { // older binaries send an empty request
 		wanted = int64(binary.LittleEndian.Uint64(req))
 	}
 	if r.proposer.overdue() {
 		wanted = max(wanted, r.clock.Now())
 	}
-	if ahead := wanted - r.clock.Now(); ahead > 0 { // it is the last leader's
+	if ahead := wanted - r.clock.Now(); ahead > 0 { // the time came from the previous leader's clock
 		pause(ctx, time.Duration(min(ahead, longDue.Milliseconds()))*time.Millisecond)
 	}
 	if err := errors.Join(ctx.Err(), r.proposer.reachTick(ctx, min(wanted, r.clock.Now()))); err != nil {
@@ -141,7 +139,8 @@ func (r *reader) indexAnswer(term, index uint64) []byte {
 	return binary.LittleEndian.AppendUint64(b, uint64(r.clock.Now()))
 }
 
-// tick has the logged clock reach now, on any node. If the leader changes, it may return before.
+// tick waits until the log clock reaches now. It works on any node, and may return early if the
+// leader changes.
 func (r *reader) tick(ctx context.Context, now int64) error {
 	err := r.proposer.reachTick(ctx, now)
 	var other *api.NotLeaderError

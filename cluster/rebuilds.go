@@ -23,29 +23,28 @@ import (
 
 const (
 	rebuildLimit = 10 * time.Minute
-	// chunkWait is the wait for one chunk, chunkTries how often it is requested.
+	// Each chunk is requested up to chunkAttempts times, with chunkTimeout per attempt.
 	chunkWait  = 10 * time.Second
 	chunkTries = 5
 	chunkPause = 500 * time.Millisecond
-	// lastStretch is how many entries may be replayed while the applier waits.
+	// maxFinalReplay is roughly how many entries may be replayed while the applier is blocked.
 	lastStretch = 1024
 )
 
 var errRebuilding = errors.New("this node is being rebuilt")
 
-// spoolRequest asks the leader to mark a place in the log, and to copy its state at that
-// place for a node.
+// spoolRequest asks the leader to commit a marker and copy its state at that index for node ID.
 type spoolRequest struct{ ID, Nonce string }
 
-// chunkRequest asks for a part of the copy. Done says that the copy is no longer needed.
+// chunkRequest fetches part of the copy. Done releases the copy instead.
 type chunkRequest struct {
 	Nonce        string
 	Offset, Size int64
 	Done         bool
 }
 
-// rebuilds replaces this node's state with the leader's. While this node leads, it provides
-// copies of its state for others.
+// rebuilder replaces this node's state with the leader's. On the leader it serves copies of the
+// state.
 type rebuilds struct {
 	*core
 	book        *datadir.Book
@@ -58,21 +57,21 @@ type rebuilds struct {
 	snapshotter *snapshotter
 	spools      *rebuild.Spools
 
-	chunk int // how many bytes of the leader's state are requested at once
+	chunk int // bytes per chunkRequest
 }
 
-// rebuildJob is a rebuild of this node that is running. The leader knows it by its nonce.
+// rebuildJob is a running rebuild of this node. The leader identifies it by its nonce.
 type rebuildJob struct {
 	nonce string
 	ctx   context.Context
 	from  rebuild.Offer
-	// fresh is the right state, offered to the applier. Whoever takes it out owns it.
+	// fresh offers the rebuilt state to the applier. The goroutine that swaps it out owns it.
 	fresh atomic.Pointer[fsm.Machine]
-	ended chan error // gets one result when the applier has tried to take the state over
-	over  bool       // the state was taken over; only the applier uses this
+	ended chan error // receives the result of the applier's attempt to install the state
+	over  bool       // owned by the applier
 }
 
-// rebuild replaces a node's state with the leader's; see server.Replicator.
+// rebuild replaces the state of node id, by default this node, with the leader's.
 func (r *rebuilds) rebuild(ctx context.Context, id string) error {
 	if err := r.former.refusal(); err != nil {
 		return err
@@ -94,7 +93,7 @@ func (r *rebuilds) rebuild(ctx context.Context, id string) error {
 	return refusedf("no answer from node %s: %v; run RAFT.STATUS there to see whether it is rebuilt", id, err)
 }
 
-// here rebuilds this node. If ctx ends before that, the rebuild continues.
+// rebuildSelf rebuilds this node. The rebuild continues in the background if ctx is done first.
 func (r *rebuilds) here(ctx context.Context) error {
 	library := r.raft.Load()
 	switch {
@@ -126,9 +125,9 @@ func (r *rebuilds) here(ctx context.Context) error {
 	}
 }
 
-// run asks the leader for a copy of its state and loads it into a second Machine, while the
-// applier continues. The second Machine catches up from this node's log, replaces the first
-// and is written to disk. Only then this node serves again.
+// run loads a copy of the leader's state into a second Machine while the applier keeps running. The
+// second Machine catches up from the local log, replaces the first, and is written to disk. Only
+// then does the node serve again.
 func (r *rebuilds) run(rb *rebuildJob) error {
 	id := r.cfg.NodeID
 	r.log.Info("rebuilding this node's state from the leader's")
@@ -154,7 +153,7 @@ func (r *rebuilds) run(rb *rebuildJob) error {
 	return nil
 }
 
-// unbuilt returns the error for the client that asked for the rebuild.
+// clientError converts err into the error for the client that requested the rebuild.
 func (r *rebuilds) unbuilt(err error) error {
 	var refused *api.RefusedError
 	if errors.Is(err, api.ErrNoLeader) || errors.As(err, &refused) {
@@ -163,8 +162,7 @@ func (r *rebuilds) unbuilt(err error) error {
 	return refusedf("%s was not rebuilt: %v", r.cfg.NodeID, err)
 }
 
-// load makes a Machine from the leader's copy. This node's own Machine continues to work
-// meanwhile.
+// load restores the leader's copy into a new Machine.
 func (r *rebuilds) load(rb *rebuildJob) (*fsm.Machine, error) {
 	fresh := fsm.New()
 	if err := fresh.Restore(rb.from.Reader(int64(r.chunk), func(offset, size int64) ([]byte, error) { return r.fetch(rb, offset, size) })); err != nil {
@@ -176,10 +174,9 @@ func (r *rebuilds) load(rb *rebuildJob) (*fsm.Machine, error) {
 	return fresh, nil
 }
 
-// handIn makes the applier take the fresh state over, and makes sure that it is written
-// to disk. To reach the applier, it asks the library for a snapshot, which works in an
-// idle cluster, too. The applier takes the state over before it makes the snapshot, so
-// the right state is written.
+// install hands the fresh state to the applier and persists it. It reaches the applier by
+// requesting a snapshot, which works even in an idle cluster. The applier swaps the state in first,
+// so the snapshot contains the new state.
 func (r *rebuilds) handIn(rb *rebuildJob, fresh *fsm.Machine) error {
 	for {
 		if err := r.catchUp(rb, fresh); err != nil {
@@ -187,7 +184,7 @@ func (r *rebuilds) handIn(rb *rebuildJob, fresh *fsm.Machine) error {
 		}
 		rb.fresh.Store(fresh)
 		err := r.snapshotter.write(rb.ctx, 0)
-		if rb.fresh.Swap(nil) == nil { // the applier has it, or had it
+		if rb.fresh.Swap(nil) == nil { // the applier took it
 			select {
 			case failed := <-rb.ended:
 				if failed != nil {
@@ -206,7 +203,7 @@ func (r *rebuilds) handIn(rb *rebuildJob, fresh *fsm.Machine) error {
 	}
 }
 
-// catchUp brings the fresh state to about the same place in the log as this node's applier.
+// catchUp replays the log into fresh until it is close to the applier's position.
 func (r *rebuilds) catchUp(rb *rebuildJob, fresh *fsm.Machine) error {
 	for {
 		applied := r.applied.C()
@@ -228,9 +225,8 @@ func (r *rebuilds) catchUp(rb *rebuildJob, fresh *fsm.Machine) error {
 	}
 }
 
-// replay applies the entries that this node's applier has applied, up to a position, to
-// the fresh state. They are all still in the log: during a rebuild no snapshot is made
-// that would remove them (takeOver).
+// replay applies local log entries to fresh up to the given position. They are still in the log,
+// because swapIn blocks snapshots during a rebuild.
 func (r *rebuilds) replay(rb *rebuildJob, fresh *fsm.Machine, to fsm.Position) error {
 	library := r.raft.Load()
 	var decoder entry.Decoder
@@ -238,7 +234,7 @@ func (r *rebuilds) replay(rb *rebuildJob, fresh *fsm.Machine, to fsm.Position) e
 		switch {
 		case rb.ctx.Err() != nil:
 			return errors.New("it took too long")
-		case r.applied.restored.Load() >= rb.from.Index: // the log does not have the entries that it skipped
+		case r.applied.restored.Load() >= rb.from.Index: // the log lacks the entries that the snapshot skipped
 			return errors.New("the leader sent a snapshot first; run it again if this node still differs")
 		}
 		var l raft.Log
@@ -260,8 +256,7 @@ func (r *rebuilds) replay(rb *rebuildJob, fresh *fsm.Machine, to fsm.Position) e
 	return nil
 }
 
-// letGo tells the leader that its copy is no longer needed. If that fails, the leader
-// removes it after a while.
+// releaseCopy lets the leader delete its copy. If the RPC fails, the copy expires on its own.
 func (r *rebuilds) letGo(from, nonce string) {
 	ctx, cancel := context.WithTimeout(r.ctx, roundWait)
 	defer cancel()
@@ -274,9 +269,8 @@ func (r *rebuilds) letGo(from, nonce string) {
 	}
 }
 
-// writeDown makes sure that a snapshot with at least this index is on disk, and that the
-// older log entries are removed. So no restart can use the old state. err is the result
-// of the first attempt.
+// persist ensures that a snapshot at index or later is on disk and the log is compacted, so a
+// restart cannot bring back the old state. err is the result of the first attempt.
 func (r *rebuilds) writeDown(ctx context.Context, index uint64, err error) error {
 	for {
 		if at, _ := strconv.ParseUint(r.raft.Load().Stats()["last_snapshot_index"], 10, 64); err == nil && at >= index {
@@ -289,10 +283,9 @@ func (r *rebuilds) writeDown(ctx context.Context, index uint64, err error) error
 	}
 }
 
-// takeOver replaces this node's state with the fresh one, if a rebuild is running. It
-// runs on the applier, which waits only for the last stretch of the log. An error means
-// that no snapshot may be made now: it would remove log entries that the fresh state
-// still needs.
+// swapIn installs the fresh state if a rebuild is running. The applier calls it before each
+// snapshot and blocks only for the final replay. An error forbids the snapshot, which would compact
+// entries that the rebuild still needs.
 func (r *rebuilds) takeOver() error {
 	rb := r.snapshotter.rebuilding.Load()
 	if rb == nil || rb.over {
@@ -324,7 +317,7 @@ func (r *rebuilds) takeOver() error {
 	return err
 }
 
-// spool makes a copy of this node's state for another node; on the leader.
+// handleSpool copies the leader's state to a file for another node to fetch.
 func (r *rebuilds) spool(ctx context.Context, req spoolRequest) (rebuild.Offer, error) {
 	switch _, ok := r.leadership.serving(); {
 	case !ok:
@@ -337,7 +330,7 @@ func (r *rebuilds) spool(ctx context.Context, req spoolRequest) (rebuild.Offer, 
 	}
 	s := r.spools.Expect(req.ID, req.Nonce)
 	err := r.proposer.logMark(ctx, req.Nonce, req.ID)
-	if err == nil && !s.Reached() { // the applier took the place for an old one
+	if err == nil && !s.Reached() { // the applier treated the marker as a replay
 		err = refusedf("%s was not ready to be copied from; run it again", r.cfg.NodeID)
 	}
 	var ready rebuild.Offer
@@ -354,7 +347,7 @@ func (r *rebuilds) spool(ctx context.Context, req spoolRequest) (rebuild.Offer, 
 	return ready, nil
 }
 
-// answerChunk is the other side of fetch.
+// handleChunk serves a chunkRequest.
 func (r *rebuilds) answerChunk(_ context.Context, _ transport.Peer, text []byte) ([]byte, error) {
 	var asked chunkRequest
 	if err := json.Unmarshal(text, &asked); err != nil {
@@ -367,7 +360,7 @@ func (r *rebuilds) answerChunk(_ context.Context, _ transport.Peer, text []byte)
 	return r.spools.Read(asked.Nonce, asked.Offset, asked.Size)
 }
 
-// fetch gets a part of the leader's copy.
+// fetch downloads part of the leader's copy.
 func (r *rebuilds) fetch(rb *rebuildJob, offset, size int64) ([]byte, error) {
 	req, err := json.Marshal(chunkRequest{Nonce: rb.nonce, Offset: offset, Size: size})
 	if err != nil {

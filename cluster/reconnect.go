@@ -10,22 +10,22 @@ import (
 )
 
 const (
-	// reconnectPause is the time between two checks, and reconnectRetry the time after a failure.
+	// Members are probed every reconnectInterval, or every reconnectRetry after a failure.
 	reconnectPause = 8 * time.Second
 	reconnectRetry = time.Second
 	// probeTimeout allows for three round trips between regions on a busy machine.
 	probeTimeout = 2 * time.Second
 )
 
-// reconnectWatch checks that the members would accept a new connection. Open connections outlive a
-// changed or expired certificate, a DNS record or a firewall rule. Without the check such a fault
-// would show only at the next failover, when the survivors cannot connect.
+// reconnectMonitor checks that the members still accept new connections. Open connections outlive
+// changes to certificates, DNS records and firewall rules, so such a fault would otherwise surface
+// only at the next failover.
 type reconnectWatch struct {
 	*core
 	peers *peers
 }
 
-// watch reports a member that answers on an open connection but fails two probes in a row.
+// run reports members that respond on an open connection but fail two probes in a row.
 func (w *reconnectWatch) watch() {
 	failing := map[string]*logadapter.Complaint{}
 	for wait := reconnectPause; w.ctx.Err() == nil; {
@@ -37,8 +37,8 @@ func (w *reconnectWatch) watch() {
 	}
 }
 
-// check probes the members that answer. It takes the members that failed the last check, and
-// returns those that fail this one.
+// check probes the responsive members. It takes the failures of the previous check and returns the
+// current failures.
 func (w *reconnectWatch) check(before map[string]*logadapter.Complaint) (failing map[string]*logadapter.Complaint) {
 	var ids []string
 	for _, s := range w.servers() {
@@ -65,7 +65,7 @@ func (w *reconnectWatch) check(before map[string]*logadapter.Complaint) (failing
 	return failing
 }
 
-// probe opens a new connection to each of these members and closes it; see transport.Probe.
+// probe opens and closes a new connection to each member in ids; see transport.Probe.
 func (c *core) probe(ctx context.Context, ids []string, secure func(host string) *tls.Config) map[string]error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

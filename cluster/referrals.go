@@ -10,25 +10,25 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// A Sentinel client asks one node for an address, and then connects to another, where it looks
-// like any client. So the node that answers tells the other one which host is about to come.
+// A Sentinel client asks one node for an address and then connects to another, where it looks like
+// any other client. So the first node tells the second which client host to expect.
 
 const (
-	// referralLasts is how long after its question a client is expected.
+	// referralTTL is how long a referred client is expected.
 	referralLasts = 3 * time.Second
-	// referralWait is how long the answer to the client waits for a member that is slow.
+	// referralTimeout limits how long a slow member can delay the reply to the client.
 	referralWait = 200 * time.Millisecond
-	// maxReferrals is how many hosts are expected at once. Further ones count as any client.
+	// maxReferrals caps the expected hosts. Further hosts are treated as ordinary clients.
 	maxReferrals = 4096
 )
 
-// referral is a client's host, and as what a node was named to it.
+// referral is a client host and the role in which a node was advertised to it.
 type referral struct {
 	Host string
 	As   api.Referral
 }
 
-// referrals are the hosts to which this node was named lately.
+// referrals holds the hosts recently referred to this node.
 type referrals struct {
 	mu     sync.Mutex
 	byHost map[string]expected // guarded by mu
@@ -39,8 +39,8 @@ type expected struct {
 	until time.Time
 }
 
-// Refer tells members, this one included, that they are named to a client on a host. It returns
-// when they know, or after a moment.
+// refer notifies the members in ids, which may include this node, that a client on host was
+// referred to them. It waits only briefly for them.
 func (n *Node) Refer(ctx context.Context, ids []string, host string, as api.Referral) {
 	r := referral{host, as}
 	text, err := json.Marshal(question{Referral: &r})
@@ -54,13 +54,13 @@ func (n *Node) Refer(ctx context.Context, ids []string, host string, as api.Refe
 		if id == n.cfg.NodeID {
 			n.peers.referrals.add(r, time.Now())
 		} else {
-			told.Go(func() { _, _ = n.trans.Call(ctx, id, kindProgress, text) }) // otherwise the client counts as any other there
+			told.Go(func() { _, _ = n.trans.Call(ctx, id, kindProgress, text) }) // best effort
 		}
 	}
 	told.Wait()
 }
 
-// Referred says as what this node was last named to a client on a host, if that was just now.
+// referred returns the role in which this node was recently advertised to a client on host.
 func (n *Node) Referred(host string) api.Referral { return n.peers.referrals.of(host, time.Now()) }
 
 func (rs *referrals) add(r referral, now time.Time) {

@@ -13,8 +13,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// relayer takes a follower's proposals to the leader. It tells package relay, which does the work,
-// who leads. On the leader it is that package's way into the log.
+// proposalForwarder connects package forward to the node. On a follower it maintains the feed to
+// the leader; on the leader it implements forward.Log.
 type relayer struct {
 	*core
 	leadership *leadership
@@ -30,7 +30,7 @@ func newRelayer(r *relayer) *relayer {
 	return r
 }
 
-// refusal says why this node cannot have the leader log a proposal; nil if it can.
+// checkForwardable returns an error if this node cannot forward proposals.
 func (r *relayer) refusal() error {
 	if err := r.leadership.absent(); err != nil {
 		return err
@@ -41,10 +41,10 @@ func (r *relayer) refusal() error {
 	if err := r.leadership.elsewhere(); err != nil {
 		return err
 	}
-	return api.ErrOutdated // it may only be behind, after its start
+	return api.ErrOutdated // the node may just be catching up after a restart
 }
 
-// forward takes proposals for the leader.
+// forward queues proposals for the leader.
 func (r *relayer) forward(ps []api.Proposal) {
 	if err := r.refusal(); err != nil {
 		refuseAll(ps, err)
@@ -53,7 +53,7 @@ func (r *relayer) forward(ps []api.Proposal) {
 	r.outbox.relayed.Submit(ps)
 }
 
-// forwardWait takes a blocking command for the leader.
+// forwardWait queues a blocking command for the leader.
 func (r *relayer) forwardWait(p api.Proposal) (takeBack func()) {
 	if err := r.refusal(); err != nil {
 		p.Done(nil, err)
@@ -62,7 +62,7 @@ func (r *relayer) forwardWait(p api.Proposal) (takeBack func()) {
 	return r.outbox.relayed.Wait(p)
 }
 
-// watch keeps a feed to the leader, from the first proposal on.
+// run maintains a feed to the leader once the first proposal has been forwarded.
 func (r *relayer) watch() {
 	f := r.outbox.relayed
 	for r.ctx.Err() == nil {
@@ -71,7 +71,7 @@ func (r *relayer) watch() {
 		refusal := r.refusal()
 		switch now, known := r.reign(); {
 		case !f.Wanted():
-		case leads: // so everything of earlier terms is applied here
+		case leads: // all earlier terms are applied locally
 			f.Settle()
 			f.Refuse(api.ErrOutdated)
 		case refusal != nil:
@@ -89,7 +89,7 @@ func (r *relayer) watch() {
 	}
 }
 
-// follow sends to a leader until there is another one, or the feed ends.
+// follow forwards to leader until the leader changes or the feed closes.
 func (r *relayer) follow(leader reign) {
 	ctx, cancel := r.while(r.ctx, func() bool {
 		now, _ := r.reign()
@@ -105,8 +105,8 @@ func (r *relayer) follow(leader reign) {
 	}
 }
 
-// while returns a context that ends when a condition no longer holds. It is looked at after each
-// change.
+// while returns a context that is canceled once holds returns false. holds is evaluated on every
+// state change.
 func (c *core) while(parent context.Context, holds func() bool) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(parent)
 	go func() {
@@ -122,7 +122,7 @@ func (c *core) while(parent context.Context, holds func() bool) (context.Context
 	return ctx, cancel
 }
 
-// Submit is for relay.Log, as are the following methods.
+// Submit implements forward.Log.
 func (r *relayer) Submit(groups [][]api.Proposal) {
 	if err := r.proposer.refusal(); err != nil {
 		for _, ps := range groups {
@@ -147,7 +147,7 @@ func (r *relayer) Lead(ctx context.Context, term uint64) (context.Context, conte
 		return now == own
 	})
 	defer cancel()
-	_ = r.leadership.awaitServing(elected) // followers hear of it before it is ready
+	_ = r.leadership.awaitServing(elected) // followers learn of a leader before it is ready
 	return r.while(ctx, func() bool {
 		now, ok := r.leadership.serving()
 		return ok && now == term

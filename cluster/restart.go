@@ -8,19 +8,18 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// A leader that is killed and started again at once may have its port back before a follower
-// finds it closed. So each process says that it is new. That is as good a sign as a refused
-// connection (succession.go).
-
-// tellRestart tells the members at these addresses that this process is new. wait returns when
-// they have heard it, or after a moment. It must come before this process claims its place: from
-// then on, its connections look like those of the process that led.
+// announceRestart tells the members at addrs that this is a new process. A killed leader may rebind
+// its port before any follower sees a refused connection, so the announcement serves as equivalent
+// evidence.
+//
+// wait blocks until they respond or a short timeout expires. It must return before the clone guard
+// claims this node's identity, after which the new connections look like the old leader's.
 func (s *succession) tellRestart(addrs []string) (wait func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
-	late := time.AfterFunc(s.timing.heartbeat, cancel) // by then the timers decide
+	late := time.AfterFunc(s.timing.heartbeat, cancel) // election timeouts take over after this
 	var told sync.WaitGroup
 	for _, addr := range addrs {
-		told.Go(func() { _, _, _ = s.trans.CallAddr(ctx, addr, kindRestart, nil) }) // an older program does not know it
+		told.Go(func() { _, _, _ = s.trans.CallAddr(ctx, addr, kindRestart, nil) }) // older binaries reject this RPC
 	}
 	return func() {
 		told.Wait()
@@ -29,8 +28,8 @@ func (s *succession) tellRestart(addrs []string) (wait func()) {
 	}
 }
 
-// answerRestart is the other side of tellRestart. The new process may be a copy of a leader that
-// lives. Then that leader's connections stay open, and nothing follows.
+// handleRestart handles a restart announcement. If the sender is a clone of a live leader, the
+// leader's connections stay open and nothing happens.
 func (s *succession) answerRestart(ctx context.Context, from transport.Peer, _ []byte) ([]byte, error) {
 	gone, ok := s.reign()
 	if !ok || gone.Leader != from.ID || from.Cluster != s.identity().Cluster {
@@ -38,7 +37,7 @@ func (s *succession) answerRestart(ctx context.Context, from transport.Peer, _ [
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timing.turn)
 	defer cancel()
-	for ctx.Err() == nil { // the ends of the old connections may not have been read yet
+	for ctx.Err() == nil { // EOF on the old connections may not have been read yet
 		if s.vacant(gone) || s.witness(gone) {
 			s.notice(from.ID)
 			break

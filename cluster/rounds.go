@@ -14,43 +14,44 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// rounds lets readers share rounds: all readers that wait when a round begins are in it. Where the
-// other nodes are far away, a round begins before the last one has ended.
+// roundQueue batches readers: all readers waiting when a round starts share it. On slow links,
+// rounds overlap.
 type rounds struct {
 	kick   chan struct{}
-	prompt atomic.Pointer[[]string] // the nodes that answered the last round in time
+	prompt atomic.Pointer[[]string] // voters that answered the last round in time
 
 	mu      sync.Mutex
-	next    *round        // guarded by mu; the round that has not begun
-	running int           // guarded by mu; rounds that have begun and not ended
-	began   time.Time     // guarded by mu; when the last one did
-	trip    time.Duration // guarded by mu; how long the quickest of the recent ones took
+	next    *round        // guarded by mu; the round that has not started
+	running int           // guarded by mu; rounds in flight
+	began   time.Time     // guarded by mu; start of the latest round
+	trip    time.Duration // guarded by mu; duration of the fastest recent round
 }
 
 const (
-	// farTrip is the round trip from which rounds overlap. Below it, the CPU time of more rounds
-	// costs the readers more than the wait for the last one does.
+	// minOverlapRTT is the round-trip time from which rounds overlap. Below it, extra rounds cost
+	// more CPU time than they save in latency.
 	farTrip = 500 * time.Microsecond
-	// mostRounds is how many are under way then, evenly spaced.
+	// maxRounds caps concurrent rounds on slow links. Their starts are evenly spaced.
 	mostRounds = 4
 )
 
-// round is one proof that nothing newer was acknowledged than what is applied here.
+// round is one ReadIndex round. Success proves that every write acknowledged before it started is
+// applied locally.
 type round struct {
-	done  chan struct{} // closed at the end; the rest is set before
+	done  chan struct{} // closed after the other fields are set
 	err   error
-	index uint64 // what was waited for
+	index uint64 // the read index
 	term  uint64
-	now   int64         // the time to read at, by the log's clock
-	began time.Duration // by clock.Elapsed
+	now   int64         // log clock time to read at
+	began time.Duration // measured by clock.Elapsed
 }
 
-// errRound says that a round proved nothing, because there was no leader or no majority.
+// errRound indicates that a round failed for lack of a leader or a quorum.
 var errRound = errors.New("read round failed")
 
 func newRounds() rounds { return rounds{kick: make(chan struct{}, 1)} }
 
-// join returns the next round that begins.
+// join returns the next round to start.
 func (rs *rounds) join() *round {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -58,7 +59,7 @@ func (rs *rounds) join() *round {
 	return rs.next
 }
 
-// begin has another round begin, although nobody waits for it.
+// begin requests a round without waiting for it.
 func (rs *rounds) begin() {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -72,7 +73,7 @@ func (rs *rounds) beginLocked() {
 	rs.kickLocked()
 }
 
-// dueLocked reports whether the next round is wanted and may begin.
+// dueLocked reports whether a round is pending and may start.
 func (rs *rounds) dueLocked() bool {
 	return rs.next != nil && (rs.running == 0 ||
 		rs.trip >= farTrip && rs.running < mostRounds && time.Since(rs.began) >= rs.trip/mostRounds)
@@ -87,8 +88,8 @@ func (rs *rounds) kickLocked() {
 	}
 }
 
-// take closes the next round to newcomers and returns it, if it is due. far says that others may
-// begin before its end.
+// take closes the pending round to new readers and returns it, if it is due. overlap reports
+// whether other rounds may start before it finishes.
 func (rs *rounds) take() (r *round, far bool) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -100,7 +101,7 @@ func (rs *rounds) take() (r *round, far bool) {
 	return r, rs.trip >= farTrip
 }
 
-// serve runs rounds until ctx ends.
+// serve runs rounds until ctx is done.
 func (rs *rounds) serve(ctx context.Context, run func(*round) error) {
 	var overlapping sync.WaitGroup
 	defer overlapping.Wait()
@@ -111,7 +112,7 @@ func (rs *rounds) serve(ctx context.Context, run func(*round) error) {
 			rs.giveUp()
 			return
 		}
-		runtime.Gosched() // clients whose commands have arrived go first, and share the round
+		runtime.Gosched() // let runnable clients join first and share the round
 		switch r, far := rs.take(); {
 		case r == nil:
 		case far:
@@ -122,13 +123,13 @@ func (rs *rounds) serve(ctx context.Context, run func(*round) error) {
 	}
 }
 
-// complete runs a round, and lets its readers go.
+// complete runs a round and releases its readers.
 func (rs *rounds) complete(r *round, run func(*round) error) {
 	start := time.Now()
 	r.err = run(r)
 	took := time.Since(start)
 	rs.mu.Lock()
-	if rs.running--; r.err == nil { // a slow round raises it a little, a quick one lowers it at once
+	if rs.running--; r.err == nil { // the estimate rises slowly and falls immediately
 		rs.trip = min(took, rs.trip+rs.trip/16+time.Microsecond)
 	}
 	rs.kickLocked()
@@ -136,7 +137,7 @@ func (rs *rounds) complete(r *round, run func(*round) error) {
 	close(r.done)
 }
 
-// giveUp fails the round that has not begun.
+// failPending fails the round that has not started.
 func (rs *rounds) giveUp() {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -146,8 +147,8 @@ func (rs *rounds) giveUp() {
 	}
 }
 
-// promptFirst puts the nodes first that answered the last round. So a node that is slow or
-// gone costs only one wait. The order of the rest is random.
+// responsiveFirst shuffles ids and moves the voters that answered the last round to the front, so a
+// slow or dead voter delays only one round.
 func (rs *rounds) promptFirst(ids []string) []string {
 	rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 	prompt, next := rs.prompt.Load(), 0
@@ -160,25 +161,24 @@ func (rs *rounds) promptFirst(ids []string) []string {
 	return ids
 }
 
-// poll asks voters for their terms.
+// termPoll asks voters for their current terms.
 type poll struct {
 	r       *reader
 	term    uint64
 	number  uint64
-	answers chan answerOfTerm // has room for all answers
+	answers chan answerOfTerm // buffered for all replies
 }
 
 var roundNumber atomic.Uint64
 
-// answerOfTerm is a node's current term, or 0 if it did not answer.
+// termReply is a voter's current term, or 0 if it did not respond.
 type answerOfTerm struct {
 	id   string
 	term uint64
 }
 
-// run reports whether that many of these voters are in the poll's term, and none that answered
-// is in a later one. It asks only as many as it needs, and the rest if those do not answer at
-// once. The time limit is the same in both cases.
+// run reports whether need of the voters are in the poll's term and no responder is in a later
+// term. It asks only need voters at first, and the rest if those are slow.
 func (p *poll) run(ids []string, need int) bool {
 	const atOnce = 2 * time.Millisecond
 	p.ask(ids[:need])
@@ -189,7 +189,7 @@ func (p *poll) run(ids []string, need int) bool {
 	}
 	late := time.NewTimer(atOnce)
 	defer late.Stop()
-	patient := false // atOnce is over
+	patient := false // hedgeDelay has passed
 	var prompt []string
 	defer p.r.leading.prompt.Store(&prompt)
 	for got := 0; got < len(ids); {
@@ -221,7 +221,7 @@ func (p *poll) run(ids []string, need int) bool {
 	return false
 }
 
-// ask asks nodes for their current terms. The answers come to p.answers.
+// send requests the terms of ids. The replies arrive on p.replies.
 func (p *poll) ask(ids []string) {
 	for _, id := range ids {
 		q := transport.Question{ID: id, Kind: kindTerm, Req: binary.LittleEndian.AppendUint64(nil, p.number), Timeout: roundWait}

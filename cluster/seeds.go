@@ -16,19 +16,18 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// lookupWait is how long DNS may take. It allows for one lost question: resolvers ask again after
-// five seconds.
+// lookupTimeout allows for one lost DNS query; resolvers retry after five seconds.
 const lookupWait = 6 * time.Second
 
-// seed is a host and a port at which to ask for members, with what DNS says of it now.
+// seed is a join address and its current DNS resolution.
 type seed struct {
-	name   string       // host:port, or the item of the list if err is set
-	ips    []netip.Addr // ordered
-	listed bool         // an SRV record named it, not the operator
-	err    error        // why it has no address
+	name   string       // host:port, or the join list item if err is set
+	ips    []netip.Addr // sorted
+	listed bool         // came from an SRV record
+	err    error        // why resolution failed
 }
 
-// at returns what to dial to reach one of the seed's IP addresses.
+// dialAddr returns the address to dial for one of the seed's IP addresses.
 func (s seed) at(ip netip.Addr) string {
 	if len(s.ips) == 1 {
 		return s.name
@@ -36,7 +35,7 @@ func (s seed) at(ip netip.Addr) string {
 	return transport.Pinned(s.name, ip)
 }
 
-// findSeeds looks up the items of a join list. Nothing is kept: pods come and go.
+// resolveSeeds resolves a join list. Results are not cached, because pods come and go.
 func findSeeds(ctx context.Context, items []string) []seed {
 	ctx, cancel := context.WithTimeout(ctx, lookupWait)
 	defer cancel()
@@ -55,7 +54,7 @@ func findSeeds(ctx context.Context, items []string) []seed {
 	return slices.Concat(found...)
 }
 
-// seedAddresses returns all that can be dialled of a join list.
+// seedAddresses returns every dialable address in a join list.
 func seedAddresses(ctx context.Context, items []string) (addrs []string) {
 	for _, s := range findSeeds(ctx, items) {
 		for _, ip := range s.ips {
@@ -65,7 +64,8 @@ func seedAddresses(ctx context.Context, items []string) (addrs []string) {
 	return addrs
 }
 
-// findService looks up SRV records. All targets are asked, so priorities and weights mean nothing.
+// resolveService resolves SRV records. Every target is contacted, so priorities and weights are
+// ignored.
 func findService(ctx context.Context, item string) []seed {
 	_, records, err := net.DefaultResolver.LookupSRV(ctx, "", "", strings.TrimPrefix(item, api.JoinService))
 	if err = lookupError(len(records), err); err != nil {
@@ -99,7 +99,8 @@ func findHost(ctx context.Context, addr string) seed {
 	return seed{name: addr, ips: slices.Compact(ips)}
 }
 
-// lookupError says why a lookup is of no use. The text has no ports, which would differ each time.
+// lookupError returns an error if a lookup is unusable. The text omits ports, which vary between
+// attempts.
 func lookupError(records int, err error) error {
 	var dns *net.DNSError
 	switch {

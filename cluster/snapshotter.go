@@ -21,7 +21,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// snapshotter writes snapshots of this node's state when they are due.
+// snapshotter schedules and writes this node's snapshots.
 type snapshotter struct {
 	*core
 	diverged *diverged
@@ -29,12 +29,12 @@ type snapshotter struct {
 	recent   *recent
 
 	cadence    pace.Cadence
-	cutting    turn                       // one snapshot at a time, with its own TrailingLogs
-	rebuilding atomic.Pointer[rebuildJob] // the rebuild of this node's state; until it ends, only it may write snapshots
-	awaited    atomic.Int32               // how many clients wait for a snapshot
+	cutting    turn                       // serializes snapshots, since each sets TrailingLogs
+	rebuilding atomic.Pointer[rebuildJob] // reports whether a rebuild is running; only the rebuild may snapshot then
+	awaited    atomic.Int32               // number of clients waiting for a snapshot
 }
 
-// watch writes a snapshot whenever one is due and no other member is writing one.
+// run writes a snapshot whenever one is due and no other member is writing its own.
 func (s *snapshotter) watch() {
 	idle, before := 0, int64(0)
 	var c logadapter.Complaint
@@ -56,13 +56,13 @@ func (s *snapshotter) watch() {
 		if s.cadence.Pressing(behind, size) || s.myTurn() {
 			err = s.write(s.ctx, trailingLogs)
 		}
-		s.recent.wants.Store(false) // before the pause, so that the others need not wait for it
+		s.recent.wants.Store(false) // before the backoff, so peers do not wait for this node
 		switch {
 		case err == nil:
 			c = logadapter.Complaint{}
-		case s.recent.unloadable.backingOff(time.Now()): // Persist has logged it
+		case s.recent.unloadable.backingOff(time.Now()): // already logged by Persist
 		case s.ctx.Err() == nil:
-			if c.Due(err.Error(), time.Now()) { // not at once: a change of members may be in the way
+			if c.Due(err.Error(), time.Now()) { // warn only if it persists; a configuration change may be in progress
 				s.log.Warn("cannot write a snapshot, so the log keeps growing; trying again", "error", err)
 			}
 			pause(s.ctx, adminWait)
@@ -70,9 +70,8 @@ func (s *snapshotter) watch() {
 	}
 }
 
-// myTurn asks the other members whether they write snapshots. This node has already
-// announced that it wants to write one, so if two want to at the same time, at least one
-// sees the other.
+// myTurn reports whether no other member is writing a snapshot or is ahead in line. This node
+// advertises its intent first, so of two concurrent contenders at least one sees the other.
 func (s *snapshotter) myTurn() bool {
 	ctx, cancel := context.WithTimeout(s.ctx, livenessAsk)
 	defer cancel()
@@ -85,7 +84,7 @@ func (s *snapshotter) myTurn() bool {
 			continue
 		}
 		wg.Go(func() {
-			p, err := s.peers.askProgress(ctx, id) // a member that does not answer does not count
+			p, err := s.peers.askProgress(ctx, id) // unresponsive members are ignored
 			if err == nil && (p.Snapshot == writesSnapshot || p.Snapshot == wantsSnapshot && i < mine) {
 				taken.Store(true)
 			}
@@ -95,8 +94,8 @@ func (s *snapshotter) myTurn() bool {
 	return !taken.Load()
 }
 
-// order returns the order in which members write snapshots if they want to at the same time.
-// The leader is last, because clients wait for it.
+// order returns the order in which contending members take snapshots. The leader goes last, because
+// clients wait on it.
 func (s *snapshotter) order() (ids []string) {
 	for _, server := range s.servers() {
 		ids = append(ids, string(server.ID))
@@ -111,14 +110,13 @@ func (s *snapshotter) order() (ids []string) {
 	return ids
 }
 
-// write writes a snapshot and leaves trailing entries before it in the log. With 0 it
-// removes all but the last entry that the snapshot covers. That one stays because Raft
-// does not look into the snapshot for its term: a follower without it, but with later
-// entries that were never committed, would refuse the new leader's entries for ever.
+// write takes a snapshot and keeps trailing entries in the log. With 0 it keeps only the last entry
+// that the snapshot covers. hashicorp/raft does not consult the snapshot for that entry's term, so
+// a follower that lacked it but had later uncommitted entries would reject a new leader forever.
 func (s *snapshotter) write(ctx context.Context, trailing uint64) error {
 	r := s.raft.Load()
 	if r == nil {
-		return nil // nothing was ever written
+		return nil // no log yet
 	}
 	done := make(chan error, 1)
 	s.wg.Go(func() {
@@ -126,7 +124,7 @@ func (s *snapshotter) write(ctx context.Context, trailing uint64) error {
 		defer s.cutting.unlock()
 		conf := r.ReloadableConfig()
 		if conf.TrailingLogs = trailing; trailing == 0 {
-			conf.TrailingLogs = math.MaxUint64 // cut removes the entries below
+			conf.TrailingLogs = math.MaxUint64 // Compact deletes the entries instead
 		}
 		err := r.ReloadConfig(conf)
 		if err == nil {
@@ -149,17 +147,17 @@ func (s *snapshotter) write(ctx context.Context, trailing uint64) error {
 	}
 }
 
-// snapshot is the state at one point in time, on its way to disk.
+// fsmSnapshot is a point-in-time view of the state. It implements raft.FSMSnapshot.
 type snapshot struct {
 	s      *snapshotter
 	state  *fsm.Snapshot
-	covers extent // what had been applied when it was taken
+	covers extent // applied totals when the snapshot was taken
 	lull   pace.Lull
 }
 
-// Persist writes the snapshot while the Machine continues to work. It writes slowly,
-// unless the log grows so fast that the next snapshot would soon be due. It fails if the
-// snapshot would not load, and hashicorp/raft then keeps the log and the previous snapshot.
+// Persist writes the snapshot while the state machine keeps running. It is throttled unless the log
+// grows so fast that the next snapshot is nearly due. If validation fails, hashicorp/raft keeps the
+// log and the previous snapshot.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	s.s.recent.writing.Add(1)
 	defer s.s.recent.writing.Add(-1)
@@ -181,14 +179,13 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	s.s.recent.note(s.covers, size)
 	s.s.recent.written.Add(1)
 	s.s.recent.at.Store(time.Now().Unix())
-	s.s.log.Log(s.s.ctx, logadapter.Verbose, "snapshot written", "bytes", size) // there may be thousands a day
+	s.s.log.Log(s.s.ctx, logadapter.Verbose, "snapshot written", "bytes", size) // verbose: there may be thousands a day
 	return nil
 }
 
-// haste grows with the log. It is 1 once half of what makes the next snapshot due has
-// been written. It is also 1 while this node is being rebuilt: a diverged node serves
-// nobody until its new state is on disk. And it is 1 while a client waits for a snapshot
-// and none writes.
+// urgency controls throttling; 1 or more means full speed. It grows with the log and reaches 1
+// halfway to the next snapshot. It is also 1 during a rebuild, when the node serves no clients, and
+// while a client waits for the snapshot and there are no writes.
 func (s *snapshot) haste() float64 {
 	if s.s.rebuilding.Load() != nil {
 		return 1
@@ -200,45 +197,44 @@ func (s *snapshot) haste() float64 {
 	return 2 * float64(r.applied.bytes.Load()-s.covers.bytes) / float64(s.s.cadence.Enough(r.size.Load()))
 }
 
-// Release frees the state. The library calls it after Persist, or instead of it.
+// Release frees the view. hashicorp/raft calls it whether or not Persist ran.
 func (s *snapshot) Release() { s.state.Release() }
 
-// snapshotState is what the members tell each other so that they take turns. Their
-// snapshots are due at about the same time, and they often share a disk.
+// snapshotState lets members stagger their snapshots, which fall due at about the same time and
+// often share a disk.
 type snapshotState int32
 
 const (
 	noSnapshot    snapshotState = iota
-	wantsSnapshot               // it is due, and this node asks the others
+	wantsSnapshot               // a snapshot is due and the node is polling its peers
 	writesSnapshot
 )
 
-// recent is what a node knows about its newest snapshot, which may come from a leader,
-// and about the entries after it.
+// snapshotStats describes the newest snapshot, local or installed, and the entries applied since.
 type recent struct {
-	applied work       // what this process has applied
-	mu      sync.Mutex // held while covered and size are changed
-	covered work       // how much of that is in the snapshot
+	applied work       // total applied by this process
+	mu      sync.Mutex // serializes updates of covered and size
+	covered work       // the part of applied that the snapshot covers
 	size    atomic.Int64
-	at      atomic.Int64 // when this node finished its own last snapshot, in Unix seconds
+	at      atomic.Int64 // when the last local snapshot finished, in Unix seconds
 	wants   atomic.Bool
-	writing atomic.Int32 // how many snapshots are being written
-	written atomic.Int64 // how many were, by this process
-	began   atomic.Int64 // when the one that is being written was begun, in Unix milliseconds; 0: none is
-	took    atomic.Int64 // nanoseconds for the last one, 0 if there was none
+	writing atomic.Int32 // snapshots in progress
+	written atomic.Int64 // snapshots completed by this process
+	began   atomic.Int64 // start of the snapshot in progress in Unix milliseconds, or 0
+	took    atomic.Int64 // duration of the last snapshot in nanoseconds, or 0
 
 	unloadable unloadable
 }
 
-// work is an amount of log entries that grows.
+// counters accumulates applied log volume.
 type work struct{ bytes, writes atomic.Int64 }
 
-// extent is work at one moment.
+// totals is a reading of counters.
 type extent struct{ bytes, writes int64 }
 
 func (w *work) now() extent { return extent{w.bytes.Load(), w.writes.Load()} }
 
-// writesIn counts the clients' writes in an entry. One that came in pieces counts with its last.
+// countWrites counts the client writes in an entry. A chunked write counts at its last chunk.
 func writesIn(b *entry.Batch) (n int64) {
 	for i := range b.Proposals {
 		p := &b.Proposals[i]
@@ -257,10 +253,10 @@ func writesIn(b *entry.Batch) (n int64) {
 	return n
 }
 
-// since returns how many bytes were applied after the snapshot (see pace.Cadence.Weight).
+// since returns the weighted bytes applied since the snapshot.
 func (r *recent) since() int64 { return r.applied.bytes.Load() - r.covered.bytes.Load() }
 
-// begin notes that a snapshot is being written; the result notes its end.
+// begin records the start of a snapshot and returns a function that records its end.
 func (r *recent) begin() (end func()) {
 	start := time.Now()
 	r.began.Store(start.UnixMilli())
@@ -270,7 +266,7 @@ func (r *recent) begin() (end func()) {
 	}
 }
 
-// figures are what INFO tells of the snapshots.
+// info returns the snapshot statistics for INFO.
 func (r *recent) figures(now time.Time) api.Snapshots {
 	f := api.Snapshots{Written: r.written.Load(), Writing: -1, Last: -1, Changes: r.applied.writes.Load() - r.covered.writes.Load()}
 	f.Unloadable = r.unloadable.failed()
@@ -283,8 +279,8 @@ func (r *recent) figures(now time.Time) api.Snapshots {
 	return f
 }
 
-// note records a snapshot of that size, which covers that part of what was applied. It does
-// nothing if a newer snapshot came from a leader meanwhile.
+// record records a finished snapshot. It is a no-op if a newer snapshot has been installed in the
+// meantime.
 func (r *recent) note(covered extent, size int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -296,7 +292,7 @@ func (r *recent) note(covered extent, size int64) {
 	}
 }
 
-// state returns what other members are told.
+// state returns the state advertised to peers.
 func (r *recent) state() snapshotState {
 	switch {
 	case r.writing.Load() > 0:

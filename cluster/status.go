@@ -16,7 +16,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// status reports on the cluster and its members, for RAFT.STATUS and the like.
+// statusReporter assembles the cluster status for RAFT.STATUS and related commands.
 type status struct {
 	*core
 	audits     *audits
@@ -27,7 +27,7 @@ type status struct {
 	peers      *peers
 }
 
-// members returns all members with their roles, ordered by id.
+// members returns all members and their roles, sorted by ID.
 func (s *status) members() []api.MemberStatus {
 	if h := &s.leadership.lifecycle.hearsay; h.loading.Load() {
 		if all := h.members(s.book); len(all) > 0 {
@@ -69,7 +69,7 @@ func (s *status) members() []api.MemberStatus {
 	return all
 }
 
-// member adds what this node has heard of a member.
+// member combines a member's record with its cached liveness.
 func (s *status) member(m system.Member, role api.Role, voter bool) api.MemberStatus {
 	one := s.peers.liveness.status(m.ID)
 	switch {
@@ -77,14 +77,14 @@ func (s *status) member(m system.Member, role api.Role, voter bool) api.MemberSt
 		one = api.MemberStatus{Alive: role != api.Diverged, Ports: s.cfg.Ports, Heard: api.Heard{Index: s.applied.index.Load()}}
 	case role == api.Leader:
 		one.Alive, one.Missed = true, false
-	case !s.trans.Linked(m.ID): // that shows at once when a process is killed
+	case !s.trans.Linked(m.ID): // detects a killed process immediately
 		one.Missed = true
 	}
 	one.Member, one.Role, one.Voter = m, role, voter
 	return one
 }
 
-// Ports returns a member's further addresses for clients, as far as it has told them.
+// Ports returns the additional client addresses that a member has reported.
 func (n *Node) Ports(id string) api.Ports {
 	if id == n.cfg.NodeID {
 		return n.cfg.Ports
@@ -92,17 +92,17 @@ func (n *Node) Ports(id string) api.Ports {
 	return n.peers.liveness.status(id).Ports
 }
 
-// Changed returns a channel that is closed when the leader or the members may have changed, or
-// which of them answer. Call it before Leader and Members.
+// Changed returns a channel that is closed when the leader, the membership or a member's liveness
+// may have changed. Call it before Leader and Members.
 func (n *Node) Changed() <-chan struct{} { return n.changed.C() }
 
-// onlySelf is members for a node that knows no others.
+// onlySelf returns the member list of a node without peers.
 func (s *status) onlySelf() []api.MemberStatus {
 	role := s.peers.role()
 	return []api.MemberStatus{{Member: s.self(), Role: role, Voter: role == api.Leader, Alive: true, Ports: s.cfg.Ports}}
 }
 
-// formerMembers is members for a removed node.
+// formerMembers returns the member list as a removed node knows it.
 func (s *status) formerMembers(leader string) []api.MemberStatus {
 	var all []api.MemberStatus
 	for _, m := range s.former.members() {
@@ -119,7 +119,7 @@ func (s *status) formerMembers(leader string) []api.MemberStatus {
 	return all
 }
 
-// report returns everything this node knows. It asks the other nodes for their indexes.
+// report returns the cluster status, polling the other members for their progress.
 func (s *status) report(ctx context.Context) api.Status {
 	id := s.identity()
 	report := api.Status{NodeID: id.NodeID, ClusterID: id.Cluster, ClusterVersion: s.machine.Version(), Role: s.peers.role(), Nodes: s.members(), Audit: s.audits.report()}
@@ -145,8 +145,7 @@ func (s *status) report(ctx context.Context) api.Status {
 			if old := (*oldBinaryError)(nil); errors.As(err, &old) {
 				m.Problem = old.Error()
 			}
-			// A silent node may still answer later; a refused connection means that it is
-			// gone.
+			// A node that timed out may still be alive; a refused connection means it is down.
 			m.Alive = m.Reachable && !p.Diverged || m.Alive && err != nil && ctx.Err() != nil
 		})
 	}
@@ -186,7 +185,7 @@ func connectProblem(id string, members []api.MemberStatus, answers []progress) s
 	return strings.Join(problems, "; ")
 }
 
-// local returns what this node knows about itself without asking others.
+// local returns this node's local statistics.
 func (s *status) local() api.Local {
 	l := api.Local{LeaderSilence: -1, Snapshots: s.peers.recent.figures(time.Now())}
 	l.Syncs.Full, l.Syncs.Partial = s.trans.Syncs()

@@ -15,20 +15,18 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 )
 
-// When the leader's process ends, its machine shows it at once: the connections close,
-// and new ones are refused. Then followers need not wait for a timer. DESIGN.md says why
-// this is safe, and why it does not disturb a healthy leader.
-
-// testimony is a voter's answer when another asks it whether a leader is gone.
+// leaderReport is a voter's answer to whether the leader is dead.
 type testimony struct {
-	Gone bool // it has evidence of its own, and has not heard from a leader since
-	// Able: it may stand for election, or is already standing. LastTerm and Last are
-	// those of the last entry in its log.
+	Gone bool // the voter has its own evidence and has not heard from a leader since
+	// Able indicates that the voter may campaign or already is. LastTerm and Last identify its last
+	// log entry.
 	Able           bool
 	LastTerm, Last uint64
 }
 
-// succession finds a successor for a leader whose process is gone.
+// elector starts an election without waiting for a timeout. When the leader's process exits, its
+// host closes the connections and refuses new ones, which followers see immediately. See "Fast
+// failover" in cluster/DESIGN.md for why this is safe and cannot disturb a healthy leader.
 type succession struct {
 	*core
 	disk      *diskState
@@ -37,12 +35,12 @@ type succession struct {
 	transfers *transfers
 
 	lost   chan struct{}         // signals that the last connection from the leader has closed
-	sender atomic.Pointer[reign] // who last sent entries, be it this node; nil if nobody did
-	held   atomic.Pointer[hold]  // nil if no pre-vote was held back since the last entries came
+	sender atomic.Pointer[reign] // last sender of entries, possibly this node; nil if none
+	held   atomic.Pointer[hold]  // nil unless a pre-vote was delayed since entries last arrived
 
 	mu    sync.Mutex
-	ended reign     // guarded by mu; the last reign that this node knows to be over
-	since time.Time // guarded by mu; since when it knows
+	ended reign     // guarded by mu; the latest leadership known to have ended
+	since time.Time // guarded by mu; when that became known
 }
 
 func newSuccession(s *succession) *succession {
@@ -50,7 +48,7 @@ func newSuccession(s *succession) *succession {
 	return s
 }
 
-// notice is called for each member whose last connection has closed.
+// disconnected is called when the last connection from a member closes.
 func (s *succession) notice(id string) {
 	if now, ok := s.reign(); !ok || now.Leader != id {
 		return
@@ -61,7 +59,7 @@ func (s *succession) notice(id string) {
 	}
 }
 
-// watch looks for a successor each time a leader is gone.
+// run attempts a fast failover each time the leader disconnects.
 func (s *succession) watch() {
 	s.wg.Go(func() { s.pulse.Watch(s.ctx, s.cfg.Ticker, s.pulsePause) })
 	for {
@@ -76,8 +74,8 @@ func (s *succession) watch() {
 	}
 }
 
-// pulsePause is the time between two looks for a standstill. A node without company holds no
-// election back, so only standstills as long as a disk's hang matter to it.
+// stallCheckInterval returns how often to check for a process stall. A node without peers delays no
+// elections, so it only needs to detect stalls as long as a disk hang.
 func (s *succession) pulsePause() time.Duration {
 	if s.hasCompany() {
 		return s.restBeat()
@@ -85,8 +83,8 @@ func (s *succession) pulsePause() time.Duration {
 	return calmPause
 }
 
-// restBeat is the time between two requests to a follower at rest. What it takes of the lease is
-// not left for a standstill, so it is short on a host that has stood still.
+// idleHeartbeat returns the heartbeat interval for an idle follower. A longer interval leaves less
+// of the lease to absorb a stall, so it is shortened on a host that has stalled.
 func (s *succession) restBeat() time.Duration {
 	if s.pulse.Steady() {
 		return 2 * s.timing.beat()
@@ -94,12 +92,12 @@ func (s *succession) restBeat() time.Duration {
 	return s.timing.beat()
 }
 
-// succeed makes this node or another follower lead after a leader that is gone. It gives
-// up if the leader is not gone, and when the election timers take over.
+// failOver campaigns if the leader is dead and it is this node's turn. It gives up if the leader is
+// alive or once the election timeouts take over.
 func (s *succession) succeed(gone reign) {
 	ctx, cancel := context.WithTimeout(s.ctx, 2*s.timing.heartbeat)
 	defer cancel()
-	// The others notice within a moment of each other.
+	// The other followers notice at nearly the same time, so poll quickly.
 	for again := time.Millisecond; ctx.Err() == nil; again = min(2*again, 16*time.Millisecond) {
 		pause(ctx, again)
 		if !s.sees(ctx, gone) {
@@ -122,9 +120,9 @@ func (s *succession) succeed(gone reign) {
 	}
 }
 
-// sees reports whether this node has evidence that a leader's process is gone, and has
-// not heard from a leader since. The evidence stays valid: a restarted process does not
-// lead.
+// confirmDead reports whether this node has evidence that the leader's process has exited and has
+// not heard from a leader since. Evidence never goes stale, because a restarted process is not a
+// leader.
 func (s *succession) sees(ctx context.Context, gone reign) bool {
 	if s.vacant(gone) {
 		return true
@@ -132,10 +130,10 @@ func (s *succession) sees(ctx context.Context, gone reign) bool {
 	return s.orphaned(gone) && s.trans.Refuses(ctx, gone.Leader) && s.witness(gone)
 }
 
-// witness notes a sign that a leader's process is gone. It reports whether that is evidence: it
-// is not while the leader has a connection to this node.
+// recordDead records a sign that the leader has exited. It reports false if the leader is still
+// connected, in which case the sign is not evidence.
 func (s *succession) witness(gone reign) bool {
-	at := time.Now() // before the next check, so that anything heard after it is later
+	at := time.Now() // before the check, so that any later contact has a later timestamp
 	if !s.orphaned(gone) {
 		return false
 	}
@@ -147,23 +145,22 @@ func (s *succession) witness(gone reign) bool {
 	return true
 }
 
-// due reports whether the voter at this place may stand now.
+// due reports whether the candidate with this rank may campaign now.
 func (s *succession) due(place int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return time.Since(s.since) >= time.Duration(place)*s.timing.turn
 }
 
-// orphaned reports whether a leader is still the one that this node knows, but has no
-// open connection to it any more. By then everything it sent has been handled: the end of
-// a connection is read only after its last request was answered.
+// orphaned reports whether gone is still the known leader but has no connection to this node. All
+// of its requests have been handled by then, because EOF is read only after the last response.
 func (s *succession) orphaned(gone reign) bool {
 	now, ok := s.reign()
 	return ok && now == gone && !s.trans.Linked(gone.Leader)
 }
 
-// vacant reports whether this node has evidence that a reign is over, and has neither
-// heard from a leader nor voted since.
+// vacant reports whether this node has evidence that the leader is dead and has neither heard from
+// a leader nor voted since.
 func (s *succession) vacant(gone reign) bool {
 	s.mu.Lock()
 	ended, since := s.ended, s.since
@@ -176,14 +173,14 @@ func (s *succession) vacant(gone reign) bool {
 	return !known || now == gone
 }
 
-// able reports whether this node may stand for election. It may already be standing.
+// eligible reports whether this node may campaign.
 func (s *succession) able() bool {
 	return !s.suffrage.abstains() && !s.disk.hangs() && s.identity().State != datadir.Left && slices.Contains(s.voters(), s.cfg.NodeID)
 }
 
-// canvass asks the other voters whether a leader is gone. agreed says that a majority,
-// including this node, has evidence of it: even if the leader were alive, it could not
-// reach a majority. place is how many voters should stand before this node.
+// pollVoters asks the voters whether the leader is dead. agreed reports whether a majority has
+// evidence; even a live leader could then commit nothing. rank is the number of voters that should
+// campaign before this node.
 func (s *succession) canvass(ctx context.Context, gone reign) (place int, agreed bool) {
 	ctx, cancel := context.WithTimeout(ctx, s.timing.turn/2)
 	defer cancel()
@@ -199,7 +196,7 @@ func (s *succession) canvass(ctx context.Context, gone reign) (place int, agreed
 			switch id {
 			case s.cfg.NodeID:
 				r.t = s.testify(ctx, gone)
-			case gone.Leader: // a new process of it knows nothing, and may be too busy to say so
+			case gone.Leader: // a restarted leader knows nothing and may be too busy to respond
 			default:
 				if s.ask(ctx, id, request{kind: kindSuccession, body: gone, answer: &r.t}) != nil {
 					r.t = testimony{}
@@ -216,7 +213,7 @@ func (s *succession) canvass(ctx context.Context, gone reign) (place int, agreed
 	return placeOf(s.cfg.NodeID, said)
 }
 
-// testify returns this node's testimony, for itself or for another node that asks.
+// report returns this node's evidence about a leader.
 func (s *succession) testify(ctx context.Context, gone reign) testimony {
 	if !s.sees(ctx, gone) {
 		return testimony{}
@@ -226,8 +223,8 @@ func (s *succession) testify(ctx context.Context, gone reign) testimony {
 	return t
 }
 
-// placeOf returns a node's place in the order in which voters stand. The one with the
-// longest log is first, because nobody can refuse it.
+// rankOf returns a node's position in the campaign order. The longest log goes first, because no
+// voter can reject it.
 func placeOf(me string, said map[string]testimony) (place int, agreed bool) {
 	gone := 0
 	for id, t := range said {
@@ -244,12 +241,11 @@ func placeOf(me string, said map[string]testimony) (place int, agreed bool) {
 	return place, gone > len(said)/2
 }
 
-// When a machine stands still for a moment, so do all its timers, and often those of all
-// members at once. When it continues, they all fire: the leader finds that nobody has
-// answered, and the followers find no leader, before they read what has arrived. But nobody
-// is missing, so the same node should lead again at once (DESIGN.md).
+// When a host stalls, often with several members on it, all timers fire on resume before any
+// pending message is read. The leader sees no responses and the followers see no leader. Since no
+// node has failed, the code below lets the same leader resume. See "Stalls" in cluster/DESIGN.md.
 
-// heard records who sends entries, and in which term.
+// observeAppend records the sender and term of an AppendEntries request.
 func (s *succession) heard(req *raft.AppendEntriesRequest) {
 	if s.held.Load() != nil {
 		s.held.Store(nil)
@@ -259,20 +255,20 @@ func (s *succession) heard(req *raft.AppendEntriesRequest) {
 	}
 }
 
-// leads records that this node sends the entries of a term.
+// becameLeader records that this node sends the entries of term.
 func (s *succession) leads(term uint64) { s.sender.Store(&reign{s.cfg.NodeID, term}) }
 
-// holdsBack reports whether this node should not grant a pre-vote yet, nor ask for one: it
-// stood still a moment ago, and what it missed may be on its way. The node that led the
-// candidate's term need not wait. Others wait for one heartbeat timeout in total: a starved
-// host stands still again and again, and may still have lost its leader.
+// delaysPreVote reports whether to withhold a pre-vote, incoming or outgoing, because this node
+// just stalled and may have unread heartbeats. The previous term's leader is exempt. The total
+// delay is capped at one heartbeat timeout, because a starved host stalls repeatedly and may really
+// have lost its leader.
 func (s *succession) holdsBack(req *raft.RequestPreVoteRequest) bool {
 	now, since := s.pulse.Look()
 	last := s.sender.Load()
 	if since >= s.timing.heartbeat || last == nil || *last == (reign{string(req.ID), req.Term - 1}) {
 		return false
 	}
-	if r := s.raft.Load(); r != nil && r.State() == raft.Leader { // its wait begins when it has stepped down
+	if r := s.raft.Load(); r != nil && r.State() == raft.Leader { // the delay starts when it steps down
 		return true
 	}
 	h := s.held.Load()
@@ -283,16 +279,15 @@ func (s *succession) holdsBack(req *raft.RequestPreVoteRequest) bool {
 	return now-h.from < s.timing.heartbeat
 }
 
-// hold says since when pre-votes for a term are held back, in pulse's time, which leaves out
-// standstills.
+// preVoteDelay records when the delay for a term began, on a clock that excludes stalls.
 type hold struct {
 	term uint64
 	from time.Duration
 }
 
-// comeBack makes a leader that stepped down for lack of answers lead again, if the others
-// answer now and have elected nobody. It gives up when the election timers take over. If it
-// offered its leadership to another node, that one may be asking for votes.
+// reclaim campaigns again after this node lost its lease, provided that a majority now responds and
+// has elected no other leader. It gives up once the election timeouts take over. It does nothing
+// after a leadership transfer, whose target may be campaigning.
 func (s *succession) comeBack(term uint64) {
 	if s.transfers.offered.Load() == term {
 		return
@@ -311,7 +306,8 @@ func (s *succession) comeBack(term uint64) {
 	}
 }
 
-// vacated reports whether this node led the current term, no longer leads, and could again.
+// canReclaim reports whether this node has stepped down in term, knows no new leader, and may
+// campaign.
 func (s *succession) vacated(term uint64) bool {
 	r := s.raft.Load()
 	if r == nil || r.State() != raft.Follower || r.CurrentTerm() != term || s.disk.Short() || !s.able() {
@@ -321,8 +317,8 @@ func (s *succession) vacated(term uint64) bool {
 	return leader == ""
 }
 
-// unopposed reports whether a majority, including this node, is still in that term, and so
-// has elected nobody since. It waits for the answers of nodes that stand still.
+// unopposed reports whether a majority, counting this node, is still in term and so has elected no
+// other leader. It waits for stalled nodes to respond.
 func (s *succession) unopposed(ctx context.Context, term uint64) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

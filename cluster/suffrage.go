@@ -4,21 +4,21 @@ import (
 	"sync"
 )
 
-// suffrage says whether this node asks for votes.
+// candidacy tracks the reasons why this node must not start an election.
 type suffrage struct {
 	*core
 
 	mu  sync.Mutex
-	why [3]bool // guarded by mu; indexed by whyAbstain: with any of them it asks for no votes
+	why [3]bool // guarded by mu; indexed by reason
 }
 
-// whyAbstain is a reason why this node does not ask for votes.
+// abstainReason is a reason not to start an election.
 type whyAbstain int
 
 const (
 	lacksSpace whyAbstain = iota
 	hasDiverged
-	isBehind // it came back with an older copy of its data
+	isBehind // the node restarted from an older copy of its data
 )
 
 // abstain sets or clears one reason.
@@ -29,7 +29,7 @@ func (s *suffrage) abstain(why whyAbstain, on bool) {
 	s.trans.Abstain(s.why != [3]bool{})
 }
 
-// abstains reports whether there is a reason.
+// abstains reports whether this node must not start an election.
 func (s *suffrage) abstains() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// terms opens each term that this node leads.
+// termOpener commits the first entry of each term that this node leads.
 type terms struct {
 	*core
 	clock      *clock.Clock
@@ -21,11 +21,11 @@ type terms struct {
 	diverged   *diverged
 	succession *succession
 
-	opening atomic.Uint64 // the ID of the entry that opens the term
+	opening atomic.Uint64 // batch ID of the current opening entry
 }
 
-// watch opens each term that this node leads, and wakes those who wait for a leader. It must
-// never be slow, because the library's main loop waits for it.
+// run reacts to leadership changes. It must not block, because hashicorp/raft's main loop waits on
+// its channels.
 func (t *terms) watch(r *raftNode, notify <-chan bool, observed <-chan raft.Observation) {
 	var opened uint64
 	for {
@@ -39,7 +39,7 @@ func (t *terms) watch(r *raftNode, notify <-chan bool, observed <-chan raft.Obse
 		case <-r.stopped:
 			return
 		case <-t.ctx.Done():
-			// The library may still be sending until it has stopped.
+			// Keep draining until hashicorp/raft has stopped.
 			for {
 				select {
 				case <-notify:
@@ -63,13 +63,13 @@ func (t *terms) watch(r *raftNode, notify <-chan bool, observed <-chan raft.Obse
 	}
 }
 
-// leadAlone has this node stand for election at once if it is the only voter. There is no
-// leader whose heartbeat it could wait for.
+// electSelf campaigns immediately if this node is the only voter, since there is no heartbeat to
+// wait for.
 func (t *terms) leadAlone(r *raftNode) {
 	if voters := t.voters(); len(voters) != 1 || voters[0] != t.cfg.NodeID {
 		return
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, t.timing.heartbeat) // after that the library does it
+	ctx, cancel := context.WithTimeout(t.ctx, t.timing.heartbeat) // the election timeout takes over after this
 	defer cancel()
 	for changed := t.changed.C(); !t.trans.Admitted(); changed = t.changed.C() {
 		select {
@@ -81,18 +81,17 @@ func (t *terms) leadAlone(r *raftNode) {
 	t.trans.Stand(ctx, func() bool { return r.State() == raft.Follower })
 }
 
-// open proposes the first entry of a term. When it is applied, everything that earlier leaders
-// committed is applied, too. Raft's Barrier does the same. Only then is the new leader's clock
-// known.
+// open proposes the first entry of a term. Like raft.Barrier, applying it implies that everything
+// committed by earlier leaders is applied. Only then is the log clock known.
 func (t *terms) open(r *raftNode, term uint64) {
-	if t.diverged.on() { // it hands over soon, and its clock may be as wrong as its state
+	if t.diverged.on() { // it will step down soon, and its clock may be wrong too
 		return
 	}
-	if !t.clock.Count(t.otherVoters()) { // as after a cold start; they answer within a round trip
+	if !t.clock.Count(t.otherVoters()) { // typical after a cold start; takes one round trip
 		t.clockWatch.askClocks()
 	}
 	for t.ctx.Err() == nil && r.State() == raft.Leader && r.CurrentTerm() == term {
-		b := entry.Batch{ID: rand.Uint64()} // without a time: the last one that was logged is not known yet
+		b := entry.Batch{ID: rand.Uint64()} // no timestamp: the last committed time is not known yet
 		if cmds := t.openingCommands(); len(cmds) > 0 {
 			b.Proposals = []entry.Proposal{{System: true, Commands: cmds}}
 		}
@@ -105,16 +104,15 @@ func (t *terms) open(r *raftNode, term uint64) {
 	}
 }
 
-// openingCommands are the system commands of a term's first entry. They found the cluster, at
-// the newest version that this program knows, if that was not done yet. They announce this
-// node's addresses if those have changed.
+// openingCommands returns the system commands for a term's first entry. They initialize a new
+// cluster at the newest supported version, and announce this node's addresses if they have changed.
 func (t *terms) openingCommands() []entry.Command {
 	var cmds []entry.Command
 	id, me := t.identity(), t.self()
 	if id.State == datadir.Founded && t.machine.ClusterID() == "" {
 		cmds = append(cmds, system.ClusterInit(id.Cluster))
-		// After a restart the Machine is empty, too. The cluster is in the log then. It may be
-		// an old one, with other members by now.
+		// The state machine is also empty after a restart. If there is a log, the cluster may be at
+		// an older version and have other members.
 		if t.applied.boot.Load() == 0 {
 			cmds = append(cmds, system.ClusterVersion(t.cfg.knows))
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// sweep refuses proposals that have waited too long. A client that waits for a key waits for
-// a leader as long as others do. This node may have been cut off from one.
+// sweep fails proposals that have waited too long for a leader. That includes clients blocked on a
+// key, since this node may be partitioned.
 func (p *proposer) sweep() {
 	led := time.Now()
 	for known := false; p.ctx.Err() == nil; {
@@ -27,16 +27,15 @@ func (p *proposer) sweep() {
 		if _, ok := p.leadership.serving(); ok && !p.outbox.waiters.Due() || p.outbox.queue.Len() == 0 && !p.outbox.waiters.Any() {
 			continue
 		}
-		p.changed.Broadcast() // nobody tells that there is a connection to the leader again, or room on the disk
+		p.changed.Broadcast() // nothing signals a restored leader connection or freed disk space
 		if err := p.leadership.elsewhere(); err != nil && p.disk.hangs() {
-			p.outbox.refuse(err) // the proposer cannot do it: it waits for the disk
+			p.outbox.refuse(err) // the run goroutine is blocked on the disk
 		}
 	}
 }
 
-// expire logs the time soon after something is due or the wall clock was set, and while keys are
-// to be evicted. So expired keys free their memory, and followers stop showing them, in an idle
-// cluster too.
+// expire proposes an entry soon after a key expires or the wall clock is stepped, and while keys
+// must be evicted. This frees memory and hides expired keys on followers even in an idle cluster.
 func (p *proposer) expire() {
 	for p.ctx.Err() == nil {
 		moved, changed := p.applied.C(), p.changed.C()
@@ -47,7 +46,7 @@ func (p *proposer) expire() {
 			continue
 		}
 		select {
-		case <-p.cfg.Ticker.Next(calmPause): // nobody tells that the wall clock was set
+		case <-p.cfg.Ticker.Next(calmPause): // nothing signals a wall clock step
 			continue
 		case <-moved:
 		case <-changed:
@@ -57,8 +56,8 @@ func (p *proposer) expire() {
 	}
 }
 
-// logDue logs the time until nothing is due. It reports whether something may be due before
-// calmPause is over.
+// proposeDue advances the log clock until nothing is due. It reports whether something may fall due
+// within the idle interval.
 func (p *proposer) logDue() (soon bool) {
 	for now := p.clock.Now(); p.ctx.Err() == nil; {
 		due, ok := p.machine.NextDue()
@@ -72,18 +71,18 @@ func (p *proposer) logDue() (soon bool) {
 	return true
 }
 
-// longDue is when something should have been logged as expired: expire is late.
+// maxExpiryLag is how far the log may lag behind an expiry before it counts as overdue.
 const longDue = 200 * time.Millisecond
 
-// overdue reports whether the log lacks what expired long ago. Older programs decide on a follower
-// by the log's time what exists, and if there was no leader for long, that is behind.
+// overdue reports whether an expiry is long past but not yet in the log, as after a period without
+// a leader. This matters to followers running older binaries, which judge expiry by the log clock.
 func (p *proposer) overdue() bool {
 	due, ok := p.machine.NextDue()
 	return ok && due <= p.clock.Now()-longDue.Milliseconds()
 }
 
-// reachTick returns once the logged clock has reached now. Any entry does that. If none is under
-// way, this has one proposed.
+// reachTick waits until the log clock reaches now. Any entry advances the clock; an empty entry is
+// proposed if necessary.
 func (p *proposer) reachTick(ctx context.Context, now int64) error {
 	for {
 		moved, changed := p.applied.C(), p.changed.C()
@@ -112,7 +111,7 @@ func (p *proposer) reachTick(ctx context.Context, now int64) error {
 	}
 }
 
-// raise sets v to at least x.
+// storeMax atomically raises v to at least x.
 func raise(v *atomic.Int64, x int64) {
 	for old := v.Load(); old < x && !v.CompareAndSwap(old, x); old = v.Load() {
 	}

@@ -12,10 +12,10 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// tokenPrefix makes a join token recognisable if it turns up where it should not be.
+// tokenPrefix makes a leaked join token recognizable.
 const tokenPrefix = "raftkv-join-"
 
-// tokens are the join tokens.
+// tokens manages join tokens.
 type tokens struct {
 	*core
 	clock      *clock.Clock
@@ -25,18 +25,17 @@ type tokens struct {
 	proposer   *proposer
 	reader     *reader
 
-	turnedAway logadapter.OnceAMinute // limits warnings about nodes that were refused
+	turnedAway logadapter.OnceAMinute // rate-limits warnings about rejected nodes
 }
 
-// tokenRequest asks the leader to add a join token with that hash, or to drop all.
+// tokenRequest asks the leader to add a token hash, or to drop all tokens.
 type tokenRequest struct {
 	Hash string
 	TTL  int64 // milliseconds
 	Off  bool
 }
 
-// create makes a join token; see server.Replicator. Only its hash leaves this
-// node.
+// create creates a join token. Only its hash leaves this node.
 func (t *tokens) create(ctx context.Context, ttl time.Duration) (string, error) {
 	token := tokenPrefix + rand.Text()
 	err := t.ask(ctx, tokenRequest{Hash: system.HashToken(token), TTL: ttl.Milliseconds()})
@@ -46,18 +45,18 @@ func (t *tokens) create(ctx context.Context, ttl time.Duration) (string, error) 
 	return token, nil
 }
 
-// drop removes all join tokens, so that nodes need none; see server.Replicator.
+// drop deletes all join tokens and stops requiring them.
 func (t *tokens) drop(ctx context.Context) error {
 	return t.ask(ctx, tokenRequest{Off: true})
 }
 
-// list returns what is kept of the join tokens; see server.Replicator.
+// list returns the stored token hashes and reports whether a token is required.
 func (t *tokens) list(ctx context.Context) (open []system.Token, required bool, err error) {
 	if _, err := t.reader.followerBarrier(ctx); err != nil {
 		return nil, false, err
 	}
 	open, required = t.machine.Tokens()
-	for i := range open { // they expire by the logged clock
+	for i := range open { // convert from the log clock to wall time
 		open[i].Expires += t.machine.Clocks().Ahead
 	}
 	return open, required, nil
@@ -70,12 +69,12 @@ func (t *tokens) ask(ctx context.Context, r tokenRequest) error {
 	return t.leadership.atLeader(ctx, kindToken, r, func(ctx context.Context) error { return t.here(ctx, r) })
 }
 
-// here runs the request on the leader, whose clock counts. A fresh node founds its
-// cluster first.
+// handleToken runs on the leader, whose clock determines expiry. An uninitialized node bootstraps
+// first.
 func (t *tokens) here(ctx context.Context, r tokenRequest) error {
 	if t.identity().State == datadir.Pristine {
 		if r.Off {
-			return nil // there is no cluster, and no token
+			return nil // no cluster, so no tokens
 		}
 		if err := t.foundCluster(ctx); err != nil {
 			return err
@@ -91,7 +90,7 @@ func (t *tokens) here(ctx context.Context, r tokenRequest) error {
 	return t.proposer.logSystem(ctx, system.TokenAdd(system.Token{Hash: r.Hash, Expires: now + r.TTL}, now))
 }
 
-// foundCluster makes a fresh node a cluster that can have tokens.
+// bootstrap turns an uninitialized node into a cluster that can store tokens.
 func (t *tokens) foundCluster(ctx context.Context) error {
 	if t.lifecycle.joins(t.identity()) {
 		return refusedf("%s is itself waiting to join a cluster", t.cfg.NodeID)
@@ -110,13 +109,13 @@ func (t *tokens) foundCluster(ctx context.Context) error {
 // admission is a request to add a node.
 type admission struct {
 	api.JoinRequest
-	// asked: the node itself asks, so it needs a token if the cluster requires one. An
-	// operator needs none: anyone who may change the members may also make tokens.
+	// selfRequested is set if the node itself asked to join, and so may need a token. Operators
+	// need none, since they could create one anyway.
 	asked bool
 }
 
-// check refuses a node that asks for admission without a valid token. A node that is
-// already a member has used its token, and returns because its join was interrupted.
+// check rejects a self-requested join without a valid token. An existing member has already spent
+// its token and is retrying an interrupted join.
 func (t *tokens) check(a admission, member bool) error {
 	if !a.asked || member {
 		return nil
@@ -139,8 +138,8 @@ func (a admission) hash() string {
 	return system.HashToken(a.Token)
 }
 
-// entry returns the command that makes a node a member. The same entry uses up the token,
-// so if two nodes present it, only one gets in.
+// admitCommand returns the command that adds a member. The same command spends the token, so only
+// one of two nodes with the same token is admitted.
 func (t *tokens) entry(a admission, m system.Member) api.Command {
 	if _, required := t.machine.Tokens(); a.asked && (required || t.machine.HasAccess()) {
 		return system.MemberAdmit(m, a.hash(), t.clock.Now())

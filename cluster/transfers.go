@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 )
 
-// transfers hand leadership to another voter.
+// transferer transfers leadership to another voter.
 type transfers struct {
 	*core
 	leadership *leadership
@@ -21,10 +21,11 @@ type transfers struct {
 	peers      *peers
 	oneChange  turn
 
-	offered atomic.Uint64 // the last term whose leadership this node offered to another
+	offered atomic.Uint64 // last term in which this node started a transfer
 }
 
-// turn is a lock. Waiting for it ends with a context.
+// ctxMutex is a mutex whose Lock can be canceled. It is a channel, so waiting for it does not stop
+// the clock in a synctest bubble.
 type turn chan struct{}
 
 func newTurn() turn { return make(turn, 1) }
@@ -40,7 +41,7 @@ func (t turn) lock(ctx context.Context) error {
 
 func (t turn) unlock() { <-t }
 
-// transfer hands leadership to another voter; see server.Replicator.
+// transfer asks the leader to transfer leadership to id; "" picks the best candidate.
 func (t *transfers) transfer(ctx context.Context, id string) error {
 	if t.identity().State == datadir.Pristine {
 		return refusedf("%s is alone; there is no other voter", t.cfg.NodeID)
@@ -69,9 +70,8 @@ func (t *transfers) here(ctx context.Context, id string) error {
 	return t.to(ctx, id)
 }
 
-// handOver hands leadership to another voter, if this node leads and there is another
-// voter; led says whether that was so. Commands that arrive meanwhile wait, and are
-// redirected afterwards.
+// stepDown transfers leadership if this node is the leader and there is another voter; led reports
+// whether it tried.
 func (t *transfers) handOver(ctx context.Context) (led bool, err error) {
 	if _, leading := t.leadership.serving(); !leading || len(t.otherVoters()) == 0 {
 		return false, nil
@@ -79,15 +79,15 @@ func (t *transfers) handOver(ctx context.Context) (led bool, err error) {
 	return true, t.to(ctx, "")
 }
 
-// to hands leadership to a voter, or to the fittest one if id is empty. It holds back new
-// entries, waits for the one that is on its way, and hands over. It returns when the new leader
-// is known. The proposals that waited are then sent there, and no outcome is unknown.
+// transferTo transfers leadership to id, or to the best candidate if id is empty. It pauses
+// proposals and drains the entry in flight first, so no outcome becomes unknown. It returns once
+// the new leader is known; queued proposals are then redirected.
 func (t *transfers) to(ctx context.Context, id string) error {
 	if err := t.oneChange.lock(ctx); err != nil {
 		return err
 	}
 	defer t.oneChange.unlock()
-	if id == "" { // before anything is held up, because a voter may not answer
+	if id == "" { // choose before pausing proposals, because a voter may be slow to respond
 		id = t.successor(ctx)
 	}
 	if id == "" {
@@ -128,8 +128,8 @@ func (t *transfers) to(ctx context.Context, id string) error {
 	return nil
 }
 
-// takesOver reports whether a voter wins a term after this one, although the library has given the
-// handover up. The library waits for one election timeout, which a slow disk can use up.
+// takesOver reports whether id wins a later term even though hashicorp/raft has abandoned the
+// transfer. It waits only one election timeout, which a slow disk can exceed.
 func (t *transfers) takesOver(ctx context.Context, id string, term uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*t.timing.heartbeat)
 	defer cancel()
@@ -141,8 +141,7 @@ func (t *transfers) takesOver(ctx context.Context, id string, term uint64) bool 
 	return false
 }
 
-// successor returns the voter that should lead next, or "". One that is about to stop is not
-// chosen: clients would be sent to a closed port.
+// successor returns the best voter to lead next, or "". It skips voters that are shutting down.
 func (t *transfers) successor(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, roundWait)
 	defer cancel()

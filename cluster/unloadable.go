@@ -12,8 +12,8 @@ const (
 	maxUnloadableBackoff = 10 * time.Minute
 )
 
-// unloadable records that this node's latest snapshot failed validation (fsm.ErrUnloadable), and
-// when to try again. The zero value means that it did not.
+// validationBackoff records that the latest snapshot failed validation (fsm.ErrUnloadable), and
+// when to retry. The zero value means no failure.
 type unloadable struct {
 	mu      sync.Mutex
 	backoff time.Duration // guarded by mu

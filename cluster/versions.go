@@ -18,7 +18,7 @@ import (
 
 const versionPause = 250 * time.Millisecond
 
-// versions raises the cluster version, on the leader.
+// upgrader raises the cluster version.
 type versions struct {
 	*core
 	leadership *leadership
@@ -28,8 +28,8 @@ type versions struct {
 	oneChange  turn
 }
 
-// watch raises the cluster's version, on the leader, when the programs of all members know a
-// newer one. On every node it keeps the version in the data directory up to date.
+// run raises the cluster version, on the leader, once every member's binary supports a newer
+// version. On all nodes it records the current version in the data directory.
 func (v *versions) watch() {
 	var c logadapter.Complaint
 	var unsaved logadapter.OnceAMinute
@@ -58,11 +58,11 @@ func (v *versions) watch() {
 	}
 }
 
-// raiseOnce raises the version as far as all members know it, and returns the new one. If it
-// cannot rise, to is 0, and behind names the members that hold it up.
+// raiseOnce raises the cluster version to the highest that all members support, and returns it. If
+// it cannot, to is 0 and behind lists the members that prevent it.
 func (v *versions) raiseOnce(ctx context.Context) (to uint64, behind string, err error) {
-	// It asks without the lock first. A member that is away must not hold up changes of
-	// membership again and again.
+	// Check without the lock first, so an unreachable member does not repeatedly block membership
+	// changes.
 	if to, behind = v.commonVersion(ctx); to == 0 {
 		return 0, behind, nil
 	}
@@ -82,7 +82,7 @@ func (v *versions) raiseOnce(ctx context.Context) (to uint64, behind string, err
 	err = v.proposer.logSystem(ctx, system.ClusterVersion(to))
 	var moved *api.NotLeaderError
 	if errors.As(err, &moved) || errors.Is(err, api.ErrNoLeader) {
-		return 0, "", nil // its successor does it
+		return 0, "", nil // the next leader retries
 	}
 	if err != nil {
 		return 0, "", err
@@ -90,9 +90,9 @@ func (v *versions) raiseOnce(ctx context.Context) (to uint64, behind string, err
 	return to, "", nil
 }
 
-// prepare has all members record a version in their data directories before it is logged. So no
-// member can be restarted with an older binary without noticing, even if it never applies the entry.
-// prepare returns the first member that failed, or "".
+// prepare asks every member to record the version in its data directory before it is committed. An
+// older binary then refuses to start there, even if the entry was never applied. prepare returns
+// the first member that failed, or "".
 func (v *versions) prepare(ctx context.Context, to uint64) (failed string) {
 	if to < feature.RecordedVersion {
 		return ""
@@ -111,9 +111,9 @@ func (v *versions) prepare(ctx context.Context, to uint64) (failed string) {
 	return ""
 }
 
-// commonVersion asks all members which versions they know. Learners count, and so do nodes whose
-// join is not done yet. It returns the newest version that all of them know. If the cluster has
-// that one already, to is 0, and behind names the members that hold it up.
+// commonVersion returns the newest version that all members support, including learners and joining
+// nodes. If the cluster is already at that version, to is 0 and behind lists the members that hold
+// it back.
 func (v *versions) commonVersion(ctx context.Context) (to uint64, behind string) {
 	ctx, cancel := context.WithTimeout(ctx, roundWait)
 	defer cancel()
@@ -150,8 +150,8 @@ func (v *versions) commonVersion(ctx context.Context) (to uint64, behind string)
 	return to, ""
 }
 
-// everybody returns the ids of all members: those in the configuration, and those that the log
-// names as members and that are still on their way into it, or out of it.
+// allMembers returns the IDs in the configuration, plus those of members that are still being added
+// to it or removed from it.
 func (v *versions) everybody() []string {
 	var ids []string
 	for _, s := range v.servers() {
@@ -164,7 +164,8 @@ func (v *versions) everybody() []string {
 	return slices.Compact(ids)
 }
 
-// version is the cluster's version. For a fresh node it is that of the cluster it would found.
+// version returns the cluster version, or the version that an uninitialized node would bootstrap
+// with.
 func (c *core) version() uint64 {
 	if v := c.machine.Version(); v != 0 {
 		return v
@@ -172,7 +173,7 @@ func (c *core) version() uint64 {
 	return c.cfg.knows
 }
 
-// tooOld returns an error if this node's program does not know the cluster's version.
+// checkVersion returns a final refusal if this binary does not support the given cluster version.
 func (c *core) tooOld(cluster uint64) error {
 	if cluster <= c.cfg.knows {
 		return nil
@@ -187,7 +188,7 @@ func (e *oldBinaryError) Error() string {
 	return fmt.Sprintf("its binary knows cluster versions up to %d, and the cluster is at %d", e.knows, e.cluster)
 }
 
-// withWayOut adds what to do to an error, if a newer program wrote what this one cannot read.
+// withUpgradeHint adds a remedy to errors caused by data from a newer binary.
 func withWayOut(err error) error {
 	if fsm.Newer(err) {
 		return fmt.Errorf("%w; start this node with the version of raftkv that wrote it, or a newer one", err)

@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// waits takes the blocking commands that may have to wait.
+// blocker handles blocking commands on the leader.
 type waits struct {
 	*core
 	clock      *clock.Clock
@@ -22,7 +22,8 @@ type waits struct {
 	reader     *reader
 }
 
-// begin takes a command; see Node.Wait.
+// begin submits a blocking command. p.Done is called exactly once, with neither reply nor error if
+// the command was canceled.
 func (ws *waits) begin(p api.Proposal) (takeBack func()) {
 	w := blocking.NewWaiter(p, batch.Size(&p.Proposal))
 	if w.Size > batch.Whole {
@@ -38,21 +39,21 @@ func (ws *waits) begin(p api.Proposal) (takeBack func()) {
 	return func() { ws.outbox.waiters.TakeBack(w) }
 }
 
-// need says whether a command has to wait.
+// waitState is the result of trying to block a command.
 type need uint8
 
 const (
-	never  need = iota // it does not wait, whatever it finds
-	notNow             // it finds something, or its arguments are wrong
-	now                // it is in the list, or was refused
+	never  need = iota // the command never blocks
+	notNow             // it has data to read, or invalid arguments
+	now                // it was added to the wait list, or rejected
 )
 
-// enlist puts a command into the list of waiters if it has to wait. One that changes
-// something comes there even if it does not have to: the next entry answers it. It also goes into
-// that entry if the look may be stale, because a key of the wrong type wakes nobody later.
+// enlist adds a command to the wait list if it must block. A write is added even if it need not
+// block, and the next entry serves it. It also joins the next entry if the local state may be
+// stale, because a key of the wrong type would never wake it.
 func (ws *waits) enlist(w *blocking.Waiter) (n need) {
 	var err error
-	stale := !w.Commands[0].Read && ws.behind() // a read has passed a barrier
+	stale := !w.Commands[0].Read && ws.behind() // reads have passed a barrier
 	ws.machine.Await(&w.Proposal.Proposal, ws.clock.Now(), func(want *fsm.Wait, run bool) {
 		switch {
 		case want == nil:
@@ -69,8 +70,8 @@ func (ws *waits) enlist(w *blocking.Waiter) (n need) {
 	return n
 }
 
-// behind reports whether a write may have been acknowledged that is not applied here: by an
-// earlier leader, or by a follower that has applied its client's entry first.
+// behind reports whether an acknowledged write may not be applied locally yet. It could have been
+// acknowledged by an earlier leader, or by a forwarding follower that applied it first.
 func (ws *waits) behind() bool {
 	if _, ok := ws.leadership.serving(); !ok {
 		return !ws.leadership.lifecycle.alone()
@@ -79,8 +80,7 @@ func (ws *waits) behind() bool {
 	return ws.applied.index.Load() < committed && ws.machine.Applied().Index < committed
 }
 
-// read answers an XREAD that finds something. Otherwise it waits for what comes after the
-// present state.
+// read serves an XREAD immediately if it has data, and otherwise blocks it on later changes.
 func (ws *waits) read(w *blocking.Waiter) {
 	at, err := ws.reader.leaderBarrier(ws.ctx)
 	for reply := resp.NewWriter(w.Proto, nil); err == nil; reply.Reset(w.Proto) {
@@ -92,7 +92,7 @@ func (ws *waits) read(w *blocking.Waiter) {
 		switch {
 		case errors.Is(err, fsm.ErrTickNeeded):
 			err = ws.proposer.reachTick(ws.ctx, at)
-		case err == nil && (need == never || !isNull(reply.Bytes())): // otherwise it has gone since the first look
+		case err == nil && (need == never || !isNull(reply.Bytes())): // a null means the data vanished after enlist
 			w.Done(reply.Bytes(), nil)
 			return
 		}
@@ -100,7 +100,7 @@ func (ws *waits) read(w *blocking.Waiter) {
 	w.Done(nil, err)
 }
 
-// isNull reports whether a reply is the null of a command that found nothing.
+// isNull reports whether reply is a RESP2 null array or a RESP3 null.
 func isNull(reply []byte) bool {
 	return bytes.HasPrefix(reply, []byte("*-1")) || bytes.HasPrefix(reply, []byte("_"))
 }
