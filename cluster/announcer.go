@@ -14,28 +14,28 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-const announcePause = 500 * time.Millisecond
+const announceInterval = 500 * time.Millisecond
 
 // announcer keeps this node's addresses up to date in the replicated member list.
 type announcer struct {
 	*core
 	clock      *clock.Clock
 	former     *formerCluster
-	leadership *leadership
+	leadership *tracker
 	lifecycle  *lifecycle
 	proposer   *proposer
 	reader     *reader
 }
 
 // run announces this node's addresses to the leader whenever the replicated copy differs.
-func (a *announcer) watch() {
-	const patience = 3 * time.Second
+func (a *announcer) run() {
+	const leaderlessTimeout = 3 * time.Second
 	led, failing := time.Now(), time.Time{}
 	var warned logadapter.OnceAMinute
 	for a.ctx.Err() == nil {
-		a.cfg.Ticker.Await(a.ctx, announcePause)
+		a.cfg.Ticker.Await(a.ctx, announceInterval)
 		if a.identity().State == datadir.Left {
-			a.former.lookBack()
+			a.former.poll()
 			continue
 		}
 		// A node that has had no leader for a while may have been removed while unreachable.
@@ -43,7 +43,7 @@ func (a *announcer) watch() {
 		if _, _, ok := a.leadership.leader(); ok {
 			led = time.Now()
 		}
-		lost := time.Since(led) > patience
+		lost := time.Since(led) > leaderlessTimeout
 		a.greetSeeds()
 		a.syncClock()
 		// After a restart the state machine is empty until a leader makes contact, and the leader
@@ -53,14 +53,14 @@ func (a *announcer) watch() {
 		if known, _ := a.machine.Member(me.ID); r == nil || known == me && !lost {
 			continue
 		}
-		pledges := a.lifecycle.pledges.Load()
-		ctx, cancel := context.WithTimeout(a.ctx, adminWait)
-		err := a.to(ctx, me)
+		invitations := a.lifecycle.invitations.Load()
+		ctx, cancel := context.WithTimeout(a.ctx, adminTimeout)
+		err := a.announce(ctx, me)
 		cancel()
 		var refused *api.RefusedError
 		switch {
-		case errors.As(err, &refused) && refused.Final && !untouched(r):
-			err = a.lifecycle.removed(outlook{}, pledges)
+		case errors.As(err, &refused) && refused.Final && !r.untouched():
+			err = a.lifecycle.markRemoved(clusterView{}, invitations)
 		case errors.Is(err, api.ErrNoLeader), errors.Is(err, transport.ErrNotSent):
 			continue
 		}
@@ -70,7 +70,7 @@ func (a *announcer) watch() {
 			failing = time.Time{}
 		} else if failing.IsZero() {
 			failing = time.Now()
-		} else if time.Since(failing) > adminWait && warned.Due() {
+		} else if time.Since(failing) > adminTimeout && warned.Due() {
 			a.log.Warn("this node cannot announce its addresses, so clients may not be redirected to it; see the leader's log", "error", err)
 		}
 	}
@@ -83,12 +83,12 @@ func (a *announcer) greetSeeds() {
 		return
 	}
 	seeds := seedAddresses(a.ctx, a.lifecycle.seeds(a.identity()))
-	ctx, cancel := context.WithTimeout(a.ctx, roundWait)
+	ctx, cancel := context.WithTimeout(a.ctx, roundTimeout)
 	defer cancel()
 	var greeted sync.WaitGroup
 	for _, seed := range seeds { // in parallel, because addresses of deleted pods time out
 		greeted.Go(func() {
-			if err := a.askAddr(ctx, seed, request{kind: kindHello}); err != nil {
+			if err := callAddr(ctx, a.trans, seed, request{kind: kindHello}); err != nil {
 				a.log.Debug("no answer from seed", "seed", seed, "error", err)
 			}
 		})
@@ -98,9 +98,9 @@ func (a *announcer) greetSeeds() {
 
 // announce sends this node's addresses to the leader. A leader with a stale address cannot reach
 // this node, so the leader may be unknown here; in that case another member relays the request.
-func (a *announcer) to(ctx context.Context, me system.Member) error {
+func (a *announcer) announce(ctx context.Context, me system.Member) error {
 	if _, _, ok := a.leadership.leader(); ok {
-		return a.leadership.atLeader(ctx, kindAnnounce, me, func(ctx context.Context) error { return a.here(ctx, me) })
+		return a.leadership.atLeader(ctx, kindAnnounce, me, func(ctx context.Context) error { return a.handleAnnounce(ctx, me) })
 	}
 	servers := a.servers()
 	err := error(api.ErrNoLeader)
@@ -108,7 +108,7 @@ func (a *announcer) to(ctx context.Context, me system.Member) error {
 		if string(s.ID) == me.ID {
 			continue
 		}
-		if err = a.ask(ctx, string(s.ID), request{kind: kindRelay, body: me}); err == nil {
+		if err = call(ctx, a.trans, string(s.ID), request{kind: kindRelay, body: me}); err == nil {
 			return nil
 		}
 	}
@@ -121,7 +121,7 @@ func (a *announcer) syncClock() {
 	if _, self, ok := a.leadership.leader(); !ok || self || a.clock.Synced() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(a.ctx, roundWait)
+	ctx, cancel := context.WithTimeout(a.ctx, roundTimeout)
 	defer cancel()
 	if _, err := a.reader.followerBarrier(ctx); err != nil {
 		a.log.Debug("leader's clock not learned yet", "error", err)
@@ -129,33 +129,33 @@ func (a *announcer) syncClock() {
 }
 
 // handleAnnounce commits a member's new addresses. It runs on the leader.
-func (a *announcer) here(ctx context.Context, m system.Member) error {
+func (a *announcer) handleAnnounce(ctx context.Context, m system.Member) error {
 	if _, ok := a.leadership.serving(); !ok {
 		return api.ErrNoLeader
 	}
 	known, ok := a.machine.Member(m.ID)
 	if !ok || known.Dir != m.Dir {
-		return a.disown(ctx, m)
+		return a.rejectNonMember(ctx, m)
 	}
 	if m.Learner = known.Learner; m == known {
 		return nil
 	}
-	return a.proposer.logSystem(ctx, system.MemberSet(m))
+	return a.proposer.proposeSystem(ctx, system.MemberSet(m))
 }
 
 // rejectNonMember refuses an announcement from a non-member, which is how a node that was down
 // learns of its removal. A deposed leader could reject a node that was added later, so the refusal
 // is final only after a read barrier.
-func (a *announcer) disown(ctx context.Context, m system.Member) error {
+func (a *announcer) rejectNonMember(ctx context.Context, m system.Member) error {
 	if _, err := a.reader.leaderBarrier(ctx); err != nil {
 		return api.ErrNoLeader
 	}
 	known, ok := a.machine.Member(m.ID)
 	switch {
 	case ok && known.Dir != m.Dir:
-		return refusedForGood("node id %q belongs to another node now", m.ID)
-	case !ok && !a.configured(m.ID):
-		return refusedForGood("%s is not a member", m.ID)
+		return api.RefuseFinalf("node id %q belongs to another node now", m.ID)
+	case !ok && !a.inConfig(m.ID):
+		return api.RefuseFinalf("%s is not a member", m.ID)
 	}
-	return refusedf("%s is being added or removed", m.ID)
+	return api.Refusef("%s is being added or removed", m.ID)
 }

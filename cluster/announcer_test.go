@@ -74,7 +74,7 @@ func TestJustPledged(t *testing.T) { simulate(t, testJustPledged) }
 func testJustPledged(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
-	if _, err := a.lifecycle.pledge(pledgeRequest{Cluster: "c", Inviter: "n0", ID: "n1"}); err != nil {
+	if _, err := a.lifecycle.acceptInvitation(invitation{Cluster: "c", Inviter: "n0", ID: "n1"}); err != nil {
 		t.Fatal(err)
 	}
 	s := a.Status(background(t))

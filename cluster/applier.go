@@ -26,22 +26,22 @@ var _ raft.ConfigurationStore = (*applier)(nil)
 // goroutine.
 type applier struct {
 	*core
-	audits      *audits
-	book        *datadir.Book
-	clock       *clock.Clock
-	disk        *diskState
-	diverged    *diverged
-	leadership  *leadership
-	outbox      *outbox
-	rebuilds    *rebuilds
-	relayer     *relayer
-	snapshotter *snapshotter
-	terms       *terms
+	auditor           *auditor
+	book              *datadir.Book
+	clock             *clock.Clock
+	disk              *diskHealth
+	divergence        *divergence
+	leadership        *tracker
+	outbox            *outbox
+	rebuilder         *rebuilder
+	proposalForwarder *proposalForwarder
+	snapshotter       *snapshotter
+	terms             *termOpener
 
 	start uint64 // index of the newest local snapshot at startup, or 0
 	// restoreErr is why the startup snapshot could not be restored. hashicorp/raft's error omits
 	// the cause.
-	unreadable error
+	restoreErr error
 	decoder    entry.Decoder // reuses its buffers from entry to entry
 }
 
@@ -56,19 +56,19 @@ func (a *applier) Apply(l *raft.Log) any {
 		return nil
 	}
 	at := fsm.Position{Index: l.Index, Term: l.Term}
-	b, f, err := a.own(l)
+	b, f, err := a.outbox.claim(l, &a.decoder)
 	if err != nil {
 		a.applied.broken.Store(true)
-		a.fail(withWayOut(fmt.Errorf("log entry %d cannot be applied: %w", l.Index, err)))
+		a.fail(withUpgradeHint(fmt.Errorf("log entry %d cannot be applied: %w", l.Index, err)))
 		return nil
 	}
 	var writers []*resp.Writer
-	marks := a.marks(l, b)
-	plant(b, f)
+	marks := a.auditMarkers(l, b)
+	injectFaults(b, f)
 	if f == nil {
-		writers = a.outbox.relayed.Claim(b, l.Term)
+		writers = a.outbox.forwarded.Claim(b, l.Term)
 	} else if writers = f.writers; slices.ContainsFunc(b.Proposals, hasTicket) {
-		a.relayer.leader.Committed(l.Term, l.Index)
+		a.proposalForwarder.leader.Committed(l.Term, l.Index)
 	}
 	a.outbox.queue.Busy()
 	began := time.Now()
@@ -77,54 +77,43 @@ func (a *applier) Apply(l *raft.Log) any {
 	ended := time.Now()
 	a.outbox.queue.Idle(ended.Add(a.cfg.LeaderWait))
 	for _, m := range marks {
-		a.reach(m)
+		a.handleMarker(m)
 	}
 	a.clock.Observe(a.machine.Clocks())
-	a.learn(b, l.Index)
-	a.snapshotter.recent.applied.writes.Add(writesIn(b))
+	a.updateAddressBook(b, l.Index)
+	a.snapshotter.addWrites(b)
 	if f != nil {
-		a.reply(f, cut)
+		a.outbox.complete(f, cut, a.replyError())
 	} else if writers != nil {
-		a.replyRelayed(b, cut, writers)
+		a.outbox.forwarded.Answer(b, cut, writers, a.replyError())
 	}
-	a.snapshotter.recent.applied.bytes.Add(a.snapshotter.cadence.Weight(len(l.Data), ended.Sub(began)))
+	a.snapshotter.addBytes(len(l.Data), ended.Sub(began))
 	a.applied.index.Store(l.Index)
 	if b.ID == a.terms.opening.Load() {
 		a.clock.Lead()
 		if a.raft.Load().State() != raft.Leader { // leadership was lost before the call to Lead
 			a.clock.Follow()
 		}
-		a.leadership.ready.Store(l.Term)
+		a.leadership.markReady(l.Term)
 		a.changed.Broadcast()
 	}
 	a.applied.Broadcast()
 	return nil
 }
 
-// reply completes an in-flight entry. If an audit has found this node diverged since the entry was
-// proposed, the local replies cannot be trusted, so the outcome is unknown.
-func (a *applier) reply(f *flight, cut entry.Cut) {
-	if a.diverged.on() {
-		a.outbox.abandon(f, api.ErrUnknownOutcome)
-	} else {
-		a.outbox.answer(f, cut)
+// replyError returns ErrUnknownOutcome if an audit has found this node diverged, because its replies
+// cannot be trusted.
+func (a *applier) replyError() error {
+	if a.divergence.isDiverged() {
+		return api.ErrUnknownOutcome
 	}
-	close(f.done)
-}
-
-// replyForwarded is like reply for proposals that this node forwarded to the leader.
-func (a *applier) replyRelayed(b *entry.Batch, cut entry.Cut, writers []*resp.Writer) {
-	var err error
-	if a.diverged.on() {
-		err = api.ErrUnknownOutcome
-	}
-	a.outbox.relayed.Answer(b, cut, writers, err)
+	return nil
 }
 
 func hasTicket(p entry.Proposal) bool { return p.Ticket.Term != 0 }
 
 // injectFaults corrupts an entry if a fault is enabled. It is a no-op in normal builds.
-func plant(b *entry.Batch, f *flight) {
+func injectFaults(b *entry.Batch, f *inflight) {
 	if faults.On(faults.LocalClock) {
 		b.Now = faults.Now().UnixMilli()
 	}
@@ -133,30 +122,9 @@ func plant(b *entry.Batch, f *flight) {
 	}
 }
 
-// claim decodes an entry; the batch is valid until dec is used again. If the entry is the one in
-// flight from this node, claim takes ownership and returns it as f. The leader gets back the slice
-// it proposed, so comparing pointers usually avoids decoding; otherwise the batch ID decides.
-func (a *applier) own(l *raft.Log) (b *entry.Batch, f *flight, err error) {
-	f = a.outbox.flight.Load()
-	same := f != nil && len(l.Data) > 0 && &l.Data[0] == &f.data[0]
-	if !same {
-		if b, err = a.decoder.Decode(l.Data); err != nil {
-			return nil, nil, err
-		}
-		same = f != nil && b.ID == f.batch.ID
-	}
-	if same && a.outbox.flight.CompareAndSwap(f, nil) {
-		return &f.batch, f, nil
-	}
-	if b == nil {
-		b, err = a.decoder.Decode(l.Data)
-	}
-	return b, nil, err
-}
-
 // updateAddressBook records membership changes in the address book. Entries replayed after a
 // restart may be older than the book.
-func (a *applier) learn(b *entry.Batch, index uint64) {
+func (a *applier) updateAddressBook(b *entry.Batch, index uint64) {
 	for i := range b.Proposals {
 		if p := &b.Proposals[i]; !p.System || fsm.Evicts(p) { // at maxmemory every write carries an eviction
 			continue
@@ -168,11 +136,11 @@ func (a *applier) learn(b *entry.Batch, index uint64) {
 }
 
 // auditMarker is an Audit command in a log entry.
-type mark struct{ nonce, rebuild string }
+type auditMarker struct{ nonce, rebuild string }
 
 // auditMarkers returns the Audit commands in an entry. It ignores entries replayed after a restart.
-func (a *applier) marks(l *raft.Log, b *entry.Batch) []mark {
-	var found []mark
+func (a *applier) auditMarkers(l *raft.Log, b *entry.Batch) []auditMarker {
+	var found []auditMarker
 	for i := range b.Proposals {
 		p := &b.Proposals[i]
 		for j := range p.Commands {
@@ -180,7 +148,7 @@ func (a *applier) marks(l *raft.Log, b *entry.Batch) []mark {
 				break
 			}
 			if nonce, rebuild, ok := system.AuditMark(&p.Commands[j]); ok {
-				found = append(found, mark{nonce, rebuild})
+				found = append(found, auditMarker{nonce, rebuild})
 			}
 		}
 	}
@@ -192,11 +160,11 @@ func (a *applier) marks(l *raft.Log, b *entry.Batch) []mark {
 
 // handleMarker starts a digest or a rebuild copy. It runs after the marker's entry and before the
 // next.
-func (a *applier) reach(m mark) {
+func (a *applier) handleMarker(m auditMarker) {
 	if m.rebuild == "" {
-		a.audits.digests.Take(m.nonce, a.machine.Snapshot())
+		a.auditor.digests.Take(m.nonce, a.machine.Snapshot())
 	} else {
-		a.rebuilds.spools.Reach(m.nonce, a.machine.Snapshot)
+		a.rebuilder.spools.Reach(m.nonce, a.machine.Snapshot)
 	}
 }
 
@@ -215,33 +183,33 @@ func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
 	if a.applied.broken.Load() {
 		return nil, errBroken
 	}
-	if err := a.rebuilds.takeOver(); err != nil {
+	if err := a.rebuilder.swapIn(); err != nil {
 		return nil, err
 	}
-	if !a.diverged.keeps() {
+	if !a.divergence.canSnapshot() {
 		return nil, errDiverged
 	}
-	return &snapshot{s: a.snapshotter, state: a.machine.Snapshot(), covers: a.snapshotter.recent.applied.now()}, nil
+	return a.snapshotter.capture(a.machine.Snapshot()), nil
 }
 
 // Restore replaces the state with a snapshot: the newest local snapshot at startup, and later any
 // snapshot sent by a leader.
 func (a *applier) Restore(rc io.ReadCloser) error {
 	defer rc.Close()
-	in := &counted{Reader: rc}
+	in := &countingReader{Reader: rc}
 	if err := a.machine.Restore(in); err != nil {
-		a.unreadable = withWayOut(err)
+		a.restoreErr = withUpgradeHint(err)
 		if fsm.Newer(err) { // the leader would resend it forever
-			a.fail(a.unreadable)
+			a.fail(a.restoreErr)
 		}
 		return err
 	}
 	at := a.machine.Applied().Index
 	if at > a.start {
-		a.diverged.installed(at)
+		a.divergence.installed(at)
 	}
-	a.snapshotter.recent.note(a.snapshotter.recent.applied.now(), in.bytes)
-	a.outbox.relayed.Abandon()
+	a.snapshotter.restored(in.bytes)
+	a.outbox.forwarded.Abandon()
 	a.applied.restored.Store(at) // before index, or resolve would mistake a skipped entry for a lost entry
 	a.applied.index.Store(at)
 	a.clock.Observe(a.machine.Clocks())
@@ -251,13 +219,21 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	return nil
 }
 
-type counted struct {
+type countingReader struct {
 	io.Reader
 	bytes int64
 }
 
-func (c *counted) Read(b []byte) (int, error) {
+func (c *countingReader) Read(b []byte) (int, error) {
 	n, err := c.Reader.Read(b)
 	c.bytes += int64(n)
 	return n, err
+}
+
+// withUpgradeHint adds a remedy to errors caused by data from a newer binary.
+func withUpgradeHint(err error) error {
+	if fsm.Newer(err) {
+		return fmt.Errorf("%w; start this node with the version of raftkv that wrote it, or a newer one", err)
+	}
+	return err
 }

@@ -21,8 +21,8 @@ import (
 const (
 	// Followers get auditTimeoutFactor times as long as the leader needed for its digest, plus
 	// auditGrace.
-	auditGrace    = 10 * time.Second
-	auditPatience = 4
+	auditGrace         = 10 * time.Second
+	auditTimeoutFactor = 4
 )
 
 // digestRequest asks a node for the digest of its state at a log index.
@@ -38,75 +38,74 @@ type digestReply struct {
 }
 
 // auditor compares the states of all members at the same log index.
-type audits struct {
+type auditor struct {
 	*core
-	diverged   *diverged
-	former     *formerCluster
-	leadership *leadership
+	divergence *divergence
+	leadership *tracker
 	proposer   *proposer
 
 	digests *audit.Digests
-	turn    chan struct{} // semaphore held by the running audit
+	running chan struct{} // semaphore held by the running audit
 
 	mu   sync.Mutex
 	last api.AuditReport // guarded by mu; the latest report that this node has received
 }
 
-func newAudits(a *audits) *audits {
-	a.turn, a.digests = make(chan struct{}, 1), audit.NewDigests(a.ctx, a.wg.Go)
-	return a
+// init prepares the internal state. It must be called once, after the exported fields are set.
+func (a *auditor) init() {
+	a.running, a.digests = make(chan struct{}, 1), audit.NewDigests(a.ctx, a.wg.Go)
 }
 
 // audit runs an audit on the leader and returns its report. It may be called on any node.
-func (a *audits) run(ctx context.Context) (report api.AuditReport, err error) {
+func (a *auditor) audit(ctx context.Context) (report api.AuditReport, err error) {
 	if a.identity().State == datadir.Pristine {
-		return report, refusedf("%s is alone, and nothing was written; there is nothing to compare", a.cfg.NodeID)
+		return report, api.Refusef("%s is alone, and nothing was written; there is nothing to compare", a.cfg.NodeID)
 	}
-	if err := a.former.refusal(); err != nil {
+	if err := a.leadership.checkRemoved(); err != nil {
 		return report, err
 	}
-	err = a.leadership.askLeader(ctx, request{kind: kindAudit, answer: &report}, func(ctx context.Context) (err error) {
-		report, err = a.here(ctx)
+	err = a.leadership.callLeader(ctx, request{kind: kindAudit, result: &report}, func(ctx context.Context) (err error) {
+		report, err = a.handleAudit(ctx)
 		return err
 	})
 	return report, err
 }
 
 // handleAudit runs an audit. It runs on the leader.
-func (a *audits) here(ctx context.Context) (api.AuditReport, error) {
+func (a *auditor) handleAudit(ctx context.Context) (api.AuditReport, error) {
 	select {
-	case a.turn <- struct{}{}:
-		defer func() { <-a.turn }()
+	case a.running <- struct{}{}:
+		defer func() { <-a.running }()
 	case <-ctx.Done():
-		return api.AuditReport{}, refusedf("another audit is running")
+		return api.AuditReport{}, api.Refusef("another audit is running")
 	}
 	term, ok := a.leadership.serving()
 	if !ok {
 		return api.AuditReport{}, api.ErrNoLeader
 	}
 	nonce := crand.Text()
-	if err := a.proposer.logMark(ctx, nonce, ""); err != nil {
+	if err := a.proposer.proposeMarker(ctx, nonce, ""); err != nil {
 		return api.AuditReport{}, err
 	}
 	own := a.digests.Find(nonce)
 	if own == nil { // this node once applied another entry at that index, truncated before it became leader
-		return api.AuditReport{}, refusedf("the audit was not finished: %v; run it again", audit.ErrNoDigest)
+		return api.AuditReport{}, api.Refusef("the audit was not finished: %v; run it again", audit.ErrNoDigest)
 	}
 	answers, err := a.collect(ctx, own)
 	if err != nil {
-		return api.AuditReport{}, refusedf("the audit was not finished: %v; run it again", err)
+		return api.AuditReport{}, api.Refusef("the audit was not finished: %v; run it again", err)
 	}
 	if now, ok := a.leadership.serving(); !ok || now != term {
 		return api.AuditReport{}, api.ErrNoLeader
 	}
 	r := audit.Judge(a.cfg.NodeID, answers)
 	r.Report.Index, r.Report.Time = own.Index, time.Now().Unix()
-	a.tell(ctx, r)
+	a.broadcastResult(ctx, r)
 	return r.Report, nil
 }
 
 // collect gathers a digest from every member of the latest configuration.
-func (a *audits) collect(ctx context.Context, own *audit.Digest) ([]audit.Answer, error) {
+func (a *auditor) collect(ctx context.Context, own *audit.Digest) ([]audit.Answer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	began := time.Now()
@@ -121,14 +120,14 @@ func (a *audits) collect(ctx context.Context, own *audit.Digest) ([]audit.Answer
 		}
 		others.Go(func() {
 			var err error
-			if reply.Sum, err = a.askDigest(ctx, reply.ID, own); err != nil {
+			if reply.Sum, err = a.fetchDigest(ctx, reply.ID, own); err != nil {
 				a.log.Info("no digest for an audit", "from", reply.ID, "index", own.Index, "error", err)
 			}
 		})
 	}
 	made, err := own.Await(ctx)
 	if err == nil {
-		late := time.AfterFunc(auditGrace+auditPatience*time.Since(began), cancel)
+		late := time.AfterFunc(auditGrace+auditTimeoutFactor*time.Since(began), cancel)
 		defer late.Stop()
 	} else {
 		cancel()
@@ -143,7 +142,7 @@ func (a *audits) collect(ctx context.Context, own *audit.Digest) ([]audit.Answer
 }
 
 // digest waits until this node has applied the requested index and returns the digest taken there.
-func (a *audits) digest(ctx context.Context, r digestRequest) (string, error) {
+func (a *auditor) digest(ctx context.Context, r digestRequest) (string, error) {
 	for {
 		applied := a.applied.C()
 		passed := a.applied.index.Load() >= r.Index
@@ -162,9 +161,9 @@ func (a *audits) digest(ctx context.Context, r digestRequest) (string, error) {
 }
 
 // fetchDigest requests a peer's digest at the same index as own.
-func (a *audits) askDigest(ctx context.Context, id string, own *audit.Digest) (string, error) {
+func (a *auditor) fetchDigest(ctx context.Context, id string, own *audit.Digest) (string, error) {
 	var r digestReply
-	err := a.ask(ctx, id, request{kind: kindDigest, body: digestRequest{own.Nonce, own.Index}, answer: &r})
+	err := call(ctx, a.trans, id, request{kind: kindDigest, body: digestRequest{own.Nonce, own.Index}, result: &r})
 	switch {
 	case err != nil:
 		return "", err
@@ -177,13 +176,13 @@ func (a *audits) askDigest(ctx context.Context, id string, own *audit.Digest) (s
 // broadcastResult sends the result to every member that responded. On return, each diverged member
 // has persisted its marker, or an error has been logged. This node goes last because it may have to
 // give up leadership.
-func (a *audits) tell(ctx context.Context, r audit.Ruling) {
-	ctx, cancel := context.WithTimeout(ctx, adminWait)
+func (a *auditor) broadcastResult(ctx context.Context, r audit.Ruling) {
+	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
 	if r.Report.Verdict == api.AuditUndecided {
 		a.log.Error("AUDIT: STATES DIFFER, and no majority of the voters says which is right; get the missing voters to answer, and audit again", "index", r.Report.Index, "digests", r.Report.Nodes)
 	}
-	var told sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, d := range r.Report.Nodes {
 		if d.Verdict == api.AuditDiffers {
 			a.log.Error("AUDIT: A NODE HAS DIVERGED; RAFT.REBUILD replaces its state", "diverged", d.ID, "index", r.Report.Index, "digest", d.Digest, "right", r.Report.Digest)
@@ -191,14 +190,14 @@ func (a *audits) tell(ctx context.Context, r audit.Ruling) {
 		if d.ID == a.cfg.NodeID || d.Verdict == api.AuditUnknown {
 			continue
 		}
-		told.Go(func() {
-			if err := a.ask(ctx, d.ID, request{kind: kindRuling, body: r}); err != nil {
+		wg.Go(func() {
+			if err := call(ctx, a.trans, d.ID, request{kind: kindAuditResult, body: r}); err != nil {
 				a.log.Error("a node was not told how an audit ended", "untold", d.ID, "verdict", d.Verdict, "error", err)
 			}
 		})
 	}
-	told.Wait()
-	if err := a.heed(r); err != nil {
+	wg.Wait()
+	if err := a.applyResult(r); err != nil {
 		a.log.Error("how an audit ended for this node is not on its disk", "error", err)
 	}
 }
@@ -206,15 +205,15 @@ func (a *audits) tell(ctx context.Context, r audit.Ruling) {
 // applyResult marks this node diverged if its digest was wrong, and clears the marker if it matched
 // a majority. It relies only on the result, because the node may have restarted since it computed
 // the digest.
-func (a *audits) heed(r audit.Ruling) error {
-	a.note(r.Report)
+func (a *auditor) applyResult(r audit.Ruling) error {
+	a.record(r.Report)
 	for _, d := range r.Report.Nodes {
 		switch {
 		case d.ID != a.cfg.NodeID:
 		case d.Verdict == api.AuditDiffers:
-			return a.diverged.set(datadir.Divergence{Index: r.Report.Index, Digest: d.Digest, Right: r.Report.Digest, Found: time.Now().Unix()})
+			return a.divergence.set(datadir.Divergence{Index: r.Report.Index, Digest: d.Digest, Right: r.Report.Digest, Found: time.Now().Unix()})
 		case d.Verdict == api.AuditOK && r.Majority:
-			return a.diverged.acquit(r.Report.Index)
+			return a.divergence.clearAfterAudit(r.Report.Index)
 		}
 	}
 	return nil
@@ -222,19 +221,19 @@ func (a *audits) heed(r audit.Ruling) error {
 
 // run audits periodically while this node is the leader. The interval has 10% jitter so that
 // clusters do not audit in lockstep.
-func (a *audits) watch() {
+func (a *auditor) run() {
 	interval := a.cfg.AuditInterval
 	for interval > 0 {
-		pause(a.ctx, interval-interval/10+rand.N(interval/5+1))
+		sleep(a.ctx, interval-interval/10+rand.N(interval/5+1))
 		if a.ctx.Err() != nil {
 			return
 		}
 		last := time.Unix(a.report().Time, 0)
-		if _, ok := a.leadership.serving(); !ok || len(a.turn) > 0 || time.Since(last) < interval/2 {
+		if _, ok := a.leadership.serving(); !ok || len(a.running) > 0 || time.Since(last) < interval/2 {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(a.ctx, max(interval, time.Minute))
-		report, err := a.here(ctx)
+		report, err := a.handleAudit(ctx)
 		cancel()
 		if err != nil {
 			if _, leads := a.leadership.serving(); leads { // otherwise the next leader audits
@@ -251,7 +250,7 @@ func (a *audits) watch() {
 }
 
 // record keeps r if it is newer than the current report.
-func (a *audits) note(r api.AuditReport) {
+func (a *auditor) record(r api.AuditReport) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if r.Index > a.last.Index {
@@ -260,7 +259,7 @@ func (a *audits) note(r api.AuditReport) {
 }
 
 // report returns the latest audit report known to this node.
-func (a *audits) report() api.AuditReport {
+func (a *auditor) report() api.AuditReport {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.last

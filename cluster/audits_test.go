@@ -47,7 +47,7 @@ func (tn *testNode) spoil(t *testing.T) {
 	}
 }
 
-func (tn *testNode) lastAudit() api.AuditReport { return tn.Node.audits.report() }
+func (tn *testNode) lastAudit() api.AuditReport { return tn.Node.auditor.report() }
 
 // fill writes k0 to k<count-1>, many at a time.
 func (tn *testNode) fill(t *testing.T, count int, value string) {
@@ -105,9 +105,7 @@ func (tn *testNode) refuses(t *testing.T) {
 	if err := tn.reader.followerRound(&round{}); err == nil { // as if the leader had just become known
 		t.Errorf("%s: a read round ends well", tn.cfg.NodeID)
 	}
-	tn.suffrage.mu.Lock()
-	defer tn.suffrage.mu.Unlock()
-	if !tn.suffrage.why[hasDiverged] {
+	if !tn.candidacy.active()[hasDiverged] {
 		t.Errorf("%s: it may ask for votes", tn.cfg.NodeID)
 	}
 }
@@ -241,7 +239,7 @@ func testDivergedNodeNeverServes(t *testing.T) {
 	for _, tn := range others {
 		if tn != leader {
 			eventually(t, "the sound one leads", func() bool { _, ok := tn.leadership.serving(); return ok })
-			if got, _ := tn.peers.fittest(background(t)); got != "" {
+			if got, _ := tn.peers.bestSuccessor(background(t)); got != "" {
 				t.Errorf("%s would hand over to %s", tn.cfg.NodeID, got)
 			}
 			tn.stop(t)
@@ -258,10 +256,10 @@ func TestAbstainingHasTwoReasons(t *testing.T) { simulate(t, testAbstainingHasTw
 func testAbstainingHasTwoReasons(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
-	a.suffrage.abstain(hasDiverged, true)
-	a.suffrage.abstain(lacksSpace, true)
-	a.suffrage.abstain(lacksSpace, false)
-	if !a.suffrage.why[hasDiverged] {
+	a.candidacy.abstain(hasDiverged, true)
+	a.candidacy.abstain(lacksSpace, true)
+	a.candidacy.abstain(lacksSpace, false)
+	if !a.candidacy.active()[hasDiverged] {
 		t.Error("that there is space again makes a diverged node ask for votes")
 	}
 }
@@ -397,7 +395,7 @@ func testRebuildUnderLoad(t *testing.T) {
 			}
 		})
 	}
-	nodes[1].rebuilds.chunk = 4 << 10
+	nodes[1].rebuilder.chunkSize = 4 << 10
 	heal(t, nodes[2], nodes[1])
 	cancel()
 	writers.Wait()
@@ -421,7 +419,7 @@ func testRebuildSurvivesTheLeadersDeath(t *testing.T) {
 	settle(t, nodes...)
 	nodes[1].spoil(t)
 	nodes[0].audit(t, api.AuditDiffers)
-	nodes[1].rebuilds.chunk = 64 // some 64,000 calls: the leader is gone before all is fetched
+	nodes[1].rebuilder.chunkSize = 64 // some 64,000 calls: the leader is gone before all is fetched
 	asked, open := nodes[0].gate()
 	done := make(chan error, 1)
 	go func() { done <- nodes[1].Rebuild(context.Background(), "") }()
@@ -435,7 +433,7 @@ func testRebuildSurvivesTheLeadersDeath(t *testing.T) {
 	leader.write(t, "SET more v") // the leader continues without the third
 	eventually(t, "n2 goes on", func() bool { return nodes[1].applied.index.Load() >= leader.applied.index.Load() })
 	nodes[1].refuses(t)
-	nodes[1].rebuilds.chunk = rebuild.MaxPart
+	nodes[1].rebuilder.chunkSize = rebuild.MaxPart
 	heal(t, leader, nodes[1])
 	for i := range 400 {
 		if got := nodes[1].read(t, fmt.Sprintf("GET k%d", i)); !strings.HasSuffix(got, value+"\r\n") {
@@ -460,7 +458,7 @@ func TestMarkAndRebuildMeet(t *testing.T) { simulate(t, testMarkAndRebuildMeet) 
 func testMarkAndRebuildMeet(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
-	d := a.diverged
+	d := a.divergence
 	set := func(index uint64) {
 		t.Helper()
 		if err := d.set(datadir.Divergence{Index: index}); err != nil {
@@ -468,21 +466,21 @@ func testMarkAndRebuildMeet(t *testing.T) {
 		}
 	}
 	set(5)
-	if d.keeps() {
+	if d.canSnapshot() {
 		t.Error("the state of a diverged node may be written down")
 	}
 	d.replaced(10)
 	set(9)
-	if !d.keeps() || !d.on() {
-		t.Errorf("after an old finding: keeps %v, on %v; want both", d.keeps(), d.on())
+	if !d.canSnapshot() || !d.isDiverged() {
+		t.Errorf("after an old finding: keeps %v, on %v; want both", d.canSnapshot(), d.isDiverged())
 	}
 	set(11)
-	if d.keeps() || d.clear(10) == nil {
+	if d.canSnapshot() || d.clear(10) == nil {
 		t.Error("a rebuild takes away what was found after it")
 	}
 	d.replaced(12)
-	if err := d.clear(12); err != nil || d.on() {
-		t.Errorf("clear: %v, on %v", err, d.on())
+	if err := d.clear(12); err != nil || d.isDiverged() {
+		t.Errorf("clear: %v, on %v", err, d.isDiverged())
 	}
 }
 
@@ -520,9 +518,9 @@ func testRebuildTakesOnlyTheWholeState(t *testing.T) {
 	take := func(change func(*rebuild.Offer)) (*fsm.Machine, error) {
 		rb := &rebuildJob{nonce: "nonce", ctx: background(t), from: offer}
 		change(&rb.from)
-		return n2.rebuilds.load(rb)
+		return n2.rebuilder.load(rb)
 	}
-	n2.rebuilds.chunk = 1000
+	n2.rebuilder.chunkSize = 1000
 	for name, change := range map[string]func(*rebuild.Offer){
 		"another sum":      func(from *rebuild.Offer) { from.Sum = strings.Repeat("0", 64) },
 		"cut off":          func(from *rebuild.Offer) { from.Size /= 2 },
@@ -538,7 +536,7 @@ func testRebuildTakesOnlyTheWholeState(t *testing.T) {
 	if err != nil || whole.Digest() != n1.machine.Digest() {
 		t.Errorf("the whole: %v; equal: %v", err, err == nil && whole.Digest() == n1.machine.Digest())
 	}
-	n2.rebuilds.letGo("n1", "nonce")
+	n2.rebuilder.releaseCopy("n1", "nonce")
 	if _, err := take(func(*rebuild.Offer) {}); err == nil {
 		t.Error("what was let go still lies ready")
 	}

@@ -10,7 +10,7 @@ import (
 
 // defaultEntrySteps is the amount of work, about 100 ms, after which an entry starts no further
 // command. Each entry records its budget, so changing this needs no new cluster version.
-const entrySteps = 10_000_000
+const defaultEntrySteps = 10_000_000
 
 // Evictor enforces maxmemory on the leader.
 type Evictor interface {
@@ -23,11 +23,8 @@ type Evictor interface {
 	Plan(ps []entry.Proposal) (entry.Budget, []fsm.Victim)
 }
 
-// EvictBy sets the evictor. It must be called before Start.
-func (n *Node) EvictBy(e Evictor) { n.proposer.evictor = e }
-
 // setBudget sets an entry's budget and appends the keys to evict as its last proposal.
-func (p *proposer) limit(f *flight) {
+func (p *proposer) setBudget(f *inflight) {
 	b := &f.batch
 	if p.evictor != nil {
 		var victims []fsm.Victim
@@ -37,7 +34,7 @@ func (p *proposer) limit(f *flight) {
 		}
 	}
 	if p.machine.Version() >= feature.Budgets {
-		b.Budget.Steps = cmp.Or(p.cfg.entrySteps, entrySteps)
+		b.Budget.Steps = cmp.Or(p.cfg.entrySteps, defaultEntrySteps)
 	}
 }
 

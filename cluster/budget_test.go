@@ -28,7 +28,7 @@ func (tn *testNode) submitAll(lists ...[]string) []outcomeOf {
 	var done sync.WaitGroup
 	done.Add(len(lists))
 	for i, lines := range lists {
-		ps[i] = api.Proposal{Proto: 2, Forward: !tn.reader.leads(), Done: func(reply []byte, err error) {
+		ps[i] = api.Proposal{Proto: 2, Forward: !tn.reader.isLeader(), Done: func(reply []byte, err error) {
 			outcomes[i] = outcomeOf{string(reply), err}
 			done.Done()
 		}}
@@ -173,17 +173,17 @@ func TestPipelineKeepsMaxMemory(t *testing.T) {
 			tn := newNode(t, "n1")
 			tn.evicting(limit)
 			var peak atomic.Int64
-			tn.onBatch = func() { raise(&peak, tn.machine.Bytes()) }
+			tn.onBatch = func() { storeMax(&peak, tn.machine.Bytes()) }
 			tn.run(t, "n1")
 			tn.write(t, fmt.Sprint("SETBIT day ", 8*size, " 1"))
-			must(t, tn.proposer.logSystem(background(t), system.SettingsSet(system.Value{Name: system.MaxMemoryPolicy, N: int64(n)})))
+			must(t, tn.proposer.proposeSystem(background(t), system.SettingsSet(system.Value{Name: system.MaxMemoryPolicy, N: int64(n)})))
 			var lines []string
 			for i := range copies {
 				lines = append(lines, fmt.Sprintf("EVAL redis.call('SETRANGE',KEYS[1],%d,'x')redis.call('EXPIRE',KEYS[1],100) 1 away:%d", size, i))
 				lines = append(lines, fmt.Sprintf("SETEX text:%d 100 %s", i, strings.Repeat("x", 2000)))
 			}
 			got := tn.submitAll(lines)[0]
-			raise(&peak, tn.machine.Bytes())
+			storeMax(&peak, tn.machine.Bytes())
 			if rejected := strings.Contains(got.reply, "OOM"); got.err != nil || rejected != (policy == system.NoEviction) {
 				t.Errorf("got %.200q, %v", got.reply, got.err)
 			}

@@ -25,7 +25,7 @@ func copyOf(t *testing.T, tn *testNode) *testNode {
 	return twin
 }
 
-// putBack replaces the data directory of a stopped node with another node's.
+// requeue replaces the data directory of a stopped node with another node's.
 func putBack(t *testing.T, tn, from *testNode) {
 	t.Helper()
 	if err := errors.Join(os.RemoveAll(tn.dir), os.CopyFS(tn.dir, os.DirFS(from.dir))); err != nil {
@@ -36,9 +36,7 @@ func putBack(t *testing.T, tn, from *testNode) {
 // isBehind reports whether a node does not ask for votes because it lacks data that it
 // once had.
 func (tn *testNode) isBehind() bool {
-	tn.suffrage.mu.Lock()
-	defer tn.suffrage.mu.Unlock()
-	return tn.suffrage.why[isBehind]
+	return tn.candidacy.active()[isBehind]
 }
 
 // inForce waits until the nodes know which starts of the others count.
@@ -46,7 +44,7 @@ func inForce(t *testing.T, nodes []*testNode) {
 	t.Helper()
 	eventually(t, "starts are in force", func() bool {
 		for _, tn := range nodes {
-			if len(tn.claims.Known()) < len(nodes)-1 {
+			if len(tn.cloneGuard.Known()) < len(nodes)-1 {
 				return false
 			}
 		}
@@ -112,7 +110,7 @@ func testOlderCopyHasNoVote(t *testing.T) {
 	nodes[2].read(t, "GET k")
 	commit := nodes[0].raft.Load().CommitIndex()
 	eventually(t, "n1 knows how far n3 is", func() bool {
-		return nodes[0].claims.Known()["n3"].Commit >= commit
+		return nodes[0].cloneGuard.Known()["n3"].Commit >= commit
 	})
 	nodes[1].stop(t)
 	nodes[2].stop(t)
@@ -134,7 +132,7 @@ func testOlderCopyHasNoVote(t *testing.T) {
 	}
 	nodes[1].run(t, "n2")
 	leaderOf(t, nodes[:2])
-	eventually(t, "n3 votes again", func() bool { return nodes[2].claims.Votes() })
+	eventually(t, "n3 votes again", func() bool { return nodes[2].cloneGuard.Votes() })
 	if got := nodes[2].read(t, "GET k"); got != "$1\r\nv\r\n" {
 		t.Errorf("GET k = %q", got)
 	}
@@ -182,14 +180,14 @@ func testOlderCopyLeadsOneThatWasAway(t *testing.T) {
 	old := copyOf(t, nodes[2])
 	nodes[2].run(t, "n3")
 	eventually(t, "n5 knows the new start of n3", func() bool {
-		return nodes[4].claims.Counts("n3", nodes[2].identity().DirName(), nodes[2].trans.Word())
+		return nodes[4].cloneGuard.Counts("n3", nodes[2].identity().DirName(), nodes[2].trans.Word())
 	})
 	nodes[4].stop(t)
 	nodes[2].stop(t)
 	putBack(t, nodes[2], old)
 	nodes[2].run(t, "n3")
 	eventually(t, "n3 votes again and leads", func() bool {
-		return nodes[2].claims.Votes() && leaderOf(t, nodes[:4]).Transfer(background(t), "n3") == nil
+		return nodes[2].cloneGuard.Votes() && leaderOf(t, nodes[:4]).Transfer(background(t), "n3") == nil
 	})
 	nodes[2].write(t, "SET k v")
 	nodes[4].run(t, "n5")
@@ -214,7 +212,7 @@ func testOneThatWasDownVotes(t *testing.T) {
 	if got := nodes[2].read(t, "GET k"); got != "$2\r\n19\r\n" {
 		t.Errorf("GET k = %q", got)
 	}
-	if !nodes[2].claims.Votes() {
+	if !nodes[2].cloneGuard.Votes() {
 		t.Error("n3 has no vote")
 	}
 }
@@ -256,15 +254,15 @@ func testStartsBelowTheirVersion(t *testing.T) {
 	if err := a.Join(background(t), api.JoinRequest{ID: "n2", Raft: b.addr}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "n2 votes", b.claims.Votes)
-	if !a.claims.Counts("n2", b.identity().DirName(), 1) {
+	eventually(t, "n2 votes", b.cloneGuard.Votes)
+	if !a.cloneGuard.Counts("n2", b.identity().DirName(), 1) {
 		t.Error("another start would be refused")
 	}
 	a.stop(t)
 	a.knows = 0
 	a.run(t, "n1")
 	eventually(t, "another start is refused", func() bool {
-		return !a.claims.Counts("n2", b.identity().DirName(), 1) && a.claims.Counts("n2", b.identity().DirName(), b.trans.Word())
+		return !a.cloneGuard.Counts("n2", b.identity().DirName(), 1) && a.cloneGuard.Counts("n2", b.identity().DirName(), b.trans.Word())
 	})
 }
 

@@ -112,13 +112,13 @@ func testWrongClockLetsOthersLead(t *testing.T) {
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
 	nodes[0].wall, nodes[0].logs = off.now, &log
 	startTrio(t, nodes)
-	nodes[0].clockWatch.askClocks()
+	nodes[0].clockMonitor.sampleClocks()
 	off.set(-24 * time.Hour)
 	nodes[0].checkTimes(t)
 	eventually(t, "another leader", func() bool { return leaderOf(t, nodes) != nodes[0] })
 	leaderOf(t, nodes).checkTimes(t)
 	off.set(0)
-	nodes[0].clockWatch.askClocks()
+	nodes[0].clockMonitor.sampleClocks()
 	if ahead, counts := nodes[0].clock.Compare(); ahead != 0 || !counts {
 		t.Errorf("put right, it is ahead by %v, and counts: %t", ahead, counts)
 	}

@@ -6,14 +6,16 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -30,6 +32,7 @@ type core struct {
 
 	watchdog *poison.Watchdog // observes the entry that is being applied
 
+	loading atomic.Bool
 	applied applied
 	changed signal // another leader, other members, or this node may serve or no longer may
 
@@ -52,7 +55,7 @@ type applied struct {
 }
 
 // truncated records that the log was truncated at from, so later entries are no longer replays.
-func (a *applied) cut(from uint64) {
+func (a *applied) truncated(from uint64) {
 	for old := a.boot.Load(); from > 0 && from <= old && !a.boot.CompareAndSwap(old, from-1); old = a.boot.Load() {
 	}
 }
@@ -69,14 +72,6 @@ func (c *core) awaitApplied(ctx context.Context, index uint64) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-	}
-}
-
-// fail reports a fatal error. Only the first error is kept.
-func (c *core) fail(err error) {
-	select {
-	case c.fatal <- err:
-	default:
 	}
 }
 
@@ -110,20 +105,20 @@ func (c *core) selfAsVoter() system.Member {
 }
 
 // leaderTerm identifies a leader and its term.
-type reign struct {
+type leaderTerm struct {
 	Leader string
 	Term   uint64
 }
 
 // leaderTerm returns the current leader and term, if a leader is known.
-func (c *core) reign() (now reign, known bool) {
+func (c *core) leaderTerm() (now leaderTerm, known bool) {
 	r := c.raft.Load()
 	if r == nil {
-		return reign{}, false
+		return leaderTerm{}, false
 	}
 	for {
 		_, before := r.LeaderWithID()
-		now = reign{string(before), r.CurrentTerm()}
+		now = leaderTerm{string(before), r.CurrentTerm()}
 		// hashicorp/raft clears the leader before it changes the term, so an unchanged leader
 		// belongs to the term just read.
 		if _, after := r.LeaderWithID(); before == after {
@@ -169,49 +164,70 @@ func (c *core) otherVoters() []string {
 }
 
 // inConfig reports whether id is in the latest configuration.
-func (c *core) configured(id string) bool {
+func (c *core) inConfig(id string) bool {
 	return slices.ContainsFunc(c.servers(), func(s raft.Server) bool { return string(s.ID) == id })
 }
 
 // replicatesTo reports whether this node is the leader of term and has id in its configuration.
-func (c *core) replicates(id string, term uint64) bool {
+func (c *core) replicatesTo(id string, term uint64) bool {
 	r := c.raft.Load()
-	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term && c.configured(id)
+	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term && c.inConfig(id)
 }
 
-// sleep waits for d or until ctx is done.
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
+// hasPeers reports whether the cluster has another member.
+func (c *core) hasPeers() bool { return len(c.servers()) > 1 }
+
+// while returns a context that is canceled once holds returns false. holds is evaluated on every
+// state change.
+func (c *core) while(parent context.Context, holds func() bool) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(parent)
+	go func() {
+		defer cancel()
+		for changed := c.changed.C(); ctx.Err() == nil && holds(); {
+			select {
+			case <-changed:
+				changed = c.changed.C()
+			case <-ctx.Done():
+			}
+		}
+	}()
+	return ctx, cancel
+}
+
+// version returns the cluster version, or the version that an uninitialized node would bootstrap
+// with.
+func (c *core) version() uint64 {
+	if v := c.machine.Version(); v != 0 {
+		return v
 	}
+	return c.cfg.maxVersion
 }
 
-// signal broadcasts a change to any number of waiters. Call C, check the condition, then wait: a
-// change after C is never missed. The zero value is ready to use.
-type signal struct {
-	mu sync.Mutex
-	ch chan struct{} // guarded by mu; nil while there are no waiters
-}
-
-// C returns a channel that the next Broadcast closes.
-func (s *signal) C() <-chan struct{} {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ch == nil {
-		s.ch = make(chan struct{})
+// checkVersion returns a final refusal if this binary does not support the given cluster version.
+func (c *core) checkVersion(cluster uint64) error {
+	if cluster <= c.cfg.maxVersion {
+		return nil
 	}
-	return s.ch
+	return api.RefuseFinalf("%s runs a version of raftkv that knows cluster versions up to %d, and the cluster is at %d: start it with the version that the members run", c.cfg.NodeID, c.cfg.maxVersion, cluster)
 }
 
-// Broadcast wakes all waiters.
-func (s *signal) Broadcast() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ch != nil {
-		close(s.ch)
-		s.ch = nil
+// batchVersion returns the format version for an entry containing ps: the applied cluster version,
+// or the version that the entry raises it to.
+func (c *core) batchVersion(ps []entry.Proposal) uint16 {
+	v := max(c.machine.Version(), feature.First)
+	for i := range ps {
+		if !ps[i].System {
+			continue
+		}
+		for j := range ps[i].Commands {
+			v = max(v, system.RaisesTo(&ps[i].Commands[j]))
+		}
 	}
+	return uint16(v)
+}
+
+// clusterView is the cluster as seen by one member.
+type clusterView struct {
+	Leader  system.Member   // zero if unknown
+	Members []system.Member // sorted by ID
 }

@@ -14,112 +14,112 @@ import (
 const (
 	// The data directory is checked every dirCheckInterval. A fault counts only if it is still
 	// present after confirmDelay.
-	lookPause = 250 * time.Millisecond
-	sureAfter = 100 * time.Millisecond
+	dirCheckInterval = 250 * time.Millisecond
+	confirmDelay     = 100 * time.Millisecond
 	// recreateBackoff is the delay after a failed attempt to recreate a file.
-	mendPause = 10 * time.Second
+	recreateBackoff = 10 * time.Second
 	// exitTransferTimeout limits the leadership transfer of a node that has lost its directory.
-	partingTime = 2 * time.Second
+	exitTransferTimeout = 2 * time.Second
 )
 
 // dirFault is the result of checking the data directory.
-type finding struct {
-	err  error        // what is missing, or nil
-	mend func() error // recreates the file from memory; nil if that is impossible
+type dirFault struct {
+	err      error        // what is missing, or nil
+	recreate func() error // recreates the file from memory; nil if that is impossible
 }
 
 // dirMonitor checks that the data directory's paths still lead to the open files. If the files are
 // deleted, moved or hidden by a mount, writes succeed but are lost.
-type dirWatch struct {
+type dirMonitor struct {
 	*core
-	leadership  *leadership
+	leadership  *tracker
 	lifecycle   *lifecycle
 	outbox      *outbox
 	snapshotter *snapshotter
-	transfers   *transfers
+	transferer  *transferer
 
 	writing chan error // result of the replacement snapshot in progress, or nil
-	again   time.Time  // earliest retry after a failure to recreate a file
+	retryAt time.Time  // earliest retry after a failure to recreate a file
 }
 
 // run recreates missing files where possible and reports a fatal error otherwise. It ignores the
 // directory of a removed node, which no longer writes anything important.
-func (w *dirWatch) watch() {
+func (w *dirMonitor) run() {
 	// Some file systems have unstable inode numbers. There, only a missing name is a fault.
-	numberless := errors.Is(w.aside(w.look).err, logstore.ErrReplaced)
+	unstableInodes := errors.Is(w.detached(w.check).err, logstore.ErrReplaced)
 	before := ""
-	var quiet lull // an idle node has no new writes to lose
+	var quiet idleFilter // an idle node has no new writes to lose
 	for w.ctx.Err() == nil {
-		f := w.aside(w.look)
+		f := w.detached(w.check)
 		switch {
-		case f.err == nil, numberless && errors.Is(f.err, logstore.ErrReplaced), w.identity().State == datadir.Left:
+		case f.err == nil, unstableInodes && errors.Is(f.err, logstore.ErrReplaced), w.identity().State == datadir.Left:
 			before = ""
-			for w.cfg.Ticker.Await(w.ctx, lookPause); w.ctx.Err() == nil && quiet.lasts(w.core); {
-				w.cfg.Ticker.Await(w.ctx, lookPause)
+			for w.cfg.Ticker.Await(w.ctx, dirCheckInterval); w.ctx.Err() == nil && quiet.skip(w.core, w.cfg.Ticker); {
+				w.cfg.Ticker.Await(w.ctx, dirCheckInterval)
 			}
 			continue
 		case before != f.err.Error():
 			before = f.err.Error()
-		case f.mend == nil:
-			w.part(f.err)
+		case f.recreate == nil:
+			w.exit(f.err)
 			return
 		default:
-			w.mend(f)
+			w.recreate(f)
 		}
-		pause(w.ctx, sureAfter)
+		sleep(w.ctx, confirmDelay)
 	}
 }
 
 // recreate restores a missing file. A failure, such as a full disk, is retried later; the node
 // keeps running because the contents are in memory.
-func (w *dirWatch) mend(f finding) {
-	if time.Now().Before(w.again) {
+func (w *dirMonitor) recreate(f dirFault) {
+	if time.Now().Before(w.retryAt) {
 		return
 	}
-	if err := f.mend(); err != nil && w.ctx.Err() == nil {
-		w.again = time.Now().Add(mendPause)
+	if err := f.recreate(); err != nil && w.ctx.Err() == nil {
+		w.retryAt = time.Now().Add(recreateBackoff)
 		w.log.Error("a file of the data directory was removed, and cannot be made anew; until it is, this node must not be stopped", "missing", f.err, "error", err)
 	}
 }
 
 // detached runs check in a goroutine that shutdown does not wait for, because check can hang
 // forever on a dead file server.
-func (w *dirWatch) aside(look func() finding) finding {
-	found := make(chan finding, 1)
-	go func() { found <- look() }()
+func (w *dirMonitor) detached(check func() dirFault) dirFault {
+	found := make(chan dirFault, 1)
+	go func() { found <- check() }()
 	select {
 	case f := <-found:
 		return f
 	case <-w.ctx.Done():
-		return finding{}
+		return dirFault{}
 	}
 }
 
 // check verifies the directory and the open files, then the files that can be recreated.
-func (w *dirWatch) look() finding {
+func (w *dirMonitor) check() dirFault {
 	d, r := w.dir, w.raft.Load()
 	if err := d.CheckPath(); err != nil {
-		return finding{err: err}
+		return dirFault{err: err}
 	}
 	if r != nil {
 		if err := cmp.Or(r.votes.Present(), r.logs.Present(), r.snaps.Present()); err != nil {
-			return finding{err: err}
+			return dirFault{err: err}
 		}
 		if err := r.snaps.Against(r.votes); errors.Is(err, logstore.ErrMissing) {
-			return finding{err, func() error { return w.writeSnapshot(r) }}
+			return dirFault{err, func() error { return w.writeSnapshot(r) }}
 		}
 	}
 	if err := d.CheckIdentity(); err != nil {
-		return finding{err, w.writeIdentity}
+		return dirFault{err, w.writeIdentity}
 	}
 	if err := d.CheckLock(); err != nil {
-		return finding{err, func() error { return w.made(datadir.LockFile, d.TakeLock()) }}
+		return dirFault{err, func() error { return w.logRecreated(datadir.LockFile, d.TakeLock()) }}
 	}
-	return finding{}
+	return dirFault{}
 }
 
 // logRecreated logs a recreated file if err is nil, and returns err.
-func (w *dirWatch) made(what string, err error) error {
+func (w *dirMonitor) logRecreated(what string, err error) error {
 	if err == nil {
 		w.log.Warn("somebody removed a file of the data directory; it was made anew, but the next one may be one that cannot be: find out who removes files there", "data-dir", w.dir.Path(), "file", what)
 	}
@@ -127,17 +127,17 @@ func (w *dirWatch) made(what string, err error) error {
 }
 
 // writeIdentity rewrites identity.json, unless a concurrent state transition is about to.
-func (w *dirWatch) writeIdentity() error {
-	if !w.lifecycle.mu.TryLock() {
+func (w *dirMonitor) writeIdentity() error {
+	tried, err := w.lifecycle.rewriteIdentity()
+	if !tried {
 		return nil
 	}
-	defer w.lifecycle.mu.Unlock()
-	return w.made(datadir.IdentityFile, w.dir.Save(w.dir.Identity()))
+	return w.logRecreated(datadir.IdentityFile, err)
 }
 
 // writeSnapshot starts a snapshot to replace a deleted one, or collects its result. Without a
 // snapshot the compacted log could not be replayed at the next start. It does not block.
-func (w *dirWatch) writeSnapshot(r *raftNode) error {
+func (w *dirMonitor) writeSnapshot(r *raftNode) error {
 	if w.writing == nil {
 		w.writing = make(chan error, 1)
 		w.wg.Go(func() { w.writing <- w.snapshotter.write(w.ctx, trailingLogs) })
@@ -145,7 +145,7 @@ func (w *dirWatch) writeSnapshot(r *raftNode) error {
 	select {
 	case err := <-w.writing:
 		w.writing = nil
-		return w.made("the newest snapshot", cmp.Or(err, r.snaps.Against(r.votes)))
+		return w.logRecreated("the newest snapshot", cmp.Or(err, r.snaps.Against(r.votes)))
 	default:
 		return nil
 	}
@@ -154,18 +154,18 @@ func (w *dirWatch) writeSnapshot(r *raftNode) error {
 // exit reports a fatal error, because anything this node acknowledges would be lost. A leader first
 // transfers leadership, which brings its successor up to date. A follower exits at once so that it
 // stops counting toward the quorum.
-func (w *dirWatch) part(why error) {
+func (w *dirMonitor) exit(why error) {
 	if _, leads := w.leadership.serving(); leads && len(w.otherVoters()) > 0 {
-		w.outbox.sealed.Store(true) // acknowledge nothing further
-		ctx, cancel := context.WithTimeout(w.ctx, partingTime)
+		w.outbox.seal() // acknowledge nothing further
+		ctx, cancel := context.WithTimeout(w.ctx, exitTransferTimeout)
 		defer cancel()
-		if err := w.transfers.to(ctx, ""); err != nil {
+		if err := w.transferer.transferTo(ctx, ""); err != nil {
 			w.log.Warn("leadership not handed over", "error", err)
 		}
 	}
-	way := "if it is lost, restore it from a backup"
+	remedy := "if it is lost, restore it from a backup"
 	if len(w.otherVoters()) > 0 {
-		way = fmt.Sprintf("if it is lost, run RAFT.LEAVE %s at a member and join this node anew", w.cfg.NodeID)
+		remedy = fmt.Sprintf("if it is lost, run RAFT.LEAVE %s at a member and join this node anew", w.cfg.NodeID)
 	}
-	w.fail(fmt.Errorf("%w, and what is written now would be lost with this process: put it back (mount its volume, undo the move) and start this node again; %s", why, way))
+	w.fail(fmt.Errorf("%w, and what is written now would be lost with this process: put it back (mount its volume, undo the move) and start this node again; %s", why, remedy))
 }

@@ -151,7 +151,7 @@ func TestNoFalseAlarm(t *testing.T) {
 	stop, found := make(chan struct{}), make(chan error, 1)
 	var looks atomic.Int64
 	go func() {
-		w := n.dirWatch
+		w := n.dirMonitor
 		for {
 			select {
 			case <-stop:
@@ -159,7 +159,7 @@ func TestNoFalseAlarm(t *testing.T) {
 				return
 			default:
 			}
-			if f := w.look(); f.err != nil {
+			if f := w.check(); f.err != nil {
 				found <- f.err
 				return
 			}
@@ -185,13 +185,13 @@ func TestHangingLook(t *testing.T) { simulate(t, testHangingLook) }
 func testHangingLook(t *testing.T) {
 	n := newNode(t, "n1")
 	n.run(t, "n1")
-	back, ended := make(chan struct{}), make(chan finding, 1)
+	back, ended := make(chan struct{}), make(chan dirFault, 1)
 	defer close(back)
 	n.wg.Go(func() {
-		w := n.dirWatch
-		ended <- w.aside(func() finding {
+		w := n.dirMonitor
+		ended <- w.detached(func() dirFault {
 			<-back
-			return finding{err: errors.New("too late")}
+			return dirFault{err: errors.New("too late")}
 		})
 	})
 	n.write(t, "SET k v")

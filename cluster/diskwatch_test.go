@@ -46,12 +46,12 @@ func TestGivingUpWhatWasPutBack(t *testing.T) { simulate(t, testGivingUpWhatWasP
 func testGivingUpWhatWasPutBack(t *testing.T) {
 	n := newNode(t, "n1")
 	n.run(t, "n1")
-	f := &flight{done: make(chan struct{})}
-	n.outbox.flight.Store(f)
-	n.outbox.putBack(f)
+	f := &inflight{done: make(chan struct{})}
+	n.outbox.inflight.Store(f)
+	n.outbox.requeue(f)
 	ended := make(chan struct{})
 	go func() {
-		n.outbox.giveUp(f, api.ErrUnknownOutcome)
+		n.outbox.abort(f, api.ErrUnknownOutcome)
 		close(ended)
 	}()
 	select {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"reflect"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -48,7 +47,7 @@ func testAuditWithoutAMajorityMarksNobody(t *testing.T) {
 		t.Errorf("an audit found %v, want %v", odd, want)
 	}
 	for _, tn := range nodes[:2] {
-		if tn.diverged.on() || tn.marked() {
+		if tn.divergence.isDiverged() || tn.marked() {
 			t.Errorf("%s is marked", tn.cfg.NodeID)
 		}
 	}
@@ -56,7 +55,7 @@ func testAuditWithoutAMajorityMarksNobody(t *testing.T) {
 	eventually(t, "n3 has caught up", func() bool { return nodes[2].applied.index.Load() >= nodes[1].applied.index.Load() })
 	eventually(t, "n1 is found out", func() bool {
 		_, err := nodes[1].Audit(background(t))
-		return err == nil && nodes[0].diverged.on() && !nodes[1].diverged.on()
+		return err == nil && nodes[0].divergence.isDiverged() && !nodes[1].divergence.isDiverged()
 	})
 }
 
@@ -68,11 +67,11 @@ func testAuditAcquits(t *testing.T) {
 	nodes[0].write(t, "SET k v")
 	settle(t, nodes...)
 	n2 := nodes[1]
-	if err := n2.audits.heed(verdictOn("n2", api.AuditDiffers, n2.applied.index.Load())); err != nil || !n2.marked() {
+	if err := n2.auditor.applyResult(verdictOn("n2", api.AuditDiffers, n2.applied.index.Load())); err != nil || !n2.marked() {
 		t.Fatalf("marked: %v, %v", n2.marked(), err)
 	}
 	nodes[0].audit(t, api.AuditOK)
-	if n2.diverged.on() || n2.marked() {
+	if n2.divergence.isDiverged() || n2.marked() {
 		t.Error("the mark is still there")
 	}
 	if got := n2.read(t, "GET k"); got != "$1\r\nv\r\n" {
@@ -101,15 +100,15 @@ func testWhoIsAcquitted(t *testing.T) {
 		{"not on disk", verdictOn("n1", api.AuditOK, 6), true, true},
 	}
 	for _, tt := range tests {
-		if err := a.diverged.set(datadir.Divergence{Index: 5}); err != nil {
+		if err := a.divergence.set(datadir.Divergence{Index: 5}); err != nil {
 			t.Fatal(err)
 		}
-		a.diverged.replace = tt.taken
-		if err := a.audits.heed(tt.r); err != nil {
+		a.divergence.swapped = tt.taken
+		if err := a.auditor.applyResult(tt.r); err != nil {
 			t.Fatal(err)
 		}
-		if a.diverged.on() != tt.on || a.marked() != tt.on {
-			t.Errorf("%s: on %v, marked %v; want %v", tt.name, a.diverged.on(), a.marked(), tt.on)
+		if a.divergence.isDiverged() != tt.on || a.marked() != tt.on {
+			t.Errorf("%s: on %v, marked %v; want %v", tt.name, a.divergence.isDiverged(), a.marked(), tt.on)
 		}
 	}
 }
@@ -120,10 +119,10 @@ func TestRulingNeedsNoDigest(t *testing.T) { simulate(t, testRulingNeedsNoDigest
 func testRulingNeedsNoDigest(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
-	if err := a.audits.heed(verdictOn("n1", api.AuditDiffers, 7)); err != nil || !a.marked() {
+	if err := a.auditor.applyResult(verdictOn("n1", api.AuditDiffers, 7)); err != nil || !a.marked() {
 		t.Fatalf("heed: %v; marked: %v", err, a.marked())
 	}
-	if got, want := *a.diverged.mark.Load(), (datadir.Divergence{Index: 7, Digest: "its own", Right: "right"}); got.Index != want.Index || got.Digest != want.Digest || got.Right != want.Right {
+	if got, want := *a.divergence.marker.Load(), (datadir.Divergence{Index: 7, Digest: "its own", Right: "right"}); got.Index != want.Index || got.Digest != want.Digest || got.Right != want.Right {
 		t.Errorf("mark %+v, want %+v", got, want)
 	}
 }
@@ -149,13 +148,13 @@ func testRulingAfterASnapshot(t *testing.T) {
 		n3.run(t, "n3")
 		eventually(t, "n3 has caught up", func() bool { return n3.applied.index.Load() >= n1.applied.index.Load() })
 	}
-	if err := n3.audits.heed(verdictOn("n3", api.AuditDiffers, audited)); err != nil || n3.diverged.on() {
-		t.Errorf("heed: %v; a state that was replaced since is marked: %v", err, n3.diverged.on())
+	if err := n3.auditor.applyResult(verdictOn("n3", api.AuditDiffers, audited)); err != nil || n3.divergence.isDiverged() {
+		t.Errorf("heed: %v; a state that was replaced since is marked: %v", err, n3.divergence.isDiverged())
 	}
 	n3.stop(t)
 	n3.run(t, "n3")
-	if err := n3.audits.heed(verdictOn("n3", api.AuditDiffers, audited)); err != nil || !n3.diverged.on() {
-		t.Errorf("heed: %v; after a restart it is marked: %v", err, n3.diverged.on())
+	if err := n3.auditor.applyResult(verdictOn("n3", api.AuditDiffers, audited)); err != nil || !n3.divergence.isDiverged() {
+		t.Errorf("heed: %v; after a restart it is marked: %v", err, n3.divergence.isDiverged())
 	}
 }
 
@@ -170,39 +169,17 @@ func testNoReplyFromAStateKnownWrong(t *testing.T) {
 	q := batch.New(1<<20, func() int { return 1 << 20 }, nil)
 	p := api.Proposal{Proposal: entry.Proposal{Commands: []entry.Command{{Args: words("GET k")}}}, Done: func(_ []byte, err error) { told <- err }}
 	q.Add([]api.Proposal{p}, a.wall())
-	f := &flight{items: q.Take(1), writers: []*resp.Writer{resp.NewWriter(2, nil)}, done: make(chan struct{})}
+	f := &inflight{items: q.Take(1), writers: []*resp.Writer{resp.NewWriter(2, nil)}, done: make(chan struct{})}
 	f.batch = entry.Batch{Version: feature.Newest, ID: 1, Now: a.machine.Now(), Proposals: []entry.Proposal{p.Proposal}}
 	f.data = entry.Append(nil, &f.batch)
-	a.diverged.mark.Store(&datadir.Divergence{}) // set has looked for a flight and found none
-	a.outbox.flight.Store(f)
+	a.divergence.marker.Store(&datadir.Divergence{}) // set has looked for a flight and found none
+	a.outbox.inflight.Store(f)
 	if err := a.raft.Load().Apply(f.data, 0).Error(); err != nil {
 		t.Fatal(err)
 	}
 	<-f.done
 	if err := <-told; !errors.Is(err, api.ErrUnknownOutcome) {
 		t.Errorf("told %v, want that the outcome is not known", err)
-	}
-}
-
-func TestFittest(t *testing.T) {
-	right, short, wrong := progress{Last: 5}, progress{Last: 9, Short: true}, progress{Last: 9, Diverged: true}
-	tests := []struct {
-		name   string
-		voters map[string]progress
-		want   string
-	}{
-		{"nobody", nil, ""},
-		{"only a diverged one", map[string]progress{"n1": wrong}, ""},
-		{"space before length", map[string]progress{"n1": short, "n2": right, "n3": wrong}, "n2"},
-		{"length", map[string]progress{"n1": right, "n2": {Last: 6}}, "n2"},
-		{"none with space", map[string]progress{"n1": short, "n2": {Last: 8, Short: true}}, "n1"},
-	}
-	for _, tt := range tests {
-		for range 20 { // the order of a map is random
-			if got, p := fittestOf(tt.voters); got != tt.want || !reflect.DeepEqual(p, tt.voters[tt.want]) {
-				t.Fatalf("%s: %q, %+v; want %q", tt.name, got, p, tt.want)
-			}
-		}
 	}
 }
 
@@ -217,11 +194,11 @@ func testMakeWayNeedsSpaceAndTheRightState(t *testing.T) {
 	b.run(t, "n2", a.addr)
 	eventually(t, "two voters", func() bool { return len(a.otherVoters()) == 1 })
 	eventually(t, "n2 follows", func() bool { return b.raft.Load().State() == raft.Follower })
-	a.transfers.oneChange <- struct{}{} // nothing is handed over
-	defer a.transfers.oneChange.unlock()
+	a.transferer.changeMu <- struct{}{} // nothing is handed over
+	defer a.transferer.changeMu.unlock()
 	refuses := func() bool {
-		a.diskWatch.makeWay(false)
-		return a.disk.refuses()
+		a.diskMonitor.yield(false)
+		return a.disk.rejectsWrites()
 	}
 	eventually(t, "n2 is better", func() bool { return !refuses() })
 	eventually(t, "n2 is no better", func() bool {
@@ -229,7 +206,7 @@ func testMakeWayNeedsSpaceAndTheRightState(t *testing.T) {
 		return refuses()
 	})
 	eventually(t, "n2 is better again", func() bool { return !refuses() })
-	if err := b.diverged.set(datadir.Divergence{Index: b.applied.index.Load()}); err != nil {
+	if err := b.divergence.set(datadir.Divergence{Index: b.applied.index.Load()}); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "n2 is no better, being diverged", refuses)

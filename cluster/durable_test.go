@@ -51,14 +51,14 @@ func heldTrio(t *testing.T) []*testNode {
 func holdWrite(t *testing.T, leader *testNode) *heldWrite {
 	t.Helper()
 	leader.write(t, "SET k old")
-	library := leader.raft.Load().Raft
-	w := &heldWrite{index: library.LastIndex() + 1, answered: make(chan error, 1), release: leader.hold.start()}
+	rn := leader.raft.Load().Raft
+	w := &heldWrite{index: rn.LastIndex() + 1, answered: make(chan error, 1), release: leader.hold.start()}
 	t.Cleanup(w.release)
 	go func() {
 		_, err := leader.do(0, words("SET k new"))
 		w.answered <- err
 	}()
-	eventually(t, "a follower stores the entry, and the library commits it", func() bool { return library.CommitIndex() == w.index })
+	eventually(t, "a follower stores the entry, and the library commits it", func() bool { return rn.CommitIndex() == w.index })
 	return w
 }
 
@@ -80,7 +80,7 @@ func testHeldWriteIsStoredButNotSeen(t *testing.T) {
 	nodes[2].run(t, "n3")
 	eventually(t, "n3 hears what is committed", func() bool { return nodes[2].raft.Load().CommitIndex() >= w.index-1 })
 	// If a leader claimed an entry and then lost it, it would be taken for an older copy of itself.
-	eventually(t, "the leader's claim", func() bool { return nodes[1].claims.Known()["n1"].Commit >= w.index-1 })
+	eventually(t, "the leader's claim", func() bool { return nodes[1].cloneGuard.Known()["n1"].Commit >= w.index-1 })
 
 	for _, tn := range nodes {
 		if got := tn.read(t, "GET k"); got != oldValue {
@@ -93,10 +93,10 @@ func testHeldWriteIsStoredButNotSeen(t *testing.T) {
 	}
 	for what, got := range map[string]uint64{
 		"the read index at once":    atOnce,
-		"the read index of a round": leader.reader.committed(background(t)),
+		"the read index of a round": leader.reader.confirmedCommit(background(t)),
 		"the leader's progress":     leader.peers.progress().Commit,
 		"the leader's status":       leader.Status(background(t)).CommitIndex,
-		"the leader's claim":        nodes[1].claims.Known()["n1"].Commit,
+		"the leader's claim":        nodes[1].cloneGuard.Known()["n1"].Commit,
 		"what the leader applied":   leader.applied.index.Load(),
 		"n2's commit index":         nodes[1].raft.Load().CommitIndex(),
 		"n3's commit index":         nodes[2].raft.Load().CommitIndex(),
@@ -141,9 +141,9 @@ func TestHeldWriteIsLostInACrash(t *testing.T) {
 			}
 			w.release() // nobody is left to hear of it
 			<-w.answered
-			library := leader.raft.Load()
-			must(t, library.stop())
-			must(t, library.logs.DeleteRange(w.index, library.LastIndex()))
+			rn := leader.raft.Load()
+			must(t, rn.stop())
+			must(t, rn.logs.DeleteRange(w.index, rn.LastIndex()))
 			leader.stop(t)
 
 			for _, up := range [][]*testNode{{leader, nodes[tt.first]}, {nodes[tt.last]}} {

@@ -30,7 +30,7 @@ func testEviction(t *testing.T) {
 	}
 	startTrio(t, nodes)
 	leader := leaderOf(t, nodes)
-	must(t, leader.proposer.logSystem(background(t), system.SettingsSet(system.Value{Name: system.MaxMemoryPolicy, N: 4})))
+	must(t, leader.proposer.proposeSystem(background(t), system.SettingsSet(system.Value{Name: system.MaxMemoryPolicy, N: 4})))
 	next := 0
 	fill := func() {
 		for range 300 {
@@ -69,7 +69,7 @@ func testEvictionGoesOnWithoutWrites(t *testing.T) {
 	s := tn.evicting(0)
 	tn.run(t, "n1")
 	tn.write(t, "SET a 1")
-	must(t, tn.proposer.logSystem(background(t), system.SettingsSet(system.Value{Name: system.MaxMemoryPolicy, N: 6})))
+	must(t, tn.proposer.proposeSystem(background(t), system.SettingsSet(system.Value{Name: system.MaxMemoryPolicy, N: 6})))
 	s.MaxMemory.Store(1)
 	eventually(t, "the key is evicted", func() bool { return tn.machine.Bytes() == 0 })
 }

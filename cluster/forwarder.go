@@ -10,12 +10,11 @@ import (
 )
 
 // commandForwarder runs single commands on the leader on behalf of a follower's clients.
-type forwarder struct {
+type commandForwarder struct {
 	*core
-	former     *formerCluster
-	leadership *leadership
+	leadership *tracker
 
-	run func(context.Context, api.Caller, [][]byte) ([]byte, error) // executes a command locally
+	execute func(context.Context, api.Caller, [][]byte) ([]byte, error) // executes a command locally
 }
 
 // Status codes, sent as the first byte of the response.
@@ -31,14 +30,14 @@ const (
 
 // forwardErrors maps status codes to errors that the follower returns to its client unchanged. In
 // each case the command was not executed.
-var forwardSaid = map[byte]error{
+var forwardErrors = map[byte]error{
 	forwardTooLarge: api.ErrTooLarge, forwardOverloaded: api.ErrOverloaded, forwardDiskFull: api.ErrDiskFull,
 }
 
 // forward runs a command on the leader. It returns ErrUnknownOutcome if it cannot tell whether the
 // command was executed.
-func (f *forwarder) forward(ctx context.Context, c api.Caller, args [][]byte) ([]byte, error) {
-	if err := f.former.refusal(); err != nil {
+func (f *commandForwarder) forward(ctx context.Context, c api.Caller, args [][]byte) ([]byte, error) {
+	if err := f.leadership.checkRemoved(); err != nil {
 		return nil, err
 	}
 	wait, cancel := context.WithTimeout(ctx, f.cfg.LeaderWait)
@@ -47,22 +46,22 @@ func (f *forwarder) forward(ctx context.Context, c api.Caller, args [][]byte) ([
 		changed := f.changed.C()
 		leader, self, ok := f.leadership.leader()
 		if ok && self {
-			return f.run(ctx, c, args)
+			return f.execute(ctx, c, args)
 		}
 		if ok {
-			reply, err := f.to(ctx, leader.ID, c, args)
+			reply, err := f.send(ctx, leader.ID, c, args)
 			if !errors.Is(err, api.ErrNoLeader) {
 				return reply, err
 			}
 		}
-		if !f.leadership.nextTry(wait, changed) {
+		if !f.leadership.awaitRetry(wait, changed) {
 			return nil, api.ErrNoLeader
 		}
 	}
 }
 
 // send sends a command to one node. ErrNoLeader means that the command was not executed.
-func (f *forwarder) to(ctx context.Context, id string, c api.Caller, args [][]byte) ([]byte, error) {
+func (f *commandForwarder) send(ctx context.Context, id string, c api.Caller, args [][]byte) ([]byte, error) {
 	req := binary.AppendUvarint(nil, uint64(c.DB))
 	req = binary.AppendUvarint(req, uint64(c.Proto))
 	for _, a := range args {
@@ -80,14 +79,14 @@ func (f *forwarder) to(ctx context.Context, id string, c api.Caller, args [][]by
 		return text[1:], nil
 	case text[0] == forwardRefused:
 		return nil, &api.RefusedError{Reason: string(text[1:])}
-	case forwardSaid[text[0]] != nil:
-		return nil, forwardSaid[text[0]]
+	case forwardErrors[text[0]] != nil:
+		return nil, forwardErrors[text[0]]
 	}
 	return nil, api.ErrNoLeader
 }
 
 // handleForward executes a command forwarded by a follower.
-func (f *forwarder) answer(ctx context.Context, req []byte) ([]byte, error) {
+func (f *commandForwarder) handleForward(ctx context.Context, req []byte) ([]byte, error) {
 	next := func() (uint64, bool) {
 		v, size := binary.Uvarint(req)
 		if size <= 0 {
@@ -112,13 +111,13 @@ func (f *forwarder) answer(ctx context.Context, req []byte) ([]byte, error) {
 	if _, self, ok := f.leadership.leader(); !ok || !self {
 		return []byte{forwardNoLeader}, nil
 	}
-	return forwarded(f.run(ctx, api.Caller{DB: int(db), Proto: int(proto)}, args)), nil
+	return encodeResult(f.execute(ctx, api.Caller{DB: int(db), Proto: int(proto)}, args)), nil
 }
 
 // encodeResult encodes the result of a forwarded command. A leader that is shutting down or was
 // removed executed nothing, so the follower retries at the next leader. Any unrecognized error is
 // an unknown outcome.
-func forwarded(reply []byte, err error) []byte {
+func encodeResult(reply []byte, err error) []byte {
 	var moved *api.NotLeaderError
 	var refused *api.RefusedError
 	switch {
@@ -131,8 +130,8 @@ func forwarded(reply []byte, err error) []byte {
 	case errors.As(err, &refused):
 		return append([]byte{forwardRefused}, refused.Reason...)
 	}
-	for code, said := range forwardSaid {
-		if errors.Is(err, said) {
+	for code, known := range forwardErrors {
+		if errors.Is(err, known) {
 			return []byte{code}
 		}
 	}

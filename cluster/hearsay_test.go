@@ -68,15 +68,15 @@ func testWordOnUsersOutlastsTheLeader(t *testing.T) {
 	tn := others[0]
 	tn.reopen(t, func(*Config) {})
 	tn.scout(t)
-	asked := tn.lifecycle.hearsay.told.Load()
-	leader.trans.Handle(kindBulletin, false, func(context.Context, transport.Peer, []byte) ([]byte, error) {
+	asked := tn.hints.current.Load()
+	leader.trans.Handle(kindLeaderHint, false, func(context.Context, transport.Peer, []byte) ([]byte, error) {
 		return nil, api.ErrNoLeader
 	})
 	eventually(t, "it knows no leader", func() bool {
 		_, _, known := tn.Leader()
 		return !known
 	})
-	if _, ok := tn.LeadersUsers(); !ok && asked != nil && time.Since(asked.asked) < 3*time.Second {
+	if _, ok := tn.LeadersUsers(); !ok && asked != nil && time.Since(asked.requested) < 3*time.Second {
 		t.Error("it has forgotten what the leader said of the users")
 	}
 	eventually(t, "it gives up that word in the end", func() bool {
@@ -89,7 +89,7 @@ func testWordOnUsersOutlastsTheLeader(t *testing.T) {
 func TestDivergedNodeStopsAsking(t *testing.T) { simulate(t, testDivergedNodeStopsAsking) }
 func testDivergedNodeStopsAsking(t *testing.T) {
 	_, _, others := patientTrio(t)
-	others[0].diverged.mark.Store(&datadir.Divergence{})
+	others[0].divergence.marker.Store(&datadir.Divergence{})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	if others[0].Scout(ctx); ctx.Err() != nil {

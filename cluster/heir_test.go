@@ -41,7 +41,7 @@ func TestAllPutBackFromCopiesOfDifferentAge(t *testing.T) {
 				if got, want := tn.read(t, "GET k"), fmt.Sprintf("$1\r\n%d\r\n", size-1); got != want {
 					t.Errorf("GET k = %q, want %q", got, want)
 				}
-				eventually(t, "each votes again", tn.claims.Votes)
+				eventually(t, "each votes again", tn.cloneGuard.Votes)
 			}
 		}))
 	}
@@ -100,7 +100,7 @@ func testHeirThatOwes(t *testing.T) {
 		t.Errorf("GET k = %q", got)
 	}
 	for _, tn := range nodes {
-		eventually(t, "each votes again", tn.claims.Votes)
+		eventually(t, "each votes again", tn.cloneGuard.Votes)
 	}
 }
 
@@ -109,10 +109,10 @@ func knownTo(t *testing.T, tn *testNode, nodes []*testNode) {
 	t.Helper()
 	eventually(t, "the others know the new start", func() bool {
 		for _, other := range nodes {
-			if other != tn && other.claims.Known()[tn.cfg.NodeID].Word != tn.trans.Word() {
+			if other != tn && other.cloneGuard.Known()[tn.cfg.NodeID].Word != tn.trans.Word() {
 				return false
 			}
 		}
-		return tn.claims.Votes()
+		return tn.cloneGuard.Votes()
 	})
 }

@@ -16,26 +16,27 @@ import (
 
 // ackTracker tracks, on the leader, how much of the log each follower has stored durably. It learns
 // this from AppendEntries responses and sends no requests of its own.
-type holders struct {
+type ackTracker struct {
 	*core
-	leadership *leadership
+	lifecycle  *lifecycle
+	leadership *tracker
 
 	mu      sync.Mutex
 	term    uint64            // guarded by mu; term of the acknowledgements
 	last    map[string]uint64 // guarded by mu; last stored index by member
-	waiting []*holderWait     // guarded by mu; sorted by index
+	waiting []*ackWaiter      // guarded by mu; sorted by index
 }
 
 // ackWaiter waits for a number of followers to store an index.
-type holderWait struct {
-	index uint64
-	want  int
-	tell  func()
+type ackWaiter struct {
+	index  uint64
+	want   int
+	notify func()
 }
 
 // stored records that a follower has stored the log up to index. Acknowledgements from earlier
 // terms are ignored, because the log may have been truncated since.
-func (h *holders) stored(id string, term, index uint64) {
+func (h *ackTracker) stored(id string, term, index uint64) {
 	h.mu.Lock()
 	if term > h.term {
 		h.term, h.last = term, make(map[string]uint64)
@@ -52,13 +53,13 @@ func (h *holders) stored(id string, term, index uint64) {
 	reached := h.reachedLocked(before, index)
 	h.mu.Unlock()
 	for _, q := range reached {
-		q.tell()
+		q.notify()
 	}
 }
 
 // reachedLocked removes and returns the waiters satisfied by a follower's advance between two
 // indexes. Only waiters in that range can be affected.
-func (h *holders) reachedLocked(from, to uint64) (reached []*holderWait) {
+func (h *ackTracker) reachedLocked(from, to uint64) (reached []*ackWaiter) {
 	if len(h.waiting) == 0 {
 		return nil
 	}
@@ -82,10 +83,10 @@ func (h *holders) reachedLocked(from, to uint64) (reached []*holderWait) {
 	return reached
 }
 
-func byIndex(q *holderWait, index uint64) int { return cmp.Compare(q.index, index) }
+func byIndex(q *ackWaiter, index uint64) int { return cmp.Compare(q.index, index) }
 
 // countLocked returns the number of followers that have stored index.
-func (h *holders) countLocked(index uint64) (n int) {
+func (h *ackTracker) countLocked(index uint64) (n int) {
 	for id, last := range h.last {
 		if _, member := h.machine.Member(id); member && last >= index {
 			n++
@@ -95,13 +96,13 @@ func (h *holders) countLocked(index uint64) (n int) {
 }
 
 // count returns the number of followers that have stored index durably. It fails on a follower.
-func (h *holders) count(index uint64) (int, error) {
+func (h *ackTracker) count(index uint64) (int, error) {
 	if h.identity().State == datadir.Pristine {
 		return 0, nil
 	}
 	term, ok := h.leadership.serving()
 	if !ok {
-		if err := h.leadership.elsewhere(); err != nil {
+		if err := h.leadership.checkLeader(); err != nil {
 			return 0, err
 		}
 		return 0, api.ErrNoLeader
@@ -115,8 +116,8 @@ func (h *holders) count(index uint64) (int, error) {
 }
 
 // await calls notify once want followers have stored index, or this node is no longer the leader.
-func (h *holders) await(index uint64, want int, tell func()) (stop func()) {
-	q := &holderWait{index, want, tell}
+func (h *ackTracker) await(index uint64, want int, notify func()) (stop func()) {
+	q := &ackWaiter{index, want, notify}
 	h.mu.Lock()
 	enough := h.countLocked(index) >= want
 	if !enough {
@@ -124,8 +125,8 @@ func (h *holders) await(index uint64, want int, tell func()) (stop func()) {
 		h.waiting = slices.Insert(h.waiting, i, q)
 	}
 	h.mu.Unlock()
-	if enough || !h.leads() {
-		tell()
+	if enough || !h.isLeader() {
+		notify()
 	}
 	return func() {
 		h.mu.Lock()
@@ -137,21 +138,21 @@ func (h *holders) await(index uint64, want int, tell func()) (stop func()) {
 }
 
 // ackRequest asks the leader how many followers have stored an index.
-type holding struct {
+type ackRequest struct {
 	Index uint64
 	Want  int // the leader may delay its response while the count is lower
 }
 
 // query sends q to the leader, retrying if leadership changes.
-func (h *holders) ask(ctx context.Context, q holding) (n int, err error) {
+func (h *ackTracker) query(ctx context.Context, q ackRequest) (n int, err error) {
 	for tries := 0; tries < 3; tries++ {
-		was, _ := h.reign()
+		was, _ := h.leaderTerm()
 		same, cancel := h.while(ctx, func() bool {
-			now, _ := h.reign()
+			now, _ := h.leaderTerm()
 			return now == was || was.Leader == ""
 		})
-		err = h.leadership.askLeader(same, request{kindHolders, q, &n}, func(ctx context.Context) (err error) {
-			n, err = h.answer(ctx, q)
+		err = h.leadership.callLeader(same, request{kind: kindAcks, body: q, result: &n}, func(ctx context.Context) (err error) {
+			n, err = h.handleQuery(ctx, q)
 			return err
 		})
 		waited := errors.Is(err, api.ErrNoLeader) && same.Err() == nil
@@ -163,7 +164,7 @@ func (h *holders) ask(ctx context.Context, q holding) (n int, err error) {
 }
 
 // handleQuery waits up to a second for q.Want acknowledgements and returns the count.
-func (h *holders) answer(ctx context.Context, q holding) (int, error) {
+func (h *ackTracker) handleQuery(ctx context.Context, q ackRequest) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	defer h.await(q.Index, q.Want, cancel)()
@@ -172,22 +173,22 @@ func (h *holders) answer(ctx context.Context, q holding) (int, error) {
 }
 
 // isLeader reports whether further acknowledgements can arrive.
-func (h *holders) leads() bool {
+func (h *ackTracker) isLeader() bool {
 	r := h.raft.Load()
-	return r == nil && h.leadership.lifecycle.alone() || r != nil && r.State() == raft.Leader
+	return r == nil && h.lifecycle.standalone() || r != nil && r.State() == raft.Leader
 }
 
 // run releases all waiters whenever this node loses leadership.
-func (h *holders) watch() {
+func (h *ackTracker) run() {
 	for h.ctx.Err() == nil {
 		changed := h.changed.C()
-		if !h.leads() {
+		if !h.isLeader() {
 			h.mu.Lock()
 			all := h.waiting
 			h.waiting = nil
 			h.mu.Unlock()
 			for _, q := range all {
-				q.tell()
+				q.notify()
 			}
 		}
 		select {

@@ -33,11 +33,11 @@ func hang(t *testing.T, follower, leader *testNode) (resume func()) {
 	resumed := make(chan struct{})
 	follower.trans.Handle(kindProgress, false, func(_ context.Context, from transport.Peer, text []byte) ([]byte, error) {
 		<-resumed
-		return follower.peers.answer(from.ID, text)
+		return follower.peers.handleProgress(from.ID, text)
 	})
 	leader.trans.HandleFeeds(transport.Proposals, func(f *transport.Feed) {
 		<-resumed
-		leader.relayer.leader.Serve(leader.ctx, f)
+		leader.proposalForwarder.leader.Serve(leader.ctx, f)
 	})
 	resume = sync.OnceFunc(func() { close(resumed) })
 	t.Cleanup(resume)

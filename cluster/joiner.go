@@ -20,10 +20,10 @@ import (
 const (
 	// The delay between join attempts doubles from minJoinBackoff to maxJoinBackoff. It starts
 	// short for nodes that are launched together.
-	askSoon  = 50 * time.Millisecond
-	askPause = 500 * time.Millisecond
+	minJoinBackoff = 50 * time.Millisecond
+	maxJoinBackoff = 500 * time.Millisecond
 	// inviterTimeout is how long an invited node waits for its inviter to add it.
-	inviterWait = 3 * time.Second
+	inviterTimeout = 3 * time.Second
 )
 
 // joiner requests admission to a cluster on behalf of this node.
@@ -34,15 +34,15 @@ type joiner struct {
 
 // run retries the join list, or the seeds from an invitation, for as long as this node needs to be
 // admitted.
-func (j *joiner) watch() {
+func (j *joiner) run() {
 	j.warnOfForeignSeeds()
 	var c logadapter.Complaint
-	invited, wait := false, askSoon
+	invited, wait := false, minJoinBackoff
 	for j.ctx.Err() == nil {
 		changed := j.changed.C()
 		id := j.identity()
 		switch {
-		case !j.seeks(id):
+		case !j.wantsToJoin(id):
 			invited = id.State == datadir.Pristine
 			select {
 			case <-changed:
@@ -50,11 +50,11 @@ func (j *joiner) watch() {
 			}
 		case invited && id.State == datadir.Pledged:
 			invited = false
-			pause(j.ctx, inviterWait)
+			sleep(j.ctx, inviterTimeout)
 		default:
-			j.seek(id, &c)
-			pause(j.ctx, wait)
-			wait = min(2*wait, askPause)
+			j.attempt(id, &c)
+			sleep(j.ctx, wait)
+			wait = min(2*wait, maxJoinBackoff)
 		}
 	}
 }
@@ -62,73 +62,68 @@ func (j *joiner) watch() {
 // wantsToJoin reports whether this node should request admission: it is configured to join, or has
 // accepted an invitation and not been added yet. A node that Raft has contacted was admitted once
 // and must not ask again, because it may have been removed since.
-func (j *joiner) seeks(id datadir.Identity) bool {
+func (j *joiner) wantsToJoin(id datadir.Identity) bool {
 	switch id.State {
 	case datadir.Pristine:
-		return j.lifecycle.joins(id)
+		return j.lifecycle.shouldJoin(id)
 	case datadir.Pledged:
 		r := j.raft.Load()
-		return r != nil && untouched(r)
+		return r != nil && r.untouched()
 	}
 	return false
 }
 
-// untouched reports whether r's Raft state is still empty, so that no peer can have relied on it.
-func untouched(r *raftNode) bool {
-	return r.CurrentTerm() == 0 && r.LastIndex() == 0
-}
-
 // attempt tries each seed once. A final refusal is fatal.
-func (j *joiner) seek(id datadir.Identity, c *logadapter.Complaint) {
-	reasons, final := j.askSeeds(id)
+func (j *joiner) attempt(id datadir.Identity, c *logadapter.Complaint) {
+	reasons, final := j.trySeeds(id)
 	now := j.identity()
 	switch {
 	case reasons == "" || j.ctx.Err() != nil:
-	case now.State != id.State || now.Cluster != id.Cluster || !j.seeks(now):
+	case now.State != id.State || now.Cluster != id.Cluster || !j.wantsToJoin(now):
 		// An invitation arrived in the meantime, so the responses are obsolete.
 	case id.State == datadir.Pledged && j.releaseIfVoid(id):
 	case final != nil:
 		j.fail(final)
 	case c.Due(reasons, time.Now()):
-		j.log.Warn("not admitted to a cluster yet; keeps trying", j.explain(id, reasons)...)
+		j.log.Warn("not admitted to a cluster yet; keeps trying", j.logAttrs(id, reasons)...)
 	}
 }
 
 // trySeeds returns "" if a seed admitted this node, and otherwise the reason for each failure.
 // final is set if a seed refused permanently.
-func (j *joiner) askSeeds(id datadir.Identity) (reasons string, final error) {
+func (j *joiner) trySeeds(id datadir.Identity) (reasons string, final error) {
 	expect, err := api.Expected(j.cfg.Join)
 	if err != nil {
 		return err.Error(), err
 	}
 	var all []string
-	found := census{me: id, addr: j.trans.Addr(), expect: expect}
-	for _, s := range findSeeds(j.ctx, j.lifecycle.seeds(id)) {
+	found := seedSurvey{me: id, addr: j.trans.Addr(), expect: expect}
+	for _, s := range resolveSeeds(j.ctx, j.lifecycle.seeds(id)) {
 		if s.err != nil {
-			all = append(all, plainly(s.name, s.err))
+			all = append(all, describeFailure(s.name, s.err))
 		}
 		answers := make([]*transport.Peer, len(s.ips))
 		for i, ip := range s.ips {
-			peer, err := j.askToJoin(id, s.at(ip))
+			peer, err := j.requestJoin(id, s.dialAddr(ip))
 			switch {
 			case err == nil:
-				j.log.Info("joined", "by", s.at(ip))
+				j.log.Info("joined", "by", s.dialAddr(ip))
 				return "", nil
 			case errors.Is(err, transport.ErrSelf):
 				continue
 			}
 			answers[i] = &peer
-			all = append(all, plainly(s.at(ip), err))
-			final = cmp.Or(finalRefusal(id, s.at(ip), err), final)
+			all = append(all, describeFailure(s.dialAddr(ip), err))
+			final = cmp.Or(finalRefusal(id, s.dialAddr(ip), err), final)
 		}
-		found.count(s, answers)
+		found.add(s, answers)
 	}
-	founders := found.founders()
-	j.lifecycle.outset.founders.Store(&founders)
+	peers := found.bootstrapPeers()
+	j.lifecycle.discovery.peers.Store(&peers)
 	if len(all) == 0 {
 		all = append(all, "the list has only this node's own address")
 	}
-	if doubt := found.doubt(); doubt != "" && id.State == datadir.Pristine && len(id.Seeds) == 0 {
+	if doubt := found.incomplete(); doubt != "" && id.State == datadir.Pristine && len(id.Seeds) == 0 {
 		all = append(all, doubt)
 	}
 	return strings.Join(all, "; "), final
@@ -148,8 +143,8 @@ func finalRefusal(id datadir.Identity, seed string, err error) error {
 }
 
 // requestJoin requests admission from the node at addr and returns that node's identity.
-func (j *joiner) askToJoin(id datadir.Identity, addr string) (transport.Peer, error) {
-	ctx, cancel := context.WithTimeout(j.ctx, 3*adminWait)
+func (j *joiner) requestJoin(id datadir.Identity, addr string) (transport.Peer, error) {
+	ctx, cancel := context.WithTimeout(j.ctx, 3*adminTimeout)
 	defer cancel()
 	text, err := json.Marshal(api.JoinRequest{ID: j.cfg.NodeID, Raft: j.trans.Addr(), Learner: id.Learner, Token: j.cfg.JoinToken})
 	if err != nil {
@@ -159,12 +154,12 @@ func (j *joiner) askToJoin(id datadir.Identity, addr string) (transport.Peer, er
 	if err != nil {
 		return peer, err
 	}
-	return peer, open(text, nil)
+	return peer, decodeResponse(text, nil)
 }
 
 // logAttrs returns the attributes of the "not admitted" warning. They include a remedy, because
 // there may be no node left that could admit or release this one.
-func (j *joiner) explain(id datadir.Identity, reasons string) []any {
+func (j *joiner) logAttrs(id datadir.Identity, reasons string) []any {
 	args := []any{"reason", reasons}
 	switch {
 	case id.State == datadir.Pristine && len(id.Seeds) == 0:
@@ -180,7 +175,7 @@ func (j *joiner) explain(id datadir.Identity, reasons string) []any {
 
 // describeFailure describes why a seed failed. The text is stable across attempts, so repeats can
 // be suppressed.
-func plainly(seed string, err error) string {
+func describeFailure(seed string, err error) string {
 	var refused *api.RefusedError
 	var handshake *transport.HandshakeError
 	var op *net.OpError
@@ -207,7 +202,7 @@ func (j *joiner) warnOfForeignSeeds() {
 		return
 	}
 	for _, seed := range seedAddresses(j.ctx, j.cfg.Join) {
-		ctx, cancel := context.WithTimeout(j.ctx, roundWait)
+		ctx, cancel := context.WithTimeout(j.ctx, roundTimeout)
 		peer, _, err := j.trans.CallAddr(ctx, seed, kindHello, []byte("{}"))
 		cancel()
 		if err == nil && peer.Cluster != "" && peer.Cluster != id.Cluster {
@@ -225,9 +220,9 @@ type voidRequest struct{ Cluster string }
 // another cluster.
 func (j *joiner) releaseIfVoid(id datadir.Identity) bool {
 	for _, seed := range seedAddresses(j.ctx, j.lifecycle.seeds(id)) {
-		ctx, cancel := context.WithTimeout(j.ctx, roundWait)
+		ctx, cancel := context.WithTimeout(j.ctx, roundTimeout)
 		var void bool
-		err := j.askAddr(ctx, seed, request{kind: kindVoid, body: voidRequest{id.Cluster}, answer: &void})
+		err := callAddr(ctx, j.trans, seed, request{kind: kindVoid, body: voidRequest{id.Cluster}, result: &void})
 		cancel()
 		if err != nil || !void {
 			continue

@@ -37,9 +37,9 @@ func TestWhoBegins(t *testing.T) {
 	} {
 		s := seed{name: tt.seed}
 		s.ips = append(slices.Repeat([]netip.Addr{netip.IPv4Unspecified()}, len(tt.by)), slices.Repeat([]netip.Addr{netip.IPv6Loopback()}, len(tt.ipv6))...)
-		c := census{me: datadir.Identity{NodeID: "n2", UUID: "mine"}, addr: "n2:1", expect: tt.expect}
-		c.count(s, slices.Concat(tt.by, tt.ipv6))
-		if got := len(c.founders()) > 0; got != tt.want {
+		c := seedSurvey{me: datadir.Identity{NodeID: "n2", UUID: "mine"}, addr: "n2:1", expect: tt.expect}
+		c.add(s, slices.Concat(tt.by, tt.ipv6))
+		if got := len(c.bootstrapPeers()) > 0; got != tt.want {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
 		}
 	}
@@ -55,13 +55,13 @@ func TestNobodyBeginsBesideAnOpenSeed(t *testing.T) {
 	}{
 		{"this node by its longer name", seed{name: "n2.kv:1", ips: one}, true},
 		{"a name that has only this node so far", seed{name: "kv:1", ips: one}, false},
-		{"an SRV record", seed{name: "n2:1", ips: one, listed: true}, false},
+		{"an SRV record", seed{name: "n2:1", ips: one, fromSRV: true}, false},
 		{"a name without an address", seed{name: "n4:1"}, false},
 	} {
-		c := census{me: datadir.Identity{NodeID: "n2"}, addr: "n2:1"}
-		c.count(seed{name: "n3:1", ips: one}, []*transport.Peer{{ID: "n3", Addr: "n3:1"}})
-		c.count(tt.seed, make([]*transport.Peer, len(tt.seed.ips)))
-		if got := len(c.founders()) > 0; got != tt.want {
+		c := seedSurvey{me: datadir.Identity{NodeID: "n2"}, addr: "n2:1"}
+		c.add(seed{name: "n3:1", ips: one}, []*transport.Peer{{ID: "n3", Addr: "n3:1"}})
+		c.add(tt.seed, make([]*transport.Peer, len(tt.seed.ips)))
+		if got := len(c.bootstrapPeers()) > 0; got != tt.want {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
 		}
 	}

@@ -42,7 +42,7 @@ func testJoinEndsWhereItIsRefusedForGood(t *testing.T) {
 	other.run(t, "n7")
 	promised := newNode(t, "n8")
 	promised.run(t, "n8")
-	if _, err := promised.lifecycle.pledge(pledgeRequest{Cluster: other.identity().UUID, Inviter: "n7", ID: "n8"}); err != nil {
+	if _, err := promised.lifecycle.acceptInvitation(invitation{Cluster: other.identity().UUID, Inviter: "n7", ID: "n8"}); err != nil {
 		t.Fatal(err)
 	}
 	promised.stop(t)
@@ -63,7 +63,7 @@ func testJoinGoesOnAsking(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	_, port, _ := strings.Cut(b.addr, ":")
 	b.run(t, "n2", "localhost:"+port, a.addr)
-	reasons, final := b.joiner.askSeeds(b.identity())
+	reasons, final := b.joiner.trySeeds(b.identity())
 	if final != nil || !strings.Contains(reasons, "cannot reach "+a.addr) || strings.Contains(reasons, "localhost") {
 		t.Errorf("reasons %q, final %v", reasons, final)
 	}
@@ -113,8 +113,8 @@ func lostPledge(t *testing.T) (a, b *testNode, cluster string) {
 func (tn *testNode) pledgeTo(t *testing.T, inviter *testNode) (cluster string) {
 	t.Helper()
 	cluster = inviter.identity().UUID
-	r := pledgeRequest{Cluster: cluster, Inviter: "n1", ID: "n2", Seeds: []string{inviter.addr}}
-	if _, err := tn.lifecycle.pledge(r); err != nil {
+	r := invitation{Cluster: cluster, Inviter: "n1", ID: "n2", Seeds: []string{inviter.addr}}
+	if _, err := tn.lifecycle.acceptInvitation(r); err != nil {
 		t.Fatal(err)
 	}
 	return cluster

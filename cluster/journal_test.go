@@ -9,22 +9,23 @@ import (
 
 // seen is a journal that looks only when the test says so.
 type seen struct {
-	*journal
+	*eventLog
 	lines logText
 	clock time.Time
 	read  int
 }
 
 func journalOf(tn *testNode) *seen {
-	s := &seen{journal: newJournal(tn.core, tn.leadership, tn.peers), clock: time.Now()}
-	s.journal.log = slog.New(slog.NewTextHandler(&s.lines, nil))
+	s := &seen{eventLog: &eventLog{core: tn.core, leadership: tn.leadership, peers: tn.peers}, clock: time.Now()}
+	s.init()
+	s.eventLog.log = slog.New(slog.NewTextHandler(&s.lines, nil))
 	return s
 }
 
 // later looks again after a time, and returns what was written then, without the times.
 func (s *seen) later(d time.Duration) string {
 	s.clock = s.clock.Add(d)
-	s.look(s.clock)
+	s.check(s.clock)
 	s.lines.mu.Lock()
 	defer s.lines.mu.Unlock()
 	text := s.lines.text.String()[s.read:]
@@ -58,7 +59,7 @@ func testJournalOfADeadMember(t *testing.T) {
 	there := func(id string, want bool) {
 		t.Helper()
 		eventually(t, id+" is there or not", func() bool {
-			_, ok := leader.peers.liveness.last(id)
+			_, ok := leader.peers.liveness.lastContact(id)
 			return ok == want
 		})
 	}

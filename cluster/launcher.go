@@ -4,18 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
-	"github.com/raftkv/raftkv/cluster/internal/disk"
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -24,7 +20,6 @@ const (
 	// Only a lagging follower gets more than one or two, but hashicorp/raft allocates for the
 	// maximum in three places, so 1,024 would produce 24 KiB of garbage per entry.
 	maxAppend     = 64
-	trailingLogs  = 4096 // entries kept after a snapshot, so a brief outage needs no snapshot transfer
 	snapshotsKept = 2
 )
 
@@ -32,15 +27,15 @@ const (
 type launcher struct {
 	*core
 	applier    *applier
-	disk       *diskState
-	succession *succession
-	claims     *cloneguard.Claims
-	terms      *terms
+	disk       *diskHealth
+	elector    *elector
+	cloneGuard *cloneguard.Claims
+	terms      *termOpener
 }
 
 // start opens or creates the stores and starts Raft. The caller must hold the lifecycle lock.
 func (l *launcher) start() error {
-	defer l.succession.tellRestart(l.applier.book.Others(l.cfg.NodeID))()
+	defer l.elector.announceRestart(l.applier.book.Others(l.cfg.NodeID))()
 	l.disk.Arm(false)
 	logs, votes, err := l.dir.OpenStores(l.cfg.LogStore, logstore.WithTicker(l.cfg.Ticker), logstore.WithSegmentSize(l.cfg.segmentSize))
 	if err != nil {
@@ -83,10 +78,10 @@ func (l *launcher) start() error {
 	conf := l.raftConfig()
 	conf.NotifyCh = notify
 	machine := l.applier
-	machine.start, machine.unreadable = newestIndex(metas), nil
-	r, err := raft.NewRaft(conf, restorer{machine, joint}, rousingLog{store, l.trans}, stable, snaps, trans)
-	if err != nil && machine.unreadable != nil {
-		return closeStores(machine.unreadable)
+	machine.start, machine.restoreErr = newestIndex(metas), nil
+	r, err := raft.NewRaft(conf, restorer{machine, joint}, wakingLog{store, l.trans}, stable, snaps, trans)
+	if err != nil && machine.restoreErr != nil {
+		return closeStores(machine.restoreErr)
 	}
 	if err != nil {
 		return closeStores(fmt.Errorf("start Raft: %w", err))
@@ -102,8 +97,8 @@ func (l *launcher) start() error {
 		}
 		return false
 	}))
-	l.wg.Go(func() { l.terms.watch(node, notify, observed) })
-	l.wg.Go(func() { l.terms.leadAlone(node) })
+	l.wg.Go(func() { l.terms.run(node, notify, observed) })
+	l.wg.Go(func() { l.terms.electSelf(node) })
 	l.changed.Broadcast()
 	return nil
 }
@@ -114,14 +109,14 @@ func (l *launcher) screen(joint *logstore.Joint) transport.Screen {
 	return func(req any) any {
 		switch req := req.(type) {
 		case *raft.AppendEntriesRequest:
-			l.succession.heard(req)
+			l.elector.observeAppend(req)
 			joint.Fit(req)
 		case *raft.RequestVoteRequest:
-			if !l.claims.VotesFor(string(req.ID)) {
+			if !l.cloneGuard.VotesFor(string(req.ID)) {
 				return &raft.RequestVoteResponse{RPCHeader: req.RPCHeader}
 			}
 		case *raft.RequestPreVoteRequest:
-			if !l.claims.VotesFor(string(req.ID)) || l.succession.holdsBack(req) {
+			if !l.cloneGuard.VotesFor(string(req.ID)) || l.elector.delaysPreVote(req) {
 				return &raft.RequestPreVoteResponse{Term: req.Term}
 			}
 		}
@@ -208,7 +203,7 @@ func (l *launcher) firstConfiguration() raft.Configuration {
 func (l *launcher) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(l.cfg.NodeID)
-	l.timing.set(c)
+	l.timing.configure(c)
 	c.MaxAppendEntries = maxAppend
 	c.TrailingLogs = trailingLogs
 	// The snapshotter triggers by bytes. The entry count is only a backstop.
@@ -219,85 +214,47 @@ func (l *launcher) raftConfig() *raft.Config {
 	return c
 }
 
-// raftNode is a running hashicorp/raft instance and its stores.
-type raftNode struct {
-	*raft.Raft
-	disk  *disk.Disk
-	logs  logstore.Store
-	votes *logstore.Vote
-	snaps *logstore.Snapshots
-
-	asked   sync.RWMutex // read-locked while a caller waits on a future
-	ending  atomic.Bool
-	stopped chan struct{} // closed when hashicorp/raft's goroutines have exited
+// wakingLog notifies the transport of each append, which wakes its quiesced pipelines.
+type wakingLog struct {
+	raft.LogStore
+	trans *transport.Transport
 }
 
-// CommitIndex returns the commit index, capped at the last durable local entry. hashicorp/raft's
-// own value may include an entry that is still being written.
-func (r *raftNode) CommitIndex() uint64 { return r.disk.Durable(r.Raft.CommitIndex()) }
+// StoreLog implements raft.LogStore.
+func (l wakingLog) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
 
-// do issues a request and waits for its future. Every request that passes through hashicorp/raft's
-// buffered channels must use do: shutdown drops buffered futures without resolving them
-// (raft/fsm.go:runFSM), even for committed entries, so stop lets them drain first.
-func (r *raftNode) ask(request func() raft.Future) error {
-	r.asked.RLock()
-	defer r.asked.RUnlock()
-	if r.ending.Load() {
-		return raft.ErrRaftShutdown
+func (l wakingLog) StoreLogs(es []*raft.Log) error {
+	if n := len(es); n > 0 {
+		l.trans.Appending(es[n-1].Index)
 	}
-	return request().Error()
+	return l.LogStore.StoreLogs(es)
 }
 
-// drainTimeout is how long stop waits for pending futures. Committed entries resolve within that
-// time, and shutdown fails the rest.
-const lastAnswers = 2 * time.Second
-
-// stop shuts Raft down and waits for it to exit. It may be called more than once.
-func (r *raftNode) stop() error {
-	if r.ending.Swap(true) {
-		<-r.stopped
+// checkCrashes opens the crash file before the log is replayed. It returns a *poison.Error if the
+// replay would reach an entry that has crashed this node repeatedly.
+func (l *launcher) checkCrashes(logs raft.LogStore, snapshotIndex, lastIndex uint64) error {
+	file, err := poison.OpenCrashFile(l.dir.Root(), l.identity().Cluster)
+	if err != nil { // a node must be able to start on a full disk
+		l.log.Warn("cannot open the crash file; repeated crashes at one log entry will not be detected", "error", err)
 		return nil
 	}
-	defer close(r.stopped)
-	for limit := time.Now().Add(lastAnswers); time.Now().Before(limit); time.Sleep(time.Millisecond) {
-		if r.asked.TryLock() {
-			r.asked.Unlock()
-			break
+	if l.cfg.OwnsProcess {
+		if err := file.CaptureRuntimeCrashes(); err != nil {
+			l.log.Warn("fatal runtime errors will not be written to the crash file", "error", err)
 		}
 	}
-	return r.Shutdown().Error()
-}
-
-// close closes the stores. It must be called after stop.
-func (r *raftNode) close() error {
-	r.snaps.Close()
-	return errors.Join(r.logs.Close(), r.votes.Close())
-}
-
-// compact deletes all entries before the last one covered by the newest snapshot.
-func (r *raftNode) cut() error {
-	end, err := strconv.ParseUint(r.Stats()["last_snapshot_index"], 10, 64)
-	if err != nil {
-		return err
+	s := file.Suspect()
+	l.watchdog.RecordTo(file, lastIndex)
+	var e raft.Log
+	if s.Index <= snapshotIndex || logs.GetLog(s.Index, &e) != nil || e.Term != s.Term {
+		return nil
 	}
-	first, err := r.logs.FirstIndex()
-	if err != nil || first == 0 || first >= end {
-		return err
+	refusal := poison.NewError(s, e.Data, l.dir.Path())
+	if s.Poisonous() && l.cfg.RetryEntry != s.Index {
+		return refusal
 	}
-	return r.logs.DeleteRange(first, end-1)
-}
-
-// lastEntry returns the term and index of the last entry in the log or snapshot, as compared in
-// elections.
-func (r *raftNode) lastEntry() (term, index uint64) {
-	stats := r.Stats()
-	number := func(name string) uint64 {
-		v, _ := strconv.ParseUint(stats[name], 10, 64) // always decimal
-		return v
+	if s.Crashes > 0 {
+		l.log.Warn("this node crashed while it applied a log entry; trying the entry again", "index", s.Index, "commands", refusal.Commands, "cause", s.Cause)
 	}
-	term, index = number("last_log_term"), number("last_log_index")
-	if snap := number("last_snapshot_index"); snap > index {
-		term, index = number("last_snapshot_term"), snap
-	}
-	return term, index
+	return nil
 }

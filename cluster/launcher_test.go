@@ -44,7 +44,7 @@ func testStopAnswersWhatIsCommitted(t *testing.T) {
 	var waiting sync.WaitGroup
 	for range 20 {
 		waiting.Go(func() {
-			if err := r.ask(func() raft.Future { return r.Apply([]byte("x"), 0) }); err != nil {
+			if err := r.do(func() raft.Future { return r.Apply([]byte("x"), 0) }); err != nil {
 				t.Error(err)
 			}
 		})
@@ -63,7 +63,7 @@ func testStopAnswersWhatIsCommitted(t *testing.T) {
 	case <-time.After(5 * time.Second):
 		t.Fatal("an entry was never answered")
 	}
-	if err := r.ask(func() raft.Future { return r.Apply(nil, 0) }); err != raft.ErrRaftShutdown {
+	if err := r.do(func() raft.Future { return r.Apply(nil, 0) }); err != raft.ErrRaftShutdown {
 		t.Errorf("after the end: %v", err)
 	}
 }

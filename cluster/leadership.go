@@ -16,13 +16,14 @@ import (
 
 // tracker knows who the leader is and whether this node may serve. It also routes requests to the
 // leader.
-type leadership struct {
+type tracker struct {
 	*core
-	book      *datadir.Book
-	disk      *diskState
-	diverged  *diverged
-	former    *formerCluster
-	lifecycle *lifecycle
+	hints      *hintCache
+	book       *datadir.Book
+	disk       *diskHealth
+	divergence *divergence
+	former     *formerCluster
+	lifecycle  *lifecycle
 
 	ready atomic.Uint64 // the term whose opening entry has been applied
 }
@@ -30,32 +31,32 @@ type leadership struct {
 // serving returns the current term and reports whether this node may propose and serve reads in it.
 // The node must be the leader, be admitted by the clone guard, be healthy, and have applied its
 // opening entry, which implies that all earlier terms are applied.
-func (l *leadership) serving() (term uint64, ok bool) {
+func (l *tracker) serving() (term uint64, ok bool) {
 	r := l.raft.Load()
 	if r == nil {
 		return 0, false
 	}
 	term = r.CurrentTerm()
-	return term, r.State() == raft.Leader && l.ready.Load() == term && r.CurrentTerm() == term && l.trans.Admitted() && !l.disk.hangs() && !l.diverged.on()
+	return term, r.State() == raft.Leader && l.ready.Load() == term && r.CurrentTerm() == term && l.trans.Admitted() && !l.disk.hung() && !l.divergence.isDiverged()
 }
 
 // settled reports whether this leader has applied everything acknowledged before its term.
-func (l *leadership) settled() bool {
+func (l *tracker) settled() bool {
 	r := l.raft.Load()
-	return r == nil && l.lifecycle.alone() || r != nil && l.ready.Load() == r.CurrentTerm()
+	return r == nil && l.lifecycle.standalone() || r != nil && l.ready.Load() == r.CurrentTerm()
 }
 
 // leader returns the leader and its advertised addresses. self reports whether it is this node; ok
 // is false if no live leader is known.
-func (l *leadership) leader() (m system.Member, self, ok bool) {
+func (l *tracker) leader() (m system.Member, self, ok bool) {
 	r := l.raft.Load()
 	switch {
 	case l.identity().State == datadir.Left:
 		m, ok = l.former.leader()
 		return m, false, ok
-	case l.lifecycle.hearsay.loading.Load():
-		return l.lifecycle.hearsay.leader()
-	case r == nil && l.lifecycle.alone():
+	case l.loading.Load():
+		return l.hints.leader()
+	case r == nil && l.lifecycle.standalone():
 		return l.self(), true, true
 	case r == nil:
 		return system.Member{}, false, false
@@ -67,7 +68,7 @@ func (l *leadership) leader() (m system.Member, self, ok bool) {
 	switch {
 	case id == "":
 		return system.Member{}, false, false
-	case string(id) == l.cfg.NodeID && l.diverged.on(): // about to step down
+	case string(id) == l.cfg.NodeID && l.divergence.isDiverged(): // about to step down
 		return system.Member{}, false, false
 	case string(id) == l.cfg.NodeID:
 		return l.selfAsVoter(), true, true
@@ -84,8 +85,8 @@ func (l *leadership) leader() (m system.Member, self, ok bool) {
 
 // member returns a member's advertised addresses. For this node it returns the current addresses,
 // which may be newer than the replicated record.
-func (l *leadership) member(id string) (system.Member, bool) {
-	m, ok := l.known(id)
+func (l *tracker) member(id string) (system.Member, bool) {
+	m, ok := l.lookup(id)
 	if id == l.cfg.NodeID {
 		me := l.self()
 		me.Learner = m.Learner
@@ -96,7 +97,7 @@ func (l *leadership) member(id string) (system.Member, bool) {
 
 // lookup returns a member's record from the state machine, or from the address book if that is
 // newer, as it is during replay.
-func (l *leadership) known(id string) (system.Member, bool) {
+func (l *tracker) lookup(id string) (system.Member, bool) {
 	members, newer := l.book.Members(l.applied.index.Load())
 	if !newer {
 		return l.machine.Member(id)
@@ -111,11 +112,11 @@ func (l *leadership) known(id string) (system.Member, bool) {
 
 // checkLeader returns a NotLeaderError if another node is known to lead, or an error if this node
 // was removed.
-func (l *leadership) elsewhere() error {
-	if err := l.former.refusal(); err != nil {
+func (l *tracker) checkLeader() error {
+	if err := l.former.checkRemoved(); err != nil {
 		return err
 	}
-	if r := l.raft.Load(); r == nil || r.State() == raft.Leader && !l.disk.hangs() {
+	if r := l.raft.Load(); r == nil || r.State() == raft.Leader && !l.disk.hung() {
 		return nil
 	}
 	if leader, self, ok := l.leader(); ok && !self {
@@ -125,8 +126,8 @@ func (l *leadership) elsewhere() error {
 }
 
 // checkDiverged returns a NotLeaderError if this node has diverged and knows the leader.
-func (l *leadership) astray() error {
-	if !l.diverged.on() {
+func (l *tracker) checkDiverged() error {
+	if !l.divergence.isDiverged() {
 		return nil
 	}
 	if leader, self, ok := l.leader(); ok && !self {
@@ -136,15 +137,15 @@ func (l *leadership) astray() error {
 }
 
 // checkReadable returns the error with which a removed or diverged node rejects reads.
-func (l *leadership) absent() error {
-	if err := l.former.refusal(); err != nil {
+func (l *tracker) checkReadable() error {
+	if err := l.former.checkRemoved(); err != nil {
 		return err
 	}
-	return l.astray()
+	return l.checkDiverged()
 }
 
 // awaitServing waits until this node is the leader and ready to serve.
-func (l *leadership) awaitServing(ctx context.Context) error {
+func (l *tracker) awaitServing(ctx context.Context) error {
 	for {
 		changed := l.changed.C()
 		if _, ok := l.serving(); ok {
@@ -159,15 +160,15 @@ func (l *leadership) awaitServing(ctx context.Context) error {
 }
 
 // atLeader is like callLeader for a request without a response body.
-func (l *leadership) atLeader(ctx context.Context, k transport.Kind, req any, here func(context.Context) error) error {
-	return l.askLeader(ctx, request{kind: k, body: req}, here)
+func (l *tracker) atLeader(ctx context.Context, k transport.Kind, req any, local func(context.Context) error) error {
+	return l.callLeader(ctx, request{kind: k, body: req}, local)
 }
 
 // callLeader runs a request on the leader, by calling local or by RPC. It waits up to the leader
 // timeout for a leader.
-func (l *leadership) askLeader(ctx context.Context, req request, here func(context.Context) error) error {
+func (l *tracker) callLeader(ctx context.Context, req request, local func(context.Context) error) error {
 	if l.identity().State == datadir.Left {
-		return refusedf("%s was removed from its cluster; ask a member", l.cfg.NodeID)
+		return api.Refusef("%s was removed from its cluster; ask a member", l.cfg.NodeID)
 	}
 	wait, cancel := context.WithTimeout(ctx, l.cfg.LeaderWait)
 	defer cancel()
@@ -177,15 +178,15 @@ func (l *leadership) askLeader(ctx context.Context, req request, here func(conte
 		err := error(api.ErrNoLeader)
 		switch _, serving := l.serving(); {
 		case ok && self && serving, l.identity().State == datadir.Pristine:
-			err = here(ctx)
+			err = local(ctx)
 		case ok && !self:
-			err = l.ask(ctx, leader.ID, req)
+			err = call(ctx, l.trans, leader.ID, req)
 		}
 		retry := errors.Is(err, api.ErrNoLeader) || errors.Is(err, transport.ErrNotSent)
 		if err == nil || !retry {
 			return err
 		}
-		if !l.nextTry(wait, changed) {
+		if !l.awaitRetry(wait, changed) {
 			return api.ErrNoLeader
 		}
 	}
@@ -193,14 +194,36 @@ func (l *leadership) askLeader(ctx context.Context, req request, here func(conte
 
 // awaitRetry waits briefly or until changed fires, and reports whether time remains for another
 // attempt.
-func (l *leadership) nextTry(wait context.Context, changed <-chan struct{}) bool {
-	t := time.NewTimer(5 * retryPause)
+func (l *tracker) awaitRetry(wait context.Context, changed <-chan struct{}) bool {
+	t := time.NewTimer(5 * retryInterval)
 	defer t.Stop()
 	select {
 	case <-changed:
-		pause(wait, retryPause)
+		sleep(wait, retryInterval)
 	case <-t.C:
 	case <-wait.Done():
 	}
 	return wait.Err() == nil
 }
+
+// view returns this node's view of the cluster. A removed node returns an empty view; otherwise two
+// removed nodes could keep reporting a stale leader to each other.
+func (l *tracker) view() clusterView {
+	var o clusterView
+	if l.identity().State == datadir.Left {
+		return o
+	}
+	o.Leader, _, _ = l.leader()
+	for _, m := range l.machine.Members() {
+		if l.inConfig(m.ID) {
+			o.Members = append(o.Members, m)
+		}
+	}
+	return o
+}
+
+// checkRemoved returns an error if this node was removed from its cluster.
+func (l *tracker) checkRemoved() error { return l.former.checkRemoved() }
+
+// markReady records that the opening entry of term has been applied.
+func (l *tracker) markReady(term uint64) { l.ready.Store(term) }

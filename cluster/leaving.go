@@ -19,23 +19,23 @@ type leaveRequest struct {
 }
 
 // leave removes a node, by default this one. It may be called on any member.
-func (m *members) leave(ctx context.Context, r leaveRequest) error {
+func (m *admin) leave(ctx context.Context, r leaveRequest) error {
 	if r.ID == "" {
 		r.ID = m.cfg.NodeID
 	}
 	if m.identity().State == datadir.Pristine {
-		return refusedf("%s is alone; there is no cluster to leave", m.cfg.NodeID)
+		return api.Refusef("%s is alone; there is no cluster to leave", m.cfg.NodeID)
 	}
 	if _, self, ok := m.leadership.leader(); ok && !self && m.machine.Version() < feature.QuorumGuard {
-		if err := m.mayRemove(ctx, r); err != nil {
+		if err := m.checkRemoval(ctx, r); err != nil {
 			return err
 		}
 	}
-	return m.leadership.atLeader(ctx, kindLeave, r, func(ctx context.Context) error { return m.leaveHere(ctx, r) })
+	return m.leadership.atLeader(ctx, kindLeave, r, func(ctx context.Context) error { return m.handleLeave(ctx, r) })
 }
 
 // checkRemoval rejects a removal that would leave no quorum, unless it is forced.
-func (m *members) mayRemove(ctx context.Context, r leaveRequest) error {
+func (m *admin) checkRemoval(ctx context.Context, r leaveRequest) error {
 	if r.Force {
 		return nil
 	}
@@ -44,70 +44,70 @@ func (m *members) mayRemove(ctx context.Context, r leaveRequest) error {
 
 // handleLeave removes a node. It runs on the leader. To remove itself, the leader transfers
 // leadership and asks its successor.
-func (m *members) leaveHere(ctx context.Context, r leaveRequest) error {
+func (m *admin) handleLeave(ctx context.Context, r leaveRequest) error {
 	id := r.ID
 	if _, ok := m.leadership.serving(); !ok {
 		return api.ErrNoLeader
 	}
-	if id == m.cfg.NodeID && m.configured(id) {
+	if id == m.cfg.NodeID && m.inConfig(id) {
 		if len(m.otherVoters()) == 0 {
-			return refusedf("%s is the last voter; a cluster cannot be left without one", id)
+			return api.Refusef("%s is the last voter; a cluster cannot be left without one", id)
 		}
-		if err := m.mayRemove(ctx, r); err != nil {
+		if err := m.checkRemoval(ctx, r); err != nil {
 			return err
 		}
-		if err := m.transfers.to(ctx, ""); err != nil {
+		if err := m.transferer.transferTo(ctx, ""); err != nil {
 			return err
 		}
 		return m.leadership.atLeader(ctx, kindLeave, r, func(context.Context) error {
-			return refusedf("leadership came back to %s; try again", id)
+			return api.Refusef("leadership came back to %s; try again", id)
 		})
 	}
-	if err := m.oneChange.lock(ctx); err != nil {
+	if err := m.changeMu.lock(ctx); err != nil {
 		return err
 	}
-	defer m.oneChange.unlock()
+	defer m.changeMu.unlock()
 	_, known := m.machine.Member(id)
-	configured := m.configured(id)
+	configured := m.inConfig(id)
 	if !known && !configured {
-		return refusedf("no member has the id %q", id)
+		return api.Refusef("no member has the id %q", id)
 	}
 	if configured {
-		if err := m.mayChange(); err != nil {
+		if err := m.checkSpace(); err != nil {
 			return err
 		}
-		if err := m.mayRemove(ctx, r); err != nil {
+		if err := m.checkRemoval(ctx, r); err != nil {
 			return err
 		}
 	}
 	// Commit the departure before changing the configuration. That way a member missing from the
 	// configuration was never in it, and reconcile can finish an interrupted leave.
 	if known {
-		if err := m.proposer.logSystem(ctx, system.MemberLeft(id)); err != nil {
+		if err := m.proposer.proposeSystem(ctx, system.MemberLeft(id)); err != nil {
 			return err
 		}
 	}
 	if !configured { // an interrupted join
 		return nil
 	}
-	return m.takeOut(ctx, id)
+	return m.removeServer(ctx, id)
 }
 
 // removeServer removes a departed node from the configuration. The caller must hold changeMu.
-func (m *members) takeOut(ctx context.Context, id string) error {
-	if err := m.mayChange(); err != nil {
+func (m *admin) removeServer(ctx context.Context, id string) error {
+	if err := m.checkSpace(); err != nil {
 		return err
 	}
 	r := m.raft.Load()
-	if err := membershipError(r.ask(func() raft.Future { return r.RemoveServer(raft.ServerID(id), 0, adminWait) })); err != nil {
+	if err := membershipError(r.do(func() raft.Future { return r.RemoveServer(raft.ServerID(id), 0, adminTimeout) })); err != nil {
 		return err
 	}
 	m.log.Info("node removed", "node", id)
 	// Notification is best effort. A node that is down has no vote and can do no harm; it learns of
 	// its removal when it next announces itself.
-	tell, cancel := context.WithTimeout(ctx, roundWait)
+	tell, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	if err := m.ask(tell, id, request{kind: kindRemoved, body: m.leadership.outlook()}); err != nil {
+	if err := call(tell, m.trans, id, request{kind: kindRemoved, body: m.leadership.view()}); err != nil {
 		m.log.Info("the removed node could not be told; it learns of it when it comes back", "node", id, "error", err)
 	}
 	return nil
@@ -115,31 +115,31 @@ func (m *members) takeOut(ctx context.Context, id string) error {
 
 // finishLeaving completes an interrupted leave. Voters may have failed since it began, so the
 // quorum is checked again; only that check returns an error.
-func (m *members) finishLeaving(id string) error {
-	ctx, cancel := context.WithTimeout(m.ctx, adminWait)
+func (m *admin) finishLeaving(id string) error {
+	ctx, cancel := context.WithTimeout(m.ctx, adminTimeout)
 	defer cancel()
 	if id == m.cfg.NodeID { // the next leader removes this node
-		if err := m.transfers.to(ctx, ""); err != nil {
-			if m.stays.Due() {
+		if err := m.transferer.transferTo(ctx, ""); err != nil {
+			if m.warnStillLeader.Due() {
 				m.log.Warn("this node was removed and cannot hand leadership over; start a voter that has all entries", "error", err)
 			}
-			pause(m.ctx, time.Second)
+			sleep(m.ctx, time.Second)
 		}
 		return nil
 	}
-	if m.oneChange.lock(ctx) != nil {
+	if m.changeMu.lock(ctx) != nil {
 		return nil
 	}
-	defer m.oneChange.unlock()
-	if !m.configured(id) {
+	defer m.changeMu.unlock()
+	if !m.inConfig(id) {
 		return nil
 	}
 	if err := m.guard.allowRemoval(ctx, id); err != nil {
 		return err
 	}
-	if err := m.takeOut(ctx, id); err != nil {
+	if err := m.removeServer(ctx, id); err != nil {
 		m.log.Info("the removed node is still in the configuration; trying again", "node", id, "error", err)
-		pause(m.ctx, time.Second)
+		sleep(m.ctx, time.Second)
 	}
 	return nil
 }

@@ -70,7 +70,7 @@ func testFoundingHeedsALateCall(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.lifecycle.claimed(transport.Peer{ID: "n2", Cluster: "x", Addr: freeAddr()})
-	if err := a.lifecycle.foundCluster(); err == nil {
+	if err := a.lifecycle.bootstrap(); err == nil {
 		t.Error("it founded a cluster")
 	}
 	wantNoService(t, a)
@@ -120,12 +120,12 @@ func testFreshNodeListensFirst(t *testing.T) {
 		t.Errorf("it was ready after %s, want %s at least", took, listenTime)
 	}
 	b.run(t, "n2")
-	a.lifecycle.outset.listened.Store(false)
+	a.lifecycle.discovery.listened.Store(false)
 	wantNoService(t, a)
 	if err := a.Join(background(t), api.JoinRequest{ID: "n2", Raft: b.addr}); !errors.Is(err, api.ErrNoLeader) {
 		t.Errorf("an invitation while it listens: %v, want ErrNoLeader", err)
 	}
-	a.lifecycle.outset.listened.Store(true)
+	a.lifecycle.discovery.listened.Store(true)
 	if err := a.Join(background(t), api.JoinRequest{ID: "n2", Raft: b.addr}); err != nil {
 		t.Error(err)
 	}

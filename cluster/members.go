@@ -19,48 +19,48 @@ import (
 )
 
 // admin adds and removes members. Requests may start on any node and are executed on the leader.
-type members struct {
+type admin struct {
 	*core
 	book       *datadir.Book
-	disk       *diskState
+	disk       *diskHealth
 	guard      *quorumGuard
-	leadership *leadership
+	leadership *tracker
 	lifecycle  *lifecycle
 	peers      *peers
 	proposer   *proposer
 	tokens     *tokens
-	transfers  *transfers
-	oneChange  turn
+	transferer *transferer
+	changeMu   ctxMutex
 
-	stays     logadapter.OnceAMinute // rate-limits the warning that a removed node still leads
-	postponed logadapter.OnceAMinute // rate-limits the warning that a change is waiting for a quorum
+	warnStillLeader logadapter.OnceAMinute // rate-limits the warning that a removed node still leads
+	warnPostponed   logadapter.OnceAMinute // rate-limits the warning that a change is waiting for a quorum
 }
 
 // join adds a node at an operator's request.
-func (m *members) join(ctx context.Context, r api.JoinRequest) error {
+func (m *admin) join(ctx context.Context, r api.JoinRequest) error {
 	return m.admit(ctx, admission{r, false})
 }
 
 // admit asks the leader to add a node.
-func (m *members) admit(ctx context.Context, r admission) error {
+func (m *admin) admit(ctx context.Context, r admission) error {
 	if err := system.CheckNodeID(r.ID); err != nil {
-		return refusedForGood("%v", err)
+		return api.RefuseFinalf("%v", err)
 	}
 	if host, port, err := net.SplitHostPort(r.Raft); err != nil || host == "" || port == "" || port == "0" {
-		return refusedf("bad Raft address %q: host:port is needed", r.Raft)
+		return api.Refusef("bad Raft address %q: host:port is needed", r.Raft)
 	}
-	kind := kindInvite
-	if r.asked {
+	kind := kindAddNode
+	if r.selfRequested {
 		kind = kindJoin
 	}
-	return m.leadership.atLeader(ctx, kind, r.JoinRequest, func(ctx context.Context) error { return m.joinHere(ctx, r) })
+	return m.leadership.atLeader(ctx, kind, r.JoinRequest, func(ctx context.Context) error { return m.addNode(ctx, r) })
 }
 
 // handleJoin handles a node's own request for admission, possibly forwarded by a member. If this
 // node is itself waiting to join, it accepts only nodes with which it may bootstrap.
-func (m *members) answerJoin(ctx context.Context, r api.JoinRequest) error {
-	if id := m.identity(); id.State == datadir.Pristine && m.lifecycle.joins(id) && !m.lifecycle.foundsWith(r.ID) {
-		return refusedf("%s is itself waiting to join a cluster", m.cfg.NodeID)
+func (m *admin) handleJoin(ctx context.Context, r api.JoinRequest) error {
+	if id := m.identity(); id.State == datadir.Pristine && m.lifecycle.shouldJoin(id) && !m.lifecycle.mayBootstrapWith(r.ID) {
+		return api.Refusef("%s is itself waiting to join a cluster", m.cfg.NodeID)
 	}
 	return m.admit(ctx, admission{r, true})
 }
@@ -68,51 +68,51 @@ func (m *members) answerJoin(ctx context.Context, r api.JoinRequest) error {
 // addNode runs on the leader. It invites the node, adds it as a learner, and waits for its
 // promotion. Every step is idempotent, and reconcile does the promotion, so a new leader finishes
 // an interrupted join.
-func (m *members) joinHere(ctx context.Context, r admission) error {
-	if err := m.lifecycle.mayFound(); err != nil {
+func (m *admin) addNode(ctx context.Context, r admission) error {
+	if err := m.lifecycle.checkBootstrap(); err != nil {
 		return err
 	}
 	if err := m.addLearner(ctx, r); err != nil || r.Learner {
 		return err
 	}
-	return m.awaitVoter(ctx, r.ID, r.Force && !r.asked)
+	return m.awaitVoter(ctx, r.ID, r.Force && !r.selfRequested)
 }
 
 // checkSpace rejects membership changes on a nearly full disk, because hashicorp/raft would adopt a
 // configuration that it failed to store.
-func (m *members) mayChange() error {
+func (m *admin) checkSpace() error {
 	if m.disk.Short() {
-		return refusedf("the disk of the leader, %s, is nearly full: make space first", m.cfg.NodeID)
+		return api.Refusef("the disk of the leader, %s, is nearly full: make space first", m.cfg.NodeID)
 	}
 	return nil
 }
 
 // addLearner invites a node and adds it as a non-voter.
-func (m *members) addLearner(ctx context.Context, r admission) error {
-	if err := m.oneChange.lock(ctx); err != nil {
+func (m *admin) addLearner(ctx context.Context, r admission) error {
+	if err := m.changeMu.lock(ctx); err != nil {
 		return err
 	}
-	defer m.oneChange.unlock()
-	if err := m.mayChange(); err != nil {
+	defer m.changeMu.unlock()
+	if err := m.checkSpace(); err != nil {
 		return err
 	}
 	servers := m.servers()
 	at := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == r.ID })
 	if r.ID == m.cfg.NodeID {
-		return refusedForGood("node id %q is in use by the node at %s; start the new one with another --node-id", r.ID, m.trans.Addr())
+		return api.RefuseFinalf("node id %q is in use by the node at %s; start the new one with another --node-id", r.ID, m.trans.Addr())
 	}
 	if at >= 0 && servers[at].Suffrage == raft.Voter && r.Learner {
-		return refusedf("%s is a voter already", r.ID)
+		return api.Refusef("%s is a voter already", r.ID)
 	}
-	gone, returns := m.machine.Departure(r.ID)
-	if version := m.machine.Version(); returns && version < feature.ReusedNodeIDs {
-		return refusedForGood("%s", system.IDIsSpent(r.ID, version))
+	gone, rejoining := m.machine.Departure(r.ID)
+	if version := m.machine.Version(); rejoining && version < feature.ReusedNodeIDs {
+		return api.RefuseFinalf("%s", system.IDIsSpent(r.ID, version))
 	}
-	if returns && at >= 0 { // finish its interrupted removal
+	if rejoining && at >= 0 { // finish its interrupted removal
 		if err := m.guard.allowRemoval(ctx, r.ID); err != nil {
 			return err
 		}
-		if err := m.takeOut(ctx, r.ID); err != nil {
+		if err := m.removeServer(ctx, r.ID); err != nil {
 			return err
 		}
 		at = -1
@@ -122,43 +122,43 @@ func (m *members) addLearner(ctx context.Context, r admission) error {
 	if err := m.tokens.check(r, at >= 0 || ok); err != nil {
 		return err
 	}
-	newcomer, err := m.invite(ctx, r.JoinRequest, at >= 0 || ok)
+	member, err := m.invite(ctx, r.JoinRequest, at >= 0 || ok)
 	if err != nil {
 		return err
 	}
-	if ok && known.Dir != "" && known.Dir != newcomer.Dir {
-		return refusedForGood("node id %q is in use by another node, at %s; start this one with a fresh --data-dir and another --node-id; if the other is lost, remove it with RAFT.LEAVE %s", r.ID, known.Raft, r.ID)
+	if ok && known.Dir != "" && known.Dir != member.Dir {
+		return api.RefuseFinalf("node id %q is in use by another node, at %s; start this one with a fresh --data-dir and another --node-id; if the other is lost, remove it with RAFT.LEAVE %s", r.ID, known.Raft, r.ID)
 	}
-	if returns && system.Incarnation(newcomer.Dir) <= system.Incarnation(gone.Dir) {
-		return refusedForGood("%s", system.IDIsSpent(r.ID, m.machine.Version()))
+	if rejoining && system.Incarnation(member.Dir) <= system.Incarnation(gone.Dir) {
+		return api.RefuseFinalf("%s", system.IDIsSpent(r.ID, m.machine.Version()))
 	}
 	for _, other := range m.machine.Members() {
 		in := slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == other.ID })
-		if in && other.ID != newcomer.ID && other.Raft == newcomer.Raft {
-			return refusedf("address %s is in use by member %s", newcomer.Raft, other.ID)
+		if in && other.ID != member.ID && other.Raft == member.Raft {
+			return api.Refusef("address %s is in use by member %s", member.Raft, other.ID)
 		}
 	}
-	newcomer.Learner = r.Learner
-	m.book.Learn(newcomer.ID, newcomer.Raft)
-	if err := m.proposer.logSystem(ctx, m.tokens.entry(r, newcomer)); err != nil {
+	member.Learner = r.Learner
+	m.book.Learn(member.ID, member.Raft)
+	if err := m.proposer.proposeSystem(ctx, m.tokens.admitCommand(r, member)); err != nil {
 		return err
 	}
 	if at < 0 {
-		library := m.raft.Load()
-		if err := membershipError(library.ask(func() raft.Future {
-			return library.AddNonvoter(raft.ServerID(newcomer.ID), raft.ServerAddress(newcomer.ID), 0, adminWait)
+		rn := m.raft.Load()
+		if err := membershipError(rn.do(func() raft.Future {
+			return rn.AddNonvoter(raft.ServerID(member.ID), raft.ServerAddress(member.ID), 0, adminTimeout)
 		})); err != nil {
 			return err
 		}
-		m.log.Info("node added as learner", "node", newcomer.ID, "raft", newcomer.Raft)
+		m.log.Info("node added as learner", "node", member.ID, "raft", member.Raft)
 	}
 	return nil
 }
 
 // invite sends an invitation to r.Raft. An uninitialized inviter bootstraps only after the
 // invitation is accepted, so a refusal leaves it uninitialized.
-func (m *members) invite(ctx context.Context, r api.JoinRequest, known bool) (newcomer system.Member, err error) {
-	ctx, cancel := context.WithTimeout(ctx, adminWait)
+func (m *admin) invite(ctx context.Context, r api.JoinRequest, known bool) (member system.Member, err error) {
+	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
 	m.lifecycle.mu.Lock()
 	id := m.dir.Identity()
@@ -171,7 +171,7 @@ func (m *members) invite(ctx context.Context, r api.JoinRequest, known bool) (ne
 	if fresh {
 		cluster = id.UUID
 	}
-	err = m.askAddr(ctx, r.Raft, request{kind: kindPledge, answer: &newcomer, body: pledgeRequest{
+	err = callAddr(ctx, m.trans, r.Raft, request{kind: kindInvitation, result: &member, body: invitation{
 		Cluster: cluster, Inviter: m.cfg.NodeID, ID: r.ID, Known: known, Learner: r.Learner, Version: m.version(),
 		Seeds: append(m.book.Others(r.ID), m.trans.Addr()), Incarnation: m.nextIncarnation(r.ID),
 	}})
@@ -185,27 +185,27 @@ func (m *members) invite(ctx context.Context, r api.JoinRequest, known bool) (ne
 	var refused *api.RefusedError
 	switch {
 	case errors.As(err, &refused):
-		return newcomer, err
+		return member, err
 	case errors.Is(err, transport.ErrSelf):
-		return newcomer, refusedf("the node at that address is %q, not %q", m.cfg.NodeID, r.ID)
+		return member, api.Refusef("the node at that address is %q, not %q", m.cfg.NodeID, r.ID)
 	case err != nil:
-		return newcomer, refusedf("cannot reach node %s at %s: %v", r.ID, r.Raft, err)
+		return member, api.Refusef("cannot reach node %s at %s: %v", r.ID, r.Raft, err)
 	case !fresh:
-		return newcomer, nil
+		return member, nil
 	}
-	if err := m.lifecycle.foundCluster(); err != nil {
-		return newcomer, err
+	if err := m.lifecycle.bootstrap(); err != nil {
+		return member, err
 	}
 	if m.identity().State != datadir.Founded {
-		return newcomer, refusedf("%s has joined another cluster meanwhile", m.cfg.NodeID)
+		return member, api.Refusef("%s has joined another cluster meanwhile", m.cfg.NodeID)
 	}
-	return newcomer, m.leadership.awaitServing(ctx)
+	return member, m.leadership.awaitServing(ctx)
 }
 
 // nextIncarnation returns the incarnation for a rejoining ID: the next log index, which exceeds all
 // earlier incarnations. It returns 0 for a new ID.
-func (m *members) nextIncarnation(id string) uint64 {
-	if _, returns := m.machine.Departure(id); !returns {
+func (m *admin) nextIncarnation(id string) uint64 {
+	if _, rejoining := m.machine.Departure(id); !rejoining {
 		return 0
 	}
 	return m.raft.Load().LastIndex() + 1
@@ -213,8 +213,8 @@ func (m *members) nextIncarnation(id string) uint64 {
 
 // awaitVoter waits until a node is a voter. With force it promotes the node itself, because
 // reconcile would wait for a quorum.
-func (m *members) awaitVoter(ctx context.Context, id string, force bool) error {
-	wait, cancel := context.WithTimeout(ctx, 3*adminWait)
+func (m *admin) awaitVoter(ctx context.Context, id string, force bool) error {
+	wait, cancel := context.WithTimeout(ctx, 3*adminTimeout)
 	defer cancel()
 	for {
 		servers := m.servers()
@@ -228,37 +228,37 @@ func (m *members) awaitVoter(ctx context.Context, id string, force bool) error {
 		case !ok:
 			return api.ErrNoLeader
 		case wait.Err() != nil:
-			return m.whyLearner(ctx, id, term)
+			return m.explainLearner(ctx, id, term)
 		case force && m.caughtUp(id, term):
 			_ = m.promote(raft.ServerID(id), true) // fails only in the quorum check, which force skips
 		}
-		pause(wait, retryPause)
+		sleep(wait, retryInterval)
 	}
 }
 
 // explainLearner returns the refusal for a node that was not promoted in time.
-func (m *members) whyLearner(ctx context.Context, id string, term uint64) error {
+func (m *admin) explainLearner(ctx context.Context, id string, term uint64) error {
 	if ctx.Err() == nil && m.caughtUp(id, term) {
 		if err := m.guard.allowPromotion(ctx, id); err != nil {
 			return err
 		}
 	}
-	return refusedf("%s is a learner now, and becomes a voter once it has caught up", id)
+	return api.Refusef("%s is a learner now, and becomes a voter once it has caught up", id)
 }
 
 // postpone logs a deferred change and sleeps, so that other changes can take changeMu.
-func (m *members) postpone(why error) {
-	if m.postponed.Due() && m.ctx.Err() == nil {
+func (m *admin) postpone(why error) {
+	if m.warnPostponed.Due() && m.ctx.Err() == nil {
 		m.log.Warn("a membership change is postponed", "error", why)
 	}
-	pause(m.ctx, time.Second)
+	sleep(m.ctx, time.Second)
 }
 
 // reconcile completes membership changes, including those begun by earlier leaders. It promotes
 // learners that have caught up and removes departed nodes from the configuration.
-func (m *members) reconcile() {
+func (m *admin) reconcile() {
 	for m.ctx.Err() == nil {
-		m.awaitBeat(m.hasCompany(), 2*ticker.Shortest)
+		m.awaitTick(m.hasPeers(), 2*ticker.Shortest)
 		term, ok := m.leadership.serving()
 		if !ok {
 			continue
@@ -278,19 +278,19 @@ func (m *members) reconcile() {
 }
 
 // promotable reports whether s is a non-voter that is meant to become a voter.
-func (m *members) promotable(s raft.Server) bool {
+func (m *admin) promotable(s raft.Server) bool {
 	logged, known := m.machine.Member(string(s.ID))
 	return s.Suffrage != raft.Voter && known && !logged.Learner
 }
 
 // promote makes a learner a voter, unless it has been removed. Only a failed quorum check returns
 // an error; the caller retries after other failures.
-func (m *members) promote(id raft.ServerID, force bool) error {
-	if m.oneChange.lock(m.ctx) != nil {
+func (m *admin) promote(id raft.ServerID, force bool) error {
+	if m.changeMu.lock(m.ctx) != nil {
 		return nil
 	}
-	defer m.oneChange.unlock()
-	if m.mayChange() != nil || !slices.ContainsFunc(m.servers(), func(s raft.Server) bool { return s.ID == id && m.promotable(s) }) {
+	defer m.changeMu.unlock()
+	if m.checkSpace() != nil || !slices.ContainsFunc(m.servers(), func(s raft.Server) bool { return s.ID == id && m.promotable(s) }) {
 		return nil
 	}
 	if !force {
@@ -299,7 +299,7 @@ func (m *members) promote(id raft.ServerID, force bool) error {
 		}
 	}
 	r := m.raft.Load()
-	if err := r.ask(func() raft.Future { return r.AddVoter(id, raft.ServerAddress(id), 0, adminWait) }); err != nil {
+	if err := r.do(func() raft.Future { return r.AddVoter(id, raft.ServerAddress(id), 0, adminTimeout) }); err != nil {
 		m.log.Info("learner not made a voter yet; trying on", "node", id, "error", err)
 		return nil
 	}
@@ -309,12 +309,12 @@ func (m *members) promote(id raft.ServerID, force bool) error {
 }
 
 // caughtUp reports whether a learner is within a few entries of the commit index.
-func (m *members) caughtUp(id string, term uint64) bool {
+func (m *admin) caughtUp(id string, term uint64) bool {
 	const few = 64
 	target := m.raft.Load().CommitIndex()
-	ctx, cancel := context.WithTimeout(m.ctx, roundWait)
+	ctx, cancel := context.WithTimeout(m.ctx, roundTimeout)
 	defer cancel()
-	p, err := m.peers.askProgress(ctx, id)
+	p, err := m.peers.fetchProgress(ctx, id)
 	return err == nil && p.Term == term && p.Commit+few >= target
 }
 
@@ -328,5 +328,5 @@ func membershipError(err error) error {
 	case errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrRaftShutdown):
 		return api.ErrUnknownOutcome
 	}
-	return refusedf("membership not changed: %v", err)
+	return api.Refusef("membership not changed: %v", err)
 }

@@ -11,9 +11,7 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"time"
 
-	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
@@ -28,49 +26,53 @@ type Node struct {
 	*core
 	stopOnce sync.Once
 
-	// Writes and reads.
-	outbox     *outbox     // waiting proposals, and the entry that is on its way
-	proposer   *proposer   // makes entries of them
-	reader     *reader     // makes reads linearizable
-	waits      *waits      // takes blocking commands
-	relayer    *relayer    // takes a follower's proposals to the leader
-	forwarder  *forwarder  // runs single commands on the leader for clients of other nodes
-	publisher  *publisher  // brings published messages to all nodes
-	leadership *leadership // who leads, and whether this node may serve
+	book       *datadir.Book
+	clock      *clock.Clock
+	cloneGuard *cloneguard.Claims
+	candidacy  *candidacy
+	disk       *diskHealth
 
-	// Raft and its terms.
-	launcher   *launcher          // starts the library's node
-	succession *succession        // replaces a leader that is gone, or that stood still
-	transfers  *transfers         // hands leadership to another voter
-	suffrage   *suffrage          // whether this node votes, and stands for election
-	claims     *cloneguard.Claims // that this process, and no copy, is the node
+	// Writes, reads and pub/sub.
+	outbox            *outbox
+	proposer          *proposer
+	blocker           *blocker
+	proposalForwarder *proposalForwarder
+	commandForwarder  *commandForwarder
+	acks              *ackTracker
+	reader            *reader
+	publisher         *publisher
 
-	// Who belongs to the cluster.
-	lifecycle *lifecycle // from a fresh data directory to one that has left
-	joiner    *joiner    // asks for admission
-	members   *members   // admits and removes nodes, as the leader
-	tokens    *tokens    // join tokens
-	announcer *announcer // tells the leader this node's addresses
-	versions  *versions  // raises the cluster's version
-	peers     *peers     // how far the others are, and who is alive
-	journal   *journal   // logs what changed
-	holders   *holders   // how much of the log the others have on their disks
-	status    *status    // what RAFT.STATUS and the like report
+	// Leadership and failover.
+	launcher     *launcher
+	leadership   *tracker
+	hints        *hintCache
+	former       *formerCluster
+	transferer   *transferer
+	elector      *elector
+	clockMonitor *clockMonitor
+	diskMonitor  *diskMonitor
 
-	reconnectWatch *reconnectWatch // checks that the others accept new connections
+	// Membership and peers.
+	lifecycle        *lifecycle
+	joiner           *joiner
+	admin            *admin
+	quorumGuard      *quorumGuard
+	tokens           *tokens
+	announcer        *announcer
+	upgrader         *upgrader
+	peers            *peers
+	eventLog         *eventLog
+	reconnectMonitor *reconnectMonitor
+	status           *statusReporter
 
-	// The state and the disk.
-	book          *datadir.Book  // the other members' addresses
-	snapshotter   *snapshotter   // writes snapshots when they are due
-	audits        *audits        // compare the members' states
-	rebuilds      *rebuilds      // replace a state that was found wrong
-	diverged      *diverged      // whether this node's was
-	divergedWatch *divergedWatch // has another lead then
-	clock         *clock.Clock   // the time that entries are stamped with
-	clockWatch    *clockWatch    // compares it with the others'
-	disk          *diskState     // guards what Raft stores
-	diskWatch     *diskWatch     // lets another node lead if the disk is full or hangs
-	dirWatch      *dirWatch      // looks whether the data directory is still there
+	// Snapshots and repair.
+	snapshotter       *snapshotter
+	stats             *snapshotStats
+	auditor           *auditor
+	rebuilder         *rebuilder
+	divergence        *divergence
+	divergenceMonitor *divergenceMonitor
+	dirMonitor        *dirMonitor
 }
 
 // Open opens the data directory and binds the Raft port. Its errors are single lines that include a
@@ -85,8 +87,8 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 	if cfg.DiskReserve == 0 {
 		cfg.DiskReserve = DefaultDiskReserve
 	}
-	if cfg.knows == 0 {
-		cfg.knows = feature.Newest
+	if cfg.maxVersion == 0 {
+		cfg.maxVersion = feature.Newest
 	}
 	network, timing, err := timingOf(cfg.Network)
 	if err != nil {
@@ -97,23 +99,20 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(dir.Identity().CheckVersion(dir.Path(), cfg.knows), dir.KeepsLog(cfg.LogStore)); err != nil {
+	if err := cmp.Or(dir.Identity().CheckVersion(dir.Path(), cfg.maxVersion), dir.KeepsLog(cfg.LogStore)); err != nil {
 		dir.Close()
 		return nil, err
 	}
 	n := &Node{core: &core{cfg: cfg, log: cfg.Logger, timing: timing, machine: m, dir: dir, fatal: make(chan error, 1)}}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
-	if err = n.makeParts(); err == nil {
-		err = n.bind()
-	}
-	if err != nil {
+	if err := n.wire(); err != nil {
 		dir.Close()
 		return nil, err
 	}
-	n.suffrage.abstain(hasDiverged, n.diverged.on())
-	n.lifecycle.hearsay.loading.Store(dir.Identity().State != datadir.Pristine)
-	n.handleCalls()
-	n.claims.Attach(n.trans)
+	n.candidacy.abstain(hasDiverged, n.divergence.isDiverged())
+	n.loading.Store(dir.Identity().State != datadir.Pristine)
+	n.registerHandlers()
+	n.cloneGuard.Attach(n.trans)
 	return n, nil
 }
 
@@ -122,28 +121,23 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 // waits briefly for calls from an existing cluster, because a member that lost its data also looks
 // uninitialized.
 func (n *Node) Start() error {
-	n.lifecycle.mu.Lock()
-	if n.dir.Identity().State != datadir.Pristine {
-		if err := n.launcher.start(); err != nil {
-			n.lifecycle.mu.Unlock()
-			return err
-		}
+	if err := n.lifecycle.start(); err != nil {
+		return err
 	}
-	n.lifecycle.mu.Unlock()
-	n.lifecycle.hearsay.loading.Store(false)
+	n.loading.Store(false)
 	n.trans.Start()
 	for _, loop := range []func(){
-		n.proposer.propose, n.proposer.sweep, n.proposer.expire,
-		n.reader.serveLeading, n.reader.serveFollowing, n.publisher.watch, n.relayer.watch,
-		n.succession.watch, n.claims.Watch, n.reconnectWatch.watch,
-		n.lifecycle.listen, n.joiner.watch, n.members.reconcile, n.announcer.watch, n.versions.watch, n.journal.watch,
-		n.snapshotter.watch, n.audits.watch, n.divergedWatch.watch, n.clockWatch.watch,
-		n.holders.watch, n.diskWatch.watchHang, n.diskWatch.watchSpace, n.dirWatch.watch,
+		n.proposer.run, n.proposer.sweep, n.proposer.expire,
+		n.reader.serveLeading, n.reader.serveFollowing, n.publisher.run, n.proposalForwarder.run,
+		n.elector.run, n.cloneGuard.Watch, n.reconnectMonitor.run,
+		n.lifecycle.listen, n.joiner.run, n.admin.reconcile, n.announcer.run, n.upgrader.run, n.eventLog.run,
+		n.snapshotter.run, n.auditor.run, n.divergenceMonitor.run, n.clockMonitor.run,
+		n.acks.run, n.diskMonitor.watchHang, n.diskMonitor.watchSpace, n.dirMonitor.run,
 	} {
 		n.wg.Go(loop)
 	}
 	n.wg.Go(func() { n.watchdog.Watch(n.ctx) })
-	n.lifecycle.awaitSilence()
+	n.lifecycle.awaitDiscovery()
 	return nil
 }
 
@@ -156,29 +150,23 @@ func (n *Node) Fatal() <-chan error { return n.fatal }
 func (n *Node) Stop(ctx context.Context) error {
 	var err error
 	n.stopOnce.Do(func() {
-		for n.outbox.flight.Load() != nil && ctx.Err() == nil {
-			pause(ctx, time.Millisecond)
-		}
-		n.lifecycle.mu.Lock() // a change of state may be starting Raft; none begins after this
-		n.cancel()
-		n.lifecycle.mu.Unlock()
+		_ = n.outbox.drain(ctx) // on timeout the entry's outcome is unknown
+		n.lifecycle.shutdown()
 		n.changed.Broadcast()
 		n.applied.Broadcast()
 		if r := n.raft.Load(); r != nil {
 			err = r.stop()
 		}
 		n.wg.Wait()
-		n.outbox.queue.Close(api.ErrShutdown)
-		n.outbox.waiters.Close(api.ErrShutdown)
-		n.outbox.relayed.Close(api.ErrShutdown)
+		n.outbox.close()
 		err = errors.Join(err, n.trans.Close())
 		if r := n.raft.Load(); r != nil {
 			err = errors.Join(err, r.close())
 		}
 		n.watchdog.Close()
-		n.claims.Close()
+		n.cloneGuard.Close()
 		n.book.Close()
-		n.rebuilds.spools.Close()
+		n.rebuilder.spools.Close()
 		n.dir.Close()
 	})
 	return err

@@ -19,7 +19,6 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/logstore"
-	"github.com/raftkv/raftkv/cluster/pace"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -40,7 +39,7 @@ type testNode struct {
 	network     Network
 	known       bool                  // others may know its address, so a fresh node waits for their calls
 	knows       uint64                // the newest cluster version that it knows; 0 for that of this program
-	cadence     *pace.Cadence         // for snapshots; nil for the usual one
+	cadence     *policy               // for snapshots; nil for the usual one
 	logs        io.Writer             // nil to print the end of the log if the test fails
 	evictor     func() Evictor        // makes that of its Machine; nil for none
 	hold        *writeHold            // holds back its writes; nil for none
@@ -80,7 +79,7 @@ func (tn *testNode) run(t testing.TB, id string, join ...string) {
 	}
 	tn.Node = n
 	if tn.cadence != nil {
-		n.snapshotter.cadence = *tn.cadence
+		n.snapshotter.policy = *tn.cadence
 	}
 	n.OnForward(func(ctx context.Context, c api.Caller, args [][]byte) ([]byte, error) {
 		if err := tn.refusal.Load(); err != nil {
@@ -107,7 +106,7 @@ func (tn *testNode) config(id string, join []string) Config {
 		NodeID: id, DataDir: tn.dir, RaftAddr: tn.addr, RaftAdvertise: cmp.Or(tn.advertise, tn.addr),
 		RESPAdvertise: "127.0.0.1:6" + id[len(id)-1:], HTTPAdvertise: "127.0.0.1:8" + id[len(id)-1:],
 		Join: join, newAddress: !tn.known, LeaderWait: tn.wait, Clock: tn.wall, AuditInterval: tn.auditEvery,
-		LogStore: cmp.Or(tn.logStore, testKind()), Network: tn.network, knows: tn.knows, entrySteps: tn.entrySteps,
+		LogStore: cmp.Or(tn.logStore, testKind()), Network: tn.network, maxVersion: tn.knows, entrySteps: tn.entrySteps,
 		Logger: slog.New(slog.NewTextHandler(tn.logs, &slog.HandlerOptions{Level: level})).With("node", id),
 	}
 	if !tn.production {
@@ -244,7 +243,7 @@ func addMember(t *testing.T, leader *testNode, r api.JoinRequest) {
 		if err == nil {
 			return
 		}
-		if pause(ctx, retryPause); ctx.Err() != nil {
+		if sleep(ctx, retryInterval); ctx.Err() != nil {
 			t.Fatalf("join %s: %v", r.ID, err)
 		}
 	}
@@ -674,7 +673,7 @@ func testGhostMember(t *testing.T) {
 	a.write(t, "SET k v")
 	ghosts := []string{"ghost", "other"}
 	for _, id := range ghosts {
-		if err := a.proposer.logSystem(background(t), system.MemberSet(system.Member{ID: id, Raft: b.addr})); err != nil {
+		if err := a.proposer.proposeSystem(background(t), system.MemberSet(system.Member{ID: id, Raft: b.addr})); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -50,10 +50,10 @@ func TestVersionIsRecordedBeforeItRises(t *testing.T) {
 		if id := b.identity(); id.Format != 1 {
 			t.Errorf("identity has format %d in a mixed cluster", id.Format)
 		}
-		handle(b.trans, kindPrepareVersion, false, func(context.Context, *uint64) (any, error) { return nil, refusedf("disk full") })
+		handle(b.trans, kindPrepareVersion, false, func(context.Context, *uint64) (any, error) { return nil, api.Refusef("disk full") })
 		a.upgrade(t)
 		eventually(t, "n2 holds the version up", func() bool {
-			_, behind, _ := leaderOf(t, []*testNode{a}).versions.raiseOnce(background(t))
+			_, behind, _ := leaderOf(t, []*testNode{a}).upgrader.raiseOnce(background(t))
 			return behind == "n2 (disk full)"
 		})
 		b.upgrade(t)

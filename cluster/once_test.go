@@ -146,7 +146,7 @@ func testJoinThatWasCutOff(t *testing.T) {
 	a.write(t, "SET k v")
 	// What a join logs before it changes the configuration.
 	for _, tn := range []*testNode{b, c} {
-		if err := a.proposer.logSystem(background(t), system.MemberSet(tn.self())); err != nil {
+		if err := a.proposer.proposeSystem(background(t), system.MemberSet(tn.self())); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -160,7 +160,7 @@ func testJoinThatWasCutOff(t *testing.T) {
 	if got := other.identity().State; got != datadir.Pristine {
 		t.Errorf("the one that was refused is %s, want %s", got, datadir.Pristine)
 	}
-	if _, err := a.members.invite(background(t), api.JoinRequest{ID: "n2", Raft: b.addr}, false); err != nil {
+	if _, err := a.admin.invite(background(t), api.JoinRequest{ID: "n2", Raft: b.addr}, false); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.Join(background(t), api.JoinRequest{ID: "n2", Raft: b.addr}); err != nil {
@@ -191,7 +191,7 @@ func testNobodyComesBack(t *testing.T) {
 	if err := nodes[0].Leave(background(t), "n3"); err != nil {
 		t.Fatal(err)
 	}
-	err := nodes[0].proposer.logSystem(background(t), system.MemberSet(m))
+	err := nodes[0].proposer.proposeSystem(background(t), system.MemberSet(m))
 	var refused *api.RefusedError
 	if !errors.As(err, &refused) || !strings.Contains(err.Error(), "used once") {
 		t.Errorf("an announcement that came too late: %v, want a refusal", err)
@@ -206,12 +206,12 @@ func testNobodyComesBack(t *testing.T) {
 func TestRemovalThatWasCutOff(t *testing.T) { simulate(t, testRemovalThatWasCutOff) }
 func testRemovalThatWasCutOff(t *testing.T) {
 	nodes := trio(t)
-	if err := nodes[0].proposer.logSystem(background(t), system.MemberLeft("n3")); err != nil {
+	if err := nodes[0].proposer.proposeSystem(background(t), system.MemberLeft("n3")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "n3 is out of the configuration", func() bool { return !nodes[0].configured("n3") })
+	eventually(t, "n3 is out of the configuration", func() bool { return !nodes[0].inConfig("n3") })
 	eventually(t, "n3 knows", func() bool { return nodes[2].identity().State == datadir.Left })
-	if err := nodes[0].proposer.logSystem(background(t), system.MemberLeft("n1")); err != nil {
+	if err := nodes[0].proposer.proposeSystem(background(t), system.MemberLeft("n1")); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "n1 knows", func() bool { return nodes[0].identity().State == datadir.Left })

@@ -1,133 +1,146 @@
 package cluster
 
 import (
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/broadcast"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
+	"github.com/raftkv/raftkv/cluster/internal/disk"
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/internal/rebuild"
-	"github.com/raftkv/raftkv/cluster/pace"
 	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// makeParts makes each part after those that it uses.
-func (n *Node) makeParts() error {
-	c := n.core
-	pulse := clock.NewStallDetector(clock.Monotonic(), c.timing.heartbeat/2-ticker.Period(c.timing.beat()))
-	newest, oneChange := &recent{}, newTurn()
-	n.clock = clock.New(c.cfg.Clock, c.cfg.elapsed)
-	n.book = datadir.OpenBook(c.dir, c.log)
-	c.watchdog = poison.NewWatchdog(poison.Config{Log: c.log, Ticker: c.cfg.Ticker, Client: c.cfg.DescribeClient})
-	poison.Plant(c.machine)
-	n.outbox = newOutbox(c)
-	n.suffrage = &suffrage{core: c}
-	claimant := &claimsNode{core: c}
-	n.claims = newClaims(claimant, n.book, n.suffrage)
-	n.disk = newDiskState(c, pulse)
-	n.diverged = openDiverged(c, n.outbox, n.suffrage)
-	former := &formerCluster{core: c, book: n.book}
-	n.lifecycle = &lifecycle{core: c, disk: n.disk, former: former}
-	n.leadership = &leadership{
-		core: c, book: n.book, disk: n.disk, diverged: n.diverged, former: former, lifecycle: n.lifecycle,
-	}
-	n.peers = &peers{
-		core: c, disk: n.disk, diverged: n.diverged, lifecycle: n.lifecycle, recent: newest,
-		claims: n.claims, dropFeeds: n.dropFeeds,
-	}
-	n.holders = &holders{core: c, leadership: n.leadership}
-	n.journal = newJournal(c, n.leadership, n.peers)
-	n.transfers = &transfers{core: c, leadership: n.leadership, outbox: n.outbox, peers: n.peers, oneChange: oneChange}
-	n.forwarder = &forwarder{core: c, former: former, leadership: n.leadership}
-	n.publisher = newPublisher(&publisher{core: c, leadership: n.leadership, lifecycle: n.lifecycle, peers: n.peers})
-
-	n.proposer = &proposer{
-		core: c, clock: n.clock, disk: n.disk, leadership: n.leadership, lifecycle: n.lifecycle, outbox: n.outbox,
-		tickC: make(chan struct{}, 1),
-	}
-	n.reader = newReader(&reader{
-		core: c, clock: n.clock, diverged: n.diverged, leadership: n.leadership, lifecycle: n.lifecycle,
-		claims: n.claims, proposer: n.proposer,
+// wire creates the parts, each after its dependencies, and binds the Raft port. Closures break the
+// few cycles; none of them is called before Start.
+func (n *Node) wire() error {
+	stalls := clock.NewStallDetector(clock.Monotonic(), n.timing.heartbeat/2-ticker.Period(n.timing.heartbeatInterval()))
+	n.clock = clock.New(n.cfg.Clock, n.cfg.elapsed)
+	n.book = datadir.OpenBook(n.dir, n.log)
+	n.watchdog = poison.NewWatchdog(poison.Config{Log: n.log, Ticker: n.cfg.Ticker, Client: n.cfg.DescribeClient})
+	poison.Plant(n.machine)
+	guarded := &guardedNode{core: n.core}
+	n.cloneGuard = cloneguard.New(cloneguard.Config{
+		Node: guarded, NodeID: n.cfg.NodeID, Dir: n.dir, Book: n.book, Machine: n.machine, Log: n.log, Ticker: n.cfg.Ticker,
+		Heartbeat: n.timing.heartbeat, Leaderless: n.timing.leaderless, Ctx: n.ctx, Changed: &n.changed, Fail: n.fail,
+		Behind: func(on bool) { n.candidacy.abstain(isBehind, on) },
 	})
-	n.waits = &waits{core: c, clock: n.clock, leadership: n.leadership, outbox: n.outbox, proposer: n.proposer, reader: n.reader}
-	n.relayer = newRelayer(&relayer{core: c, leadership: n.leadership, outbox: n.outbox, proposer: n.proposer, waits: n.waits})
-	claimant.leadership, claimant.reader = n.leadership, n.reader
-
-	n.succession = newSuccession(&succession{core: c, disk: n.disk, pulse: pulse, suffrage: n.suffrage, transfers: n.transfers})
-	n.clockWatch = &clockWatch{core: c, clock: n.clock, leadership: n.leadership, peers: n.peers, transfers: n.transfers}
-	n.diskWatch = &diskWatch{
-		core: c, disk: n.disk, leadership: n.leadership, outbox: n.outbox, peers: n.peers,
-		suffrage: n.suffrage, transfers: n.transfers,
-	}
-	n.divergedWatch = &divergedWatch{core: c, diverged: n.diverged, peers: n.peers, transfers: n.transfers}
-
-	n.tokens = &tokens{
-		core: c, clock: n.clock, former: former, leadership: n.leadership, lifecycle: n.lifecycle,
-		proposer: n.proposer, reader: n.reader,
-	}
-	n.members = &members{
-		core: c, book: n.book, disk: n.disk, leadership: n.leadership, lifecycle: n.lifecycle, peers: n.peers,
-		proposer: n.proposer, tokens: n.tokens, transfers: n.transfers, oneChange: oneChange,
-		guard: &quorumGuard{core: c, leadership: n.leadership, peers: n.peers},
-	}
-	n.reconnectWatch = &reconnectWatch{core: c, peers: n.peers}
-	n.joiner = &joiner{core: c, lifecycle: n.lifecycle}
-	n.announcer = &announcer{
-		core: c, clock: n.clock, former: former, leadership: n.leadership, lifecycle: n.lifecycle,
-		proposer: n.proposer, reader: n.reader,
-	}
-	n.versions = &versions{core: c, leadership: n.leadership, lifecycle: n.lifecycle, peers: n.peers, proposer: n.proposer, oneChange: oneChange}
-
-	n.snapshotter = &snapshotter{core: c, diverged: n.diverged, peers: n.peers, recent: newest, cadence: pace.Usual, cutting: newTurn()}
-	n.dirWatch = &dirWatch{
-		core: c, leadership: n.leadership, lifecycle: n.lifecycle, outbox: n.outbox,
-		snapshotter: n.snapshotter, transfers: n.transfers,
-	}
-	n.audits = newAudits(&audits{
-		core: c, diverged: n.diverged, former: former, leadership: n.leadership, proposer: n.proposer,
+	n.disk = newDiskHealth(n.core, disk.Config{
+		Dir: n.dir, Reserve: n.cfg.DiskReserve, Ballast: n.cfg.ballast, Log: n.log, Now: stalls.Awake,
+		Wrote: n.cfg.OnDiskWrite, Fail: n.fail, Ended: n.ctx.Done(),
 	})
 	spools, err := rebuild.Open(rebuild.Config{
-		Node: c.cfg.NodeID, Dir: c.dir, Reserve: c.cfg.DiskReserve, Free: n.disk.Free, Log: c.log, Ctx: c.ctx, Spawn: c.wg.Go,
+		Node: n.cfg.NodeID, Dir: n.dir, Reserve: n.cfg.DiskReserve, Free: n.disk.Free, Log: n.log, Ctx: n.ctx, Spawn: n.wg.Go,
 	})
 	if err != nil {
 		return err
 	}
-	n.rebuilds = &rebuilds{
-		core: c, book: n.book, clock: n.clock, disk: n.disk, diverged: n.diverged, former: former, leadership: n.leadership,
-		proposer: n.proposer, snapshotter: n.snapshotter, spools: spools, chunk: rebuild.MaxPart,
-	}
-	n.status = &status{
-		core: c, audits: n.audits, book: n.book, diverged: n.diverged, former: former,
-		leadership: n.leadership, peers: n.peers,
+	if err := n.bind(); err != nil {
+		return err
 	}
 
-	terms := &terms{
-		core: c, clock: n.clock, clockWatch: n.clockWatch, diverged: n.diverged, succession: n.succession,
-	}
-	n.launcher = &launcher{core: c, disk: n.disk, succession: n.succession, claims: n.claims, terms: terms, applier: &applier{
-		core: c, audits: n.audits, book: n.book, clock: n.clock, disk: n.disk, diverged: n.diverged, leadership: n.leadership,
-		outbox: n.outbox, rebuilds: n.rebuilds, relayer: n.relayer, snapshotter: n.snapshotter, terms: terms,
-	}}
-	n.lifecycle.startRaft = n.launcher.start
+	changeMu := newMutex() // serializes membership changes, transfers and version upgrades
+	n.wireLeadership(changeMu)
+	n.wireRequests()
+	n.wireMembership(changeMu)
+	n.wireRepair(spools)
+	n.wireRaft(stalls)
+	guarded.leadership, guarded.reader = n.leadership, n.reader
 	return nil
+}
+
+// bind creates the transport and binds the Raft port.
+func (n *Node) bind() (err error) {
+	n.trans, err = transport.New(transport.Config{
+		Addr: n.cfg.RaftAddr, Advertise: n.cfg.RaftAdvertise, Self: n.wireIdentity(),
+		Listen: n.cfg.Listen, Dial: n.cfg.Dial, Ticker: n.cfg.Ticker, TLS: n.cfg.TLS, Logger: logadapter.New(n.log),
+		Resolve: n.book.Address, Replicates: n.replicatesTo, Durable: n.disk.Durable, Storing: n.disk.storingFor,
+		Learned: n.cloneGuard.Learned, Counts: n.cloneGuard.Counts, Newcomer: n.cloneGuard.Newcomer, Fits: n.cloneGuard.Fits,
+		Gated:   true,
+		Dir:     func() string { return n.identity().DirName() },
+		Beat:    func() time.Duration { return n.elector.idleHeartbeat() },
+		Lost:    func(id string) { n.elector.disconnected(id) },
+		Stored:  func(id string, term, index uint64) { n.acks.stored(id, term, index) },
+		Claimed: func(by transport.Peer) { n.lifecycle.claimed(by) },
+	})
+	//RAFTADDR
+	return err
+}
+
+// wireLeadership creates the parts that decide whether this node may lead and serve.
+func (n *Node) wireLeadership(changeMu ctxMutex) {
+	n.outbox = newOutbox(n.core, n.machine, n.trans, n.cfg.LeaderWait)
+	n.candidacy = &candidacy{core: n.core}
+	n.divergence = &divergence{core: n.core, outbox: n.outbox, candidacy: n.candidacy}
+	n.divergence.init()
+	n.hints, n.stats = new(hintCache), new(snapshotStats)
+	n.former = &formerCluster{core: n.core, book: n.book}
+	n.lifecycle = &lifecycle{core: n.core, disk: n.disk, former: n.former, startRaft: func() error { return n.launcher.start() }}
+	n.leadership = &tracker{core: n.core, book: n.book, disk: n.disk, divergence: n.divergence, former: n.former, hints: n.hints, lifecycle: n.lifecycle}
+	n.peers = &peers{core: n.core, disk: n.disk, divergence: n.divergence, lifecycle: n.lifecycle, cloneGuard: n.cloneGuard, snapshotState: n.stats.state, dropFeeds: n.dropFeeds}
+	n.eventLog = &eventLog{core: n.core, leadership: n.leadership, peers: n.peers}
+	n.eventLog.init()
+	n.reconnectMonitor = &reconnectMonitor{core: n.core, peers: n.peers}
+	n.transferer = &transferer{core: n.core, leadership: n.leadership, outbox: n.outbox, peers: n.peers, changeMu: changeMu}
+}
+
+// wireRequests creates the parts that serve writes, reads and pub/sub.
+func (n *Node) wireRequests() {
+	n.proposer = &proposer{core: n.core, clock: n.clock, disk: n.disk, leadership: n.leadership, lifecycle: n.lifecycle, outbox: n.outbox}
+	n.proposer.init()
+	n.reader = &reader{core: n.core, clock: n.clock, divergence: n.divergence, leadership: n.leadership, lifecycle: n.lifecycle, cloneGuard: n.cloneGuard, proposer: n.proposer}
+	n.reader.init()
+	n.blocker = &blocker{core: n.core, clock: n.clock, leadership: n.leadership, lifecycle: n.lifecycle, outbox: n.outbox, proposer: n.proposer, reader: n.reader}
+	n.proposalForwarder = &proposalForwarder{core: n.core, disk: n.disk, divergence: n.divergence, leadership: n.leadership, outbox: n.outbox, proposer: n.proposer, blocker: n.blocker}
+	n.proposalForwarder.init()
+	n.commandForwarder = &commandForwarder{core: n.core, leadership: n.leadership}
+	n.acks = &ackTracker{core: n.core, leadership: n.leadership, lifecycle: n.lifecycle}
+	n.publisher = &publisher{core: n.core, leadership: n.leadership, lifecycle: n.lifecycle, peers: n.peers}
+	n.publisher.hub = broadcast.New(broadcast.Options{
+		Deliver: func([]api.Message) {}, Listening: func() bool { return false }, Patience: n.cfg.LeaderWait, Log: n.log,
+	})
+}
+
+// wireMembership creates the parts that add, remove and upgrade members.
+func (n *Node) wireMembership(changeMu ctxMutex) {
+	n.tokens = &tokens{core: n.core, clock: n.clock, leadership: n.leadership, lifecycle: n.lifecycle, proposer: n.proposer, reader: n.reader}
+	n.quorumGuard = &quorumGuard{core: n.core, leadership: n.leadership, lifecycle: n.lifecycle, peers: n.peers}
+	n.admin = &admin{core: n.core, book: n.book, disk: n.disk, guard: n.quorumGuard, leadership: n.leadership, lifecycle: n.lifecycle, peers: n.peers, proposer: n.proposer, tokens: n.tokens, transferer: n.transferer, changeMu: changeMu}
+	n.joiner = &joiner{core: n.core, lifecycle: n.lifecycle}
+	n.announcer = &announcer{core: n.core, clock: n.clock, former: n.former, leadership: n.leadership, lifecycle: n.lifecycle, proposer: n.proposer, reader: n.reader}
+	n.upgrader = &upgrader{core: n.core, leadership: n.leadership, lifecycle: n.lifecycle, peers: n.peers, proposer: n.proposer, changeMu: changeMu}
+}
+
+// wireRepair creates the parts that persist, verify and repair the state.
+func (n *Node) wireRepair(spools *rebuild.Spools) {
+	n.snapshotter = &snapshotter{core: n.core, divergence: n.divergence, peers: n.peers, stats: n.stats, rebuilding: func() bool { return n.rebuilder.running() }}
+	n.snapshotter.init()
+	n.auditor = &auditor{core: n.core, divergence: n.divergence, leadership: n.leadership, proposer: n.proposer}
+	n.auditor.init()
+	n.rebuilder = &rebuilder{core: n.core, book: n.book, clock: n.clock, disk: n.disk, divergence: n.divergence, leadership: n.leadership, proposer: n.proposer, snapshotter: n.snapshotter, spools: spools, chunkSize: rebuild.MaxPart}
+	n.divergenceMonitor = &divergenceMonitor{core: n.core, divergence: n.divergence, peers: n.peers, transferer: n.transferer}
+	n.dirMonitor = &dirMonitor{core: n.core, leadership: n.leadership, lifecycle: n.lifecycle, outbox: n.outbox, snapshotter: n.snapshotter, transferer: n.transferer}
+	n.status = &statusReporter{core: n.core, auditor: n.auditor, book: n.book, divergence: n.divergence, former: n.former, hints: n.hints, leadership: n.leadership, peers: n.peers, stats: n.stats}
+}
+
+// wireRaft creates the parts that run hashicorp/raft and steer its elections.
+func (n *Node) wireRaft(stalls *clock.StallDetector) {
+	n.elector = &elector{core: n.core, disk: n.disk, stalls: stalls, candidacy: n.candidacy, transferer: n.transferer}
+	n.elector.init()
+	n.clockMonitor = &clockMonitor{core: n.core, clock: n.clock, leadership: n.leadership, peers: n.peers, transferer: n.transferer}
+	n.diskMonitor = &diskMonitor{core: n.core, disk: n.disk, leadership: n.leadership, outbox: n.outbox, peers: n.peers, candidacy: n.candidacy, transferer: n.transferer}
+	terms := &termOpener{core: n.core, clock: n.clock, clockMonitor: n.clockMonitor, divergence: n.divergence, elector: n.elector}
+	applier := &applier{core: n.core, auditor: n.auditor, book: n.book, clock: n.clock, disk: n.disk, divergence: n.divergence, leadership: n.leadership, outbox: n.outbox, rebuilder: n.rebuilder, proposalForwarder: n.proposalForwarder, snapshotter: n.snapshotter, terms: terms}
+	n.launcher = &launcher{core: n.core, applier: applier, disk: n.disk, elector: n.elector, cloneGuard: n.cloneGuard, terms: terms}
 }
 
 // dropFeeds releases the blocked commands and subscriptions held on behalf of dead nodes.
 func (n *Node) dropFeeds(gone func(id string) bool) {
-	n.relayer.leader.Drop(gone)
+	n.proposalForwarder.leader.Drop(gone)
 	n.publisher.hub.Drop(gone)
-}
-
-// bind binds the port. The transport asks the parts what it needs to know.
-func (n *Node) bind() (err error) {
-	n.trans, err = transport.New(transport.Config{
-		Addr: n.cfg.RaftAddr, Advertise: n.cfg.RaftAdvertise, Self: n.wireIdentity(),
-		Listen: n.cfg.Listen, Dial: n.cfg.Dial, Ticker: n.cfg.Ticker,
-		Resolve: n.book.Address, Learned: n.claims.Learned, Replicates: n.replicates, Beat: n.succession.restBeat,
-		Counts: n.claims.Counts, Newcomer: n.claims.Newcomer, Gated: true,
-		Durable: n.disk.Durable, Storing: n.disk.storesFor, Stored: n.holders.stored, Lost: n.succession.notice,
-		Dir: func() string { return n.identity().DirName() }, Fits: n.claims.Fits, Claimed: n.lifecycle.claimed,
-		TLS: n.cfg.TLS, Logger: logadapter.New(n.log),
-	})
-	return err
 }

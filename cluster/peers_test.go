@@ -19,21 +19,21 @@ func testLiveness(t *testing.T) {
 		}
 	}
 	want("never asked", false)
-	l.miss("n2", io.EOF, true)
+	l.recordFailure("n2", io.EOF, true)
 	want("gone from the beginning", false)
-	l.hear("n2", progress{})
+	l.recordResponse("n2", progress{})
 	want("answered", true)
 	l.mu.Lock()
-	l.answered["n2"] = sign{at: time.Now().Add(-livenessLasts), serves: true}
+	l.contacts["n2"] = contact{at: time.Now().Add(-livenessTTL), serves: true}
 	l.mu.Unlock()
 	want("silent for long", false)
-	l.hear("n2", progress{Diverged: true})
+	l.recordResponse("n2", progress{Diverged: true})
 	want("diverged", false)
-	if _, there := l.last("n2"); !there {
+	if _, there := l.lastContact("n2"); !there {
 		t.Error("one that has diverged answers all the same")
 	}
-	l.hear("n2", progress{})
-	l.miss("n2", io.EOF, true)
+	l.recordResponse("n2", progress{})
+	l.recordFailure("n2", io.EOF, true)
 	want("refused", false)
 }
 
@@ -60,12 +60,12 @@ func testOtherNetworkIsWarnedOf(t *testing.T) {
 		its  Network
 		want bool
 	}{{LAN, false}, {WAN, true}, {WAN, false}, {LAN, false}, {WAN, true}, {"", false}} {
-		if got := seen.differs("n2", tt.its, LAN); got != tt.want {
+		if got := seen.newMismatch("n2", tt.its, LAN); got != tt.want {
 			t.Errorf("step %d, %q: %v, want %v", step, tt.its, got, tt.want)
 		}
 	}
-	a.peers.round()
-	b.peers.round()
+	a.peers.pollAll()
+	b.peers.pollAll()
 	for tn, log := range logs {
 		if n := log.count(warning); n != 1 {
 			t.Errorf("%s warned %d times, want once", tn.cfg.NodeID, n)

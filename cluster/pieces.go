@@ -13,14 +13,18 @@ import (
 )
 
 const (
+	// MaxCommand is the maximum size in bytes of a command or transaction below cluster version 4.
+	MaxCommand = 16 << 20
+	maxEntry   = 1 << 20   // bytes in one entry
+	maxQueued  = 256 << 20 // bytes of pending proposals
 	// MaxLarge is the maximum size in bytes of a command or transaction when chunking is available.
 	// It fits the longest string plus its key and options.
 	MaxLarge = 513 << 20
 	// chunkSize is the chunk size while other clients write, since they wait for each chunk to be
 	// synced. Otherwise a chunk fills a whole entry.
-	pieceSize = 256 << 10
+	chunkSize = 256 << 10
 	// keyAllowance lets a value of exactly 1 MiB fit in one entry with its key.
-	keyRoom = 4 << 10
+	keyAllowance = 4 << 10
 )
 
 // maxProposal returns the maximum proposal size at a cluster version.
@@ -32,10 +36,10 @@ func maxProposal(version uint64) int {
 }
 
 // needsChunking reports whether a proposal must be split into chunks.
-func (p *proposer) inPieces(it *batch.Item) bool {
+func (p *proposer) needsChunking(it *batch.Item) bool {
 	whole := batch.Whole
 	if it.Ticket.Term == 0 { // forwarding followers rely on the exact limit
-		whole += keyRoom
+		whole += keyAllowance
 	}
 	return it.Size > whole && !it.System && (p.machine.Version() >= feature.Chunks || it.Size > MaxCommand)
 }
@@ -43,7 +47,7 @@ func (p *proposer) inPieces(it *batch.Item) bool {
 // proposeChunk proposes the next chunk of a large proposal and waits for the outcome. The proposal
 // has no effect until its last chunk, and returns to the queue between chunks. If a chunk fails,
 // the proposal starts over.
-func (p *proposer) proposePiece(it *batch.Item) {
+func (p *proposer) proposeChunk(it *batch.Item) {
 	if p.machine.Version() < feature.Chunks { // accepted before this node joined an older cluster
 		p.outbox.queue.Refuse([]*batch.Item{it}, api.ErrTooLarge)
 		return
@@ -52,27 +56,27 @@ func (p *proposer) proposePiece(it *batch.Item) {
 		p.outbox.queue.Refuse([]*batch.Item{it}, api.ErrOutdated)
 		return
 	}
-	if !p.rested() {
+	if !p.awaitChunkDelay() {
 		p.outbox.queue.PutBack([]*batch.Item{it})
 		return
 	}
 	if it.Pieces == nil {
-		p.begin(it)
+		p.startChunking(it)
 	}
 	start := time.Now()
-	size := pieceSize
+	size := chunkSize
 	if p.outbox.queue.Rest().IsZero() {
 		size = maxEntry
 	}
-	piece := it.Pieces.Next(size)
-	part := piece.Proposal()
-	f := &flight{writers: []*resp.Writer{p.writer(it.Proto)}, done: make(chan struct{})}
-	if piece.Last() {
+	next := it.Pieces.Next(size)
+	part := next.Proposal()
+	f := &inflight{writers: []*resp.Writer{p.writer(it.Proto)}, done: make(chan struct{})}
+	if next.Last() {
 		part.Whole, part.Ticket, f.items = &it.Proposal.Proposal, it.Ticket, []*batch.Item{it}
 	}
 	p.seal(f, []entry.Proposal{part})
 	p.send(f)
-	if piece.Last() {
+	if next.Last() {
 		return
 	}
 	if len(f.writers[0].Bytes()) == 0 {
@@ -86,7 +90,7 @@ func (p *proposer) proposePiece(it *batch.Item) {
 
 // awaitChunkDelay waits until the next chunk is due. It returns false if another proposal arrives
 // first.
-func (p *proposer) rested() bool {
+func (p *proposer) awaitChunkDelay() bool {
 	rest := time.Until(p.outbox.queue.Rest())
 	if rest <= 0 {
 		return true
@@ -105,7 +109,7 @@ func (p *proposer) rested() bool {
 // startChunking splits a proposal into chunks. The state machine gives an empty reply to a final
 // chunk that is out of sequence, as after a leader change. Nothing was applied in that case, so all
 // chunks are sent again.
-func (p *proposer) begin(it *batch.Item) {
+func (p *proposer) startChunking(it *batch.Item) {
 	it.Pieces = chunk.Cut(&it.Proposal.Proposal, rand.Uint64(), p.batchVersion(nil))
 	done := it.Done
 	it.Done = func(reply []byte, err error) {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/batch"
-	"github.com/raftkv/raftkv/cluster/pace"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/tests/tier"
@@ -67,7 +66,7 @@ func testLargeCommands(t *testing.T) {
 		}
 	})
 	var large sync.WaitGroup
-	sizes := []int{batch.Whole - 30, batch.Whole, batch.Whole + 1, batch.Whole + keyRoom, pieceSize * 5, MaxCommand}
+	sizes := []int{batch.Whole - 30, batch.Whole, batch.Whole + 1, batch.Whole + keyAllowance, chunkSize * 5, MaxCommand}
 	for i, size := range append(sizes, tier.Size(nil, []int{MaxCommand - 1, 2*MaxCommand + 7})...) {
 		large.Go(func() {
 			key := fmt.Appendf(nil, "k%d", i)
@@ -146,7 +145,7 @@ func testPiecesAndFailovers(t *testing.T) {
 	rounds := tier.Size(2, 6)
 	nodes := slowDiskTrio(t)
 	for _, tn := range nodes {
-		tn.cadence = &pace.Cadence{}
+		tn.cadence = &policy{}
 	}
 	var (
 		work  sync.WaitGroup
@@ -212,10 +211,10 @@ func testPiecesAndFailovers(t *testing.T) {
 			continue
 		}
 		leader.stop(t)
-		again := &testNode{dir: leader.dir, addr: leader.addr, wall: leader.wall, wait: leader.wait, cadence: leader.cadence, diskLatency: leader.diskLatency}
-		again.run(t, id)
+		backoff := &testNode{dir: leader.dir, addr: leader.addr, wall: leader.wall, wait: leader.wait, cadence: leader.cadence, diskLatency: leader.diskLatency}
+		backoff.run(t, id)
 		swap.Lock()
-		nodes[slices.Index(nodes, leader)] = again
+		nodes[slices.Index(nodes, leader)] = backoff
 		swap.Unlock()
 	}
 	eventually(t, "each writer has stored a value", func() bool { return acked.Load() == 1<<writers-1 })

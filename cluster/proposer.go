@@ -30,8 +30,8 @@ import (
 type proposer struct {
 	*core
 	clock      *clock.Clock
-	disk       *diskState
-	leadership *leadership
+	disk       *diskHealth
+	leadership *tracker
 	lifecycle  *lifecycle
 	outbox     *outbox
 	evictor    Evictor // nil disables eviction
@@ -44,30 +44,35 @@ type proposer struct {
 	encoded []byte         // scratch buffer for encoding
 }
 
+// init prepares the internal state. It must be called once, after the exported fields are set.
+func (p *proposer) init() {
+	p.tickC = make(chan struct{}, 1)
+}
+
 // submit queues proposals to be committed in the given order.
 func (p *proposer) submit(ps []api.Proposal) {
-	if err := p.refusal(); err != nil {
-		refuseAll(ps, err)
+	if err := p.checkWritable(); err != nil {
+		failAll(ps, err)
 		return
 	}
 	p.outbox.queue.Add(ps, time.Now().Add(p.cfg.LeaderWait))
 }
 
-func refuseAll(ps []api.Proposal, err error) {
+func failAll(ps []api.Proposal, err error) {
 	for i := range ps {
 		ps[i].Done(nil, err)
 	}
 }
 
 // checkWritable returns an error if this node cannot accept proposals.
-func (p *proposer) refusal() error {
+func (p *proposer) checkWritable() error {
 	if p.ctx.Err() != nil {
 		return api.ErrShutdown
 	}
-	if err := p.leadership.elsewhere(); err != nil {
+	if err := p.leadership.checkLeader(); err != nil {
 		return err
 	}
-	if p.disk.refuses() {
+	if p.disk.rejectsWrites() {
 		return api.ErrDiskFull
 	}
 	return nil
@@ -75,17 +80,17 @@ func (p *proposer) refusal() error {
 
 // run is the group commit loop. Proposals that arrive while an entry is in flight share the next
 // entry.
-func (p *proposer) propose() {
+func (p *proposer) run() {
 	for p.ctx.Err() == nil {
 		runtime.Gosched() // let runnable clients submit first and share the entry
 		changed := p.changed.C()
-		wanted := p.wanted()
+		wanted := p.hasWork()
 		if (wanted || p.outbox.waiters.Any()) && p.mayPropose() && wanted {
 			start := time.Now()
 			p.proposeOne()
 			took := time.Since(start)
-			p.outbox.crowd.Await(p.ctx, took)
-			p.outbox.takers.Await(p.ctx, took)
+			p.outbox.linger.Await(p.ctx, took)
+			p.outbox.blockedLinger.Await(p.ctx, took)
 			continue
 		}
 		select {
@@ -99,46 +104,46 @@ func (p *proposer) propose() {
 }
 
 // hasWork reports whether there is anything to propose.
-func (p *proposer) wanted() bool {
-	return p.outbox.queue.Len() > 0 || p.tickWanted() || p.outbox.waiters.Due() && !p.disk.refuses()
+func (p *proposer) hasWork() bool {
+	return p.outbox.queue.Len() > 0 || p.tickWanted() || p.outbox.waiters.Due() && !p.disk.rejectsWrites()
 }
 
 // mayPropose reports whether this node can propose now. An uninitialized node bootstraps first. If
 // another node leads, all pending proposals are redirected to it.
 func (p *proposer) mayPropose() bool {
 	if p.identity().State == datadir.Pristine {
-		if !p.wanted() || !p.lifecycle.alone() {
+		if !p.hasWork() || !p.lifecycle.standalone() {
 			return false
 		}
-		if err := p.lifecycle.foundCluster(); err != nil {
+		if err := p.lifecycle.bootstrap(); err != nil {
 			p.log.Error("cannot found a cluster", "error", err)
 			p.outbox.queue.Refuse(p.outbox.queue.TakeAll(), api.ErrNoLeader)
 		}
 		return false
 	}
 	if _, ok := p.leadership.serving(); ok {
-		return !p.outbox.held.Load() && !p.outbox.sealed.Load()
+		return !p.outbox.paused.Load() && !p.outbox.sealed.Load()
 	}
-	if err := p.leadership.elsewhere(); err != nil {
-		p.outbox.refuse(err)
+	if err := p.leadership.checkLeader(); err != nil {
+		p.outbox.rejectAll(err)
 	}
 	return false
 }
 
 // proposeOne proposes the next entry and waits for its outcome.
 func (p *proposer) proposeOne() {
-	items := p.refuseNewer(p.outbox.queue.Take(maxEntry))
-	if p.disk.refuses() {
-		items = p.refuseClients(items)
+	items := p.rejectUnsupported(p.outbox.queue.Take(maxEntry))
+	if p.disk.rejectsWrites() {
+		items = p.rejectClients(items)
 	}
-	if len(items) != 1 || !p.inPieces(items[0]) {
+	if len(items) != 1 || !p.needsChunking(items[0]) {
 		p.proposeWhole(items)
 		return
 	}
 	if p.outbox.waiters.Due() { // serve blocked clients first; hundreds of chunks may follow
 		p.proposeWhole(nil)
 	}
-	p.proposePiece(items[0])
+	p.proposeChunk(items[0])
 }
 
 // proposeWhole proposes items in one entry, together with the blocked commands that they may
@@ -148,7 +153,7 @@ func (p *proposer) proposeWhole(items []*batch.Item) {
 	if len(items) == 0 && len(waiters) == 0 && !p.tickWanted() {
 		return
 	}
-	f := p.newFlight(waiters, items)
+	f := p.newEntry(waiters, items)
 	if p.cfg.OnBatch != nil {
 		p.cfg.OnBatch(len(waiters) + len(items))
 	}
@@ -157,7 +162,7 @@ func (p *proposer) proposeWhole(items []*batch.Item) {
 
 // pickWaiters returns the blocked commands that an entry containing items may serve.
 func (p *proposer) pickWaiters(items []*batch.Item) (ws []*blocking.Waiter) {
-	if !p.outbox.waiters.Any() || p.disk.refuses() {
+	if !p.outbox.waiters.Any() || p.disk.rejectsWrites() {
 		return nil
 	}
 	p.machine.Serving(func(serves func(db int, w *fsm.Wait, i int) int) {
@@ -171,31 +176,31 @@ func (p *proposer) pickWaiters(items []*batch.Item) (ws []*blocking.Waiter) {
 }
 
 // send submits an entry to Raft and waits for its outcome.
-func (p *proposer) send(f *flight) {
+func (p *proposer) send(f *inflight) {
 	r := p.raft.Load()
-	p.outbox.flight.Store(f)
+	p.outbox.inflight.Store(f)
 	var future raft.ApplyFuture
-	err := r.ask(func() raft.Future {
+	err := r.do(func() raft.Future {
 		future = r.Apply(f.data, p.cfg.LeaderWait)
 		return future
 	})
 	switch {
-	case err == nil && p.await(f, outcomeWait):
+	case err == nil && p.await(f, outcomeTimeout):
 		p.reuse(f)
 	case err == nil:
-	case notDone(err):
-		p.outbox.putBack(f)
-		pause(p.ctx, time.Millisecond) // give hashicorp/raft's state time to catch up
+	case notAppended(err):
+		p.outbox.requeue(f)
+		sleep(p.ctx, time.Millisecond) // give hashicorp/raft's state time to catch up
 	case errors.Is(err, raft.ErrLeadershipLost):
 		p.resolve(f, future.Index())
 	default:
-		p.outbox.giveUp(f, api.ErrUnknownOutcome)
+		p.outbox.abort(f, api.ErrUnknownOutcome)
 	}
 }
 
 // newEntry builds an entry with the blocked commands first.
-func (p *proposer) newFlight(waiters []*blocking.Waiter, items []*batch.Item) *flight {
-	f := &flight{waiters: waiters, items: items, done: make(chan struct{})}
+func (p *proposer) newEntry(waiters []*blocking.Waiter, items []*batch.Item) *inflight {
+	f := &inflight{waiters: waiters, items: items, done: make(chan struct{})}
 	n := len(waiters) + len(items)
 	ps := make([]entry.Proposal, 0, n)
 	f.writers = make([]*resp.Writer, 0, n)
@@ -218,9 +223,9 @@ func (p *proposer) newFlight(waiters []*blocking.Waiter, items []*batch.Item) *f
 }
 
 // seal builds and encodes the batch for f.
-func (p *proposer) seal(f *flight, ps []entry.Proposal) {
+func (p *proposer) seal(f *inflight, ps []entry.Proposal) {
 	f.batch = p.newBatch(ps)
-	p.limit(f)
+	p.setBudget(f)
 	size := entry.HeadSize
 	for i := range f.batch.Proposals {
 		size += f.batch.Proposals[i].Size()
@@ -261,17 +266,17 @@ func (p *proposer) writer(proto int) *resp.Writer {
 }
 
 // reuse returns a completed entry's reply buffers to the free list.
-func (p *proposer) reuse(f *flight) {
-	const most, largest = 1024, 16 << 10
+func (p *proposer) reuse(f *inflight) {
+	const maxWriters, maxWriterSize = 1024, 16 << 10
 	for _, w := range f.writers {
-		if w != nil && len(p.replies) < most && cap(w.Bytes()) <= largest {
+		if w != nil && len(p.replies) < maxWriters && cap(w.Bytes()) <= maxWriterSize {
 			p.replies = append(p.replies, w)
 		}
 	}
 }
 
 // rejectClients fails client proposals with ErrDiskFull and returns the system proposals.
-func (p *proposer) refuseClients(items []*batch.Item) (rest []*batch.Item) {
+func (p *proposer) rejectClients(items []*batch.Item) (rest []*batch.Item) {
 	var refused []*batch.Item
 	for _, it := range items {
 		if it.System {
@@ -286,7 +291,7 @@ func (p *proposer) refuseClients(items []*batch.Item) (rest []*batch.Item) {
 
 // rejectUnsupported fails system commands that the cluster version does not support and returns the
 // remaining proposals.
-func (p *proposer) refuseNewer(items []*batch.Item) (rest []*batch.Item) {
+func (p *proposer) rejectUnsupported(items []*batch.Item) (rest []*batch.Item) {
 	if p.machine.Version() >= feature.Newest {
 		return items
 	}
@@ -305,13 +310,13 @@ func (p *proposer) refuseNewer(items []*batch.Item) (rest []*batch.Item) {
 }
 
 // notAppended reports whether a raft.Apply error guarantees that the entry was not appended.
-func notDone(err error) bool {
+func notAppended(err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrEnqueueTimeout) ||
 		errors.Is(err, raft.ErrLeadershipTransferInProgress) || errors.Is(err, logstore.ErrNoSpace)
 }
 
 // await waits for the applier to complete a committed entry and reports whether it did so in time.
-func (p *proposer) await(f *flight, limit time.Duration) bool {
+func (p *proposer) await(f *inflight, limit time.Duration) bool {
 	select {
 	case <-f.done:
 		return true
@@ -325,7 +330,7 @@ func (p *proposer) await(f *flight, limit time.Duration) bool {
 	case <-t.C:
 	case <-p.ctx.Done():
 	}
-	p.outbox.giveUp(f, api.ErrUnknownOutcome)
+	p.outbox.abort(f, api.ErrUnknownOutcome)
 	return false
 }
 
@@ -333,8 +338,8 @@ func (p *proposer) await(f *flight, limit time.Duration) bool {
 // entry is applied locally, the applier replies. If another entry is applied at its index, the
 // proposals are requeued. If a snapshot skips the index or the wait times out, the outcome is
 // unknown.
-func (p *proposer) resolve(f *flight, index uint64) {
-	ctx, cancel := context.WithTimeout(p.ctx, outcomeWait)
+func (p *proposer) resolve(f *inflight, index uint64) {
+	ctx, cancel := context.WithTimeout(p.ctx, outcomeTimeout)
 	defer cancel()
 	for {
 		moved := p.applied.C()
@@ -345,11 +350,11 @@ func (p *proposer) resolve(f *flight, index uint64) {
 		default:
 		}
 		if p.applied.restored.Load() >= index {
-			p.outbox.giveUp(f, api.ErrUnknownOutcome)
+			p.outbox.abort(f, api.ErrUnknownOutcome)
 			return
 		}
 		if seen >= index {
-			p.outbox.putBack(f)
+			p.outbox.requeue(f)
 			p.changed.Broadcast()
 			return
 		}
@@ -358,7 +363,7 @@ func (p *proposer) resolve(f *flight, index uint64) {
 		case <-f.done:
 			return
 		case <-ctx.Done():
-			p.outbox.giveUp(f, api.ErrUnknownOutcome)
+			p.outbox.abort(f, api.ErrUnknownOutcome)
 			return
 		}
 	}
@@ -367,13 +372,13 @@ func (p *proposer) resolve(f *flight, index uint64) {
 // proposeSystem commits system commands and waits until they are applied. It returns a RefusedError
 // if the state machine rejects them, which can happen when other entries commit after the caller's
 // own checks.
-func (p *proposer) logSystem(ctx context.Context, cmds ...entry.Command) error {
+func (p *proposer) proposeSystem(ctx context.Context, cmds ...entry.Command) error {
 	done := make(chan error, 1)
 	p.outbox.queue.Add([]api.Proposal{{
 		Proposal: entry.Proposal{System: true, Commands: cmds},
 		Done: func(reply []byte, err error) {
 			if why, refused := bytes.CutPrefix(reply, []byte("-ERR ")); err == nil && refused {
-				err = refusedf("%s", bytes.TrimSpace(why))
+				err = api.Refusef("%s", bytes.TrimSpace(why))
 			}
 			done <- err
 		},
@@ -387,28 +392,13 @@ func (p *proposer) logSystem(ctx context.Context, cmds ...entry.Command) error {
 }
 
 // proposeMarker commits an Audit command. It must be called on the leader.
-func (p *proposer) logMark(ctx context.Context, nonce, rebuild string) error {
-	err := p.logSystem(ctx, system.Audit(nonce, rebuild))
+func (p *proposer) proposeMarker(ctx context.Context, nonce, rebuild string) error {
+	err := p.proposeSystem(ctx, system.Audit(nonce, rebuild))
 	var moved *api.NotLeaderError
 	if errors.As(err, &moved) {
 		return api.ErrNoLeader // makes the caller retry at the new leader
 	}
 	return err
-}
-
-// batchVersion returns the format version for an entry containing ps: the applied cluster version,
-// or the version that the entry raises it to.
-func (c *core) batchVersion(ps []entry.Proposal) uint16 {
-	v := max(c.machine.Version(), feature.First)
-	for i := range ps {
-		if !ps[i].System {
-			continue
-		}
-		for j := range ps[i].Commands {
-			v = max(v, system.RaisesTo(&ps[i].Commands[j]))
-		}
-	}
-	return uint16(v)
 }
 
 // tickWanted reports whether a reader is waiting for the log clock to advance.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/broadcast"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
@@ -13,28 +12,21 @@ import (
 // publisher connects the pub/sub hub to the current leader.
 type publisher struct {
 	*core
-	leadership *leadership
+	leadership *tracker
 	lifecycle  *lifecycle
 	peers      *peers
 	hub        *broadcast.Hub
 }
 
-func newPublisher(p *publisher) *publisher {
-	p.hub = broadcast.New(broadcast.Options{
-		Deliver: func([]api.Message) {}, Listening: func() bool { return false }, Patience: p.cfg.LeaderWait, Log: p.log,
-	})
-	return p
-}
-
 // run switches the hub between leading and following as this node's role changes.
-func (p *publisher) watch() {
+func (p *publisher) run() {
 	defer p.hub.Leave()
 	for p.ctx.Err() == nil {
 		changed := p.changed.C()
-		switch now, still := p.role(); {
-		case still != nil:
-			p.hub.Lead(now.Term, still, p.others())
-			p.awaitEnd(still)
+		switch now, stillLeads := p.role(); {
+		case stillLeads != nil:
+			p.hub.Lead(now.Term, stillLeads, p.followers())
+			p.awaitStepDown(stillLeads)
 			p.hub.Rest()
 		case now.Leader != "":
 			p.follow(now)
@@ -49,30 +41,30 @@ func (p *publisher) watch() {
 
 // role returns the known leader. If that is this node, stillLeads is non-nil and reports whether it
 // remains so.
-func (p *publisher) role() (now reign, still func() bool) {
+func (p *publisher) role() (now leaderTerm, stillLeads func() bool) {
 	if p.raft.Load() == nil {
-		if !p.lifecycle.alone() {
-			return reign{}, nil
+		if !p.lifecycle.standalone() {
+			return leaderTerm{}, nil
 		}
-		return reign{}, func() bool { return p.raft.Load() == nil && p.lifecycle.alone() }
+		return leaderTerm{}, func() bool { return p.raft.Load() == nil && p.lifecycle.standalone() }
 	}
 	if term, ok := p.leadership.serving(); ok {
-		return reign{p.cfg.NodeID, term}, func() bool {
+		return leaderTerm{Leader: p.cfg.NodeID, Term: term}, func() bool {
 			t, ok := p.leadership.serving()
 			return ok && t == term
 		}
 	}
-	if now, known := p.reign(); known && now.Leader != p.cfg.NodeID {
+	if now, known := p.leaderTerm(); known && now.Leader != p.cfg.NodeID {
 		return now, nil
 	}
-	return reign{}, nil
+	return leaderTerm{}, nil
 }
 
 // followers returns the members expected to connect. It includes recently unresponsive members,
 // which may be back or may have been following the previous leader all along.
-func (p *publisher) others() (ids []string) {
+func (p *publisher) followers() (ids []string) {
 	for _, s := range p.servers() {
-		if id := string(s.ID); id != p.cfg.NodeID && !p.gone(id) {
+		if id := string(s.ID); id != p.cfg.NodeID && !p.exited(id) {
 			ids = append(ids, id)
 		}
 	}
@@ -81,13 +73,15 @@ func (p *publisher) others() (ids []string) {
 
 // exited reports whether a member's process has exited. A member that refused the last poll but has
 // connected since has restarted.
-func (p *publisher) gone(id string) bool { return p.peers.liveness.refuses(id) && !p.trans.Linked(id) }
+func (p *publisher) exited(id string) bool {
+	return p.peers.liveness.connRefused(id) && !p.trans.Linked(id)
+}
 
 // awaitStepDown waits until this node is no longer the leader.
-func (p *publisher) awaitEnd(still func() bool) {
+func (p *publisher) awaitStepDown(stillLeads func() bool) {
 	for {
 		changed := p.changed.C()
-		if !still() {
+		if !stillLeads() {
 			return
 		}
 		select {
@@ -99,8 +93,8 @@ func (p *publisher) awaitEnd(still func() bool) {
 }
 
 // backoff waits before reconnecting to the leader.
-func (p *publisher) pause(why error) {
-	changed, d := p.changed.C(), retryPause
+func (p *publisher) backoff(why error) {
+	changed, d := p.changed.C(), retryInterval
 	var refused *transport.HandshakeError
 	if errors.As(why, &refused) { // an older binary; it will refuse until it is upgraded
 		d = time.Second
@@ -110,35 +104,35 @@ func (p *publisher) pause(why error) {
 	select {
 	case <-t.C:
 	case <-changed:
-		pause(p.ctx, retryPause)
+		sleep(p.ctx, retryInterval)
 	case <-p.ctx.Done():
 	}
 }
 
 // feedDrainTimeout is how long a former leader may keep sending messages that it has already
 // sequenced. The new leader waits slightly longer for this node.
-const lastWords = 200 * time.Millisecond
+const feedDrainTimeout = 200 * time.Millisecond
 
 // follow subscribes to a leader's feed until the leader changes.
-func (p *publisher) follow(leader reign) {
+func (p *publisher) follow(leader leaderTerm) {
 	ctx, cancel := context.WithTimeout(p.ctx, p.timing.heartbeat)
 	f, err := p.trans.OpenFeed(ctx, leader.Leader, transport.Messages)
 	cancel()
 	if err != nil {
-		p.pause(err)
+		p.backoff(err)
 		return
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- p.hub.Follow(f, leader.Term) }()
 	for {
 		changed := p.changed.C()
-		if now, still := p.role(); still != nil || now.Leader != "" && now != leader {
+		if now, stillLeads := p.role(); stillLeads != nil || now.Leader != "" && now != leader {
 			break
 		}
 		select {
 		case err := <-ended:
 			if err != nil {
-				p.pause(err)
+				p.backoff(err)
 			}
 			return
 		case <-changed:
@@ -147,7 +141,7 @@ func (p *publisher) follow(leader reign) {
 		}
 		break
 	}
-	late := time.AfterFunc(lastWords, f.Close)
+	late := time.AfterFunc(feedDrainTimeout, f.Close)
 	<-ended
 	late.Stop()
 }

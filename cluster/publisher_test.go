@@ -18,11 +18,11 @@ func testWhoIsAwaitedForMessages(t *testing.T) {
 	id := member.cfg.NodeID
 	eventually(t, "the member has called", func() bool { return leader.trans.Linked(id) })
 	for _, why := range []error{io.EOF, syscall.ECONNREFUSED} {
-		leader.peers.liveness.miss(id, why, true)
-		if others := leader.publisher.others(); !slices.Contains(others, id) {
+		leader.peers.liveness.recordFailure(id, why, true)
+		if others := leader.publisher.followers(); !slices.Contains(others, id) {
 			t.Errorf("after %v it waits for %q, and not for %s", why, others, id)
 		}
 	}
 	member.stop(t)
-	eventually(t, "it waits for one member", func() bool { return len(leader.publisher.others()) == 1 })
+	eventually(t, "it waits for one member", func() bool { return len(leader.publisher.followers()) == 1 })
 }

@@ -17,14 +17,15 @@ import (
 // the voters directly, so it works on any member.
 type quorumGuard struct {
 	*core
-	leadership *leadership
+	lifecycle  *lifecycle
+	leadership *tracker
 	peers      *peers
 }
 
 const (
 	// surveyTimeout is how long voters get to catch up or to notice that a member is back.
-	surveyTime  = time.Second
-	surveyPause = 50 * time.Millisecond
+	surveyTimeout  = time.Second
+	surveyInterval = 50 * time.Millisecond
 )
 
 // allowRemoval returns a refusal if the voters other than id have no quorum.
@@ -35,7 +36,7 @@ func (g *quorumGuard) allowRemoval(ctx context.Context, id string) error {
 		return nil
 	}
 	if err := g.check(ctx, slices.Delete(voters, at, at+1), ""); err != nil {
-		return refusedf("removing %s would leave no quorum: %v; check the id, or use FORCE to remove it anyway", id, err)
+		return api.Refusef("removing %s would leave no quorum: %v; check the id, or use FORCE to remove it anyway", id, err)
 	}
 	return nil
 }
@@ -43,7 +44,7 @@ func (g *quorumGuard) allowRemoval(ctx context.Context, id string) error {
 // allowPromotion returns a refusal if the voters and the learner id together have no quorum.
 func (g *quorumGuard) allowPromotion(ctx context.Context, id string) error {
 	if err := g.check(ctx, append(g.voters(), id), ""); err != nil {
-		return refusedf("making %s a voter would leave no quorum: %v; it stays a learner until that changes, unless you use FORCE", id, err)
+		return api.Refusef("making %s a voter would leave no quorum: %v; it stays a learner until that changes, unless you use FORCE", id, err)
 	}
 	return nil
 }
@@ -51,17 +52,17 @@ func (g *quorumGuard) allowPromotion(ctx context.Context, id string) error {
 // safeToStop returns nil if the cluster keeps its quorum without this node. The refusal is final if
 // waiting cannot help.
 func (g *quorumGuard) safeToStop(ctx context.Context) error {
-	self, voters, lifecycle := g.cfg.NodeID, g.voters(), g.leadership.lifecycle
+	self, voters := g.cfg.NodeID, g.voters()
 	switch {
-	case lifecycle.hearsay.loading.Load():
-		return refusedf("%s is still loading its data", self)
-	case lifecycle.alone():
+	case g.loading.Load():
+		return api.Refusef("%s is still loading its data", self)
+	case g.lifecycle.standalone():
 		voters = []string{self}
 	case g.identity().State == datadir.Left, !slices.Contains(voters, self):
 		return nil
 	}
 	if need := quorum.Size(len(voters)); need == len(voters) {
-		return refusedForGood("a quorum needs %d of %d voters; only three or more voters tolerate a stop", need, len(voters))
+		return api.RefuseFinalf("a quorum needs %d of %d voters; only three or more voters tolerate a stop", need, len(voters))
 	}
 	err := g.check(ctx, voters, self)
 	if err == nil {
@@ -69,7 +70,7 @@ func (g *quorumGuard) safeToStop(ctx context.Context) error {
 	}
 	if _, _, led := g.leadership.leader(); !led {
 		if down := quorum.Check(g.survey(ctx, voters, "", new(uint64))); down != nil {
-			return refusedForGood("the cluster has no quorum even with this node: %v", down)
+			return api.RefuseFinalf("the cluster has no quorum even with this node: %v", down)
 		}
 	}
 	return &api.RefusedError{Reason: err.Error()}
@@ -79,8 +80,8 @@ func (g *quorumGuard) safeToStop(ctx context.Context) error {
 func (g *quorumGuard) check(ctx context.Context, voters []string, stopped string) error {
 	var commit uint64
 	err := quorum.Check(g.survey(ctx, voters, stopped, &commit))
-	for end := time.Now().Add(surveyTime); err != nil && ctx.Err() == nil && time.Now().Before(end); {
-		pause(ctx, surveyPause)
+	for end := time.Now().Add(surveyTimeout); err != nil && ctx.Err() == nil && time.Now().Before(end); {
+		sleep(ctx, surveyInterval)
 		err = quorum.Check(g.survey(ctx, voters, stopped, &commit))
 	}
 	return err
@@ -89,12 +90,12 @@ func (g *quorumGuard) check(ctx context.Context, voters []string, stopped string
 // survey polls the voters. A voter counts once it has reached *commit. If *commit is 0, survey sets
 // it to the highest known commit index; a moving target would be unreachable under load.
 func (g *quorumGuard) survey(ctx context.Context, ids []string, stopped string, commit *uint64) []quorum.Voter {
-	ctx, cancel := context.WithTimeout(ctx, livenessAsk)
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	answers, errs := make([]progress, len(ids)), make([]error, len(ids))
 	var wg sync.WaitGroup
 	for i, id := range ids {
-		wg.Go(func() { answers[i], errs[i] = g.peers.askProgress(ctx, id) })
+		wg.Go(func() { answers[i], errs[i] = g.peers.fetchProgress(ctx, id) })
 	}
 	wg.Wait()
 	if *commit == 0 {

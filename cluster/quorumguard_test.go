@@ -42,8 +42,8 @@ func TestLeaveKeepsAQuorum(t *testing.T) {
 			askers := []*testNode{n1, n3}
 			if version == feature.QuorumGuard {
 				askers = askers[1:]
-				handle(n1.trans, kindLeave, false, func(ctx context.Context, r *target) (any, error) {
-					return struct{}{}, n1.members.leaveHere(ctx, leaveRequest{ID: r.ID, Force: true})
+				handle(n1.trans, kindLeave, false, func(ctx context.Context, r *transferRequest) (any, error) {
+					return struct{}{}, n1.admin.handleLeave(ctx, leaveRequest{ID: r.ID, Force: true})
 				})
 			}
 			for _, at := range askers {
@@ -66,7 +66,7 @@ func TestForcedLeave(t *testing.T) {
 			t.Fatal(err)
 		}
 		nodes[1].run(t, "n2")
-		eventually(t, "n3 is removed", func() bool { return !leaderOf(t, nodes[:2]).configured("n3") })
+		eventually(t, "n3 is removed", func() bool { return !leaderOf(t, nodes[:2]).inConfig("n3") })
 	})
 }
 
@@ -75,11 +75,11 @@ func TestInterruptedLeaveKeepsAQuorum(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := trio(t)
 		nodes[1].stop(t)
-		must(t, nodes[0].proposer.logSystem(background(t), system.MemberLeft("n3")))
+		must(t, nodes[0].proposer.proposeSystem(background(t), system.MemberLeft("n3")))
 		time.Sleep(3 * time.Second)
 		nodes[0].write(t, "SET k v")
 		nodes[1].run(t, "n2")
-		eventually(t, "n3 is removed", func() bool { return !leaderOf(t, nodes[:2]).configured("n3") })
+		eventually(t, "n3 is removed", func() bool { return !leaderOf(t, nodes[:2]).inConfig("n3") })
 	})
 }
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -20,40 +21,42 @@ import (
 type reader struct {
 	*core
 	clock      *clock.Clock
-	diverged   *diverged
-	leadership *leadership
+	divergence *divergence
+	leadership *tracker
 	lifecycle  *lifecycle
-	claims     *cloneguard.Claims
+	cloneGuard *cloneguard.Claims
 	proposer   *proposer
 
-	leading   rounds       // rounds on the leader, including those requested by followers
-	following rounds       // rounds for a follower's own reads
+	leading   roundQueue   // rounds on the leader, including those requested by followers
+	following roundQueue   // rounds for a follower's own reads
 	wanted    atomic.Int64 // the log clock value that a reader on this follower is waiting for
 
-	mu     sync.Mutex
-	proven *round // guarded by mu; the successful round that started last
+	mu        sync.Mutex
+	confirmed *round // guarded by mu; the successful round that started last
 }
 
-func newReader(r *reader) *reader {
-	r.leading, r.following = newRounds(), newRounds()
-	return r
+// init prepares the internal state. It must be called once, after the exported fields are set.
+func (r *reader) init() {
+	r.leading, r.following = newRoundQueue(), newRoundQueue()
 }
 
-func (r *reader) serveLeading() { r.leading.serve(r.ctx, r.noted(r.leaderRound)) }
+// serveLeading runs the leader's rounds until shutdown.
+func (r *reader) serveLeading() { r.leading.serve(r.ctx, r.recording(r.leaderRound)) }
 
-func (r *reader) serveFollowing() { r.following.serve(r.ctx, r.noted(r.followerRound)) }
+// serveFollowing runs a follower's rounds until shutdown.
+func (r *reader) serveFollowing() { r.following.serve(r.ctx, r.recording(r.followerRound)) }
 
 // leaderBarrier waits until every write acknowledged before the call is applied locally, and
 // returns the time to read at. It fails on a follower.
 func (r *reader) leaderBarrier(ctx context.Context) (now int64, err error) {
-	_, err = r.barrier(ctx, &r.leading, r.leadership.elsewhere)
+	_, err = r.barrier(ctx, &r.leading, r.leadership.checkLeader)
 	return r.clock.Now(), err
 }
 
 // followerBarrier is like leaderBarrier but works on any node.
 func (r *reader) followerBarrier(ctx context.Context) (now int64, err error) {
 	for {
-		if r.leads() {
+		if r.isLeader() {
 			now, err = r.leaderBarrier(ctx)
 			var moved *api.NotLeaderError
 			if !errors.As(err, &moved) {
@@ -61,22 +64,23 @@ func (r *reader) followerBarrier(ctx context.Context) (now int64, err error) {
 			}
 		}
 		now, err = r.barrier(ctx, &r.following, func() error {
-			if r.leads() {
-				return errLeads
+			if r.isLeader() {
+				return errBecameLeader
 			}
-			return r.leadership.absent()
+			return r.leadership.checkReadable()
 		})
-		if !errors.Is(err, errLeads) {
+		if !errors.Is(err, errBecameLeader) {
 			return now, err
 		}
 	}
 }
 
 // errBecameLeader aborts a follower's barrier when this node becomes the leader.
-var errLeads = errors.New("this node has become leader")
+var errBecameLeader = errors.New("this node has become leader")
 
-func (r *reader) leads() bool {
-	if library := r.raft.Load(); library != nil && library.State() != raft.Leader { // fast path
+// isLeader reports whether this node is the leader.
+func (r *reader) isLeader() bool {
+	if rn := r.raft.Load(); rn != nil && rn.State() != raft.Leader { // fast path
 		return false
 	}
 	_, self, ok := r.leadership.leader()
@@ -84,11 +88,11 @@ func (r *reader) leads() bool {
 }
 
 // barrier joins rounds until one succeeds, check returns an error, or the leader timeout expires.
-func (r *reader) barrier(ctx context.Context, rs *rounds, giveUp func() error) (now int64, err error) {
-	if r.lifecycle.alone() {
+func (r *reader) barrier(ctx context.Context, rs *roundQueue, check func() error) (now int64, err error) {
+	if r.lifecycle.standalone() {
 		return r.clock.Now(), nil
 	}
-	if r.lifecycle.hearsay.loading.Load() {
+	if r.loading.Load() {
 		if err := r.awaitLoaded(ctx); err != nil {
 			return 0, err
 		}
@@ -96,7 +100,7 @@ func (r *reader) barrier(ctx context.Context, rs *rounds, giveUp func() error) (
 	var late <-chan time.Time
 	for {
 		changed := r.changed.C()
-		if err := giveUp(); err != nil {
+		if err := check(); err != nil {
 			return 0, err
 		}
 		rd := rs.join()
@@ -115,7 +119,7 @@ func (r *reader) barrier(ctx context.Context, rs *rounds, giveUp func() error) (
 			defer t.Stop()
 			late = t.C
 		}
-		retry := time.NewTimer(retryPause)
+		retry := time.NewTimer(retryInterval)
 		select {
 		case <-changed:
 		case <-retry.C:
@@ -138,13 +142,13 @@ func (r *reader) leaderRound(rd *round) error {
 	if !ok {
 		return errRound
 	}
-	library := r.raft.Load()
-	rd.term, rd.index = term, library.CommitIndex()
+	rn := r.raft.Load()
+	rd.term, rd.index = term, rn.CommitIndex()
 	if faults.On(faults.VerifyLeader) {
-		if library.ask(library.VerifyLeader) != nil {
+		if rn.do(rn.VerifyLeader) != nil {
 			return errRound
 		}
-	} else if !r.majorityAt(term, r.servers()) {
+	} else if !r.quorumInTerm(term, r.servers()) {
 		return errRound
 	}
 	if now, ok := r.leadership.serving(); !ok || now != term {
@@ -163,7 +167,7 @@ func (r *reader) leaderRound(rd *round) error {
 
 // quorumInTerm reports whether a majority of the voters, counting this node, is still in term. A
 // single voter in a later term fails the check.
-func (r *reader) majorityAt(term uint64, servers []raft.Server) bool {
+func (r *reader) quorumInTerm(term uint64, servers []raft.Server) bool {
 	var others []string
 	voters, votes := 0, 0
 	for _, s := range servers {
@@ -181,13 +185,13 @@ func (r *reader) majorityAt(term uint64, servers []raft.Server) bool {
 	if voters == 0 || need <= 0 {
 		return voters > 0
 	}
-	p := poll{r: r, term: term, number: roundNumber.Add(1), answers: make(chan answerOfTerm, len(others))}
-	return p.run(r.leading.promptFirst(others), need)
+	p := termPoll{r: r, term: term, number: roundNumber.Add(1), replies: make(chan termReply, len(others))}
+	return p.run(r.leading.responsiveFirst(others), need)
 }
 
 // confirmedCommit returns the commit index after a read round has confirmed leadership, and 0
 // otherwise. Processes that may not vote yet do not count in that round.
-func (r *reader) committed(ctx context.Context) uint64 {
+func (r *reader) confirmedCommit(ctx context.Context) uint64 {
 	if _, ok := r.leadership.serving(); !ok {
 		return 0
 	}
@@ -206,16 +210,16 @@ func (r *reader) committed(ctx context.Context) uint64 {
 // handleTerm returns this node's current term. It returns nothing if the process may not vote,
 // because it could be a stale clone. A voter persists a term before it votes in it, so a majority
 // still in term T has elected no later leader.
-func (r *reader) answerTerm(req []byte) []byte {
-	library := r.raft.Load()
-	if library == nil || len(req) != 8 || !r.claims.Votes() {
+func (r *reader) handleTerm(req []byte) []byte {
+	rn := r.raft.Load()
+	if rn == nil || len(req) != 8 || !r.cloneGuard.Votes() {
 		return nil
 	}
-	return binary.LittleEndian.AppendUint64(req[:8:8], library.CurrentTerm())
+	return binary.LittleEndian.AppendUint64(req[:8:8], rn.CurrentTerm())
 }
 
 // recording wraps run to remember the most recently started successful round.
-func (r *reader) noted(run func(*round) error) func(*round) error {
+func (r *reader) recording(run func(*round) error) func(*round) error {
 	return func(rd *round) error {
 		rd.began = r.clock.Elapsed()
 		if err := run(rd); err != nil {
@@ -223,8 +227,8 @@ func (r *reader) noted(run func(*round) error) func(*round) error {
 		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if r.proven == nil || r.proven.began < rd.began {
-			r.proven = rd
+		if r.confirmed == nil || r.confirmed.began < rd.began {
+			r.confirmed = rd
 		}
 		return nil
 	}
@@ -234,23 +238,23 @@ func (r *reader) noted(run func(*round) error) func(*round) error {
 // it starts a round in the background.
 func (r *reader) freshness(renew time.Duration) (api.Freshness, error) {
 	f := api.Freshness{Age: -1, Now: r.clock.Now()}
-	if err := r.leadership.absent(); err != nil {
+	if err := r.leadership.checkReadable(); err != nil {
 		return f, err
 	}
-	if r.diverged.on() {
+	if r.divergence.isDiverged() {
 		return f, api.ErrNoLeader
 	}
 	r.mu.Lock()
-	rd := r.proven
+	rd := r.confirmed
 	r.mu.Unlock()
 	if rd != nil {
 		f.Age, f.Then = r.clock.Elapsed()-rd.began, rd.now
 	}
 	switch {
-	case r.lifecycle.alone():
+	case r.lifecycle.standalone():
 		f.Age, f.Then = 0, f.Now
 	case rd != nil && f.Age <= renew:
-	case r.leads():
+	case r.isLeader():
 		r.leading.begin()
 	default:
 		r.following.begin()
@@ -259,4 +263,17 @@ func (r *reader) freshness(renew time.Duration) (api.Freshness, error) {
 		f.Age = min(f.Age, 0)
 	}
 	return f, nil
+}
+
+// awaitLoaded waits up to the leader timeout for the snapshot to be restored.
+func (r *reader) awaitLoaded(ctx context.Context) error {
+	wait, cancel := context.WithTimeout(ctx, r.cfg.LeaderWait)
+	defer cancel()
+	for r.loading.Load() {
+		if wait.Err() != nil {
+			return cmp.Or(ctx.Err(), api.ErrNoLeader)
+		}
+		sleep(wait, 5*time.Millisecond)
+	}
+	return nil
 }

@@ -20,7 +20,7 @@ type pollVoter struct {
 }
 
 // pollOf returns a node that can only ask these voters.
-func pollOf(t *testing.T, voters []pollVoter) (*poll, []string) {
+func pollOf(t *testing.T, voters []pollVoter) (*termPoll, []string) {
 	t.Helper()
 	var mu sync.Mutex
 	addrs := map[string]string{}
@@ -46,7 +46,8 @@ func pollOf(t *testing.T, voters []pollVoter) (*poll, []string) {
 		trans.Start()
 		return trans
 	}
-	n := newReader(&reader{core: &core{}})
+	n := &reader{core: &core{}}
+	n.init()
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	t.Cleanup(n.cancel)
 	n.trans = start("me", func(*transport.Transport) {})
@@ -54,7 +55,7 @@ func pollOf(t *testing.T, voters []pollVoter) (*poll, []string) {
 	for _, v := range voters {
 		start(v.id, func(trans *transport.Transport) {
 			trans.Handle(kindTerm, false, func(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
-				pause(ctx, v.after)
+				sleep(ctx, v.after)
 				if v.term == 0 || ctx.Err() != nil {
 					return nil, errors.New("it has none")
 				}
@@ -63,7 +64,7 @@ func pollOf(t *testing.T, voters []pollVoter) (*poll, []string) {
 		})
 		ids = append(ids, v.id)
 	}
-	return &poll{r: n, term: 7, number: 1, answers: make(chan answerOfTerm, len(ids))}, ids
+	return &termPoll{r: n, term: 7, number: 1, replies: make(chan termReply, len(ids))}, ids
 }
 
 // TestPoll checks the result of a read round for different answers at different times.
@@ -85,7 +86,7 @@ func TestPoll(t *testing.T) {
 		{"the first is slow, the second answers", []pollVoter{{"a", 20 * far, 7}, {"b", 0, 7}}, 1, true},
 		{"one is further", []pollVoter{{"a", far, 8}, {"b", 2 * far, 7}}, 1, false},
 		{"a minority", []pollVoter{{"a", far, 7}, {"b", 0, 6}, {"c", 0, 0}}, 2, false},
-		{"nobody answers in time", []pollVoter{{"a", 3 * roundWait, 7}, {"b", 3 * roundWait, 7}}, 1, false},
+		{"nobody answers in time", []pollVoter{{"a", 3 * roundTimeout, 7}, {"b", 3 * roundTimeout, 7}}, 1, false},
 	} {
 		t.Run(c.name, simulated(func(t *testing.T) {
 			p, ids := pollOf(t, c.voters)
@@ -93,7 +94,7 @@ func TestPoll(t *testing.T) {
 			if got := p.run(ids, c.need); got != c.want {
 				t.Errorf("after %v: %v, want %v", time.Since(begin), got, c.want)
 			}
-			if took := time.Since(begin); took > 2*roundWait {
+			if took := time.Since(begin); took > 2*roundTimeout {
 				t.Errorf("it took %v", took)
 			}
 		}))

@@ -19,18 +19,18 @@ func (r *reader) followerRound(rd *round) error {
 	defer cancel()
 	var answer []byte
 	wanted, exact := r.wanted.Swap(0), r.machine.Version() >= feature.Forwarding
-	if library := r.raft.Load(); exact && wanted <= r.machine.Now() && r.claims.Votes() && r.decides(r.cfg.NodeID) {
-		req := binary.LittleEndian.AppendUint64(nil, library.CurrentTerm())
+	if rn := r.raft.Load(); exact && wanted <= r.machine.Now() && r.cloneGuard.Votes() && r.quorumWithLeader(r.cfg.NodeID) {
+		req := binary.LittleEndian.AppendUint64(nil, rn.CurrentTerm())
 		var err error
-		if answer, err = r.askLeader(ctx, kindOwnTerm, append(req, r.cfg.NodeID...)); err != nil {
+		if answer, err = r.callLeader(ctx, kindFastReadIndex, append(req, r.cfg.NodeID...)); err != nil {
 			return errRound
 		}
 	}
 	if len(answer) == 0 {
-		answer, _ = r.askLeader(ctx, kindReadIndex, binary.LittleEndian.AppendUint64(nil, uint64(wanted)))
+		answer, _ = r.callLeader(ctx, kindReadIndex, binary.LittleEndian.AppendUint64(nil, uint64(wanted)))
 	}
 	if len(answer) != 24 {
-		raise(&r.wanted, wanted) // the reader retries in the next round
+		storeMax(&r.wanted, wanted) // the reader retries in the next round
 		return errRound
 	}
 	rd.term, rd.index = binary.LittleEndian.Uint64(answer), binary.LittleEndian.Uint64(answer[8:])
@@ -39,7 +39,7 @@ func (r *reader) followerRound(rd *round) error {
 	if r.applied.index.Load() < rd.index {
 		r.trans.Committed(ctx, rd.term, rd.index)
 	}
-	if r.awaitApplied(ctx, rd.index) != nil || r.diverged.on() {
+	if r.awaitApplied(ctx, rd.index) != nil || r.divergence.isDiverged() {
 		return errRound
 	}
 	if rd.now = r.machine.Now(); r.machine.Version() >= feature.Forwarding {
@@ -50,7 +50,7 @@ func (r *reader) followerRound(rd *round) error {
 
 // callLeader sends an RPC to the leader. It gives up as soon as the known leader changes, because a
 // partitioned leader never responds.
-func (r *reader) askLeader(ctx context.Context, k transport.Kind, req []byte) ([]byte, error) {
+func (r *reader) callLeader(ctx context.Context, k transport.Kind, req []byte) ([]byte, error) {
 	changed := r.changed.C()
 	leader, self, ok := r.leadership.leader()
 	if !ok || self {
@@ -78,7 +78,7 @@ func (r *reader) askLeader(ctx context.Context, k transport.Kind, req []byte) ([
 }
 
 // quorumWithLeader reports whether follower and the leader form a majority by themselves.
-func (r *reader) decides(follower string) bool {
+func (r *reader) quorumWithLeader(follower string) bool {
 	voters := r.voters()
 	return len(voters) <= 3 && slices.Contains(voters, follower)
 }
@@ -86,7 +86,7 @@ func (r *reader) decides(follower string) bool {
 // handleFastReadIndex serves a follower that read its own term after its round started. If the
 // follower and the leader form a majority and are in the same term, leadership is confirmed without
 // further RPCs. Otherwise the response is empty.
-func (r *reader) answerAtOnce(req []byte) []byte {
+func (r *reader) handleFastReadIndex(req []byte) []byte {
 	term, ok := r.leadership.serving()
 	if !ok || len(req) <= 8 || binary.LittleEndian.Uint64(req) != term {
 		return nil
@@ -102,12 +102,12 @@ func (r *reader) answerAtOnce(req []byte) []byte {
 	if r.applied.index.Load() >= index { // index may be a configuration entry, which a restored state machine does not count
 		index = r.machine.Applied().Index
 	}
-	return r.indexAnswer(term, index)
+	return r.encodeIndex(term, index)
 }
 
 // handleReadIndex returns the index from a round that starts after the request arrived. It first
 // advances the log clock to the time that the follower asks for.
-func (r *reader) answerIndex(ctx context.Context, req []byte) ([]byte, error) {
+func (r *reader) handleReadIndex(ctx context.Context, req []byte) ([]byte, error) {
 	var wanted int64
 	if len(req) == 8 { // older binaries send an empty request
 		wanted = int64(binary.LittleEndian.Uint64(req))
@@ -116,7 +116,7 @@ func (r *reader) answerIndex(ctx context.Context, req []byte) ([]byte, error) {
 		wanted = max(wanted, r.clock.Now())
 	}
 	if ahead := wanted - r.clock.Now(); ahead > 0 { // the time came from the previous leader's clock
-		pause(ctx, time.Duration(min(ahead, longDue.Milliseconds()))*time.Millisecond)
+		sleep(ctx, time.Duration(min(ahead, maxExpiryLag.Milliseconds()))*time.Millisecond)
 	}
 	if err := errors.Join(ctx.Err(), r.proposer.reachTick(ctx, min(wanted, r.clock.Now()))); err != nil {
 		return nil, err
@@ -130,10 +130,10 @@ func (r *reader) answerIndex(ctx context.Context, req []byte) ([]byte, error) {
 	if rd.err != nil {
 		return nil, rd.err
 	}
-	return r.indexAnswer(rd.term, rd.index), nil
+	return r.encodeIndex(rd.term, rd.index), nil
 }
 
-func (r *reader) indexAnswer(term, index uint64) []byte {
+func (r *reader) encodeIndex(term, index uint64) []byte {
 	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 24), term)
 	b = binary.LittleEndian.AppendUint64(b, index)
 	return binary.LittleEndian.AppendUint64(b, uint64(r.clock.Now()))
@@ -147,7 +147,7 @@ func (r *reader) tick(ctx context.Context, now int64) error {
 	if r.machine.Version() < feature.Forwarding || !errors.As(err, &other) && !errors.Is(err, api.ErrNoLeader) {
 		return err
 	}
-	raise(&r.wanted, now)
+	storeMax(&r.wanted, now)
 	_, err = r.followerBarrier(ctx)
 	return err
 }

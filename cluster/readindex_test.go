@@ -20,7 +20,7 @@ func othersOf(nodes []*testNode, one *testNode) (others []*testNode) {
 // atOnce returns the index that a node gives to a follower whose term is that far from its own.
 func (tn *testNode) atOnce(follower string, later int) (index uint64, answers bool) {
 	term := tn.raft.Load().CurrentTerm() + uint64(later)
-	answer := tn.reader.answerAtOnce(append(binary.LittleEndian.AppendUint64(nil, term), follower...))
+	answer := tn.reader.handleFastReadIndex(append(binary.LittleEndian.AppendUint64(nil, term), follower...))
 	if len(answer) != 24 {
 		return 0, false
 	}
@@ -90,14 +90,14 @@ func testFollowerReadsAfterASnapshotOfAConfiguration(t *testing.T) {
 	r := leader.raft.Load()
 	for _, s := range leader.servers() {
 		if string(s.ID) == id {
-			must(t, r.AddVoter(s.ID, s.Address, 0, adminWait).Error())
+			must(t, r.AddVoter(s.ID, s.Address, 0, adminTimeout).Error())
 		}
 	}
 	must(t, follower.awaitApplied(background(t), r.LastIndex()))
 	must(t, follower.Snapshot(background(t)))
 	follower.stop(t)
 	follower.run(t, id)
-	eventually(t, "it votes", follower.claims.Votes)
+	eventually(t, "it votes", follower.cloneGuard.Votes)
 	if got := follower.read(t, "GET k"); got != "$1\r\nv\r\n" {
 		t.Errorf("got %q", got)
 	}
@@ -112,7 +112,7 @@ func testWantedTimeOutlastsARound(t *testing.T) {
 	nodes[1].stop(t)
 	r := nodes[2].reader
 	wanted := r.machine.Now() + 60_000
-	raise(&r.wanted, wanted)
+	storeMax(&r.wanted, wanted)
 	if r.followerRound(new(round)) == nil {
 		t.Fatal("a round has succeeded without a leader")
 	}

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -22,13 +21,13 @@ import (
 )
 
 const (
-	rebuildLimit = 10 * time.Minute
+	rebuildTimeout = 10 * time.Minute
 	// Each chunk is requested up to chunkAttempts times, with chunkTimeout per attempt.
-	chunkWait  = 10 * time.Second
-	chunkTries = 5
-	chunkPause = 500 * time.Millisecond
+	chunkTimeout  = 10 * time.Second
+	chunkAttempts = 5
+	chunkBackoff  = 500 * time.Millisecond
 	// maxFinalReplay is roughly how many entries may be replayed while the applier is blocked.
-	lastStretch = 1024
+	maxFinalReplay = 1024
 )
 
 var errRebuilding = errors.New("this node is being rebuilt")
@@ -45,19 +44,19 @@ type chunkRequest struct {
 
 // rebuilder replaces this node's state with the leader's. On the leader it serves copies of the
 // state.
-type rebuilds struct {
+type rebuilder struct {
 	*core
 	book        *datadir.Book
 	clock       *clock.Clock
-	disk        *diskState
-	diverged    *diverged
-	former      *formerCluster
-	leadership  *leadership
+	disk        *diskHealth
+	divergence  *divergence
+	leadership  *tracker
 	proposer    *proposer
 	snapshotter *snapshotter
 	spools      *rebuild.Spools
 
-	chunk int // bytes per chunkRequest
+	job       atomic.Pointer[rebuildJob] // the running rebuild, or nil
+	chunkSize int                        // bytes per chunkRequest
 }
 
 // rebuildJob is a running rebuild of this node. The leader identifies it by its nonce.
@@ -66,106 +65,109 @@ type rebuildJob struct {
 	ctx   context.Context
 	from  rebuild.Offer
 	// fresh offers the rebuilt state to the applier. The goroutine that swaps it out owns it.
-	fresh atomic.Pointer[fsm.Machine]
-	ended chan error // receives the result of the applier's attempt to install the state
-	over  bool       // owned by the applier
+	fresh     atomic.Pointer[fsm.Machine]
+	ended     chan error // receives the result of the applier's attempt to install the state
+	installed bool       // owned by the applier
 }
 
+// running reports whether this node is being rebuilt.
+func (r *rebuilder) running() bool { return r.job.Load() != nil }
+
 // rebuild replaces the state of node id, by default this node, with the leader's.
-func (r *rebuilds) rebuild(ctx context.Context, id string) error {
-	if err := r.former.refusal(); err != nil {
+func (r *rebuilder) rebuild(ctx context.Context, id string) error {
+	if err := r.leadership.checkRemoved(); err != nil {
 		return err
 	}
 	if id == "" || id == r.cfg.NodeID {
-		return r.here(ctx)
+		return r.rebuildSelf(ctx)
 	}
-	if !r.configured(id) {
-		return refusedf("no member has the id %q", id)
+	if !r.inConfig(id) {
+		return api.Refusef("no member has the id %q", id)
 	}
-	err := r.ask(ctx, id, request{kind: kindRebuild})
+	err := call(ctx, r.trans, id, request{kind: kindRebuild})
 	var refused *api.RefusedError
 	switch {
 	case err == nil, errors.As(err, &refused), errors.Is(err, api.ErrNoLeader):
 		return err
 	case errors.Is(err, transport.ErrNotSent):
-		return refusedf("cannot reach node %s: %v", id, err)
+		return api.Refusef("cannot reach node %s: %v", id, err)
 	}
-	return refusedf("no answer from node %s: %v; run RAFT.STATUS there to see whether it is rebuilt", id, err)
+	return api.Refusef("no answer from node %s: %v; run RAFT.STATUS there to see whether it is rebuilt", id, err)
 }
 
 // rebuildSelf rebuilds this node. The rebuild continues in the background if ctx is done first.
-func (r *rebuilds) here(ctx context.Context) error {
-	library := r.raft.Load()
+func (r *rebuilder) rebuildSelf(ctx context.Context) error {
+	rn := r.raft.Load()
 	switch {
 	case r.ctx.Err() != nil:
 		return api.ErrShutdown
-	case library == nil:
-		return refusedf("%s is not in a cluster, so there is nothing to rebuild it from", r.cfg.NodeID)
-	case library.State() == raft.Leader:
-		return refusedf("%s leads; hand leadership over with RAFT.TRANSFER first", r.cfg.NodeID)
+	case rn == nil:
+		return api.Refusef("%s is not in a cluster, so there is nothing to rebuild it from", r.cfg.NodeID)
+	case rn.State() == raft.Leader:
+		return api.Refusef("%s leads; hand leadership over with RAFT.TRANSFER first", r.cfg.NodeID)
 	}
-	limited, cancel := context.WithTimeout(r.ctx, rebuildLimit)
+	limited, cancel := context.WithTimeout(r.ctx, rebuildTimeout)
 	rb := &rebuildJob{nonce: crand.Text(), ctx: limited, ended: make(chan error, 1)}
-	if !r.snapshotter.rebuilding.CompareAndSwap(nil, rb) {
+	if !r.job.CompareAndSwap(nil, rb) {
 		cancel()
-		return refusedf("%s is already being rebuilt", r.cfg.NodeID)
+		return api.Refusef("%s is already being rebuilt", r.cfg.NodeID)
 	}
 	done := make(chan error, 1)
 	r.wg.Go(func() {
 		err := r.run(rb)
 		cancel()
-		r.snapshotter.rebuilding.Store(nil)
+		r.job.Store(nil)
 		done <- err
 	})
 	select {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return refusedf("the rebuild of %s continues; RAFT.STATUS there tells when it is done", r.cfg.NodeID)
+		return api.Refusef("the rebuild of %s continues; RAFT.STATUS there tells when it is done", r.cfg.NodeID)
 	}
 }
 
 // run loads a copy of the leader's state into a second Machine while the applier keeps running. The
 // second Machine catches up from the local log, replaces the first, and is written to disk. Only
 // then does the node serve again.
-func (r *rebuilds) run(rb *rebuildJob) error {
+func (r *rebuilder) run(rb *rebuildJob) error {
 	id := r.cfg.NodeID
 	r.log.Info("rebuilding this node's state from the leader's")
-	err := r.leadership.askLeader(rb.ctx, request{kind: kindSpool, body: spoolRequest{ID: id, Nonce: rb.nonce}, answer: &rb.from},
-		func(context.Context) error { return refusedf("%s leads now; run it again", id) })
+	err := r.leadership.callLeader(rb.ctx, request{kind: kindSpool, body: spoolRequest{ID: id, Nonce: rb.nonce}, result: &rb.from},
+		func(context.Context) error { return api.Refusef("%s leads now; run it again", id) })
 	if err != nil {
-		return r.unbuilt(err)
+		return r.clientError(err)
 	}
 	fresh, err := r.load(rb)
-	r.letGo(rb.from.From, rb.nonce)
+	r.releaseCopy(rb.from.From, rb.nonce)
 	if err == nil {
-		err = r.handIn(rb, fresh)
+		err = r.install(rb, fresh)
 	}
 	if err != nil {
 		r.log.Error("not rebuilt", "error", err)
-		return r.unbuilt(err)
+		return r.clientError(err)
 	}
 	index := fresh.Applied().Index
-	if err := r.diverged.clear(index); err != nil {
-		return r.unbuilt(err)
+	if err := r.divergence.clear(index); err != nil {
+		return r.clientError(err)
 	}
 	r.log.Info("this node's state was rebuilt from the leader's", "leader", rb.from.From, "index", index, "bytes", rb.from.Size)
 	return nil
 }
 
 // clientError converts err into the error for the client that requested the rebuild.
-func (r *rebuilds) unbuilt(err error) error {
+func (r *rebuilder) clientError(err error) error {
 	var refused *api.RefusedError
 	if errors.Is(err, api.ErrNoLeader) || errors.As(err, &refused) {
 		return err
 	}
-	return refusedf("%s was not rebuilt: %v", r.cfg.NodeID, err)
+	return api.Refusef("%s was not rebuilt: %v", r.cfg.NodeID, err)
 }
 
 // load restores the leader's copy into a new Machine.
-func (r *rebuilds) load(rb *rebuildJob) (*fsm.Machine, error) {
+func (r *rebuilder) load(rb *rebuildJob) (*fsm.Machine, error) {
 	fresh := fsm.New()
-	if err := fresh.Restore(rb.from.Reader(int64(r.chunk), func(offset, size int64) ([]byte, error) { return r.fetch(rb, offset, size) })); err != nil {
+	if err := fresh.Restore(rb.from.Reader(int64(r.chunkSize), func(offset, size int64) ([]byte, error) { return r.fetch(rb, offset, size) })); err != nil {
 		return nil, err
 	}
 	if got := fresh.Applied().Index; got != rb.from.Index {
@@ -177,7 +179,7 @@ func (r *rebuilds) load(rb *rebuildJob) (*fsm.Machine, error) {
 // install hands the fresh state to the applier and persists it. It reaches the applier by
 // requesting a snapshot, which works even in an idle cluster. The applier swaps the state in first,
 // so the snapshot contains the new state.
-func (r *rebuilds) handIn(rb *rebuildJob, fresh *fsm.Machine) error {
+func (r *rebuilder) install(rb *rebuildJob, fresh *fsm.Machine) error {
 	for {
 		if err := r.catchUp(rb, fresh); err != nil {
 			return err
@@ -190,21 +192,21 @@ func (r *rebuilds) handIn(rb *rebuildJob, fresh *fsm.Machine) error {
 				if failed != nil {
 					return failed
 				}
-				return r.writeDown(rb.ctx, fresh.Applied().Index, err)
+				return r.persist(rb.ctx, fresh.Applied().Index, err)
 			case <-rb.ctx.Done():
 			}
 		}
-		if pause(rb.ctx, retryPause); rb.ctx.Err() != nil {
+		if sleep(rb.ctx, retryInterval); rb.ctx.Err() != nil {
 			return errors.Join(errors.New("the leader's state could not be taken over in time"), err)
 		}
-		if err := r.former.refusal(); err != nil {
+		if err := r.leadership.checkRemoved(); err != nil {
 			return err
 		}
 	}
 }
 
 // catchUp replays the log into fresh until it is close to the applier's position.
-func (r *rebuilds) catchUp(rb *rebuildJob, fresh *fsm.Machine) error {
+func (r *rebuilder) catchUp(rb *rebuildJob, fresh *fsm.Machine) error {
 	for {
 		applied := r.applied.C()
 		to := r.machine.Applied()
@@ -212,7 +214,7 @@ func (r *rebuilds) catchUp(rb *rebuildJob, fresh *fsm.Machine) error {
 			if err := r.replay(rb, fresh, to); err != nil {
 				return err
 			}
-			if r.machine.Applied().Index-to.Index <= lastStretch {
+			if r.machine.Applied().Index-to.Index <= maxFinalReplay {
 				return nil
 			}
 			continue
@@ -227,8 +229,8 @@ func (r *rebuilds) catchUp(rb *rebuildJob, fresh *fsm.Machine) error {
 
 // replay applies local log entries to fresh up to the given position. They are still in the log,
 // because swapIn blocks snapshots during a rebuild.
-func (r *rebuilds) replay(rb *rebuildJob, fresh *fsm.Machine, to fsm.Position) error {
-	library := r.raft.Load()
+func (r *rebuilder) replay(rb *rebuildJob, fresh *fsm.Machine, to fsm.Position) error {
+	rn := r.raft.Load()
 	var decoder entry.Decoder
 	for i := fresh.Applied().Index + 1; i <= to.Index; i++ {
 		switch {
@@ -238,7 +240,7 @@ func (r *rebuilds) replay(rb *rebuildJob, fresh *fsm.Machine, to fsm.Position) e
 			return errors.New("the leader sent a snapshot first; run it again if this node still differs")
 		}
 		var l raft.Log
-		if err := library.logs.GetLog(i, &l); err != nil {
+		if err := rn.logs.GetLog(i, &l); err != nil {
 			return fmt.Errorf("this node's log: %w", err)
 		}
 		if l.Type != raft.LogCommand {
@@ -257,8 +259,8 @@ func (r *rebuilds) replay(rb *rebuildJob, fresh *fsm.Machine, to fsm.Position) e
 }
 
 // releaseCopy lets the leader delete its copy. If the RPC fails, the copy expires on its own.
-func (r *rebuilds) letGo(from, nonce string) {
-	ctx, cancel := context.WithTimeout(r.ctx, roundWait)
+func (r *rebuilder) releaseCopy(from, nonce string) {
+	ctx, cancel := context.WithTimeout(r.ctx, roundTimeout)
 	defer cancel()
 	req, err := json.Marshal(chunkRequest{Nonce: nonce, Done: true})
 	if err == nil {
@@ -271,12 +273,12 @@ func (r *rebuilds) letGo(from, nonce string) {
 
 // persist ensures that a snapshot at index or later is on disk and the log is compacted, so a
 // restart cannot bring back the old state. err is the result of the first attempt.
-func (r *rebuilds) writeDown(ctx context.Context, index uint64, err error) error {
+func (r *rebuilder) persist(ctx context.Context, index uint64, err error) error {
 	for {
-		if at, _ := strconv.ParseUint(r.raft.Load().Stats()["last_snapshot_index"], 10, 64); err == nil && at >= index {
+		if err == nil && r.raft.Load().snapshotIndex() >= index {
 			return nil
 		}
-		if pause(ctx, chunkPause); ctx.Err() != nil || r.snapshotter.recent.unloadable.backingOff(time.Now()) && err != nil {
+		if sleep(ctx, chunkBackoff); ctx.Err() != nil || r.snapshotter.backingOff() && err != nil {
 			return errors.Join(errors.New("its new state could not be written to disk"), err)
 		}
 		err = r.snapshotter.write(ctx, 0)
@@ -286,9 +288,9 @@ func (r *rebuilds) writeDown(ctx context.Context, index uint64, err error) error
 // swapIn installs the fresh state if a rebuild is running. The applier calls it before each
 // snapshot and blocks only for the final replay. An error forbids the snapshot, which would compact
 // entries that the rebuild still needs.
-func (r *rebuilds) takeOver() error {
-	rb := r.snapshotter.rebuilding.Load()
-	if rb == nil || rb.over {
+func (r *rebuilder) swapIn() error {
+	rb := r.job.Load()
+	if rb == nil || rb.installed {
 		return nil
 	}
 	fresh := rb.fresh.Swap(nil)
@@ -296,48 +298,48 @@ func (r *rebuilds) takeOver() error {
 		return errRebuilding
 	}
 	at := r.machine.Applied()
-	if at.Index-fresh.Applied().Index > 2*lastStretch {
+	if at.Index-fresh.Applied().Index > 2*maxFinalReplay {
 		rb.fresh.Store(fresh)
 		return errRebuilding
 	}
 	err := r.replay(rb, fresh, at)
 	if err == nil && r.raft.Load().State() == raft.Leader {
-		err = refusedf("%s leads now; run it again", r.cfg.NodeID)
+		err = api.Refusef("%s leads now; run it again", r.cfg.NodeID)
 	}
 	if err == nil {
 		r.machine.Become(fresh)
-		r.diverged.replaced(at.Index)
+		r.divergence.replaced(at.Index)
 		r.clock.Observe(r.machine.Clocks())
 		r.book.Note(r.machine.Members(), at.Index, false)
 		r.changed.Broadcast()
 		r.applied.Broadcast()
-		rb.over = true
+		rb.installed = true
 	}
 	rb.ended <- err
 	return err
 }
 
 // handleSpool copies the leader's state to a file for another node to fetch.
-func (r *rebuilds) spool(ctx context.Context, req spoolRequest) (rebuild.Offer, error) {
+func (r *rebuilder) handleSpool(ctx context.Context, req spoolRequest) (rebuild.Offer, error) {
 	switch _, ok := r.leadership.serving(); {
 	case !ok:
 		return rebuild.Offer{}, api.ErrNoLeader
-	case req.ID == r.cfg.NodeID || !r.configured(req.ID):
-		return rebuild.Offer{}, refusedf("%s leads, and %q is not another member", r.cfg.NodeID, req.ID)
+	case req.ID == r.cfg.NodeID || !r.inConfig(req.ID):
+		return rebuild.Offer{}, api.Refusef("%s leads, and %q is not another member", r.cfg.NodeID, req.ID)
 	}
 	if size := r.machine.Stats().Bytes; r.disk.Short() || r.spools.Room(size) != nil {
-		return rebuild.Offer{}, refusedf("the disk of the leader, %s, has no room for the copy of its state (%d MiB) that a rebuild needs", r.cfg.NodeID, size>>20)
+		return rebuild.Offer{}, api.Refusef("the disk of the leader, %s, has no room for the copy of its state (%d MiB) that a rebuild needs", r.cfg.NodeID, size>>20)
 	}
 	s := r.spools.Expect(req.ID, req.Nonce)
-	err := r.proposer.logMark(ctx, req.Nonce, req.ID)
+	err := r.proposer.proposeMarker(ctx, req.Nonce, req.ID)
 	if err == nil && !s.Reached() { // the applier treated the marker as a replay
-		err = refusedf("%s was not ready to be copied from; run it again", r.cfg.NodeID)
+		err = api.Refusef("%s was not ready to be copied from; run it again", r.cfg.NodeID)
 	}
 	var ready rebuild.Offer
 	if err == nil {
 		r.log.Info("copying this node's state to rebuild another node", "rebuilds", req.ID)
 		if ready, err = s.Await(ctx); err != nil && ctx.Err() == nil {
-			err = refusedf("the leader, %s, cannot copy its state: %v", r.cfg.NodeID, err)
+			err = api.Refusef("the leader, %s, cannot copy its state: %v", r.cfg.NodeID, err)
 		}
 	}
 	if err != nil {
@@ -348,7 +350,7 @@ func (r *rebuilds) spool(ctx context.Context, req spoolRequest) (rebuild.Offer, 
 }
 
 // handleChunk serves a chunkRequest.
-func (r *rebuilds) answerChunk(_ context.Context, _ transport.Peer, text []byte) ([]byte, error) {
+func (r *rebuilder) handleChunk(_ context.Context, _ transport.Peer, text []byte) ([]byte, error) {
 	var asked chunkRequest
 	if err := json.Unmarshal(text, &asked); err != nil {
 		return nil, err
@@ -361,22 +363,22 @@ func (r *rebuilds) answerChunk(_ context.Context, _ transport.Peer, text []byte)
 }
 
 // fetch downloads part of the leader's copy.
-func (r *rebuilds) fetch(rb *rebuildJob, offset, size int64) ([]byte, error) {
+func (r *rebuilder) fetch(rb *rebuildJob, offset, size int64) ([]byte, error) {
 	req, err := json.Marshal(chunkRequest{Nonce: rb.nonce, Offset: offset, Size: size})
 	if err != nil {
 		return nil, err
 	}
 	for try := 1; ; try++ {
-		ctx, cancel := context.WithTimeout(rb.ctx, chunkWait)
+		ctx, cancel := context.WithTimeout(rb.ctx, chunkTimeout)
 		chunk, err := r.trans.Call(ctx, rb.from.From, kindChunk, req)
 		cancel()
 		var remote *transport.RemoteError
 		switch {
 		case err == nil:
 			return chunk, nil
-		case errors.As(err, &remote), rb.ctx.Err() != nil, try == chunkTries:
+		case errors.As(err, &remote), rb.ctx.Err() != nil, try == chunkAttempts:
 			return nil, err
 		}
-		pause(rb.ctx, chunkPause)
+		sleep(rb.ctx, chunkBackoff)
 	}
 }

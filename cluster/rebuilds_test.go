@@ -29,7 +29,7 @@ func (tn *testNode) gate() (asked <-chan struct{}, open chan<- struct{}) {
 		select {
 		case <-way:
 			time.Sleep(time.Millisecond)
-			return tn.rebuilds.answerChunk(ctx, p, req)
+			return tn.rebuilder.handleChunk(ctx, p, req)
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
@@ -40,8 +40,8 @@ func (tn *testNode) gate() (asked <-chan struct{}, open chan<- struct{}) {
 // layReady copies a node's state for n2, under "nonce".
 func (tn *testNode) layReady(t *testing.T) rebuild.Offer {
 	t.Helper()
-	s := tn.rebuilds.spools.Expect("n2", "nonce")
-	tn.rebuilds.spools.Reach("nonce", tn.machine.Snapshot)
+	s := tn.rebuilder.spools.Expect("n2", "nonce")
+	tn.rebuilder.spools.Reach("nonce", tn.machine.Snapshot)
 	offer, err := s.Await(background(t))
 	must(t, err)
 	return offer
@@ -78,7 +78,7 @@ func testRebuildHoldsNothingUp(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	if n2.diverged.on() || n2.marked() {
+	if n2.divergence.isDiverged() || n2.marked() {
 		t.Error("n2 is still marked")
 	}
 	n3.run(t, "n3")
@@ -105,9 +105,9 @@ func testReplay(t *testing.T) {
 	offer := n1.layReady(t)
 	n1.fill(t, 1000, "v")
 	settle(t, nodes...)
-	begin := func() *rebuild {
-		rb := &rebuild{nonce: "nonce", ctx: background(t), from: offer, ended: make(chan error, 1)}
-		fresh, err := n2.rebuilds.load(rb)
+	begin := func() *rebuildJob {
+		rb := &rebuildJob{nonce: "nonce", ctx: background(t), from: offer, ended: make(chan error, 1)}
+		fresh, err := n2.rebuilder.load(rb)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -117,18 +117,18 @@ func testReplay(t *testing.T) {
 	to := n2.machine.Applied()
 
 	rb := begin()
-	if err := n2.rebuilds.replay(rb, rb.fresh.Load(), to); err != nil || rb.fresh.Load().Digest() != n2.machine.Digest() {
+	if err := n2.rebuilder.replay(rb, rb.fresh.Load(), to); err != nil || rb.fresh.Load().Digest() != n2.machine.Digest() {
 		t.Errorf("replay: %v", err)
 	}
 	rb = begin()
 	another := to
 	another.Term++
-	if err := n2.rebuilds.replay(rb, rb.fresh.Load(), another); err == nil {
+	if err := n2.rebuilder.replay(rb, rb.fresh.Load(), another); err == nil {
 		t.Error("the log leads to a place where this node has never been")
 	}
 	rb = begin()
 	was := n2.applied.restored.Swap(offer.Index)
-	if err := n2.rebuilds.replay(rb, rb.fresh.Load(), to); err == nil {
+	if err := n2.rebuilder.replay(rb, rb.fresh.Load(), to); err == nil {
 		t.Error("entries that a snapshot may have skipped are replayed")
 	}
 	n2.applied.restored.Store(was)
@@ -138,7 +138,7 @@ func testReplay(t *testing.T) {
 	n1.write(t, "SET k w")
 	settle(t, nodes...)
 	rb = begin()
-	if err := n2.rebuilds.replay(rb, rb.fresh.Load(), n2.machine.Applied()); !errors.Is(err, raft.ErrLogNotFound) {
+	if err := n2.rebuilder.replay(rb, rb.fresh.Load(), n2.machine.Applied()); !errors.Is(err, raft.ErrLogNotFound) {
 		t.Errorf("replay of what the log does not hold any more: %v", err)
 	}
 }
@@ -174,8 +174,8 @@ func testCutTailIsNotOld(t *testing.T) {
 			t.Errorf("%s: old up to %d, want %d", tt.name, got, tt.boot)
 		}
 	}
-	if len(a.launcher.applier.marks(&raft.Log{Index: 7}, b)) != 0 || len(a.launcher.applier.marks(&raft.Log{Index: 8}, b)) != 1 {
-		t.Errorf("marks at 7: %v, at 8: %v; want none, one", a.launcher.applier.marks(&raft.Log{Index: 7}, b), a.launcher.applier.marks(&raft.Log{Index: 8}, b))
+	if len(a.launcher.applier.auditMarkers(&raft.Log{Index: 7}, b)) != 0 || len(a.launcher.applier.auditMarkers(&raft.Log{Index: 8}, b)) != 1 {
+		t.Errorf("marks at 7: %v, at 8: %v; want none, one", a.launcher.applier.auditMarkers(&raft.Log{Index: 7}, b), a.launcher.applier.auditMarkers(&raft.Log{Index: 8}, b))
 	}
 }
 
@@ -205,7 +205,7 @@ func testNoSpoolOnAFullDisk(t *testing.T) {
 	eventually(t, "a refusal, unless the disk was measured just then", func() bool {
 		n1.fillDisk(t)
 		last = n1.raft.Load().LastIndex()
-		_, err := n1.rebuilds.spool(background(t), spoolRequest{ID: "n2", Nonce: "1"})
+		_, err := n1.rebuilder.handleSpool(background(t), spoolRequest{ID: "n2", Nonce: "1"})
 		return err != nil && strings.Contains(err.Error(), "no room")
 	})
 	if now := n1.raft.Load().LastIndex(); now != last {

@@ -11,8 +11,8 @@ import (
 
 const (
 	// Members are probed every reconnectInterval, or every reconnectRetry after a failure.
-	reconnectPause = 8 * time.Second
-	reconnectRetry = time.Second
+	reconnectInterval = 8 * time.Second
+	reconnectRetry    = time.Second
 	// probeTimeout allows for three round trips between regions on a busy machine.
 	probeTimeout = 2 * time.Second
 )
@@ -20,18 +20,18 @@ const (
 // reconnectMonitor checks that the members still accept new connections. Open connections outlive
 // changes to certificates, DNS records and firewall rules, so such a fault would otherwise surface
 // only at the next failover.
-type reconnectWatch struct {
+type reconnectMonitor struct {
 	*core
 	peers *peers
 }
 
 // run reports members that respond on an open connection but fail two probes in a row.
-func (w *reconnectWatch) watch() {
+func (w *reconnectMonitor) run() {
 	failing := map[string]*logadapter.Complaint{}
-	for wait := reconnectPause; w.ctx.Err() == nil; {
+	for wait := reconnectInterval; w.ctx.Err() == nil; {
 		w.cfg.Ticker.Await(w.ctx, wait)
 		failing = w.check(failing)
-		if wait = reconnectPause; len(failing) > 0 {
+		if wait = reconnectInterval; len(failing) > 0 {
 			wait = reconnectRetry
 		}
 	}
@@ -39,15 +39,15 @@ func (w *reconnectWatch) watch() {
 
 // check probes the responsive members. It takes the failures of the previous check and returns the
 // current failures.
-func (w *reconnectWatch) check(before map[string]*logadapter.Complaint) (failing map[string]*logadapter.Complaint) {
+func (w *reconnectMonitor) check(before map[string]*logadapter.Complaint) (failing map[string]*logadapter.Complaint) {
 	var ids []string
 	for _, s := range w.servers() {
-		if _, answers := w.peers.liveness.last(string(s.ID)); answers {
+		if _, answers := w.peers.liveness.lastContact(string(s.ID)); answers {
 			ids = append(ids, string(s.ID))
 		}
 	}
 	failing, confirmed := map[string]*logadapter.Complaint{}, map[string]error{}
-	for id, err := range w.probe(w.ctx, ids, nil) {
+	for id, err := range w.peers.probe(w.ctx, ids, nil) {
 		if err == nil || w.ctx.Err() != nil {
 			continue
 		}
@@ -66,13 +66,13 @@ func (w *reconnectWatch) check(before map[string]*logadapter.Complaint) (failing
 }
 
 // probe opens and closes a new connection to each member in ids; see transport.Probe.
-func (c *core) probe(ctx context.Context, ids []string, secure func(host string) *tls.Config) map[string]error {
+func (p *peers) probe(ctx context.Context, ids []string, secure func(host string) *tls.Config) map[string]error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	errs := make([]error, len(ids))
 	var wg sync.WaitGroup
 	for i, id := range ids {
-		wg.Go(func() { errs[i] = c.trans.Probe(ctx, id, secure) })
+		wg.Go(func() { errs[i] = p.trans.Probe(ctx, id, secure) })
 	}
 	wg.Wait()
 	results := make(map[string]error, len(ids))

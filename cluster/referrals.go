@@ -15,9 +15,9 @@ import (
 
 const (
 	// referralTTL is how long a referred client is expected.
-	referralLasts = 3 * time.Second
+	referralTTL = 3 * time.Second
 	// referralTimeout limits how long a slow member can delay the reply to the client.
-	referralWait = 200 * time.Millisecond
+	referralTimeout = 200 * time.Millisecond
 	// maxReferrals caps the expected hosts. Further hosts are treated as ordinary clients.
 	maxReferrals = 4096
 )
@@ -31,53 +31,53 @@ type referral struct {
 // referrals holds the hosts recently referred to this node.
 type referrals struct {
 	mu     sync.Mutex
-	byHost map[string]expected // guarded by mu
+	byHost map[string]pendingReferral // guarded by mu
 }
 
-type expected struct {
+type pendingReferral struct {
 	as    api.Referral
 	until time.Time
 }
 
 // refer notifies the members in ids, which may include this node, that a client on host was
 // referred to them. It waits only briefly for them.
-func (n *Node) Refer(ctx context.Context, ids []string, host string, as api.Referral) {
+func (p *peers) refer(ctx context.Context, ids []string, host string, as api.Referral) {
 	r := referral{host, as}
-	text, err := json.Marshal(question{Referral: &r})
+	text, err := json.Marshal(progressRequest{Referral: &r})
 	if err != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, referralWait)
+	ctx, cancel := context.WithTimeout(ctx, referralTimeout)
 	defer cancel()
-	var told sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, id := range ids {
-		if id == n.cfg.NodeID {
-			n.peers.referrals.add(r, time.Now())
+		if id == p.cfg.NodeID {
+			p.referrals.add(r, time.Now())
 		} else {
-			told.Go(func() { _, _ = n.trans.Call(ctx, id, kindProgress, text) }) // best effort
+			wg.Go(func() { _, _ = p.trans.Call(ctx, id, kindProgress, text) }) // best effort
 		}
 	}
-	told.Wait()
+	wg.Wait()
 }
 
 // referred returns the role in which this node was recently advertised to a client on host.
-func (n *Node) Referred(host string) api.Referral { return n.peers.referrals.of(host, time.Now()) }
+func (p *peers) referred(host string) api.Referral { return p.referrals.lookup(host, time.Now()) }
 
 func (rs *referrals) add(r referral, now time.Time) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if rs.byHost == nil {
-		rs.byHost = make(map[string]expected)
+		rs.byHost = make(map[string]pendingReferral)
 	}
 	if len(rs.byHost) >= maxReferrals {
-		maps.DeleteFunc(rs.byHost, func(_ string, e expected) bool { return !now.Before(e.until) })
+		maps.DeleteFunc(rs.byHost, func(_ string, e pendingReferral) bool { return !now.Before(e.until) })
 	}
 	if _, known := rs.byHost[r.Host]; known || len(rs.byHost) < maxReferrals {
-		rs.byHost[r.Host] = expected{r.As, now.Add(referralLasts)}
+		rs.byHost[r.Host] = pendingReferral{r.As, now.Add(referralTTL)}
 	}
 }
 
-func (rs *referrals) of(host string, now time.Time) api.Referral {
+func (rs *referrals) lookup(host string, now time.Time) api.Referral {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if e := rs.byHost[host]; now.Before(e.until) {

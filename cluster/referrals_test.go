@@ -16,12 +16,12 @@ func TestReferralsEndAndAreLimited(t *testing.T) {
 		rs.add(referral{strconv.Itoa(i), api.AsReplica}, now)
 	}
 	rs.add(referral{"0", api.AsMaster}, now)
-	if first, beyond := rs.of("0", now), rs.of(strconv.Itoa(maxReferrals), now); first != api.AsMaster || beyond != api.NotReferred {
+	if first, beyond := rs.lookup("0", now), rs.lookup(strconv.Itoa(maxReferrals), now); first != api.AsMaster || beyond != api.NotReferred {
 		t.Errorf("the first is %v, the one beyond the limit %v", first, beyond)
 	}
-	later := now.Add(referralLasts)
+	later := now.Add(referralTTL)
 	rs.add(referral{"new", api.AsMaster}, later)
-	if old, fresh := rs.of("0", later), rs.of("new", later); old != api.NotReferred || fresh != api.AsMaster {
+	if old, fresh := rs.lookup("0", later), rs.lookup("new", later); old != api.NotReferred || fresh != api.AsMaster {
 		t.Errorf("later the first is %v, a new one %v", old, fresh)
 	}
 }
@@ -30,16 +30,16 @@ func TestMissedAtTheFirstSilence(t *testing.T) { simulate(t, testMissedAtTheFirs
 func testMissedAtTheFirstSilence(t *testing.T) {
 	var l liveness
 	ports := api.Ports{Forward: "a:1"}
-	l.hear("n2", progress{Ports: &ports})
-	l.miss("n2", io.EOF, false)
+	l.recordResponse("n2", progress{Ports: &ports})
+	l.recordFailure("n2", io.EOF, false)
 	if m := l.status("n2"); !m.Alive || !m.Missed || m.Ports != ports || m.Older {
 		t.Errorf("silent: %+v", m)
 	}
-	l.hear("n2", progress{})
+	l.recordResponse("n2", progress{})
 	if m := l.status("n2"); m.Missed || m.Ports == ports || !m.Older {
 		t.Errorf("back with an older program: %+v", m)
 	}
-	l.hear("n2", progress{Ending: true})
+	l.recordResponse("n2", progress{Ending: true})
 	if m := l.status("n2"); !m.Missed {
 		t.Errorf("stopping: %+v", m)
 	}

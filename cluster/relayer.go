@@ -15,61 +15,63 @@ import (
 
 // proposalForwarder connects package forward to the node. On a follower it maintains the feed to
 // the leader; on the leader it implements forward.Log.
-type relayer struct {
+type proposalForwarder struct {
 	*core
-	leadership *leadership
+	disk       *diskHealth
+	divergence *divergence
+	leadership *tracker
 	outbox     *outbox
 	proposer   *proposer
-	waits      *waits
+	blocker    *blocker
 	leader     *forward.Leader
 }
 
-func newRelayer(r *relayer) *relayer {
+// init creates the leader side. It must be called once, after the exported fields are set.
+func (r *proposalForwarder) init() {
 	r.leader = forward.NewLeader(r)
 	r.machine.OnUsers(func(u *system.Users) { r.leader.Users(u.At()) })
-	return r
 }
 
 // checkForwardable returns an error if this node cannot forward proposals.
-func (r *relayer) refusal() error {
-	if err := r.leadership.absent(); err != nil {
+func (r *proposalForwarder) checkForwardable() error {
+	if err := r.leadership.checkReadable(); err != nil {
 		return err
 	}
-	if r.machine.Version() >= feature.Forwarding && !r.leadership.diverged.on() && !r.leadership.disk.deposed() {
+	if r.machine.Version() >= feature.Forwarding && !r.divergence.isDiverged() && !r.disk.deposed() {
 		return nil
 	}
-	if err := r.leadership.elsewhere(); err != nil {
+	if err := r.leadership.checkLeader(); err != nil {
 		return err
 	}
 	return api.ErrOutdated // the node may just be catching up after a restart
 }
 
 // forward queues proposals for the leader.
-func (r *relayer) forward(ps []api.Proposal) {
-	if err := r.refusal(); err != nil {
-		refuseAll(ps, err)
+func (r *proposalForwarder) forward(ps []api.Proposal) {
+	if err := r.checkForwardable(); err != nil {
+		failAll(ps, err)
 		return
 	}
-	r.outbox.relayed.Submit(ps)
+	r.outbox.forwarded.Submit(ps)
 }
 
 // forwardWait queues a blocking command for the leader.
-func (r *relayer) forwardWait(p api.Proposal) (takeBack func()) {
-	if err := r.refusal(); err != nil {
+func (r *proposalForwarder) forwardWait(p api.Proposal) (cancel func()) {
+	if err := r.checkForwardable(); err != nil {
 		p.Done(nil, err)
 		return func() {}
 	}
-	return r.outbox.relayed.Wait(p)
+	return r.outbox.forwarded.Wait(p)
 }
 
 // run maintains a feed to the leader once the first proposal has been forwarded.
-func (r *relayer) watch() {
-	f := r.outbox.relayed
+func (r *proposalForwarder) run() {
+	f := r.outbox.forwarded
 	for r.ctx.Err() == nil {
 		changed := r.changed.C()
 		_, leads := r.leadership.serving()
-		refusal := r.refusal()
-		switch now, known := r.reign(); {
+		refusal := r.checkForwardable()
+		switch now, known := r.leaderTerm(); {
 		case !f.Wanted():
 		case leads: // all earlier terms are applied locally
 			f.Settle()
@@ -90,60 +92,46 @@ func (r *relayer) watch() {
 }
 
 // follow forwards to leader until the leader changes or the feed closes.
-func (r *relayer) follow(leader reign) {
+func (r *proposalForwarder) follow(leader leaderTerm) {
 	ctx, cancel := r.while(r.ctx, func() bool {
-		now, _ := r.reign()
-		return now == leader && r.refusal() == nil
+		now, _ := r.leaderTerm()
+		return now == leader && r.checkForwardable() == nil
 	})
 	defer cancel()
 	feed, err := r.trans.OpenFeed(ctx, leader.Leader, transport.Proposals)
 	if err == nil {
-		err = r.outbox.relayed.Follow(ctx, feed, leader.Term)
+		err = r.outbox.forwarded.Follow(ctx, feed, leader.Term)
 	}
 	if err != nil {
-		pause(ctx, retryPause)
+		sleep(ctx, retryInterval)
 	}
-}
-
-// while returns a context that is canceled once holds returns false. holds is evaluated on every
-// state change.
-func (c *core) while(parent context.Context, holds func() bool) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(parent)
-	go func() {
-		defer cancel()
-		for changed := c.changed.C(); ctx.Err() == nil && holds(); {
-			select {
-			case <-changed:
-				changed = c.changed.C()
-			case <-ctx.Done():
-			}
-		}
-	}()
-	return ctx, cancel
 }
 
 // Submit implements forward.Log.
-func (r *relayer) Submit(groups [][]api.Proposal) {
-	if err := r.proposer.refusal(); err != nil {
+func (r *proposalForwarder) Submit(groups [][]api.Proposal) {
+	if err := r.proposer.checkWritable(); err != nil {
 		for _, ps := range groups {
-			refuseAll(ps, err)
+			failAll(ps, err)
 		}
 		return
 	}
 	r.outbox.queue.AddAll(groups, time.Now().Add(r.cfg.LeaderWait))
 }
 
-func (r *relayer) Wait(p api.Proposal) (takeBack func()) { return r.waits.begin(p) }
+// Wait implements forward.Log.
+func (r *proposalForwarder) Wait(p api.Proposal) (cancel func()) { return r.blocker.begin(p) }
 
-func (r *relayer) Timeout(args [][]byte) time.Duration {
+// Timeout implements forward.Log.
+func (r *proposalForwarder) Timeout(args [][]byte) time.Duration {
 	ms, _ := r.machine.Patience(args)
 	return time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }
 
-func (r *relayer) Lead(ctx context.Context, term uint64) (context.Context, context.CancelFunc) {
-	own := reign{r.cfg.NodeID, term}
+// Lead implements forward.Log.
+func (r *proposalForwarder) Lead(ctx context.Context, term uint64) (context.Context, context.CancelFunc) {
+	own := leaderTerm{Leader: r.cfg.NodeID, Term: term}
 	elected, cancel := r.while(ctx, func() bool {
-		now, _ := r.reign()
+		now, _ := r.leaderTerm()
 		return now == own
 	})
 	defer cancel()
@@ -154,8 +142,9 @@ func (r *relayer) Lead(ctx context.Context, term uint64) (context.Context, conte
 	})
 }
 
-func (r *relayer) Fence(ctx context.Context, term uint64) (index uint64, err error) {
-	if err := r.proposer.logSystem(ctx); err != nil {
+// Fence implements forward.Log.
+func (r *proposalForwarder) Fence(ctx context.Context, term uint64) (index uint64, err error) {
+	if err := r.proposer.proposeSystem(ctx); err != nil {
 		return 0, err
 	}
 	at := r.machine.Applied()
@@ -165,7 +154,8 @@ func (r *relayer) Fence(ctx context.Context, term uint64) (index uint64, err err
 	return at.Index, nil
 }
 
-func (r *relayer) Used(db int, key []byte) {
+// Used implements forward.Log.
+func (r *proposalForwarder) Used(db int, key []byte) {
 	if e := r.proposer.evictor; e != nil {
 		e.Used(db, key)
 	}

@@ -29,7 +29,7 @@ func (tn *testNode) relay(cmd string) (reply string, err error) {
 		if !errors.Is(err, api.ErrOutdated) && !errors.Is(err, api.ErrNoLeader) && !errors.As(err, &other) {
 			return reply, err
 		}
-		forward = !tn.reader.leads()
+		forward = !tn.reader.isLeader()
 	}
 }
 
@@ -63,7 +63,7 @@ func testFeedBreaksWithinATerm(t *testing.T) {
 		tn.trans.HandleFeeds(transport.Proposals, func(f *transport.Feed) {
 			b := &brittle{Feed: f}
 			b.left.Store(1 + feeds.Add(1)%9)
-			tn.relayer.leader.Serve(tn.ctx, b)
+			tn.proposalForwarder.leader.Serve(tn.ctx, b)
 		})
 	}
 	follower := othersOf(nodes, leaderOf(t, nodes))[0]

@@ -15,7 +15,7 @@ import (
 // Submit queues proposals to be committed in the given order.
 func (n *Node) Submit(ps []api.Proposal) {
 	if len(ps) > 0 && ps[0].Forward {
-		n.relayer.forward(ps)
+		n.proposalForwarder.forward(ps)
 	} else {
 		n.proposer.submit(ps)
 	}
@@ -27,12 +27,12 @@ func (n *Node) Submit(ps []api.Proposal) {
 //   - with an error, as for Submit.
 //
 // cancel may be called from any goroutine, at any time, and more than once.
-func (n *Node) Wait(p api.Proposal) (takeBack func()) {
+func (n *Node) Wait(p api.Proposal) (cancel func()) {
 	p.Done = faults.HandOver(p.Commands[0].Args[0], p.Done)
 	if p.Forward {
-		return n.relayer.forwardWait(p)
+		return n.proposalForwarder.forwardWait(p)
 	}
-	return n.waits.begin(p)
+	return n.blocker.begin(p)
 }
 
 // Tick waits until the log clock reaches now.
@@ -56,18 +56,18 @@ func (n *Node) Freshness(renew time.Duration) (api.Freshness, error) {
 }
 
 // Used reports a key access to the leader, which uses it to choose keys to evict.
-func (n *Node) Used(db int, key []byte) { n.outbox.relayed.Used(db, key) }
+func (n *Node) Used(db int, key []byte) { n.outbox.forwarded.Used(db, key) }
 
 // Forward runs a command on the leader. It returns ErrUnknownOutcome if it cannot tell whether the
 // command was executed.
 func (n *Node) Forward(ctx context.Context, c api.Caller, args [][]byte) ([]byte, error) {
-	return n.forwarder.forward(ctx, c, args)
+	return n.commandForwarder.forward(ctx, c, args)
 }
 
 // OnForward sets the function that runs commands forwarded by other nodes. Call it before
 // Start.
 func (n *Node) OnForward(run func(context.Context, api.Caller, [][]byte) ([]byte, error)) {
-	n.forwarder.run = run
+	n.commandForwarder.execute = run
 }
 
 // Publish delivers messages to subscribers on all nodes, in a single cluster-wide order.
@@ -103,37 +103,37 @@ func (n *Node) Members() []api.MemberStatus { return n.status.members() }
 func (n *Node) Status(ctx context.Context) api.Status { return n.status.report(ctx) }
 
 // Holders returns the number of followers that have stored index durably. It fails on a follower.
-func (n *Node) Holders(index uint64) (int, error) { return n.holders.count(index) }
+func (n *Node) Holders(index uint64) (int, error) { return n.acks.count(index) }
 
 // AwaitHolders calls notify once want followers have stored index, or this node is no longer the
 // leader.
-func (n *Node) AwaitHolders(index uint64, want int, tell func()) (stop func()) {
-	return n.holders.await(index, want, tell)
+func (n *Node) AwaitHolders(index uint64, want int, notify func()) (stop func()) {
+	return n.acks.await(index, want, notify)
 }
 
 // AskHolders is like Holders but works on any node. The leader waits briefly for the count to reach
 // want.
 func (n *Node) AskHolders(ctx context.Context, index uint64, want int) (int, error) {
-	return n.holders.ask(ctx, holding{index, want})
+	return n.acks.query(ctx, ackRequest{index, want})
 }
 
 // Join adds a node at an operator's request.
-func (n *Node) Join(ctx context.Context, r api.JoinRequest) error { return n.members.join(ctx, r) }
+func (n *Node) Join(ctx context.Context, r api.JoinRequest) error { return n.admin.join(ctx, r) }
 
 // Leave removes a node; "" means this one. It refuses if the remaining voters have no quorum.
 func (n *Node) Leave(ctx context.Context, id string) error {
-	return n.members.leave(ctx, leaveRequest{ID: id})
+	return n.admin.leave(ctx, leaveRequest{ID: id})
 }
 
 // ForceLeave is Leave without the quorum check.
 func (n *Node) ForceLeave(ctx context.Context, id string) error {
-	return n.members.leave(ctx, leaveRequest{ID: id, Force: true})
+	return n.admin.leave(ctx, leaveRequest{ID: id, Force: true})
 }
 
 // SafeToStop returns nil if the cluster keeps its quorum without this node, and an
 // *api.RefusedError otherwise. The error is Final if waiting cannot help: the cluster has too few
 // voters to lose any, or has no quorum even with this node.
-func (n *Node) SafeToStop(ctx context.Context) error { return n.members.guard.safeToStop(ctx) }
+func (n *Node) SafeToStop(ctx context.Context) error { return n.quorumGuard.safeToStop(ctx) }
 
 // ProbeMembers opens a new connection to each other member with the given TLS configuration, and
 // returns the results by node id.
@@ -144,19 +144,19 @@ func (n *Node) ProbeMembers(ctx context.Context, secure func(host string) *tls.C
 			ids = append(ids, m.ID)
 		}
 	}
-	return n.probe(ctx, ids, secure)
+	return n.peers.probe(ctx, ids, secure)
 }
 
 // Transfer transfers leadership to the voter id; "" picks the best candidate.
-func (n *Node) Transfer(ctx context.Context, id string) error { return n.transfers.transfer(ctx, id) }
+func (n *Node) Transfer(ctx context.Context, id string) error { return n.transferer.transfer(ctx, id) }
 
 // HandOver transfers leadership if this node is the leader and there is another voter; led reports
 // whether it tried. Commands that arrive during the transfer wait and are then redirected.
-func (n *Node) HandOver(ctx context.Context) (led bool, err error) { return n.transfers.handOver(ctx) }
+func (n *Node) HandOver(ctx context.Context) (led bool, err error) { return n.transferer.stepDown(ctx) }
 
 // TakeLeave notifies the other members of a graceful shutdown, so they do not log warnings. It
 // waits only briefly for them.
-func (n *Node) TakeLeave(ctx context.Context) { n.peers.takeLeave(ctx) }
+func (n *Node) TakeLeave(ctx context.Context) { n.peers.announceShutdown(ctx) }
 
 // CreateToken creates a join token. Only its hash leaves this node.
 func (n *Node) CreateToken(ctx context.Context, ttl time.Duration) (string, error) {
@@ -172,14 +172,10 @@ func (n *Node) Tokens(ctx context.Context) (open []system.Token, required bool, 
 func (n *Node) DropTokens(ctx context.Context) error { return n.tokens.drop(ctx) }
 
 // Snapshot writes a snapshot now and removes all log entries that it covers.
-func (n *Node) Snapshot(ctx context.Context) error {
-	n.snapshotter.awaited.Add(1)
-	defer n.snapshotter.awaited.Add(-1)
-	return n.snapshotter.write(ctx, 0)
-}
+func (n *Node) Snapshot(ctx context.Context) error { return n.snapshotter.writeNow(ctx) }
 
 // LastSnapshot returns when the last snapshot was finished, in Unix seconds.
-func (n *Node) LastSnapshot() int64 { return n.snapshotter.recent.at.Load() }
+func (n *Node) LastSnapshot() int64 { return n.snapshotter.stats.lastAt() }
 
 // Local returns this node's local statistics without contacting peers.
 func (n *Node) Local() api.Local { return n.status.local() }
@@ -188,10 +184,34 @@ func (n *Node) Local() api.Local { return n.status.local() }
 func (n *Node) SlowEntry() api.SlowEntry { return n.watchdog.Slow() }
 
 // Audit compares the states of all members at the same log index.
-func (n *Node) Audit(ctx context.Context) (api.AuditReport, error) { return n.audits.run(ctx) }
+func (n *Node) Audit(ctx context.Context) (api.AuditReport, error) { return n.auditor.audit(ctx) }
 
 // Rebuild replaces a node's state with the leader's.
-func (n *Node) Rebuild(ctx context.Context, id string) error { return n.rebuilds.rebuild(ctx, id) }
+func (n *Node) Rebuild(ctx context.Context, id string) error { return n.rebuilder.rebuild(ctx, id) }
 
 // Wall returns the wall-clock time reported to clients.
 func (n *Node) Wall() time.Time { return n.clock.Wall() }
+
+// Refer notifies the members in ids, which may include this node, that a Sentinel client on host was
+// referred to them. It waits only briefly for them.
+func (n *Node) Refer(ctx context.Context, ids []string, host string, as api.Referral) {
+	n.peers.refer(ctx, ids, host, as)
+}
+
+// Referred returns the role in which this node was recently advertised to a client on host.
+func (n *Node) Referred(host string) api.Referral { return n.peers.referred(host) }
+
+// EvictBy sets the evictor. It must be called before Start.
+func (n *Node) EvictBy(e Evictor) { n.proposer.evictor = e }
+
+// Ports returns the additional client addresses that a member has reported.
+func (n *Node) Ports(id string) api.Ports {
+	if id == n.cfg.NodeID {
+		return n.cfg.Ports
+	}
+	return n.peers.liveness.status(id).Ports
+}
+
+// Changed returns a channel that is closed when the leader, the membership or a member's liveness
+// may have changed. Call it before Leader and Members.
+func (n *Node) Changed() <-chan struct{} { return n.changed.C() }

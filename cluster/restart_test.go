@@ -21,7 +21,7 @@ func testLeaderThatIsBackAtOnceIsReplaced(t *testing.T) {
 	eventually(t, "the leader is connected", func() bool {
 		return leader.peers.liveness.alive(others[0].cfg.NodeID) && leader.peers.liveness.alive(others[1].cfg.NodeID)
 	})
-	before, _ := leader.reign()
+	before, _ := leader.leaderTerm()
 	for _, tn := range others {
 		tn.book.Learn(id, open.Addr().String())
 	}
@@ -29,7 +29,7 @@ func testLeaderThatIsBackAtOnceIsReplaced(t *testing.T) {
 	leader.run(t, id)
 	for _, tn := range others {
 		eventually(t, "each has evidence, or knows the next term", func() bool {
-			return tn.succession.vacant(before) || tn.raft.Load().CurrentTerm() > before.Term
+			return tn.elector.vacant(before) || tn.raft.Load().CurrentTerm() > before.Term
 		})
 	}
 	bePatient(t, leader)
@@ -44,14 +44,12 @@ func TestRestartOfALivingLeaderIsNoEvidence(t *testing.T) {
 }
 func testRestartOfALivingLeaderIsNoEvidence(t *testing.T) {
 	_, leader, others := patientTrio(t)
-	before, _ := leader.reign()
-	leader.succession.tellRestart([]string{others[0].addr, others[1].addr})()
+	before, _ := leader.leaderTerm()
+	leader.elector.announceRestart([]string{others[0].addr, others[1].addr})()
 	for _, tn := range others {
-		tn.succession.mu.Lock()
-		if tn.succession.ended == before {
+		if ended, _ := tn.elector.lastEnded(); ended == before {
 			t.Errorf("%s takes the leader for gone", tn.cfg.NodeID)
 		}
-		tn.succession.mu.Unlock()
 	}
 }
 
@@ -59,7 +57,7 @@ func TestNoHandOverToANodeThatStops(t *testing.T) { simulate(t, testNoHandOverTo
 func testNoHandOverToANodeThatStops(t *testing.T) {
 	_, leader, others := patientTrio(t)
 	others[0].TakeLeave(background(t))
-	eventually(t, "the other one is chosen", func() bool { return leader.transfers.successor(background(t)) == others[1].cfg.NodeID })
+	eventually(t, "the other one is chosen", func() bool { return leader.transferer.successor(background(t)) == others[1].cfg.NodeID })
 	others[1].TakeLeave(background(t))
 	if _, err := leader.HandOver(background(t)); err == nil {
 		t.Error("leadership went to a node that stops")

@@ -16,23 +16,23 @@ import (
 
 // roundQueue batches readers: all readers waiting when a round starts share it. On slow links,
 // rounds overlap.
-type rounds struct {
-	kick   chan struct{}
-	prompt atomic.Pointer[[]string] // voters that answered the last round in time
+type roundQueue struct {
+	kick       chan struct{}
+	responsive atomic.Pointer[[]string] // voters that answered the last round in time
 
 	mu      sync.Mutex
 	next    *round        // guarded by mu; the round that has not started
 	running int           // guarded by mu; rounds in flight
 	began   time.Time     // guarded by mu; start of the latest round
-	trip    time.Duration // guarded by mu; duration of the fastest recent round
+	rtt     time.Duration // guarded by mu; duration of the fastest recent round
 }
 
 const (
 	// minOverlapRTT is the round-trip time from which rounds overlap. Below it, extra rounds cost
 	// more CPU time than they save in latency.
-	farTrip = 500 * time.Microsecond
+	minOverlapRTT = 500 * time.Microsecond
 	// maxRounds caps concurrent rounds on slow links. Their starts are evenly spaced.
-	mostRounds = 4
+	maxRounds = 4
 )
 
 // round is one ReadIndex round. Success proves that every write acknowledged before it started is
@@ -49,10 +49,10 @@ type round struct {
 // errRound indicates that a round failed for lack of a leader or a quorum.
 var errRound = errors.New("read round failed")
 
-func newRounds() rounds { return rounds{kick: make(chan struct{}, 1)} }
+func newRoundQueue() roundQueue { return roundQueue{kick: make(chan struct{}, 1)} }
 
 // join returns the next round to start.
-func (rs *rounds) join() *round {
+func (rs *roundQueue) join() *round {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.beginLocked()
@@ -60,13 +60,13 @@ func (rs *rounds) join() *round {
 }
 
 // begin requests a round without waiting for it.
-func (rs *rounds) begin() {
+func (rs *roundQueue) begin() {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.beginLocked()
 }
 
-func (rs *rounds) beginLocked() {
+func (rs *roundQueue) beginLocked() {
 	if rs.next == nil {
 		rs.next = &round{done: make(chan struct{})}
 	}
@@ -74,12 +74,12 @@ func (rs *rounds) beginLocked() {
 }
 
 // dueLocked reports whether a round is pending and may start.
-func (rs *rounds) dueLocked() bool {
+func (rs *roundQueue) dueLocked() bool {
 	return rs.next != nil && (rs.running == 0 ||
-		rs.trip >= farTrip && rs.running < mostRounds && time.Since(rs.began) >= rs.trip/mostRounds)
+		rs.rtt >= minOverlapRTT && rs.running < maxRounds && time.Since(rs.began) >= rs.rtt/maxRounds)
 }
 
-func (rs *rounds) kickLocked() {
+func (rs *roundQueue) kickLocked() {
 	if rs.dueLocked() {
 		select {
 		case rs.kick <- struct{}{}:
@@ -90,7 +90,7 @@ func (rs *rounds) kickLocked() {
 
 // take closes the pending round to new readers and returns it, if it is due. overlap reports
 // whether other rounds may start before it finishes.
-func (rs *rounds) take() (r *round, far bool) {
+func (rs *roundQueue) take() (r *round, overlap bool) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if !rs.dueLocked() {
@@ -98,24 +98,24 @@ func (rs *rounds) take() (r *round, far bool) {
 	}
 	r, rs.next, rs.began = rs.next, nil, time.Now()
 	rs.running++
-	return r, rs.trip >= farTrip
+	return r, rs.rtt >= minOverlapRTT
 }
 
 // serve runs rounds until ctx is done.
-func (rs *rounds) serve(ctx context.Context, run func(*round) error) {
+func (rs *roundQueue) serve(ctx context.Context, run func(*round) error) {
 	var overlapping sync.WaitGroup
 	defer overlapping.Wait()
 	for {
 		select {
 		case <-rs.kick:
 		case <-ctx.Done():
-			rs.giveUp()
+			rs.failPending()
 			return
 		}
 		runtime.Gosched() // let runnable clients join first and share the round
-		switch r, far := rs.take(); {
+		switch r, overlap := rs.take(); {
 		case r == nil:
-		case far:
+		case overlap:
 			overlapping.Go(func() { rs.complete(r, run) })
 		default:
 			rs.complete(r, run)
@@ -124,13 +124,13 @@ func (rs *rounds) serve(ctx context.Context, run func(*round) error) {
 }
 
 // complete runs a round and releases its readers.
-func (rs *rounds) complete(r *round, run func(*round) error) {
+func (rs *roundQueue) complete(r *round, run func(*round) error) {
 	start := time.Now()
 	r.err = run(r)
 	took := time.Since(start)
 	rs.mu.Lock()
 	if rs.running--; r.err == nil { // the estimate rises slowly and falls immediately
-		rs.trip = min(took, rs.trip+rs.trip/16+time.Microsecond)
+		rs.rtt = min(took, rs.rtt+rs.rtt/16+time.Microsecond)
 	}
 	rs.kickLocked()
 	rs.mu.Unlock()
@@ -138,7 +138,7 @@ func (rs *rounds) complete(r *round, run func(*round) error) {
 }
 
 // failPending fails the round that has not started.
-func (rs *rounds) giveUp() {
+func (rs *roundQueue) failPending() {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if r := rs.next; r != nil {
@@ -149,11 +149,11 @@ func (rs *rounds) giveUp() {
 
 // responsiveFirst shuffles ids and moves the voters that answered the last round to the front, so a
 // slow or dead voter delays only one round.
-func (rs *rounds) promptFirst(ids []string) []string {
+func (rs *roundQueue) responsiveFirst(ids []string) []string {
 	rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
-	prompt, next := rs.prompt.Load(), 0
+	responsive, next := rs.responsive.Load(), 0
 	for i, id := range ids {
-		if prompt != nil && slices.Contains(*prompt, id) {
+		if responsive != nil && slices.Contains(*responsive, id) {
 			ids[i], ids[next] = ids[next], id
 			next++
 		}
@@ -162,39 +162,39 @@ func (rs *rounds) promptFirst(ids []string) []string {
 }
 
 // termPoll asks voters for their current terms.
-type poll struct {
+type termPoll struct {
 	r       *reader
 	term    uint64
 	number  uint64
-	answers chan answerOfTerm // buffered for all replies
+	replies chan termReply // buffered for all replies
 }
 
 var roundNumber atomic.Uint64
 
 // termReply is a voter's current term, or 0 if it did not respond.
-type answerOfTerm struct {
+type termReply struct {
 	id   string
 	term uint64
 }
 
 // run reports whether need of the voters are in the poll's term and no responder is in a later
 // term. It asks only need voters at first, and the rest if those are slow.
-func (p *poll) run(ids []string, need int) bool {
-	const atOnce = 2 * time.Millisecond
-	p.ask(ids[:need])
+func (p *termPoll) run(ids []string, need int) bool {
+	const hedgeDelay = 2 * time.Millisecond
+	p.send(ids[:need])
 	asked := need
 	askRest := func() {
-		p.ask(ids[asked:])
+		p.send(ids[asked:])
 		asked = len(ids)
 	}
-	late := time.NewTimer(atOnce)
+	late := time.NewTimer(hedgeDelay)
 	defer late.Stop()
-	patient := false // hedgeDelay has passed
-	var prompt []string
-	defer p.r.leading.prompt.Store(&prompt)
+	hedged := false // hedgeDelay has passed
+	var responsive []string
+	defer p.r.leading.responsive.Store(&responsive)
 	for got := 0; got < len(ids); {
 		select {
-		case a := <-p.answers:
+		case a := <-p.replies:
 			got++
 			switch {
 			case a.term > p.term:
@@ -203,17 +203,17 @@ func (p *poll) run(ids []string, need int) bool {
 				askRest()
 				continue
 			}
-			prompt = append(prompt, a.id)
+			responsive = append(responsive, a.id)
 			if need--; need == 0 {
 				return true
 			}
 		case <-late.C:
-			if patient {
+			if hedged {
 				return false
 			}
-			patient = true
+			hedged = true
 			askRest()
-			late.Reset(roundWait)
+			late.Reset(roundTimeout)
 		case <-p.r.ctx.Done():
 			return false
 		}
@@ -222,15 +222,15 @@ func (p *poll) run(ids []string, need int) bool {
 }
 
 // send requests the terms of ids. The replies arrive on p.replies.
-func (p *poll) ask(ids []string) {
+func (p *termPoll) send(ids []string) {
 	for _, id := range ids {
-		q := transport.Question{ID: id, Kind: kindTerm, Req: binary.LittleEndian.AppendUint64(nil, p.number), Timeout: roundWait}
+		q := transport.Question{ID: id, Kind: kindTerm, Req: binary.LittleEndian.AppendUint64(nil, p.number), Timeout: roundTimeout}
 		p.r.trans.Ask(q, func(body []byte, err error) {
-			a := answerOfTerm{id: id}
+			a := termReply{id: id}
 			if err == nil && len(body) == 16 && binary.LittleEndian.Uint64(body) == p.number {
 				a.term = binary.LittleEndian.Uint64(body[8:])
 			}
-			p.answers <- a
+			p.replies <- a
 		})
 	}
 }

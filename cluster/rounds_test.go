@@ -10,10 +10,10 @@ import (
 
 // The next round first asks the voters that answered the last one.
 func TestPromptFirst(t *testing.T) {
-	var rs rounds
-	rs.prompt.Store(&[]string{"d", "b"})
+	var rs roundQueue
+	rs.responsive.Store(&[]string{"d", "b"})
 	for range 50 {
-		got := rs.promptFirst([]string{"a", "b", "c", "d", "e"})
+		got := rs.responsiveFirst([]string{"a", "b", "c", "d", "e"})
 		if first := got[0] + got[1]; first != "db" && first != "bd" {
 			t.Fatalf("asked in the order %v, though b and d answered last time", got)
 		}
@@ -27,12 +27,12 @@ func TestRoundsOverlapWhereNodesAreFar(t *testing.T) {
 		trip, longest time.Duration
 		atOnce        int
 	}{
-		{farTrip / 2, farTrip * 2, 1},
-		{20 * time.Millisecond, 26 * time.Millisecond, mostRounds},
+		{minOverlapRTT / 2, minOverlapRTT * 2, 1},
+		{20 * time.Millisecond, 26 * time.Millisecond, maxRounds},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
-			rs, start := newRounds(), time.Now()
+			rs, start := newRoundQueue(), time.Now()
 			var all sync.WaitGroup
 			var mu sync.Mutex
 			running, most, longest := 0, 0, time.Duration(0)

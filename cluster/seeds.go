@@ -17,18 +17,18 @@ import (
 )
 
 // lookupTimeout allows for one lost DNS query; resolvers retry after five seconds.
-const lookupWait = 6 * time.Second
+const lookupTimeout = 6 * time.Second
 
 // seed is a join address and its current DNS resolution.
 type seed struct {
-	name   string       // host:port, or the join list item if err is set
-	ips    []netip.Addr // sorted
-	listed bool         // came from an SRV record
-	err    error        // why resolution failed
+	name    string       // host:port, or the join list item if err is set
+	ips     []netip.Addr // sorted
+	fromSRV bool         // came from an SRV record
+	err     error        // why resolution failed
 }
 
 // dialAddr returns the address to dial for one of the seed's IP addresses.
-func (s seed) at(ip netip.Addr) string {
+func (s seed) dialAddr(ip netip.Addr) string {
 	if len(s.ips) == 1 {
 		return s.name
 	}
@@ -36,8 +36,8 @@ func (s seed) at(ip netip.Addr) string {
 }
 
 // resolveSeeds resolves a join list. Results are not cached, because pods come and go.
-func findSeeds(ctx context.Context, items []string) []seed {
-	ctx, cancel := context.WithTimeout(ctx, lookupWait)
+func resolveSeeds(ctx context.Context, items []string) []seed {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	found := make([][]seed, len(items))
 	var lookups sync.WaitGroup
@@ -45,9 +45,9 @@ func findSeeds(ctx context.Context, items []string) []seed {
 		switch {
 		case strings.HasPrefix(item, api.JoinExpect):
 		case strings.HasPrefix(item, api.JoinService):
-			lookups.Go(func() { found[i] = findService(ctx, item) })
+			lookups.Go(func() { found[i] = resolveService(ctx, item) })
 		default:
-			lookups.Go(func() { found[i] = []seed{findHost(ctx, item)} })
+			lookups.Go(func() { found[i] = []seed{resolveHost(ctx, item)} })
 		}
 	}
 	lookups.Wait()
@@ -56,9 +56,9 @@ func findSeeds(ctx context.Context, items []string) []seed {
 
 // seedAddresses returns every dialable address in a join list.
 func seedAddresses(ctx context.Context, items []string) (addrs []string) {
-	for _, s := range findSeeds(ctx, items) {
+	for _, s := range resolveSeeds(ctx, items) {
 		for _, ip := range s.ips {
-			addrs = append(addrs, s.at(ip))
+			addrs = append(addrs, s.dialAddr(ip))
 		}
 	}
 	return addrs
@@ -66,7 +66,7 @@ func seedAddresses(ctx context.Context, items []string) (addrs []string) {
 
 // resolveService resolves SRV records. Every target is contacted, so priorities and weights are
 // ignored.
-func findService(ctx context.Context, item string) []seed {
+func resolveService(ctx context.Context, item string) []seed {
 	_, records, err := net.DefaultResolver.LookupSRV(ctx, "", "", strings.TrimPrefix(item, api.JoinService))
 	if err = lookupError(len(records), err); err != nil {
 		return []seed{{name: item, err: err}}
@@ -76,14 +76,14 @@ func findService(ctx context.Context, item string) []seed {
 		targets = append(targets, net.JoinHostPort(r.Target, strconv.Itoa(int(r.Port))))
 	}
 	slices.Sort(targets)
-	seeds := findSeeds(ctx, targets)
+	seeds := resolveSeeds(ctx, targets)
 	for i := range seeds {
-		seeds[i].listed = true
+		seeds[i].fromSRV = true
 	}
 	return seeds
 }
 
-func findHost(ctx context.Context, addr string) seed {
+func resolveHost(ctx context.Context, addr string) seed {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		return seed{name: addr, err: err}

@@ -14,58 +14,61 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
-	"github.com/raftkv/raftkv/cluster/pace"
 	"github.com/raftkv/raftkv/cluster/sys/throttle"
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
 // snapshotter schedules and writes this node's snapshots.
 type snapshotter struct {
 	*core
-	diverged *diverged
-	peers    *peers
-	recent   *recent
+	divergence *divergence
+	peers      *peers
+	stats      *snapshotStats
 
-	cadence    pace.Cadence
-	cutting    turn                       // serializes snapshots, since each sets TrailingLogs
-	rebuilding atomic.Pointer[rebuildJob] // reports whether a rebuild is running; only the rebuild may snapshot then
-	awaited    atomic.Int32               // number of clients waiting for a snapshot
+	policy     policy
+	writeMu    ctxMutex     // serializes snapshots, since each sets TrailingLogs
+	rebuilding func() bool  // reports whether a rebuild is running; only the rebuild may snapshot then
+	awaited    atomic.Int32 // number of clients waiting for a snapshot
+}
+
+// init prepares the internal state. It must be called once, after the exported fields are set.
+func (s *snapshotter) init() {
+	s.policy, s.writeMu = defaultPolicy, newMutex()
 }
 
 // run writes a snapshot whenever one is due and no other member is writing its own.
-func (s *snapshotter) watch() {
+func (s *snapshotter) run() {
 	idle, before := 0, int64(0)
 	var c logadapter.Complaint
 	for s.ctx.Err() == nil {
-		s.cfg.Ticker.Await(s.ctx, s.cadence.Tick)
-		behind, size := s.recent.since(), s.recent.size.Load()
-		if idle++; behind-before > pace.Trickle || behind < before {
+		s.cfg.Ticker.Await(s.ctx, s.policy.Tick)
+		behind, size := s.stats.since(), s.stats.size.Load()
+		if idle++; behind-before > maxIdleBytes || behind < before {
 			idle = 0
 		}
 		before = behind
-		if !s.cadence.Due(behind, size, idle) || s.applied.broken.Load() || !s.diverged.keeps() || s.rebuilding.Load() != nil {
+		if !s.policy.due(behind, size, idle) || s.applied.broken.Load() || !s.divergence.canSnapshot() || s.rebuilding() {
 			continue
 		}
-		if s.recent.unloadable.backingOff(time.Now()) {
+		if s.backingOff() {
 			continue
 		}
 		var err error
-		s.recent.wants.Store(true)
-		if s.cadence.Pressing(behind, size) || s.myTurn() {
+		s.stats.wants.Store(true)
+		if s.policy.urgent(behind, size) || s.myTurn() {
 			err = s.write(s.ctx, trailingLogs)
 		}
-		s.recent.wants.Store(false) // before the backoff, so peers do not wait for this node
+		s.stats.wants.Store(false) // before the backoff, so peers do not wait for this node
 		switch {
 		case err == nil:
 			c = logadapter.Complaint{}
-		case s.recent.unloadable.backingOff(time.Now()): // already logged by Persist
+		case s.backingOff(): // already logged by Persist
 		case s.ctx.Err() == nil:
 			if c.Due(err.Error(), time.Now()) { // warn only if it persists; a configuration change may be in progress
 				s.log.Warn("cannot write a snapshot, so the log keeps growing; trying again", "error", err)
 			}
-			pause(s.ctx, adminWait)
+			sleep(s.ctx, adminTimeout)
 		}
 	}
 }
@@ -73,7 +76,7 @@ func (s *snapshotter) watch() {
 // myTurn reports whether no other member is writing a snapshot or is ahead in line. This node
 // advertises its intent first, so of two concurrent contenders at least one sees the other.
 func (s *snapshotter) myTurn() bool {
-	ctx, cancel := context.WithTimeout(s.ctx, livenessAsk)
+	ctx, cancel := context.WithTimeout(s.ctx, pollTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	var taken atomic.Bool
@@ -84,7 +87,7 @@ func (s *snapshotter) myTurn() bool {
 			continue
 		}
 		wg.Go(func() {
-			p, err := s.peers.askProgress(ctx, id) // unresponsive members are ignored
+			p, err := s.peers.fetchProgress(ctx, id) // unresponsive members are ignored
 			if err == nil && (p.Snapshot == writesSnapshot || p.Snapshot == wantsSnapshot && i < mine) {
 				taken.Store(true)
 			}
@@ -120,8 +123,8 @@ func (s *snapshotter) write(ctx context.Context, trailing uint64) error {
 	}
 	done := make(chan error, 1)
 	s.wg.Go(func() {
-		s.cutting <- struct{}{}
-		defer s.cutting.unlock()
+		s.writeMu <- struct{}{}
+		defer s.writeMu.unlock()
 		conf := r.ReloadableConfig()
 		if conf.TrailingLogs = trailing; trailing == 0 {
 			conf.TrailingLogs = math.MaxUint64 // Compact deletes the entries instead
@@ -131,7 +134,7 @@ func (s *snapshotter) write(ctx context.Context, trailing uint64) error {
 			err = r.Snapshot().Error()
 		}
 		if err == nil && trailing == 0 {
-			err = r.cut()
+			err = r.compact()
 		}
 		conf.TrailingLogs = trailingLogs
 		done <- errors.Join(err, r.ReloadConfig(conf))
@@ -141,33 +144,59 @@ func (s *snapshotter) write(ctx context.Context, trailing uint64) error {
 		if err == nil || errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			return nil
 		}
-		return refusedf("snapshot not written: %v", err)
+		return api.Refusef("snapshot not written: %v", err)
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
+// writeNow takes a snapshot for a waiting client and compacts the log.
+func (s *snapshotter) writeNow(ctx context.Context) error {
+	s.awaited.Add(1)
+	defer s.awaited.Add(-1)
+	return s.write(ctx, 0)
+}
+
+// backingOff reports whether automatic snapshots are suspended after a failed validation.
+func (s *snapshotter) backingOff() bool { return s.stats.unloadable.backingOff(time.Now()) }
+
+// addWrites counts the client writes in an applied entry.
+func (s *snapshotter) addWrites(b *entry.Batch) { s.stats.applied.writes.Add(countWrites(b)) }
+
+// addBytes counts an applied entry toward the next snapshot.
+func (s *snapshotter) addBytes(size int, took time.Duration) {
+	s.stats.applied.bytes.Add(s.policy.weight(size, took))
+}
+
+// restored records that the state was restored from a snapshot of the given size.
+func (s *snapshotter) restored(size int64) { s.stats.record(s.stats.applied.load(), size) }
+
+// capture wraps a view of the state for hashicorp/raft. It must be called from the applier.
+func (s *snapshotter) capture(view *fsm.Snapshot) *fsmSnapshot {
+	return &fsmSnapshot{s: s, state: view, covers: s.stats.applied.load()}
+}
+
 // fsmSnapshot is a point-in-time view of the state. It implements raft.FSMSnapshot.
-type snapshot struct {
+type fsmSnapshot struct {
 	s      *snapshotter
 	state  *fsm.Snapshot
-	covers extent // applied totals when the snapshot was taken
-	lull   pace.Lull
+	covers totals // applied totals when the snapshot was taken
+	writes quietDetector
 }
 
 // Persist writes the snapshot while the state machine keeps running. It is throttled unless the log
 // grows so fast that the next snapshot is nearly due. If validation fails, hashicorp/raft keeps the
 // log and the previous snapshot.
-func (s *snapshot) Persist(sink raft.SnapshotSink) error {
-	s.s.recent.writing.Add(1)
-	defer s.s.recent.writing.Add(-1)
-	defer s.s.recent.begin()()
+func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
+	s.s.stats.writing.Add(1)
+	defer s.s.stats.writing.Add(-1)
+	defer s.s.stats.begin()()
 	s.state.Once()
-	size, err := s.state.WriteValidated(throttle.NewWriter(s.s.ctx, sink, s.haste))
+	size, err := s.state.WriteValidated(throttle.NewWriter(s.s.ctx, sink, s.urgency))
 	if errors.Is(err, fsm.ErrUnloadable) {
 		s.s.log.Error("snapshot failed validation and was discarded; no data is lost, but the log grows until a snapshot succeeds. "+
 			"This is a bug in raftkv: please report it. If the error names a key, rewrite or delete that key and run RAFT.SNAPSHOT",
-			"index", s.state.Position().Index, "error", err, "retry_in", s.s.recent.unloadable.fail(time.Now()))
+			"index", s.state.Position().Index, "error", err, "retry_in", s.s.stats.unloadable.fail(time.Now()))
 	}
 	if err != nil {
 		sink.Cancel()
@@ -176,9 +205,9 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	if err := sink.Close(); err != nil {
 		return fmt.Errorf("write snapshot: %w", err)
 	}
-	s.s.recent.note(s.covers, size)
-	s.s.recent.written.Add(1)
-	s.s.recent.at.Store(time.Now().Unix())
+	s.s.stats.record(s.covers, size)
+	s.s.stats.written.Add(1)
+	s.s.stats.at.Store(time.Now().Unix())
 	s.s.log.Log(s.s.ctx, logadapter.Verbose, "snapshot written", "bytes", size) // verbose: there may be thousands a day
 	return nil
 }
@@ -186,119 +215,16 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 // urgency controls throttling; 1 or more means full speed. It grows with the log and reaches 1
 // halfway to the next snapshot. It is also 1 during a rebuild, when the node serves no clients, and
 // while a client waits for the snapshot and there are no writes.
-func (s *snapshot) haste() float64 {
-	if s.s.rebuilding.Load() != nil {
+func (s *fsmSnapshot) urgency() float64 {
+	if s.s.rebuilding() {
 		return 1
 	}
-	r := s.s.recent
-	if s.s.awaited.Load() > 0 && s.lull.Lasts(r.applied.writes.Load(), time.Now()) {
+	r := s.s.stats
+	if s.s.awaited.Load() > 0 && s.writes.quiet(r.applied.writes.Load(), time.Now()) {
 		return 1
 	}
-	return 2 * float64(r.applied.bytes.Load()-s.covers.bytes) / float64(s.s.cadence.Enough(r.size.Load()))
+	return 2 * float64(r.applied.bytes.Load()-s.covers.bytes) / float64(s.s.policy.threshold(r.size.Load()))
 }
 
 // Release frees the view. hashicorp/raft calls it whether or not Persist ran.
-func (s *snapshot) Release() { s.state.Release() }
-
-// snapshotState lets members stagger their snapshots, which fall due at about the same time and
-// often share a disk.
-type snapshotState int32
-
-const (
-	noSnapshot    snapshotState = iota
-	wantsSnapshot               // a snapshot is due and the node is polling its peers
-	writesSnapshot
-)
-
-// snapshotStats describes the newest snapshot, local or installed, and the entries applied since.
-type recent struct {
-	applied work       // total applied by this process
-	mu      sync.Mutex // serializes updates of covered and size
-	covered work       // the part of applied that the snapshot covers
-	size    atomic.Int64
-	at      atomic.Int64 // when the last local snapshot finished, in Unix seconds
-	wants   atomic.Bool
-	writing atomic.Int32 // snapshots in progress
-	written atomic.Int64 // snapshots completed by this process
-	began   atomic.Int64 // start of the snapshot in progress in Unix milliseconds, or 0
-	took    atomic.Int64 // duration of the last snapshot in nanoseconds, or 0
-
-	unloadable unloadable
-}
-
-// counters accumulates applied log volume.
-type work struct{ bytes, writes atomic.Int64 }
-
-// totals is a reading of counters.
-type extent struct{ bytes, writes int64 }
-
-func (w *work) now() extent { return extent{w.bytes.Load(), w.writes.Load()} }
-
-// countWrites counts the client writes in an entry. A chunked write counts at its last chunk.
-func writesIn(b *entry.Batch) (n int64) {
-	for i := range b.Proposals {
-		p := &b.Proposals[i]
-		if p.System {
-			if piece, is := chunk.Of(p); is && piece.Last() {
-				n++
-			}
-			continue
-		}
-		for j := range p.Commands {
-			if !p.Commands[j].Read {
-				n++
-			}
-		}
-	}
-	return n
-}
-
-// since returns the weighted bytes applied since the snapshot.
-func (r *recent) since() int64 { return r.applied.bytes.Load() - r.covered.bytes.Load() }
-
-// begin records the start of a snapshot and returns a function that records its end.
-func (r *recent) begin() (end func()) {
-	start := time.Now()
-	r.began.Store(start.UnixMilli())
-	return func() {
-		r.took.Store(int64(time.Since(start)) | 1) // never 0
-		r.began.Store(0)
-	}
-}
-
-// info returns the snapshot statistics for INFO.
-func (r *recent) figures(now time.Time) api.Snapshots {
-	f := api.Snapshots{Written: r.written.Load(), Writing: -1, Last: -1, Changes: r.applied.writes.Load() - r.covered.writes.Load()}
-	f.Unloadable = r.unloadable.failed()
-	if at := r.began.Load(); at != 0 {
-		f.Writing = max(0, now.Sub(time.UnixMilli(at)))
-	}
-	if took := r.took.Load(); took != 0 {
-		f.Last = time.Duration(took)
-	}
-	return f
-}
-
-// record records a finished snapshot. It is a no-op if a newer snapshot has been installed in the
-// meantime.
-func (r *recent) note(covered extent, size int64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if covered.bytes >= r.covered.bytes.Load() {
-		r.unloadable.clear()
-		r.size.Store(size)
-		r.covered.bytes.Store(covered.bytes)
-		r.covered.writes.Store(covered.writes)
-	}
-}
-
-// state returns the state advertised to peers.
-func (r *recent) state() snapshotState {
-	switch {
-	case r.writing.Load() > 0:
-		return writesSnapshot
-	case r.wants.Load():
-		return wantsSnapshot
-	}
-	return noSnapshot
-}
+func (s *fsmSnapshot) Release() { s.state.Release() }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/pace"
 )
 
 // Under load, the members write their snapshots one after another, the leader last. After
@@ -29,19 +28,19 @@ func testSnapshotsTakeTurns(t *testing.T) {
 	}
 	first, second := byID(order[0]), byID(order[1])
 
-	second.snapshotter.recent.writing.Add(1)
+	second.snapshotter.stats.writing.Add(1)
 	if first.snapshotter.myTurn() || leader.snapshotter.myTurn() {
 		t.Error("two would write at once")
 	}
-	second.snapshotter.recent.writing.Add(-1)
-	second.snapshotter.recent.wants.Store(true)
+	second.snapshotter.stats.writing.Add(-1)
+	second.snapshotter.stats.wants.Store(true)
 	if !first.snapshotter.myTurn() {
 		t.Error("the first gives way to the second")
 	}
 	if leader.snapshotter.myTurn() {
 		t.Error("the leader does not give way")
 	}
-	second.snapshotter.recent.wants.Store(false)
+	second.snapshotter.stats.wants.Store(false)
 	if !leader.snapshotter.myTurn() {
 		t.Error("the leader gives way to nobody")
 	}
@@ -52,7 +51,7 @@ func testSnapshotsTakeTurns(t *testing.T) {
 func TestSnapshotFallsDue(t *testing.T) { simulate(t, testSnapshotFallsDue) }
 func testSnapshotFallsDue(t *testing.T) {
 	tn := newNode(t, "n1")
-	tn.cadence = &pace.Cadence{Least: 1 << 20, Most: 1 << 20, Idle: 100 << 10, Ticks: 2, Tick: time.Millisecond}
+	tn.cadence = &policy{MinBytes: 1 << 20, MaxBytes: 1 << 20, Idle: 100 << 10, Ticks: 2, Tick: time.Millisecond}
 	tn.run(t, "n1")
 	write := func(bytes int) {
 		t.Helper()
@@ -62,10 +61,10 @@ func testSnapshotFallsDue(t *testing.T) {
 	}
 	write(1 << 20) // more than enough, under load and then idle
 	eventually(t, "a snapshot of nearly all", func() bool {
-		return tn.Status(t.Context()).SnapshotIndex > 0 && tn.snapshotter.recent.state() == noSnapshot && tn.snapshotter.recent.since() < 100<<10
+		return tn.Status(t.Context()).SnapshotIndex > 0 && tn.snapshotter.stats.state() == noSnapshot && tn.snapshotter.stats.since() < 100<<10
 	})
-	if tn.snapshotter.recent.size.Load() < 50_000 {
-		t.Errorf("its size is said to be %d bytes", tn.snapshotter.recent.size.Load())
+	if tn.snapshotter.stats.size.Load() < 50_000 {
+		t.Errorf("its size is said to be %d bytes", tn.snapshotter.stats.size.Load())
 	}
 }
 
@@ -76,7 +75,7 @@ func TestSnapshotAfterSlowEntries(t *testing.T) {
 	tn := newNode(t, "n1")
 	tn.wait, tn.production = time.Minute, true
 	tn.addr = "127.0.0.1:0"
-	tn.cadence = &pace.Cadence{Least: 1 << 20, Most: 1 << 20, Idle: 1 << 20, Tick: time.Millisecond, PerSecond: 100 << 20}
+	tn.cadence = &policy{MinBytes: 1 << 20, MaxBytes: 1 << 20, Idle: 1 << 20, Tick: time.Millisecond, PerSecond: 100 << 20}
 	tn.run(t, "n1")
 	if _, err := tn.do(0, [][]byte{[]byte("EVAL"), []byte("for i = 1, 5e7 do end"), []byte("0")}); err != nil {
 		t.Fatal(err)
@@ -97,18 +96,18 @@ func testSnapshotIsKnownHoweverItCame(t *testing.T) {
 	if err := leader.Snapshot(background(t)); err != nil {
 		t.Fatal(err)
 	}
-	size := leader.snapshotter.recent.size.Load()
+	size := leader.snapshotter.stats.size.Load()
 	joins.run(t, "n2")
-	joins.snapshotter.recent.applied.bytes.Add(1 << 40) // as one that fell behind has done before
+	joins.snapshotter.stats.applied.bytes.Add(1 << 40) // as one that fell behind has done before
 	if err := leader.Join(background(t), api.JoinRequest{ID: "n2", Raft: joins.addr}); err != nil {
 		t.Fatal(err)
 	}
 	check := func(when string, tn *testNode) {
 		t.Helper()
-		if got := tn.snapshotter.recent.size.Load(); got != size {
+		if got := tn.snapshotter.stats.size.Load(); got != size {
 			t.Errorf("%s: the newest snapshot has %d bytes, it is said to have %d", when, size, got)
 		}
-		if got := tn.snapshotter.recent.since(); got > 10_000 {
+		if got := tn.snapshotter.stats.since(); got > 10_000 {
 			t.Errorf("%s: %d bytes are said to have been applied since", when, got)
 		}
 	}
@@ -122,10 +121,10 @@ func testSnapshotIsKnownHoweverItCame(t *testing.T) {
 // If a newer snapshot arrives from the leader while a node writes one, the node's own
 // changes nothing.
 func TestSnapshotIsOvertaken(t *testing.T) {
-	var r recent
+	var r snapshotStats
 	r.applied.bytes.Store(1000)
-	r.note(extent{bytes: 1000}, 7) // a leader's
-	r.note(extent{bytes: 400}, 5)  // its own, begun before
+	r.record(totals{bytes: 1000}, 7) // a leader's
+	r.record(totals{bytes: 400}, 5)  // its own, begun before
 	if r.since() != 0 || r.size.Load() != 7 {
 		t.Errorf("%d bytes since one of %d; want 0, 7", r.since(), r.size.Load())
 	}
@@ -135,7 +134,7 @@ func TestSnapshotIsOvertaken(t *testing.T) {
 func TestFailedSnapshotGivesTheTurnUp(t *testing.T) { simulate(t, testFailedSnapshotGivesTheTurnUp) }
 func testFailedSnapshotGivesTheTurnUp(t *testing.T) {
 	tn := newNode(t, "n1")
-	tn.cadence = &pace.Cadence{Least: 1 << 10, Most: 1 << 10, Idle: 1 << 10, Ticks: 2, Tick: time.Millisecond}
+	tn.cadence = &policy{MinBytes: 1 << 10, MaxBytes: 1 << 10, Idle: 1 << 10, Ticks: 2, Tick: time.Millisecond}
 	var log logText
 	tn.logs = &log
 	tn.run(t, "n1")
@@ -146,7 +145,7 @@ func testFailedSnapshotGivesTheTurnUp(t *testing.T) {
 	}
 	tn.write(t, "SET k "+strings.Repeat("v", 2<<10))
 	eventually(t, "a failure", func() bool { return log.count("snapshot not written") > 0 })
-	if got := tn.snapshotter.recent.state(); got != noSnapshot { // it would be for the whole of adminWait
+	if got := tn.snapshotter.stats.state(); got != noSnapshot { // it would be for the whole of adminTimeout
 		t.Errorf("others are told %d", got)
 	}
 }
@@ -158,13 +157,13 @@ func testSnapshotOfARebuildIsNotPaced(t *testing.T) {
 	tn := newNode(t, "n1")
 	tn.run(t, "n1")
 	tn.write(t, "SET k v")
-	s := &snapshot{s: tn.snapshotter, covers: tn.snapshotter.recent.applied.now()}
-	if got := s.haste(); got != 0 {
+	s := tn.snapshotter.capture(nil)
+	if got := s.urgency(); got != 0 {
 		t.Errorf("haste %v, want 0", got)
 	}
-	tn.snapshotter.rebuilding.Store(&rebuild{over: true})
-	defer tn.snapshotter.rebuilding.Store(nil)
-	if got := s.haste(); got != 1 {
+	tn.rebuilder.job.Store(&rebuildJob{installed: true})
+	defer tn.rebuilder.job.Store(nil)
+	if got := s.urgency(); got != 1 {
 		t.Errorf("while it is rebuilt: haste %v, want 1", got)
 	}
 }
@@ -175,11 +174,11 @@ func testAwaitedSnapshotHurriesInALull(t *testing.T) {
 	tn := newNode(t, "n1")
 	tn.run(t, "n1")
 	tn.write(t, "SET k v")
-	s := &snapshot{s: tn.snapshotter, covers: tn.snapshotter.recent.applied.now()}
+	s := tn.snapshotter.capture(nil)
 	tn.snapshotter.awaited.Add(1)
-	eventually(t, "full haste", func() bool { return s.haste() == 1 })
-	tn.snapshotter.recent.applied.writes.Add(1)
-	if got := s.haste(); got > 0.5 {
+	eventually(t, "full haste", func() bool { return s.urgency() == 1 })
+	tn.snapshotter.stats.applied.writes.Add(1)
+	if got := s.urgency(); got > 0.5 {
 		t.Errorf("after a write: haste %v, want next to none", got)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -17,20 +16,22 @@ import (
 )
 
 // statusReporter assembles the cluster status for RAFT.STATUS and related commands.
-type status struct {
+type statusReporter struct {
 	*core
-	audits     *audits
+	hints      *hintCache
+	stats      *snapshotStats
+	auditor    *auditor
 	book       *datadir.Book
-	diverged   *diverged
+	divergence *divergence
 	former     *formerCluster
-	leadership *leadership
+	leadership *tracker
 	peers      *peers
 }
 
 // members returns all members and their roles, sorted by ID.
-func (s *status) members() []api.MemberStatus {
-	if h := &s.leadership.lifecycle.hearsay; h.loading.Load() {
-		if all := h.members(s.book); len(all) > 0 {
+func (s *statusReporter) members() []api.MemberStatus {
+	if s.loading.Load() {
+		if all := s.hints.members(s.book); len(all) > 0 {
 			return all
 		}
 	}
@@ -56,7 +57,7 @@ func (s *status) members() []api.MemberStatus {
 		switch {
 		case m.ID == leader.ID:
 			role = api.Leader
-		case m.ID == s.cfg.NodeID && s.diverged.on():
+		case m.ID == s.cfg.NodeID && s.divergence.isDiverged():
 			role = api.Diverged
 		case server.Suffrage != raft.Voter:
 			role = api.Learner
@@ -70,7 +71,7 @@ func (s *status) members() []api.MemberStatus {
 }
 
 // member combines a member's record with its cached liveness.
-func (s *status) member(m system.Member, role api.Role, voter bool) api.MemberStatus {
+func (s *statusReporter) member(m system.Member, role api.Role, voter bool) api.MemberStatus {
 	one := s.peers.liveness.status(m.ID)
 	switch {
 	case m.ID == s.cfg.NodeID:
@@ -84,26 +85,14 @@ func (s *status) member(m system.Member, role api.Role, voter bool) api.MemberSt
 	return one
 }
 
-// Ports returns the additional client addresses that a member has reported.
-func (n *Node) Ports(id string) api.Ports {
-	if id == n.cfg.NodeID {
-		return n.cfg.Ports
-	}
-	return n.peers.liveness.status(id).Ports
-}
-
-// Changed returns a channel that is closed when the leader, the membership or a member's liveness
-// may have changed. Call it before Leader and Members.
-func (n *Node) Changed() <-chan struct{} { return n.changed.C() }
-
 // onlySelf returns the member list of a node without peers.
-func (s *status) onlySelf() []api.MemberStatus {
+func (s *statusReporter) onlySelf() []api.MemberStatus {
 	role := s.peers.role()
 	return []api.MemberStatus{{Member: s.self(), Role: role, Voter: role == api.Leader, Alive: true, Ports: s.cfg.Ports}}
 }
 
 // formerMembers returns the member list as a removed node knows it.
-func (s *status) formerMembers(leader string) []api.MemberStatus {
+func (s *statusReporter) formerMembers(leader string) []api.MemberStatus {
 	var all []api.MemberStatus
 	for _, m := range s.former.members() {
 		role := api.Follower
@@ -120,26 +109,26 @@ func (s *status) formerMembers(leader string) []api.MemberStatus {
 }
 
 // report returns the cluster status, polling the other members for their progress.
-func (s *status) report(ctx context.Context) api.Status {
+func (s *statusReporter) report(ctx context.Context) api.Status {
 	id := s.identity()
-	report := api.Status{NodeID: id.NodeID, ClusterID: id.Cluster, ClusterVersion: s.machine.Version(), Role: s.peers.role(), Nodes: s.members(), Audit: s.audits.report()}
+	report := api.Status{NodeID: id.NodeID, ClusterID: id.Cluster, ClusterVersion: s.machine.Version(), Role: s.peers.role(), Nodes: s.members(), Audit: s.auditor.report()}
 	if id.State == datadir.Pristine {
-		report.ClusterID, report.ClusterVersion = id.UUID, s.cfg.knows
+		report.ClusterID, report.ClusterVersion = id.UUID, s.cfg.maxVersion
 	}
 	report.Leader, _, _ = s.leadership.leader()
 	report.Slow = s.watchdog.Slow()
 	if r := s.raft.Load(); r != nil {
 		report.Term, report.CommitIndex, report.LastLogIndex = r.CurrentTerm(), r.CommitIndex(), r.LastIndex()
 		report.AppliedIndex = s.applied.index.Load()
-		report.SnapshotIndex, _ = strconv.ParseUint(r.Stats()["last_snapshot_index"], 10, 64)
+		report.SnapshotIndex = r.snapshotIndex()
 	}
-	ctx, cancel := context.WithTimeout(ctx, roundWait)
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	answers := make([]progress, len(report.Nodes))
 	var wg sync.WaitGroup
 	for i := range report.Nodes {
 		wg.Go(func() {
-			p, err := s.peers.askProgress(ctx, report.Nodes[i].ID)
+			p, err := s.peers.fetchProgress(ctx, report.Nodes[i].ID)
 			m := &report.Nodes[i]
 			answers[i], m.Reachable = p, err == nil
 			if old := (*oldBinaryError)(nil); errors.As(err, &old) {
@@ -186,8 +175,8 @@ func connectProblem(id string, members []api.MemberStatus, answers []progress) s
 }
 
 // local returns this node's local statistics.
-func (s *status) local() api.Local {
-	l := api.Local{LeaderSilence: -1, Snapshots: s.peers.recent.figures(time.Now())}
+func (s *statusReporter) local() api.Local {
+	l := api.Local{LeaderSilence: -1, Snapshots: s.stats.info(time.Now())}
 	l.Syncs.Full, l.Syncs.Partial = s.trans.Syncs()
 	r := s.raft.Load()
 	if r == nil {

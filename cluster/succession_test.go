@@ -20,7 +20,7 @@ func patientTrio(t *testing.T) (nodes []*testNode, leader *testNode, others []*t
 	leader = leaderOf(t, nodes)
 	eventually(t, "three voters that know the leader", func() bool {
 		for _, tn := range nodes {
-			if now, ok := tn.reign(); !ok || now.Leader != leader.cfg.NodeID || len(tn.voters()) != len(nodes) {
+			if now, ok := tn.leaderTerm(); !ok || now.Leader != leader.cfg.NodeID || len(tn.voters()) != len(nodes) {
 				return false
 			}
 		}
@@ -74,7 +74,7 @@ func testAbstainerDoesNotStand(t *testing.T) {
 	if bold.cfg.NodeID < shy.cfg.NodeID {
 		shy, bold = bold, shy
 	}
-	shy.suffrage.abstain(hasDiverged, true)
+	shy.candidacy.abstain(hasDiverged, true)
 	leader.stop(t)
 	if got := leaderOf(t, others); got != bold {
 		t.Errorf("%s leads, which asks for no votes", got.cfg.NodeID)
@@ -86,40 +86,36 @@ func testAbstainerDoesNotStand(t *testing.T) {
 func TestLeaderThatIsHeardStays(t *testing.T) { simulate(t, testLeaderThatIsHeardStays) }
 func testLeaderThatIsHeardStays(t *testing.T) {
 	nodes, leader, others := patientTrio(t)
-	now, _ := leader.reign()
+	now, _ := leader.leaderTerm()
 	// As if its address had once refused a connection because of the network.
 	for _, tn := range others {
-		tn.succession.mu.Lock()
-		tn.succession.ended, tn.succession.since = now, time.Now().Add(time.Hour)
-		tn.succession.mu.Unlock()
+		tn.elector.markEnded(leaderTerm{}, time.Time{})
+		tn.elector.markEnded(now, time.Now().Add(time.Hour))
 	}
-	if place, agreed := others[0].succession.canvass(background(t), now); !agreed || place > 1 {
+	if place, agreed := others[0].elector.pollVoters(background(t), now); !agreed || place > 1 {
 		t.Fatalf("with evidence on both sides: place %d, agreed %v; the test is of no use", place, agreed)
 	}
-	others[1].succession.mu.Lock()
-	others[1].succession.ended = reign{}
-	others[1].succession.mu.Unlock()
-	if _, agreed := others[0].succession.canvass(background(t), now); agreed {
+	others[1].elector.markEnded(leaderTerm{}, time.Time{})
+	if _, agreed := others[0].elector.pollVoters(background(t), now); agreed {
 		t.Error("one of three is a majority")
 	}
-	others[0].succession.succeed(now)
+	others[0].elector.failOver(now)
 
 	// Evidence from before the leader's last message does not count.
 	for _, tn := range others {
-		tn.succession.mu.Lock()
-		tn.succession.ended, tn.succession.since = now, time.Now()
-		tn.succession.mu.Unlock()
+		tn.elector.markEnded(leaderTerm{}, time.Time{})
+		tn.elector.markEnded(now, time.Now())
 	}
 	leader.write(t, "SET k v")
 	for _, tn := range others {
 		eventually(t, "it hears of the write", func() bool { return tn.applied.index.Load() >= leader.applied.index.Load() })
-		if tn.succession.vacant(now) {
+		if tn.elector.vacant(now) {
 			t.Errorf("%s takes a leader for gone that it has heard of since", tn.cfg.NodeID)
 		}
-		tn.succession.succeed(now)
+		tn.elector.failOver(now)
 	}
 	for _, tn := range nodes {
-		if after, ok := tn.reign(); !ok || after != now {
+		if after, ok := tn.leaderTerm(); !ok || after != now {
 			t.Errorf("%s: %+v leads, want %+v as before", tn.cfg.NodeID, after, now)
 		}
 	}
@@ -132,12 +128,12 @@ func TestLeaderThatHandsOverDoesNotComeBack(t *testing.T) {
 }
 func testLeaderThatHandsOverDoesNotComeBack(t *testing.T) {
 	_, leader, _ := patientTrio(t)
-	now, _ := leader.reign()
-	leader.transfers.offered.Store(now.Term)
+	now, _ := leader.leaderTerm()
+	leader.transferer.offered.Store(now.Term)
 	leader.trans.Mute(true)
 	r := leader.raft.Load()
 	eventually(t, "it steps down", func() bool { return r.State() != raft.Leader })
-	leader.succession.comeBack(now.Term)
+	leader.elector.reclaim(now.Term)
 	if got := r.State(); got != raft.Follower {
 		t.Errorf("it is a %s, want a follower", got)
 	}
@@ -168,12 +164,13 @@ func steeredPulse(t *testing.T) (p *clock.StallDetector, pass func(total, step t
 func TestLeaderThatStoodStillHoldsBack(t *testing.T) { simulate(t, testLeaderThatStoodStillHoldsBack) }
 func testLeaderThatStoodStillHoldsBack(t *testing.T) {
 	_, leader, others := patientTrio(t)
-	now, _ := leader.reign()
+	now, _ := leader.leaderTerm()
 	p, pass := steeredPulse(t)
-	s := newSuccession(&succession{core: leader.core, pulse: p})
-	s.sender.Store(leader.succession.sender.Load())
+	s := &elector{core: leader.core, stalls: p}
+	s.init()
+	s.sender.Store(leader.elector.sender.Load())
 	holdsBack := func(tn *testNode) bool {
-		return s.holdsBack(&raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte(tn.cfg.NodeID)}, Term: now.Term + 1})
+		return s.delaysPreVote(&raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte(tn.cfg.NodeID)}, Term: now.Term + 1})
 	}
 	pass(time.Second, time.Second)
 	if !holdsBack(others[0]) {
@@ -181,7 +178,7 @@ func testLeaderThatStoodStillHoldsBack(t *testing.T) {
 	}
 	pass(time.Minute, time.Millisecond)
 
-	leader.transfers.offered.Store(now.Term) // so it does not come back by itself
+	leader.transferer.offered.Store(now.Term) // so it does not come back by itself
 	leader.trans.Mute(true)
 	eventually(t, "it steps down", func() bool { return leader.raft.Load().State() != raft.Leader })
 	pass(time.Second, time.Second)
@@ -197,22 +194,22 @@ func testLeaderThatStoodStillHoldsBack(t *testing.T) {
 func TestEvidenceIsOfOneTerm(t *testing.T) { simulate(t, testEvidenceIsOfOneTerm) }
 func testEvidenceIsOfOneTerm(t *testing.T) {
 	_, leader, others := patientTrio(t)
-	before, _ := leader.reign()
+	before, _ := leader.leaderTerm()
 	if err := leader.Transfer(background(t), others[0].cfg.NodeID); err != nil {
 		t.Fatal(err)
 	}
 	if leaderOf(t, others) != others[0] {
 		t.Fatal("not transferred")
 	}
-	s := others[1].succession
+	s := others[1].elector
 	s.mu.Lock()
 	s.ended, s.since = before, time.Now().Add(time.Hour)
 	s.mu.Unlock()
-	eventually(t, "the new leader is known", func() bool { now, ok := others[1].reign(); return ok && now.Leader == others[0].cfg.NodeID })
+	eventually(t, "the new leader is known", func() bool { now, ok := others[1].leaderTerm(); return ok && now.Leader == others[0].cfg.NodeID })
 	if s.vacant(before) {
 		t.Error("the seat of an earlier leader is vacant though another leads")
 	}
-	if others[0].succession.vacant(before) || s.testify(background(t), reign{others[0].cfg.NodeID, before.Term}).Gone {
+	if others[0].elector.vacant(before) || s.report(background(t), leaderTerm{Leader: others[0].cfg.NodeID, Term: before.Term}).Gone {
 		t.Error("testimony about a leadership that never was")
 	}
 }
@@ -228,42 +225,12 @@ func testLearnerDoesNotStand(t *testing.T) {
 	if err := nodes[0].Join(background(t), api.JoinRequest{ID: "n2", Raft: nodes[1].addr, Learner: true}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the learner knows its leader", func() bool { _, ok := nodes[1].reign(); return ok })
-	now, _ := nodes[1].reign()
+	eventually(t, "the learner knows its leader", func() bool { _, ok := nodes[1].leaderTerm(); return ok })
+	now, _ := nodes[1].leaderTerm()
 	nodes[0].stop(t)
-	eventually(t, "it has evidence", func() bool { return nodes[1].succession.sees(background(t), now) })
-	nodes[1].succession.succeed(now)
+	eventually(t, "it has evidence", func() bool { return nodes[1].elector.confirmDead(background(t), now) })
+	nodes[1].elector.failOver(now)
 	if got := nodes[1].raft.Load().CurrentTerm(); got != now.Term || nodes[1].raft.Load().State() != raft.Follower {
 		t.Errorf("the learner is at term %d, want %d", got, now.Term)
-	}
-}
-
-func TestPlaceOf(t *testing.T) {
-	yes := func(term, last uint64) testimony {
-		return testimony{Gone: true, Able: true, LastTerm: term, Last: last}
-	}
-	shy := testimony{Gone: true, LastTerm: 9, Last: 99}
-	for _, tt := range []struct {
-		name   string
-		said   map[string]testimony
-		place  int
-		agreed bool
-	}{
-		{"by id", map[string]testimony{"a": yes(2, 10), "b": yes(2, 10), "c": {}}, 1, true},
-		{"the longer log first", map[string]testimony{"a": yes(2, 9), "b": yes(2, 10), "c": {}}, 0, true},
-		{"the later term first", map[string]testimony{"a": yes(3, 8), "b": yes(2, 10), "c": {}}, 1, true},
-		{"all but one", map[string]testimony{"a": yes(2, 10), "b": yes(2, 10), "c": yes(2, 11), "d": yes(1, 50), "e": {}}, 2, true},
-		{"one that may not stand counts, and has no place", map[string]testimony{"a": shy, "b": yes(2, 10), "c": {}}, 0, true},
-		{"no majority", map[string]testimony{"a": {}, "b": yes(2, 10), "c": {}}, 0, false},
-		{"half is none", map[string]testimony{"a": {}, "b": yes(2, 10), "c": yes(2, 1), "d": {}}, 0, false},
-		{"what has no evidence has no place", map[string]testimony{"a": {Able: true, LastTerm: 5, Last: 50}, "b": yes(2, 10), "c": yes(2, 1)}, 0, true},
-		{"alone", map[string]testimony{"a": {}, "b": yes(2, 10)}, 0, false},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			place, agreed := placeOf("b", tt.said)
-			if place != tt.place || agreed != tt.agreed {
-				t.Errorf("place %d, agreed %v; want %d, %v", place, agreed, tt.place, tt.agreed)
-			}
-		})
 	}
 }

@@ -5,33 +5,37 @@ import (
 )
 
 // candidacy tracks the reasons why this node must not start an election.
-type suffrage struct {
+type candidacy struct {
 	*core
 
-	mu  sync.Mutex
-	why [3]bool // guarded by mu; indexed by reason
+	mu      sync.Mutex
+	reasons [3]bool // guarded by mu; indexed by reason
 }
 
 // abstainReason is a reason not to start an election.
-type whyAbstain int
+type abstainReason int
 
+// Reasons to abstain.
 const (
-	lacksSpace whyAbstain = iota
+	lacksSpace abstainReason = iota
 	hasDiverged
 	isBehind // the node restarted from an older copy of its data
 )
 
 // abstain sets or clears one reason.
-func (s *suffrage) abstain(why whyAbstain, on bool) {
+func (s *candidacy) abstain(why abstainReason, on bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.why[why] = on
-	s.trans.Abstain(s.why != [3]bool{})
+	s.reasons[why] = on
+	s.trans.Abstain(s.reasons != [3]bool{})
 }
 
 // abstains reports whether this node must not start an election.
-func (s *suffrage) abstains() bool {
+func (s *candidacy) abstains() bool { return s.active() != [3]bool{} }
+
+// active reports, for each reason, whether it is set.
+func (s *candidacy) active() [3]bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.why != [3]bool{}
+	return s.reasons
 }

@@ -14,26 +14,26 @@ import (
 )
 
 // termOpener commits the first entry of each term that this node leads.
-type terms struct {
+type termOpener struct {
 	*core
-	clock      *clock.Clock
-	clockWatch *clockWatch
-	diverged   *diverged
-	succession *succession
+	clock        *clock.Clock
+	clockMonitor *clockMonitor
+	divergence   *divergence
+	elector      *elector
 
 	opening atomic.Uint64 // batch ID of the current opening entry
 }
 
 // run reacts to leadership changes. It must not block, because hashicorp/raft's main loop waits on
 // its channels.
-func (t *terms) watch(r *raftNode, notify <-chan bool, observed <-chan raft.Observation) {
+func (t *termOpener) run(r *raftNode, notify <-chan bool, observed <-chan raft.Observation) {
 	var opened uint64
 	for {
 		select {
 		case leads := <-notify:
 			if !leads {
 				was := opened
-				t.wg.Go(func() { t.succession.comeBack(was) })
+				t.wg.Go(func() { t.elector.reclaim(was) })
 			}
 		case <-observed:
 		case <-r.stopped:
@@ -56,7 +56,7 @@ func (t *terms) watch(r *raftNode, notify <-chan bool, observed <-chan raft.Obse
 		}
 		if term := r.CurrentTerm(); r.State() == raft.Leader && term != opened {
 			opened = term
-			t.succession.leads(term)
+			t.elector.becameLeader(term)
 			t.wg.Go(func() { t.open(r, term) })
 		}
 		t.changed.Broadcast()
@@ -65,7 +65,7 @@ func (t *terms) watch(r *raftNode, notify <-chan bool, observed <-chan raft.Obse
 
 // electSelf campaigns immediately if this node is the only voter, since there is no heartbeat to
 // wait for.
-func (t *terms) leadAlone(r *raftNode) {
+func (t *termOpener) electSelf(r *raftNode) {
 	if voters := t.voters(); len(voters) != 1 || voters[0] != t.cfg.NodeID {
 		return
 	}
@@ -83,12 +83,12 @@ func (t *terms) leadAlone(r *raftNode) {
 
 // open proposes the first entry of a term. Like raft.Barrier, applying it implies that everything
 // committed by earlier leaders is applied. Only then is the log clock known.
-func (t *terms) open(r *raftNode, term uint64) {
-	if t.diverged.on() { // it will step down soon, and its clock may be wrong too
+func (t *termOpener) open(r *raftNode, term uint64) {
+	if t.divergence.isDiverged() { // it will step down soon, and its clock may be wrong too
 		return
 	}
 	if !t.clock.Count(t.otherVoters()) { // typical after a cold start; takes one round trip
-		t.clockWatch.askClocks()
+		t.clockMonitor.sampleClocks()
 	}
 	for t.ctx.Err() == nil && r.State() == raft.Leader && r.CurrentTerm() == term {
 		b := entry.Batch{ID: rand.Uint64()} // no timestamp: the last committed time is not known yet
@@ -97,16 +97,16 @@ func (t *terms) open(r *raftNode, term uint64) {
 		}
 		b.Version = t.batchVersion(b.Proposals)
 		t.opening.Store(b.ID)
-		if r.ask(func() raft.Future { return r.Apply(entry.Append(nil, &b), adminWait) }) == nil {
+		if r.do(func() raft.Future { return r.Apply(entry.Append(nil, &b), adminTimeout) }) == nil {
 			return
 		}
-		pause(t.ctx, retryPause)
+		sleep(t.ctx, retryInterval)
 	}
 }
 
 // openingCommands returns the system commands for a term's first entry. They initialize a new
 // cluster at the newest supported version, and announce this node's addresses if they have changed.
-func (t *terms) openingCommands() []entry.Command {
+func (t *termOpener) openingCommands() []entry.Command {
 	var cmds []entry.Command
 	id, me := t.identity(), t.self()
 	if id.State == datadir.Founded && t.machine.ClusterID() == "" {
@@ -114,7 +114,7 @@ func (t *terms) openingCommands() []entry.Command {
 		// The state machine is also empty after a restart. If there is a log, the cluster may be at
 		// an older version and have other members.
 		if t.applied.boot.Load() == 0 {
-			cmds = append(cmds, system.ClusterVersion(t.cfg.knows))
+			cmds = append(cmds, system.ClusterVersion(t.cfg.maxVersion))
 		}
 	}
 	if known, _ := t.machine.Member(me.ID); known != me {

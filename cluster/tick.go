@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -13,14 +12,14 @@ import (
 func (p *proposer) sweep() {
 	led := time.Now()
 	for known := false; p.ctx.Err() == nil; {
-		p.awaitBeat(!known || p.outbox.queue.Len() > 0 || p.outbox.waiters.Due() || p.disk.hangs(), sweepPause)
+		p.awaitTick(!known || p.outbox.queue.Len() > 0 || p.outbox.waiters.Due() || p.disk.hung(), sweepInterval)
 		knew := known
 		if _, _, known = p.leadership.leader(); known || knew {
 			led = time.Now()
 		} else if p.outbox.waiters.Any() && time.Since(led) > p.cfg.LeaderWait {
 			p.outbox.waiters.Refuse(api.ErrNoLeader, p.cfg.LeaderWait)
 		}
-		p.outbox.relayed.Sweep(time.Now(), p.applied.index.Load())
+		p.outbox.forwarded.Sweep(time.Now(), p.applied.index.Load())
 		if late := p.outbox.queue.TakeExpired(time.Now()); len(late) > 0 {
 			p.outbox.queue.Refuse(late, api.ErrNoLeader)
 		}
@@ -28,8 +27,8 @@ func (p *proposer) sweep() {
 			continue
 		}
 		p.changed.Broadcast() // nothing signals a restored leader connection or freed disk space
-		if err := p.leadership.elsewhere(); err != nil && p.disk.hangs() {
-			p.outbox.refuse(err) // the run goroutine is blocked on the disk
+		if err := p.leadership.checkLeader(); err != nil && p.disk.hung() {
+			p.outbox.rejectAll(err) // the run goroutine is blocked on the disk
 		}
 	}
 }
@@ -41,28 +40,28 @@ func (p *proposer) expire() {
 		moved, changed := p.applied.C(), p.changed.C()
 		if _, ok := p.leadership.serving(); !ok {
 			moved = nil
-		} else if p.logDue() {
-			p.cfg.Ticker.Await(p.ctx, sweepPause)
+		} else if p.proposeDue() {
+			p.cfg.Ticker.Await(p.ctx, sweepInterval)
 			continue
 		}
 		select {
-		case <-p.cfg.Ticker.Next(calmPause): // nothing signals a wall clock step
+		case <-p.cfg.Ticker.Next(idleInterval): // nothing signals a wall clock step
 			continue
 		case <-moved:
 		case <-changed:
 		case <-p.ctx.Done():
 		}
-		p.cfg.Ticker.Await(p.ctx, sweepPause)
+		p.cfg.Ticker.Await(p.ctx, sweepInterval)
 	}
 }
 
 // proposeDue advances the log clock until nothing is due. It reports whether something may fall due
 // within the idle interval.
-func (p *proposer) logDue() (soon bool) {
+func (p *proposer) proposeDue() (soon bool) {
 	for now := p.clock.Now(); p.ctx.Err() == nil; {
 		due, ok := p.machine.NextDue()
 		if _, _, set := p.clock.Stamp(); !set && (!ok || due > now) && !p.overfull() {
-			return ok && due <= now+calmPause.Milliseconds()
+			return ok && due <= now+idleInterval.Milliseconds()
 		}
 		if p.reachTick(p.ctx, max(min(due, now), p.machine.Now()+1)) != nil {
 			break
@@ -71,14 +70,11 @@ func (p *proposer) logDue() (soon bool) {
 	return true
 }
 
-// maxExpiryLag is how far the log may lag behind an expiry before it counts as overdue.
-const longDue = 200 * time.Millisecond
-
 // overdue reports whether an expiry is long past but not yet in the log, as after a period without
 // a leader. This matters to followers running older binaries, which judge expiry by the log clock.
 func (p *proposer) overdue() bool {
 	due, ok := p.machine.NextDue()
-	return ok && due <= p.clock.Now()-longDue.Milliseconds()
+	return ok && due <= p.clock.Now()-maxExpiryLag.Milliseconds()
 }
 
 // reachTick waits until the log clock reaches now. Any entry advances the clock; an empty entry is
@@ -90,12 +86,12 @@ func (p *proposer) reachTick(ctx context.Context, now int64) error {
 			return nil
 		}
 		if _, ok := p.leadership.serving(); !ok {
-			if err := p.leadership.elsewhere(); err != nil {
+			if err := p.leadership.checkLeader(); err != nil {
 				return err
 			}
 			return api.ErrNoLeader
 		}
-		raise(&p.tick, now)
+		storeMax(&p.tick, now)
 		select {
 		case p.tickC <- struct{}{}:
 		default:
@@ -108,11 +104,5 @@ func (p *proposer) reachTick(ctx context.Context, now int64) error {
 		case <-p.ctx.Done():
 			return api.ErrShutdown
 		}
-	}
-}
-
-// storeMax atomically raises v to at least x.
-func raise(v *atomic.Int64, x int64) {
-	for old := v.Load(); old < x && !v.CompareAndSwap(old, x); old = v.Load() {
 	}
 }

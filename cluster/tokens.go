@@ -19,13 +19,12 @@ const tokenPrefix = "raftkv-join-"
 type tokens struct {
 	*core
 	clock      *clock.Clock
-	former     *formerCluster
-	leadership *leadership
+	leadership *tracker
 	lifecycle  *lifecycle
 	proposer   *proposer
 	reader     *reader
 
-	turnedAway logadapter.OnceAMinute // rate-limits warnings about rejected nodes
+	warnRejected logadapter.OnceAMinute // rate-limits warnings about rejected nodes
 }
 
 // tokenRequest asks the leader to add a token hash, or to drop all tokens.
@@ -38,7 +37,7 @@ type tokenRequest struct {
 // create creates a join token. Only its hash leaves this node.
 func (t *tokens) create(ctx context.Context, ttl time.Duration) (string, error) {
 	token := tokenPrefix + rand.Text()
-	err := t.ask(ctx, tokenRequest{Hash: system.HashToken(token), TTL: ttl.Milliseconds()})
+	err := t.send(ctx, tokenRequest{Hash: system.HashToken(token), TTL: ttl.Milliseconds()})
 	if err != nil {
 		return "", err
 	}
@@ -47,7 +46,7 @@ func (t *tokens) create(ctx context.Context, ttl time.Duration) (string, error) 
 
 // drop deletes all join tokens and stops requiring them.
 func (t *tokens) drop(ctx context.Context) error {
-	return t.ask(ctx, tokenRequest{Off: true})
+	return t.send(ctx, tokenRequest{Off: true})
 }
 
 // list returns the stored token hashes and reports whether a token is required.
@@ -62,21 +61,21 @@ func (t *tokens) list(ctx context.Context) (open []system.Token, required bool, 
 	return open, required, nil
 }
 
-func (t *tokens) ask(ctx context.Context, r tokenRequest) error {
-	if err := t.former.refusal(); err != nil {
+func (t *tokens) send(ctx context.Context, r tokenRequest) error {
+	if err := t.leadership.checkRemoved(); err != nil {
 		return err
 	}
-	return t.leadership.atLeader(ctx, kindToken, r, func(ctx context.Context) error { return t.here(ctx, r) })
+	return t.leadership.atLeader(ctx, kindToken, r, func(ctx context.Context) error { return t.handleToken(ctx, r) })
 }
 
 // handleToken runs on the leader, whose clock determines expiry. An uninitialized node bootstraps
 // first.
-func (t *tokens) here(ctx context.Context, r tokenRequest) error {
+func (t *tokens) handleToken(ctx context.Context, r tokenRequest) error {
 	if t.identity().State == datadir.Pristine {
 		if r.Off {
 			return nil // no cluster, so no tokens
 		}
-		if err := t.foundCluster(ctx); err != nil {
+		if err := t.bootstrap(ctx); err != nil {
 			return err
 		}
 	}
@@ -84,24 +83,24 @@ func (t *tokens) here(ctx context.Context, r tokenRequest) error {
 		return api.ErrNoLeader
 	}
 	if r.Off {
-		return t.proposer.logSystem(ctx, system.TokensOff())
+		return t.proposer.proposeSystem(ctx, system.TokensOff())
 	}
 	now := t.clock.Now()
-	return t.proposer.logSystem(ctx, system.TokenAdd(system.Token{Hash: r.Hash, Expires: now + r.TTL}, now))
+	return t.proposer.proposeSystem(ctx, system.TokenAdd(system.Token{Hash: r.Hash, Expires: now + r.TTL}, now))
 }
 
 // bootstrap turns an uninitialized node into a cluster that can store tokens.
-func (t *tokens) foundCluster(ctx context.Context) error {
-	if t.lifecycle.joins(t.identity()) {
-		return refusedf("%s is itself waiting to join a cluster", t.cfg.NodeID)
+func (t *tokens) bootstrap(ctx context.Context) error {
+	if t.lifecycle.shouldJoin(t.identity()) {
+		return api.Refusef("%s is itself waiting to join a cluster", t.cfg.NodeID)
 	}
-	if err := t.lifecycle.foundCluster(); err != nil {
+	if err := t.lifecycle.bootstrap(); err != nil {
 		return err
 	}
 	if t.identity().State != datadir.Founded {
-		return refusedf("%s has joined another cluster in the meantime", t.cfg.NodeID)
+		return api.Refusef("%s has joined another cluster in the meantime", t.cfg.NodeID)
 	}
-	ctx, cancel := context.WithTimeout(ctx, adminWait)
+	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
 	return t.leadership.awaitServing(ctx)
 }
@@ -111,23 +110,23 @@ type admission struct {
 	api.JoinRequest
 	// selfRequested is set if the node itself asked to join, and so may need a token. Operators
 	// need none, since they could create one anyway.
-	asked bool
+	selfRequested bool
 }
 
 // check rejects a self-requested join without a valid token. An existing member has already spent
 // its token and is retrying an interrupted join.
 func (t *tokens) check(a admission, member bool) error {
-	if !a.asked || member {
+	if !a.selfRequested || member {
 		return nil
 	}
 	err := t.machine.CheckToken(a.hash(), t.clock.Now())
 	if err == nil {
 		return nil
 	}
-	if t.turnedAway.Due() {
+	if t.warnRejected.Due() {
 		t.log.Warn("a node that asks to join was turned away", "node", a.ID, "raft", a.Raft, "reason", err)
 	}
-	return refusedForGood("%v", err)
+	return api.RefuseFinalf("%v", err)
 }
 
 // hash returns the hash of the node's token, or "" if it has none.
@@ -140,8 +139,8 @@ func (a admission) hash() string {
 
 // admitCommand returns the command that adds a member. The same command spends the token, so only
 // one of two nodes with the same token is admitted.
-func (t *tokens) entry(a admission, m system.Member) api.Command {
-	if _, required := t.machine.Tokens(); a.asked && (required || t.machine.HasAccess()) {
+func (t *tokens) admitCommand(a admission, m system.Member) api.Command {
+	if _, required := t.machine.Tokens(); a.selfRequested && (required || t.machine.HasAccess()) {
 		return system.MemberAdmit(m, a.hash(), t.clock.Now())
 	}
 	return system.MemberSet(m)

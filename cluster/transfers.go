@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -14,42 +13,26 @@ import (
 )
 
 // transferer transfers leadership to another voter.
-type transfers struct {
+type transferer struct {
 	*core
-	leadership *leadership
+	leadership *tracker
 	outbox     *outbox
 	peers      *peers
-	oneChange  turn
+	changeMu   ctxMutex
 
 	offered atomic.Uint64 // last term in which this node started a transfer
 }
 
-// ctxMutex is a mutex whose Lock can be canceled. It is a channel, so waiting for it does not stop
-// the clock in a synctest bubble.
-type turn chan struct{}
-
-func newTurn() turn { return make(turn, 1) }
-
-func (t turn) lock(ctx context.Context) error {
-	select {
-	case t <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func (t turn) unlock() { <-t }
-
 // transfer asks the leader to transfer leadership to id; "" picks the best candidate.
-func (t *transfers) transfer(ctx context.Context, id string) error {
+func (t *transferer) transfer(ctx context.Context, id string) error {
 	if t.identity().State == datadir.Pristine {
-		return refusedf("%s is alone; there is no other voter", t.cfg.NodeID)
+		return api.Refusef("%s is alone; there is no other voter", t.cfg.NodeID)
 	}
-	return t.leadership.atLeader(ctx, kindTransfer, target{id}, func(ctx context.Context) error { return t.here(ctx, id) })
+	return t.leadership.atLeader(ctx, kindTransfer, transferRequest{id}, func(ctx context.Context) error { return t.handleTransfer(ctx, id) })
 }
 
-func (t *transfers) here(ctx context.Context, id string) error {
+// handleTransfer validates the target and transfers leadership. It runs on the leader.
+func (t *transferer) handleTransfer(ctx context.Context, id string) error {
 	if _, ok := t.leadership.serving(); !ok {
 		return api.ErrNoLeader
 	}
@@ -58,60 +41,57 @@ func (t *transfers) here(ctx context.Context, id string) error {
 	case id == t.cfg.NodeID:
 		return nil
 	case len(others) == 0:
-		return refusedf("%s is the only voter", t.cfg.NodeID)
+		return api.Refusef("%s is the only voter", t.cfg.NodeID)
 	case id != "" && !slices.Contains(others, id):
-		return refusedf("no voter has the id %q", id)
+		return api.Refusef("no voter has the id %q", id)
 	}
 	if id != "" {
-		if p, err := t.peers.askProgress(ctx, id); err == nil && p.Diverged {
-			return refusedf("the state of %s differs from the others'; rebuild it with RAFT.REBUILD %s first", id, id)
+		if p, err := t.peers.fetchProgress(ctx, id); err == nil && p.Diverged {
+			return api.Refusef("the state of %s differs from the others'; rebuild it with RAFT.REBUILD %s first", id, id)
 		}
 	}
-	return t.to(ctx, id)
+	return t.transferTo(ctx, id)
 }
 
 // stepDown transfers leadership if this node is the leader and there is another voter; led reports
 // whether it tried.
-func (t *transfers) handOver(ctx context.Context) (led bool, err error) {
+func (t *transferer) stepDown(ctx context.Context) (led bool, err error) {
 	if _, leading := t.leadership.serving(); !leading || len(t.otherVoters()) == 0 {
 		return false, nil
 	}
-	return true, t.to(ctx, "")
+	return true, t.transferTo(ctx, "")
 }
 
 // transferTo transfers leadership to id, or to the best candidate if id is empty. It pauses
 // proposals and drains the entry in flight first, so no outcome becomes unknown. It returns once
 // the new leader is known; queued proposals are then redirected.
-func (t *transfers) to(ctx context.Context, id string) error {
-	if err := t.oneChange.lock(ctx); err != nil {
+func (t *transferer) transferTo(ctx context.Context, id string) error {
+	if err := t.changeMu.lock(ctx); err != nil {
 		return err
 	}
-	defer t.oneChange.unlock()
+	defer t.changeMu.unlock()
 	if id == "" { // choose before pausing proposals, because a voter may be slow to respond
 		id = t.successor(ctx)
 	}
 	if id == "" {
-		return refusedf("leadership not transferred: no voter that may lead answers")
+		return api.Refusef("leadership not transferred: no voter that may lead answers")
 	}
-	t.outbox.held.Store(true)
+	t.outbox.setPaused(true)
 	defer func() {
-		t.outbox.held.Store(false)
+		t.outbox.setPaused(false)
 		t.changed.Broadcast()
 	}()
-	for t.outbox.flight.Load() != nil {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		pause(ctx, time.Millisecond)
+	if err := t.outbox.drain(ctx); err != nil {
+		return err
 	}
 	defer t.trans.KeepAwake()()
 	r := t.raft.Load()
 	term := r.CurrentTerm()
 	t.offered.Store(term)
-	if err := r.ask(func() raft.Future {
+	if err := r.do(func() raft.Future {
 		return r.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(id))
 	}); err != nil && !t.takesOver(ctx, id, term) {
-		return refusedf("leadership not transferred: %v", err)
+		return api.Refusef("leadership not transferred: %v", err)
 	}
 	wait, cancel := context.WithTimeout(ctx, t.cfg.LeaderWait)
 	defer cancel()
@@ -130,11 +110,11 @@ func (t *transfers) to(ctx context.Context, id string) error {
 
 // takesOver reports whether id wins a later term even though hashicorp/raft has abandoned the
 // transfer. It waits only one election timeout, which a slow disk can exceed.
-func (t *transfers) takesOver(ctx context.Context, id string, term uint64) bool {
+func (t *transferer) takesOver(ctx context.Context, id string, term uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*t.timing.heartbeat)
 	defer cancel()
-	for ; ctx.Err() == nil; pause(ctx, retryPause) {
-		if p, err := t.peers.askProgress(ctx, id); err != nil || p.Role != api.Candidate {
+	for ; ctx.Err() == nil; sleep(ctx, retryInterval) {
+		if p, err := t.peers.fetchProgress(ctx, id); err != nil || p.Role != api.Candidate {
 			return err == nil && p.Role == api.Leader && p.Term > term
 		}
 	}
@@ -142,11 +122,17 @@ func (t *transfers) takesOver(ctx context.Context, id string, term uint64) bool 
 }
 
 // successor returns the best voter to lead next, or "". It skips voters that are shutting down.
-func (t *transfers) successor(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, roundWait)
+func (t *transferer) successor(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	voters := t.peers.askVoters(ctx)
+	voters := t.peers.pollVoters(ctx)
 	maps.DeleteFunc(voters, func(_ string, p progress) bool { return p.Ending })
-	id, _ := fittestOf(voters)
+	id, _ := pickSuccessor(voters)
 	return id
 }
+
+// transferRequest names the target of a leadership transfer; "" lets the leader choose.
+type transferRequest struct{ ID string }
+
+// offeredIn reports whether this node started a transfer in term.
+func (t *transferer) offeredIn(term uint64) bool { return t.offered.Load() == term }

@@ -14,14 +14,14 @@ const (
 
 // validationBackoff records that the latest snapshot failed validation (fsm.ErrUnloadable), and
 // when to retry. The zero value means no failure.
-type unloadable struct {
+type validationBackoff struct {
 	mu      sync.Mutex
 	backoff time.Duration // guarded by mu
 	retryAt time.Time     // guarded by mu
 }
 
 // fail records a failure and returns the backoff.
-func (u *unloadable) fail(now time.Time) time.Duration {
+func (u *validationBackoff) fail(now time.Time) time.Duration {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.backoff = min(max(2*u.backoff, minUnloadableBackoff), maxUnloadableBackoff)
@@ -30,21 +30,21 @@ func (u *unloadable) fail(now time.Time) time.Duration {
 }
 
 // clear records that the node has a new snapshot.
-func (u *unloadable) clear() {
+func (u *validationBackoff) clear() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.backoff, u.retryAt = 0, time.Time{}
 }
 
 // failed reports whether the latest snapshot failed validation.
-func (u *unloadable) failed() bool {
+func (u *validationBackoff) failed() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.backoff > 0
 }
 
 // backingOff reports whether it is too early for another automatic snapshot.
-func (u *unloadable) backingOff(now time.Time) bool {
+func (u *validationBackoff) backingOff(now time.Time) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return now.Before(u.retryAt)

@@ -11,65 +11,64 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-const versionPause = 250 * time.Millisecond
+const versionCheckInterval = 250 * time.Millisecond
 
 // upgrader raises the cluster version.
-type versions struct {
+type upgrader struct {
 	*core
-	leadership *leadership
+	leadership *tracker
 	lifecycle  *lifecycle
 	peers      *peers
 	proposer   *proposer
-	oneChange  turn
+	changeMu   ctxMutex
 }
 
 // run raises the cluster version, on the leader, once every member's binary supports a newer
 // version. On all nodes it records the current version in the data directory.
-func (v *versions) watch() {
+func (v *upgrader) run() {
 	var c logadapter.Complaint
 	var unsaved logadapter.OnceAMinute
 	for v.ctx.Err() == nil {
-		v.cfg.Ticker.Await(v.ctx, versionPause)
+		v.cfg.Ticker.Await(v.ctx, versionCheckInterval)
 		if err := v.lifecycle.requireVersion(v.machine.Version()); err != nil && unsaved.Due() {
 			v.log.Warn("the cluster version cannot be saved in the data directory", "error", err)
 		}
-		if _, ok := v.leadership.serving(); !ok || v.machine.Version() >= v.cfg.knows {
+		if _, ok := v.leadership.serving(); !ok || v.machine.Version() >= v.cfg.maxVersion {
 			c = logadapter.Complaint{}
 			continue
 		}
-		ctx, cancel := context.WithTimeout(v.ctx, adminWait)
+		ctx, cancel := context.WithTimeout(v.ctx, adminTimeout)
 		to, behind, err := v.raiseOnce(ctx)
 		cancel()
 		switch {
 		case err != nil:
 			v.log.Warn("cluster version not raised", "error", err)
-			pause(v.ctx, time.Second)
+			sleep(v.ctx, time.Second)
 		case to != 0:
 			v.log.Info("cluster version raised", "version", to)
 		case behind != "" && c.Due(behind, time.Now()):
 			v.log.Info("the cluster version rises once all members run a program that knows a newer one",
-				"version", v.machine.Version(), "known-here", v.cfg.knows, "missing", behind)
+				"version", v.machine.Version(), "known-here", v.cfg.maxVersion, "missing", behind)
 		}
 	}
 }
 
 // raiseOnce raises the cluster version to the highest that all members support, and returns it. If
 // it cannot, to is 0 and behind lists the members that prevent it.
-func (v *versions) raiseOnce(ctx context.Context) (to uint64, behind string, err error) {
+func (v *upgrader) raiseOnce(ctx context.Context) (to uint64, behind string, err error) {
 	// Check without the lock first, so an unreachable member does not repeatedly block membership
 	// changes.
 	if to, behind = v.commonVersion(ctx); to == 0 {
 		return 0, behind, nil
 	}
-	if err := v.oneChange.lock(ctx); err != nil {
+	if err := v.changeMu.lock(ctx); err != nil {
 		return 0, "", err
 	}
-	defer v.oneChange.unlock()
+	defer v.changeMu.unlock()
 	if to, behind = v.commonVersion(ctx); to == 0 {
 		return 0, behind, nil
 	}
@@ -79,7 +78,7 @@ func (v *versions) raiseOnce(ctx context.Context) (to uint64, behind string, err
 	if behind = v.prepare(ctx, to); behind != "" {
 		return 0, behind, nil
 	}
-	err = v.proposer.logSystem(ctx, system.ClusterVersion(to))
+	err = v.proposer.proposeSystem(ctx, system.ClusterVersion(to))
 	var moved *api.NotLeaderError
 	if errors.As(err, &moved) || errors.Is(err, api.ErrNoLeader) {
 		return 0, "", nil // the next leader retries
@@ -93,16 +92,16 @@ func (v *versions) raiseOnce(ctx context.Context) (to uint64, behind string, err
 // prepare asks every member to record the version in its data directory before it is committed. An
 // older binary then refuses to start there, even if the entry was never applied. prepare returns
 // the first member that failed, or "".
-func (v *versions) prepare(ctx context.Context, to uint64) (failed string) {
+func (v *upgrader) prepare(ctx context.Context, to uint64) (failed string) {
 	if to < feature.RecordedVersion {
 		return ""
 	}
-	for _, id := range v.everybody() {
+	for _, id := range v.allMembers() {
 		var err error
 		if id == v.cfg.NodeID {
 			err = v.lifecycle.requireVersion(to)
 		} else {
-			err = v.ask(ctx, id, request{kind: kindPrepareVersion, body: to})
+			err = call(ctx, v.trans, id, request{kind: kindPrepareVersion, body: to})
 		}
 		if err != nil {
 			return fmt.Sprintf("%s (%v)", id, err)
@@ -114,24 +113,24 @@ func (v *versions) prepare(ctx context.Context, to uint64) (failed string) {
 // commonVersion returns the newest version that all members support, including learners and joining
 // nodes. If the cluster is already at that version, to is 0 and behind lists the members that hold
 // it back.
-func (v *versions) commonVersion(ctx context.Context) (to uint64, behind string) {
-	ctx, cancel := context.WithTimeout(ctx, roundWait)
+func (v *upgrader) commonVersion(ctx context.Context) (to uint64, behind string) {
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	var (
-		ids   = v.everybody()
+		ids   = v.allMembers()
 		knows = make([]uint64, len(ids))
 		heard = make([]bool, len(ids))
 		wg    sync.WaitGroup
 	)
 	for i, id := range ids {
 		wg.Go(func() {
-			p, err := v.peers.askProgress(ctx, id)
+			p, err := v.peers.fetchProgress(ctx, id)
 			knows[i], heard[i] = p.Knows, err == nil
 		})
 	}
 	wg.Wait()
 	have := v.machine.Version()
-	to = v.cfg.knows
+	to = v.cfg.maxVersion
 	var names []string
 	for i, id := range ids {
 		to = min(to, knows[i])
@@ -152,7 +151,7 @@ func (v *versions) commonVersion(ctx context.Context) (to uint64, behind string)
 
 // allMembers returns the IDs in the configuration, plus those of members that are still being added
 // to it or removed from it.
-func (v *versions) everybody() []string {
+func (v *upgrader) allMembers() []string {
 	var ids []string
 	for _, s := range v.servers() {
 		ids = append(ids, string(s.ID))
@@ -162,36 +161,4 @@ func (v *versions) everybody() []string {
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids)
-}
-
-// version returns the cluster version, or the version that an uninitialized node would bootstrap
-// with.
-func (c *core) version() uint64 {
-	if v := c.machine.Version(); v != 0 {
-		return v
-	}
-	return c.cfg.knows
-}
-
-// checkVersion returns a final refusal if this binary does not support the given cluster version.
-func (c *core) tooOld(cluster uint64) error {
-	if cluster <= c.cfg.knows {
-		return nil
-	}
-	return refusedForGood("%s runs a version of raftkv that knows cluster versions up to %d, and the cluster is at %d: start it with the version that the members run", c.cfg.NodeID, c.cfg.knows, cluster)
-}
-
-// oldBinaryError describes a member that was started with a binary older than the cluster version.
-type oldBinaryError struct{ knows, cluster uint64 }
-
-func (e *oldBinaryError) Error() string {
-	return fmt.Sprintf("its binary knows cluster versions up to %d, and the cluster is at %d", e.knows, e.cluster)
-}
-
-// withUpgradeHint adds a remedy to errors caused by data from a newer binary.
-func withWayOut(err error) error {
-	if fsm.Newer(err) {
-		return fmt.Errorf("%w; start this node with the version of raftkv that wrote it, or a newer one", err)
-	}
-	return err
 }

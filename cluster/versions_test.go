@@ -60,7 +60,7 @@ func holdsUp(t *testing.T, nodes []*testNode, want string) {
 		}
 	}()
 	eventually(t, "held up by "+want, func() bool {
-		to, behind, err := leaderOf(t, nodes).versions.raiseOnce(background(t))
+		to, behind, err := leaderOf(t, nodes).upgrader.raiseOnce(background(t))
 		if to != 0 || err != nil {
 			t.Fatalf("raised to %d, %v; %s was to hold it up", to, err, want)
 		}
@@ -159,7 +159,7 @@ func testRollingUpgrade(t *testing.T) {
 		if _, err := leaderOf(t, nodes).system(bob); !errors.As(err, &refused) || !strings.Contains(err.Error(), "knows cluster version 2, and the cluster is at 1") {
 			t.Errorf("users in a mixed cluster: %v", err)
 		}
-		for _, change := range []error{leaderOf(t, nodes).tokens.here(background(t), tokenRequest{Off: true}), leaderOf(t, nodes).tokens.here(background(t), tokenRequest{Hash: system.HashToken("a"), TTL: 1000})} {
+		for _, change := range []error{leaderOf(t, nodes).tokens.handleToken(background(t), tokenRequest{Off: true}), leaderOf(t, nodes).tokens.handleToken(background(t), tokenRequest{Hash: system.HashToken("a"), TTL: 1000})} {
 			if !errors.As(change, &refused) {
 				t.Errorf("join tokens in a mixed cluster: %v", change)
 			}
@@ -195,7 +195,7 @@ func testRollingUpgrade(t *testing.T) {
 	// Another leader does not raise the version again, and a snapshot keeps it.
 	must(t, leader.Transfer(background(t), ""))
 	leader = leaderOf(t, nodes)
-	if to, behind, err := leader.versions.raiseOnce(background(t)); to != 0 || behind != "" && err != nil {
+	if to, behind, err := leader.upgrader.raiseOnce(background(t)); to != 0 || behind != "" && err != nil {
 		t.Errorf("raised again, to %d", to)
 	}
 	checkRaised(t, leader.batches(t))
@@ -236,7 +236,7 @@ func testLearnerHoldsTheVersion(t *testing.T) {
 	a.run(t, "n1")
 	b.run(t, "n2")
 	must(t, a.Join(background(t), api.JoinRequest{ID: "n2", Raft: b.addr, Learner: true}))
-	must(t, a.proposer.logSystem(background(t), system.MemberSet(system.Member{ID: "n3", Raft: freeAddr()})))
+	must(t, a.proposer.proposeSystem(background(t), system.MemberSet(system.Member{ID: "n3", Raft: freeAddr()})))
 	a.upgrade(t)
 	pair := []*testNode{a, b}
 	holdsUp(t, pair, "n2 (knows 1), n3 (no answer)")

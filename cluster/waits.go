@@ -13,10 +13,11 @@ import (
 )
 
 // blocker handles blocking commands on the leader.
-type waits struct {
+type blocker struct {
 	*core
+	lifecycle  *lifecycle
 	clock      *clock.Clock
-	leadership *leadership
+	leadership *tracker
 	outbox     *outbox
 	proposer   *proposer
 	reader     *reader
@@ -24,43 +25,43 @@ type waits struct {
 
 // begin submits a blocking command. p.Done is called exactly once, with neither reply nor error if
 // the command was canceled.
-func (ws *waits) begin(p api.Proposal) (takeBack func()) {
+func (ws *blocker) begin(p api.Proposal) (cancel func()) {
 	w := blocking.NewWaiter(p, batch.Size(&p.Proposal))
 	if w.Size > batch.Whole {
 		p.Done(nil, api.ErrTooLarge)
 	} else if p.Commands[0].Read {
 		ws.read(w)
-	} else if err := ws.proposer.refusal(); err != nil {
+	} else if err := ws.proposer.checkWritable(); err != nil {
 		p.Done(nil, err)
-	} else if ws.enlist(w) == never {
+	} else if ws.enlist(w) == neverBlocks {
 		ws.proposer.submit([]api.Proposal{p})
 	}
-	ws.outbox.takers.Come(1)
+	ws.outbox.blockedLinger.Come(1)
 	return func() { ws.outbox.waiters.TakeBack(w) }
 }
 
 // waitState is the result of trying to block a command.
-type need uint8
+type waitState uint8
 
 const (
-	never  need = iota // the command never blocks
-	notNow             // it has data to read, or invalid arguments
-	now                // it was added to the wait list, or rejected
+	neverBlocks waitState = iota // the command never blocks
+	notBlocked                   // it has data to read, or invalid arguments
+	blocked                      // it was added to the wait list, or rejected
 )
 
 // enlist adds a command to the wait list if it must block. A write is added even if it need not
 // block, and the next entry serves it. It also joins the next entry if the local state may be
 // stale, because a key of the wrong type would never wake it.
-func (ws *waits) enlist(w *blocking.Waiter) (n need) {
+func (ws *blocker) enlist(w *blocking.Waiter) (n waitState) {
 	var err error
 	stale := !w.Commands[0].Read && ws.behind() // reads have passed a barrier
 	ws.machine.Await(&w.Proposal.Proposal, ws.clock.Now(), func(want *fsm.Wait, run bool) {
 		switch {
 		case want == nil:
 		case run && w.Commands[0].Read:
-			n = notNow
+			n = notBlocked
 		default:
-			n = now
+			n = blocked
 			err = ws.outbox.waiters.Add(w, want, run || stale)
 		}
 	})
@@ -72,27 +73,27 @@ func (ws *waits) enlist(w *blocking.Waiter) (n need) {
 
 // behind reports whether an acknowledged write may not be applied locally yet. It could have been
 // acknowledged by an earlier leader, or by a forwarding follower that applied it first.
-func (ws *waits) behind() bool {
+func (ws *blocker) behind() bool {
 	if _, ok := ws.leadership.serving(); !ok {
-		return !ws.leadership.lifecycle.alone()
+		return !ws.lifecycle.standalone()
 	}
 	committed := ws.raft.Load().CommitIndex()
 	return ws.applied.index.Load() < committed && ws.machine.Applied().Index < committed
 }
 
 // read serves an XREAD immediately if it has data, and otherwise blocks it on later changes.
-func (ws *waits) read(w *blocking.Waiter) {
+func (ws *blocker) read(w *blocking.Waiter) {
 	at, err := ws.reader.leaderBarrier(ws.ctx)
 	for reply := resp.NewWriter(w.Proto, nil); err == nil; reply.Reset(w.Proto) {
 		need := ws.enlist(w)
-		if need == now {
+		if need == blocked {
 			return
 		}
 		err = ws.machine.Read(&w.Proposal.Proposal, at, reply)
 		switch {
 		case errors.Is(err, fsm.ErrTickNeeded):
 			err = ws.proposer.reachTick(ws.ctx, at)
-		case err == nil && (need == never || !isNull(reply.Bytes())): // a null means the data vanished after enlist
+		case err == nil && (need == neverBlocks || !isNull(reply.Bytes())): // a null means the data vanished after enlist
 			w.Done(reply.Bytes(), nil)
 			return
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 // await has a client wait, and calls served with its reply.
-func (tn *testNode) await(call string, served func(reply []byte)) (takeBack func()) {
+func (tn *testNode) await(call string, served func(reply []byte)) (cancel func()) {
 	return tn.Wait(api.Proposal{
 		Proposal: entry.Proposal{Commands: []entry.Command{{Args: words(call)}}}, Proto: 2,
 		Done: func(reply []byte, _ error) { served(reply) },
@@ -40,8 +40,8 @@ func BenchmarkHandOver(b *testing.B) {
 				a.write(b, "LPUSH q v")
 				<-served
 			}
-			for _, takeBack := range back {
-				takeBack()
+			for _, cancel := range back {
+				cancel()
 			}
 		})
 	}

@@ -210,7 +210,7 @@ func testWaitOutlivesALeaderlessMoment(t *testing.T) {
 	a.run(t, "n1")
 	a.write(t, "SET k v")
 	w := a.waiter(t, "BLPOP q 0")
-	a.outbox.held.Store(true) // as during a transfer, which then fails
+	a.outbox.setPaused(true) // as during a transfer, which then fails
 	push := make(chan string, 1)
 	go func() {
 		reply, _ := a.do(0, words("RPUSH q a"))
@@ -218,7 +218,7 @@ func testWaitOutlivesALeaderlessMoment(t *testing.T) {
 	}()
 	eventually(t, "the push waits", func() bool { return a.outbox.queue.Len() == 1 })
 	w.wantNone()
-	a.outbox.held.Store(false)
+	a.outbox.setPaused(false)
 	a.changed.Broadcast()
 	w.want("*2 $1 q $1 a")
 	if got := <-push; got != ":1\r\n" {
@@ -324,7 +324,7 @@ func (q *queue) push(value string) {
 func (q *queue) pop(patience time.Duration) {
 	err := q.ask(func(tn *testNode) error {
 		done := make(chan error, 1)
-		takeBack := tn.Wait(api.Proposal{
+		cancel := tn.Wait(api.Proposal{
 			Proposal: entry.Proposal{Commands: []entry.Command{{Args: words("BLPOP q 0")}}}, Proto: 2,
 			Done: func(reply []byte, err error) {
 				if parts := strings.Split(string(reply), "\r\n"); len(parts) > 4 {
@@ -335,7 +335,7 @@ func (q *queue) pop(patience time.Duration) {
 				done <- err
 			},
 		})
-		defer time.AfterFunc(patience, takeBack).Stop()
+		defer time.AfterFunc(patience, cancel).Stop()
 		return <-done
 	})
 	if err != nil {

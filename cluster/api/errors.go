@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -46,3 +47,13 @@ type RefusedError struct {
 }
 
 func (e *RefusedError) Error() string { return e.Reason }
+
+// Refusef returns a RefusedError with a formatted reason.
+func Refusef(format string, args ...any) error {
+	return &RefusedError{Reason: fmt.Sprintf(format, args...)}
+}
+
+// RefuseFinalf is like Refusef for a refusal that retrying cannot fix.
+func RefuseFinalf(format string, args ...any) error {
+	return &RefusedError{Reason: fmt.Sprintf(format, args...), Final: true}
+}

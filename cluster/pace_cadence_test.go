@@ -1,10 +1,13 @@
-package pace
+package cluster
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestSnapshotIsDue(t *testing.T) {
 	const mib = 1 << 20
-	c := Usual
+	c := defaultPolicy
 	tests := []struct {
 		name          string
 		behind, size  int64
@@ -26,9 +29,31 @@ func TestSnapshotIsDue(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			if due, pressing := c.Due(tt.behind, tt.size, tt.idle), c.Pressing(tt.behind, tt.size); due != tt.due || pressing != tt.pressing {
+			if due, pressing := c.due(tt.behind, tt.size, tt.idle), c.urgent(tt.behind, tt.size); due != tt.due || pressing != tt.pressing {
 				t.Errorf("got due %v, pressing %v; want %v, %v", due, pressing, tt.due, tt.pressing)
 			}
 		})
+	}
+}
+
+func TestLull(t *testing.T) {
+	var l quietDetector
+	now := time.Now()
+	for i, step := range []struct {
+		later   time.Duration
+		applied int64
+		want    bool
+	}{
+		{0, 0, false},
+		{quietPeriod - 1, 0, false},
+		{1, 0, true},
+		{time.Second, 7, false},
+		{quietPeriod / 2, 7, false},
+		{quietPeriod / 2, 7, true},
+	} {
+		now = now.Add(step.later)
+		if got := l.quiet(step.applied, now); got != step.want {
+			t.Errorf("step %d: %v, want %v", i, got, step.want)
+		}
 	}
 }

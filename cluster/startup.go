@@ -1,0 +1,56 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/transport"
+)
+
+// Loading reports whether Start has yet to restore the node's state.
+func (n *Node) Loading() bool { return n.loading.Load() }
+
+// LeadersUsers returns the ACL revision from a recent leader hint.
+func (n *Node) LeadersUsers() (revision uint64, ok bool) { return n.hints.usersRevision() }
+
+// Scout polls the other members for leader hints until ctx is done. It may be called before Start.
+func (n *Node) Scout(ctx context.Context) {
+	members, _ := n.book.Members(0)
+	var scouts sync.WaitGroup
+	for _, m := range members {
+		if m.ID != n.cfg.NodeID {
+			scouts.Go(func() { n.pollHints(ctx, m.ID) })
+		}
+	}
+	scouts.Wait()
+}
+
+// pollHints polls one member. It starts quickly because an election may be in progress.
+func (n *Node) pollHints(ctx context.Context, id string) {
+	const minBackoff, maxBackoff = 5 * time.Millisecond, 100 * time.Millisecond
+	for backoff := minBackoff; ctx.Err() == nil && n.canCatchUp(); backoff = min(2*backoff, maxBackoff) {
+		n.hints.refresh(ctx, n.trans, id, n.peers.liveness.recordHint)
+		sleep(ctx, backoff)
+	}
+}
+
+// canCatchUp reports whether waiting for the leader can bring this node up to date. A removed or
+// diverged node cannot catch up, and uses the ACLs that it has.
+func (n *Node) canCatchUp() bool {
+	return n.identity().State != datadir.Left && (n.Loading() || !n.divergence.isDiverged())
+}
+
+// handleLeaderHint returns a hint if this node is the leader and the caller is a member.
+func (n *Node) handleLeaderHint(ctx context.Context, from transport.Peer, _ []byte) ([]byte, error) {
+	if _, ok := n.leadership.serving(); !ok || !n.inConfig(from.ID) {
+		return nil, api.ErrNoLeader
+	}
+	if _, err := n.reader.leaderBarrier(ctx); err != nil {
+		return nil, err
+	}
+	return json.Marshal(leaderHint{Leader: n.self(), Members: n.status.members(), Users: n.machine.UsersRevision()})
+}

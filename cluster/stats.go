@@ -1,0 +1,107 @@
+package cluster
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/chunk"
+	"github.com/raftkv/raftkv/fsm/entry"
+)
+
+// snapshotStats describes the newest snapshot, local or installed, and the entries applied since.
+type snapshotStats struct {
+	applied counters   // total applied by this process
+	mu      sync.Mutex // serializes updates of covered and size
+	covered counters   // the part of applied that the snapshot covers
+	size    atomic.Int64
+	at      atomic.Int64 // when the last local snapshot finished, in Unix seconds
+	wants   atomic.Bool
+	writing atomic.Int32 // snapshots in progress
+	written atomic.Int64 // snapshots completed by this process
+	began   atomic.Int64 // start of the snapshot in progress in Unix milliseconds, or 0
+	took    atomic.Int64 // duration of the last snapshot in nanoseconds, or 0
+
+	unloadable validationBackoff
+}
+
+// counters accumulates applied log volume.
+type counters struct{ bytes, writes atomic.Int64 }
+
+// totals is a reading of counters.
+type totals struct{ bytes, writes int64 }
+
+func (w *counters) load() totals { return totals{w.bytes.Load(), w.writes.Load()} }
+
+// countWrites counts the client writes in an entry. A chunked write counts at its last chunk.
+func countWrites(b *entry.Batch) (n int64) {
+	for i := range b.Proposals {
+		p := &b.Proposals[i]
+		if p.System {
+			if part, is := chunk.Of(p); is && part.Last() {
+				n++
+			}
+			continue
+		}
+		for j := range p.Commands {
+			if !p.Commands[j].Read {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// since returns the weighted bytes applied since the snapshot.
+func (r *snapshotStats) since() int64 { return r.applied.bytes.Load() - r.covered.bytes.Load() }
+
+// begin records the start of a snapshot and returns a function that records its end.
+func (r *snapshotStats) begin() (end func()) {
+	start := time.Now()
+	r.began.Store(start.UnixMilli())
+	return func() {
+		r.took.Store(int64(time.Since(start)) | 1) // never 0
+		r.began.Store(0)
+	}
+}
+
+// info returns the snapshot statistics for INFO.
+func (r *snapshotStats) info(now time.Time) api.Snapshots {
+	f := api.Snapshots{Written: r.written.Load(), Writing: -1, Last: -1, Changes: r.applied.writes.Load() - r.covered.writes.Load()}
+	f.Unloadable = r.unloadable.failed()
+	if at := r.began.Load(); at != 0 {
+		f.Writing = max(0, now.Sub(time.UnixMilli(at)))
+	}
+	if took := r.took.Load(); took != 0 {
+		f.Last = time.Duration(took)
+	}
+	return f
+}
+
+// record records a finished snapshot. It is a no-op if a newer snapshot has been installed in the
+// meantime.
+func (r *snapshotStats) record(covered totals, size int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if covered.bytes >= r.covered.bytes.Load() {
+		r.unloadable.clear()
+		r.size.Store(size)
+		r.covered.bytes.Store(covered.bytes)
+		r.covered.writes.Store(covered.writes)
+	}
+}
+
+// state returns the state advertised to peers.
+func (r *snapshotStats) state() snapshotState {
+	switch {
+	case r.writing.Load() > 0:
+		return writesSnapshot
+	case r.wants.Load():
+		return wantsSnapshot
+	}
+	return noSnapshot
+}
+
+// lastAt returns when the last local snapshot finished, in Unix seconds.
+func (r *snapshotStats) lastAt() int64 { return r.at.Load() }
