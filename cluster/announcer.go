@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -18,7 +20,12 @@ const announceInterval = 500 * time.Millisecond
 
 // announcer keeps this node's addresses up to date in the replicated member list.
 type announcer struct {
-	*core
+	state   *core
+	tasks   *taskGroup
+	log     *slog.Logger
+	machine *fsm.Machine
+	trans   *transport.Transport
+
 	clock      *clock.Clock
 	former     *formerCluster
 	leadership *tracker
@@ -32,9 +39,9 @@ func (a *announcer) run() {
 	const leaderlessTimeout = 3 * time.Second
 	led, failing := time.Now(), time.Time{}
 	var warned logadapter.OnceAMinute
-	for a.ctx.Err() == nil {
-		a.cfg.Ticker.Await(a.ctx, announceInterval)
-		if a.identity().State == datadir.Left {
+	for a.tasks.ctx.Err() == nil {
+		a.tasks.ticker.Await(a.tasks.ctx, announceInterval)
+		if a.state.identity().State == datadir.Left {
 			a.former.poll()
 			continue
 		}
@@ -48,13 +55,13 @@ func (a *announcer) run() {
 		a.syncClock()
 		// After a restart the state machine is empty until a leader makes contact, and the leader
 		// may not know this node's address. So treat unknown addresses as changed.
-		me := a.self()
-		r := a.raft.Load()
+		me := a.state.self()
+		r := a.state.raft.Load()
 		if known, _ := a.machine.Member(me.ID); r == nil || known == me && !lost {
 			continue
 		}
 		invitations := a.lifecycle.invitations.Load()
-		ctx, cancel := context.WithTimeout(a.ctx, adminTimeout)
+		ctx, cancel := context.WithTimeout(a.tasks.ctx, adminTimeout)
 		err := a.announce(ctx, me)
 		cancel()
 		var refused *api.RefusedError
@@ -79,11 +86,11 @@ func (a *announcer) run() {
 // greetSeeds contacts the seed addresses while no leader is known. If every node has moved, all
 // address books are stale, and a handshake with any member refreshes them.
 func (a *announcer) greetSeeds() {
-	if _, _, ok := a.leadership.leader(); ok || a.raft.Load() == nil {
+	if _, _, ok := a.leadership.leader(); ok || a.state.raft.Load() == nil {
 		return
 	}
-	seeds := seedAddresses(a.ctx, a.lifecycle.seeds(a.identity()))
-	ctx, cancel := context.WithTimeout(a.ctx, roundTimeout)
+	seeds := seedAddresses(a.tasks.ctx, a.lifecycle.seeds(a.state.identity()))
+	ctx, cancel := context.WithTimeout(a.tasks.ctx, roundTimeout)
 	defer cancel()
 	var greeted sync.WaitGroup
 	for _, seed := range seeds { // in parallel, because addresses of deleted pods time out
@@ -102,7 +109,7 @@ func (a *announcer) announce(ctx context.Context, me system.Member) error {
 	if _, _, ok := a.leadership.leader(); ok {
 		return a.leadership.atLeader(ctx, kindAnnounce, me, func(ctx context.Context) error { return a.handleAnnounce(ctx, me) })
 	}
-	servers := a.servers()
+	servers := a.state.servers()
 	err := error(api.ErrNoLeader)
 	for _, s := range servers {
 		if string(s.ID) == me.ID {
@@ -121,7 +128,7 @@ func (a *announcer) syncClock() {
 	if _, self, ok := a.leadership.leader(); !ok || self || a.clock.Synced() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(a.ctx, roundTimeout)
+	ctx, cancel := context.WithTimeout(a.tasks.ctx, roundTimeout)
 	defer cancel()
 	if _, err := a.reader.followerBarrier(ctx); err != nil {
 		a.log.Debug("leader's clock not learned yet", "error", err)
@@ -154,7 +161,7 @@ func (a *announcer) rejectNonMember(ctx context.Context, m system.Member) error 
 	switch {
 	case ok && known.Dir != m.Dir:
 		return api.RefuseFinalf("node id %q belongs to another node now", m.ID)
-	case !ok && !a.inConfig(m.ID):
+	case !ok && !a.state.inConfig(m.ID):
 		return api.RefuseFinalf("%s is not a member", m.ID)
 	}
 	return api.Refusef("%s is being added or removed", m.ID)

@@ -36,7 +36,7 @@ func testAllMoved(t *testing.T) {
 	nodes[0].write(t, "SET k v")
 	eventually(t, "all are voters everywhere", func() bool {
 		for _, tn := range nodes {
-			if len(tn.otherVoters()) != 2 || len(tn.machine.Members()) != 3 {
+			if len(tn.state.otherVoters()) != 2 || len(tn.machine.Members()) != 3 {
 				return false
 			}
 		}

@@ -25,7 +25,12 @@ var _ raft.ConfigurationStore = (*applier)(nil)
 // applier adapts fsm.Machine to raft.FSM. hashicorp/raft calls all of its methods from one
 // goroutine.
 type applier struct {
-	*core
+	state      *core
+	tasks      *taskGroup
+	machine    *fsm.Machine
+	watchdog   *poison.Watchdog
+	leaderWait time.Duration
+
 	auditor           *auditor
 	book              *datadir.Book
 	clock             *clock.Clock
@@ -50,16 +55,16 @@ var errBroken = errors.New("this node stopped at an entry that it could not appl
 // Apply applies one entry and replies to the proposals that originated on this node.
 func (a *applier) Apply(l *raft.Log) any {
 	if !faults.On(faults.ApplyEarly) && !a.disk.Await(l.Index) {
-		a.applied.broken.Store(true)
+		a.state.applied.broken.Store(true)
 	}
-	if a.applied.broken.Load() {
+	if a.state.applied.broken.Load() {
 		return nil
 	}
 	at := fsm.Position{Index: l.Index, Term: l.Term}
 	b, f, err := a.outbox.claim(l, &a.decoder)
 	if err != nil {
-		a.applied.broken.Store(true)
-		a.fail(withUpgradeHint(fmt.Errorf("log entry %d cannot be applied: %w", l.Index, err)))
+		a.state.applied.broken.Store(true)
+		a.tasks.fail(withUpgradeHint(fmt.Errorf("log entry %d cannot be applied: %w", l.Index, err)))
 		return nil
 	}
 	var writers []*resp.Writer
@@ -75,7 +80,7 @@ func (a *applier) Apply(l *raft.Log) any {
 	var cut entry.Cut
 	a.watchdog.Run(poison.Entry(at), b, func() { cut = a.machine.Apply(at, b, writers) })
 	ended := time.Now()
-	a.outbox.queue.Idle(ended.Add(a.cfg.LeaderWait))
+	a.outbox.queue.Idle(ended.Add(a.leaderWait))
 	for _, m := range marks {
 		a.handleMarker(m)
 	}
@@ -88,16 +93,16 @@ func (a *applier) Apply(l *raft.Log) any {
 		a.outbox.forwarded.Answer(b, cut, writers, a.replyError())
 	}
 	a.snapshotter.addBytes(len(l.Data), ended.Sub(began))
-	a.applied.index.Store(l.Index)
+	a.state.applied.index.Store(l.Index)
 	if b.ID == a.terms.opening.Load() {
 		a.clock.Lead()
-		if a.raft.Load().State() != raft.Leader { // leadership was lost before the call to Lead
+		if a.state.raft.Load().State() != raft.Leader { // leadership was lost before the call to Lead
 			a.clock.Follow()
 		}
 		a.leadership.markReady(l.Term)
-		a.changed.Broadcast()
+		a.state.changed.Broadcast()
 	}
-	a.applied.Broadcast()
+	a.state.applied.Broadcast()
 	return nil
 }
 
@@ -129,8 +134,8 @@ func (a *applier) updateAddressBook(b *entry.Batch, index uint64) {
 		if p := &b.Proposals[i]; !p.System || fsm.Evicts(p) { // at maxmemory every write carries an eviction
 			continue
 		}
-		a.book.Note(a.machine.Members(), index, index > a.applied.boot.Load())
-		a.changed.Broadcast()
+		a.book.Note(a.machine.Members(), index, index > a.state.applied.boot.Load())
+		a.state.changed.Broadcast()
 		return
 	}
 }
@@ -152,7 +157,7 @@ func (a *applier) auditMarkers(l *raft.Log, b *entry.Batch) []auditMarker {
 			}
 		}
 	}
-	if l.Index <= a.applied.boot.Load() {
+	if l.Index <= a.state.applied.boot.Load() {
 		return nil
 	}
 	return found
@@ -170,17 +175,17 @@ func (a *applier) handleMarker(m auditMarker) {
 
 // StoreConfiguration records that a configuration change was committed.
 func (a *applier) StoreConfiguration(index uint64, _ raft.Configuration) {
-	if a.applied.broken.Load() {
+	if a.state.applied.broken.Load() {
 		return
 	}
-	a.applied.index.Store(index)
-	a.applied.Broadcast()
-	a.changed.Broadcast()
+	a.state.applied.index.Store(index)
+	a.state.applied.Broadcast()
+	a.state.changed.Broadcast()
 }
 
 // Snapshot returns the current state.
 func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
-	if a.applied.broken.Load() {
+	if a.state.applied.broken.Load() {
 		return nil, errBroken
 	}
 	if err := a.rebuilder.swapIn(); err != nil {
@@ -200,7 +205,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	if err := a.machine.Restore(in); err != nil {
 		a.restoreErr = withUpgradeHint(err)
 		if fsm.Newer(err) { // the leader would resend it forever
-			a.fail(a.restoreErr)
+			a.tasks.fail(a.restoreErr)
 		}
 		return err
 	}
@@ -210,12 +215,12 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	}
 	a.snapshotter.restored(in.bytes)
 	a.outbox.forwarded.Abandon()
-	a.applied.restored.Store(at) // before index, or resolve would mistake a skipped entry for a lost entry
-	a.applied.index.Store(at)
+	a.state.applied.restored.Store(at) // before index, or resolve would mistake a skipped entry for a lost entry
+	a.state.applied.index.Store(at)
 	a.clock.Observe(a.machine.Clocks())
 	a.book.Note(a.machine.Members(), at, false)
-	a.changed.Broadcast()
-	a.applied.Broadcast()
+	a.state.changed.Broadcast()
+	a.state.applied.Broadcast()
 	return nil
 }
 

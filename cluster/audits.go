@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/audit"
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
+	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 )
 
@@ -39,7 +40,12 @@ type digestReply struct {
 
 // auditor compares the states of all members at the same log index.
 type auditor struct {
-	*core
+	state         *core
+	tasks         *taskGroup
+	log           *slog.Logger
+	trans         *transport.Transport
+	auditInterval time.Duration
+
 	divergence *divergence
 	leadership *tracker
 	proposer   *proposer
@@ -53,13 +59,13 @@ type auditor struct {
 
 // init prepares the internal state. It must be called once, after the exported fields are set.
 func (a *auditor) init() {
-	a.running, a.digests = make(chan struct{}, 1), audit.NewDigests(a.ctx, a.wg.Go)
+	a.running, a.digests = make(chan struct{}, 1), audit.NewDigests(a.tasks.ctx, a.tasks.Go)
 }
 
 // audit runs an audit on the leader and returns its report. It may be called on any node.
 func (a *auditor) audit(ctx context.Context) (report api.AuditReport, err error) {
-	if a.identity().State == datadir.Pristine {
-		return report, api.Refusef("%s is alone, and nothing was written; there is nothing to compare", a.cfg.NodeID)
+	if a.state.identity().State == datadir.Pristine {
+		return report, api.Refusef("%s is alone, and nothing was written; there is nothing to compare", a.state.id)
 	}
 	if err := a.leadership.checkRemoved(); err != nil {
 		return report, err
@@ -98,7 +104,7 @@ func (a *auditor) handleAudit(ctx context.Context) (api.AuditReport, error) {
 	if now, ok := a.leadership.serving(); !ok || now != term {
 		return api.AuditReport{}, api.ErrNoLeader
 	}
-	r := audit.Judge(a.cfg.NodeID, answers)
+	r := audit.Judge(a.state.id, answers)
 	r.Report.Index, r.Report.Time = own.Index, time.Now().Unix()
 	a.broadcastResult(ctx, r)
 	return r.Report, nil
@@ -109,13 +115,13 @@ func (a *auditor) collect(ctx context.Context, own *audit.Digest) ([]audit.Answe
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	began := time.Now()
-	servers := a.servers()
+	servers := a.state.servers()
 	answers := make([]audit.Answer, len(servers))
 	var others sync.WaitGroup
 	for i, s := range servers {
 		reply := &answers[i]
 		reply.ID, reply.Voter = string(s.ID), s.Suffrage == raft.Voter
-		if reply.ID == a.cfg.NodeID {
+		if reply.ID == a.state.id {
 			continue
 		}
 		others.Go(func() {
@@ -134,7 +140,7 @@ func (a *auditor) collect(ctx context.Context, own *audit.Digest) ([]audit.Answe
 	}
 	others.Wait()
 	for i := range answers {
-		if answers[i].ID == a.cfg.NodeID && err == nil {
+		if answers[i].ID == a.state.id && err == nil {
 			answers[i].Sum = made
 		}
 	}
@@ -144,8 +150,8 @@ func (a *auditor) collect(ctx context.Context, own *audit.Digest) ([]audit.Answe
 // digest waits until this node has applied the requested index and returns the digest taken there.
 func (a *auditor) digest(ctx context.Context, r digestRequest) (string, error) {
 	for {
-		applied := a.applied.C()
-		passed := a.applied.index.Load() >= r.Index
+		applied := a.state.applied.C()
+		passed := a.state.applied.index.Load() >= r.Index
 		if d := a.digests.Find(r.Nonce); d != nil {
 			return d.Await(ctx)
 		}
@@ -187,7 +193,7 @@ func (a *auditor) broadcastResult(ctx context.Context, r audit.Ruling) {
 		if d.Verdict == api.AuditDiffers {
 			a.log.Error("AUDIT: A NODE HAS DIVERGED; RAFT.REBUILD replaces its state", "diverged", d.ID, "index", r.Report.Index, "digest", d.Digest, "right", r.Report.Digest)
 		}
-		if d.ID == a.cfg.NodeID || d.Verdict == api.AuditUnknown {
+		if d.ID == a.state.id || d.Verdict == api.AuditUnknown {
 			continue
 		}
 		wg.Go(func() {
@@ -209,7 +215,7 @@ func (a *auditor) applyResult(r audit.Ruling) error {
 	a.record(r.Report)
 	for _, d := range r.Report.Nodes {
 		switch {
-		case d.ID != a.cfg.NodeID:
+		case d.ID != a.state.id:
 		case d.Verdict == api.AuditDiffers:
 			return a.divergence.set(datadir.Divergence{Index: r.Report.Index, Digest: d.Digest, Right: r.Report.Digest, Found: time.Now().Unix()})
 		case d.Verdict == api.AuditOK && r.Majority:
@@ -222,17 +228,17 @@ func (a *auditor) applyResult(r audit.Ruling) error {
 // run audits periodically while this node is the leader. The interval has 10% jitter so that
 // clusters do not audit in lockstep.
 func (a *auditor) run() {
-	interval := a.cfg.AuditInterval
+	interval := a.auditInterval
 	for interval > 0 {
-		sleep(a.ctx, interval-interval/10+rand.N(interval/5+1))
-		if a.ctx.Err() != nil {
+		sleep(a.tasks.ctx, interval-interval/10+rand.N(interval/5+1))
+		if a.tasks.ctx.Err() != nil {
 			return
 		}
 		last := time.Unix(a.report().Time, 0)
 		if _, ok := a.leadership.serving(); !ok || len(a.running) > 0 || time.Since(last) < interval/2 {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(a.ctx, max(interval, time.Minute))
+		ctx, cancel := context.WithTimeout(a.tasks.ctx, max(interval, time.Minute))
 		report, err := a.handleAudit(ctx)
 		cancel()
 		if err != nil {
@@ -245,7 +251,7 @@ func (a *auditor) run() {
 		if report.Verdict == api.AuditOK {
 			level = logadapter.Verbose
 		}
-		a.log.Log(a.ctx, level, "audit", "index", report.Index, "verdict", report.Verdict, "digest", report.Digest)
+		a.log.Log(a.tasks.ctx, level, "audit", "index", report.Index, "verdict", report.Verdict, "digest", report.Digest)
 	}
 }
 

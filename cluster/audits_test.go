@@ -219,8 +219,8 @@ func testDivergedNodeNeverServes(t *testing.T) {
 	settle(t, nodes...)
 	nodes[1].spoil(t)
 	nodes[0].audit(t, api.AuditDiffers)
-	term := nodes[0].raft.Load().CurrentTerm()
-	if err := nodes[0].raft.Load().LeadershipTransferToServer("n2", "n2").Error(); err != nil {
+	term := nodes[0].state.raft.Load().CurrentTerm()
+	if err := nodes[0].state.raft.Load().LeadershipTransferToServer("n2", "n2").Error(); err != nil {
 		t.Fatal(err)
 	}
 	others := []*testNode{nodes[0], nodes[2]}
@@ -230,7 +230,7 @@ func testDivergedNodeNeverServes(t *testing.T) {
 		}
 		_, one := others[0].leadership.serving()
 		_, other := others[1].leadership.serving()
-		return (one || other) && nodes[1].raft.Load().CurrentTerm() >= term+2
+		return (one || other) && nodes[1].state.raft.Load().CurrentTerm() >= term+2
 	})
 	leader := leaderOf(t, others)
 	leader.write(t, "SET k w")
@@ -304,8 +304,8 @@ func testDivergedLearner(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.run(t, "n1")
 	b.run(t, "n2")
-	if _, err := a.Audit(background(t)); err == nil || a.identity().State != datadir.Pristine {
-		t.Errorf("audit of a fresh node: %v, state %s; want a refusal and pristine", err, a.identity().State)
+	if _, err := a.Audit(background(t)); err == nil || a.state.identity().State != datadir.Pristine {
+		t.Errorf("audit of a fresh node: %v, state %s; want a refusal and pristine", err, a.state.identity().State)
 	}
 	if err := a.Join(background(t), api.JoinRequest{ID: "n2", Raft: b.addr, Learner: true}); err != nil {
 		t.Fatal(err)
@@ -333,7 +333,7 @@ func testAuditsRunByThemselves(t *testing.T) {
 	a.auditEvery, b.auditEvery = 100*time.Millisecond, 100*time.Millisecond
 	a.run(t, "n1")
 	b.run(t, "n2", a.addr)
-	eventually(t, "two voters", func() bool { return len(a.otherVoters()) == 1 })
+	eventually(t, "two voters", func() bool { return len(a.state.otherVoters()) == 1 })
 	var first uint64
 	eventually(t, "both know of an audit of both", func() bool {
 		first = b.lastAudit().Index
@@ -431,7 +431,7 @@ func testRebuildSurvivesTheLeadersDeath(t *testing.T) {
 	}
 	leader := leaderOf(t, []*testNode{nodes[2]})
 	leader.write(t, "SET more v") // the leader continues without the third
-	eventually(t, "n2 goes on", func() bool { return nodes[1].applied.index.Load() >= leader.applied.index.Load() })
+	eventually(t, "n2 goes on", func() bool { return nodes[1].state.applied.index.Load() >= leader.state.applied.index.Load() })
 	nodes[1].refuses(t)
 	nodes[1].rebuilder.chunkSize = rebuild.MaxPart
 	heal(t, leader, nodes[1])
@@ -496,7 +496,7 @@ func testDamagedMarkCounts(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.run(t, "n1")
-	eventually(t, "the library elects it", func() bool { return a.raft.Load().State() == raft.Leader })
+	eventually(t, "the library elects it", func() bool { return a.state.raft.Load().State() == raft.Leader })
 	if _, err := a.do(0, words("SET k w")); !errors.Is(err, api.ErrNoLeader) {
 		t.Errorf("write: %v, want ErrNoLeader", err)
 	}

@@ -34,7 +34,7 @@ func (p *proposer) setBudget(f *inflight) {
 		}
 	}
 	if p.machine.Version() >= feature.Budgets {
-		b.Budget.Steps = cmp.Or(p.cfg.entrySteps, defaultEntrySteps)
+		b.Budget.Steps = cmp.Or(p.entrySteps, defaultEntrySteps)
 	}
 }
 

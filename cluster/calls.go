@@ -14,7 +14,7 @@ import (
 func (n *Node) registerHandlers() {
 	n.registerRepairHandlers()
 	n.trans.HandleFeeds(transport.Messages, func(f *transport.Feed) { n.publisher.hub.Accept(f) })
-	n.trans.HandleFeeds(transport.Proposals, func(f *transport.Feed) { n.proposalForwarder.leader.Serve(n.ctx, f) })
+	n.trans.HandleFeeds(transport.Proposals, func(f *transport.Feed) { n.proposalForwarder.leader.Serve(n.tasks.ctx, f) })
 	n.trans.HandleQuick(kindFastReadIndex, n.reader.handleFastReadIndex)
 	n.trans.HandleQuick(kindTerm, n.reader.handleTerm)
 	n.trans.HandleQuick(kindClock, n.clockMonitor.handleClock)
@@ -62,7 +62,7 @@ func (n *Node) registerHandlers() {
 	handle(n.trans, kindMembers, false, func(context.Context, *struct{}) (any, error) { return n.leadership.view(), nil })
 	handle(n.trans, kindLeaderReport, false, func(ctx context.Context, r *leaderTerm) (any, error) { return n.elector.report(ctx, *r), nil })
 	handle(n.trans, kindVoid, true, func(_ context.Context, r *voidRequest) (any, error) {
-		return n.identity().Voids(r.Cluster), nil
+		return n.state.identity().Voids(r.Cluster), nil
 	})
 }
 

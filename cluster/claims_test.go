@@ -108,7 +108,7 @@ func testOlderCopyHasNoVote(t *testing.T) {
 	nodes[2].run(t, "n3")
 	leaderOf(t, nodes).write(t, "SET k v")
 	nodes[2].read(t, "GET k")
-	commit := nodes[0].raft.Load().CommitIndex()
+	commit := nodes[0].state.raft.Load().CommitIndex()
 	eventually(t, "n1 knows how far n3 is", func() bool {
 		return nodes[0].cloneGuard.Known()["n3"].Commit >= commit
 	})
@@ -180,7 +180,7 @@ func testOlderCopyLeadsOneThatWasAway(t *testing.T) {
 	old := copyOf(t, nodes[2])
 	nodes[2].run(t, "n3")
 	eventually(t, "n5 knows the new start of n3", func() bool {
-		return nodes[4].cloneGuard.Counts("n3", nodes[2].identity().DirName(), nodes[2].trans.Word())
+		return nodes[4].cloneGuard.Counts("n3", nodes[2].state.identity().DirName(), nodes[2].trans.Word())
 	})
 	nodes[4].stop(t)
 	nodes[2].stop(t)
@@ -255,14 +255,14 @@ func testStartsBelowTheirVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "n2 votes", b.cloneGuard.Votes)
-	if !a.cloneGuard.Counts("n2", b.identity().DirName(), 1) {
+	if !a.cloneGuard.Counts("n2", b.state.identity().DirName(), 1) {
 		t.Error("another start would be refused")
 	}
 	a.stop(t)
 	a.knows = 0
 	a.run(t, "n1")
 	eventually(t, "another start is refused", func() bool {
-		return !a.cloneGuard.Counts("n2", b.identity().DirName(), 1) && a.cloneGuard.Counts("n2", b.identity().DirName(), b.trans.Word())
+		return !a.cloneGuard.Counts("n2", b.state.identity().DirName(), 1) && a.cloneGuard.Counts("n2", b.state.identity().DirName(), b.trans.Word())
 	})
 }
 

@@ -3,10 +3,12 @@ package cluster
 import (
 	"context"
 	"encoding/binary"
+	"log/slog"
 	"maps"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/transport"
 )
 
 const clockCheckInterval = 5 * time.Second
@@ -15,7 +17,11 @@ const clockCheckInterval = 5 * time.Second
 // sets the time for all replicas, so a node that disagrees with the majority uses their time, logs
 // a warning and gives up leadership.
 type clockMonitor struct {
-	*core
+	state *core
+	tasks *taskGroup
+	log   *slog.Logger
+	trans *transport.Transport
+
 	clock      *clock.Clock
 	leadership *tracker
 	peers      *peers
@@ -30,10 +36,10 @@ func (w *clockMonitor) handleClock([]byte) []byte {
 // sampleClocks queries the other voters' clocks. It returns when all have responded, or enough of
 // them to confirm the local clock.
 func (w *clockMonitor) sampleClocks() {
-	others := w.otherVoters()
+	others := w.state.otherVoters()
 	answers := make(chan struct{}, len(others))
 	for _, id := range others {
-		w.wg.Go(func() {
+		w.tasks.Go(func() {
 			w.sampleClock(id)
 			answers <- struct{}{}
 		})
@@ -47,7 +53,7 @@ func (w *clockMonitor) sampleClocks() {
 
 // sampleClock queries one voter, whose reading lies somewhere between request and response.
 func (w *clockMonitor) sampleClock(id string) {
-	ctx, cancel := context.WithTimeout(w.ctx, roundTimeout)
+	ctx, cancel := context.WithTimeout(w.tasks.ctx, roundTimeout)
 	defer cancel()
 	sent := w.clock.Elapsed()
 	answer, err := w.trans.Call(ctx, id, kindClock, nil)
@@ -60,7 +66,7 @@ func (w *clockMonitor) sampleClock(id string) {
 // transfers leadership; if no voter can take over, it stays leader and uses the majority's time.
 func (w *clockMonitor) run() {
 	warned := false
-	for ; w.ctx.Err() == nil; sleep(w.ctx, clockCheckInterval) {
+	for ; w.tasks.ctx.Err() == nil; sleep(w.tasks.ctx, clockCheckInterval) {
 		w.sampleClocks()
 		ahead, counts := w.clock.Compare()
 		if ahead != 0 && !warned {
@@ -77,7 +83,7 @@ func (w *clockMonitor) run() {
 
 // yield transfers leadership to a responsive voter with a correct clock, if there is one.
 func (w *clockMonitor) yield() {
-	ctx, cancel := context.WithTimeout(w.ctx, adminTimeout)
+	ctx, cancel := context.WithTimeout(w.tasks.ctx, adminTimeout)
 	defer cancel()
 	voters := w.peers.pollVoters(ctx)
 	maps.DeleteFunc(voters, func(id string, p progress) bool { return p.Short || !w.clock.IsRight(id) })

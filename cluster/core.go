@@ -2,16 +2,13 @@ package cluster
 
 import (
 	"context"
-	"log/slog"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -22,24 +19,17 @@ import (
 // core is the local replica's view of Raft: its identity, the latest configuration, and how far the
 // log has been applied. It is safe for concurrent use.
 type core struct {
-	cfg     Config
-	log     *slog.Logger
-	timing  timing
-	machine *fsm.Machine             // the replicated state
-	dir     *datadir.Dir             // its identity changes under lifecycle.mu
-	trans   *transport.Transport     // the way to the other nodes; Open sets it last
-	raft    atomic.Pointer[raftNode] // the library's node; nil while this one is fresh
+	// These fields are set before Start and are read-only afterward.
+	id                           string
+	maxVersion                   uint64 // newest cluster version that this binary supports
+	raftAddr, respAddr, httpAddr string // advertised addresses
+	machine                      *fsm.Machine
+	dir                          *datadir.Dir
 
-	watchdog *poison.Watchdog // observes the entry that is being applied
-
-	loading atomic.Bool
+	raft    atomic.Pointer[raftNode] // nil while the node is uninitialized
+	loading atomic.Bool              // the stored state has not been restored yet
 	applied applied
-	changed signal // another leader, other members, or this node may serve or no longer may
-
-	fatal  chan error      // see Node.Fatal
-	ctx    context.Context // ends at Stop
-	cancel context.CancelFunc
-	wg     sync.WaitGroup // all goroutines that Stop waits for
+	changed signal // fires when the leader, the membership or this node's ability to serve changes
 }
 
 // applied tracks how far the log has been applied. Its signal fires when the index or the log clock
@@ -99,7 +89,7 @@ func (c *core) self() system.Member {
 // selfAsVoter is like self for a node known to be a voter. It avoids the state machine's lock.
 func (c *core) selfAsVoter() system.Member {
 	return system.Member{
-		ID: c.cfg.NodeID, Raft: c.trans.Addr(), RESP: c.cfg.RESPAdvertise, HTTP: c.cfg.HTTPAdvertise,
+		ID: c.id, Raft: c.raftAddr, RESP: c.respAddr, HTTP: c.httpAddr,
 		Dir: c.identity().DirName(),
 	}
 }
@@ -156,7 +146,7 @@ func (c *core) otherVoters() []string {
 	servers := c.servers()
 	var ids []string
 	for _, s := range servers {
-		if s.Suffrage == raft.Voter && string(s.ID) != c.cfg.NodeID {
+		if s.Suffrage == raft.Voter && string(s.ID) != c.id {
 			ids = append(ids, string(s.ID))
 		}
 	}
@@ -200,15 +190,15 @@ func (c *core) version() uint64 {
 	if v := c.machine.Version(); v != 0 {
 		return v
 	}
-	return c.cfg.maxVersion
+	return c.maxVersion
 }
 
 // checkVersion returns a final refusal if this binary does not support the given cluster version.
 func (c *core) checkVersion(cluster uint64) error {
-	if cluster <= c.cfg.maxVersion {
+	if cluster <= c.maxVersion {
 		return nil
 	}
-	return api.RefuseFinalf("%s runs a version of raftkv that knows cluster versions up to %d, and the cluster is at %d: start it with the version that the members run", c.cfg.NodeID, c.cfg.maxVersion, cluster)
+	return api.RefuseFinalf("%s runs a version of raftkv that knows cluster versions up to %d, and the cluster is at %d: start it with the version that the members run", c.id, c.maxVersion, cluster)
 }
 
 // batchVersion returns the format version for an entry containing ps: the applied cluster version,

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
@@ -31,7 +32,11 @@ type dirFault struct {
 // dirMonitor checks that the data directory's paths still lead to the open files. If the files are
 // deleted, moved or hidden by a mount, writes succeed but are lost.
 type dirMonitor struct {
-	*core
+	state *core
+	tasks *taskGroup
+	log   *slog.Logger
+	dir   *datadir.Dir
+
 	leadership  *tracker
 	lifecycle   *lifecycle
 	outbox      *outbox
@@ -49,13 +54,13 @@ func (w *dirMonitor) run() {
 	unstableInodes := errors.Is(w.detached(w.check).err, logstore.ErrReplaced)
 	before := ""
 	var quiet idleFilter // an idle node has no new writes to lose
-	for w.ctx.Err() == nil {
+	for w.tasks.ctx.Err() == nil {
 		f := w.detached(w.check)
 		switch {
-		case f.err == nil, unstableInodes && errors.Is(f.err, logstore.ErrReplaced), w.identity().State == datadir.Left:
+		case f.err == nil, unstableInodes && errors.Is(f.err, logstore.ErrReplaced), w.state.identity().State == datadir.Left:
 			before = ""
-			for w.cfg.Ticker.Await(w.ctx, dirCheckInterval); w.ctx.Err() == nil && quiet.skip(w.core, w.cfg.Ticker); {
-				w.cfg.Ticker.Await(w.ctx, dirCheckInterval)
+			for w.tasks.ticker.Await(w.tasks.ctx, dirCheckInterval); w.tasks.ctx.Err() == nil && quiet.skip(w.state, w.tasks.ticker); {
+				w.tasks.ticker.Await(w.tasks.ctx, dirCheckInterval)
 			}
 			continue
 		case before != f.err.Error():
@@ -66,7 +71,7 @@ func (w *dirMonitor) run() {
 		default:
 			w.recreate(f)
 		}
-		sleep(w.ctx, confirmDelay)
+		sleep(w.tasks.ctx, confirmDelay)
 	}
 }
 
@@ -76,7 +81,7 @@ func (w *dirMonitor) recreate(f dirFault) {
 	if time.Now().Before(w.retryAt) {
 		return
 	}
-	if err := f.recreate(); err != nil && w.ctx.Err() == nil {
+	if err := f.recreate(); err != nil && w.tasks.ctx.Err() == nil {
 		w.retryAt = time.Now().Add(recreateBackoff)
 		w.log.Error("a file of the data directory was removed, and cannot be made anew; until it is, this node must not be stopped", "missing", f.err, "error", err)
 	}
@@ -90,14 +95,14 @@ func (w *dirMonitor) detached(check func() dirFault) dirFault {
 	select {
 	case f := <-found:
 		return f
-	case <-w.ctx.Done():
+	case <-w.tasks.ctx.Done():
 		return dirFault{}
 	}
 }
 
 // check verifies the directory and the open files, then the files that can be recreated.
 func (w *dirMonitor) check() dirFault {
-	d, r := w.dir, w.raft.Load()
+	d, r := w.dir, w.state.raft.Load()
 	if err := d.CheckPath(); err != nil {
 		return dirFault{err: err}
 	}
@@ -140,7 +145,7 @@ func (w *dirMonitor) writeIdentity() error {
 func (w *dirMonitor) writeSnapshot(r *raftNode) error {
 	if w.writing == nil {
 		w.writing = make(chan error, 1)
-		w.wg.Go(func() { w.writing <- w.snapshotter.write(w.ctx, trailingLogs) })
+		w.tasks.Go(func() { w.writing <- w.snapshotter.write(w.tasks.ctx, trailingLogs) })
 	}
 	select {
 	case err := <-w.writing:
@@ -155,17 +160,17 @@ func (w *dirMonitor) writeSnapshot(r *raftNode) error {
 // transfers leadership, which brings its successor up to date. A follower exits at once so that it
 // stops counting toward the quorum.
 func (w *dirMonitor) exit(why error) {
-	if _, leads := w.leadership.serving(); leads && len(w.otherVoters()) > 0 {
+	if _, leads := w.leadership.serving(); leads && len(w.state.otherVoters()) > 0 {
 		w.outbox.seal() // acknowledge nothing further
-		ctx, cancel := context.WithTimeout(w.ctx, exitTransferTimeout)
+		ctx, cancel := context.WithTimeout(w.tasks.ctx, exitTransferTimeout)
 		defer cancel()
 		if err := w.transferer.transferTo(ctx, ""); err != nil {
 			w.log.Warn("leadership not handed over", "error", err)
 		}
 	}
 	remedy := "if it is lost, restore it from a backup"
-	if len(w.otherVoters()) > 0 {
-		remedy = fmt.Sprintf("if it is lost, run RAFT.LEAVE %s at a member and join this node anew", w.cfg.NodeID)
+	if len(w.state.otherVoters()) > 0 {
+		remedy = fmt.Sprintf("if it is lost, run RAFT.LEAVE %s at a member and join this node anew", w.state.id)
 	}
-	w.fail(fmt.Errorf("%w, and what is written now would be lost with this process: put it back (mount its volume, undo the move) and start this node again; %s", why, remedy))
+	w.tasks.fail(fmt.Errorf("%w, and what is written now would be lost with this process: put it back (mount its volume, undo the move) and start this node again; %s", why, remedy))
 }

@@ -187,7 +187,7 @@ func testHangingLook(t *testing.T) {
 	n.run(t, "n1")
 	back, ended := make(chan struct{}), make(chan dirFault, 1)
 	defer close(back)
-	n.wg.Go(func() {
+	n.tasks.Go(func() {
 		w := n.dirMonitor
 		ended <- w.detached(func() dirFault {
 			<-back

@@ -37,23 +37,23 @@ type discovery struct {
 // listen holds an uninitialized node back for listenTime. A node that is configured to join skips
 // the wait.
 func (l *lifecycle) listen() {
-	if id := l.identity(); id.State == datadir.Pristine && !l.shouldJoin(id) && !l.cfg.newAddress {
-		sleep(l.ctx, listenTime)
+	if id := l.state.identity(); id.State == datadir.Pristine && !l.shouldJoin(id) && !l.newAddress {
+		sleep(l.tasks.ctx, listenTime)
 	}
 	l.discovery.listened.Store(true)
-	l.changed.Broadcast()
+	l.state.changed.Broadcast()
 }
 
 // awaitDiscovery waits until this node knows whether it serves standalone.
 func (l *lifecycle) awaitDiscovery() {
 	for {
-		changed := l.changed.C()
-		if id := l.identity(); id.State != datadir.Pristine || l.shouldJoin(id) || l.discovery.listened.Load() {
+		changed := l.state.changed.C()
+		if id := l.state.identity(); id.State != datadir.Pristine || l.shouldJoin(id) || l.discovery.listened.Load() {
 			return
 		}
 		select {
 		case <-changed:
-		case <-l.ctx.Done():
+		case <-l.tasks.ctx.Done():
 			return
 		}
 	}
@@ -70,7 +70,7 @@ func (l *lifecycle) mayBootstrapWith(id string) bool {
 // uninitialized node persists the caller as a seed, so it joins that cluster even after a restart.
 // A node that has already bootstrapped can only log the conflict.
 func (l *lifecycle) claimed(by transport.Peer) {
-	id := l.identity()
+	id := l.state.identity()
 	switch {
 	case by.Cluster == "" || by.Addr == "" || by.Cluster == id.UUID || slices.Contains(id.Former, by.Cluster):
 		// Only this data directory could have bootstrapped that cluster, so it has no other
@@ -88,7 +88,7 @@ func (l *lifecycle) claimed(by transport.Peer) {
 // wasRemoved reports whether the caller says it was removed from its cluster; removed nodes keep
 // polling their former peers. A caller that does not respond counts as a member.
 func (l *lifecycle) wasRemoved(by transport.Peer) bool {
-	ctx, cancel := context.WithTimeout(l.ctx, listenTime/2)
+	ctx, cancel := context.WithTimeout(l.tasks.ctx, listenTime/2)
 	defer cancel()
 	_, caller, err := cloneguard.Who(ctx, l.trans, by.Addr)
 	return err == nil && caller.Left
@@ -110,5 +110,5 @@ func (l *lifecycle) recordCaller(by transport.Peer) {
 		l.log.Warn("cannot save which member called this node; it is forgotten at the next start", "error", err)
 		l.dir.Assume(id)
 	}
-	l.changed.Broadcast()
+	l.state.changed.Broadcast()
 }

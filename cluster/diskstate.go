@@ -24,7 +24,8 @@ const (
 // diskHealth records whether the disk is full or hung. Either condition costs the node only its
 // leadership, and only until the disk recovers. failover.DiskMonitor keeps it up to date.
 type diskHealth struct {
-	*core
+	state *core
+
 	*disk.Disk
 	now func() time.Duration // excludes time during which the process was stalled
 
@@ -44,7 +45,7 @@ func newDiskHealth(c *core, cfg disk.Config) *diskHealth {
 		return r != nil && r.State() == raft.Leader
 	}
 	cfg.Cut = c.applied.truncated
-	return &diskHealth{core: c, now: cfg.Now, Disk: disk.New(cfg)}
+	return &diskHealth{state: c, now: cfg.Now, Disk: disk.New(cfg)}
 }
 
 // hung reports whether a write has been in progress for longer than the hang timeout. If so, this
@@ -54,7 +55,7 @@ func (d *diskHealth) hung() bool { return d.hanging.Load() }
 // deposed reports whether the disk is hung in a write that this node began as leader.
 // hashicorp/raft cannot learn of a new leader until the write returns.
 func (d *diskHealth) deposed() bool {
-	r := d.raft.Load()
+	r := d.state.raft.Load()
 	return d.hung() && r != nil && (r.State() == raft.Leader || d.Overlaps())
 }
 
@@ -74,10 +75,10 @@ func (d *diskHealth) rejectsWrites() bool { return d.rejecting.Load() }
 // maxStoreTime. Neither can change during the write, because it blocks hashicorp/raft's main loop.
 func (d *diskHealth) storingFor() (leader string, term uint64, ok bool) {
 	began := d.StoringSince()
-	r := d.raft.Load()
+	r := d.state.raft.Load()
 	if began == 0 || d.now()-began > maxStoreTime || r == nil || r.State() == raft.Leader {
 		return "", 0, false
 	}
-	now, known := d.leaderTerm()
+	now, known := d.state.leaderTerm()
 	return now.Leader, now.Term, known && d.StoringSince() == began
 }

@@ -2,15 +2,24 @@ package cluster
 
 import (
 	"context"
+	"log/slog"
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // diskMonitor gives up leadership while the disk is full or hung.
 type diskMonitor struct {
-	*core
+	state   *core
+	tasks   *taskGroup
+	log     *slog.Logger
+	machine *fsm.Machine
+	trans   *transport.Transport
+	timing  timing
+
 	disk       *diskHealth
 	leadership *tracker
 	outbox     *outbox
@@ -25,14 +34,14 @@ type diskMonitor struct {
 // main loop, so followers would otherwise wait out the hang. Once muted, they elect a new leader
 // and clients are redirected.
 func (w *diskMonitor) watchHang() {
-	for w.ctx.Err() == nil {
-		w.awaitTick(w.disk.WritingSince() > 0 || w.disk.hung(), hangCheckInterval)
+	for w.tasks.ctx.Err() == nil {
+		w.tasks.awaitTick(w.disk.WritingSince() > 0 || w.disk.hung(), hangCheckInterval)
 		began := w.disk.WritingSince()
 		hanging := began > 0 && w.disk.now()-began > hangTimeout
 		if hanging != w.disk.hanging.Load() {
 			w.setHanging(hanging)
 		}
-		if r := w.raft.Load(); hanging && r != nil {
+		if r := w.state.raft.Load(); hanging && r != nil {
 			w.findSuccessor(r.CurrentTerm())
 		}
 	}
@@ -42,7 +51,7 @@ func (w *diskMonitor) setHanging(hanging bool) {
 	w.disk.next.Store(nil)
 	w.disk.hanging.Store(hanging)
 	w.trans.Mute(hanging)
-	w.changed.Broadcast()
+	w.state.changed.Broadcast()
 	if !hanging {
 		w.log.Info("the disk answers again")
 		return
@@ -53,7 +62,7 @@ func (w *diskMonitor) setHanging(hanging bool) {
 
 // findSuccessor asks the other voters which of them is the leader of term or a later term.
 func (w *diskMonitor) findSuccessor(term uint64) {
-	ctx, cancel := context.WithTimeout(w.ctx, 4*hangCheckInterval)
+	ctx, cancel := context.WithTimeout(w.tasks.ctx, 4*hangCheckInterval)
 	defer cancel()
 	var next *system.Member
 	for id, p := range w.peers.pollVoters(ctx) {
@@ -65,7 +74,7 @@ func (w *diskMonitor) findSuccessor(term uint64) {
 		}
 	}
 	if was := w.disk.next.Swap(next); next != nil && (was == nil || was.ID != next.ID) {
-		w.changed.Broadcast()
+		w.state.changed.Broadcast()
 	}
 }
 
@@ -76,15 +85,15 @@ func (w *diskMonitor) watchSpace() {
 	led := w.disk.now()
 	w.disk.Begin()
 	var quiet idleFilter
-	for w.ctx.Err() == nil {
-		w.cfg.Ticker.Await(w.ctx, spaceCheckInterval)
-		if w.disk.Short() || !quiet.skip(w.core, w.cfg.Ticker) {
+	for w.tasks.ctx.Err() == nil {
+		w.tasks.ticker.Await(w.tasks.ctx, spaceCheckInterval)
+		if w.disk.Short() || !quiet.skip(w.state, w.tasks.ticker) {
 			w.disk.Measure()
 		}
 		if _, _, ok := w.leadership.leader(); ok {
 			led = w.disk.now()
 		}
-		if !w.disk.Short() || w.raft.Load() == nil {
+		if !w.disk.Short() || w.state.raft.Load() == nil {
 			w.candidacy.abstain(lacksSpace, false)
 			w.disk.rejecting.Store(w.disk.Short())
 			continue
@@ -98,7 +107,7 @@ func (w *diskMonitor) watchSpace() {
 // yield defers to a voter with more space, if there is one. leaderless indicates that the cluster
 // has had no leader for a long time.
 func (w *diskMonitor) yield(leaderless bool) {
-	ctx, cancel := context.WithTimeout(w.ctx, roundTimeout)
+	ctx, cancel := context.WithTimeout(w.tasks.ctx, roundTimeout)
 	defer cancel()
 	better, p := w.peers.bestSuccessor(ctx)
 	if p.Short {
@@ -112,10 +121,10 @@ func (w *diskMonitor) yield(leaderless bool) {
 	if !w.transferring.CompareAndSwap(false, true) {
 		return // the earlier transfer may be waiting for a membership change; keep monitoring
 	}
-	w.wg.Go(func() {
+	w.tasks.Go(func() {
 		defer w.transferring.Store(false)
 		w.log.Warn("handing leadership to a node with space", "to", better)
-		ctx, cancel := context.WithTimeout(w.ctx, adminTimeout)
+		ctx, cancel := context.WithTimeout(w.tasks.ctx, adminTimeout)
 		defer cancel()
 		if err := w.transferer.transferTo(ctx, better); err != nil {
 			w.log.Warn("leadership not handed over", "to", better, "error", err)

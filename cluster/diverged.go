@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,7 +19,10 @@ import (
 // stores entries and votes. A rebuild clears the marker, as does an audit in which the node matches
 // a majority.
 type divergence struct {
-	*core
+	state *core
+	log   *slog.Logger
+	dir   *datadir.Dir
+
 	outbox    *outbox
 	candidacy *candidacy
 
@@ -69,7 +73,7 @@ func (d *divergence) set(mark datadir.Divergence) error {
 	if past {
 		return nil
 	}
-	d.changed.Broadcast()
+	d.state.changed.Broadcast()
 	d.outbox.abortInflight() // its replies would come from the wrong state
 	d.alarm()
 	d.mu.Lock()
@@ -102,7 +106,7 @@ func (d *divergence) clear(index uint64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.isDiverged() && (d.rebuilt != index || !d.swapped) {
-		return api.Refusef("an audit has found %s diverged again", d.cfg.NodeID)
+		return api.Refusef("an audit has found %s diverged again", d.state.id)
 	}
 	return d.remove()
 }
@@ -128,7 +132,7 @@ func (d *divergence) remove() error {
 	d.swapped = false
 	d.marker.Store(nil)
 	d.candidacy.abstain(hasDiverged, false)
-	d.changed.Broadcast()
+	d.state.changed.Broadcast()
 	return nil
 }
 
@@ -141,7 +145,10 @@ func (d *divergence) alarm() {
 
 // divergenceMonitor keeps a diverged node from holding leadership.
 type divergenceMonitor struct {
-	*core
+	state *core
+	tasks *taskGroup
+	log   *slog.Logger
+
 	divergence *divergence
 	peers      *peers
 	transferer *transferer
@@ -151,12 +158,12 @@ type divergenceMonitor struct {
 func (w *divergenceMonitor) run() {
 	w.divergence.alarm()
 	last := time.Now()
-	for w.ctx.Err() == nil {
-		changed := w.changed.C()
+	for w.tasks.ctx.Err() == nil {
+		changed := w.state.changed.C()
 		if !w.divergence.isDiverged() {
 			select {
 			case <-changed:
-			case <-w.ctx.Done():
+			case <-w.tasks.ctx.Done():
 			}
 			last = time.Now()
 			continue
@@ -165,16 +172,16 @@ func (w *divergenceMonitor) run() {
 			w.divergence.alarm()
 			last = time.Now()
 		}
-		if r := w.raft.Load(); r != nil && r.State() == raft.Leader {
+		if r := w.state.raft.Load(); r != nil && r.State() == raft.Leader {
 			w.yield()
 		}
-		sleep(w.ctx, yieldInterval)
+		sleep(w.tasks.ctx, yieldInterval)
 	}
 }
 
 // yield transfers leadership to a healthy voter.
 func (w *divergenceMonitor) yield() {
-	ctx, cancel := context.WithTimeout(w.ctx, adminTimeout)
+	ctx, cancel := context.WithTimeout(w.tasks.ctx, adminTimeout)
 	defer cancel()
 	to, _ := w.peers.bestSuccessor(ctx)
 	if to == "" {

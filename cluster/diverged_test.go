@@ -52,7 +52,7 @@ func testAuditWithoutAMajorityMarksNobody(t *testing.T) {
 		}
 	}
 	nodes[2].run(t, "n3")
-	eventually(t, "n3 has caught up", func() bool { return nodes[2].applied.index.Load() >= nodes[1].applied.index.Load() })
+	eventually(t, "n3 has caught up", func() bool { return nodes[2].state.applied.index.Load() >= nodes[1].state.applied.index.Load() })
 	eventually(t, "n1 is found out", func() bool {
 		_, err := nodes[1].Audit(background(t))
 		return err == nil && nodes[0].divergence.isDiverged() && !nodes[1].divergence.isDiverged()
@@ -67,7 +67,7 @@ func testAuditAcquits(t *testing.T) {
 	nodes[0].write(t, "SET k v")
 	settle(t, nodes...)
 	n2 := nodes[1]
-	if err := n2.auditor.applyResult(verdictOn("n2", api.AuditDiffers, n2.applied.index.Load())); err != nil || !n2.marked() {
+	if err := n2.auditor.applyResult(verdictOn("n2", api.AuditDiffers, n2.state.applied.index.Load())); err != nil || !n2.marked() {
 		t.Fatalf("marked: %v, %v", n2.marked(), err)
 	}
 	nodes[0].audit(t, api.AuditOK)
@@ -135,8 +135,8 @@ func testRulingAfterASnapshot(t *testing.T) {
 	n1, n3 := nodes[0], nodes[2]
 	n1.write(t, "SET k v")
 	settle(t, nodes...)
-	audited := n1.applied.index.Load()
-	for n3.applied.restored.Load() == 0 { // a message that waited for n3 may bring it up to date instead
+	audited := n1.state.applied.index.Load()
+	for n3.state.applied.restored.Load() == 0 { // a message that waited for n3 may bring it up to date instead
 		n3.stop(t)
 		for i := range 5 {
 			n1.write(t, fmt.Sprintf("SET k %d", i))
@@ -146,7 +146,7 @@ func testRulingAfterASnapshot(t *testing.T) {
 		}
 		n1.write(t, "SET k x")
 		n3.run(t, "n3")
-		eventually(t, "n3 has caught up", func() bool { return n3.applied.index.Load() >= n1.applied.index.Load() })
+		eventually(t, "n3 has caught up", func() bool { return n3.state.applied.index.Load() >= n1.state.applied.index.Load() })
 	}
 	if err := n3.auditor.applyResult(verdictOn("n3", api.AuditDiffers, audited)); err != nil || n3.divergence.isDiverged() {
 		t.Errorf("heed: %v; a state that was replaced since is marked: %v", err, n3.divergence.isDiverged())
@@ -174,7 +174,7 @@ func testNoReplyFromAStateKnownWrong(t *testing.T) {
 	f.data = entry.Append(nil, &f.batch)
 	a.divergence.marker.Store(&datadir.Divergence{}) // set has looked for a flight and found none
 	a.outbox.inflight.Store(f)
-	if err := a.raft.Load().Apply(f.data, 0).Error(); err != nil {
+	if err := a.state.raft.Load().Apply(f.data, 0).Error(); err != nil {
 		t.Fatal(err)
 	}
 	<-f.done
@@ -192,8 +192,8 @@ func testMakeWayNeedsSpaceAndTheRightState(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.run(t, "n1")
 	b.run(t, "n2", a.addr)
-	eventually(t, "two voters", func() bool { return len(a.otherVoters()) == 1 })
-	eventually(t, "n2 follows", func() bool { return b.raft.Load().State() == raft.Follower })
+	eventually(t, "two voters", func() bool { return len(a.state.otherVoters()) == 1 })
+	eventually(t, "n2 follows", func() bool { return b.state.raft.Load().State() == raft.Follower })
 	a.transferer.changeMu <- struct{}{} // nothing is handed over
 	defer a.transferer.changeMu.unlock()
 	refuses := func() bool {
@@ -206,7 +206,7 @@ func testMakeWayNeedsSpaceAndTheRightState(t *testing.T) {
 		return refuses()
 	})
 	eventually(t, "n2 is better again", func() bool { return !refuses() })
-	if err := b.divergence.set(datadir.Divergence{Index: b.applied.index.Load()}); err != nil {
+	if err := b.divergence.set(datadir.Divergence{Index: b.state.applied.index.Load()}); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "n2 is no better, being diverged", refuses)

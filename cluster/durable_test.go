@@ -51,7 +51,7 @@ func heldTrio(t *testing.T) []*testNode {
 func holdWrite(t *testing.T, leader *testNode) *heldWrite {
 	t.Helper()
 	leader.write(t, "SET k old")
-	rn := leader.raft.Load().Raft
+	rn := leader.state.raft.Load().Raft
 	w := &heldWrite{index: rn.LastIndex() + 1, answered: make(chan error, 1), release: leader.hold.start()}
 	t.Cleanup(w.release)
 	go func() {
@@ -73,12 +73,12 @@ func testHeldWriteIsStoredButNotSeen(t *testing.T) {
 	leader := nodes[0]
 	w := holdWrite(t, leader)
 	for _, tn := range nodes[1:] {
-		eventually(t, "each follower stores the entry", func() bool { return tn.raft.Load().LastIndex() == w.index })
+		eventually(t, "each follower stores the entry", func() bool { return tn.state.raft.Load().LastIndex() == w.index })
 	}
 	// A new process knows of no commit, so what it learns was sent after the library's.
 	nodes[2].stop(t)
 	nodes[2].run(t, "n3")
-	eventually(t, "n3 hears what is committed", func() bool { return nodes[2].raft.Load().CommitIndex() >= w.index-1 })
+	eventually(t, "n3 hears what is committed", func() bool { return nodes[2].state.raft.Load().CommitIndex() >= w.index-1 })
 	// If a leader claimed an entry and then lost it, it would be taken for an older copy of itself.
 	eventually(t, "the leader's claim", func() bool { return nodes[1].cloneGuard.Known()["n1"].Commit >= w.index-1 })
 
@@ -97,9 +97,9 @@ func testHeldWriteIsStoredButNotSeen(t *testing.T) {
 		"the leader's progress":     leader.peers.progress().Commit,
 		"the leader's status":       leader.Status(background(t)).CommitIndex,
 		"the leader's claim":        nodes[1].cloneGuard.Known()["n1"].Commit,
-		"what the leader applied":   leader.applied.index.Load(),
-		"n2's commit index":         nodes[1].raft.Load().CommitIndex(),
-		"n3's commit index":         nodes[2].raft.Load().CommitIndex(),
+		"what the leader applied":   leader.state.applied.index.Load(),
+		"n2's commit index":         nodes[1].state.raft.Load().CommitIndex(),
+		"n3's commit index":         nodes[2].state.raft.Load().CommitIndex(),
 	} {
 		if got >= w.index {
 			t.Errorf("%s is %d, but entry %d is not durable on the leader", what, got, w.index)
@@ -141,7 +141,7 @@ func TestHeldWriteIsLostInACrash(t *testing.T) {
 			}
 			w.release() // nobody is left to hear of it
 			<-w.answered
-			rn := leader.raft.Load()
+			rn := leader.state.raft.Load()
 			must(t, rn.stop())
 			must(t, rn.logs.DeleteRange(w.index, rn.LastIndex()))
 			leader.stop(t)

@@ -2,19 +2,27 @@ package cluster
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // formerCluster is a removed node's view of the cluster that it left. The node's state is stale, so
 // it serves no data, but it keeps polling the members in order to redirect clients.
 type formerCluster struct {
-	*core
+	state   *core
+	tasks   *taskGroup
+	log     *slog.Logger
+	machine *fsm.Machine
+	trans   *transport.Transport
+
 	book   *datadir.Book
 	latest atomic.Pointer[timedView] // latest response from a member
 }
@@ -35,7 +43,7 @@ func (f *formerCluster) observe(o clusterView) {
 
 // checkRemoved returns nil unless this node was removed. The error names the leader if it is known.
 func (f *formerCluster) checkRemoved() error {
-	if f.identity().State != datadir.Left {
+	if f.state.identity().State != datadir.Left {
 		return nil
 	}
 	if leader, ok := f.leader(); ok {
@@ -48,7 +56,7 @@ func (f *formerCluster) checkRemoved() error {
 func (f *formerCluster) leader() (system.Member, bool) {
 	const valid = 2 * time.Second
 	o := f.latest.Load()
-	if o == nil || o.Leader.ID == "" || o.Leader.ID == f.cfg.NodeID || time.Since(o.received) > valid {
+	if o == nil || o.Leader.ID == "" || o.Leader.ID == f.state.id || time.Since(o.received) > valid {
 		return system.Member{}, false
 	}
 	return o.Leader, true
@@ -57,19 +65,19 @@ func (f *formerCluster) leader() (system.Member, bool) {
 // members returns the last known members, excluding this node.
 func (f *formerCluster) members() []system.Member {
 	members := f.machine.Members()
-	if noted, newer := f.book.Members(f.applied.index.Load()); newer {
+	if noted, newer := f.book.Members(f.state.applied.index.Load()); newer {
 		members = noted
 	}
 	if o := f.latest.Load(); o != nil {
 		members = o.Members
 	}
-	return slices.DeleteFunc(slices.Clone(members), func(m system.Member) bool { return m.ID == f.cfg.NodeID })
+	return slices.DeleteFunc(slices.Clone(members), func(m system.Member) bool { return m.ID == f.state.id })
 }
 
 // poll asks the members in turn until one of them knows the leader.
 func (f *formerCluster) poll() {
 	for _, m := range f.members() {
-		ctx, cancel := context.WithTimeout(f.ctx, roundTimeout)
+		ctx, cancel := context.WithTimeout(f.tasks.ctx, roundTimeout)
 		var o clusterView
 		err := call(ctx, f.trans, m.ID, request{kind: kindMembers, result: &o})
 		cancel()

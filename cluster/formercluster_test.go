@@ -28,7 +28,7 @@ func testRemovedNodeSendsOn(t *testing.T) {
 	if err := nodes[0].Leave(background(t), "n3"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "n3 knows that it left", func() bool { return gone.identity().State == datadir.Left })
+	eventually(t, "n3 knows that it left", func() bool { return gone.state.identity().State == datadir.Left })
 	check := func(leader string) {
 		t.Helper()
 		eventually(t, "n3 names the leader", func() bool { m, self, ok := gone.Leader(); return ok && !self && m.ID == leader })
@@ -73,7 +73,7 @@ func testRemovedWhileDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodes[2].run(t, "n3", nodes[0].addr)
-	eventually(t, "n3 knows that it was removed", func() bool { return nodes[2].identity().State == datadir.Left })
+	eventually(t, "n3 knows that it was removed", func() bool { return nodes[2].state.identity().State == datadir.Left })
 	eventually(t, "n3 names the leader", func() bool { m, _, ok := nodes[2].Leader(); return ok && m.ID == "n1" })
 	if got := len(nodes[0].Members()); got != 2 {
 		t.Errorf("%d members, want 2", got)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -11,7 +12,10 @@ import (
 
 // commandForwarder runs single commands on the leader on behalf of a follower's clients.
 type commandForwarder struct {
-	*core
+	state      *core
+	trans      *transport.Transport
+	leaderWait time.Duration
+
 	leadership *tracker
 
 	execute func(context.Context, api.Caller, [][]byte) ([]byte, error) // executes a command locally
@@ -40,10 +44,10 @@ func (f *commandForwarder) forward(ctx context.Context, c api.Caller, args [][]b
 	if err := f.leadership.checkRemoved(); err != nil {
 		return nil, err
 	}
-	wait, cancel := context.WithTimeout(ctx, f.cfg.LeaderWait)
+	wait, cancel := context.WithTimeout(ctx, f.leaderWait)
 	defer cancel()
 	for {
-		changed := f.changed.C()
+		changed := f.state.changed.C()
 		leader, self, ok := f.leadership.leader()
 		if ok && self {
 			return f.execute(ctx, c, args)

@@ -12,12 +12,16 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/fsm"
 )
 
 // ackTracker tracks, on the leader, how much of the log each follower has stored durably. It learns
 // this from AppendEntries responses and sends no requests of its own.
 type ackTracker struct {
-	*core
+	state   *core
+	tasks   *taskGroup
+	machine *fsm.Machine
+
 	lifecycle  *lifecycle
 	leadership *tracker
 
@@ -97,7 +101,7 @@ func (h *ackTracker) countLocked(index uint64) (n int) {
 
 // count returns the number of followers that have stored index durably. It fails on a follower.
 func (h *ackTracker) count(index uint64) (int, error) {
-	if h.identity().State == datadir.Pristine {
+	if h.state.identity().State == datadir.Pristine {
 		return 0, nil
 	}
 	term, ok := h.leadership.serving()
@@ -146,9 +150,9 @@ type ackRequest struct {
 // query sends q to the leader, retrying if leadership changes.
 func (h *ackTracker) query(ctx context.Context, q ackRequest) (n int, err error) {
 	for tries := 0; tries < 3; tries++ {
-		was, _ := h.leaderTerm()
-		same, cancel := h.while(ctx, func() bool {
-			now, _ := h.leaderTerm()
+		was, _ := h.state.leaderTerm()
+		same, cancel := h.state.while(ctx, func() bool {
+			now, _ := h.state.leaderTerm()
 			return now == was || was.Leader == ""
 		})
 		err = h.leadership.callLeader(same, request{kind: kindAcks, body: q, result: &n}, func(ctx context.Context) (err error) {
@@ -174,14 +178,14 @@ func (h *ackTracker) handleQuery(ctx context.Context, q ackRequest) (int, error)
 
 // isLeader reports whether further acknowledgements can arrive.
 func (h *ackTracker) isLeader() bool {
-	r := h.raft.Load()
+	r := h.state.raft.Load()
 	return r == nil && h.lifecycle.standalone() || r != nil && r.State() == raft.Leader
 }
 
 // run releases all waiters whenever this node loses leadership.
 func (h *ackTracker) run() {
-	for h.ctx.Err() == nil {
-		changed := h.changed.C()
+	for h.tasks.ctx.Err() == nil {
+		changed := h.state.changed.C()
 		if !h.isLeader() {
 			h.mu.Lock()
 			all := h.waiting
@@ -193,7 +197,7 @@ func (h *ackTracker) run() {
 		}
 		select {
 		case <-changed:
-		case <-h.ctx.Done():
+		case <-h.tasks.ctx.Done():
 		}
 	}
 }

@@ -37,7 +37,7 @@ func hang(t *testing.T, follower, leader *testNode) (resume func()) {
 	})
 	leader.trans.HandleFeeds(transport.Proposals, func(f *transport.Feed) {
 		<-resumed
-		leader.proposalForwarder.leader.Serve(leader.ctx, f)
+		leader.proposalForwarder.leader.Serve(leader.tasks.ctx, f)
 	})
 	resume = sync.OnceFunc(func() { close(resumed) })
 	t.Cleanup(resume)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"strings"
@@ -28,7 +29,14 @@ const (
 
 // joiner requests admission to a cluster on behalf of this node.
 type joiner struct {
-	*core
+	state     *core
+	tasks     *taskGroup
+	log       *slog.Logger
+	trans     *transport.Transport
+	dir       *datadir.Dir
+	joinAddrs []string
+	joinToken string
+
 	lifecycle *lifecycle
 }
 
@@ -38,22 +46,22 @@ func (j *joiner) run() {
 	j.warnOfForeignSeeds()
 	var c logadapter.Complaint
 	invited, wait := false, minJoinBackoff
-	for j.ctx.Err() == nil {
-		changed := j.changed.C()
-		id := j.identity()
+	for j.tasks.ctx.Err() == nil {
+		changed := j.state.changed.C()
+		id := j.state.identity()
 		switch {
 		case !j.wantsToJoin(id):
 			invited = id.State == datadir.Pristine
 			select {
 			case <-changed:
-			case <-j.ctx.Done():
+			case <-j.tasks.ctx.Done():
 			}
 		case invited && id.State == datadir.Pledged:
 			invited = false
-			sleep(j.ctx, inviterTimeout)
+			sleep(j.tasks.ctx, inviterTimeout)
 		default:
 			j.attempt(id, &c)
-			sleep(j.ctx, wait)
+			sleep(j.tasks.ctx, wait)
 			wait = min(2*wait, maxJoinBackoff)
 		}
 	}
@@ -67,7 +75,7 @@ func (j *joiner) wantsToJoin(id datadir.Identity) bool {
 	case datadir.Pristine:
 		return j.lifecycle.shouldJoin(id)
 	case datadir.Pledged:
-		r := j.raft.Load()
+		r := j.state.raft.Load()
 		return r != nil && r.untouched()
 	}
 	return false
@@ -76,14 +84,14 @@ func (j *joiner) wantsToJoin(id datadir.Identity) bool {
 // attempt tries each seed once. A final refusal is fatal.
 func (j *joiner) attempt(id datadir.Identity, c *logadapter.Complaint) {
 	reasons, final := j.trySeeds(id)
-	now := j.identity()
+	now := j.state.identity()
 	switch {
-	case reasons == "" || j.ctx.Err() != nil:
+	case reasons == "" || j.tasks.ctx.Err() != nil:
 	case now.State != id.State || now.Cluster != id.Cluster || !j.wantsToJoin(now):
 		// An invitation arrived in the meantime, so the responses are obsolete.
 	case id.State == datadir.Pledged && j.releaseIfVoid(id):
 	case final != nil:
-		j.fail(final)
+		j.tasks.fail(final)
 	case c.Due(reasons, time.Now()):
 		j.log.Warn("not admitted to a cluster yet; keeps trying", j.logAttrs(id, reasons)...)
 	}
@@ -92,13 +100,13 @@ func (j *joiner) attempt(id datadir.Identity, c *logadapter.Complaint) {
 // trySeeds returns "" if a seed admitted this node, and otherwise the reason for each failure.
 // final is set if a seed refused permanently.
 func (j *joiner) trySeeds(id datadir.Identity) (reasons string, final error) {
-	expect, err := api.Expected(j.cfg.Join)
+	expect, err := api.Expected(j.joinAddrs)
 	if err != nil {
 		return err.Error(), err
 	}
 	var all []string
 	found := seedSurvey{me: id, addr: j.trans.Addr(), expect: expect}
-	for _, s := range resolveSeeds(j.ctx, j.lifecycle.seeds(id)) {
+	for _, s := range resolveSeeds(j.tasks.ctx, j.lifecycle.seeds(id)) {
 		if s.err != nil {
 			all = append(all, describeFailure(s.name, s.err))
 		}
@@ -144,9 +152,9 @@ func finalRefusal(id datadir.Identity, seed string, err error) error {
 
 // requestJoin requests admission from the node at addr and returns that node's identity.
 func (j *joiner) requestJoin(id datadir.Identity, addr string) (transport.Peer, error) {
-	ctx, cancel := context.WithTimeout(j.ctx, 3*adminTimeout)
+	ctx, cancel := context.WithTimeout(j.tasks.ctx, 3*adminTimeout)
 	defer cancel()
-	text, err := json.Marshal(api.JoinRequest{ID: j.cfg.NodeID, Raft: j.trans.Addr(), Learner: id.Learner, Token: j.cfg.JoinToken})
+	text, err := json.Marshal(api.JoinRequest{ID: j.state.id, Raft: j.trans.Addr(), Learner: id.Learner, Token: j.joinToken})
 	if err != nil {
 		return transport.Peer{}, err
 	}
@@ -197,12 +205,12 @@ func describeFailure(seed string, err error) string {
 // warnOfForeignSeeds warns if this node has bootstrapped its own cluster but --join names another.
 // The node keeps serving its own.
 func (j *joiner) warnOfForeignSeeds() {
-	id := j.identity()
+	id := j.state.identity()
 	if id.State != datadir.Founded {
 		return
 	}
-	for _, seed := range seedAddresses(j.ctx, j.cfg.Join) {
-		ctx, cancel := context.WithTimeout(j.ctx, roundTimeout)
+	for _, seed := range seedAddresses(j.tasks.ctx, j.joinAddrs) {
+		ctx, cancel := context.WithTimeout(j.tasks.ctx, roundTimeout)
 		peer, _, err := j.trans.CallAddr(ctx, seed, kindHello, []byte("{}"))
 		cancel()
 		if err == nil && peer.Cluster != "" && peer.Cluster != id.Cluster {
@@ -219,8 +227,8 @@ type voidRequest struct{ Cluster string }
 // bootstrapped. This happens when the inviter misses the response to its invitation and then joins
 // another cluster.
 func (j *joiner) releaseIfVoid(id datadir.Identity) bool {
-	for _, seed := range seedAddresses(j.ctx, j.lifecycle.seeds(id)) {
-		ctx, cancel := context.WithTimeout(j.ctx, roundTimeout)
+	for _, seed := range seedAddresses(j.tasks.ctx, j.lifecycle.seeds(id)) {
+		ctx, cancel := context.WithTimeout(j.tasks.ctx, roundTimeout)
 		var void bool
 		err := callAddr(ctx, j.trans, seed, request{kind: kindVoid, body: voidRequest{id.Cluster}, result: &void})
 		cancel()
@@ -228,7 +236,7 @@ func (j *joiner) releaseIfVoid(id datadir.Identity) bool {
 			continue
 		}
 		if err := j.lifecycle.release(id.Cluster); err != nil {
-			j.fail(fmt.Errorf("take back a void pledge: %w", err))
+			j.tasks.fail(fmt.Errorf("take back a void pledge: %w", err))
 		}
 		return true
 	}

@@ -42,13 +42,13 @@ func testJoinEndsWhereItIsRefusedForGood(t *testing.T) {
 	other.run(t, "n7")
 	promised := newNode(t, "n8")
 	promised.run(t, "n8")
-	if _, err := promised.lifecycle.acceptInvitation(invitation{Cluster: other.identity().UUID, Inviter: "n7", ID: "n8"}); err != nil {
+	if _, err := promised.lifecycle.acceptInvitation(invitation{Cluster: other.state.identity().UUID, Inviter: "n7", ID: "n8"}); err != nil {
 		t.Fatal(err)
 	}
 	promised.stop(t)
 	promised.run(t, "n8", nodes[1].addr)
 	wantFatal(t, promised, "already holds cluster")
-	if got := promised.identity().State; got != datadir.Pledged {
+	if got := promised.state.identity().State; got != datadir.Pledged {
 		t.Errorf("state = %s, want pledged", got)
 	}
 	if got := len(nodes[0].Members()); got != 3 {
@@ -63,12 +63,12 @@ func testJoinGoesOnAsking(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	_, port, _ := strings.Cut(b.addr, ":")
 	b.run(t, "n2", "localhost:"+port, a.addr)
-	reasons, final := b.joiner.trySeeds(b.identity())
+	reasons, final := b.joiner.trySeeds(b.state.identity())
 	if final != nil || !strings.Contains(reasons, "cannot reach "+a.addr) || strings.Contains(reasons, "localhost") {
 		t.Errorf("reasons %q, final %v", reasons, final)
 	}
 	a.run(t, "n1")
-	eventually(t, "it joins once the seed is there", func() bool { return len(a.otherVoters()) == 1 })
+	eventually(t, "it joins once the seed is there", func() bool { return len(a.state.otherVoters()) == 1 })
 }
 
 func TestBadNodeIDIsNotDialled(t *testing.T) { simulate(t, testBadNodeIDIsNotDialled) }
@@ -112,7 +112,7 @@ func lostPledge(t *testing.T) (a, b *testNode, cluster string) {
 // pledgeTo pledges a node to the cluster that another might found.
 func (tn *testNode) pledgeTo(t *testing.T, inviter *testNode) (cluster string) {
 	t.Helper()
-	cluster = inviter.identity().UUID
+	cluster = inviter.state.identity().UUID
 	r := invitation{Cluster: cluster, Inviter: "n1", ID: "n2", Seeds: []string{inviter.addr}}
 	if _, err := tn.lifecycle.acceptInvitation(r); err != nil {
 		t.Fatal(err)
@@ -125,7 +125,7 @@ func (tn *testNode) pledgeTo(t *testing.T, inviter *testNode) (cluster string) {
 func TestLostPledgeIsTakenUp(t *testing.T) { simulate(t, testLostPledgeIsTakenUp) }
 func testLostPledgeIsTakenUp(t *testing.T) {
 	a, b, _ := lostPledge(t)
-	eventually(t, "n2 is a voter of n1's cluster", func() bool { return len(a.otherVoters()) == 1 })
+	eventually(t, "n2 is a voter of n1's cluster", func() bool { return len(a.state.otherVoters()) == 1 })
 	a.write(t, "SET k v")
 	if got := b.read(t, "GET k"); got != "$1\r\nv\r\n" {
 		t.Errorf("GET k = %q", got)
@@ -154,12 +154,12 @@ func testLostPledgeIsReleased(t *testing.T) {
 			t.Fatalf("what the restart finds: %+v, %v, want it pledged", id, err)
 		}
 		b.run(t, "n2")
-		eventually(t, "n2 is released", func() bool { return b.identity().State == datadir.Pristine && b.raft.Load() == nil })
+		eventually(t, "n2 is released", func() bool { return b.state.identity().State == datadir.Pristine && b.state.raft.Load() == nil })
 		if restart {
 			b.stop(t)
 			b.run(t, "n2")
 		}
-		id := b.identity()
+		id := b.state.identity()
 		if id.UUID == "" || len(id.Former) != 1 || id.Former[0] == id.UUID || id.Former[0] == cluster {
 			t.Errorf("identity after the release: %+v", id)
 		}
@@ -197,7 +197,7 @@ func testPledgeWithStateStays(t *testing.T) {
 	if err := b.lifecycle.release(cluster); err == nil {
 		t.Error("released in spite of a term")
 	}
-	if got := b.identity().State; got != datadir.Pledged {
+	if got := b.state.identity().State; got != datadir.Pledged {
 		t.Errorf("state = %s, want pledged", got)
 	}
 	if _, err := os.Stat(b.dir + "/" + datadir.VoteFile); err != nil {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +13,11 @@ import (
 // while an outage lasts. Only the leader reports on members. During a long leaderless period every
 // node logs.
 type eventLog struct {
-	*core
+	state  *core
+	tasks  *taskGroup
+	log    *slog.Logger
+	timing timing
+
 	leadership *tracker
 	peers      *peers
 
@@ -44,21 +49,21 @@ func (j *eventLog) init() { j.outages, j.lastLeaderAt = make(map[string]*outage)
 func (j *eventLog) run() {
 	j.lastLeaderAt = time.Now()
 	var quiet idleFilter
-	for j.ctx.Err() == nil {
-		if !quiet.skip(j.core, j.cfg.Ticker) || !j.peers.allHealthy() {
+	for j.tasks.ctx.Err() == nil {
+		if !quiet.skip(j.state, j.tasks.ticker) || !j.peers.allHealthy() {
 			j.peers.pollAll()
 		}
-		if j.ctx.Err() == nil && !j.peers.liveness.shuttingDown.Load() {
+		if j.tasks.ctx.Err() == nil && !j.peers.liveness.shuttingDown.Load() {
 			j.check(time.Now())
 		}
-		j.cfg.Ticker.Await(j.ctx, pollInterval)
+		j.tasks.ticker.Await(j.tasks.ctx, pollInterval)
 	}
 }
 
 // check logs what has changed since the previous call.
 func (j *eventLog) check(now time.Time) {
-	r := j.raft.Load()
-	if r == nil || j.identity().State == datadir.Left || len(j.servers()) == 0 { // standalone, removed, or not yet admitted
+	r := j.state.raft.Load()
+	if r == nil || j.state.identity().State == datadir.Left || len(j.state.servers()) == 0 { // standalone, removed, or not yet admitted
 		j.lastLeaderAt = now
 		return
 	}
@@ -82,9 +87,9 @@ func (j *eventLog) check(now time.Time) {
 // updateOutages opens and closes outages according to the latest responses.
 func (j *eventLog) updateOutages(now time.Time) {
 	members := make(map[string]bool)
-	for _, s := range j.servers() {
+	for _, s := range j.state.servers() {
 		id := string(s.ID)
-		if id == j.cfg.NodeID {
+		if id == j.state.id {
 			continue
 		}
 		members[id] = true
@@ -155,7 +160,7 @@ func (j *eventLog) reportNoLeader(now time.Time) {
 		what += "; a majority of the voters must answer: start those that are missing"
 		about = append(about, "missing", strings.Join(missing, " "), "error", strings.Join(why, "; "))
 	}
-	if len(missing) > 0 && j.responsive() == j.cfg.NodeID {
+	if len(missing) > 0 && j.responsive() == j.state.id {
 		what += ", or, if the other nodes moved, start this one with --join ADDR of one of them"
 	}
 	j.log.Warn(what, about...)
@@ -164,7 +169,7 @@ func (j *eventLog) reportNoLeader(now time.Time) {
 // responsive lists the responsive members, including this node.
 func (j *eventLog) responsive() string {
 	var all []string
-	for _, s := range j.servers() {
+	for _, s := range j.state.servers() {
 		if j.outages[string(s.ID)] == nil {
 			all = append(all, string(s.ID))
 		}

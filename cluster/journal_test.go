@@ -16,7 +16,7 @@ type seen struct {
 }
 
 func journalOf(tn *testNode) *seen {
-	s := &seen{eventLog: &eventLog{core: tn.core, leadership: tn.leadership, peers: tn.peers}, clock: time.Now()}
+	s := &seen{eventLog: &eventLog{state: tn.Node.state, tasks: tn.Node.tasks, log: tn.Node.log, timing: tn.Node.timing, leadership: tn.leadership, peers: tn.peers}, clock: time.Now()}
 	s.init()
 	s.eventLog.log = slog.New(slog.NewTextHandler(&s.lines, nil))
 	return s
@@ -88,7 +88,7 @@ func testJournalOfADeadMember(t *testing.T) {
 	j.want(t, 2*time.Minute)
 
 	// If a member announces that it stops, there is no warning, unless it stays away.
-	eventually(t, "it knows the others", func() bool { return len(dead.servers()) == 3 && dead.peers.liveness.alive(leader.cfg.NodeID) })
+	eventually(t, "it knows the others", func() bool { return len(dead.state.servers()) == 3 && dead.peers.liveness.alive(leader.cfg.NodeID) })
 	dead.TakeLeave(background(t))
 	dead.stop(t)
 	there(id, false)

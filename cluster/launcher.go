@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 
 	"github.com/hashicorp/raft"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
 )
 
 const (
@@ -25,7 +27,19 @@ const (
 
 // launcher opens the stores and starts hashicorp/raft.
 type launcher struct {
-	*core
+	state       *core
+	tasks       *taskGroup
+	log         *slog.Logger
+	machine     *fsm.Machine
+	trans       *transport.Transport
+	dir         *datadir.Dir
+	watchdog    *poison.Watchdog
+	timing      timing
+	logStore    logstore.Kind
+	ownsProcess bool
+	retryEntry  uint64
+	segmentSize int64
+
 	applier    *applier
 	disk       *diskHealth
 	elector    *elector
@@ -35,9 +49,9 @@ type launcher struct {
 
 // start opens or creates the stores and starts Raft. The caller must hold the lifecycle lock.
 func (l *launcher) start() error {
-	defer l.elector.announceRestart(l.applier.book.Others(l.cfg.NodeID))()
+	defer l.elector.announceRestart(l.applier.book.Others(l.state.id))()
 	l.disk.Arm(false)
-	logs, votes, err := l.dir.OpenStores(l.cfg.LogStore, logstore.WithTicker(l.cfg.Ticker), logstore.WithSegmentSize(l.cfg.segmentSize))
+	logs, votes, err := l.dir.OpenStores(l.logStore, logstore.WithTicker(l.tasks.ticker), logstore.WithSegmentSize(l.segmentSize))
 	if err != nil {
 		return err
 	}
@@ -67,8 +81,8 @@ func (l *launcher) start() error {
 	if err != nil {
 		return closeStores(err)
 	}
-	l.applied.boot.Store(last)
-	l.machine.ReplaysWhile(func(index uint64) bool { return index <= l.applied.boot.Load() })
+	l.state.applied.boot.Store(last)
+	l.machine.ReplaysWhile(func(index uint64) bool { return index <= l.state.applied.boot.Load() })
 	trans := l.trans.ScreenedRaft(l.screen(joint))
 	store, stable := l.disk.Guard(joint, votes)
 	if err := l.bootstrap(store, stable, snaps); err != nil {
@@ -88,7 +102,7 @@ func (l *launcher) start() error {
 	}
 	l.disk.Arm(true)
 	node := &raftNode{Raft: r, disk: l.disk.Disk, logs: joint, votes: votes, snaps: snaps, stopped: make(chan struct{})}
-	l.raft.Store(node)
+	l.state.raft.Store(node)
 	observed := make(chan raft.Observation, 16)
 	r.RegisterObserver(raft.NewObserver(observed, true, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
@@ -97,9 +111,9 @@ func (l *launcher) start() error {
 		}
 		return false
 	}))
-	l.wg.Go(func() { l.terms.run(node, notify, observed) })
-	l.wg.Go(func() { l.terms.electSelf(node) })
-	l.changed.Broadcast()
+	l.tasks.Go(func() { l.terms.run(node, notify, observed) })
+	l.tasks.Go(func() { l.terms.electSelf(node) })
+	l.state.changed.Broadcast()
 	return nil
 }
 
@@ -136,7 +150,7 @@ func (r restorer) Restore(rc io.ReadCloser) error {
 		return err
 	}
 	if err := r.joint.Installed(); err != nil {
-		r.fail(fmt.Errorf("the newest snapshot cannot be read: %w", err))
+		r.tasks.fail(fmt.Errorf("the newest snapshot cannot be read: %w", err))
 		return err
 	}
 	return nil
@@ -178,7 +192,7 @@ func (l *launcher) bootstrap(logs raft.LogStore, votes raft.StableStore, snaps r
 	if err := l.dir.Save(id); err != nil {
 		return err
 	}
-	l.changed.Broadcast()
+	l.state.changed.Broadcast()
 	return nil
 }
 
@@ -196,13 +210,13 @@ func (l *launcher) finishBootstrap(logs raft.LogStore) error {
 
 // firstConfiguration returns a configuration with this node as the only voter.
 func (l *launcher) firstConfiguration() raft.Configuration {
-	me := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(l.cfg.NodeID), Address: raft.ServerAddress(l.cfg.NodeID)}
+	me := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(l.state.id), Address: raft.ServerAddress(l.state.id)}
 	return raft.Configuration{Servers: []raft.Server{me}}
 }
 
 func (l *launcher) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
-	c.LocalID = raft.ServerID(l.cfg.NodeID)
+	c.LocalID = raft.ServerID(l.state.id)
 	l.timing.configure(c)
 	c.MaxAppendEntries = maxAppend
 	c.TrailingLogs = trailingLogs
@@ -233,12 +247,12 @@ func (l wakingLog) StoreLogs(es []*raft.Log) error {
 // checkCrashes opens the crash file before the log is replayed. It returns a *poison.Error if the
 // replay would reach an entry that has crashed this node repeatedly.
 func (l *launcher) checkCrashes(logs raft.LogStore, snapshotIndex, lastIndex uint64) error {
-	file, err := poison.OpenCrashFile(l.dir.Root(), l.identity().Cluster)
+	file, err := poison.OpenCrashFile(l.dir.Root(), l.state.identity().Cluster)
 	if err != nil { // a node must be able to start on a full disk
 		l.log.Warn("cannot open the crash file; repeated crashes at one log entry will not be detected", "error", err)
 		return nil
 	}
-	if l.cfg.OwnsProcess {
+	if l.ownsProcess {
 		if err := file.CaptureRuntimeCrashes(); err != nil {
 			l.log.Warn("fatal runtime errors will not be written to the crash file", "error", err)
 		}
@@ -250,7 +264,7 @@ func (l *launcher) checkCrashes(logs raft.LogStore, snapshotIndex, lastIndex uin
 		return nil
 	}
 	refusal := poison.NewError(s, e.Data, l.dir.Path())
-	if s.Poisonous() && l.cfg.RetryEntry != s.Index {
+	if s.Poisonous() && l.retryEntry != s.Index {
 		return refusal
 	}
 	if s.Crashes > 0 {

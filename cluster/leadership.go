@@ -11,13 +11,18 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // tracker knows who the leader is and whether this node may serve. It also routes requests to the
 // leader.
 type tracker struct {
-	*core
+	state      *core
+	machine    *fsm.Machine
+	trans      *transport.Transport
+	leaderWait time.Duration
+
 	hints      *hintCache
 	book       *datadir.Book
 	disk       *diskHealth
@@ -32,7 +37,7 @@ type tracker struct {
 // The node must be the leader, be admitted by the clone guard, be healthy, and have applied its
 // opening entry, which implies that all earlier terms are applied.
 func (l *tracker) serving() (term uint64, ok bool) {
-	r := l.raft.Load()
+	r := l.state.raft.Load()
 	if r == nil {
 		return 0, false
 	}
@@ -42,22 +47,22 @@ func (l *tracker) serving() (term uint64, ok bool) {
 
 // settled reports whether this leader has applied everything acknowledged before its term.
 func (l *tracker) settled() bool {
-	r := l.raft.Load()
+	r := l.state.raft.Load()
 	return r == nil && l.lifecycle.standalone() || r != nil && l.ready.Load() == r.CurrentTerm()
 }
 
 // leader returns the leader and its advertised addresses. self reports whether it is this node; ok
 // is false if no live leader is known.
 func (l *tracker) leader() (m system.Member, self, ok bool) {
-	r := l.raft.Load()
+	r := l.state.raft.Load()
 	switch {
-	case l.identity().State == datadir.Left:
+	case l.state.identity().State == datadir.Left:
 		m, ok = l.former.leader()
 		return m, false, ok
-	case l.loading.Load():
+	case l.state.loading.Load():
 		return l.hints.leader()
 	case r == nil && l.lifecycle.standalone():
-		return l.self(), true, true
+		return l.state.self(), true, true
 	case r == nil:
 		return system.Member{}, false, false
 	}
@@ -68,10 +73,10 @@ func (l *tracker) leader() (m system.Member, self, ok bool) {
 	switch {
 	case id == "":
 		return system.Member{}, false, false
-	case string(id) == l.cfg.NodeID && l.divergence.isDiverged(): // about to step down
+	case string(id) == l.state.id && l.divergence.isDiverged(): // about to step down
 		return system.Member{}, false, false
-	case string(id) == l.cfg.NodeID:
-		return l.selfAsVoter(), true, true
+	case string(id) == l.state.id:
+		return l.state.selfAsVoter(), true, true
 	}
 	if !l.trans.Linked(string(id)) {
 		// The leader's process is gone. Make clients wait for the next leader instead of
@@ -87,8 +92,8 @@ func (l *tracker) leader() (m system.Member, self, ok bool) {
 // which may be newer than the replicated record.
 func (l *tracker) member(id string) (system.Member, bool) {
 	m, ok := l.lookup(id)
-	if id == l.cfg.NodeID {
-		me := l.self()
+	if id == l.state.id {
+		me := l.state.self()
 		me.Learner = m.Learner
 		return me, true
 	}
@@ -98,7 +103,7 @@ func (l *tracker) member(id string) (system.Member, bool) {
 // lookup returns a member's record from the state machine, or from the address book if that is
 // newer, as it is during replay.
 func (l *tracker) lookup(id string) (system.Member, bool) {
-	members, newer := l.book.Members(l.applied.index.Load())
+	members, newer := l.book.Members(l.state.applied.index.Load())
 	if !newer {
 		return l.machine.Member(id)
 	}
@@ -116,7 +121,7 @@ func (l *tracker) checkLeader() error {
 	if err := l.former.checkRemoved(); err != nil {
 		return err
 	}
-	if r := l.raft.Load(); r == nil || r.State() == raft.Leader && !l.disk.hung() {
+	if r := l.state.raft.Load(); r == nil || r.State() == raft.Leader && !l.disk.hung() {
 		return nil
 	}
 	if leader, self, ok := l.leader(); ok && !self {
@@ -147,7 +152,7 @@ func (l *tracker) checkReadable() error {
 // awaitServing waits until this node is the leader and ready to serve.
 func (l *tracker) awaitServing(ctx context.Context) error {
 	for {
-		changed := l.changed.C()
+		changed := l.state.changed.C()
 		if _, ok := l.serving(); ok {
 			return nil
 		}
@@ -167,17 +172,17 @@ func (l *tracker) atLeader(ctx context.Context, k transport.Kind, req any, local
 // callLeader runs a request on the leader, by calling local or by RPC. It waits up to the leader
 // timeout for a leader.
 func (l *tracker) callLeader(ctx context.Context, req request, local func(context.Context) error) error {
-	if l.identity().State == datadir.Left {
-		return api.Refusef("%s was removed from its cluster; ask a member", l.cfg.NodeID)
+	if l.state.identity().State == datadir.Left {
+		return api.Refusef("%s was removed from its cluster; ask a member", l.state.id)
 	}
-	wait, cancel := context.WithTimeout(ctx, l.cfg.LeaderWait)
+	wait, cancel := context.WithTimeout(ctx, l.leaderWait)
 	defer cancel()
 	for {
-		changed := l.changed.C()
+		changed := l.state.changed.C()
 		leader, self, ok := l.leader()
 		err := error(api.ErrNoLeader)
 		switch _, serving := l.serving(); {
-		case ok && self && serving, l.identity().State == datadir.Pristine:
+		case ok && self && serving, l.state.identity().State == datadir.Pristine:
 			err = local(ctx)
 		case ok && !self:
 			err = call(ctx, l.trans, leader.ID, req)
@@ -210,12 +215,12 @@ func (l *tracker) awaitRetry(wait context.Context, changed <-chan struct{}) bool
 // removed nodes could keep reporting a stale leader to each other.
 func (l *tracker) view() clusterView {
 	var o clusterView
-	if l.identity().State == datadir.Left {
+	if l.state.identity().State == datadir.Left {
 		return o
 	}
 	o.Leader, _, _ = l.leader()
 	for _, m := range l.machine.Members() {
-		if l.inConfig(m.ID) {
+		if l.state.inConfig(m.ID) {
 			o.Members = append(o.Members, m)
 		}
 	}

@@ -21,10 +21,10 @@ type leaveRequest struct {
 // leave removes a node, by default this one. It may be called on any member.
 func (m *admin) leave(ctx context.Context, r leaveRequest) error {
 	if r.ID == "" {
-		r.ID = m.cfg.NodeID
+		r.ID = m.state.id
 	}
-	if m.identity().State == datadir.Pristine {
-		return api.Refusef("%s is alone; there is no cluster to leave", m.cfg.NodeID)
+	if m.state.identity().State == datadir.Pristine {
+		return api.Refusef("%s is alone; there is no cluster to leave", m.state.id)
 	}
 	if _, self, ok := m.leadership.leader(); ok && !self && m.machine.Version() < feature.QuorumGuard {
 		if err := m.checkRemoval(ctx, r); err != nil {
@@ -49,8 +49,8 @@ func (m *admin) handleLeave(ctx context.Context, r leaveRequest) error {
 	if _, ok := m.leadership.serving(); !ok {
 		return api.ErrNoLeader
 	}
-	if id == m.cfg.NodeID && m.inConfig(id) {
-		if len(m.otherVoters()) == 0 {
+	if id == m.state.id && m.state.inConfig(id) {
+		if len(m.state.otherVoters()) == 0 {
 			return api.Refusef("%s is the last voter; a cluster cannot be left without one", id)
 		}
 		if err := m.checkRemoval(ctx, r); err != nil {
@@ -68,7 +68,7 @@ func (m *admin) handleLeave(ctx context.Context, r leaveRequest) error {
 	}
 	defer m.changeMu.unlock()
 	_, known := m.machine.Member(id)
-	configured := m.inConfig(id)
+	configured := m.state.inConfig(id)
 	if !known && !configured {
 		return api.Refusef("no member has the id %q", id)
 	}
@@ -98,7 +98,7 @@ func (m *admin) removeServer(ctx context.Context, id string) error {
 	if err := m.checkSpace(); err != nil {
 		return err
 	}
-	r := m.raft.Load()
+	r := m.state.raft.Load()
 	if err := membershipError(r.do(func() raft.Future { return r.RemoveServer(raft.ServerID(id), 0, adminTimeout) })); err != nil {
 		return err
 	}
@@ -116,14 +116,14 @@ func (m *admin) removeServer(ctx context.Context, id string) error {
 // finishLeaving completes an interrupted leave. Voters may have failed since it began, so the
 // quorum is checked again; only that check returns an error.
 func (m *admin) finishLeaving(id string) error {
-	ctx, cancel := context.WithTimeout(m.ctx, adminTimeout)
+	ctx, cancel := context.WithTimeout(m.tasks.ctx, adminTimeout)
 	defer cancel()
-	if id == m.cfg.NodeID { // the next leader removes this node
+	if id == m.state.id { // the next leader removes this node
 		if err := m.transferer.transferTo(ctx, ""); err != nil {
 			if m.warnStillLeader.Due() {
 				m.log.Warn("this node was removed and cannot hand leadership over; start a voter that has all entries", "error", err)
 			}
-			sleep(m.ctx, time.Second)
+			sleep(m.tasks.ctx, time.Second)
 		}
 		return nil
 	}
@@ -131,7 +131,7 @@ func (m *admin) finishLeaving(id string) error {
 		return nil
 	}
 	defer m.changeMu.unlock()
-	if !m.inConfig(id) {
+	if !m.state.inConfig(id) {
 		return nil
 	}
 	if err := m.guard.allowRemoval(ctx, id); err != nil {
@@ -139,7 +139,7 @@ func (m *admin) finishLeaving(id string) error {
 	}
 	if err := m.removeServer(ctx, id); err != nil {
 		m.log.Info("the removed node is still in the configuration; trying again", "node", id, "error", err)
-		sleep(m.ctx, time.Second)
+		sleep(m.tasks.ctx, time.Second)
 	}
 	return nil
 }

@@ -2,12 +2,14 @@ package cluster
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -15,7 +17,14 @@ import (
 // lifecycle moves the data directory through its states: from uninitialized to bootstrapped (its
 // own cluster) or joining (another cluster), and finally to left.
 type lifecycle struct {
-	*core
+	state      *core
+	tasks      *taskGroup
+	log        *slog.Logger
+	trans      *transport.Transport
+	dir        *datadir.Dir
+	joinAddrs  []string
+	newAddress bool
+
 	disk      *diskHealth
 	former    *formerCluster
 	startRaft func() error // called with mu held
@@ -41,7 +50,7 @@ func (l *lifecycle) start() error {
 func (l *lifecycle) shutdown() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.cancel()
+	l.tasks.cancel()
 }
 
 // rewriteIdentity writes identity.json again. It reports false if a transition is in progress, which
@@ -62,17 +71,17 @@ func (l *lifecycle) transition(id datadir.Identity) error {
 	if err := l.dir.Save(id); err != nil {
 		return fmt.Errorf("data dir: %w", err)
 	}
-	l.changed.Broadcast()
-	l.trans.SetIdentity(l.wireIdentity())
+	l.state.changed.Broadcast()
+	l.trans.SetIdentity(l.state.wireIdentity())
 	return nil
 }
 
 // requireVersion records version in the data directory, so that older binaries refuse to open it.
 func (l *lifecycle) requireVersion(version uint64) error {
-	if id := l.identity(); id.WithVersion(version).ClusterVersion == id.ClusterVersion {
+	if id := l.state.identity(); id.WithVersion(version).ClusterVersion == id.ClusterVersion {
 		return nil
 	}
-	if err := l.checkVersion(version); err != nil {
+	if err := l.state.checkVersion(version); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -82,19 +91,19 @@ func (l *lifecycle) requireVersion(version uint64) error {
 
 // standalone reports whether this node is uninitialized and serving as a cluster of one.
 func (l *lifecycle) standalone() bool {
-	id := l.identity()
+	id := l.state.identity()
 	return id.State == datadir.Pristine && !l.shouldJoin(id) && l.discovery.listened.Load()
 }
 
 // shouldJoin reports whether an uninitialized node should join a cluster instead of bootstrapping.
 func (l *lifecycle) shouldJoin(id datadir.Identity) bool {
-	return len(l.cfg.Join) > 0 || len(id.Seeds) > 0
+	return len(l.joinAddrs) > 0 || len(id.Seeds) > 0
 }
 
 // seeds returns the unresolved join addresses, excluding this node's own.
 func (l *lifecycle) seeds(id datadir.Identity) []string {
 	var all []string
-	for _, seed := range append(slices.Clone(l.cfg.Join), id.Seeds...) {
+	for _, seed := range append(slices.Clone(l.joinAddrs), id.Seeds...) {
 		if seed != l.trans.Addr() && !slices.Contains(all, seed) {
 			all = append(all, seed)
 		}
@@ -105,7 +114,7 @@ func (l *lifecycle) seeds(id datadir.Identity) []string {
 // checkBootstrap returns an error if an uninitialized node must not bootstrap. ErrNoLeader means
 // not yet, and callers retry.
 func (l *lifecycle) checkBootstrap() error {
-	id := l.identity()
+	id := l.state.identity()
 	switch {
 	case id.State != datadir.Pristine:
 		return nil
@@ -121,7 +130,7 @@ func (l *lifecycle) checkBootstrap() error {
 func (l *lifecycle) bootstrap() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ctx.Err() != nil {
+	if l.tasks.ctx.Err() != nil {
 		return api.ErrShutdown
 	}
 	if l.dir.Identity().State != datadir.Pristine {
@@ -132,13 +141,13 @@ func (l *lifecycle) bootstrap() error {
 	}
 	id := l.dir.Identity()
 	id.State, id.Cluster = datadir.Founded, id.UUID
-	if err := l.transition(id.WithVersion(l.cfg.maxVersion)); err != nil {
+	if err := l.transition(id.WithVersion(l.state.maxVersion)); err != nil {
 		return err
 	}
 	l.log.Info("founding a cluster of one", "cluster", id.Cluster)
 	if err := l.startRaft(); err != nil {
 		// The new state is already on disk, so only a restart can recover.
-		l.fail(err)
+		l.tasks.fail(err)
 		return err
 	}
 	return nil
@@ -164,14 +173,14 @@ type invitation struct {
 // acceptInvitation durably commits this node to joining the inviter's cluster and never
 // bootstrapping its own. It is idempotent.
 func (l *lifecycle) acceptInvitation(r invitation) (system.Member, error) {
-	if err := l.checkVersion(r.Version); err != nil {
+	if err := l.state.checkVersion(r.Version); err != nil {
 		return system.Member{}, err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	id := l.dir.Identity()
 	switch {
-	case l.ctx.Err() != nil:
+	case l.tasks.ctx.Err() != nil:
 		return system.Member{}, api.ErrShutdown
 	case r.ID != id.NodeID:
 		return system.Member{}, api.Refusef("the node at that address is %q, not %q", id.NodeID, r.ID)
@@ -179,17 +188,17 @@ func (l *lifecycle) acceptInvitation(r invitation) (system.Member, error) {
 		return system.Member{}, api.RefuseFinalf("%s already holds cluster %s; POST /join there", id.NodeID, id.Cluster)
 	case id.State == datadir.Left:
 		return system.Member{}, api.Refusef("%s has left this cluster; start it with a fresh --data-dir", id.NodeID)
-	case id.State == datadir.Pledged && r.Incarnation > id.Incarnation && l.raft.Load().untouched():
+	case id.State == datadir.Pledged && r.Incarnation > id.Incarnation && l.state.raft.Load().untouched():
 		// The previous join was canceled before the node received any data.
 		id.Incarnation = r.Incarnation
 		if err := l.transition(id); err != nil {
 			return system.Member{}, err
 		}
 		l.invitations.Add(1)
-		return l.self(), nil
+		return l.state.self(), nil
 	case id.State == datadir.Founded || id.State == datadir.Pledged:
 		l.invitations.Add(1)
-		return l.self(), nil
+		return l.state.self(), nil
 	case r.Known:
 		return system.Member{}, api.RefuseFinalf("%s", lostDiskAdvice(r.ID, r.Version))
 	case l.inviting != "" && (l.inviting != r.Inviter || id.NodeID < r.Inviter):
@@ -203,10 +212,10 @@ func (l *lifecycle) acceptInvitation(r invitation) (system.Member, error) {
 	l.invitations.Add(1)
 	l.log.Info("pledged to a cluster", "cluster", r.Cluster, "inviter", r.Inviter)
 	if err := l.startRaft(); err != nil {
-		l.fail(err)
+		l.tasks.fail(err)
 		return system.Member{}, err
 	}
-	return l.self(), nil
+	return l.state.self(), nil
 }
 
 // lostDiskAdvice returns the remedy for a member that came back without its data.
@@ -224,8 +233,8 @@ func lostDiskAdvice(id string, version uint64) string {
 func (l *lifecycle) release(cluster string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	id, r := l.dir.Identity(), l.raft.Load()
-	if l.ctx.Err() != nil || id.State != datadir.Pledged || id.Cluster != cluster {
+	id, r := l.dir.Identity(), l.state.raft.Load()
+	if l.tasks.ctx.Err() != nil || id.State != datadir.Pledged || id.Cluster != cluster {
 		return nil
 	}
 	if err := r.stop(); err != nil {
@@ -243,9 +252,9 @@ func (l *lifecycle) release(cluster string) error {
 	if err := l.transition(id.Renewed()); err != nil {
 		return err
 	}
-	l.raft.Store(nil)
+	l.state.raft.Store(nil)
 	l.log.Warn("the cluster that this node had agreed to join was never founded; it is a fresh node again", "cluster", cluster, "invited-by", id.Inviter)
-	l.changed.Broadcast()
+	l.state.changed.Broadcast()
 	return nil
 }
 
@@ -256,8 +265,8 @@ func (l *lifecycle) markRemoved(o clusterView, invitations uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	id := l.dir.Identity()
-	r := l.raft.Load()
-	if l.ctx.Err() != nil || r == nil || id.State == datadir.Left || l.invitations.Load() != invitations {
+	r := l.state.raft.Load()
+	if l.tasks.ctx.Err() != nil || r == nil || id.State == datadir.Left || l.invitations.Load() != invitations {
 		return nil
 	}
 	id.State = datadir.Left
@@ -266,7 +275,7 @@ func (l *lifecycle) markRemoved(o clusterView, invitations uint64) error {
 	if err := l.dir.Save(id); err != nil {
 		return err
 	}
-	l.changed.Broadcast()
-	l.wg.Go(func() { r.stop() })
+	l.state.changed.Broadcast()
+	l.tasks.Go(func() { r.stop() })
 	return nil
 }

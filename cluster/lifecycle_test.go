@@ -28,7 +28,7 @@ func wantNoService(t *testing.T, tn *testNode) {
 	if _, _, ok := tn.Leader(); ok || tn.peers.role() == api.Leader {
 		t.Error("it says that there is a leader")
 	}
-	if got := tn.identity().State; got != datadir.Pristine {
+	if got := tn.state.identity().State; got != datadir.Pristine {
 		t.Errorf("state = %s, want pristine", got)
 	}
 }
@@ -79,7 +79,7 @@ func testFoundingHeedsALateCall(t *testing.T) {
 	if err := a.Join(background(t), api.JoinRequest{ID: "n3", Raft: b.addr}); err == nil {
 		t.Error("it invited another node")
 	}
-	if got := b.identity().State; got != datadir.Pristine {
+	if got := b.state.identity().State; got != datadir.Pristine {
 		t.Errorf("the node that it was to invite is %s, want pristine", got)
 	}
 }
@@ -98,14 +98,14 @@ func testFoundingIgnoresARemovedCaller(t *testing.T) {
 	if err := a.Leave(background(t), "n2"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "n2 knows that it was removed", func() bool { return b.identity().State == datadir.Left })
+	eventually(t, "n2 knows that it was removed", func() bool { return b.state.identity().State == datadir.Left })
 	a.stop(t)
 	if err := os.RemoveAll(a.dir); err != nil {
 		t.Fatal(err)
 	}
 	a.known = true
 	a.run(t, "n1")
-	a.lifecycle.claimed(transport.Peer{ID: "n2", Cluster: b.identity().Cluster, Addr: b.addr})
+	a.lifecycle.claimed(transport.Peer{ID: "n2", Cluster: b.state.identity().Cluster, Addr: b.addr})
 	a.write(t, "SET k v")
 }
 
@@ -146,7 +146,7 @@ func testTwinIsTold(t *testing.T) {
 	a.addr, a.logs = nodes[0].addr, &log
 	a.run(t, "n1")
 	eventually(t, "it is told", func() bool { return log.count(told) > 0 })
-	a.lifecycle.claimed(transport.Peer{ID: "n2", Cluster: nodes[1].identity().Cluster, Addr: nodes[1].addr})
+	a.lifecycle.claimed(transport.Peer{ID: "n2", Cluster: nodes[1].state.identity().Cluster, Addr: nodes[1].addr})
 	if got := log.count(told); got != 1 {
 		t.Errorf("told %d times, want once", got)
 	}
@@ -202,7 +202,7 @@ func testSameJoinListFormsOneCluster(t *testing.T) {
 	}
 	for _, tn := range nodes {
 		eventually(t, "five voters in one cluster", func() bool {
-			return len(tn.voters()) == 5 && tn.identity().Cluster == nodes[0].identity().Cluster
+			return len(tn.state.voters()) == 5 && tn.state.identity().Cluster == nodes[0].state.identity().Cluster
 		})
 	}
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"slices"
 	"time"
@@ -14,13 +15,20 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // admin adds and removes members. Requests may start on any node and are executed on the leader.
 type admin struct {
-	*core
+	state   *core
+	tasks   *taskGroup
+	log     *slog.Logger
+	machine *fsm.Machine
+	trans   *transport.Transport
+	dir     *datadir.Dir
+
 	book       *datadir.Book
 	disk       *diskHealth
 	guard      *quorumGuard
@@ -59,8 +67,8 @@ func (m *admin) admit(ctx context.Context, r admission) error {
 // handleJoin handles a node's own request for admission, possibly forwarded by a member. If this
 // node is itself waiting to join, it accepts only nodes with which it may bootstrap.
 func (m *admin) handleJoin(ctx context.Context, r api.JoinRequest) error {
-	if id := m.identity(); id.State == datadir.Pristine && m.lifecycle.shouldJoin(id) && !m.lifecycle.mayBootstrapWith(r.ID) {
-		return api.Refusef("%s is itself waiting to join a cluster", m.cfg.NodeID)
+	if id := m.state.identity(); id.State == datadir.Pristine && m.lifecycle.shouldJoin(id) && !m.lifecycle.mayBootstrapWith(r.ID) {
+		return api.Refusef("%s is itself waiting to join a cluster", m.state.id)
 	}
 	return m.admit(ctx, admission{r, true})
 }
@@ -82,7 +90,7 @@ func (m *admin) addNode(ctx context.Context, r admission) error {
 // configuration that it failed to store.
 func (m *admin) checkSpace() error {
 	if m.disk.Short() {
-		return api.Refusef("the disk of the leader, %s, is nearly full: make space first", m.cfg.NodeID)
+		return api.Refusef("the disk of the leader, %s, is nearly full: make space first", m.state.id)
 	}
 	return nil
 }
@@ -96,9 +104,9 @@ func (m *admin) addLearner(ctx context.Context, r admission) error {
 	if err := m.checkSpace(); err != nil {
 		return err
 	}
-	servers := m.servers()
+	servers := m.state.servers()
 	at := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == r.ID })
-	if r.ID == m.cfg.NodeID {
+	if r.ID == m.state.id {
 		return api.RefuseFinalf("node id %q is in use by the node at %s; start the new one with another --node-id", r.ID, m.trans.Addr())
 	}
 	if at >= 0 && servers[at].Suffrage == raft.Voter && r.Learner {
@@ -144,7 +152,7 @@ func (m *admin) addLearner(ctx context.Context, r admission) error {
 		return err
 	}
 	if at < 0 {
-		rn := m.raft.Load()
+		rn := m.state.raft.Load()
 		if err := membershipError(rn.do(func() raft.Future {
 			return rn.AddNonvoter(raft.ServerID(member.ID), raft.ServerAddress(member.ID), 0, adminTimeout)
 		})); err != nil {
@@ -172,7 +180,7 @@ func (m *admin) invite(ctx context.Context, r api.JoinRequest, known bool) (memb
 		cluster = id.UUID
 	}
 	err = callAddr(ctx, m.trans, r.Raft, request{kind: kindInvitation, result: &member, body: invitation{
-		Cluster: cluster, Inviter: m.cfg.NodeID, ID: r.ID, Known: known, Learner: r.Learner, Version: m.version(),
+		Cluster: cluster, Inviter: m.state.id, ID: r.ID, Known: known, Learner: r.Learner, Version: m.state.version(),
 		Seeds: append(m.book.Others(r.ID), m.trans.Addr()), Incarnation: m.nextIncarnation(r.ID),
 	}})
 	if fresh {
@@ -187,7 +195,7 @@ func (m *admin) invite(ctx context.Context, r api.JoinRequest, known bool) (memb
 	case errors.As(err, &refused):
 		return member, err
 	case errors.Is(err, transport.ErrSelf):
-		return member, api.Refusef("the node at that address is %q, not %q", m.cfg.NodeID, r.ID)
+		return member, api.Refusef("the node at that address is %q, not %q", m.state.id, r.ID)
 	case err != nil:
 		return member, api.Refusef("cannot reach node %s at %s: %v", r.ID, r.Raft, err)
 	case !fresh:
@@ -196,8 +204,8 @@ func (m *admin) invite(ctx context.Context, r api.JoinRequest, known bool) (memb
 	if err := m.lifecycle.bootstrap(); err != nil {
 		return member, err
 	}
-	if m.identity().State != datadir.Founded {
-		return member, api.Refusef("%s has joined another cluster meanwhile", m.cfg.NodeID)
+	if m.state.identity().State != datadir.Founded {
+		return member, api.Refusef("%s has joined another cluster meanwhile", m.state.id)
 	}
 	return member, m.leadership.awaitServing(ctx)
 }
@@ -208,7 +216,7 @@ func (m *admin) nextIncarnation(id string) uint64 {
 	if _, rejoining := m.machine.Departure(id); !rejoining {
 		return 0
 	}
-	return m.raft.Load().LastIndex() + 1
+	return m.state.raft.Load().LastIndex() + 1
 }
 
 // awaitVoter waits until a node is a voter. With force it promotes the node itself, because
@@ -217,7 +225,7 @@ func (m *admin) awaitVoter(ctx context.Context, id string, force bool) error {
 	wait, cancel := context.WithTimeout(ctx, 3*adminTimeout)
 	defer cancel()
 	for {
-		servers := m.servers()
+		servers := m.state.servers()
 		for _, s := range servers {
 			if string(s.ID) == id && s.Suffrage == raft.Voter {
 				return nil
@@ -248,22 +256,22 @@ func (m *admin) explainLearner(ctx context.Context, id string, term uint64) erro
 
 // postpone logs a deferred change and sleeps, so that other changes can take changeMu.
 func (m *admin) postpone(why error) {
-	if m.warnPostponed.Due() && m.ctx.Err() == nil {
+	if m.warnPostponed.Due() && m.tasks.ctx.Err() == nil {
 		m.log.Warn("a membership change is postponed", "error", why)
 	}
-	sleep(m.ctx, time.Second)
+	sleep(m.tasks.ctx, time.Second)
 }
 
 // reconcile completes membership changes, including those begun by earlier leaders. It promotes
 // learners that have caught up and removes departed nodes from the configuration.
 func (m *admin) reconcile() {
-	for m.ctx.Err() == nil {
-		m.awaitTick(m.hasPeers(), 2*ticker.Shortest)
+	for m.tasks.ctx.Err() == nil {
+		m.tasks.awaitTick(m.state.hasPeers(), 2*ticker.Shortest)
 		term, ok := m.leadership.serving()
 		if !ok {
 			continue
 		}
-		for _, s := range m.servers() {
+		for _, s := range m.state.servers() {
 			var err error
 			if _, gone := m.machine.Departure(string(s.ID)); gone {
 				err = m.finishLeaving(string(s.ID))
@@ -286,33 +294,33 @@ func (m *admin) promotable(s raft.Server) bool {
 // promote makes a learner a voter, unless it has been removed. Only a failed quorum check returns
 // an error; the caller retries after other failures.
 func (m *admin) promote(id raft.ServerID, force bool) error {
-	if m.changeMu.lock(m.ctx) != nil {
+	if m.changeMu.lock(m.tasks.ctx) != nil {
 		return nil
 	}
 	defer m.changeMu.unlock()
-	if m.checkSpace() != nil || !slices.ContainsFunc(m.servers(), func(s raft.Server) bool { return s.ID == id && m.promotable(s) }) {
+	if m.checkSpace() != nil || !slices.ContainsFunc(m.state.servers(), func(s raft.Server) bool { return s.ID == id && m.promotable(s) }) {
 		return nil
 	}
 	if !force {
-		if err := m.guard.allowPromotion(m.ctx, string(id)); err != nil {
+		if err := m.guard.allowPromotion(m.tasks.ctx, string(id)); err != nil {
 			return err
 		}
 	}
-	r := m.raft.Load()
+	r := m.state.raft.Load()
 	if err := r.do(func() raft.Future { return r.AddVoter(id, raft.ServerAddress(id), 0, adminTimeout) }); err != nil {
 		m.log.Info("learner not made a voter yet; trying on", "node", id, "error", err)
 		return nil
 	}
 	m.log.Info("learner made a voter", "node", id)
-	m.changed.Broadcast()
+	m.state.changed.Broadcast()
 	return nil
 }
 
 // caughtUp reports whether a learner is within a few entries of the commit index.
 func (m *admin) caughtUp(id string, term uint64) bool {
 	const few = 64
-	target := m.raft.Load().CommitIndex()
-	ctx, cancel := context.WithTimeout(m.ctx, roundTimeout)
+	target := m.state.raft.Load().CommitIndex()
+	ctx, cancel := context.WithTimeout(m.tasks.ctx, roundTimeout)
 	defer cancel()
 	p, err := m.peers.fetchProgress(ctx, id)
 	return err == nil && p.Term == term && p.Commit+few >= target

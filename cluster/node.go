@@ -10,12 +10,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"sync"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
+	"github.com/raftkv/raftkv/cluster/poison"
+	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 )
@@ -23,7 +26,16 @@ import (
 // Node is a member of a cluster, or an uninitialized node that may become one. It delegates to its
 // parts, which are created in wire.go and never refer back to the Node.
 type Node struct {
-	*core
+	cfg      Config
+	state    *core
+	tasks    *taskGroup
+	log      *slog.Logger
+	machine  *fsm.Machine
+	trans    *transport.Transport
+	dir      *datadir.Dir
+	watchdog *poison.Watchdog
+	timing   timing
+
 	stopOnce sync.Once
 
 	book       *datadir.Book
@@ -103,14 +115,17 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 		dir.Close()
 		return nil, err
 	}
-	n := &Node{core: &core{cfg: cfg, log: cfg.Logger, timing: timing, machine: m, dir: dir, fatal: make(chan error, 1)}}
-	n.ctx, n.cancel = context.WithCancel(context.Background())
+	n := &Node{cfg: cfg, tasks: newTaskGroup(cfg.Ticker), log: cfg.Logger, machine: m, dir: dir, timing: timing}
+	n.state = &core{
+		id: cfg.NodeID, maxVersion: cfg.maxVersion, respAddr: cfg.RESPAdvertise, httpAddr: cfg.HTTPAdvertise,
+		machine: m, dir: dir,
+	}
 	if err := n.wire(); err != nil {
 		dir.Close()
 		return nil, err
 	}
 	n.candidacy.abstain(hasDiverged, n.divergence.isDiverged())
-	n.loading.Store(dir.Identity().State != datadir.Pristine)
+	n.state.loading.Store(dir.Identity().State != datadir.Pristine)
 	n.registerHandlers()
 	n.cloneGuard.Attach(n.trans)
 	return n, nil
@@ -124,7 +139,7 @@ func (n *Node) Start() error {
 	if err := n.lifecycle.start(); err != nil {
 		return err
 	}
-	n.loading.Store(false)
+	n.state.loading.Store(false)
 	n.trans.Start()
 	for _, loop := range []func(){
 		n.proposer.run, n.proposer.sweep, n.proposer.expire,
@@ -134,16 +149,16 @@ func (n *Node) Start() error {
 		n.snapshotter.run, n.auditor.run, n.divergenceMonitor.run, n.clockMonitor.run,
 		n.acks.run, n.diskMonitor.watchHang, n.diskMonitor.watchSpace, n.dirMonitor.run,
 	} {
-		n.wg.Go(loop)
+		n.tasks.Go(loop)
 	}
-	n.wg.Go(func() { n.watchdog.Watch(n.ctx) })
+	n.tasks.Go(func() { n.watchdog.Watch(n.tasks.ctx) })
 	n.lifecycle.awaitDiscovery()
 	return nil
 }
 
 // Fatal returns a channel that receives an error if the process must exit because the disk or the
 // log can no longer be trusted or read.
-func (n *Node) Fatal() <-chan error { return n.fatal }
+func (n *Node) Fatal() <-chan error { return n.tasks.Fatal() }
 
 // Stop shuts the node down. Queued proposals fail with ErrShutdown. The outcome of the entry in
 // flight is unknown unless it completes before ctx is done.
@@ -152,15 +167,15 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.stopOnce.Do(func() {
 		_ = n.outbox.drain(ctx) // on timeout the entry's outcome is unknown
 		n.lifecycle.shutdown()
-		n.changed.Broadcast()
-		n.applied.Broadcast()
-		if r := n.raft.Load(); r != nil {
+		n.state.changed.Broadcast()
+		n.state.applied.Broadcast()
+		if r := n.state.raft.Load(); r != nil {
 			err = r.stop()
 		}
-		n.wg.Wait()
+		n.tasks.Wait()
 		n.outbox.close()
 		err = errors.Join(err, n.trans.Close())
-		if r := n.raft.Load(); r != nil {
+		if r := n.state.raft.Load(); r != nil {
 			err = errors.Join(err, r.close())
 		}
 		n.watchdog.Close()

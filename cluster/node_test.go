@@ -270,13 +270,13 @@ func testPristineServesAlone(t *testing.T) {
 	if got := a.read(t, "GET k"); got != "$-1\r\n" {
 		t.Errorf("GET on a pristine node = %q, want null", got)
 	}
-	if got := a.identity().State; got != datadir.Pristine {
+	if got := a.state.identity().State; got != datadir.Pristine {
 		t.Errorf("state after a read = %s, want pristine", got)
 	}
 	if got := a.write(t, "SET k v"); got != "+OK\r\n" {
 		t.Errorf("SET = %q", got)
 	}
-	if got := a.identity().State; got != datadir.Founded {
+	if got := a.state.identity().State; got != datadir.Founded {
 		t.Errorf("state after a write = %s, want founded", got)
 	}
 	if got := a.read(t, "GET k"); got != "$1\r\nv\r\n" {
@@ -322,7 +322,7 @@ func testSnapshotKeepsTheEntryItEndsWith(t *testing.T) {
 		if err := a.Snapshot(background(t)); err != nil {
 			t.Fatal(err)
 		}
-		r := a.raft.Load()
+		r := a.state.raft.Load()
 		first, err := r.logs.FirstIndex()
 		if err != nil {
 			t.Fatal(err)
@@ -436,7 +436,7 @@ func testLeave(t *testing.T) {
 		t.Errorf("%d members after the leader left, want 2", got)
 	}
 	leader.write(t, "SET k w")
-	eventually(t, "n1 knows that it left", func() bool { return nodes[0].identity().State == datadir.Left })
+	eventually(t, "n1 knows that it left", func() bool { return nodes[0].state.identity().State == datadir.Left })
 	nodes[0].stop(t)
 	_, err := Open(nodes[0].cfg, fsm.New())
 	if err == nil || !strings.Contains(err.Error(), "has left cluster") {
@@ -459,7 +459,7 @@ func testFailover(t *testing.T) {
 	}
 	leader.write(t, "SET more v")
 	nodes[0].run(t, "n1")
-	eventually(t, "n1 has caught up", func() bool { return nodes[0].applied.index.Load() >= leader.applied.index.Load() })
+	eventually(t, "n1 has caught up", func() bool { return nodes[0].state.applied.index.Load() >= leader.state.applied.index.Load() })
 	if got := nodes[0].read(t, "GET more"); got != "$1\r\nv\r\n" {
 		t.Errorf("GET more on the restarted node = %q", got)
 	}
@@ -472,7 +472,7 @@ func testJoinByFlagAndNewAddresses(t *testing.T) {
 	b.run(t, "n2", a.addr)
 	c.run(t, "n3", a.addr, b.addr)
 	nodes := []*testNode{a, b, c}
-	eventually(t, "three voters", func() bool { return len(a.otherVoters()) == 2 })
+	eventually(t, "three voters", func() bool { return len(a.state.otherVoters()) == 2 })
 	a.write(t, "SET k v")
 	for _, tn := range nodes {
 		tn.stop(t)
@@ -657,11 +657,11 @@ func testWaitingToJoinFoundsNothing(t *testing.T) {
 	if _, err := b.FollowerBarrier(background(t)); !errors.Is(err, api.ErrNoLeader) {
 		t.Errorf("read before there is a cluster: %v, want ErrNoLeader", err)
 	}
-	if got := b.identity().State; got != datadir.Pristine {
+	if got := b.state.identity().State; got != datadir.Pristine {
 		t.Errorf("state = %s, want pristine", got)
 	}
 	a.run(t, "n1")
-	eventually(t, "it joins once there is one", func() bool { return len(a.otherVoters()) == 1 })
+	eventually(t, "it joins once there is one", func() bool { return len(a.state.otherVoters()) == 1 })
 }
 
 // What an interrupted removal leaves behind can be removed, and does not block the node's

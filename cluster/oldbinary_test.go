@@ -47,7 +47,7 @@ func TestVersionIsRecordedBeforeItRises(t *testing.T) {
 		b.run(t, "n2")
 		addMember(t, a, api.JoinRequest{ID: "n2", Raft: b.addr, Learner: true})
 		b.read(t, "GET k")
-		if id := b.identity(); id.Format != 1 {
+		if id := b.state.identity(); id.Format != 1 {
 			t.Errorf("identity has format %d in a mixed cluster", id.Format)
 		}
 		handle(b.trans, kindPrepareVersion, false, func(context.Context, *uint64) (any, error) { return nil, api.Refusef("disk full") })

@@ -57,7 +57,7 @@ func testIDOfRemovedNodeIsSpent(t *testing.T) {
 	for _, tn := range nodes[:2] {
 		wantSpent(t, "asked at "+tn.cfg.NodeID, tn.Join(background(t), api.JoinRequest{ID: "n3", Raft: fresh.addr}))
 	}
-	if got := fresh.identity().State; got != datadir.Pristine {
+	if got := fresh.state.identity().State; got != datadir.Pristine {
 		t.Errorf("the one that was refused is %s, want %s", got, datadir.Pristine)
 	}
 	if err := nodes[0].Snapshot(background(t)); err != nil {
@@ -73,7 +73,7 @@ func testIDOfRemovedNodeIsSpent(t *testing.T) {
 	// The old one is not admitted again either.
 	nodes[2].run(t, "n3", nodes[0].addr)
 	wantSpent(t, "the old one", nodes[0].Join(background(t), api.JoinRequest{ID: "n3", Raft: nodes[2].addr}))
-	eventually(t, "the old one knows that it was removed", func() bool { return nodes[2].identity().State == datadir.Left })
+	eventually(t, "the old one knows that it was removed", func() bool { return nodes[2].state.identity().State == datadir.Left })
 	n4 := newNode(t, "n4")
 	n4.run(t, "n4")
 	if err := nodes[0].Join(background(t), api.JoinRequest{ID: "n4", Raft: n4.addr}); err != nil {
@@ -114,17 +114,17 @@ func testNodeReturnsWithoutItsDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	leaderOf(t, rest).write(t, "SET k v")
-	if m, _ := nodes[0].machine.Member("n3"); system.Incarnation(m.Dir) == 0 || m.Dir != fresh.identity().DirName() {
+	if m, _ := nodes[0].machine.Member("n3"); system.Incarnation(m.Dir) == 0 || m.Dir != fresh.state.identity().DirName() {
 		t.Errorf("n3 is in as %+v", m)
 	}
 	n4.run(t, "n4")
 	rest[0].stop(t) // so n4 is needed by n2 and the new n3
 	leaderOf(t, []*testNode{rest[1], n4, fresh}).write(t, "SET k w")
 	rest[0].run(t, "n1")
-	last := nodes[2].raft.Load().LastIndex()
+	last := nodes[2].state.raft.Load().LastIndex()
 	nodes[2].run(t, "n3", rest[0].addr)
-	eventually(t, "the old one knows that it was removed", func() bool { return nodes[2].identity().State == datadir.Left })
-	if got := nodes[2].raft.Load().LastIndex(); got != last {
+	eventually(t, "the old one knows that it was removed", func() bool { return nodes[2].state.identity().State == datadir.Left })
+	if got := nodes[2].state.raft.Load().LastIndex(); got != last {
 		t.Errorf("the old one's log went on from %d to %d", last, got)
 	}
 	wantGone("the old one", rest[1].Join(background(t), api.JoinRequest{ID: "n3", Raft: nodes[2].addr}))
@@ -146,7 +146,7 @@ func testJoinThatWasCutOff(t *testing.T) {
 	a.write(t, "SET k v")
 	// What a join logs before it changes the configuration.
 	for _, tn := range []*testNode{b, c} {
-		if err := a.proposer.proposeSystem(background(t), system.MemberSet(tn.self())); err != nil {
+		if err := a.proposer.proposeSystem(background(t), system.MemberSet(tn.state.self())); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -157,7 +157,7 @@ func testJoinThatWasCutOff(t *testing.T) {
 	if !errors.As(err, &refused) || !refused.Final || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("another directory under the id of a join that was cut off: %v, want a refusal for good", err)
 	}
-	if got := other.identity().State; got != datadir.Pristine {
+	if got := other.state.identity().State; got != datadir.Pristine {
 		t.Errorf("the one that was refused is %s, want %s", got, datadir.Pristine)
 	}
 	if _, err := a.admin.invite(background(t), api.JoinRequest{ID: "n2", Raft: b.addr}, false); err != nil {
@@ -209,12 +209,12 @@ func testRemovalThatWasCutOff(t *testing.T) {
 	if err := nodes[0].proposer.proposeSystem(background(t), system.MemberLeft("n3")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "n3 is out of the configuration", func() bool { return !nodes[0].inConfig("n3") })
-	eventually(t, "n3 knows", func() bool { return nodes[2].identity().State == datadir.Left })
+	eventually(t, "n3 is out of the configuration", func() bool { return !nodes[0].state.inConfig("n3") })
+	eventually(t, "n3 knows", func() bool { return nodes[2].state.identity().State == datadir.Left })
 	if err := nodes[0].proposer.proposeSystem(background(t), system.MemberLeft("n1")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "n1 knows", func() bool { return nodes[0].identity().State == datadir.Left })
+	eventually(t, "n1 knows", func() bool { return nodes[0].state.identity().State == datadir.Left })
 	leaderOf(t, nodes[1:2]).write(t, "SET k v")
 }
 
@@ -240,11 +240,11 @@ func testOtherDirectoryUnderAMembersID(t *testing.T) {
 		t.Fatal(err)
 	}
 	stray.run(t, "n3", nodes[0].addr)
-	r := stray.raft.Load()
+	r := stray.state.raft.Load()
 	last := r.LastIndex()
 	eventually(t, "it knows that it is no member", func() bool {
 		nodes[0].write(t, "SET k w")
-		return stray.identity().State == datadir.Left
+		return stray.state.identity().State == datadir.Left
 	})
 	if got := r.LastIndex(); got != last {
 		t.Errorf("its log went on from %d to %d", last, got)

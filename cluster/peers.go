@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -12,12 +13,23 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
+	"github.com/raftkv/raftkv/cluster/poison"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // peers polls the other members for their progress and reports this node's own.
 type peers struct {
-	*core
+	state    *core
+	tasks    *taskGroup
+	log      *slog.Logger
+	machine  *fsm.Machine
+	trans    *transport.Transport
+	watchdog *poison.Watchdog
+	network  Network
+	ports    api.Ports
+
 	disk          *diskHealth
 	divergence    *divergence
 	lifecycle     *lifecycle
@@ -60,17 +72,17 @@ type progressRequest struct {
 
 // progress returns this node's own progress.
 func (p *peers) progress() progress {
-	r := p.raft.Load()
+	r := p.state.raft.Load()
 	if r == nil {
-		return progress{Role: p.role(), Network: p.cfg.Network, Knows: p.cfg.maxVersion, Ports: &p.cfg.Ports}
+		return progress{Role: p.role(), Network: p.network, Knows: p.state.maxVersion, Ports: &p.ports}
 	}
 	own := progress{
-		Ports: &p.cfg.Ports, Ending: p.liveness.shuttingDown.Load(), Role: p.role(), Network: p.cfg.Network, Knows: p.cfg.maxVersion,
+		Ports: &p.ports, Ending: p.liveness.shuttingDown.Load(), Role: p.role(), Network: p.network, Knows: p.state.maxVersion,
 		Waits: !p.cloneGuard.Votes(), Snapshot: p.snapshotState(), Short: p.disk.Short() || p.disk.hung(), Diverged: p.divergence.isDiverged(),
 		Term: r.CurrentTerm(), Last: r.LastIndex(), Commit: min(r.CommitIndex(), r.LastIndex()),
 	}
-	own.Busy = p.watchdog.Slow().Index != 0 || p.applied.index.Load() < p.applied.boot.Load()
-	own.Unreachable = p.liveness.unreachable(p.servers())
+	own.Busy = p.watchdog.Slow().Index != 0 || p.state.applied.index.Load() < p.state.applied.boot.Load()
+	own.Unreachable = p.liveness.unreachable(p.state.servers())
 	if own.Role != api.Leader {
 		if at := r.LastContact(); !at.IsZero() {
 			own.LastContact = time.Since(at).Milliseconds()
@@ -81,10 +93,10 @@ func (p *peers) progress() progress {
 
 // role returns this node's current role.
 func (p *peers) role() api.Role {
-	if p.identity().State == datadir.Left {
+	if p.state.identity().State == datadir.Left {
 		return api.Removed
 	}
-	r := p.raft.Load()
+	r := p.state.raft.Load()
 	if r == nil {
 		if p.lifecycle.standalone() {
 			return api.Leader // a cluster of one
@@ -99,13 +111,13 @@ func (p *peers) role() api.Role {
 	case state == raft.Candidate:
 		return api.Candidate
 	}
-	servers := p.servers()
+	servers := p.state.servers()
 	for _, s := range servers {
-		if string(s.ID) == p.cfg.NodeID && s.Suffrage != raft.Voter {
+		if string(s.ID) == p.state.id && s.Suffrage != raft.Voter {
 			return api.Learner
 		}
 	}
-	if len(servers) == 0 && p.identity().State == datadir.Pledged && r.State() != raft.Shutdown {
+	if len(servers) == 0 && p.state.identity().State == datadir.Pledged && r.State() != raft.Shutdown {
 		return api.Learner // just joined; no configuration received yet
 	}
 	return api.Follower
@@ -114,7 +126,7 @@ func (p *peers) role() api.Role {
 // fetchProgress requests a node's progress. If the node's binary is too old to apply the log, the
 // result comes with an *OldBinaryError.
 func (p *peers) fetchProgress(ctx context.Context, id string) (its progress, err error) {
-	if id == p.cfg.NodeID {
+	if id == p.state.id {
 		return p.progress(), nil
 	}
 	text, err := p.trans.Call(ctx, id, kindProgress, nil)
@@ -134,7 +146,7 @@ func (p *peers) pollVoters(ctx context.Context) map[string]progress {
 		p  progress
 		ok bool
 	}
-	others := p.otherVoters()
+	others := p.state.otherVoters()
 	replies := make(chan reply, len(others))
 	for _, id := range others {
 		go func() {
@@ -173,16 +185,16 @@ func pickSuccessor(voters map[string]progress) (best string, of progress) {
 
 // pollAll polls all other members concurrently and records the results.
 func (p *peers) pollAll() {
-	ctx, cancel := context.WithTimeout(p.ctx, pollTimeout)
+	ctx, cancel := context.WithTimeout(p.tasks.ctx, pollTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
-	for _, s := range p.servers() {
-		if id := string(s.ID); id != p.cfg.NodeID {
+	for _, s := range p.state.servers() {
+		if id := string(s.ID); id != p.state.id {
 			wg.Go(func() {
 				its, err := p.fetchProgress(ctx, id)
-				if err == nil && p.liveness.newMismatch(id, its.Network, p.cfg.Network) {
+				if err == nil && p.liveness.newMismatch(id, its.Network, p.network) {
 					p.log.Warn("a member runs with another --network; start all of them with the same one, or leaders may change without need",
-						"member", id, "network", its.Network, "here", p.cfg.Network)
+						"member", id, "network", its.Network, "here", p.network)
 				}
 				p.update(id, func() {
 					if err == nil {
@@ -195,17 +207,17 @@ func (p *peers) pollAll() {
 		}
 	}
 	wg.Wait()
-	p.dropFeeds(func(id string) bool { return p.liveness.hung(id) || !p.inConfig(id) })
+	p.dropFeeds(func(id string) bool { return p.liveness.hung(id) || !p.state.inConfig(id) })
 }
 
 // allHealthy reports whether a leader is known and every other member answered the last poll and is
 // still connected. A hung member keeps its connections, but a hung leader is soon deposed.
 func (p *peers) allHealthy() bool {
-	if _, known := p.leaderTerm(); !known {
+	if _, known := p.state.leaderTerm(); !known {
 		return false
 	}
-	for _, s := range p.servers() {
-		if id := string(s.ID); id != p.cfg.NodeID {
+	for _, s := range p.state.servers() {
+		if id := string(s.ID); id != p.state.id {
 			if m := p.liveness.status(id); !m.Alive || m.Missed || !p.trans.Connected(id) {
 				return false
 			}
@@ -220,7 +232,7 @@ func (p *peers) update(id string, record func()) {
 	record()
 	after := p.liveness.status(id)
 	if before.Heard = after.Heard; before != after {
-		p.changed.Broadcast()
+		p.state.changed.Broadcast()
 	}
 }
 
@@ -235,8 +247,8 @@ func (p *peers) announceShutdown(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
 	var wg sync.WaitGroup
-	for _, s := range p.servers() {
-		if id := string(s.ID); id != p.cfg.NodeID && p.liveness.alive(id) {
+	for _, s := range p.state.servers() {
+		if id := string(s.ID); id != p.state.id && p.liveness.alive(id) {
 			wg.Go(func() { _, _ = p.trans.Call(ctx, id, kindProgress, text) }) // best effort
 		}
 	}

@@ -85,7 +85,7 @@ func (p *proposer) proposeChunk(it *batch.Item) {
 		return
 	}
 	it.Pieces.Advance()
-	p.outbox.queue.Continue(it, time.Since(start), time.Now().Add(p.cfg.LeaderWait))
+	p.outbox.queue.Continue(it, time.Since(start), time.Now().Add(p.leaderWait))
 }
 
 // awaitChunkDelay waits until the next chunk is due. It returns false if another proposal arrives
@@ -101,7 +101,7 @@ func (p *proposer) awaitChunkDelay() bool {
 	case <-t.C:
 		return true
 	case <-p.outbox.queue.Ready():
-	case <-p.ctx.Done():
+	case <-p.tasks.ctx.Done():
 	}
 	return false
 }
@@ -110,7 +110,7 @@ func (p *proposer) awaitChunkDelay() bool {
 // chunk that is out of sequence, as after a leader change. Nothing was applied in that case, so all
 // chunks are sent again.
 func (p *proposer) startChunking(it *batch.Item) {
-	it.Pieces = chunk.Cut(&it.Proposal.Proposal, rand.Uint64(), p.batchVersion(nil))
+	it.Pieces = chunk.Cut(&it.Proposal.Proposal, rand.Uint64(), p.state.batchVersion(nil))
 	done := it.Done
 	it.Done = func(reply []byte, err error) {
 		if err == nil && len(reply) == 0 {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"log/slog"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -28,7 +29,14 @@ import (
 // proposer batches proposals into log entries, with one entry in flight at a time, and ensures that
 // every proposal gets an outcome.
 type proposer struct {
-	*core
+	state      *core
+	tasks      *taskGroup
+	log        *slog.Logger
+	machine    *fsm.Machine
+	entrySteps int64
+	leaderWait time.Duration
+	onBatch    func(proposals int)
+
 	clock      *clock.Clock
 	disk       *diskHealth
 	leadership *tracker
@@ -55,7 +63,7 @@ func (p *proposer) submit(ps []api.Proposal) {
 		failAll(ps, err)
 		return
 	}
-	p.outbox.queue.Add(ps, time.Now().Add(p.cfg.LeaderWait))
+	p.outbox.queue.Add(ps, time.Now().Add(p.leaderWait))
 }
 
 func failAll(ps []api.Proposal, err error) {
@@ -66,7 +74,7 @@ func failAll(ps []api.Proposal, err error) {
 
 // checkWritable returns an error if this node cannot accept proposals.
 func (p *proposer) checkWritable() error {
-	if p.ctx.Err() != nil {
+	if p.tasks.ctx.Err() != nil {
 		return api.ErrShutdown
 	}
 	if err := p.leadership.checkLeader(); err != nil {
@@ -81,16 +89,16 @@ func (p *proposer) checkWritable() error {
 // run is the group commit loop. Proposals that arrive while an entry is in flight share the next
 // entry.
 func (p *proposer) run() {
-	for p.ctx.Err() == nil {
+	for p.tasks.ctx.Err() == nil {
 		runtime.Gosched() // let runnable clients submit first and share the entry
-		changed := p.changed.C()
+		changed := p.state.changed.C()
 		wanted := p.hasWork()
 		if (wanted || p.outbox.waiters.Any()) && p.mayPropose() && wanted {
 			start := time.Now()
 			p.proposeOne()
 			took := time.Since(start)
-			p.outbox.linger.Await(p.ctx, took)
-			p.outbox.blockedLinger.Await(p.ctx, took)
+			p.outbox.linger.Await(p.tasks.ctx, took)
+			p.outbox.blockedLinger.Await(p.tasks.ctx, took)
 			continue
 		}
 		select {
@@ -98,7 +106,7 @@ func (p *proposer) run() {
 		case <-p.outbox.waiters.Wake():
 		case <-p.tickC:
 		case <-changed:
-		case <-p.ctx.Done():
+		case <-p.tasks.ctx.Done():
 		}
 	}
 }
@@ -111,7 +119,7 @@ func (p *proposer) hasWork() bool {
 // mayPropose reports whether this node can propose now. An uninitialized node bootstraps first. If
 // another node leads, all pending proposals are redirected to it.
 func (p *proposer) mayPropose() bool {
-	if p.identity().State == datadir.Pristine {
+	if p.state.identity().State == datadir.Pristine {
 		if !p.hasWork() || !p.lifecycle.standalone() {
 			return false
 		}
@@ -154,8 +162,8 @@ func (p *proposer) proposeWhole(items []*batch.Item) {
 		return
 	}
 	f := p.newEntry(waiters, items)
-	if p.cfg.OnBatch != nil {
-		p.cfg.OnBatch(len(waiters) + len(items))
+	if p.onBatch != nil {
+		p.onBatch(len(waiters) + len(items))
 	}
 	p.send(f)
 }
@@ -177,11 +185,11 @@ func (p *proposer) pickWaiters(items []*batch.Item) (ws []*blocking.Waiter) {
 
 // send submits an entry to Raft and waits for its outcome.
 func (p *proposer) send(f *inflight) {
-	r := p.raft.Load()
+	r := p.state.raft.Load()
 	p.outbox.inflight.Store(f)
 	var future raft.ApplyFuture
 	err := r.do(func() raft.Future {
-		future = r.Apply(f.data, p.cfg.LeaderWait)
+		future = r.Apply(f.data, p.leaderWait)
 		return future
 	})
 	switch {
@@ -190,7 +198,7 @@ func (p *proposer) send(f *inflight) {
 	case err == nil:
 	case notAppended(err):
 		p.outbox.requeue(f)
-		sleep(p.ctx, time.Millisecond) // give hashicorp/raft's state time to catch up
+		sleep(p.tasks.ctx, time.Millisecond) // give hashicorp/raft's state time to catch up
 	case errors.Is(err, raft.ErrLeadershipLost):
 		p.resolve(f, future.Index())
 	default:
@@ -237,7 +245,7 @@ func (p *proposer) seal(f *inflight, ps []entry.Proposal) {
 func (p *proposer) newBatch(ps []entry.Proposal) entry.Batch {
 	now, ahead, _ := p.clock.Stamp()
 	return entry.Batch{
-		Version: p.batchVersion(ps), ID: rand.Uint64(), Now: max(now, p.machine.Now()), Ahead: ahead, Proposals: ps,
+		Version: p.state.batchVersion(ps), ID: rand.Uint64(), Now: max(now, p.machine.Now()), Ahead: ahead, Proposals: ps,
 	}
 }
 
@@ -328,7 +336,7 @@ func (p *proposer) await(f *inflight, limit time.Duration) bool {
 	case <-f.done:
 		return true
 	case <-t.C:
-	case <-p.ctx.Done():
+	case <-p.tasks.ctx.Done():
 	}
 	p.outbox.abort(f, api.ErrUnknownOutcome)
 	return false
@@ -339,23 +347,23 @@ func (p *proposer) await(f *inflight, limit time.Duration) bool {
 // proposals are requeued. If a snapshot skips the index or the wait times out, the outcome is
 // unknown.
 func (p *proposer) resolve(f *inflight, index uint64) {
-	ctx, cancel := context.WithTimeout(p.ctx, outcomeTimeout)
+	ctx, cancel := context.WithTimeout(p.tasks.ctx, outcomeTimeout)
 	defer cancel()
 	for {
-		moved := p.applied.C()
-		seen := p.applied.index.Load()
+		moved := p.state.applied.C()
+		seen := p.state.applied.index.Load()
 		select {
 		case <-f.done:
 			return
 		default:
 		}
-		if p.applied.restored.Load() >= index {
+		if p.state.applied.restored.Load() >= index {
 			p.outbox.abort(f, api.ErrUnknownOutcome)
 			return
 		}
 		if seen >= index {
 			p.outbox.requeue(f)
-			p.changed.Broadcast()
+			p.state.changed.Broadcast()
 			return
 		}
 		select {
@@ -382,7 +390,7 @@ func (p *proposer) proposeSystem(ctx context.Context, cmds ...entry.Command) err
 			}
 			done <- err
 		},
-	}}, time.Now().Add(p.cfg.LeaderWait))
+	}}, time.Now().Add(p.leaderWait))
 	select {
 	case err := <-done:
 		return err

@@ -11,7 +11,11 @@ import (
 
 // publisher connects the pub/sub hub to the current leader.
 type publisher struct {
-	*core
+	state  *core
+	tasks  *taskGroup
+	trans  *transport.Transport
+	timing timing
+
 	leadership *tracker
 	lifecycle  *lifecycle
 	peers      *peers
@@ -21,8 +25,8 @@ type publisher struct {
 // run switches the hub between leading and following as this node's role changes.
 func (p *publisher) run() {
 	defer p.hub.Leave()
-	for p.ctx.Err() == nil {
-		changed := p.changed.C()
+	for p.tasks.ctx.Err() == nil {
+		changed := p.state.changed.C()
 		switch now, stillLeads := p.role(); {
 		case stillLeads != nil:
 			p.hub.Lead(now.Term, stillLeads, p.followers())
@@ -33,7 +37,7 @@ func (p *publisher) run() {
 		default:
 			select {
 			case <-changed:
-			case <-p.ctx.Done():
+			case <-p.tasks.ctx.Done():
 			}
 		}
 	}
@@ -42,19 +46,19 @@ func (p *publisher) run() {
 // role returns the known leader. If that is this node, stillLeads is non-nil and reports whether it
 // remains so.
 func (p *publisher) role() (now leaderTerm, stillLeads func() bool) {
-	if p.raft.Load() == nil {
+	if p.state.raft.Load() == nil {
 		if !p.lifecycle.standalone() {
 			return leaderTerm{}, nil
 		}
-		return leaderTerm{}, func() bool { return p.raft.Load() == nil && p.lifecycle.standalone() }
+		return leaderTerm{}, func() bool { return p.state.raft.Load() == nil && p.lifecycle.standalone() }
 	}
 	if term, ok := p.leadership.serving(); ok {
-		return leaderTerm{Leader: p.cfg.NodeID, Term: term}, func() bool {
+		return leaderTerm{Leader: p.state.id, Term: term}, func() bool {
 			t, ok := p.leadership.serving()
 			return ok && t == term
 		}
 	}
-	if now, known := p.leaderTerm(); known && now.Leader != p.cfg.NodeID {
+	if now, known := p.state.leaderTerm(); known && now.Leader != p.state.id {
 		return now, nil
 	}
 	return leaderTerm{}, nil
@@ -63,8 +67,8 @@ func (p *publisher) role() (now leaderTerm, stillLeads func() bool) {
 // followers returns the members expected to connect. It includes recently unresponsive members,
 // which may be back or may have been following the previous leader all along.
 func (p *publisher) followers() (ids []string) {
-	for _, s := range p.servers() {
-		if id := string(s.ID); id != p.cfg.NodeID && !p.exited(id) {
+	for _, s := range p.state.servers() {
+		if id := string(s.ID); id != p.state.id && !p.exited(id) {
 			ids = append(ids, id)
 		}
 	}
@@ -80,13 +84,13 @@ func (p *publisher) exited(id string) bool {
 // awaitStepDown waits until this node is no longer the leader.
 func (p *publisher) awaitStepDown(stillLeads func() bool) {
 	for {
-		changed := p.changed.C()
+		changed := p.state.changed.C()
 		if !stillLeads() {
 			return
 		}
 		select {
 		case <-changed:
-		case <-p.ctx.Done():
+		case <-p.tasks.ctx.Done():
 			return
 		}
 	}
@@ -94,7 +98,7 @@ func (p *publisher) awaitStepDown(stillLeads func() bool) {
 
 // backoff waits before reconnecting to the leader.
 func (p *publisher) backoff(why error) {
-	changed, d := p.changed.C(), retryInterval
+	changed, d := p.state.changed.C(), retryInterval
 	var refused *transport.HandshakeError
 	if errors.As(why, &refused) { // an older binary; it will refuse until it is upgraded
 		d = time.Second
@@ -104,8 +108,8 @@ func (p *publisher) backoff(why error) {
 	select {
 	case <-t.C:
 	case <-changed:
-		sleep(p.ctx, retryInterval)
-	case <-p.ctx.Done():
+		sleep(p.tasks.ctx, retryInterval)
+	case <-p.tasks.ctx.Done():
 	}
 }
 
@@ -115,7 +119,7 @@ const feedDrainTimeout = 200 * time.Millisecond
 
 // follow subscribes to a leader's feed until the leader changes.
 func (p *publisher) follow(leader leaderTerm) {
-	ctx, cancel := context.WithTimeout(p.ctx, p.timing.heartbeat)
+	ctx, cancel := context.WithTimeout(p.tasks.ctx, p.timing.heartbeat)
 	f, err := p.trans.OpenFeed(ctx, leader.Leader, transport.Messages)
 	cancel()
 	if err != nil {
@@ -125,7 +129,7 @@ func (p *publisher) follow(leader leaderTerm) {
 	ended := make(chan error, 1)
 	go func() { ended <- p.hub.Follow(f, leader.Term) }()
 	for {
-		changed := p.changed.C()
+		changed := p.state.changed.C()
 		if now, stillLeads := p.role(); stillLeads != nil || now.Leader != "" && now != leader {
 			break
 		}
@@ -137,7 +141,7 @@ func (p *publisher) follow(leader leaderTerm) {
 			return
 		case <-changed:
 			continue
-		case <-p.ctx.Done():
+		case <-p.tasks.ctx.Done():
 		}
 		break
 	}

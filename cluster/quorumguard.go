@@ -16,7 +16,8 @@ import (
 // quorumGuard checks that a quorum remains before a voter is added, removed or stopped. It polls
 // the voters directly, so it works on any member.
 type quorumGuard struct {
-	*core
+	state *core
+
 	lifecycle  *lifecycle
 	leadership *tracker
 	peers      *peers
@@ -30,7 +31,7 @@ const (
 
 // allowRemoval returns a refusal if the voters other than id have no quorum.
 func (g *quorumGuard) allowRemoval(ctx context.Context, id string) error {
-	voters := g.voters()
+	voters := g.state.voters()
 	at := slices.Index(voters, id)
 	if at < 0 || len(voters) == 1 { // the last voter is refused even with FORCE
 		return nil
@@ -43,7 +44,7 @@ func (g *quorumGuard) allowRemoval(ctx context.Context, id string) error {
 
 // allowPromotion returns a refusal if the voters and the learner id together have no quorum.
 func (g *quorumGuard) allowPromotion(ctx context.Context, id string) error {
-	if err := g.check(ctx, append(g.voters(), id), ""); err != nil {
+	if err := g.check(ctx, append(g.state.voters(), id), ""); err != nil {
 		return api.Refusef("making %s a voter would leave no quorum: %v; it stays a learner until that changes, unless you use FORCE", id, err)
 	}
 	return nil
@@ -52,13 +53,13 @@ func (g *quorumGuard) allowPromotion(ctx context.Context, id string) error {
 // safeToStop returns nil if the cluster keeps its quorum without this node. The refusal is final if
 // waiting cannot help.
 func (g *quorumGuard) safeToStop(ctx context.Context) error {
-	self, voters := g.cfg.NodeID, g.voters()
+	self, voters := g.state.id, g.state.voters()
 	switch {
-	case g.loading.Load():
+	case g.state.loading.Load():
 		return api.Refusef("%s is still loading its data", self)
 	case g.lifecycle.standalone():
 		voters = []string{self}
-	case g.identity().State == datadir.Left, !slices.Contains(voters, self):
+	case g.state.identity().State == datadir.Left, !slices.Contains(voters, self):
 		return nil
 	}
 	if need := quorum.Size(len(voters)); need == len(voters) {

@@ -66,7 +66,7 @@ func TestForcedLeave(t *testing.T) {
 			t.Fatal(err)
 		}
 		nodes[1].run(t, "n2")
-		eventually(t, "n3 is removed", func() bool { return !leaderOf(t, nodes[:2]).inConfig("n3") })
+		eventually(t, "n3 is removed", func() bool { return !leaderOf(t, nodes[:2]).state.inConfig("n3") })
 	})
 }
 
@@ -79,7 +79,7 @@ func TestInterruptedLeaveKeepsAQuorum(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		nodes[0].write(t, "SET k v")
 		nodes[1].run(t, "n2")
-		eventually(t, "n3 is removed", func() bool { return !leaderOf(t, nodes[:2]).inConfig("n3") })
+		eventually(t, "n3 is removed", func() bool { return !leaderOf(t, nodes[:2]).state.inConfig("n3") })
 	})
 }
 
@@ -91,7 +91,7 @@ func TestPromotionKeepsAQuorum(t *testing.T) {
 		b.misreport(func(p *progress) { p.Ending = true })
 		join := api.JoinRequest{ID: "n2", Raft: b.addr}
 		wantRefusal(t, "join", a.Join(t.Context(), join), "needs 2 of 2 voters, but n2 is shutting down", false)
-		if got := len(a.voters()); got != 1 {
+		if got := len(a.state.voters()); got != 1 {
 			t.Errorf("%d voters, want 1", got)
 		}
 		join.Force = true

@@ -15,11 +15,18 @@ import (
 	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
 )
 
 // reader implements ReadIndex barriers on the leader and on followers.
 type reader struct {
-	*core
+	state      *core
+	tasks      *taskGroup
+	machine    *fsm.Machine
+	trans      *transport.Transport
+	leaderWait time.Duration
+
 	clock      *clock.Clock
 	divergence *divergence
 	leadership *tracker
@@ -41,10 +48,10 @@ func (r *reader) init() {
 }
 
 // serveLeading runs the leader's rounds until shutdown.
-func (r *reader) serveLeading() { r.leading.serve(r.ctx, r.recording(r.leaderRound)) }
+func (r *reader) serveLeading() { r.leading.serve(r.tasks.ctx, r.recording(r.leaderRound)) }
 
 // serveFollowing runs a follower's rounds until shutdown.
-func (r *reader) serveFollowing() { r.following.serve(r.ctx, r.recording(r.followerRound)) }
+func (r *reader) serveFollowing() { r.following.serve(r.tasks.ctx, r.recording(r.followerRound)) }
 
 // leaderBarrier waits until every write acknowledged before the call is applied locally, and
 // returns the time to read at. It fails on a follower.
@@ -80,7 +87,7 @@ var errBecameLeader = errors.New("this node has become leader")
 
 // isLeader reports whether this node is the leader.
 func (r *reader) isLeader() bool {
-	if rn := r.raft.Load(); rn != nil && rn.State() != raft.Leader { // fast path
+	if rn := r.state.raft.Load(); rn != nil && rn.State() != raft.Leader { // fast path
 		return false
 	}
 	_, self, ok := r.leadership.leader()
@@ -92,14 +99,14 @@ func (r *reader) barrier(ctx context.Context, rs *roundQueue, check func() error
 	if r.lifecycle.standalone() {
 		return r.clock.Now(), nil
 	}
-	if r.loading.Load() {
+	if r.state.loading.Load() {
 		if err := r.awaitLoaded(ctx); err != nil {
 			return 0, err
 		}
 	}
 	var late <-chan time.Time
 	for {
-		changed := r.changed.C()
+		changed := r.state.changed.C()
 		if err := check(); err != nil {
 			return 0, err
 		}
@@ -108,14 +115,14 @@ func (r *reader) barrier(ctx context.Context, rs *roundQueue, check func() error
 		case <-rd.done:
 		case <-ctx.Done():
 			return 0, ctx.Err()
-		case <-r.ctx.Done():
+		case <-r.tasks.ctx.Done():
 			return 0, api.ErrShutdown
 		}
 		if rd.err == nil {
 			return rd.now, nil
 		}
 		if late == nil {
-			t := time.NewTimer(r.cfg.LeaderWait)
+			t := time.NewTimer(r.leaderWait)
 			defer t.Stop()
 			late = t.C
 		}
@@ -127,7 +134,7 @@ func (r *reader) barrier(ctx context.Context, rs *roundQueue, check func() error
 			return 0, api.ErrNoLeader
 		case <-ctx.Done():
 			return 0, ctx.Err()
-		case <-r.ctx.Done():
+		case <-r.tasks.ctx.Done():
 			return 0, api.ErrShutdown
 		}
 		retry.Stop()
@@ -142,21 +149,21 @@ func (r *reader) leaderRound(rd *round) error {
 	if !ok {
 		return errRound
 	}
-	rn := r.raft.Load()
+	rn := r.state.raft.Load()
 	rd.term, rd.index = term, rn.CommitIndex()
 	if faults.On(faults.VerifyLeader) {
 		if rn.do(rn.VerifyLeader) != nil {
 			return errRound
 		}
-	} else if !r.quorumInTerm(term, r.servers()) {
+	} else if !r.quorumInTerm(term, r.state.servers()) {
 		return errRound
 	}
 	if now, ok := r.leadership.serving(); !ok || now != term {
 		return errRound
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.LeaderWait)
+	ctx, cancel := context.WithTimeout(r.tasks.ctx, r.leaderWait)
 	defer cancel()
-	if r.awaitApplied(ctx, rd.index) != nil {
+	if r.state.awaitApplied(ctx, rd.index) != nil {
 		return errRound
 	}
 	// Followers wait for this index, so it must be visible to their state machines. Raft's own
@@ -175,7 +182,7 @@ func (r *reader) quorumInTerm(term uint64, servers []raft.Server) bool {
 			continue
 		}
 		voters++
-		if string(s.ID) == r.cfg.NodeID {
+		if string(s.ID) == r.state.id {
 			votes++
 		} else {
 			others = append(others, string(s.ID))
@@ -211,7 +218,7 @@ func (r *reader) confirmedCommit(ctx context.Context) uint64 {
 // because it could be a stale clone. A voter persists a term before it votes in it, so a majority
 // still in term T has elected no later leader.
 func (r *reader) handleTerm(req []byte) []byte {
-	rn := r.raft.Load()
+	rn := r.state.raft.Load()
 	if rn == nil || len(req) != 8 || !r.cloneGuard.Votes() {
 		return nil
 	}
@@ -267,9 +274,9 @@ func (r *reader) freshness(renew time.Duration) (api.Freshness, error) {
 
 // awaitLoaded waits up to the leader timeout for the snapshot to be restored.
 func (r *reader) awaitLoaded(ctx context.Context) error {
-	wait, cancel := context.WithTimeout(ctx, r.cfg.LeaderWait)
+	wait, cancel := context.WithTimeout(ctx, r.leaderWait)
 	defer cancel()
-	for r.loading.Load() {
+	for r.state.loading.Load() {
 		if wait.Err() != nil {
 			return cmp.Or(ctx.Err(), api.ErrNoLeader)
 		}

@@ -46,10 +46,9 @@ func pollOf(t *testing.T, voters []pollVoter) (*termPoll, []string) {
 		trans.Start()
 		return trans
 	}
-	n := &reader{core: &core{}}
+	n := &reader{tasks: newTaskGroup(nil)}
 	n.init()
-	n.ctx, n.cancel = context.WithCancel(context.Background())
-	t.Cleanup(n.cancel)
+	t.Cleanup(n.tasks.cancel)
 	n.trans = start("me", func(*transport.Transport) {})
 	var ids []string
 	for _, v := range voters {

@@ -15,14 +15,14 @@ import (
 // followerRound asks the leader for an index that covers every write acknowledged before the round
 // started, and waits until that index is applied locally.
 func (r *reader) followerRound(rd *round) error {
-	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.LeaderWait)
+	ctx, cancel := context.WithTimeout(r.tasks.ctx, r.leaderWait)
 	defer cancel()
 	var answer []byte
 	wanted, exact := r.wanted.Swap(0), r.machine.Version() >= feature.Forwarding
-	if rn := r.raft.Load(); exact && wanted <= r.machine.Now() && r.cloneGuard.Votes() && r.quorumWithLeader(r.cfg.NodeID) {
+	if rn := r.state.raft.Load(); exact && wanted <= r.machine.Now() && r.cloneGuard.Votes() && r.quorumWithLeader(r.state.id) {
 		req := binary.LittleEndian.AppendUint64(nil, rn.CurrentTerm())
 		var err error
-		if answer, err = r.callLeader(ctx, kindFastReadIndex, append(req, r.cfg.NodeID...)); err != nil {
+		if answer, err = r.callLeader(ctx, kindFastReadIndex, append(req, r.state.id...)); err != nil {
 			return errRound
 		}
 	}
@@ -36,10 +36,10 @@ func (r *reader) followerRound(rd *round) error {
 	rd.term, rd.index = binary.LittleEndian.Uint64(answer), binary.LittleEndian.Uint64(answer[8:])
 	now := int64(binary.LittleEndian.Uint64(answer[16:]))
 	r.clock.Sync(now)
-	if r.applied.index.Load() < rd.index {
+	if r.state.applied.index.Load() < rd.index {
 		r.trans.Committed(ctx, rd.term, rd.index)
 	}
-	if r.awaitApplied(ctx, rd.index) != nil || r.divergence.isDiverged() {
+	if r.state.awaitApplied(ctx, rd.index) != nil || r.divergence.isDiverged() {
 		return errRound
 	}
 	if rd.now = r.machine.Now(); r.machine.Version() >= feature.Forwarding {
@@ -51,14 +51,14 @@ func (r *reader) followerRound(rd *round) error {
 // callLeader sends an RPC to the leader. It gives up as soon as the known leader changes, because a
 // partitioned leader never responds.
 func (r *reader) callLeader(ctx context.Context, k transport.Kind, req []byte) ([]byte, error) {
-	changed := r.changed.C()
+	changed := r.state.changed.C()
 	leader, self, ok := r.leadership.leader()
 	if !ok || self {
 		return nil, errRound
 	}
 	var answer []byte
 	done := make(chan error, 1)
-	r.trans.Ask(transport.Question{ID: leader.ID, Kind: k, Req: req, Timeout: r.cfg.LeaderWait}, func(body []byte, err error) {
+	r.trans.Ask(transport.Question{ID: leader.ID, Kind: k, Req: req, Timeout: r.leaderWait}, func(body []byte, err error) {
 		answer = body
 		done <- err
 	})
@@ -70,7 +70,7 @@ func (r *reader) callLeader(ctx context.Context, k transport.Kind, req []byte) (
 			return nil, ctx.Err()
 		case <-changed:
 		}
-		changed = r.changed.C()
+		changed = r.state.changed.C()
 		if now, _, _ := r.leadership.leader(); now.ID != leader.ID {
 			return nil, errRound
 		}
@@ -79,7 +79,7 @@ func (r *reader) callLeader(ctx context.Context, k transport.Kind, req []byte) (
 
 // quorumWithLeader reports whether follower and the leader form a majority by themselves.
 func (r *reader) quorumWithLeader(follower string) bool {
-	voters := r.voters()
+	voters := r.state.voters()
 	return len(voters) <= 3 && slices.Contains(voters, follower)
 }
 
@@ -91,15 +91,15 @@ func (r *reader) handleFastReadIndex(req []byte) []byte {
 	if !ok || len(req) <= 8 || binary.LittleEndian.Uint64(req) != term {
 		return nil
 	}
-	index, voters := r.raft.Load().CommitIndex(), r.voters()
+	index, voters := r.state.raft.Load().CommitIndex(), r.state.voters()
 	follower := string(req[8:])
-	if len(voters) > 3 || follower == r.cfg.NodeID || !slices.Contains(voters, follower) || !slices.Contains(voters, r.cfg.NodeID) {
+	if len(voters) > 3 || follower == r.state.id || !slices.Contains(voters, follower) || !slices.Contains(voters, r.state.id) {
 		return nil
 	}
 	if now, ok := r.leadership.serving(); !ok || now != term {
 		return nil
 	}
-	if r.applied.index.Load() >= index { // index may be a configuration entry, which a restored state machine does not count
+	if r.state.applied.index.Load() >= index { // index may be a configuration entry, which a restored state machine does not count
 		index = r.machine.Applied().Index
 	}
 	return r.encodeIndex(term, index)

@@ -19,7 +19,7 @@ func othersOf(nodes []*testNode, one *testNode) (others []*testNode) {
 
 // atOnce returns the index that a node gives to a follower whose term is that far from its own.
 func (tn *testNode) atOnce(follower string, later int) (index uint64, answers bool) {
-	term := tn.raft.Load().CurrentTerm() + uint64(later)
+	term := tn.state.raft.Load().CurrentTerm() + uint64(later)
 	answer := tn.reader.handleFastReadIndex(append(binary.LittleEndian.AppendUint64(nil, term), follower...))
 	if len(answer) != 24 {
 		return 0, false
@@ -70,7 +70,7 @@ func testAnswerAtOnce(t *testing.T) {
 	fourth.run(t, "n5")
 	addMember(t, leader, api.JoinRequest{ID: "n5", Raft: fourth.addr})
 	leader = leaderOf(t, append(nodes, fourth))
-	eventually(t, "four vote", func() bool { return len(leader.voters()) == 4 })
+	eventually(t, "four vote", func() bool { return len(leader.state.voters()) == 4 })
 	if _, ok := leader.atOnce(othersOf(nodes, leader)[0].cfg.NodeID, 0); ok {
 		t.Error("two of four voters are taken for a majority")
 	}
@@ -87,13 +87,13 @@ func testFollowerReadsAfterASnapshotOfAConfiguration(t *testing.T) {
 	leader.write(t, "SET k v")
 	follower := othersOf(nodes, leader)[0]
 	id := follower.cfg.NodeID
-	r := leader.raft.Load()
-	for _, s := range leader.servers() {
+	r := leader.state.raft.Load()
+	for _, s := range leader.state.servers() {
 		if string(s.ID) == id {
 			must(t, r.AddVoter(s.ID, s.Address, 0, adminTimeout).Error())
 		}
 	}
-	must(t, follower.awaitApplied(background(t), r.LastIndex()))
+	must(t, follower.state.awaitApplied(background(t), r.LastIndex()))
 	must(t, follower.Snapshot(background(t)))
 	follower.stop(t)
 	follower.run(t, id)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -45,7 +46,12 @@ type chunkRequest struct {
 // rebuilder replaces this node's state with the leader's. On the leader it serves copies of the
 // state.
 type rebuilder struct {
-	*core
+	state   *core
+	tasks   *taskGroup
+	log     *slog.Logger
+	machine *fsm.Machine
+	trans   *transport.Transport
+
 	book        *datadir.Book
 	clock       *clock.Clock
 	disk        *diskHealth
@@ -78,10 +84,10 @@ func (r *rebuilder) rebuild(ctx context.Context, id string) error {
 	if err := r.leadership.checkRemoved(); err != nil {
 		return err
 	}
-	if id == "" || id == r.cfg.NodeID {
+	if id == "" || id == r.state.id {
 		return r.rebuildSelf(ctx)
 	}
-	if !r.inConfig(id) {
+	if !r.state.inConfig(id) {
 		return api.Refusef("no member has the id %q", id)
 	}
 	err := call(ctx, r.trans, id, request{kind: kindRebuild})
@@ -97,23 +103,23 @@ func (r *rebuilder) rebuild(ctx context.Context, id string) error {
 
 // rebuildSelf rebuilds this node. The rebuild continues in the background if ctx is done first.
 func (r *rebuilder) rebuildSelf(ctx context.Context) error {
-	rn := r.raft.Load()
+	rn := r.state.raft.Load()
 	switch {
-	case r.ctx.Err() != nil:
+	case r.tasks.ctx.Err() != nil:
 		return api.ErrShutdown
 	case rn == nil:
-		return api.Refusef("%s is not in a cluster, so there is nothing to rebuild it from", r.cfg.NodeID)
+		return api.Refusef("%s is not in a cluster, so there is nothing to rebuild it from", r.state.id)
 	case rn.State() == raft.Leader:
-		return api.Refusef("%s leads; hand leadership over with RAFT.TRANSFER first", r.cfg.NodeID)
+		return api.Refusef("%s leads; hand leadership over with RAFT.TRANSFER first", r.state.id)
 	}
-	limited, cancel := context.WithTimeout(r.ctx, rebuildTimeout)
+	limited, cancel := context.WithTimeout(r.tasks.ctx, rebuildTimeout)
 	rb := &rebuildJob{nonce: crand.Text(), ctx: limited, ended: make(chan error, 1)}
 	if !r.job.CompareAndSwap(nil, rb) {
 		cancel()
-		return api.Refusef("%s is already being rebuilt", r.cfg.NodeID)
+		return api.Refusef("%s is already being rebuilt", r.state.id)
 	}
 	done := make(chan error, 1)
-	r.wg.Go(func() {
+	r.tasks.Go(func() {
 		err := r.run(rb)
 		cancel()
 		r.job.Store(nil)
@@ -123,7 +129,7 @@ func (r *rebuilder) rebuildSelf(ctx context.Context) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return api.Refusef("the rebuild of %s continues; RAFT.STATUS there tells when it is done", r.cfg.NodeID)
+		return api.Refusef("the rebuild of %s continues; RAFT.STATUS there tells when it is done", r.state.id)
 	}
 }
 
@@ -131,7 +137,7 @@ func (r *rebuilder) rebuildSelf(ctx context.Context) error {
 // second Machine catches up from the local log, replaces the first, and is written to disk. Only
 // then does the node serve again.
 func (r *rebuilder) run(rb *rebuildJob) error {
-	id := r.cfg.NodeID
+	id := r.state.id
 	r.log.Info("rebuilding this node's state from the leader's")
 	err := r.leadership.callLeader(rb.ctx, request{kind: kindSpool, body: spoolRequest{ID: id, Nonce: rb.nonce}, result: &rb.from},
 		func(context.Context) error { return api.Refusef("%s leads now; run it again", id) })
@@ -161,7 +167,7 @@ func (r *rebuilder) clientError(err error) error {
 	if errors.Is(err, api.ErrNoLeader) || errors.As(err, &refused) {
 		return err
 	}
-	return api.Refusef("%s was not rebuilt: %v", r.cfg.NodeID, err)
+	return api.Refusef("%s was not rebuilt: %v", r.state.id, err)
 }
 
 // load restores the leader's copy into a new Machine.
@@ -208,7 +214,7 @@ func (r *rebuilder) install(rb *rebuildJob, fresh *fsm.Machine) error {
 // catchUp replays the log into fresh until it is close to the applier's position.
 func (r *rebuilder) catchUp(rb *rebuildJob, fresh *fsm.Machine) error {
 	for {
-		applied := r.applied.C()
+		applied := r.state.applied.C()
 		to := r.machine.Applied()
 		if to.Index >= fresh.Applied().Index {
 			if err := r.replay(rb, fresh, to); err != nil {
@@ -230,13 +236,13 @@ func (r *rebuilder) catchUp(rb *rebuildJob, fresh *fsm.Machine) error {
 // replay applies local log entries to fresh up to the given position. They are still in the log,
 // because swapIn blocks snapshots during a rebuild.
 func (r *rebuilder) replay(rb *rebuildJob, fresh *fsm.Machine, to fsm.Position) error {
-	rn := r.raft.Load()
+	rn := r.state.raft.Load()
 	var decoder entry.Decoder
 	for i := fresh.Applied().Index + 1; i <= to.Index; i++ {
 		switch {
 		case rb.ctx.Err() != nil:
 			return errors.New("it took too long")
-		case r.applied.restored.Load() >= rb.from.Index: // the log lacks the entries that the snapshot skipped
+		case r.state.applied.restored.Load() >= rb.from.Index: // the log lacks the entries that the snapshot skipped
 			return errors.New("the leader sent a snapshot first; run it again if this node still differs")
 		}
 		var l raft.Log
@@ -260,7 +266,7 @@ func (r *rebuilder) replay(rb *rebuildJob, fresh *fsm.Machine, to fsm.Position) 
 
 // releaseCopy lets the leader delete its copy. If the RPC fails, the copy expires on its own.
 func (r *rebuilder) releaseCopy(from, nonce string) {
-	ctx, cancel := context.WithTimeout(r.ctx, roundTimeout)
+	ctx, cancel := context.WithTimeout(r.tasks.ctx, roundTimeout)
 	defer cancel()
 	req, err := json.Marshal(chunkRequest{Nonce: nonce, Done: true})
 	if err == nil {
@@ -275,7 +281,7 @@ func (r *rebuilder) releaseCopy(from, nonce string) {
 // restart cannot bring back the old state. err is the result of the first attempt.
 func (r *rebuilder) persist(ctx context.Context, index uint64, err error) error {
 	for {
-		if err == nil && r.raft.Load().snapshotIndex() >= index {
+		if err == nil && r.state.raft.Load().snapshotIndex() >= index {
 			return nil
 		}
 		if sleep(ctx, chunkBackoff); ctx.Err() != nil || r.snapshotter.backingOff() && err != nil {
@@ -303,16 +309,16 @@ func (r *rebuilder) swapIn() error {
 		return errRebuilding
 	}
 	err := r.replay(rb, fresh, at)
-	if err == nil && r.raft.Load().State() == raft.Leader {
-		err = api.Refusef("%s leads now; run it again", r.cfg.NodeID)
+	if err == nil && r.state.raft.Load().State() == raft.Leader {
+		err = api.Refusef("%s leads now; run it again", r.state.id)
 	}
 	if err == nil {
 		r.machine.Become(fresh)
 		r.divergence.replaced(at.Index)
 		r.clock.Observe(r.machine.Clocks())
 		r.book.Note(r.machine.Members(), at.Index, false)
-		r.changed.Broadcast()
-		r.applied.Broadcast()
+		r.state.changed.Broadcast()
+		r.state.applied.Broadcast()
 		rb.installed = true
 	}
 	rb.ended <- err
@@ -324,22 +330,22 @@ func (r *rebuilder) handleSpool(ctx context.Context, req spoolRequest) (rebuild.
 	switch _, ok := r.leadership.serving(); {
 	case !ok:
 		return rebuild.Offer{}, api.ErrNoLeader
-	case req.ID == r.cfg.NodeID || !r.inConfig(req.ID):
-		return rebuild.Offer{}, api.Refusef("%s leads, and %q is not another member", r.cfg.NodeID, req.ID)
+	case req.ID == r.state.id || !r.state.inConfig(req.ID):
+		return rebuild.Offer{}, api.Refusef("%s leads, and %q is not another member", r.state.id, req.ID)
 	}
 	if size := r.machine.Stats().Bytes; r.disk.Short() || r.spools.Room(size) != nil {
-		return rebuild.Offer{}, api.Refusef("the disk of the leader, %s, has no room for the copy of its state (%d MiB) that a rebuild needs", r.cfg.NodeID, size>>20)
+		return rebuild.Offer{}, api.Refusef("the disk of the leader, %s, has no room for the copy of its state (%d MiB) that a rebuild needs", r.state.id, size>>20)
 	}
 	s := r.spools.Expect(req.ID, req.Nonce)
 	err := r.proposer.proposeMarker(ctx, req.Nonce, req.ID)
 	if err == nil && !s.Reached() { // the applier treated the marker as a replay
-		err = api.Refusef("%s was not ready to be copied from; run it again", r.cfg.NodeID)
+		err = api.Refusef("%s was not ready to be copied from; run it again", r.state.id)
 	}
 	var ready rebuild.Offer
 	if err == nil {
 		r.log.Info("copying this node's state to rebuild another node", "rebuilds", req.ID)
 		if ready, err = s.Await(ctx); err != nil && ctx.Err() == nil {
-			err = api.Refusef("the leader, %s, cannot copy its state: %v", r.cfg.NodeID, err)
+			err = api.Refusef("the leader, %s, cannot copy its state: %v", r.state.id, err)
 		}
 	}
 	if err != nil {

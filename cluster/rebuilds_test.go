@@ -127,11 +127,11 @@ func testReplay(t *testing.T) {
 		t.Error("the log leads to a place where this node has never been")
 	}
 	rb = begin()
-	was := n2.applied.restored.Swap(offer.Index)
+	was := n2.state.applied.restored.Swap(offer.Index)
 	if err := n2.rebuilder.replay(rb, rb.fresh.Load(), to); err == nil {
 		t.Error("entries that a snapshot may have skipped are replayed")
 	}
-	n2.applied.restored.Store(was)
+	n2.state.applied.restored.Store(was)
 	if err := n2.Snapshot(background(t)); err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +157,7 @@ func testCutTailIsNotOld(t *testing.T) {
 	a.run(t, "n1")
 	b := &entry.Batch{Proposals: []entry.Proposal{{System: true, Commands: []entry.Command{system.Audit("nonce", "")}}}}
 	g, _ := a.disk.Guard(shortLog{}, nil)
-	a.applied.boot.Store(10)
+	a.state.applied.boot.Store(10)
 	for _, tt := range []struct {
 		name     string
 		min, max uint64 // of what is removed
@@ -170,7 +170,7 @@ func testCutTailIsNotOld(t *testing.T) {
 		if err := g.DeleteRange(tt.min, tt.max); err != nil {
 			t.Fatal(err)
 		}
-		if got := a.applied.boot.Load(); got != tt.boot {
+		if got := a.state.applied.boot.Load(); got != tt.boot {
 			t.Errorf("%s: old up to %d, want %d", tt.name, got, tt.boot)
 		}
 	}
@@ -185,12 +185,12 @@ func TestRebuildDoesNotWaitForNothing(t *testing.T) { simulate(t, testRebuildDoe
 func testRebuildDoesNotWaitForNothing(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
-	nodes[0].applied.boot.Store(1 << 40)
+	nodes[0].state.applied.boot.Store(1 << 40)
 	err := nodes[1].Rebuild(background(t), "")
 	if err == nil || !strings.Contains(err.Error(), "run it again") {
 		t.Fatalf("rebuild: %v, want a refusal", err)
 	}
-	nodes[0].applied.boot.Store(0)
+	nodes[0].state.applied.boot.Store(0)
 	heal(t, nodes[0], nodes[1])
 }
 
@@ -201,14 +201,14 @@ func testNoSpoolOnAFullDisk(t *testing.T) {
 	n1 := nodes[0]
 	n1.write(t, "SET k v")
 	settle(t, nodes...)
-	last := n1.raft.Load().LastIndex()
+	last := n1.state.raft.Load().LastIndex()
 	eventually(t, "a refusal, unless the disk was measured just then", func() bool {
 		n1.fillDisk(t)
-		last = n1.raft.Load().LastIndex()
+		last = n1.state.raft.Load().LastIndex()
 		_, err := n1.rebuilder.handleSpool(background(t), spoolRequest{ID: "n2", Nonce: "1"})
 		return err != nil && strings.Contains(err.Error(), "no room")
 	})
-	if now := n1.raft.Load().LastIndex(); now != last {
+	if now := n1.state.raft.Load().LastIndex(); now != last {
 		t.Errorf("%d entries logged", now-last)
 	}
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"crypto/tls"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -21,15 +22,18 @@ const (
 // changes to certificates, DNS records and firewall rules, so such a fault would otherwise surface
 // only at the next failover.
 type reconnectMonitor struct {
-	*core
+	state *core
+	tasks *taskGroup
+	log   *slog.Logger
+
 	peers *peers
 }
 
 // run reports members that respond on an open connection but fail two probes in a row.
 func (w *reconnectMonitor) run() {
 	failing := map[string]*logadapter.Complaint{}
-	for wait := reconnectInterval; w.ctx.Err() == nil; {
-		w.cfg.Ticker.Await(w.ctx, wait)
+	for wait := reconnectInterval; w.tasks.ctx.Err() == nil; {
+		w.tasks.ticker.Await(w.tasks.ctx, wait)
 		failing = w.check(failing)
 		if wait = reconnectInterval; len(failing) > 0 {
 			wait = reconnectRetry
@@ -41,14 +45,14 @@ func (w *reconnectMonitor) run() {
 // current failures.
 func (w *reconnectMonitor) check(before map[string]*logadapter.Complaint) (failing map[string]*logadapter.Complaint) {
 	var ids []string
-	for _, s := range w.servers() {
+	for _, s := range w.state.servers() {
 		if _, answers := w.peers.liveness.lastContact(string(s.ID)); answers {
 			ids = append(ids, string(s.ID))
 		}
 	}
 	failing, confirmed := map[string]*logadapter.Complaint{}, map[string]error{}
-	for id, err := range w.peers.probe(w.ctx, ids, nil) {
-		if err == nil || w.ctx.Err() != nil {
+	for id, err := range w.peers.probe(w.tasks.ctx, ids, nil) {
+		if err == nil || w.tasks.ctx.Err() != nil {
 			continue
 		}
 		if failing[id] = before[id]; failing[id] == nil {

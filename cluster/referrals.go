@@ -51,7 +51,7 @@ func (p *peers) refer(ctx context.Context, ids []string, host string, as api.Ref
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, id := range ids {
-		if id == p.cfg.NodeID {
+		if id == p.state.id {
 			p.referrals.add(r, time.Now())
 		} else {
 			wg.Go(func() { _, _ = p.trans.Call(ctx, id, kindProgress, text) }) // best effort

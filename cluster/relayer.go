@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/forward"
 	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -16,7 +17,12 @@ import (
 // proposalForwarder connects package forward to the node. On a follower it maintains the feed to
 // the leader; on the leader it implements forward.Log.
 type proposalForwarder struct {
-	*core
+	state      *core
+	tasks      *taskGroup
+	machine    *fsm.Machine
+	trans      *transport.Transport
+	leaderWait time.Duration
+
 	disk       *diskHealth
 	divergence *divergence
 	leadership *tracker
@@ -67,11 +73,11 @@ func (r *proposalForwarder) forwardWait(p api.Proposal) (cancel func()) {
 // run maintains a feed to the leader once the first proposal has been forwarded.
 func (r *proposalForwarder) run() {
 	f := r.outbox.forwarded
-	for r.ctx.Err() == nil {
-		changed := r.changed.C()
+	for r.tasks.ctx.Err() == nil {
+		changed := r.state.changed.C()
 		_, leads := r.leadership.serving()
 		refusal := r.checkForwardable()
-		switch now, known := r.leaderTerm(); {
+		switch now, known := r.state.leaderTerm(); {
 		case !f.Wanted():
 		case leads: // all earlier terms are applied locally
 			f.Settle()
@@ -79,22 +85,22 @@ func (r *proposalForwarder) run() {
 		case refusal != nil:
 			f.Abandon()
 			f.Refuse(refusal)
-		case known && now.Leader != r.cfg.NodeID:
+		case known && now.Leader != r.state.id:
 			r.follow(now)
 			continue
 		}
 		select {
 		case <-changed:
 		case <-f.Wake():
-		case <-r.ctx.Done():
+		case <-r.tasks.ctx.Done():
 		}
 	}
 }
 
 // follow forwards to leader until the leader changes or the feed closes.
 func (r *proposalForwarder) follow(leader leaderTerm) {
-	ctx, cancel := r.while(r.ctx, func() bool {
-		now, _ := r.leaderTerm()
+	ctx, cancel := r.state.while(r.tasks.ctx, func() bool {
+		now, _ := r.state.leaderTerm()
 		return now == leader && r.checkForwardable() == nil
 	})
 	defer cancel()
@@ -115,7 +121,7 @@ func (r *proposalForwarder) Submit(groups [][]api.Proposal) {
 		}
 		return
 	}
-	r.outbox.queue.AddAll(groups, time.Now().Add(r.cfg.LeaderWait))
+	r.outbox.queue.AddAll(groups, time.Now().Add(r.leaderWait))
 }
 
 // Wait implements forward.Log.
@@ -129,14 +135,14 @@ func (r *proposalForwarder) Timeout(args [][]byte) time.Duration {
 
 // Lead implements forward.Log.
 func (r *proposalForwarder) Lead(ctx context.Context, term uint64) (context.Context, context.CancelFunc) {
-	own := leaderTerm{Leader: r.cfg.NodeID, Term: term}
-	elected, cancel := r.while(ctx, func() bool {
-		now, _ := r.leaderTerm()
+	own := leaderTerm{Leader: r.state.id, Term: term}
+	elected, cancel := r.state.while(ctx, func() bool {
+		now, _ := r.state.leaderTerm()
 		return now == own
 	})
 	defer cancel()
 	_ = r.leadership.awaitServing(elected) // followers learn of a leader before it is ready
-	return r.while(ctx, func() bool {
+	return r.state.while(ctx, func() bool {
 		now, ok := r.leadership.serving()
 		return ok && now == term
 	})

@@ -63,7 +63,7 @@ func testFeedBreaksWithinATerm(t *testing.T) {
 		tn.trans.HandleFeeds(transport.Proposals, func(f *transport.Feed) {
 			b := &brittle{Feed: f}
 			b.left.Store(1 + feeds.Add(1)%9)
-			tn.proposalForwarder.leader.Serve(tn.ctx, b)
+			tn.proposalForwarder.leader.Serve(tn.tasks.ctx, b)
 		})
 	}
 	follower := othersOf(nodes, leaderOf(t, nodes))[0]

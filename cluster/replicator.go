@@ -214,4 +214,4 @@ func (n *Node) Ports(id string) api.Ports {
 
 // Changed returns a channel that is closed when the leader, the membership or a member's liveness
 // may have changed. Call it before Leader and Members.
-func (n *Node) Changed() <-chan struct{} { return n.changed.C() }
+func (n *Node) Changed() <-chan struct{} { return n.state.changed.C() }

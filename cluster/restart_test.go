@@ -21,7 +21,7 @@ func testLeaderThatIsBackAtOnceIsReplaced(t *testing.T) {
 	eventually(t, "the leader is connected", func() bool {
 		return leader.peers.liveness.alive(others[0].cfg.NodeID) && leader.peers.liveness.alive(others[1].cfg.NodeID)
 	})
-	before, _ := leader.leaderTerm()
+	before, _ := leader.state.leaderTerm()
 	for _, tn := range others {
 		tn.book.Learn(id, open.Addr().String())
 	}
@@ -29,7 +29,7 @@ func testLeaderThatIsBackAtOnceIsReplaced(t *testing.T) {
 	leader.run(t, id)
 	for _, tn := range others {
 		eventually(t, "each has evidence, or knows the next term", func() bool {
-			return tn.elector.vacant(before) || tn.raft.Load().CurrentTerm() > before.Term
+			return tn.elector.vacant(before) || tn.state.raft.Load().CurrentTerm() > before.Term
 		})
 	}
 	bePatient(t, leader)
@@ -44,7 +44,7 @@ func TestRestartOfALivingLeaderIsNoEvidence(t *testing.T) {
 }
 func testRestartOfALivingLeaderIsNoEvidence(t *testing.T) {
 	_, leader, others := patientTrio(t)
-	before, _ := leader.leaderTerm()
+	before, _ := leader.state.leaderTerm()
 	leader.elector.announceRestart([]string{others[0].addr, others[1].addr})()
 	for _, tn := range others {
 		if ended, _ := tn.elector.lastEnded(); ended == before {

@@ -214,7 +214,7 @@ func (p *termPoll) run(ids []string, need int) bool {
 			hedged = true
 			askRest()
 			late.Reset(roundTimeout)
-		case <-p.r.ctx.Done():
+		case <-p.r.tasks.ctx.Done():
 			return false
 		}
 	}

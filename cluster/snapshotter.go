@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"slices"
 	"sync"
@@ -21,7 +22,10 @@ import (
 
 // snapshotter schedules and writes this node's snapshots.
 type snapshotter struct {
-	*core
+	state *core
+	tasks *taskGroup
+	log   *slog.Logger
+
 	divergence *divergence
 	peers      *peers
 	stats      *snapshotStats
@@ -41,14 +45,14 @@ func (s *snapshotter) init() {
 func (s *snapshotter) run() {
 	idle, before := 0, int64(0)
 	var c logadapter.Complaint
-	for s.ctx.Err() == nil {
-		s.cfg.Ticker.Await(s.ctx, s.policy.Tick)
+	for s.tasks.ctx.Err() == nil {
+		s.tasks.ticker.Await(s.tasks.ctx, s.policy.Tick)
 		behind, size := s.stats.since(), s.stats.size.Load()
 		if idle++; behind-before > maxIdleBytes || behind < before {
 			idle = 0
 		}
 		before = behind
-		if !s.policy.due(behind, size, idle) || s.applied.broken.Load() || !s.divergence.canSnapshot() || s.rebuilding() {
+		if !s.policy.due(behind, size, idle) || s.state.applied.broken.Load() || !s.divergence.canSnapshot() || s.rebuilding() {
 			continue
 		}
 		if s.backingOff() {
@@ -57,18 +61,18 @@ func (s *snapshotter) run() {
 		var err error
 		s.stats.wants.Store(true)
 		if s.policy.urgent(behind, size) || s.myTurn() {
-			err = s.write(s.ctx, trailingLogs)
+			err = s.write(s.tasks.ctx, trailingLogs)
 		}
 		s.stats.wants.Store(false) // before the backoff, so peers do not wait for this node
 		switch {
 		case err == nil:
 			c = logadapter.Complaint{}
 		case s.backingOff(): // already logged by Persist
-		case s.ctx.Err() == nil:
+		case s.tasks.ctx.Err() == nil:
 			if c.Due(err.Error(), time.Now()) { // warn only if it persists; a configuration change may be in progress
 				s.log.Warn("cannot write a snapshot, so the log keeps growing; trying again", "error", err)
 			}
-			sleep(s.ctx, adminTimeout)
+			sleep(s.tasks.ctx, adminTimeout)
 		}
 	}
 }
@@ -76,12 +80,12 @@ func (s *snapshotter) run() {
 // myTurn reports whether no other member is writing a snapshot or is ahead in line. This node
 // advertises its intent first, so of two concurrent contenders at least one sees the other.
 func (s *snapshotter) myTurn() bool {
-	ctx, cancel := context.WithTimeout(s.ctx, pollTimeout)
+	ctx, cancel := context.WithTimeout(s.tasks.ctx, pollTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	var taken atomic.Bool
 	order := s.order()
-	mine := slices.Index(order, s.cfg.NodeID)
+	mine := slices.Index(order, s.state.id)
 	for i, id := range order {
 		if i == mine {
 			continue
@@ -100,11 +104,11 @@ func (s *snapshotter) myTurn() bool {
 // order returns the order in which contending members take snapshots. The leader goes last, because
 // clients wait on it.
 func (s *snapshotter) order() (ids []string) {
-	for _, server := range s.servers() {
+	for _, server := range s.state.servers() {
 		ids = append(ids, string(server.ID))
 	}
 	slices.Sort(ids)
-	if r := s.raft.Load(); r != nil {
+	if r := s.state.raft.Load(); r != nil {
 		_, leader := r.LeaderWithID()
 		if i := slices.Index(ids, string(leader)); i >= 0 {
 			ids = append(slices.Delete(ids, i, i+1), string(leader))
@@ -117,12 +121,12 @@ func (s *snapshotter) order() (ids []string) {
 // that the snapshot covers. hashicorp/raft does not consult the snapshot for that entry's term, so
 // a follower that lacked it but had later uncommitted entries would reject a new leader forever.
 func (s *snapshotter) write(ctx context.Context, trailing uint64) error {
-	r := s.raft.Load()
+	r := s.state.raft.Load()
 	if r == nil {
 		return nil // no log yet
 	}
 	done := make(chan error, 1)
-	s.wg.Go(func() {
+	s.tasks.Go(func() {
 		s.writeMu <- struct{}{}
 		defer s.writeMu.unlock()
 		conf := r.ReloadableConfig()
@@ -192,7 +196,7 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	defer s.s.stats.writing.Add(-1)
 	defer s.s.stats.begin()()
 	s.state.Once()
-	size, err := s.state.WriteValidated(throttle.NewWriter(s.s.ctx, sink, s.urgency))
+	size, err := s.state.WriteValidated(throttle.NewWriter(s.s.tasks.ctx, sink, s.urgency))
 	if errors.Is(err, fsm.ErrUnloadable) {
 		s.s.log.Error("snapshot failed validation and was discarded; no data is lost, but the log grows until a snapshot succeeds. "+
 			"This is a bug in raftkv: please report it. If the error names a key, rewrite or delete that key and run RAFT.SNAPSHOT",
@@ -208,7 +212,7 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	s.s.stats.record(s.covers, size)
 	s.s.stats.written.Add(1)
 	s.s.stats.at.Store(time.Now().Unix())
-	s.s.log.Log(s.s.ctx, logadapter.Verbose, "snapshot written", "bytes", size) // verbose: there may be thousands a day
+	s.s.log.Log(s.s.tasks.ctx, logadapter.Verbose, "snapshot written", "bytes", size) // verbose: there may be thousands a day
 	return nil
 }
 

@@ -111,7 +111,7 @@ func testSnapshotIsKnownHoweverItCame(t *testing.T) {
 			t.Errorf("%s: %d bytes are said to have been applied since", when, got)
 		}
 	}
-	eventually(t, "n2 has the snapshot", func() bool { return joins.applied.restored.Load() > 0 })
+	eventually(t, "n2 has the snapshot", func() bool { return joins.state.applied.restored.Load() > 0 })
 	check("sent by a leader", joins)
 	leader.stop(t)
 	leader.run(t, "n1")

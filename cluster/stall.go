@@ -24,7 +24,7 @@ func (s *elector) observeAppend(req *raft.AppendEntriesRequest) {
 
 // becameLeader records that this node sends the entries of term.
 func (s *elector) becameLeader(term uint64) {
-	s.sender.Store(&leaderTerm{Leader: s.cfg.NodeID, Term: term})
+	s.sender.Store(&leaderTerm{Leader: s.state.id, Term: term})
 }
 
 // delaysPreVote reports whether to withhold a pre-vote, incoming or outgoing, because this node
@@ -37,7 +37,7 @@ func (s *elector) delaysPreVote(req *raft.RequestPreVoteRequest) bool {
 	if since >= s.timing.heartbeat || last == nil || *last == (leaderTerm{Leader: string(req.ID), Term: req.Term - 1}) {
 		return false
 	}
-	if r := s.raft.Load(); r != nil && r.State() == raft.Leader { // the delay starts when it steps down
+	if r := s.state.raft.Load(); r != nil && r.State() == raft.Leader { // the delay starts when it steps down
 		return true
 	}
 	h := s.delay.Load()
@@ -61,7 +61,7 @@ func (s *elector) reclaim(term uint64) {
 	if s.transferer.offeredIn(term) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, 2*s.timing.heartbeat)
+	ctx, cancel := context.WithTimeout(s.tasks.ctx, 2*s.timing.heartbeat)
 	defer cancel()
 	for backoff := time.Millisecond; s.canReclaim(term) && ctx.Err() == nil; backoff = min(2*backoff, 16*time.Millisecond) {
 		if !s.unopposed(ctx, term) {
@@ -78,7 +78,7 @@ func (s *elector) reclaim(term uint64) {
 // canReclaim reports whether this node has stepped down in term, knows no new leader, and may
 // campaign.
 func (s *elector) canReclaim(term uint64) bool {
-	r := s.raft.Load()
+	r := s.state.raft.Load()
 	if r == nil || r.State() != raft.Follower || r.CurrentTerm() != term || s.disk.Short() || !s.eligible() {
 		return false
 	}
@@ -91,7 +91,7 @@ func (s *elector) canReclaim(term uint64) bool {
 func (s *elector) unopposed(ctx context.Context, term uint64) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	others := s.otherVoters()
+	others := s.state.otherVoters()
 	terms := make(chan uint64, len(others))
 	for _, id := range others {
 		go func() {

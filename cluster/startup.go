@@ -12,7 +12,7 @@ import (
 )
 
 // Loading reports whether Start has yet to restore the node's state.
-func (n *Node) Loading() bool { return n.loading.Load() }
+func (n *Node) Loading() bool { return n.state.loading.Load() }
 
 // LeadersUsers returns the ACL revision from a recent leader hint.
 func (n *Node) LeadersUsers() (revision uint64, ok bool) { return n.hints.usersRevision() }
@@ -41,16 +41,16 @@ func (n *Node) pollHints(ctx context.Context, id string) {
 // canCatchUp reports whether waiting for the leader can bring this node up to date. A removed or
 // diverged node cannot catch up, and uses the ACLs that it has.
 func (n *Node) canCatchUp() bool {
-	return n.identity().State != datadir.Left && (n.Loading() || !n.divergence.isDiverged())
+	return n.state.identity().State != datadir.Left && (n.Loading() || !n.divergence.isDiverged())
 }
 
 // handleLeaderHint returns a hint if this node is the leader and the caller is a member.
 func (n *Node) handleLeaderHint(ctx context.Context, from transport.Peer, _ []byte) ([]byte, error) {
-	if _, ok := n.leadership.serving(); !ok || !n.inConfig(from.ID) {
+	if _, ok := n.leadership.serving(); !ok || !n.state.inConfig(from.ID) {
 		return nil, api.ErrNoLeader
 	}
 	if _, err := n.reader.leaderBarrier(ctx); err != nil {
 		return nil, err
 	}
-	return json.Marshal(leaderHint{Leader: n.self(), Members: n.status.members(), Users: n.machine.UsersRevision()})
+	return json.Marshal(leaderHint{Leader: n.state.self(), Members: n.status.members(), Users: n.machine.UsersRevision()})
 }

@@ -12,12 +12,20 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/poison"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // statusReporter assembles the cluster status for RAFT.STATUS and related commands.
 type statusReporter struct {
-	*core
+	state    *core
+	machine  *fsm.Machine
+	trans    *transport.Transport
+	watchdog *poison.Watchdog
+	ports    api.Ports
+
 	hints      *hintCache
 	stats      *snapshotStats
 	auditor    *auditor
@@ -30,19 +38,19 @@ type statusReporter struct {
 
 // members returns all members and their roles, sorted by ID.
 func (s *statusReporter) members() []api.MemberStatus {
-	if s.loading.Load() {
+	if s.state.loading.Load() {
 		if all := s.hints.members(s.book); len(all) > 0 {
 			return all
 		}
 	}
-	if s.raft.Load() == nil {
+	if s.state.raft.Load() == nil {
 		return s.onlySelf()
 	}
 	leader, _, _ := s.leadership.leader()
-	if s.identity().State == datadir.Left {
+	if s.state.identity().State == datadir.Left {
 		return s.formerMembers(leader.ID)
 	}
-	servers := s.servers()
+	servers := s.state.servers()
 	if len(servers) == 0 {
 		return s.onlySelf()
 	}
@@ -57,11 +65,11 @@ func (s *statusReporter) members() []api.MemberStatus {
 		switch {
 		case m.ID == leader.ID:
 			role = api.Leader
-		case m.ID == s.cfg.NodeID && s.divergence.isDiverged():
+		case m.ID == s.state.id && s.divergence.isDiverged():
 			role = api.Diverged
 		case server.Suffrage != raft.Voter:
 			role = api.Learner
-		case m.ID == s.cfg.NodeID:
+		case m.ID == s.state.id:
 			role = s.peers.role()
 		}
 		all = append(all, s.member(m, role, server.Suffrage == raft.Voter))
@@ -74,8 +82,8 @@ func (s *statusReporter) members() []api.MemberStatus {
 func (s *statusReporter) member(m system.Member, role api.Role, voter bool) api.MemberStatus {
 	one := s.peers.liveness.status(m.ID)
 	switch {
-	case m.ID == s.cfg.NodeID:
-		one = api.MemberStatus{Alive: role != api.Diverged, Ports: s.cfg.Ports, Heard: api.Heard{Index: s.applied.index.Load()}}
+	case m.ID == s.state.id:
+		one = api.MemberStatus{Alive: role != api.Diverged, Ports: s.ports, Heard: api.Heard{Index: s.state.applied.index.Load()}}
 	case role == api.Leader:
 		one.Alive, one.Missed = true, false
 	case !s.trans.Linked(m.ID): // detects a killed process immediately
@@ -88,7 +96,7 @@ func (s *statusReporter) member(m system.Member, role api.Role, voter bool) api.
 // onlySelf returns the member list of a node without peers.
 func (s *statusReporter) onlySelf() []api.MemberStatus {
 	role := s.peers.role()
-	return []api.MemberStatus{{Member: s.self(), Role: role, Voter: role == api.Leader, Alive: true, Ports: s.cfg.Ports}}
+	return []api.MemberStatus{{Member: s.state.self(), Role: role, Voter: role == api.Leader, Alive: true, Ports: s.ports}}
 }
 
 // formerMembers returns the member list as a removed node knows it.
@@ -110,16 +118,16 @@ func (s *statusReporter) formerMembers(leader string) []api.MemberStatus {
 
 // report returns the cluster status, polling the other members for their progress.
 func (s *statusReporter) report(ctx context.Context) api.Status {
-	id := s.identity()
+	id := s.state.identity()
 	report := api.Status{NodeID: id.NodeID, ClusterID: id.Cluster, ClusterVersion: s.machine.Version(), Role: s.peers.role(), Nodes: s.members(), Audit: s.auditor.report()}
 	if id.State == datadir.Pristine {
-		report.ClusterID, report.ClusterVersion = id.UUID, s.cfg.maxVersion
+		report.ClusterID, report.ClusterVersion = id.UUID, s.state.maxVersion
 	}
 	report.Leader, _, _ = s.leadership.leader()
 	report.Slow = s.watchdog.Slow()
-	if r := s.raft.Load(); r != nil {
+	if r := s.state.raft.Load(); r != nil {
 		report.Term, report.CommitIndex, report.LastLogIndex = r.CurrentTerm(), r.CommitIndex(), r.LastIndex()
-		report.AppliedIndex = s.applied.index.Load()
+		report.AppliedIndex = s.state.applied.index.Load()
 		report.SnapshotIndex = r.snapshotIndex()
 	}
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
@@ -178,7 +186,7 @@ func connectProblem(id string, members []api.MemberStatus, answers []progress) s
 func (s *statusReporter) local() api.Local {
 	l := api.Local{LeaderSilence: -1, Snapshots: s.stats.info(time.Now())}
 	l.Syncs.Full, l.Syncs.Partial = s.trans.Syncs()
-	r := s.raft.Load()
+	r := s.state.raft.Load()
 	if r == nil {
 		return l
 	}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -28,7 +29,12 @@ type leaderReport struct {
 // host closes the connections and refuses new ones, which followers see immediately. See "Fast
 // failover" in cluster/DESIGN.md for why this is safe and cannot disturb a healthy leader.
 type elector struct {
-	*core
+	state  *core
+	tasks  *taskGroup
+	log    *slog.Logger
+	trans  *transport.Transport
+	timing timing
+
 	disk       *diskHealth
 	stalls     *clock.StallDetector
 	candidacy  *candidacy
@@ -50,7 +56,7 @@ func (s *elector) init() {
 
 // disconnected is called when the last connection from a member closes.
 func (s *elector) disconnected(id string) {
-	if now, ok := s.leaderTerm(); !ok || now.Leader != id {
+	if now, ok := s.state.leaderTerm(); !ok || now.Leader != id {
 		return
 	}
 	select {
@@ -61,14 +67,14 @@ func (s *elector) disconnected(id string) {
 
 // run attempts a fast failover each time the leader disconnects.
 func (s *elector) run() {
-	s.wg.Go(func() { s.stalls.Watch(s.ctx, s.cfg.Ticker, s.stallCheckInterval) })
+	s.tasks.Go(func() { s.stalls.Watch(s.tasks.ctx, s.tasks.ticker, s.stallCheckInterval) })
 	for {
 		select {
 		case <-s.lost:
-		case <-s.ctx.Done():
+		case <-s.tasks.ctx.Done():
 			return
 		}
-		if now, ok := s.leaderTerm(); ok && now.Leader != s.cfg.NodeID {
+		if now, ok := s.state.leaderTerm(); ok && now.Leader != s.state.id {
 			s.failOver(now)
 		}
 	}
@@ -77,7 +83,7 @@ func (s *elector) run() {
 // stallCheckInterval returns how often to check for a process stall. A node without peers delays no
 // elections, so it only needs to detect stalls as long as a disk hang.
 func (s *elector) stallCheckInterval() time.Duration {
-	if s.hasPeers() {
+	if s.state.hasPeers() {
 		return s.idleHeartbeat()
 	}
 	return idleInterval
@@ -95,7 +101,7 @@ func (s *elector) idleHeartbeat() time.Duration {
 // failOver campaigns if the leader is dead and it is this node's turn. It gives up if the leader is
 // alive or once the election timeouts take over.
 func (s *elector) failOver(gone leaderTerm) {
-	ctx, cancel := context.WithTimeout(s.ctx, 2*s.timing.heartbeat)
+	ctx, cancel := context.WithTimeout(s.tasks.ctx, 2*s.timing.heartbeat)
 	defer cancel()
 	// The other followers notice at nearly the same time, so poll quickly.
 	for backoff := time.Millisecond; ctx.Err() == nil; backoff = min(2*backoff, 16*time.Millisecond) {
@@ -113,7 +119,7 @@ func (s *elector) failOver(gone leaderTerm) {
 		if !agreed || !s.due(rank) {
 			continue
 		}
-		if s.trans.Stand(ctx, func() bool { return s.vacant(gone) && s.eligible() && s.raft.Load().State() == raft.Follower }) {
+		if s.trans.Stand(ctx, func() bool { return s.vacant(gone) && s.eligible() && s.state.raft.Load().State() == raft.Follower }) {
 			s.log.Info("the leader's process is gone: standing for election at once", "leader", gone.Leader, "term", gone.Term)
 		}
 		return
@@ -167,7 +173,7 @@ func (s *elector) due(rank int) bool {
 // orphaned reports whether gone is still the known leader but has no connection to this node. All
 // of its requests have been handled by then, because EOF is read only after the last response.
 func (s *elector) orphaned(gone leaderTerm) bool {
-	now, ok := s.leaderTerm()
+	now, ok := s.state.leaderTerm()
 	return ok && now == gone && !s.trans.Linked(gone.Leader)
 }
 
@@ -175,17 +181,17 @@ func (s *elector) orphaned(gone leaderTerm) bool {
 // a leader nor voted since.
 func (s *elector) vacant(gone leaderTerm) bool {
 	ended, since := s.lastEnded()
-	r := s.raft.Load()
+	r := s.state.raft.Load()
 	if ended != gone || r == nil || r.State() == raft.Leader || r.LastContact().After(since) {
 		return false
 	}
-	now, known := s.leaderTerm()
+	now, known := s.state.leaderTerm()
 	return !known || now == gone
 }
 
 // eligible reports whether this node may campaign.
 func (s *elector) eligible() bool {
-	return !s.candidacy.abstains() && !s.disk.hung() && s.identity().State != datadir.Left && slices.Contains(s.voters(), s.cfg.NodeID)
+	return !s.candidacy.abstains() && !s.disk.hung() && s.state.identity().State != datadir.Left && slices.Contains(s.state.voters(), s.state.id)
 }
 
 // pollVoters asks the voters whether the leader is dead. agreed reports whether a majority has
@@ -198,13 +204,13 @@ func (s *elector) pollVoters(ctx context.Context, gone leaderTerm) (rank int, ag
 		id string
 		t  leaderReport
 	}
-	voters := s.voters()
+	voters := s.state.voters()
 	replies := make(chan reply, len(voters))
 	for _, id := range voters {
 		go func() {
 			r := reply{id: id}
 			switch id {
-			case s.cfg.NodeID:
+			case s.state.id:
 				r.t = s.report(ctx, gone)
 			case gone.Leader: // a restarted leader knows nothing and may be too busy to respond
 			default:
@@ -220,7 +226,7 @@ func (s *elector) pollVoters(ctx context.Context, gone leaderTerm) (rank int, ag
 		r := <-replies
 		reports[r.id] = r.t
 	}
-	return rankOf(s.cfg.NodeID, reports)
+	return rankOf(s.state.id, reports)
 }
 
 // report returns this node's evidence about a leader.
@@ -229,7 +235,7 @@ func (s *elector) report(ctx context.Context, gone leaderTerm) leaderReport {
 		return leaderReport{}
 	}
 	t := leaderReport{Gone: true, Able: s.eligible()}
-	t.LastTerm, t.Last = s.raft.Load().lastEntry()
+	t.LastTerm, t.Last = s.state.raft.Load().lastEntry()
 	return t
 }
 
@@ -258,7 +264,7 @@ func rankOf(me string, reports map[string]leaderReport) (rank int, agreed bool) 
 // wait blocks until they respond or a short timeout expires. It must return before the clone guard
 // claims this node's identity, after which the new connections look like the old leader's.
 func (s *elector) announceRestart(addrs []string) (wait func()) {
-	ctx, cancel := context.WithCancel(s.ctx)
+	ctx, cancel := context.WithCancel(s.tasks.ctx)
 	late := time.AfterFunc(s.timing.heartbeat, cancel) // election timeouts take over after this
 	var wg sync.WaitGroup
 	for _, addr := range addrs {
@@ -274,8 +280,8 @@ func (s *elector) announceRestart(addrs []string) (wait func()) {
 // handleRestart handles a restart announcement. If the sender is a clone of a live leader, the
 // leader's connections stay open and nothing happens.
 func (s *elector) handleRestart(ctx context.Context, from transport.Peer, _ []byte) ([]byte, error) {
-	gone, ok := s.leaderTerm()
-	if !ok || gone.Leader != from.ID || from.Cluster != s.identity().Cluster {
+	gone, ok := s.state.leaderTerm()
+	if !ok || gone.Leader != from.ID || from.Cluster != s.state.identity().Cluster {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timing.stagger)

@@ -20,7 +20,7 @@ func patientTrio(t *testing.T) (nodes []*testNode, leader *testNode, others []*t
 	leader = leaderOf(t, nodes)
 	eventually(t, "three voters that know the leader", func() bool {
 		for _, tn := range nodes {
-			if now, ok := tn.leaderTerm(); !ok || now.Leader != leader.cfg.NodeID || len(tn.voters()) != len(nodes) {
+			if now, ok := tn.state.leaderTerm(); !ok || now.Leader != leader.cfg.NodeID || len(tn.state.voters()) != len(nodes) {
 				return false
 			}
 		}
@@ -37,7 +37,7 @@ func patientTrio(t *testing.T) (nodes []*testNode, leader *testNode, others []*t
 
 func bePatient(t *testing.T, tn *testNode) {
 	t.Helper()
-	r := tn.raft.Load()
+	r := tn.state.raft.Load()
 	conf := r.ReloadableConfig()
 	conf.HeartbeatTimeout, conf.ElectionTimeout = time.Hour, time.Hour
 	if err := r.ReloadConfig(conf); err != nil {
@@ -69,7 +69,7 @@ func TestAbstainerDoesNotStand(t *testing.T) { simulate(t, testAbstainerDoesNotS
 func testAbstainerDoesNotStand(t *testing.T) {
 	_, leader, others := patientTrio(t)
 	leader.write(t, "SET k v")
-	eventually(t, "both have it", func() bool { return others[0].applied.index.Load() == others[1].applied.index.Load() })
+	eventually(t, "both have it", func() bool { return others[0].state.applied.index.Load() == others[1].state.applied.index.Load() })
 	shy, bold := others[0], others[1]
 	if bold.cfg.NodeID < shy.cfg.NodeID {
 		shy, bold = bold, shy
@@ -86,7 +86,7 @@ func testAbstainerDoesNotStand(t *testing.T) {
 func TestLeaderThatIsHeardStays(t *testing.T) { simulate(t, testLeaderThatIsHeardStays) }
 func testLeaderThatIsHeardStays(t *testing.T) {
 	nodes, leader, others := patientTrio(t)
-	now, _ := leader.leaderTerm()
+	now, _ := leader.state.leaderTerm()
 	// As if its address had once refused a connection because of the network.
 	for _, tn := range others {
 		tn.elector.markEnded(leaderTerm{}, time.Time{})
@@ -108,14 +108,14 @@ func testLeaderThatIsHeardStays(t *testing.T) {
 	}
 	leader.write(t, "SET k v")
 	for _, tn := range others {
-		eventually(t, "it hears of the write", func() bool { return tn.applied.index.Load() >= leader.applied.index.Load() })
+		eventually(t, "it hears of the write", func() bool { return tn.state.applied.index.Load() >= leader.state.applied.index.Load() })
 		if tn.elector.vacant(now) {
 			t.Errorf("%s takes a leader for gone that it has heard of since", tn.cfg.NodeID)
 		}
 		tn.elector.failOver(now)
 	}
 	for _, tn := range nodes {
-		if after, ok := tn.leaderTerm(); !ok || after != now {
+		if after, ok := tn.state.leaderTerm(); !ok || after != now {
 			t.Errorf("%s: %+v leads, want %+v as before", tn.cfg.NodeID, after, now)
 		}
 	}
@@ -128,10 +128,10 @@ func TestLeaderThatHandsOverDoesNotComeBack(t *testing.T) {
 }
 func testLeaderThatHandsOverDoesNotComeBack(t *testing.T) {
 	_, leader, _ := patientTrio(t)
-	now, _ := leader.leaderTerm()
+	now, _ := leader.state.leaderTerm()
 	leader.transferer.offered.Store(now.Term)
 	leader.trans.Mute(true)
-	r := leader.raft.Load()
+	r := leader.state.raft.Load()
 	eventually(t, "it steps down", func() bool { return r.State() != raft.Leader })
 	leader.elector.reclaim(now.Term)
 	if got := r.State(); got != raft.Follower {
@@ -164,9 +164,9 @@ func steeredPulse(t *testing.T) (p *clock.StallDetector, pass func(total, step t
 func TestLeaderThatStoodStillHoldsBack(t *testing.T) { simulate(t, testLeaderThatStoodStillHoldsBack) }
 func testLeaderThatStoodStillHoldsBack(t *testing.T) {
 	_, leader, others := patientTrio(t)
-	now, _ := leader.leaderTerm()
+	now, _ := leader.state.leaderTerm()
 	p, pass := steeredPulse(t)
-	s := &elector{core: leader.core, stalls: p}
+	s := &elector{state: leader.Node.state, tasks: leader.Node.tasks, log: leader.Node.log, trans: leader.Node.trans, timing: leader.Node.timing, stalls: p}
 	s.init()
 	s.sender.Store(leader.elector.sender.Load())
 	holdsBack := func(tn *testNode) bool {
@@ -180,7 +180,7 @@ func testLeaderThatStoodStillHoldsBack(t *testing.T) {
 
 	leader.transferer.offered.Store(now.Term) // so it does not come back by itself
 	leader.trans.Mute(true)
-	eventually(t, "it steps down", func() bool { return leader.raft.Load().State() != raft.Leader })
+	eventually(t, "it steps down", func() bool { return leader.state.raft.Load().State() != raft.Leader })
 	pass(time.Second, time.Second)
 	if other, own := holdsBack(others[0]), holdsBack(leader); !other || own {
 		t.Errorf("holds back a follower: %v, itself: %v; want only the follower", other, own)
@@ -194,7 +194,7 @@ func testLeaderThatStoodStillHoldsBack(t *testing.T) {
 func TestEvidenceIsOfOneTerm(t *testing.T) { simulate(t, testEvidenceIsOfOneTerm) }
 func testEvidenceIsOfOneTerm(t *testing.T) {
 	_, leader, others := patientTrio(t)
-	before, _ := leader.leaderTerm()
+	before, _ := leader.state.leaderTerm()
 	if err := leader.Transfer(background(t), others[0].cfg.NodeID); err != nil {
 		t.Fatal(err)
 	}
@@ -205,7 +205,7 @@ func testEvidenceIsOfOneTerm(t *testing.T) {
 	s.mu.Lock()
 	s.ended, s.since = before, time.Now().Add(time.Hour)
 	s.mu.Unlock()
-	eventually(t, "the new leader is known", func() bool { now, ok := others[1].leaderTerm(); return ok && now.Leader == others[0].cfg.NodeID })
+	eventually(t, "the new leader is known", func() bool { now, ok := others[1].state.leaderTerm(); return ok && now.Leader == others[0].cfg.NodeID })
 	if s.vacant(before) {
 		t.Error("the seat of an earlier leader is vacant though another leads")
 	}
@@ -225,12 +225,12 @@ func testLearnerDoesNotStand(t *testing.T) {
 	if err := nodes[0].Join(background(t), api.JoinRequest{ID: "n2", Raft: nodes[1].addr, Learner: true}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the learner knows its leader", func() bool { _, ok := nodes[1].leaderTerm(); return ok })
-	now, _ := nodes[1].leaderTerm()
+	eventually(t, "the learner knows its leader", func() bool { _, ok := nodes[1].state.leaderTerm(); return ok })
+	now, _ := nodes[1].state.leaderTerm()
 	nodes[0].stop(t)
 	eventually(t, "it has evidence", func() bool { return nodes[1].elector.confirmDead(background(t), now) })
 	nodes[1].elector.failOver(now)
-	if got := nodes[1].raft.Load().CurrentTerm(); got != now.Term || nodes[1].raft.Load().State() != raft.Follower {
+	if got := nodes[1].state.raft.Load().CurrentTerm(); got != now.Term || nodes[1].state.raft.Load().State() != raft.Follower {
 		t.Errorf("the learner is at term %d, want %d", got, now.Term)
 	}
 }

@@ -2,11 +2,13 @@ package cluster
 
 import (
 	"sync"
+
+	"github.com/raftkv/raftkv/cluster/transport"
 )
 
 // candidacy tracks the reasons why this node must not start an election.
 type candidacy struct {
-	*core
+	trans *transport.Transport
 
 	mu      sync.Mutex
 	reasons [3]bool // guarded by mu; indexed by reason

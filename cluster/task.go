@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
@@ -17,10 +18,35 @@ const (
 	quiescentInterval = 4 * idleInterval
 )
 
+// taskGroup runs a node's background goroutines and collects its first fatal error.
+type taskGroup struct {
+	ctx    context.Context // canceled at shutdown
+	cancel context.CancelFunc
+	ticker *ticker.Ticker // schedules all periodic work
+
+	wg    sync.WaitGroup
+	fatal chan error
+}
+
+// newTaskGroup returns an empty group. A nil t means the process-wide ticker.
+func newTaskGroup(t *ticker.Ticker) *taskGroup {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &taskGroup{ctx: ctx, cancel: cancel, ticker: t, fatal: make(chan error, 1)}
+}
+
+// Go runs f in a new goroutine. f must return soon after Ctx is canceled.
+func (g *taskGroup) Go(f func()) { g.wg.Go(f) }
+
+// Wait waits for all goroutines started by Go.
+func (g *taskGroup) Wait() { g.wg.Wait() }
+
+// Fatal returns the channel that receives the error passed to Fail.
+func (g *taskGroup) Fatal() <-chan error { return g.fatal }
+
 // fail reports a fatal error. Only the first error is kept.
-func (c *core) fail(err error) {
+func (g *taskGroup) fail(err error) {
 	select {
-	case c.fatal <- err:
+	case g.fatal <- err:
 	default:
 	}
 }
@@ -36,9 +62,9 @@ func sleep(ctx context.Context, d time.Duration) {
 }
 
 // awaitTick waits for the next tick of period d, or of at least idleInterval if busy is false.
-func (c *core) awaitTick(busy bool, d time.Duration) {
+func (g *taskGroup) awaitTick(busy bool, d time.Duration) {
 	if !busy {
 		d = max(d, idleInterval)
 	}
-	c.cfg.Ticker.Await(c.ctx, d)
+	g.ticker.Await(g.ctx, d)
 }

@@ -9,13 +9,20 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // termOpener commits the first entry of each term that this node leads.
 type termOpener struct {
-	*core
+	state   *core
+	tasks   *taskGroup
+	machine *fsm.Machine
+	trans   *transport.Transport
+	timing  timing
+
 	clock        *clock.Clock
 	clockMonitor *clockMonitor
 	divergence   *divergence
@@ -33,12 +40,12 @@ func (t *termOpener) run(r *raftNode, notify <-chan bool, observed <-chan raft.O
 		case leads := <-notify:
 			if !leads {
 				was := opened
-				t.wg.Go(func() { t.elector.reclaim(was) })
+				t.tasks.Go(func() { t.elector.reclaim(was) })
 			}
 		case <-observed:
 		case <-r.stopped:
 			return
-		case <-t.ctx.Done():
+		case <-t.tasks.ctx.Done():
 			// Keep draining until hashicorp/raft has stopped.
 			for {
 				select {
@@ -57,21 +64,21 @@ func (t *termOpener) run(r *raftNode, notify <-chan bool, observed <-chan raft.O
 		if term := r.CurrentTerm(); r.State() == raft.Leader && term != opened {
 			opened = term
 			t.elector.becameLeader(term)
-			t.wg.Go(func() { t.open(r, term) })
+			t.tasks.Go(func() { t.open(r, term) })
 		}
-		t.changed.Broadcast()
+		t.state.changed.Broadcast()
 	}
 }
 
 // electSelf campaigns immediately if this node is the only voter, since there is no heartbeat to
 // wait for.
 func (t *termOpener) electSelf(r *raftNode) {
-	if voters := t.voters(); len(voters) != 1 || voters[0] != t.cfg.NodeID {
+	if voters := t.state.voters(); len(voters) != 1 || voters[0] != t.state.id {
 		return
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, t.timing.heartbeat) // the election timeout takes over after this
+	ctx, cancel := context.WithTimeout(t.tasks.ctx, t.timing.heartbeat) // the election timeout takes over after this
 	defer cancel()
-	for changed := t.changed.C(); !t.trans.Admitted(); changed = t.changed.C() {
+	for changed := t.state.changed.C(); !t.trans.Admitted(); changed = t.state.changed.C() {
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -87,20 +94,20 @@ func (t *termOpener) open(r *raftNode, term uint64) {
 	if t.divergence.isDiverged() { // it will step down soon, and its clock may be wrong too
 		return
 	}
-	if !t.clock.Count(t.otherVoters()) { // typical after a cold start; takes one round trip
+	if !t.clock.Count(t.state.otherVoters()) { // typical after a cold start; takes one round trip
 		t.clockMonitor.sampleClocks()
 	}
-	for t.ctx.Err() == nil && r.State() == raft.Leader && r.CurrentTerm() == term {
+	for t.tasks.ctx.Err() == nil && r.State() == raft.Leader && r.CurrentTerm() == term {
 		b := entry.Batch{ID: rand.Uint64()} // no timestamp: the last committed time is not known yet
 		if cmds := t.openingCommands(); len(cmds) > 0 {
 			b.Proposals = []entry.Proposal{{System: true, Commands: cmds}}
 		}
-		b.Version = t.batchVersion(b.Proposals)
+		b.Version = t.state.batchVersion(b.Proposals)
 		t.opening.Store(b.ID)
 		if r.do(func() raft.Future { return r.Apply(entry.Append(nil, &b), adminTimeout) }) == nil {
 			return
 		}
-		sleep(t.ctx, retryInterval)
+		sleep(t.tasks.ctx, retryInterval)
 	}
 }
 
@@ -108,13 +115,13 @@ func (t *termOpener) open(r *raftNode, term uint64) {
 // cluster at the newest supported version, and announce this node's addresses if they have changed.
 func (t *termOpener) openingCommands() []entry.Command {
 	var cmds []entry.Command
-	id, me := t.identity(), t.self()
+	id, me := t.state.identity(), t.state.self()
 	if id.State == datadir.Founded && t.machine.ClusterID() == "" {
 		cmds = append(cmds, system.ClusterInit(id.Cluster))
 		// The state machine is also empty after a restart. If there is a log, the cluster may be at
 		// an older version and have other members.
-		if t.applied.boot.Load() == 0 {
-			cmds = append(cmds, system.ClusterVersion(t.cfg.maxVersion))
+		if t.state.applied.boot.Load() == 0 {
+			cmds = append(cmds, system.ClusterVersion(t.state.maxVersion))
 		}
 	}
 	if known, _ := t.machine.Member(me.ID); known != me {

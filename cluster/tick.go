@@ -11,22 +11,22 @@ import (
 // key, since this node may be partitioned.
 func (p *proposer) sweep() {
 	led := time.Now()
-	for known := false; p.ctx.Err() == nil; {
-		p.awaitTick(!known || p.outbox.queue.Len() > 0 || p.outbox.waiters.Due() || p.disk.hung(), sweepInterval)
+	for known := false; p.tasks.ctx.Err() == nil; {
+		p.tasks.awaitTick(!known || p.outbox.queue.Len() > 0 || p.outbox.waiters.Due() || p.disk.hung(), sweepInterval)
 		knew := known
 		if _, _, known = p.leadership.leader(); known || knew {
 			led = time.Now()
-		} else if p.outbox.waiters.Any() && time.Since(led) > p.cfg.LeaderWait {
-			p.outbox.waiters.Refuse(api.ErrNoLeader, p.cfg.LeaderWait)
+		} else if p.outbox.waiters.Any() && time.Since(led) > p.leaderWait {
+			p.outbox.waiters.Refuse(api.ErrNoLeader, p.leaderWait)
 		}
-		p.outbox.forwarded.Sweep(time.Now(), p.applied.index.Load())
+		p.outbox.forwarded.Sweep(time.Now(), p.state.applied.index.Load())
 		if late := p.outbox.queue.TakeExpired(time.Now()); len(late) > 0 {
 			p.outbox.queue.Refuse(late, api.ErrNoLeader)
 		}
 		if _, ok := p.leadership.serving(); ok && !p.outbox.waiters.Due() || p.outbox.queue.Len() == 0 && !p.outbox.waiters.Any() {
 			continue
 		}
-		p.changed.Broadcast() // nothing signals a restored leader connection or freed disk space
+		p.state.changed.Broadcast() // nothing signals a restored leader connection or freed disk space
 		if err := p.leadership.checkLeader(); err != nil && p.disk.hung() {
 			p.outbox.rejectAll(err) // the run goroutine is blocked on the disk
 		}
@@ -36,34 +36,34 @@ func (p *proposer) sweep() {
 // expire proposes an entry soon after a key expires or the wall clock is stepped, and while keys
 // must be evicted. This frees memory and hides expired keys on followers even in an idle cluster.
 func (p *proposer) expire() {
-	for p.ctx.Err() == nil {
-		moved, changed := p.applied.C(), p.changed.C()
+	for p.tasks.ctx.Err() == nil {
+		moved, changed := p.state.applied.C(), p.state.changed.C()
 		if _, ok := p.leadership.serving(); !ok {
 			moved = nil
 		} else if p.proposeDue() {
-			p.cfg.Ticker.Await(p.ctx, sweepInterval)
+			p.tasks.ticker.Await(p.tasks.ctx, sweepInterval)
 			continue
 		}
 		select {
-		case <-p.cfg.Ticker.Next(idleInterval): // nothing signals a wall clock step
+		case <-p.tasks.ticker.Next(idleInterval): // nothing signals a wall clock step
 			continue
 		case <-moved:
 		case <-changed:
-		case <-p.ctx.Done():
+		case <-p.tasks.ctx.Done():
 		}
-		p.cfg.Ticker.Await(p.ctx, sweepInterval)
+		p.tasks.ticker.Await(p.tasks.ctx, sweepInterval)
 	}
 }
 
 // proposeDue advances the log clock until nothing is due. It reports whether something may fall due
 // within the idle interval.
 func (p *proposer) proposeDue() (soon bool) {
-	for now := p.clock.Now(); p.ctx.Err() == nil; {
+	for now := p.clock.Now(); p.tasks.ctx.Err() == nil; {
 		due, ok := p.machine.NextDue()
 		if _, _, set := p.clock.Stamp(); !set && (!ok || due > now) && !p.overfull() {
 			return ok && due <= now+idleInterval.Milliseconds()
 		}
-		if p.reachTick(p.ctx, max(min(due, now), p.machine.Now()+1)) != nil {
+		if p.reachTick(p.tasks.ctx, max(min(due, now), p.machine.Now()+1)) != nil {
 			break
 		}
 	}
@@ -81,7 +81,7 @@ func (p *proposer) overdue() bool {
 // proposed if necessary.
 func (p *proposer) reachTick(ctx context.Context, now int64) error {
 	for {
-		moved, changed := p.applied.C(), p.changed.C()
+		moved, changed := p.state.applied.C(), p.state.changed.C()
 		if p.machine.Now() >= now {
 			return nil
 		}
@@ -101,7 +101,7 @@ func (p *proposer) reachTick(ctx context.Context, now int64) error {
 		case <-changed:
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-p.ctx.Done():
+		case <-p.tasks.ctx.Done():
 			return api.ErrShutdown
 		}
 	}

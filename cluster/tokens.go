@@ -3,12 +3,14 @@ package cluster
 import (
 	"context"
 	"crypto/rand"
+	"log/slog"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -17,7 +19,10 @@ const tokenPrefix = "raftkv-join-"
 
 // tokens manages join tokens.
 type tokens struct {
-	*core
+	state   *core
+	log     *slog.Logger
+	machine *fsm.Machine
+
 	clock      *clock.Clock
 	leadership *tracker
 	lifecycle  *lifecycle
@@ -71,7 +76,7 @@ func (t *tokens) send(ctx context.Context, r tokenRequest) error {
 // handleToken runs on the leader, whose clock determines expiry. An uninitialized node bootstraps
 // first.
 func (t *tokens) handleToken(ctx context.Context, r tokenRequest) error {
-	if t.identity().State == datadir.Pristine {
+	if t.state.identity().State == datadir.Pristine {
 		if r.Off {
 			return nil // no cluster, so no tokens
 		}
@@ -91,14 +96,14 @@ func (t *tokens) handleToken(ctx context.Context, r tokenRequest) error {
 
 // bootstrap turns an uninitialized node into a cluster that can store tokens.
 func (t *tokens) bootstrap(ctx context.Context) error {
-	if t.lifecycle.shouldJoin(t.identity()) {
-		return api.Refusef("%s is itself waiting to join a cluster", t.cfg.NodeID)
+	if t.lifecycle.shouldJoin(t.state.identity()) {
+		return api.Refusef("%s is itself waiting to join a cluster", t.state.id)
 	}
 	if err := t.lifecycle.bootstrap(); err != nil {
 		return err
 	}
-	if t.identity().State != datadir.Founded {
-		return api.Refusef("%s has joined another cluster in the meantime", t.cfg.NodeID)
+	if t.state.identity().State != datadir.Founded {
+		return api.Refusef("%s has joined another cluster in the meantime", t.state.id)
 	}
 	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()

@@ -5,16 +5,22 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/transport"
 )
 
 // transferer transfers leadership to another voter.
 type transferer struct {
-	*core
+	state      *core
+	trans      *transport.Transport
+	timing     timing
+	leaderWait time.Duration
+
 	leadership *tracker
 	outbox     *outbox
 	peers      *peers
@@ -25,8 +31,8 @@ type transferer struct {
 
 // transfer asks the leader to transfer leadership to id; "" picks the best candidate.
 func (t *transferer) transfer(ctx context.Context, id string) error {
-	if t.identity().State == datadir.Pristine {
-		return api.Refusef("%s is alone; there is no other voter", t.cfg.NodeID)
+	if t.state.identity().State == datadir.Pristine {
+		return api.Refusef("%s is alone; there is no other voter", t.state.id)
 	}
 	return t.leadership.atLeader(ctx, kindTransfer, transferRequest{id}, func(ctx context.Context) error { return t.handleTransfer(ctx, id) })
 }
@@ -36,12 +42,12 @@ func (t *transferer) handleTransfer(ctx context.Context, id string) error {
 	if _, ok := t.leadership.serving(); !ok {
 		return api.ErrNoLeader
 	}
-	others := t.otherVoters()
+	others := t.state.otherVoters()
 	switch {
-	case id == t.cfg.NodeID:
+	case id == t.state.id:
 		return nil
 	case len(others) == 0:
-		return api.Refusef("%s is the only voter", t.cfg.NodeID)
+		return api.Refusef("%s is the only voter", t.state.id)
 	case id != "" && !slices.Contains(others, id):
 		return api.Refusef("no voter has the id %q", id)
 	}
@@ -56,7 +62,7 @@ func (t *transferer) handleTransfer(ctx context.Context, id string) error {
 // stepDown transfers leadership if this node is the leader and there is another voter; led reports
 // whether it tried.
 func (t *transferer) stepDown(ctx context.Context) (led bool, err error) {
-	if _, leading := t.leadership.serving(); !leading || len(t.otherVoters()) == 0 {
+	if _, leading := t.leadership.serving(); !leading || len(t.state.otherVoters()) == 0 {
 		return false, nil
 	}
 	return true, t.transferTo(ctx, "")
@@ -79,13 +85,13 @@ func (t *transferer) transferTo(ctx context.Context, id string) error {
 	t.outbox.setPaused(true)
 	defer func() {
 		t.outbox.setPaused(false)
-		t.changed.Broadcast()
+		t.state.changed.Broadcast()
 	}()
 	if err := t.outbox.drain(ctx); err != nil {
 		return err
 	}
 	defer t.trans.KeepAwake()()
-	r := t.raft.Load()
+	r := t.state.raft.Load()
 	term := r.CurrentTerm()
 	t.offered.Store(term)
 	if err := r.do(func() raft.Future {
@@ -93,10 +99,10 @@ func (t *transferer) transferTo(ctx context.Context, id string) error {
 	}); err != nil && !t.takesOver(ctx, id, term) {
 		return api.Refusef("leadership not transferred: %v", err)
 	}
-	wait, cancel := context.WithTimeout(ctx, t.cfg.LeaderWait)
+	wait, cancel := context.WithTimeout(ctx, t.leaderWait)
 	defer cancel()
 	for wait.Err() == nil {
-		changed := t.changed.C()
+		changed := t.state.changed.C()
 		if _, _, ok := t.leadership.leader(); ok && r.State() != raft.Leader {
 			return nil
 		}

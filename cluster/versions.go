@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -19,7 +22,12 @@ const versionCheckInterval = 250 * time.Millisecond
 
 // upgrader raises the cluster version.
 type upgrader struct {
-	*core
+	state   *core
+	tasks   *taskGroup
+	log     *slog.Logger
+	machine *fsm.Machine
+	trans   *transport.Transport
+
 	leadership *tracker
 	lifecycle  *lifecycle
 	peers      *peers
@@ -32,27 +40,27 @@ type upgrader struct {
 func (v *upgrader) run() {
 	var c logadapter.Complaint
 	var unsaved logadapter.OnceAMinute
-	for v.ctx.Err() == nil {
-		v.cfg.Ticker.Await(v.ctx, versionCheckInterval)
+	for v.tasks.ctx.Err() == nil {
+		v.tasks.ticker.Await(v.tasks.ctx, versionCheckInterval)
 		if err := v.lifecycle.requireVersion(v.machine.Version()); err != nil && unsaved.Due() {
 			v.log.Warn("the cluster version cannot be saved in the data directory", "error", err)
 		}
-		if _, ok := v.leadership.serving(); !ok || v.machine.Version() >= v.cfg.maxVersion {
+		if _, ok := v.leadership.serving(); !ok || v.machine.Version() >= v.state.maxVersion {
 			c = logadapter.Complaint{}
 			continue
 		}
-		ctx, cancel := context.WithTimeout(v.ctx, adminTimeout)
+		ctx, cancel := context.WithTimeout(v.tasks.ctx, adminTimeout)
 		to, behind, err := v.raiseOnce(ctx)
 		cancel()
 		switch {
 		case err != nil:
 			v.log.Warn("cluster version not raised", "error", err)
-			sleep(v.ctx, time.Second)
+			sleep(v.tasks.ctx, time.Second)
 		case to != 0:
 			v.log.Info("cluster version raised", "version", to)
 		case behind != "" && c.Due(behind, time.Now()):
 			v.log.Info("the cluster version rises once all members run a program that knows a newer one",
-				"version", v.machine.Version(), "known-here", v.cfg.maxVersion, "missing", behind)
+				"version", v.machine.Version(), "known-here", v.state.maxVersion, "missing", behind)
 		}
 	}
 }
@@ -98,7 +106,7 @@ func (v *upgrader) prepare(ctx context.Context, to uint64) (failed string) {
 	}
 	for _, id := range v.allMembers() {
 		var err error
-		if id == v.cfg.NodeID {
+		if id == v.state.id {
 			err = v.lifecycle.requireVersion(to)
 		} else {
 			err = call(ctx, v.trans, id, request{kind: kindPrepareVersion, body: to})
@@ -130,7 +138,7 @@ func (v *upgrader) commonVersion(ctx context.Context) (to uint64, behind string)
 	}
 	wg.Wait()
 	have := v.machine.Version()
-	to = v.cfg.maxVersion
+	to = v.state.maxVersion
 	var names []string
 	for i, id := range ids {
 		to = min(to, knows[i])
@@ -153,7 +161,7 @@ func (v *upgrader) commonVersion(ctx context.Context) (to uint64, behind string)
 // to it or removed from it.
 func (v *upgrader) allMembers() []string {
 	var ids []string
-	for _, s := range v.servers() {
+	for _, s := range v.state.servers() {
 		ids = append(ids, string(s.ID))
 	}
 	for _, m := range v.machine.Members() {

@@ -88,7 +88,7 @@ func (tn *testNode) system(cmds ...entry.Command) (reply string, err error) {
 // batches returns the batches in a node's log.
 func (tn *testNode) batches(t *testing.T) (all []*entry.Batch) {
 	t.Helper()
-	r := tn.Node.raft.Load()
+	r := tn.Node.state.raft.Load()
 	first, err := r.logs.FirstIndex()
 	must(t, err)
 	for i := first; i <= r.LastIndex(); i++ {
@@ -257,7 +257,7 @@ func testNewProgramJoinsOldCluster(t *testing.T) {
 	a.run(t, "n1")
 	a.write(t, "SET k v")
 	b.run(t, "n2", a.addr)
-	eventually(t, "n2 votes", func() bool { return len(a.otherVoters()) == 1 })
+	eventually(t, "n2 votes", func() bool { return len(a.state.otherVoters()) == 1 })
 	if got := b.read(t, "GET k"); got != "$1\r\nv\r\n" {
 		t.Errorf("GET = %q", got)
 	}
@@ -315,7 +315,7 @@ func testRecoveredNodeRises(t *testing.T, recoverDir func(string) error) {
 	a.addr, b.addr = ports.Free(t), ports.Free(t) // reserved, so the probes reach no other process
 	a.knows, b.knows = feature.First, feature.First
 	startTrio(t, []*testNode{a, b})
-	eventually(t, "n2 votes", func() bool { return len(a.otherVoters()) == 1 })
+	eventually(t, "n2 votes", func() bool { return len(a.state.otherVoters()) == 1 })
 	a.write(t, "SET k v")
 	if got := b.read(t, "GET k"); got != "$1\r\nv\r\n" {
 		t.Errorf("GET = %q", got)
@@ -349,7 +349,7 @@ func testOldProgramCannotJoin(t *testing.T) {
 		if !errors.As(err, &refused) || !refused.Final || !strings.Contains(err.Error(), want) {
 			t.Errorf("join: %v", err)
 		}
-		if got := b.identity().State; got != datadir.Pristine {
+		if got := b.state.identity().State; got != datadir.Pristine {
 			t.Errorf("a node that was refused is %s", got)
 		}
 		a.write(t, "SET k v")
@@ -360,7 +360,7 @@ func testOldProgramCannotJoin(t *testing.T) {
 	b.stop(t)
 	b.knows = 0
 	b.run(t, "n2", a.addr)
-	eventually(t, "n2 votes", func() bool { return len(a.otherVoters()) == 1 })
+	eventually(t, "n2 votes", func() bool { return len(a.state.otherVoters()) == 1 })
 }
 
 // If this program finds an entry or a leader's snapshot that a newer program wrote, it

@@ -14,7 +14,10 @@ import (
 
 // blocker handles blocking commands on the leader.
 type blocker struct {
-	*core
+	state   *core
+	tasks   *taskGroup
+	machine *fsm.Machine
+
 	lifecycle  *lifecycle
 	clock      *clock.Clock
 	leadership *tracker
@@ -77,13 +80,13 @@ func (ws *blocker) behind() bool {
 	if _, ok := ws.leadership.serving(); !ok {
 		return !ws.lifecycle.standalone()
 	}
-	committed := ws.raft.Load().CommitIndex()
-	return ws.applied.index.Load() < committed && ws.machine.Applied().Index < committed
+	committed := ws.state.raft.Load().CommitIndex()
+	return ws.state.applied.index.Load() < committed && ws.machine.Applied().Index < committed
 }
 
 // read serves an XREAD immediately if it has data, and otherwise blocks it on later changes.
 func (ws *blocker) read(w *blocking.Waiter) {
-	at, err := ws.reader.leaderBarrier(ws.ctx)
+	at, err := ws.reader.leaderBarrier(ws.tasks.ctx)
 	for reply := resp.NewWriter(w.Proto, nil); err == nil; reply.Reset(w.Proto) {
 		need := ws.enlist(w)
 		if need == blocked {
@@ -92,7 +95,7 @@ func (ws *blocker) read(w *blocking.Waiter) {
 		err = ws.machine.Read(&w.Proposal.Proposal, at, reply)
 		switch {
 		case errors.Is(err, fsm.ErrTickNeeded):
-			err = ws.proposer.reachTick(ws.ctx, at)
+			err = ws.proposer.reachTick(ws.tasks.ctx, at)
 		case err == nil && (need == neverBlocks || !isNull(reply.Bytes())): // a null means the data vanished after enlist
 			w.Done(reply.Bytes(), nil)
 			return

@@ -135,9 +135,9 @@ func testWaitAtALeaderThatIsBehind(t *testing.T) {
 		},
 	}})
 	<-held
-	index := leader.raft.Load().LastIndex() + 1
+	index := leader.state.raft.Load().LastIndex() + 1
 	set := leader.proposer.newBatch([]entry.Proposal{{Commands: []entry.Command{{Args: words("SET text x")}}}})
-	leader.raft.Load().Apply(entry.Append(nil, &set), 0)
+	leader.state.raft.Load().Apply(entry.Append(nil, &set), 0)
 	eventually(t, "a follower applies the write", func() bool { return follower.machine.Applied().Index >= index })
 
 	wrong, empty := leader.waiter(t, "BLPOP text 0"), leader.waiter(t, "BLPOP q 0")
@@ -158,7 +158,7 @@ func testWaitingIsFree(t *testing.T) {
 	a.write(t, "XGROUP CREATE s g $ MKSTREAM")
 	a.waiter(t, "XREADGROUP GROUP g c BLOCK 0 STREAMS s >")
 	a.write(t, "SET k v")
-	before := a.raft.Load().LastIndex()
+	before := a.state.raft.Load().LastIndex()
 	var ws []*waitTest
 	for i := range 100 {
 		ws = append(ws, a.waiter(t, fmt.Sprintf("BLPOP q%d q 0", i%7)), a.waiter(t, "XREAD BLOCK 0 STREAMS s $"),
@@ -169,7 +169,7 @@ func testWaitingIsFree(t *testing.T) {
 		w.want("taken back")
 		w.takeBack()
 	}
-	if n := a.raft.Load().LastIndex() - before; n != 0 {
+	if n := a.state.raft.Load().LastIndex() - before; n != 0 {
 		t.Errorf("%d entries were logged", n)
 	}
 	if a.outbox.waiters.Any() == false { // the first one
@@ -219,7 +219,7 @@ func testWaitOutlivesALeaderlessMoment(t *testing.T) {
 	eventually(t, "the push waits", func() bool { return a.outbox.queue.Len() == 1 })
 	w.wantNone()
 	a.outbox.setPaused(false)
-	a.changed.Broadcast()
+	a.state.changed.Broadcast()
 	w.want("*2 $1 q $1 a")
 	if got := <-push; got != ":1\r\n" {
 		t.Errorf("the push got %q", got)
@@ -261,13 +261,13 @@ func testWaitBesidePieces(t *testing.T) {
 	a.diskLatency = 2 * time.Millisecond
 	a.run(t, "n1")
 	a.write(t, "RPUSH q a")
-	before := a.raft.Load().LastIndex()
+	before := a.state.raft.Load().LastIndex()
 	stored := make(chan error, 1)
 	a.Submit([]api.Proposal{{
 		Proposal: entry.Proposal{Commands: []entry.Command{{Args: [][]byte{[]byte("SET"), []byte("large"), text(1, tier.Size(16<<20, 64<<20))}}}},
 		Done:     func(_ []byte, err error) { stored <- err },
 	}})
-	eventually(t, "the first pieces are logged", func() bool { return a.raft.Load().LastIndex() > before+2 })
+	eventually(t, "the first pieces are logged", func() bool { return a.state.raft.Load().LastIndex() > before+2 })
 	a.waiter(t, "BLPOP q 0").want("*2 $1 q $1 a")
 	select {
 	case err := <-stored:
