@@ -27,9 +27,8 @@ func (l *logText) count(what string) int {
 	return strings.Count(l.text.String(), what)
 }
 
-// If all nodes have moved, they cannot find each other. Until then, each tells clients
-// its own new address and logs once what to do. Starting one of them with --join brings
-// them together again.
+// Nodes that have all moved cannot find each other. Each reports its own new address and logs the
+// remedy once. Restarting any of them with --join reunites them.
 func TestAllMoved(t *testing.T) { simulate(t, testAllMoved) }
 func testAllMoved(t *testing.T) {
 	nodes := trio(t)
@@ -69,9 +68,9 @@ func testAllMoved(t *testing.T) {
 	}
 }
 
-// A node that has pledged itself but has not heard from its cluster yet is a learner.
-func TestJustPledged(t *testing.T) { simulate(t, testJustPledged) }
-func testJustPledged(t *testing.T) {
+// A node that has accepted an invitation but has no configuration yet is a learner.
+func TestJustInvitedIsLearner(t *testing.T) { simulate(t, testJustInvitedIsLearner) }
+func testJustInvitedIsLearner(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	if _, err := a.lifecycle.acceptInvitation(invitation{Cluster: "c", Inviter: "n0", ID: "n1"}); err != nil {

@@ -25,9 +25,9 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// spoil changes a node's state (its members, and one key) without changing its place in
-// the log. No entry may be on its way.
-func (tn *testNode) spoil(t *testing.T) {
+// corrupt changes a node's member list and one key without changing its log index. No entry may be
+// in flight.
+func (tn *testNode) corrupt(t *testing.T) {
 	t.Helper()
 	cmds := []entry.Command{system.ClusterInit(tn.machine.ClusterID()), system.ClusterVersion(tn.machine.Version())}
 	for _, m := range tn.machine.Members() {
@@ -61,7 +61,7 @@ func (tn *testNode) fill(t *testing.T, count int, value string) {
 	}
 }
 
-// settle waits until all nodes have applied what the first of them has.
+// settle waits until all nodes have caught up with the first.
 func settle(t *testing.T, nodes ...*testNode) {
 	t.Helper()
 	for _, tn := range nodes {
@@ -110,7 +110,7 @@ func (tn *testNode) refuses(t *testing.T) {
 	}
 }
 
-// heal rebuilds a diverged node, by a request to another one.
+// heal rebuilds a diverged node by sending the request to another node.
 func heal(t *testing.T, at *testNode, tn *testNode) {
 	t.Helper()
 	if err := at.Rebuild(background(t), tn.cfg.NodeID); err != nil {
@@ -133,7 +133,7 @@ func testDivergedFollowerIsFoundAndRebuilt(t *testing.T) {
 	n1.fill(t, 100, "v")
 	settle(t, nodes...)
 	n1.audit(t, api.AuditOK)
-	n2.spoil(t)
+	n2.corrupt(t)
 	if odd := nodes[2].audit(t, api.AuditDiffers); !maps.Equal(odd, map[string]api.Verdict{"n2": api.AuditDiffers}) {
 		t.Errorf("an audit found %v, want n2 to differ", odd)
 	}
@@ -183,12 +183,12 @@ func testDivergedFollowerIsFoundAndRebuilt(t *testing.T) {
 	}
 }
 
-func TestDivergedLeaderGoes(t *testing.T) { simulate(t, testDivergedLeaderGoes) }
-func testDivergedLeaderGoes(t *testing.T) {
+func TestDivergedLeaderStepsDown(t *testing.T) { simulate(t, testDivergedLeaderStepsDown) }
+func testDivergedLeaderStepsDown(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
 	settle(t, nodes...)
-	nodes[0].spoil(t)
+	nodes[0].corrupt(t)
 	report, err := nodes[1].Audit(background(t))
 	if err != nil || report.Verdict != api.AuditDiffers || report.Nodes[0].Verdict != api.AuditDiffers || report.Nodes[1].Verdict != api.AuditOK {
 		t.Fatalf("audit: %+v, %v, want n1 to differ", report, err)
@@ -210,14 +210,13 @@ func testDivergedLeaderGoes(t *testing.T) {
 	}
 }
 
-// The library does not know that a node has diverged. So it may hand leadership to one,
-// which may be the only one left to take it.
+// hashicorp/raft does not know about divergence, so it may elect a diverged node.
 func TestDivergedNodeNeverServes(t *testing.T) { simulate(t, testDivergedNodeNeverServes) }
 func testDivergedNodeNeverServes(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
 	settle(t, nodes...)
-	nodes[1].spoil(t)
+	nodes[1].corrupt(t)
 	nodes[0].audit(t, api.AuditDiffers)
 	term := nodes[0].state.raft.Load().CurrentTerm()
 	if err := nodes[0].state.raft.Load().LeadershipTransferToServer("n2", "n2").Error(); err != nil {
@@ -251,7 +250,7 @@ func testDivergedNodeNeverServes(t *testing.T) {
 	})
 }
 
-// The two reasons why a node does not ask for votes are independent.
+// The reasons to abstain from elections are independent.
 func TestAbstainingHasTwoReasons(t *testing.T) { simulate(t, testAbstainingHasTwoReasons) }
 func testAbstainingHasTwoReasons(t *testing.T) {
 	a := newNode(t, "n1")
@@ -312,7 +311,7 @@ func testDivergedLearner(t *testing.T) {
 	}
 	a.write(t, "SET k v")
 	settle(t, a, b)
-	b.spoil(t)
+	b.corrupt(t)
 	if odd := b.audit(t, api.AuditDiffers); !maps.Equal(odd, map[string]api.Verdict{"n2": api.AuditDiffers}) {
 		t.Errorf("an audit found %v, want n2 to differ", odd)
 	}
@@ -327,8 +326,8 @@ func testDivergedLearner(t *testing.T) {
 	}
 }
 
-func TestAuditsRunByThemselves(t *testing.T) { simulate(t, testAuditsRunByThemselves) }
-func testAuditsRunByThemselves(t *testing.T) {
+func TestPeriodicAudits(t *testing.T) { simulate(t, testPeriodicAudits) }
+func testPeriodicAudits(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.auditEvery, b.auditEvery = 100*time.Millisecond, 100*time.Millisecond
 	a.run(t, "n1")
@@ -340,7 +339,7 @@ func testAuditsRunByThemselves(t *testing.T) {
 		return first > 0 && b.lastAudit().Verdict == api.AuditOK && len(b.lastAudit().Nodes) == 2 && a.lastAudit().Index > 0
 	})
 	settle(t, a, b)
-	b.spoil(t)
+	b.corrupt(t)
 	eventually(t, "the divergence is found", func() bool { return b.peers.role() == api.Diverged })
 }
 
@@ -379,7 +378,7 @@ func testRebuildUnderLoad(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].fill(t, 2000, strings.Repeat("x", 100))
 	settle(t, nodes...)
-	nodes[1].spoil(t)
+	nodes[1].corrupt(t)
 	nodes[0].audit(t, api.AuditDiffers)
 	ctx, cancel := context.WithCancel(context.Background())
 	var writers sync.WaitGroup
@@ -417,7 +416,7 @@ func testRebuildSurvivesTheLeadersDeath(t *testing.T) {
 	value := strings.Repeat("x", 10<<10)
 	nodes[0].fill(t, 400, value)
 	settle(t, nodes...)
-	nodes[1].spoil(t)
+	nodes[1].corrupt(t)
 	nodes[0].audit(t, api.AuditDiffers)
 	nodes[1].rebuilder.chunkSize = 64 // some 64,000 calls: the leader is gone before all is fetched
 	asked, open := nodes[0].gate()
@@ -452,10 +451,10 @@ func testRebuildSurvivesTheLeadersDeath(t *testing.T) {
 	leader.audit(t, api.AuditOK)
 }
 
-// A finding from before a rebuild no longer counts. A finding made before the rebuilt
-// state is on disk keeps the mark.
-func TestMarkAndRebuildMeet(t *testing.T) { simulate(t, testMarkAndRebuildMeet) }
-func testMarkAndRebuildMeet(t *testing.T) {
+// A finding that predates a rebuild is ignored. A finding made before the rebuilt state is on disk
+// keeps the marker.
+func TestMarkerRacesWithRebuild(t *testing.T) { simulate(t, testMarkerRacesWithRebuild) }
+func testMarkerRacesWithRebuild(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	d := a.divergence
@@ -484,9 +483,9 @@ func testMarkAndRebuildMeet(t *testing.T) {
 	}
 }
 
-// A mark counts even if its file cannot be read.
-func TestDamagedMarkCounts(t *testing.T) { simulate(t, testDamagedMarkCounts) }
-func testDamagedMarkCounts(t *testing.T) {
+// An unreadable marker file still marks the node as diverged.
+func TestCorruptMarkerCounts(t *testing.T) { simulate(t, testCorruptMarkerCounts) }
+func testCorruptMarkerCounts(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	a.write(t, "SET k v")
@@ -505,15 +504,15 @@ func testDamagedMarkCounts(t *testing.T) {
 	}
 }
 
-// A state that arrives damaged or incomplete changes nothing.
-func TestRebuildTakesOnlyTheWholeState(t *testing.T) { simulate(t, testRebuildTakesOnlyTheWholeState) }
-func testRebuildTakesOnlyTheWholeState(t *testing.T) {
+// A corrupt or truncated copy changes nothing.
+func TestRebuildRejectsCorruptCopy(t *testing.T) { simulate(t, testRebuildRejectsCorruptCopy) }
+func testRebuildRejectsCorruptCopy(t *testing.T) {
 	nodes := trio(t)
 	n1, n2 := nodes[0], nodes[1]
 	n1.fill(t, 500, strings.Repeat("x", 100))
 	settle(t, nodes...)
-	n2.spoil(t)
-	offer := n1.layReady(t)
+	n2.corrupt(t)
+	offer := n1.prepareCopy(t)
 	before := n2.machine.Digest()
 	take := func(change func(*rebuild.Offer)) (*fsm.Machine, error) {
 		rb := &rebuildJob{nonce: "nonce", ctx: background(t), from: offer}

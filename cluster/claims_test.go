@@ -25,22 +25,21 @@ func copyOf(t *testing.T, tn *testNode) *testNode {
 	return twin
 }
 
-// requeue replaces the data directory of a stopped node with another node's.
-func putBack(t *testing.T, tn, from *testNode) {
+// restoreFrom replaces the data directory of a stopped node with another node's.
+func restoreFrom(t *testing.T, tn, from *testNode) {
 	t.Helper()
 	if err := errors.Join(os.RemoveAll(tn.dir), os.CopyFS(tn.dir, os.DirFS(from.dir))); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// isBehind reports whether a node does not ask for votes because it lacks data that it
-// once had.
+// isBehind reports whether a node abstains because it has lost data that it once had.
 func (tn *testNode) isBehind() bool {
 	return tn.candidacy.active()[isBehind]
 }
 
-// inForce waits until the nodes know which starts of the others count.
-func inForce(t *testing.T, nodes []*testNode) {
+// awaitStartsKnown waits until every node knows the current start of each peer.
+func awaitStartsKnown(t *testing.T, nodes []*testNode) {
 	t.Helper()
 	eventually(t, "starts are in force", func() bool {
 		for _, tn := range nodes {
@@ -52,14 +51,14 @@ func inForce(t *testing.T, nodes []*testNode) {
 	})
 }
 
-// Two processes with copies of one data directory would be one voter with two votes. So
-// only one of them takes part, and the other ends with a line that says why.
+// Two processes on copies of one data directory would be one voter with two votes. Only one may
+// take part; the other exits with an explanation.
 func TestTwoProcessesOfOneNode(t *testing.T) {
 	t.Parallel()
 	for _, oneDown := range []bool{false, true} {
 		t.Run(fmt.Sprint("one more member down ", oneDown), simulated(func(t *testing.T) {
 			nodes := trio(t)
-			inForce(t, nodes)
+			awaitStartsKnown(t, nodes)
 			nodes[2].stop(t)
 			twin := copyOf(t, nodes[2])
 			if oneDown {
@@ -95,14 +94,13 @@ func TestTwoProcessesOfOneNode(t *testing.T) {
 	}
 }
 
-// A data directory that was restored from an older copy lacks entries that its node
-// acknowledged. The node has no vote until a leader, elected without it, has brought it
-// up to date. Here another member is down, so there is no leader until that one comes
-// back.
+// A node restored from an older copy lacks entries that it acknowledged, so it cannot vote until a
+// leader elected without it has caught it up. Here another member is down, so there is no leader
+// until that member returns.
 func TestOlderCopyHasNoVote(t *testing.T) { simulate(t, testOlderCopyHasNoVote) }
 func testOlderCopyHasNoVote(t *testing.T) {
 	nodes := trio(t)
-	inForce(t, nodes)
+	awaitStartsKnown(t, nodes)
 	nodes[2].stop(t)
 	old := copyOf(t, nodes[2])
 	nodes[2].run(t, "n3")
@@ -114,7 +112,7 @@ func testOlderCopyHasNoVote(t *testing.T) {
 	})
 	nodes[1].stop(t)
 	nodes[2].stop(t)
-	putBack(t, nodes[2], old)
+	restoreFrom(t, nodes[2], old)
 	nodes[2].run(t, "n3")
 	eventually(t, "n3 knows that it has an older copy", func() bool { return nodes[2].isBehind() })
 	soon, cancel := context.WithTimeout(background(t), time.Second)
@@ -152,14 +150,14 @@ func testOlderCopyDoesNotSpin(t *testing.T) {
 		}
 	}
 	startTrio(t, nodes)
-	inForce(t, nodes)
+	awaitStartsKnown(t, nodes)
 	nodes[2].stop(t)
 	old := copyOf(t, nodes[2])
 	nodes[2].run(t, "n3")
 	knownTo(t, nodes[2], nodes)
 	nodes[1].stop(t)
 	nodes[2].stop(t)
-	putBack(t, nodes[2], old)
+	restoreFrom(t, nodes[2], old)
 	nodes[2].run(t, "n3")
 	eventually(t, "n3 knows that it has an older copy", nodes[2].isBehind)
 	before := dials.Load()
@@ -169,13 +167,13 @@ func testOlderCopyDoesNotSpin(t *testing.T) {
 	}
 }
 
-// Once it is up to date, it is a member like any other. That also holds for a member that
-// was away meanwhile, and still knows a start that the older copy does not know.
-func TestOlderCopyLeadsOneThatWasAway(t *testing.T) { simulate(t, testOlderCopyLeadsOneThatWasAway) }
-func testOlderCopyLeadsOneThatWasAway(t *testing.T) {
+// A restored node that has caught up is a full member, even to a peer that was down meanwhile and
+// remembers a later start.
+func TestOlderCopyLeadsReturningMember(t *testing.T) { simulate(t, testOlderCopyLeadsReturningMember) }
+func testOlderCopyLeadsReturningMember(t *testing.T) {
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3"), newNode(t, "n4"), newNode(t, "n5")}
 	startTrio(t, nodes)
-	inForce(t, nodes)
+	awaitStartsKnown(t, nodes)
 	nodes[2].stop(t)
 	old := copyOf(t, nodes[2])
 	nodes[2].run(t, "n3")
@@ -184,7 +182,7 @@ func testOlderCopyLeadsOneThatWasAway(t *testing.T) {
 	})
 	nodes[4].stop(t)
 	nodes[2].stop(t)
-	putBack(t, nodes[2], old)
+	restoreFrom(t, nodes[2], old)
 	nodes[2].run(t, "n3")
 	eventually(t, "n3 votes again and leads", func() bool {
 		return nodes[2].cloneGuard.Votes() && leaderOf(t, nodes[:4]).Transfer(background(t), "n3") == nil
@@ -196,12 +194,12 @@ func testOlderCopyLeadsOneThatWasAway(t *testing.T) {
 	}
 }
 
-// A node that was only down still has everything it ever acknowledged. It must vote at
-// once, or two healthy nodes of three could elect nobody.
-func TestOneThatWasDownVotes(t *testing.T) { simulate(t, testOneThatWasDownVotes) }
-func testOneThatWasDownVotes(t *testing.T) {
+// A node that was merely down has lost nothing. It must vote immediately, or two healthy nodes of
+// three could not elect a leader.
+func TestRestartedNodeVotes(t *testing.T) { simulate(t, testRestartedNodeVotes) }
+func testRestartedNodeVotes(t *testing.T) {
 	nodes := trio(t)
-	inForce(t, nodes)
+	awaitStartsKnown(t, nodes)
 	nodes[2].stop(t)
 	for i := range 20 {
 		leaderOf(t, nodes[:2]).write(t, fmt.Sprintf("SET k %d", i))
@@ -217,8 +215,8 @@ func testOneThatWasDownVotes(t *testing.T) {
 	}
 }
 
-// With two voters, nobody could elect a leader without the one that came back. That is
-// not necessary, because every majority has both.
+// With two voters the restored node must vote, or no leader could be elected. This is safe because
+// every majority includes both.
 func TestOlderCopyOfTwo(t *testing.T) { simulate(t, testOlderCopyOfTwo) }
 func testOlderCopyOfTwo(t *testing.T) {
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n3")}
@@ -227,13 +225,13 @@ func testOlderCopyOfTwo(t *testing.T) {
 	if err := nodes[0].Join(background(t), api.JoinRequest{ID: "n3", Raft: nodes[1].addr}); err != nil {
 		t.Fatal(err)
 	}
-	inForce(t, nodes)
+	awaitStartsKnown(t, nodes)
 	nodes[1].stop(t)
 	old := copyOf(t, nodes[1])
 	nodes[1].run(t, "n3")
 	leaderOf(t, nodes).write(t, "SET k v")
 	nodes[1].stop(t)
-	putBack(t, nodes[1], old)
+	restoreFrom(t, nodes[1], old)
 	nodes[1].run(t, "n3")
 	leaderOf(t, nodes).write(t, "SET l w")
 	if got := nodes[1].read(t, "GET k"); got != "$1\r\nv\r\n" {
@@ -241,12 +239,12 @@ func testOlderCopyOfTwo(t *testing.T) {
 	}
 }
 
-// Below the cluster version that brought claims, a node may go back to a program that
-// makes none. So nobody is refused for that.
+// Below the cluster version that introduced claims, a node may be downgraded to a binary that makes
+// none, so it is not rejected.
 func TestStartsBelowTheirVersion(t *testing.T) { simulate(t, testStartsBelowTheirVersion) }
 func testStartsBelowTheirVersion(t *testing.T) {
 	a := newNode(t, "n1")
-	a.knows = feature.CloneGuard - 1
+	a.maxVersion = feature.CloneGuard - 1
 	a.run(t, "n1")
 	a.write(t, "SET k v")
 	b := newNode(t, "n2")
@@ -259,18 +257,17 @@ func testStartsBelowTheirVersion(t *testing.T) {
 		t.Error("another start would be refused")
 	}
 	a.stop(t)
-	a.knows = 0
+	a.maxVersion = 0
 	a.run(t, "n1")
 	eventually(t, "another start is refused", func() bool {
 		return !a.cloneGuard.Counts("n2", b.state.identity().DirName(), 1) && a.cloneGuard.Counts("n2", b.state.identity().DirName(), b.trans.Word())
 	})
 }
 
-// A copy of the founder's directory from before the others joined does not know any other
-// voter. So it would lead a cluster of its own. But the members call it, so it ends
-// before it serves.
-func TestFounderFromBeforeOthersJoined(t *testing.T) { simulate(t, testFounderFromBeforeOthersJoined) }
-func testFounderFromBeforeOthersJoined(t *testing.T) {
+// A copy of the first node's directory from before any join knows no other voter and would lead its
+// own cluster. Calls from the members make it exit before it serves.
+func TestCopyFromBeforeFirstJoin(t *testing.T) { simulate(t, testCopyFromBeforeFirstJoin) }
+func testCopyFromBeforeFirstJoin(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	a.write(t, "SET k old")
@@ -285,10 +282,10 @@ func testFounderFromBeforeOthersJoined(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	inForce(t, nodes)
+	awaitStartsKnown(t, nodes)
 	a.write(t, "SET k v")
 	a.stop(t)
-	putBack(t, a, old)
+	restoreFrom(t, a, old)
 	a.run(t, "n1")
 	select {
 	case err := <-a.Fatal():
@@ -303,14 +300,14 @@ func testFounderFromBeforeOthersJoined(t *testing.T) {
 	}
 }
 
-// A node may have been away for so long that all the members it knows are gone. The
-// current members call it, and tell it who votes now.
+// Every member that a node knew may have been replaced while it was down. The current members call
+// it and report the current voters.
 func TestAwayWhileTheOthersWereReplaced(t *testing.T) {
 	simulate(t, testAwayWhileTheOthersWereReplaced)
 }
 func testAwayWhileTheOthersWereReplaced(t *testing.T) {
 	nodes := trio(t)
-	inForce(t, nodes)
+	awaitStartsKnown(t, nodes)
 	nodes[2].stop(t)
 	fresh := []*testNode{newNode(t, "n4"), newNode(t, "n5")}
 	for i, tn := range fresh {

@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// offClock is a wall clock that is wrong by as much as the test says.
-type offClock struct{ by atomic.Int64 }
+// skewedClock is a wall clock with an adjustable offset.
+type skewedClock struct{ by atomic.Int64 }
 
-func (c *offClock) set(d time.Duration) { c.by.Store(int64(d)) }
-func (c *offClock) now() time.Time      { return time.Now().Add(time.Duration(c.by.Load())) }
+func (c *skewedClock) set(d time.Duration) { c.by.Store(int64(d)) }
+func (c *skewedClock) now() time.Time      { return time.Now().Add(time.Duration(c.by.Load())) }
 
 // number returns the number in a reply.
 func number(t *testing.T, reply string) int64 {
@@ -66,10 +66,10 @@ func (tn *testNode) checkTimes(t *testing.T) {
 	wantAbout(t, "XADD's id", ms, time.Now().UnixMilli()-2000, time.Now().UnixMilli()+100)
 }
 
-// The founder's clock is a day ahead, the next leader's is right.
-func TestLeaderADayAheadThenARightOne(t *testing.T) { simulate(t, testLeaderADayAheadThenARightOne) }
-func testLeaderADayAheadThenARightOne(t *testing.T) {
-	var off offClock
+// The first leader's clock is a day ahead; the next leader's is correct.
+func TestLeaderClockADayAhead(t *testing.T) { simulate(t, testLeaderClockADayAhead) }
+func testLeaderClockADayAhead(t *testing.T) {
+	var off skewedClock
 	off.set(24 * time.Hour)
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
 	nodes[0].wall = off.now
@@ -84,7 +84,7 @@ func testLeaderADayAheadThenARightOne(t *testing.T) {
 // The clock is 30 days behind at the start, and then corrected.
 func TestClockCorrectedByAMonth(t *testing.T) { simulate(t, testClockCorrectedByAMonth) }
 func testClockCorrectedByAMonth(t *testing.T) {
-	var off offClock
+	var off skewedClock
 	off.set(-30 * 24 * time.Hour)
 	a := newNode(t, "n1")
 	a.wall = off.now
@@ -103,11 +103,11 @@ func (tn *testNode) ttlOf(t *testing.T, at time.Time) int64 {
 	return number(t, tn.read(t, "TTL probe"))
 }
 
-// If a leader's clock is set to a wrong time, the leader continues with the right time
-// and logs that once. Soon another node leads.
-func TestWrongClockLetsOthersLead(t *testing.T) { simulate(t, testWrongClockLetsOthersLead) }
-func testWrongClockLetsOthersLead(t *testing.T) {
-	var off offClock
+// A leader whose clock is stepped to a wrong time keeps using the correct time, logs a warning
+// once, and gives up leadership.
+func TestWrongClockYieldsLeadership(t *testing.T) { simulate(t, testWrongClockYieldsLeadership) }
+func testWrongClockYieldsLeadership(t *testing.T) {
+	var off skewedClock
 	var log logText
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
 	nodes[0].wall, nodes[0].logs = off.now, &log

@@ -28,8 +28,8 @@ func newest(t *testing.T, dir, pattern string) string {
 	return slices.Max(files)
 }
 
-// If a node's directory disappears, or a part that it holds open, the node ends soon. It
-// does not touch what is in that place now.
+// A node exits soon after its directory or an open file disappears, and does not touch whatever
+// replaced it.
 func TestLostDataDir(t *testing.T) {
 	t.Parallel()
 	other := newNode(t, "n2") // a node of another cluster, whose directory takes the place of the lost one
@@ -102,8 +102,8 @@ func TestLostDataDir(t *testing.T) {
 
 // Files whose whole content is in memory are written again, so that the node can restart
 // with all its data.
-func TestRemovedFilesAreMadeAnew(t *testing.T) { simulate(t, testRemovedFilesAreMadeAnew) }
-func testRemovedFilesAreMadeAnew(t *testing.T) {
+func TestRemovedFilesAreRecreated(t *testing.T) { simulate(t, testRemovedFilesAreRecreated) }
+func testRemovedFilesAreRecreated(t *testing.T) {
 	n := newNode(t, "n1")
 	n.logStore = logstore.Segmented // one of the files is a segment
 	n.run(t, "n1")
@@ -140,8 +140,8 @@ func testRemovedFilesAreMadeAnew(t *testing.T) {
 	}
 }
 
-// Segments and snapshots are created and removed all the time. The watch must not take
-// that for a loss. This test runs in real time, because its checks never pause.
+// The monitor must not mistake routine deletion of segments and snapshots for a loss. This test
+// runs in real time because its checks never sleep.
 func TestNoFalseAlarm(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n1")
@@ -181,8 +181,8 @@ func TestNoFalseAlarm(t *testing.T) {
 
 // A check that never returns, because a file server is gone, blocks neither the node nor
 // its shutdown.
-func TestHangingLook(t *testing.T) { simulate(t, testHangingLook) }
-func testHangingLook(t *testing.T) {
+func TestHungDirCheck(t *testing.T) { simulate(t, testHungDirCheck) }
+func testHungDirCheck(t *testing.T) {
 	n := newNode(t, "n1")
 	n.run(t, "n1")
 	back, ended := make(chan struct{}), make(chan dirFault, 1)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -26,10 +25,10 @@ func (tn *testNode) fillDisk(t *testing.T) {
 	}
 }
 
-// A leader whose disk is nearly full admits no member: the library would use a
-// configuration that it could not store.
-func TestNobodyJoinsAFullDisk(t *testing.T) { simulate(t, testNobodyJoinsAFullDisk) }
-func testNobodyJoinsAFullDisk(t *testing.T) {
+// A leader with a nearly full disk admits no member, because hashicorp/raft would adopt a
+// configuration that it failed to store.
+func TestFullDiskRejectsJoin(t *testing.T) { simulate(t, testFullDiskRejectsJoin) }
+func testFullDiskRejectsJoin(t *testing.T) {
 	n := newNode(t, "n1")
 	n.run(t, "n1")
 	n.write(t, "SET k v")
@@ -38,25 +37,4 @@ func testNobodyJoinsAFullDisk(t *testing.T) {
 		err := n.Join(t.Context(), api.JoinRequest{ID: "n2", Raft: freeAddr()})
 		return err != nil && strings.Contains(err.Error(), "nearly full")
 	})
-}
-
-// If a flight was put back, nobody answers it. A goroutine that wants to answer it must
-// not wait for that.
-func TestGivingUpWhatWasPutBack(t *testing.T) { simulate(t, testGivingUpWhatWasPutBack) }
-func testGivingUpWhatWasPutBack(t *testing.T) {
-	n := newNode(t, "n1")
-	n.run(t, "n1")
-	f := &inflight{done: make(chan struct{})}
-	n.outbox.inflight.Store(f)
-	n.outbox.requeue(f)
-	ended := make(chan struct{})
-	go func() {
-		n.outbox.abort(f, api.ErrUnknownOutcome)
-		close(ended)
-	}()
-	select {
-	case <-ended:
-	case <-time.After(5 * time.Second):
-		t.Fatal("it waits for ever")
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"sync/atomic"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -12,36 +13,31 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/audit"
-	"github.com/raftkv/raftkv/cluster/internal/batch"
-	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/resp"
 )
 
-// verdictOn returns a ruling of a majority on one node.
+// verdictOn returns a majority audit result for one node.
 func verdictOn(id string, v api.Verdict, index uint64) audit.Ruling {
 	return audit.Ruling{Majority: true, Report: api.AuditReport{
 		Index: index, Digest: "right", Verdict: v, Nodes: []api.NodeDigest{{ID: id, Digest: "its own", Verdict: v}},
 	}}
 }
 
-// marked reports whether the mark is on the node's disk.
+// marked reports whether the divergence marker is on disk.
 func (tn *testNode) marked() bool {
 	_, err := os.Stat(tn.dir + "/" + datadir.DivergedFile)
 	return err == nil
 }
 
-// If two of three nodes differ, that does not prove which one is wrong. The third one
-// decides.
-func TestAuditWithoutAMajorityMarksNobody(t *testing.T) {
-	simulate(t, testAuditWithoutAMajorityMarksNobody)
+// A disagreement between two of three nodes does not show which is wrong; the third decides.
+func TestAuditWithoutMajorityIsUndecided(t *testing.T) {
+	simulate(t, testAuditWithoutMajorityIsUndecided)
 }
-func testAuditWithoutAMajorityMarksNobody(t *testing.T) {
+func testAuditWithoutMajorityIsUndecided(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
 	settle(t, nodes...)
 	nodes[2].stop(t)
-	nodes[0].spoil(t)
+	nodes[0].corrupt(t)
 	want := map[string]api.Verdict{"n1": api.AuditUndecided, "n2": api.AuditUndecided, "n3": api.AuditUnknown}
 	if odd := nodes[1].audit(t, api.AuditUndecided); !maps.Equal(odd, want) {
 		t.Errorf("an audit found %v, want %v", odd, want)
@@ -59,10 +55,9 @@ func testAuditWithoutAMajorityMarksNobody(t *testing.T) {
 	})
 }
 
-// A node that was marked by mistake serves again once an audit finds its state on most
-// voters.
-func TestAuditAcquits(t *testing.T) { simulate(t, testAuditAcquits) }
-func testAuditAcquits(t *testing.T) {
+// A wrongly marked node serves again once an audit finds that it matches a majority.
+func TestAuditClearsMarker(t *testing.T) { simulate(t, testAuditClearsMarker) }
+func testAuditClearsMarker(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
 	settle(t, nodes...)
@@ -79,9 +74,8 @@ func testAuditAcquits(t *testing.T) {
 	}
 }
 
-// What removes a mark, and what does not.
-func TestWhoIsAcquitted(t *testing.T) { simulate(t, testWhoIsAcquitted) }
-func testWhoIsAcquitted(t *testing.T) {
+func TestWhenAuditClearsMarker(t *testing.T) { simulate(t, testWhenAuditClearsMarker) }
+func testWhenAuditClearsMarker(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	byLeader := verdictOn("n1", api.AuditOK, 9)
@@ -89,7 +83,7 @@ func testWhoIsAcquitted(t *testing.T) {
 	tests := []struct {
 		name  string
 		r     audit.Ruling
-		taken bool // over by a rebuild, and not written down yet
+		taken bool // installed by a rebuild but not yet on disk
 		on    bool
 	}{
 		{"later", verdictOn("n1", api.AuditOK, 6), false, false},
@@ -113,10 +107,9 @@ func testWhoIsAcquitted(t *testing.T) {
 	}
 }
 
-// A node that has restarted since it made its digest no longer has it. It is marked all
-// the same.
-func TestRulingNeedsNoDigest(t *testing.T) { simulate(t, testRulingNeedsNoDigest) }
-func testRulingNeedsNoDigest(t *testing.T) {
+// A node that restarted after computing its digest is still marked.
+func TestAuditResultNeedsNoDigest(t *testing.T) { simulate(t, testAuditResultNeedsNoDigest) }
+func testAuditResultNeedsNoDigest(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	if err := a.auditor.applyResult(verdictOn("n1", api.AuditDiffers, 7)); err != nil || !a.marked() {
@@ -127,16 +120,16 @@ func testRulingNeedsNoDigest(t *testing.T) {
 	}
 }
 
-// A finding from before a leader's snapshot replaced the state no longer counts. But the
-// snapshot that a node reads from its own disk at its start has the same state as before.
-func TestRulingAfterASnapshot(t *testing.T) { simulate(t, testRulingAfterASnapshot) }
-func testRulingAfterASnapshot(t *testing.T) {
+// Installing a leader's snapshot makes earlier findings obsolete. Restoring the local snapshot at
+// startup does not.
+func TestAuditResultAfterSnapshot(t *testing.T) { simulate(t, testAuditResultAfterSnapshot) }
+func testAuditResultAfterSnapshot(t *testing.T) {
 	nodes := trio(t)
 	n1, n3 := nodes[0], nodes[2]
 	n1.write(t, "SET k v")
 	settle(t, nodes...)
 	audited := n1.state.applied.index.Load()
-	for n3.state.applied.restored.Load() == 0 { // a message that waited for n3 may bring it up to date instead
+	for n3.state.applied.restored.Load() == 0 { // a pending AppendEntries may catch n3 up instead
 		n3.stop(t)
 		for i := range 5 {
 			n1.write(t, fmt.Sprintf("SET k %d", i))
@@ -158,43 +151,35 @@ func testRulingAfterASnapshot(t *testing.T) {
 	}
 }
 
-// If a node is marked just after it has sent an entry, the entry is not answered from the
-// wrong state.
-func TestNoReplyFromAStateKnownWrong(t *testing.T) { simulate(t, testNoReplyFromAStateKnownWrong) }
-func testNoReplyFromAStateKnownWrong(t *testing.T) {
+// An entry proposed just as the node is marked must not be answered from the diverged state.
+func TestNoReplyFromDivergedState(t *testing.T) { simulate(t, testNoReplyFromDivergedState) }
+func testNoReplyFromDivergedState(t *testing.T) {
 	a := newNode(t, "n1")
+	var armed atomic.Bool
+	a.onBatch = func() {
+		if armed.Load() { // as if Set had just found no entry in flight
+			a.divergence.marker.Store(&datadir.Divergence{})
+		}
+	}
 	a.run(t, "n1")
 	a.write(t, "SET k v")
-	told := make(chan error, 2)
-	q := batch.New(1<<20, func() int { return 1 << 20 }, nil)
-	p := api.Proposal{Proposal: entry.Proposal{Commands: []entry.Command{{Args: words("GET k")}}}, Done: func(_ []byte, err error) { told <- err }}
-	q.Add([]api.Proposal{p}, a.wall())
-	f := &inflight{items: q.Take(1), writers: []*resp.Writer{resp.NewWriter(2, nil)}, done: make(chan struct{})}
-	f.batch = entry.Batch{Version: feature.Newest, ID: 1, Now: a.machine.Now(), Proposals: []entry.Proposal{p.Proposal}}
-	f.data = entry.Append(nil, &f.batch)
-	a.divergence.marker.Store(&datadir.Divergence{}) // set has looked for a flight and found none
-	a.outbox.inflight.Store(f)
-	if err := a.state.raft.Load().Apply(f.data, 0).Error(); err != nil {
-		t.Fatal(err)
-	}
-	<-f.done
-	if err := <-told; !errors.Is(err, api.ErrUnknownOutcome) {
-		t.Errorf("told %v, want that the outcome is not known", err)
+	armed.Store(true)
+	if _, err := a.do(0, words("INCR n")); !errors.Is(err, api.ErrUnknownOutcome) {
+		t.Errorf("got %v, want ErrUnknownOutcome", err)
 	}
 }
 
-// A node whose disk is nearly full does not prefer a diverged node, or one whose disk is
-// also full.
-func TestMakeWayNeedsSpaceAndTheRightState(t *testing.T) {
-	simulate(t, testMakeWayNeedsSpaceAndTheRightState)
+// A node with a nearly full disk does not yield to a node that has diverged or is also full.
+func TestYieldNeedsHealthyVoter(t *testing.T) {
+	simulate(t, testYieldNeedsHealthyVoter)
 }
-func testMakeWayNeedsSpaceAndTheRightState(t *testing.T) {
+func testYieldNeedsHealthyVoter(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.run(t, "n1")
 	b.run(t, "n2", a.addr)
 	eventually(t, "two voters", func() bool { return len(a.state.otherVoters()) == 1 })
 	eventually(t, "n2 follows", func() bool { return b.state.raft.Load().State() == raft.Follower })
-	a.transferer.changeMu <- struct{}{} // nothing is handed over
+	a.transferer.changeMu <- struct{}{} // blocks transfers
 	defer a.transferer.changeMu.unlock()
 	refuses := func() bool {
 		a.diskMonitor.yield(false)

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// writeHold keeps a node from learning that its writes have ended. The watch for a disk that hangs does
-// not count that time, so a test may take as long as it needs.
+// writeHold delays the completion of a node's disk writes. Hang detection does not count the delay.
 type writeHold struct {
 	released atomic.Pointer[chan struct{}] // nil before the first call of start
 }
@@ -26,8 +25,8 @@ func (h *writeHold) wait(time.Duration) {
 	}
 }
 
-// heldWrite is SET k new, in a cluster in which k was old. The library has committed it, but the
-// leader's own write has not ended.
+// heldWrite is a SET of k from old to new that hashicorp/raft has committed while the leader's own
+// write is still in progress.
 type heldWrite struct {
 	index    uint64
 	answered chan error
@@ -44,7 +43,7 @@ func heldTrio(t *testing.T) []*testNode {
 	}
 	nodes[0].hold = new(writeHold)
 	startTrio(t, nodes)
-	inForce(t, nodes)
+	awaitStartsKnown(t, nodes)
 	return nodes
 }
 
@@ -75,11 +74,13 @@ func testHeldWriteIsStoredButNotSeen(t *testing.T) {
 	for _, tn := range nodes[1:] {
 		eventually(t, "each follower stores the entry", func() bool { return tn.state.raft.Load().LastIndex() == w.index })
 	}
-	// A new process knows of no commit, so what it learns was sent after the library's.
+	// A restarted process knows no commit index, so whatever it learns was sent after
+	// hashicorp/raft committed the write.
 	nodes[2].stop(t)
 	nodes[2].run(t, "n3")
 	eventually(t, "n3 hears what is committed", func() bool { return nodes[2].state.raft.Load().CommitIndex() >= w.index-1 })
-	// If a leader claimed an entry and then lost it, it would be taken for an older copy of itself.
+	// A leader that claimed an entry and then lost it would be mistaken for an older copy of
+	// itself.
 	eventually(t, "the leader's claim", func() bool { return nodes[1].cloneGuard.Known()["n1"].Commit >= w.index-1 })
 
 	for _, tn := range nodes {
@@ -87,12 +88,12 @@ func testHeldWriteIsStoredButNotSeen(t *testing.T) {
 			t.Errorf("%s: GET k = %q while the leader writes, want %q", tn.cfg.NodeID, got, oldValue)
 		}
 	}
-	atOnce, answers := leader.atOnce("n2", 0)
+	fastReadIndex, answers := leader.fastReadIndex("n2", 0)
 	if !answers {
 		t.Error("the leader gives no read index at once")
 	}
 	for what, got := range map[string]uint64{
-		"the read index at once":    atOnce,
+		"the read index at once":    fastReadIndex,
 		"the read index of a round": leader.reader.confirmedCommit(background(t)),
 		"the leader's progress":     leader.peers.progress().Commit,
 		"the leader's status":       leader.Status(background(t)).CommitIndex,
@@ -139,7 +140,7 @@ func TestHeldWriteIsLostInACrash(t *testing.T) {
 			if len(w.answered) > 0 {
 				t.Error("the client was answered while the leader writes")
 			}
-			w.release() // nobody is left to hear of it
+			w.release() // the leader has already crashed
 			<-w.answered
 			rn := leader.state.raft.Load()
 			must(t, rn.stop())

@@ -11,7 +11,7 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// evicting has a node evict keys above a limit of bytes.
+// evicting makes a node evict keys above limit bytes.
 func (tn *testNode) evicting(limit int64) *settings.Settings {
 	s := settings.New()
 	s.MaxMemory.Store(limit)
@@ -19,8 +19,8 @@ func (tn *testNode) evicting(limit int64) *settings.Settings {
 	return s
 }
 
-// TestEviction: writes go on at the limit, the entries that carry them make room, and all
-// nodes have the same keys. After a failover the new leader goes on.
+// Writes continue at maxmemory, every node evicts the same keys, and a new leader takes over
+// eviction.
 func TestEviction(t *testing.T) { simulate(t, testEviction) }
 func testEviction(t *testing.T) {
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
@@ -62,9 +62,9 @@ func testEviction(t *testing.T) {
 	}
 }
 
-// TestEvictionGoesOnWithoutWrites: keys are evicted as soon as the limit is lowered.
-func TestEvictionGoesOnWithoutWrites(t *testing.T) { simulate(t, testEvictionGoesOnWithoutWrites) }
-func testEvictionGoesOnWithoutWrites(t *testing.T) {
+// Keys are evicted as soon as the limit is lowered.
+func TestEvictionWithoutWrites(t *testing.T) { simulate(t, testEvictionWithoutWrites) }
+func testEvictionWithoutWrites(t *testing.T) {
 	tn := newNode(t, "n1")
 	s := tn.evicting(0)
 	tn.run(t, "n1")

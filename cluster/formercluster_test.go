@@ -17,11 +17,10 @@ func wantMoved(t *testing.T, what string, err error, to string) {
 	}
 }
 
-// A removed node says that it was removed and does not answer from its Machine. It
-// redirects its clients to the cluster that it left, also after a change of leaders
-// there.
-func TestRemovedNodeSendsOn(t *testing.T) { simulate(t, testRemovedNodeSendsOn) }
-func testRemovedNodeSendsOn(t *testing.T) {
+// A removed node serves no data and redirects clients to its former cluster, even after a leader
+// change there.
+func TestRemovedNodeRedirects(t *testing.T) { simulate(t, testRemovedNodeRedirects) }
+func testRemovedNodeRedirects(t *testing.T) {
 	nodes := trio(t)
 	gone := nodes[2]
 	nodes[0].write(t, "SET k v")

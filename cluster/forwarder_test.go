@@ -8,8 +8,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// If the leader refused a command, it was not done, and the follower's client learns
-// that. The outcome is unknown only if nobody can know it.
+// A follower passes the leader's refusal on to its client. Only unrecognized errors become unknown
+// outcomes.
 func TestForwardedRefusals(t *testing.T) { simulate(t, testForwardedRefusals) }
 func testForwardedRefusals(t *testing.T) {
 	nodes := trio(t)
@@ -36,10 +36,10 @@ func testForwardedRefusals(t *testing.T) {
 }
 
 // A leader that is stopping does nothing: the command waits for the next leader.
-func TestForwardOutlivesALeaderThatGoes(t *testing.T) {
-	simulate(t, testForwardOutlivesALeaderThatGoes)
+func TestForwardRetriesAtNextLeader(t *testing.T) {
+	simulate(t, testForwardRetriesAtNextLeader)
 }
-func testForwardOutlivesALeaderThatGoes(t *testing.T) {
+func testForwardRetriesAtNextLeader(t *testing.T) {
 	for _, refusal := range []error{api.ErrShutdown, api.ErrRemoved} {
 		nodes := trio(t)
 		leader, follower := nodes[0], nodes[1]

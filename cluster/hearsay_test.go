@@ -12,8 +12,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// reopen stops a node and opens it again, but does not start it. So it loads for as long as the test
-// lasts.
+// reopen stops a node and opens it again without starting it, so it stays in the loading state.
 func (tn *testNode) reopen(t *testing.T, change func(*Config)) {
 	t.Helper()
 	cfg := tn.cfg
@@ -25,7 +24,7 @@ func (tn *testNode) reopen(t *testing.T, change func(*Config)) {
 	tn.Node = n
 }
 
-// scout has a node ask who leads, and returns when it knows.
+// scout starts polling for leader hints and waits for the first.
 func (tn *testNode) scout(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -44,12 +43,13 @@ func (tn *testNode) scout(t *testing.T) {
 	})
 }
 
-// Otherwise SENTINEL names a port that answers MOVED, and clients outside get no address.
+// Without the ports, SENTINEL would return a port that replies MOVED, and external clients would
+// get no address.
 func TestLoadingNodeKnowsTheOthersPorts(t *testing.T) {
 	simulate(t, testLoadingNodeKnowsTheOthersPorts)
 }
 func testLoadingNodeKnowsTheOthersPorts(t *testing.T) {
-	_, leader, others := patientTrio(t)
+	_, leader, others := longTimeoutTrio(t)
 	want, id := api.Ports{Forward: "127.0.0.1:7", Outside: "db.example:9"}, others[1].cfg.NodeID
 	others[1].reopen(t, func(c *Config) { c.Ports = want })
 	must(t, others[1].Start())
@@ -61,10 +61,10 @@ func testLoadingNodeKnowsTheOthersPorts(t *testing.T) {
 	}
 }
 
-// A password that was replaced must not count again while the others elect a leader.
-func TestWordOnUsersOutlastsTheLeader(t *testing.T) { simulate(t, testWordOnUsersOutlastsTheLeader) }
-func testWordOnUsersOutlastsTheLeader(t *testing.T) {
-	_, leader, others := patientTrio(t)
+// A replaced password must not be accepted during an election.
+func TestACLHintOutlastsLeader(t *testing.T) { simulate(t, testACLHintOutlastsLeader) }
+func testACLHintOutlastsLeader(t *testing.T) {
+	_, leader, others := longTimeoutTrio(t)
 	tn := others[0]
 	tn.reopen(t, func(*Config) {})
 	tn.scout(t)
@@ -85,10 +85,11 @@ func testWordOnUsersOutlastsTheLeader(t *testing.T) {
 	})
 }
 
-// Such a node never catches up. If it went on asking, a change of users would lock out all its clients.
-func TestDivergedNodeStopsAsking(t *testing.T) { simulate(t, testDivergedNodeStopsAsking) }
-func testDivergedNodeStopsAsking(t *testing.T) {
-	_, _, others := patientTrio(t)
+// A diverged node never catches up. If it kept polling, an ACL change would lock out all its
+// clients.
+func TestDivergedNodeStopsPolling(t *testing.T) { simulate(t, testDivergedNodeStopsPolling) }
+func testDivergedNodeStopsPolling(t *testing.T) {
+	_, _, others := longTimeoutTrio(t)
 	others[0].divergence.marker.Store(&datadir.Divergence{})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
@@ -97,10 +98,10 @@ func testDivergedNodeStopsAsking(t *testing.T) {
 	}
 }
 
-// A wrong password, for example, has the node catch up before it answers.
+// A loading node may need a barrier, for example to recheck a wrong password.
 func TestBarrierWhileLoadingEnds(t *testing.T) { simulate(t, testBarrierWhileLoadingEnds) }
 func testBarrierWhileLoadingEnds(t *testing.T) {
-	_, _, others := patientTrio(t)
+	_, _, others := longTimeoutTrio(t)
 	others[0].reopen(t, func(c *Config) { c.LeaderWait = 10 * time.Millisecond })
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()

@@ -8,10 +8,10 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 )
 
-// Each member in turn was stopped, copied and started again. Later all are restored. The
-// later copies know newer starts of the other members, so those count as older copies and
-// have no vote. The rest are too few to elect a leader.
-func TestAllPutBackFromCopiesOfDifferentAge(t *testing.T) {
+// Each member is stopped, copied and restarted in turn, and then all are restored. Later copies
+// record newer starts of the other members, which therefore cannot vote, leaving too few voters for
+// an ordinary election.
+func TestAllRestoredFromCopiesOfDifferentAge(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size, " voters"), simulated(func(t *testing.T) {
@@ -20,7 +20,7 @@ func TestAllPutBackFromCopiesOfDifferentAge(t *testing.T) {
 				nodes = append(nodes, newNode(t, fmt.Sprint("n", i+1)))
 			}
 			startTrio(t, nodes)
-			inForce(t, nodes)
+			awaitStartsKnown(t, nodes)
 			for i, tn := range nodes {
 				leaderOf(t, nodes).write(t, fmt.Sprint("SET k ", i))
 				tn.read(t, "GET k") // a majority has the write, but the copy must have it too
@@ -33,7 +33,7 @@ func TestAllPutBackFromCopiesOfDifferentAge(t *testing.T) {
 				tn.stop(t)
 			}
 			for i, tn := range nodes {
-				putBack(t, tn, old[i])
+				restoreFrom(t, tn, old[i])
 				tn.run(t, fmt.Sprint("n", i+1))
 			}
 			leaderOf(t, nodes).write(t, "SET l w")
@@ -48,10 +48,10 @@ func TestAllPutBackFromCopiesOfDifferentAge(t *testing.T) {
 }
 
 // If two of three were restored, the third has everything that was acknowledged, and leads.
-func TestMostPutBackFromCopies(t *testing.T) { simulate(t, testMostPutBackFromCopies) }
-func testMostPutBackFromCopies(t *testing.T) {
+func TestMajorityRestoredFromCopies(t *testing.T) { simulate(t, testMajorityRestoredFromCopies) }
+func testMajorityRestoredFromCopies(t *testing.T) {
 	nodes := trio(t)
-	inForce(t, nodes)
+	awaitStartsKnown(t, nodes)
 	var old []*testNode
 	for i, tn := range nodes[:2] {
 		tn.stop(t)
@@ -65,7 +65,7 @@ func testMostPutBackFromCopies(t *testing.T) {
 		tn.stop(t)
 	}
 	for i, from := range old {
-		putBack(t, nodes[i], from)
+		restoreFrom(t, nodes[i], from)
 	}
 	for i, tn := range nodes {
 		tn.run(t, fmt.Sprint("n", i+1))
@@ -76,11 +76,11 @@ func testMostPutBackFromCopies(t *testing.T) {
 	}
 }
 
-// The power may fail while all wait for a leader. Then the heir has no vote either.
-func TestHeirThatOwes(t *testing.T) { simulate(t, testHeirThatOwes) }
-func testHeirThatOwes(t *testing.T) {
+// Power fails while all nodes wait for a leader, so even the most recent copy has no vote.
+func TestNewestCopyWithoutVote(t *testing.T) { simulate(t, testNewestCopyWithoutVote) }
+func testNewestCopyWithoutVote(t *testing.T) {
 	nodes := trio(t)
-	inForce(t, nodes)
+	awaitStartsKnown(t, nodes)
 	leaderOf(t, nodes).write(t, "SET k v")
 	for _, tn := range nodes {
 		tn.stop(t)

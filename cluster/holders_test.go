@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// TestHolders stops a node and starts it again: the leader knows without asking who has a
-// write on disk.
+// The leader tracks which followers have stored a write, across a follower's restart.
 func TestHolders(t *testing.T) { simulate(t, testHolders) }
 func testHolders(t *testing.T) {
 	nodes := trio(t)

@@ -12,10 +12,10 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// forwardedWaiter starts a blocking command at a follower. No session recalls it at its timeout.
+// forwardedWaiter starts a blocking command on a follower, with no session to cancel it on timeout.
 func (tn *testNode) forwardedWaiter(t *testing.T, call string) *waitTest {
 	w := &waitTest{t: t, call: call, outcome: make(chan string, 1)}
-	w.takeBack = tn.Wait(api.Proposal{
+	w.cancel = tn.Wait(api.Proposal{
 		Proposal: entry.Proposal{Commands: []entry.Command{{Args: words(call)}}}, Proto: 2, Forward: true,
 		Done: func(reply []byte, err error) {
 			if err != nil {
@@ -28,7 +28,7 @@ func (tn *testNode) forwardedWaiter(t *testing.T, call string) *waitTest {
 }
 
 // hang makes a follower look paused to its leader: its connections stay open, but it answers no
-// question and opens no feed until resume is called.
+// poll and opens no feed until resume is called.
 func hang(t *testing.T, follower, leader *testNode) (resume func()) {
 	resumed := make(chan struct{})
 	follower.trans.Handle(kindProgress, false, func(_ context.Context, from transport.Peer, text []byte) ([]byte, error) {
@@ -86,7 +86,7 @@ func TestHungFollowerTakesNoJobs(t *testing.T) {
 	})
 }
 
-// A follower that is busy with a slow entry keeps its place in the line.
+// A follower that is applying a slow entry keeps its position in the wait list.
 func TestBusyFollowerKeepsItsWaiters(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		leader, follower := leaderAndFollower(t)

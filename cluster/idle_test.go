@@ -49,10 +49,10 @@ func countingProxy(t *testing.T, to string, messages *atomic.Int64) (addr string
 	return ln.Addr().String()
 }
 
-// Three nodes at rest send about 55 messages a second, and 90 on a host that has stood still. With
-// the library's own pace it would be over 400. A write ends the rest.
-func TestFewMessagesAtRest(t *testing.T) { simulate(t, testFewMessagesAtRest) }
-func testFewMessagesAtRest(t *testing.T) {
+// Three idle nodes send about 55 messages a second, or 90 on a host that has stalled, compared with
+// over 400 at hashicorp/raft's own rate. A write wakes them.
+func TestFewMessagesWhenIdle(t *testing.T) { simulate(t, testFewMessagesWhenIdle) }
+func testFewMessagesWhenIdle(t *testing.T) {
 	const most, window = 120, 2 * time.Second
 	var messages atomic.Int64
 	var nodes []*testNode

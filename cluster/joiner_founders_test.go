@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-func TestWhoBegins(t *testing.T) {
+func TestWhoBootstraps(t *testing.T) {
 	type answers = []*transport.Peer
 	fresh := func(id string) *transport.Peer { return &transport.Peer{ID: id, Addr: id + ":1"} }
 	n3, n4, silent := fresh("n3"), fresh("n4"), &transport.Peer{}
@@ -45,8 +45,8 @@ func TestWhoBegins(t *testing.T) {
 	}
 }
 
-// Beside a node that is named, another seed may hide more nodes.
-func TestNobodyBeginsBesideAnOpenSeed(t *testing.T) {
+// An ambiguous seed may hide more nodes, even if another seed names a node exactly.
+func TestAmbiguousSeedPreventsBootstrap(t *testing.T) {
 	one := []netip.Addr{netip.IPv4Unspecified()}
 	for _, tt := range []struct {
 		name string

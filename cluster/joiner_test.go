@@ -26,11 +26,11 @@ func wantFatal(t *testing.T, tn *testNode, part string) {
 	}
 }
 
-// If asking again cannot help, a node that was told to join ends its process.
-func TestJoinEndsWhereItIsRefusedForGood(t *testing.T) {
-	simulate(t, testJoinEndsWhereItIsRefusedForGood)
+// A joining node exits on a final refusal.
+func TestJoinExitsOnFinalRefusal(t *testing.T) {
+	simulate(t, testJoinExitsOnFinalRefusal)
 }
-func testJoinEndsWhereItIsRefusedForGood(t *testing.T) {
+func testJoinExitsOnFinalRefusal(t *testing.T) {
 	nodes := trio(t)
 	for _, id := range []string{"n1", "n2"} { // the seed's own, and another member's
 		twin := newNode(t, id)
@@ -56,10 +56,9 @@ func testJoinEndsWhereItIsRefusedForGood(t *testing.T) {
 	}
 }
 
-// If a seed is this node itself under another name, or is not there yet, the process does
-// not end.
-func TestJoinGoesOnAsking(t *testing.T) { simulate(t, testJoinGoesOnAsking) }
-func testJoinGoesOnAsking(t *testing.T) {
+// A seed that is this node under another name, or is not up yet, is not fatal.
+func TestJoinKeepsRetrying(t *testing.T) { simulate(t, testJoinKeepsRetrying) }
+func testJoinKeepsRetrying(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	_, port, _ := strings.Cut(b.addr, ":")
 	b.run(t, "n2", "localhost:"+port, a.addr)
@@ -99,18 +98,17 @@ func TestComplaint(t *testing.T) {
 	}
 }
 
-// lostPledge makes n2 pledge itself to the cluster that n1 might found, as if n1 had
-// asked and the answer had been lost.
-func lostPledge(t *testing.T) (a, b *testNode, cluster string) {
+// lostInvitation makes n2 accept an invitation from n1 whose response is lost.
+func lostInvitation(t *testing.T) (a, b *testNode, cluster string) {
 	t.Helper()
 	a, b = newNode(t, "n1"), newNode(t, "n2")
 	a.run(t, "n1")
 	b.run(t, "n2")
-	return a, b, b.pledgeTo(t, a)
+	return a, b, b.acceptFrom(t, a)
 }
 
-// pledgeTo pledges a node to the cluster that another might found.
-func (tn *testNode) pledgeTo(t *testing.T, inviter *testNode) (cluster string) {
+// acceptFrom makes a node accept an invitation to the cluster that inviter would bootstrap.
+func (tn *testNode) acceptFrom(t *testing.T, inviter *testNode) (cluster string) {
 	t.Helper()
 	cluster = inviter.state.identity().UUID
 	r := invitation{Cluster: cluster, Inviter: "n1", ID: "n2", Seeds: []string{inviter.addr}}
@@ -120,11 +118,10 @@ func (tn *testNode) pledgeTo(t *testing.T, inviter *testNode) (cluster string) {
 	return cluster
 }
 
-// A lost answer does no harm as long as the inviter has not joined or founded another
-// cluster.
-func TestLostPledgeIsTakenUp(t *testing.T) { simulate(t, testLostPledgeIsTakenUp) }
-func testLostPledgeIsTakenUp(t *testing.T) {
-	a, b, _ := lostPledge(t)
+// A lost response is harmless unless the inviter joins another cluster.
+func TestPendingJoinResumes(t *testing.T) { simulate(t, testPendingJoinResumes) }
+func testPendingJoinResumes(t *testing.T) {
+	a, b, _ := lostInvitation(t)
 	eventually(t, "n2 is a voter of n1's cluster", func() bool { return len(a.state.otherVoters()) == 1 })
 	a.write(t, "SET k v")
 	if got := b.read(t, "GET k"); got != "$1\r\nv\r\n" {
@@ -132,16 +129,16 @@ func testLostPledgeIsTakenUp(t *testing.T) {
 	}
 }
 
-// If the inviter has joined another cluster meanwhile, the pledge is void. Then the node
-// is fresh again and can be used, both in the running process and after a restart.
-func TestLostPledgeIsReleased(t *testing.T) { simulate(t, testLostPledgeIsReleased) }
-func testLostPledgeIsReleased(t *testing.T) {
+// If the inviter joins another cluster, the pending join is void and the node becomes uninitialized
+// again, with or without a restart.
+func TestVoidJoinIsReleased(t *testing.T) { simulate(t, testVoidJoinIsReleased) }
+func testVoidJoinIsReleased(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		a, b, c := newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")
 		a.run(t, "n1")
-		a.stop(t) // n2 would ask it at once
+		a.stop(t) // otherwise n2 would ask it immediately
 		b.run(t, "n2")
-		cluster := b.pledgeTo(t, a)
+		cluster := b.acceptFrom(t, a)
 		b.stop(t)
 		a.run(t, "n1")
 		c.run(t, "n3")
@@ -149,7 +146,7 @@ func testLostPledgeIsReleased(t *testing.T) {
 		if err := c.Join(background(t), api.JoinRequest{ID: "n1", Raft: a.addr}); err != nil {
 			t.Fatal(err)
 		}
-		// From its start it asks, and may be released at once; so it is looked at before.
+		// Check before the start, because the node may be released immediately afterward.
 		if id, err := datadir.ReadIdentity(b.Node.dir.File(datadir.IdentityFile)); err != nil || id.State != datadir.Pledged {
 			t.Fatalf("what the restart finds: %+v, %v, want it pledged", id, err)
 		}
@@ -179,11 +176,11 @@ func testLostPledgeIsReleased(t *testing.T) {
 	}
 }
 
-// A node that has data of the cluster never withdraws its pledge, even if another node
-// says that the cluster does not exist.
-func TestPledgeWithStateStays(t *testing.T) { simulate(t, testPledgeWithStateStays) }
-func testPledgeWithStateStays(t *testing.T) {
-	_, b, cluster := lostPledge(t)
+// A node with Raft state never cancels its join, even if a peer says that the cluster does not
+// exist.
+func TestJoinWithStateIsNotReleased(t *testing.T) { simulate(t, testJoinWithStateIsNotReleased) }
+func testJoinWithStateIsNotReleased(t *testing.T) {
+	_, b, cluster := lostInvitation(t)
 	b.stop(t)
 	votes, err := logstore.OpenVote(b.dir+"/"+datadir.VoteFile, cluster)
 	if err != nil {

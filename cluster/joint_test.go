@@ -14,9 +14,8 @@ func set(key, value string) entry.Proposal {
 	return entry.Proposal{Commands: []entry.Command{{Args: words("SET " + key + " " + value)}}}
 }
 
-// A former leader has written entries that nobody else has. Before it comes back, the
-// others have shortened their logs, up to an index in the middle of those entries. It
-// then takes their snapshot and follows.
+// A former leader has an uncommitted tail. While it is down, the others compact their logs to an
+// index inside that tail. It must install their snapshot and follow.
 func TestLostTailUnderSnapshot(t *testing.T) { simulate(t, testLostTailUnderSnapshot) }
 func testLostTailUnderSnapshot(t *testing.T) {
 	for _, beyond := range []uint64{0, 20} { // how far its entries go beyond the snapshot
@@ -43,7 +42,7 @@ func testLostTailUnderSnapshot(t *testing.T) {
 		snapshots, err := next.state.raft.Load().snaps.List()
 		must(t, err)
 
-		// What it wrote when the others could no longer be reached.
+		// Append the entries that it wrote while partitioned.
 		logs, err := old.state.identity().LogKind().Open(old.Node.dir.Stores(), old.state.identity().Cluster, logstore.WithTicker(old.cfg.Ticker))
 		must(t, err)
 		at, err := logs.LastIndex()
@@ -69,7 +68,7 @@ func testLostTailUnderSnapshot(t *testing.T) {
 	}
 }
 
-// command is an entry as the first programs wrote it.
+// command returns an entry in the oldest format.
 func command(p entry.Proposal) *raft.Log {
 	return &raft.Log{Type: raft.LogCommand, Data: entry.Append(nil, &entry.Batch{Version: feature.First, ID: 1, Now: 1, Proposals: []entry.Proposal{p}})}
 }

@@ -7,23 +7,23 @@ import (
 	"time"
 )
 
-// seen is a journal that looks only when the test says so.
-type seen struct {
+// manualLog is an event log that the test drives.
+type manualLog struct {
 	*eventLog
 	lines logText
 	clock time.Time
 	read  int
 }
 
-func journalOf(tn *testNode) *seen {
-	s := &seen{eventLog: &eventLog{state: tn.Node.state, tasks: tn.Node.tasks, log: tn.Node.log, timing: tn.Node.timing, leadership: tn.leadership, peers: tn.peers}, clock: time.Now()}
+func eventLogOf(tn *testNode) *manualLog {
+	s := &manualLog{eventLog: &eventLog{state: tn.Node.state, tasks: tn.Node.tasks, log: tn.Node.log, timing: tn.Node.timing, leadership: tn.leadership, peers: tn.peers}, clock: time.Now()}
 	s.init()
 	s.eventLog.log = slog.New(slog.NewTextHandler(&s.lines, nil))
 	return s
 }
 
-// later looks again after a time, and returns what was written then, without the times.
-func (s *seen) later(d time.Duration) string {
+// later advances the clock, runs a check, and returns the new lines without timestamps.
+func (s *manualLog) later(d time.Duration) string {
 	s.clock = s.clock.Add(d)
 	s.check(s.clock)
 	s.lines.mu.Lock()
@@ -38,7 +38,7 @@ func (s *seen) later(d time.Duration) string {
 	return strings.Join(all, "\n")
 }
 
-func (s *seen) want(t *testing.T, after time.Duration, words ...string) {
+func (s *manualLog) want(t *testing.T, after time.Duration, words ...string) {
 	t.Helper()
 	got := s.later(after)
 	for _, w := range words {
@@ -51,9 +51,10 @@ func (s *seen) want(t *testing.T, after time.Duration, words ...string) {
 	}
 }
 
-// One line when a member goes, one when it returns, and one a minute meanwhile.
-func TestJournalOfADeadMember(t *testing.T) { simulate(t, testJournalOfADeadMember) }
-func testJournalOfADeadMember(t *testing.T) {
+// The log has one line when a member goes down, one a minute while it is down, and one when it
+// returns.
+func TestEventLogReportsDeadMember(t *testing.T) { simulate(t, testEventLogReportsDeadMember) }
+func testEventLogReportsDeadMember(t *testing.T) {
 	nodes := trio(t)
 	leader := leaderOf(t, nodes)
 	there := func(id string, want bool) {
@@ -72,7 +73,7 @@ func testJournalOfADeadMember(t *testing.T) {
 	}
 	dead := others[0]
 	id := dead.cfg.NodeID
-	j := journalOf(leader)
+	j := eventLogOf(leader)
 	j.want(t, 0, "INFO", "there is a leader", "leader="+leader.cfg.NodeID)
 	j.want(t, time.Second)
 	dead.stop(t)
@@ -87,7 +88,7 @@ func testJournalOfADeadMember(t *testing.T) {
 	j.want(t, time.Second, "INFO", "answers again", "member="+id)
 	j.want(t, 2*time.Minute)
 
-	// If a member announces that it stops, there is no warning, unless it stays away.
+	// A graceful shutdown causes no warning unless the member stays down.
 	eventually(t, "it knows the others", func() bool { return len(dead.state.servers()) == 3 && dead.peers.liveness.alive(leader.cfg.NodeID) })
 	dead.TakeLeave(background(t))
 	dead.stop(t)

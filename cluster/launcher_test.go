@@ -4,6 +4,7 @@ import (
 	"io"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -20,10 +21,12 @@ func (slowFSM) Apply(*raft.Log) any {
 func (slowFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, io.EOF }
 func (slowFSM) Restore(r io.ReadCloser) error       { return r.Close() }
 
-// Committed entries that still wait for the FSM when the node is stopped must be
-// answered. Otherwise their callers would wait for ever, and Stop would wait for them.
-func TestStopAnswersWhatIsCommitted(t *testing.T) { simulate(t, testStopAnswersWhatIsCommitted) }
-func testStopAnswersWhatIsCommitted(t *testing.T) {
+// Futures of committed but unapplied entries must resolve at shutdown, or their callers and Stop
+// would hang.
+func TestStopResolvesCommittedFutures(t *testing.T) {
+	synctest.Test(t, testStopResolvesCommittedFutures)
+}
+func testStopResolvesCommittedFutures(t *testing.T) {
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = "n", hclog.NewNullLogger()
 	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = 50*time.Millisecond, 50*time.Millisecond, 50*time.Millisecond

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// The only voter has nobody to wait for. So it serves before the timers could even begin
-// an election, both when it founds its cluster and at every later start.
+// A sole voter serves before any election timeout, both at bootstrap and after a restart.
 func TestOnlyVoterLeadsAtOnce(t *testing.T) { simulate(t, testOnlyVoterLeadsAtOnce) }
 func testOnlyVoterLeadsAtOnce(t *testing.T) {
 	a := newNode(t, "n1")

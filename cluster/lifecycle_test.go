@@ -14,8 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// wantNoService checks that a node serves neither writes nor reads, and has not founded a
-// cluster.
+// wantNoService checks that a node serves neither writes nor reads and has not bootstrapped.
 func wantNoService(t *testing.T, tn *testNode) {
 	t.Helper()
 	tn.cfg.LeaderWait = 100 * time.Millisecond
@@ -33,13 +32,13 @@ func wantNoService(t *testing.T, tn *testNode) {
 	}
 }
 
-// A member whose disk was not mounted looks fresh. But the others call it, so it does not
-// found a second cluster or serve clients, and ends with a line that says what to do. It
-// remembers that even when all the others are down.
-func TestMemberWithoutItsDiskFoundsNothing(t *testing.T) {
-	simulate(t, testMemberWithoutItsDiskFoundsNothing)
+// A member whose disk is not mounted looks uninitialized. Calls from its peers keep it from
+// bootstrapping or serving, and it exits with a remedy. It remembers the calls even if all peers
+// are down.
+func TestMemberWithoutDiskDoesNotBootstrap(t *testing.T) {
+	simulate(t, testMemberWithoutDiskDoesNotBootstrap)
 }
-func testMemberWithoutItsDiskFoundsNothing(t *testing.T) {
+func testMemberWithoutDiskDoesNotBootstrap(t *testing.T) {
 	nodes := trio(t)
 	a := nodes[0]
 	a.write(t, "SET balance 100")
@@ -60,10 +59,9 @@ func testMemberWithoutItsDiskFoundsNothing(t *testing.T) {
 	wantNoService(t, a)
 }
 
-// Even if a member's call comes late, after a fresh node has served reads as a cluster of
-// one, it comes before the node founds its cluster.
-func TestFoundingHeedsALateCall(t *testing.T) { simulate(t, testFoundingHeedsALateCall) }
-func testFoundingHeedsALateCall(t *testing.T) {
+// A member's call prevents bootstrapping even after the node has served standalone reads.
+func TestLateCallPreventsBootstrap(t *testing.T) { simulate(t, testLateCallPreventsBootstrap) }
+func testLateCallPreventsBootstrap(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	if _, err := a.ReadBarrier(background(t)); err != nil {
@@ -84,11 +82,10 @@ func testFoundingHeedsALateCall(t *testing.T) {
 	}
 }
 
-// A removed node whose process still runs asks the nodes it knew who leads. A fresh node
-// must not conclude from that call that it is a member, or it would wait in vain to be
-// admitted.
-func TestFoundingIgnoresARemovedCaller(t *testing.T) { simulate(t, testFoundingIgnoresARemovedCaller) }
-func testFoundingIgnoresARemovedCaller(t *testing.T) {
+// A removed node keeps polling its former peers. An uninitialized node must not treat that as a
+// sign of membership, or it would wait forever to be admitted.
+func TestBootstrapIgnoresRemovedCaller(t *testing.T) { simulate(t, testBootstrapIgnoresRemovedCaller) }
+func testBootstrapIgnoresRemovedCaller(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.run(t, "n1")
 	b.run(t, "n2")
@@ -109,7 +106,7 @@ func testFoundingIgnoresARemovedCaller(t *testing.T) {
 	a.write(t, "SET k v")
 }
 
-// A fresh node also invites nobody until it has listened for members that know it.
+// An uninitialized node sends no invitations during its listening period.
 func TestFreshNodeListensFirst(t *testing.T) { simulate(t, testFreshNodeListensFirst) }
 func testFreshNodeListensFirst(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
@@ -131,10 +128,9 @@ func testFreshNodeListensFirst(t *testing.T) {
 	}
 }
 
-// If a node has founded a cluster under the name of another cluster's member, it logs
-// that once.
-func TestTwinIsTold(t *testing.T) { simulate(t, testTwinIsTold) }
-func testTwinIsTold(t *testing.T) {
+// A node that bootstrapped under the ID of another cluster's member logs that once.
+func TestDuplicateIDIsLogged(t *testing.T) { simulate(t, testDuplicateIDIsLogged) }
+func testDuplicateIDIsLogged(t *testing.T) {
 	const told = "two clusters have a node of this name"
 	nodes := trio(t)
 	var log logText
@@ -152,11 +148,10 @@ func testTwinIsTold(t *testing.T) {
 	}
 }
 
-// A founder may crash inside the library's bootstrap, after the term was stored and
-// before the first entry was. It must still start as the cluster of one that it promised
-// to be.
-func TestBootstrapCutOff(t *testing.T) { simulate(t, testBootstrapCutOff) }
-func testBootstrapCutOff(t *testing.T) {
+// A crash during bootstrap can leave the term stored without the first entry. The node must still
+// start as a cluster of one.
+func TestInterruptedBootstrap(t *testing.T) { simulate(t, testInterruptedBootstrap) }
+func testInterruptedBootstrap(t *testing.T) {
 	a := newNode(t, "n1")
 	d, err := datadir.Open(a.dir, "n1")
 	if err != nil {
@@ -187,8 +182,7 @@ func testBootstrapCutOff(t *testing.T) {
 	}
 }
 
-// Nodes that all get the same --join list, with all their addresses, form one cluster,
-// whichever starts first. In a generated configuration all command lines are the same.
+// Nodes that share one complete --join list form a single cluster in any start order.
 func TestSameJoinListFormsOneCluster(t *testing.T) { simulate(t, testSameJoinListFormsOneCluster) }
 func testSameJoinListFormsOneCluster(t *testing.T) {
 	var nodes []*testNode

@@ -6,8 +6,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// A node tells of its log, of its snapshots, and of how a follower began to follow: first with
-// a snapshot, and after its restart with the log alone.
+// Local reports the log, the snapshots, and a follower's full sync followed by a partial sync after
+// its restart.
 func TestLocal(t *testing.T) { simulate(t, testLocal) }
 func testLocal(t *testing.T) {
 	leader, joins := newNode(t, "n1"), newNode(t, "n2")

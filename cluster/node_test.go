@@ -29,28 +29,28 @@ import (
 // testNode is a Node in this process with its Machine.
 type testNode struct {
 	*Node
-	machine     *fsm.Machine
-	dir         string
-	addr        string
-	advertise   string // the address that others are told; "" for addr
-	wall        func() time.Time
-	wait        time.Duration // how long to wait for a leader
-	auditEvery  time.Duration // the interval between audits; 0 for no automatic ones
-	network     Network
-	known       bool                  // others may know its address, so a fresh node waits for their calls
-	knows       uint64                // the newest cluster version that it knows; 0 for that of this program
-	cadence     *policy               // for snapshots; nil for the usual one
-	logs        io.Writer             // nil to print the end of the log if the test fails
-	evictor     func() Evictor        // makes that of its Machine; nil for none
-	hold        *writeHold            // holds back its writes; nil for none
-	diskLatency time.Duration         // added to each write to the log or the vote
-	logStore    logstore.Kind         // empty for testKind
-	onDial      func(addr string)     // called before each outgoing connection; may be nil
-	onBatch     func()                // called before each entry; may be nil
-	entrySteps  int64                 // the budget of an entry; 0 for the usual one
-	production  bool                  // use TCP and the default clock, ticker and file sizes
-	refusal     atomic.Pointer[error] // the error for commands that are forwarded to it; nil to run them
-	refused     atomic.Int64          // how many got that error
+	machine        *fsm.Machine
+	dir            string
+	addr           string
+	advertise      string // advertised address; "" means addr
+	wall           func() time.Time
+	wait           time.Duration // how long to wait for a leader
+	auditEvery     time.Duration // the interval between audits; 0 for no automatic ones
+	network        Network
+	known          bool                  // peers may know the address, so an uninitialized node listens first
+	maxVersion     uint64                // newest supported cluster version; 0 for the default
+	snapshotPolicy *policy               // snapshot policy; nil for the default
+	logs           io.Writer             // nil to print the end of the log if the test fails
+	evictor        func() Evictor        // creates the evictor; nil for none
+	hold           *writeHold            // delays disk writes; nil for none
+	diskLatency    time.Duration         // added to each write to the log or the vote
+	logStore       logstore.Kind         // empty for testKind
+	onDial         func(addr string)     // called before each outgoing connection; may be nil
+	onBatch        func()                // called before each entry; may be nil
+	entrySteps     int64                 // work budget of an entry; 0 for the default
+	production     bool                  // use TCP and the default clock, ticker and file sizes
+	refusal        atomic.Pointer[error] // the error for commands that are forwarded to it; nil to run them
+	refused        atomic.Int64          // how many got that error
 }
 
 // freeAddr returns an address of the in-memory network that no other node uses.
@@ -78,8 +78,8 @@ func (tn *testNode) run(t testing.TB, id string, join ...string) {
 		t.Fatal(err)
 	}
 	tn.Node = n
-	if tn.cadence != nil {
-		n.snapshotter.policy = *tn.cadence
+	if tn.snapshotPolicy != nil {
+		n.snapshotter.policy = *tn.snapshotPolicy
 	}
 	n.OnForward(func(ctx context.Context, c api.Caller, args [][]byte) ([]byte, error) {
 		if err := tn.refusal.Load(); err != nil {
@@ -106,7 +106,7 @@ func (tn *testNode) config(id string, join []string) Config {
 		NodeID: id, DataDir: tn.dir, RaftAddr: tn.addr, RaftAdvertise: cmp.Or(tn.advertise, tn.addr),
 		RESPAdvertise: "127.0.0.1:6" + id[len(id)-1:], HTTPAdvertise: "127.0.0.1:8" + id[len(id)-1:],
 		Join: join, newAddress: !tn.known, LeaderWait: tn.wait, Clock: tn.wall, AuditInterval: tn.auditEvery,
-		LogStore: cmp.Or(tn.logStore, testKind()), Network: tn.network, maxVersion: tn.knows, entrySteps: tn.entrySteps,
+		LogStore: cmp.Or(tn.logStore, testKind()), Network: tn.network, maxVersion: tn.maxVersion, entrySteps: tn.entrySteps,
 		Logger: slog.New(slog.NewTextHandler(tn.logs, &slog.HandlerOptions{Level: level})).With("node", id),
 	}
 	if !tn.production {
@@ -233,8 +233,7 @@ func startTrio(t *testing.T, nodes []*testNode) {
 	}
 }
 
-// addMember adds a node that has no data. On a busy machine there may be no leader for a
-// moment. Then it tries again, as an operator would.
+// addMember adds an empty node, retrying while there is no leader.
 func addMember(t *testing.T, leader *testNode, r api.JoinRequest) {
 	t.Helper()
 	ctx := background(t)
@@ -263,8 +262,8 @@ func leaderOf(t *testing.T, nodes []*testNode) (leader *testNode) {
 	return leader
 }
 
-func TestPristineServesAlone(t *testing.T) { simulate(t, testPristineServesAlone) }
-func testPristineServesAlone(t *testing.T) {
+func TestUninitializedServesStandalone(t *testing.T) { simulate(t, testUninitializedServesStandalone) }
+func testUninitializedServesStandalone(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	if got := a.read(t, "GET k"); got != "$-1\r\n" {
@@ -540,8 +539,8 @@ func testMinorityRefusesInTime(t *testing.T) {
 	}
 }
 
-func TestDueKeysGoInAnIdleCluster(t *testing.T) { simulate(t, testDueKeysGoInAnIdleCluster) }
-func testDueKeysGoInAnIdleCluster(t *testing.T) {
+func TestIdleClusterExpiresKeys(t *testing.T) { simulate(t, testIdleClusterExpiresKeys) }
+func testIdleClusterExpiresKeys(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v PX 50")
 	for _, tn := range nodes {
@@ -555,11 +554,10 @@ func testDueKeysGoInAnIdleCluster(t *testing.T) {
 	}
 }
 
-// TestBacklogGoesInAnIdleCluster: many keys that expire at the same time are removed
-// without any request, on every node. Each entry removes only so many that clients notice
-// no pause.
-func TestBacklogGoesInAnIdleCluster(t *testing.T) { simulate(t, testBacklogGoesInAnIdleCluster) }
-func testBacklogGoesInAnIdleCluster(t *testing.T) {
+// Many keys that expire at once are removed on every node without client requests, in batches small
+// enough to cause no noticeable pause.
+func TestIdleClusterExpiresBacklog(t *testing.T) { simulate(t, testIdleClusterExpiresBacklog) }
+func testIdleClusterExpiresBacklog(t *testing.T) {
 	const keys, most = 20_000, 20_000/512 + 25
 	nodes := trio(t)
 	at := time.Now().Add(2 * time.Second).UnixMilli()
@@ -644,10 +642,9 @@ func testDeadLeaderIsNotNamed(t *testing.T) {
 	}
 }
 
-// A fresh node that was told to join must not found its own cluster if a client writes to
-// it before the others are there.
-func TestWaitingToJoinFoundsNothing(t *testing.T) { simulate(t, testWaitingToJoinFoundsNothing) }
-func testWaitingToJoinFoundsNothing(t *testing.T) {
+// A node that is waiting to join must not bootstrap when a client writes to it.
+func TestJoiningNodeDoesNotBootstrap(t *testing.T) { simulate(t, testJoiningNodeDoesNotBootstrap) }
+func testJoiningNodeDoesNotBootstrap(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	b.run(t, "n2", a.addr)
 	b.cfg.LeaderWait = 200 * time.Millisecond
@@ -664,8 +661,7 @@ func testWaitingToJoinFoundsNothing(t *testing.T) {
 	eventually(t, "it joins once there is one", func() bool { return len(a.state.otherVoters()) == 1 })
 }
 
-// What an interrupted removal leaves behind can be removed, and does not block the node's
-// address.
+// A member left over from an interrupted change can be removed and does not reserve its address.
 func TestGhostMember(t *testing.T) { simulate(t, testGhostMember) }
 func testGhostMember(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")

@@ -20,12 +20,12 @@ func (tn *testNode) refusesOlderBinary(t *testing.T) {
 	if id, err := datadir.ReadIdentity(tn.Node.dir.File(datadir.IdentityFile)); err != nil || id.Format == 1 {
 		t.Errorf("%s: identity has format %d, %v", tn.cfg.NodeID, id.Format, err)
 	}
-	tn.knows = feature.Newest - 1
+	tn.maxVersion = feature.Newest - 1
 	n, err := Open(tn.config(tn.cfg.NodeID, nil), fsm.New())
 	if err == nil {
 		must(t, n.Stop(background(t)))
 	}
-	if want := fmt.Sprintf("cluster at version %d, this program knows up to %d", feature.Newest, tn.knows); err == nil || !strings.Contains(err.Error(), want) {
+	if want := fmt.Sprintf("cluster at version %d, this program knows up to %d", feature.Newest, tn.maxVersion); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("%s: Open = %v, want %q", tn.cfg.NodeID, err, want)
 	}
 }
@@ -42,7 +42,7 @@ func TestNewClusterRefusesOlderBinaries(t *testing.T) {
 func TestVersionIsRecordedBeforeItRises(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		a, b := newNode(t, "n1"), newNode(t, "n2")
-		a.knows = feature.RecordedVersion - 1
+		a.maxVersion = feature.RecordedVersion - 1
 		a.run(t, "n1")
 		b.run(t, "n2")
 		addMember(t, a, api.JoinRequest{ID: "n2", Raft: b.addr, Learner: true})

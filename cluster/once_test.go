@@ -15,7 +15,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// wantSpent checks that an error says that an id can never be used again.
+// wantSpent checks that err rejects an ID as permanently used.
 func wantSpent(t *testing.T, what string, err error) {
 	t.Helper()
 	var refused *api.RefusedError
@@ -29,7 +29,7 @@ func trioBelow(t *testing.T, version uint64) []*testNode {
 	t.Helper()
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
 	for i, tn := range nodes {
-		tn.knows = version - 1
+		tn.maxVersion = version - 1
 		tn.run(t, fmt.Sprint("n", i+1))
 		if i > 0 {
 			if err := nodes[0].Join(background(t), api.JoinRequest{ID: fmt.Sprint("n", i+1), Raft: tn.addr}); err != nil {
@@ -40,11 +40,9 @@ func trioBelow(t *testing.T, version uint64) []*testNode {
 	return nodes
 }
 
-// Below feature.ReusedNodeIDs, an id is used only once in a cluster's life. Otherwise a
-// fresh node could be admitted under the id of one that was removed while it was down. If
-// the old data directory is then started again, there are two nodes that are the same
-// voter. Entries that the old one acknowledged with the leader would be lost when the new
-// one continues with the rest.
+// Below feature.ReusedNodeIDs an ID is never reused. Otherwise a new node could take the ID of a
+// node that was removed while down. If the old directory then restarted, two nodes would be one
+// voter, and entries acknowledged by the old node could be lost.
 func TestIDOfRemovedNodeIsSpent(t *testing.T) { simulate(t, testIDOfRemovedNodeIsSpent) }
 func testIDOfRemovedNodeIsSpent(t *testing.T) {
 	nodes := trioBelow(t, feature.ReusedNodeIDs)
@@ -81,9 +79,9 @@ func testIDOfRemovedNodeIsSpent(t *testing.T) {
 	}
 }
 
-// From feature.ReusedNodeIDs on, a node that has lost its disk can return under its id, as
-// a new incarnation. A member that was down meanwhile, and knows the old one, accepts the
-// new one. The old directory can never return.
+// From feature.ReusedNodeIDs on, a node that lost its disk can rejoin under its ID as a new
+// incarnation. A member that was down meanwhile accepts the new incarnation, and the old directory
+// can never return.
 func TestNodeReturnsWithoutItsDisk(t *testing.T) { simulate(t, testNodeReturnsWithoutItsDisk) }
 func testNodeReturnsWithoutItsDisk(t *testing.T) {
 	nodes := trio(t)
@@ -92,7 +90,7 @@ func testNodeReturnsWithoutItsDisk(t *testing.T) {
 	if err := leaderOf(t, nodes).Join(background(t), api.JoinRequest{ID: "n4", Raft: n4.addr}); err != nil {
 		t.Fatal(err)
 	}
-	inForce(t, append(slices.Clone(nodes), n4))
+	awaitStartsKnown(t, append(slices.Clone(nodes), n4))
 	n4.stop(t)
 	nodes[2].stop(t)
 	rest := nodes[:2]
@@ -136,10 +134,10 @@ func testNodeReturnsWithoutItsDisk(t *testing.T) {
 // An interrupted join can be repeated by the same data directory, but by no other. After
 // RAFT.LEAVE has cancelled it, no data directory can repeat it below
 // feature.ReusedNodeIDs.
-func TestJoinThatWasCutOff(t *testing.T) { simulate(t, testJoinThatWasCutOff) }
-func testJoinThatWasCutOff(t *testing.T) {
+func TestInterruptedJoin(t *testing.T) { simulate(t, testInterruptedJoin) }
+func testInterruptedJoin(t *testing.T) {
 	a, b, c := newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")
-	a.knows, b.knows, c.knows = feature.ReusedNodeIDs-1, feature.ReusedNodeIDs-1, feature.ReusedNodeIDs-1
+	a.maxVersion, b.maxVersion, c.maxVersion = feature.ReusedNodeIDs-1, feature.ReusedNodeIDs-1, feature.ReusedNodeIDs-1
 	a.run(t, "n1")
 	b.run(t, "n2")
 	c.run(t, "n3")
@@ -182,10 +180,10 @@ func testJoinThatWasCutOff(t *testing.T) {
 	}
 }
 
-// Entries about a node that are logged after it has left do not bring it back: neither
-// its addresses, nor a join that was decided before.
-func TestNobodyComesBack(t *testing.T) { simulate(t, testNobodyComesBack) }
-func testNobodyComesBack(t *testing.T) {
+// A departed node is not brought back by later entries, whether an address announcement or a join
+// decided earlier.
+func TestDepartedNodeStaysOut(t *testing.T) { simulate(t, testDepartedNodeStaysOut) }
+func testDepartedNodeStaysOut(t *testing.T) {
 	nodes := trio(t)
 	m, _ := nodes[0].machine.Member("n3")
 	if err := nodes[0].Leave(background(t), "n3"); err != nil {
@@ -203,8 +201,8 @@ func testNobodyComesBack(t *testing.T) {
 
 // If a removal was interrupted between the log and the configuration, the leader finishes
 // it, even if that is the removed node itself.
-func TestRemovalThatWasCutOff(t *testing.T) { simulate(t, testRemovalThatWasCutOff) }
-func testRemovalThatWasCutOff(t *testing.T) {
+func TestInterruptedRemoval(t *testing.T) { simulate(t, testInterruptedRemoval) }
+func testInterruptedRemoval(t *testing.T) {
 	nodes := trio(t)
 	if err := nodes[0].proposer.proposeSystem(background(t), system.MemberLeft("n3")); err != nil {
 		t.Fatal(err)
@@ -218,9 +216,8 @@ func testRemovalThatWasCutOff(t *testing.T) {
 	leaderOf(t, nodes[1:2]).write(t, "SET k v")
 }
 
-// A data directory of the same cluster may have a member's id without being the member's.
-// It gets none of the member's Raft traffic, and the address book does not take its
-// address.
+// A directory with a member's ID that is not the member's own gets no Raft traffic, and its address
+// is ignored.
 func TestOtherDirectoryUnderAMembersID(t *testing.T) { simulate(t, testOtherDirectoryUnderAMembersID) }
 func testOtherDirectoryUnderAMembersID(t *testing.T) {
 	nodes := trio(t)

@@ -9,17 +9,18 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// If a follower was away for longer than the library's short pauses, it still knows its
-// leader and has the leader's data as soon as it is back.
+// A follower that returns from a long outage learns the leader and catches up promptly, despite
+// hashicorp/raft's backoff.
 func TestLeaderIsNamedSoonAfterAnOutage(t *testing.T) {
 	simulate(t, testLeaderIsNamedSoonAfterAnOutage)
 }
 func testLeaderIsNamedSoonAfterAnOutage(t *testing.T) {
-	// On an idle machine it takes half a second; without the mends, four.
+	// This takes half a second on an idle machine, and four seconds without the transport's
+	// workarounds.
 	const outage, soon = 6 * time.Second, 2500 * time.Millisecond
 	nodes := trio(t)
 	nodes[2].stop(t)
-	time.Sleep(outage) // the outage itself: by then the library would pause for 5 s
+	time.Sleep(outage) // long enough for hashicorp/raft to back off for 5 s
 	leader := leaderOf(t, nodes[:2])
 	leader.write(t, "SET k v")
 	start := time.Now()
@@ -39,8 +40,8 @@ func testLeaderIsNamedSoonAfterAnOutage(t *testing.T) {
 	}
 }
 
-// A restarted node knows the others' addresses for clients before it hears from any of
-// them. Its notes are only a hint: it also starts without them.
+// A restarted node knows its peers' client addresses from the address book, but can also start
+// without it.
 func TestMembersAreKnownBeforeTheLog(t *testing.T) { simulate(t, testMembersAreKnownBeforeTheLog) }
 func testMembersAreKnownBeforeTheLog(t *testing.T) {
 	nodes := trio(t)

@@ -36,7 +36,7 @@ func TestSnapshotIsDue(t *testing.T) {
 	}
 }
 
-func TestLull(t *testing.T) {
+func TestQuietDetector(t *testing.T) {
 	var l quietDetector
 	now := time.Now()
 	for i, step := range []struct {

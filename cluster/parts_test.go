@@ -2,40 +2,43 @@ package cluster
 
 import (
 	"reflect"
+	"slices"
+	"strings"
 	"testing"
 )
 
-// Every part must have all the other parts that it uses. If one is missing, the process
-// would crash at its first use, which may be years later.
-func TestPartsAreWhole(t *testing.T) { simulate(t, testPartsAreWhole) }
-func testPartsAreWhole(t *testing.T) {
+// A dependency that wire.go leaves unset would crash the node at its first use, possibly years later.
+func TestPartsAreWired(t *testing.T) { simulate(t, testPartsAreWired) }
+func testPartsAreWired(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
-	here := reflect.TypeFor[Node]().PkgPath()
+	root := reflect.TypeFor[Node]().PkgPath()
+	packages := []string{"", "failover", "leadership", "membership", "peer", "read", "repair", "replica", "snapshot", "write"}
+	optional := []string{"Evictor", "restoreErr", "writing", "confirmed"}
+	isPart := func(t reflect.Type) bool {
+		rest, ok := strings.CutPrefix(t.PkgPath(), root)
+		return ok && t.Kind() == reflect.Struct && slices.Contains(packages, strings.TrimPrefix(rest, "/internal/"))
+	}
 	seen := map[uintptr]bool{}
-	var look func(name string, v reflect.Value)
-	look = func(name string, v reflect.Value) {
-		if seen[v.Pointer()] {
+	var visit func(v reflect.Value)
+	visit = func(v reflect.Value) {
+		if v.Kind() != reflect.Pointer || !isPart(v.Type().Elem()) || seen[v.Pointer()] {
 			return
 		}
 		seen[v.Pointer()] = true
-		for i := range v.Elem().NumField() {
-			f, of := v.Elem().Field(i), v.Elem().Type().Field(i)
-			if f.Kind() != reflect.Pointer || of.Type.Elem().PkgPath() != here {
-				continue
+		for field, f := range v.Elem().Fields() {
+			switch kind := f.Kind(); {
+			case kind != reflect.Pointer && kind != reflect.Interface && kind != reflect.Func && kind != reflect.Chan:
+			case slices.Contains(optional, field.Name):
+			case f.IsNil(), kind == reflect.Interface && f.Elem().Kind() == reflect.Pointer && f.Elem().IsNil():
+				t.Errorf("%s.%s is nil", v.Type().Elem(), field.Name)
+			default:
+				visit(f)
 			}
-			if _, part := of.Type.Elem().FieldByName("core"); !part {
-				continue
-			}
-			if f.IsNil() {
-				t.Errorf("%s.%s is nil", name, of.Name)
-				continue
-			}
-			look(of.Name, f)
 		}
 	}
-	look("node", reflect.ValueOf(a.Node))
+	visit(reflect.ValueOf(a.Node))
 	if len(seen) < 30 {
-		t.Errorf("%d parts were seen; there are more", len(seen))
+		t.Errorf("visited %d parts, want at least 30", len(seen))
 	}
 }

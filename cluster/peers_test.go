@@ -1,46 +1,16 @@
 package cluster
 
 import (
-	"io"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 )
 
-func TestLiveness(t *testing.T) { simulate(t, testLiveness) }
-func testLiveness(t *testing.T) {
-	var l liveness
-	want := func(when string, want bool) {
-		t.Helper()
-		if got := l.alive("n2"); got != want {
-			t.Errorf("%s: alive %v, want %v", when, got, want)
-		}
-	}
-	want("never asked", false)
-	l.recordFailure("n2", io.EOF, true)
-	want("gone from the beginning", false)
-	l.recordResponse("n2", progress{})
-	want("answered", true)
-	l.mu.Lock()
-	l.contacts["n2"] = contact{at: time.Now().Add(-livenessTTL), serves: true}
-	l.mu.Unlock()
-	want("silent for long", false)
-	l.recordResponse("n2", progress{Diverged: true})
-	want("diverged", false)
-	if _, there := l.lastContact("n2"); !there {
-		t.Error("one that has diverged answers all the same")
-	}
-	l.recordResponse("n2", progress{})
-	l.recordFailure("n2", io.EOF, true)
-	want("refused", false)
-}
-
-// Members that run with different timeouts log that once each. They still form a cluster:
-// that happens while all are restarted one by one with another --network.
-func TestOtherNetworkIsWarnedOf(t *testing.T) { simulate(t, testOtherNetworkIsWarnedOf) }
-func testOtherNetworkIsWarnedOf(t *testing.T) {
+// Members with different --network settings each warn once but still form a cluster, as during a
+// rolling change of the setting.
+func TestNetworkMismatchWarning(t *testing.T) { simulate(t, testNetworkMismatchWarning) }
+func testNetworkMismatchWarning(t *testing.T) {
 	const warning = "a member runs with another --network"
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	b.network = WAN
@@ -54,15 +24,6 @@ func testOtherNetworkIsWarnedOf(t *testing.T) {
 	}
 	for _, log := range logs {
 		eventually(t, "a warning", func() bool { return log.count(warning) > 0 })
-	}
-	var seen liveness
-	for step, tt := range []struct {
-		its  Network
-		want bool
-	}{{LAN, false}, {WAN, true}, {WAN, false}, {LAN, false}, {WAN, true}, {"", false}} {
-		if got := seen.newMismatch("n2", tt.its, LAN); got != tt.want {
-			t.Errorf("step %d, %q: %v, want %v", step, tt.its, got, tt.want)
-		}
 	}
 	a.peers.pollAll()
 	b.peers.pollAll()

@@ -105,8 +105,7 @@ func testValueOfOneMebibyteTakesOneEntry(t *testing.T) {
 	t.Error("it took more than one")
 }
 
-// A transaction takes effect when its last piece is applied: only then its reads run and
-// its watches are checked.
+// A transaction's reads run, and its watches are checked, when its last chunk is applied.
 func TestLargeTransaction(t *testing.T) { simulate(t, testLargeTransaction) }
 func testLargeTransaction(t *testing.T) {
 	nodes := trio(t)
@@ -136,23 +135,23 @@ func testLargeTransaction(t *testing.T) {
 	sameState(t, nodes)
 }
 
-// Whatever happens to the leaders between two pieces, a value is stored completely or not
-// at all, and acknowledged values are stored. All replicas are the same, including those
-// that were restored from a snapshot between pieces.
-func TestPiecesAndFailovers(t *testing.T) { simulate(t, testPiecesAndFailovers) }
-func testPiecesAndFailovers(t *testing.T) {
+// Across failovers between chunks, a value is stored completely or not at all, and acknowledged
+// values survive. All replicas agree, including those restored from a snapshot taken between
+// chunks.
+func TestChunksAndFailovers(t *testing.T) { simulate(t, testChunksAndFailovers) }
+func testChunksAndFailovers(t *testing.T) {
 	const writers = 3
 	rounds := tier.Size(2, 6)
 	nodes := slowDiskTrio(t)
 	for _, tn := range nodes {
-		tn.cadence = &policy{}
+		tn.snapshotPolicy = &policy{}
 	}
 	var (
 		work  sync.WaitGroup
 		stop  = make(chan struct{})
-		ends  atomic.Int64 // the commands that have ended, with an outcome or with an unknown one
+		ends  atomic.Int64 // completed commands, including unknown outcomes
 		acked atomic.Int64 // bit w is set once writer w has had a value acknowledged
-		swap  sync.RWMutex // held while a node of nodes is replaced by its next process
+		swap  sync.RWMutex // held while a node in nodes is being restarted
 	)
 	at := func(i int) *testNode {
 		swap.RLock()
@@ -211,7 +210,7 @@ func testPiecesAndFailovers(t *testing.T) {
 			continue
 		}
 		leader.stop(t)
-		backoff := &testNode{dir: leader.dir, addr: leader.addr, wall: leader.wall, wait: leader.wait, cadence: leader.cadence, diskLatency: leader.diskLatency}
+		backoff := &testNode{dir: leader.dir, addr: leader.addr, wall: leader.wall, wait: leader.wait, snapshotPolicy: leader.snapshotPolicy, diskLatency: leader.diskLatency}
 		backoff.run(t, id)
 		swap.Lock()
 		nodes[slices.Index(nodes, leader)] = backoff
@@ -237,11 +236,11 @@ func testPiecesAndFailovers(t *testing.T) {
 	}
 }
 
-// Below the cluster version that brought pieces, the old limit holds.
+// The old size limit applies below the cluster version that introduced chunking.
 func TestLargeCommandsNeedTheVersion(t *testing.T) { simulate(t, testLargeCommandsNeedTheVersion) }
 func testLargeCommandsNeedTheVersion(t *testing.T) {
 	a := newNode(t, "n1")
-	a.knows = feature.Chunks - 1
+	a.maxVersion = feature.Chunks - 1
 	a.run(t, "n1")
 	set := func(n int) error {
 		_, err := a.do(0, [][]byte{[]byte("SET"), []byte("k"), bytes.Repeat([]byte("x"), n)})

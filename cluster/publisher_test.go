@@ -7,11 +7,10 @@ import (
 	"testing"
 )
 
-// A new leader holds messages back for a member whose connection has only just broken, or that has
-// only just started again, or its subscribers would miss them. It does not wait for a
-// process that has ended.
-func TestWhoIsAwaitedForMessages(t *testing.T) { simulate(t, testWhoIsAwaitedForMessages) }
-func testWhoIsAwaitedForMessages(t *testing.T) {
+// A new leader holds messages for a member that just disconnected or restarted, whose subscribers
+// would otherwise miss them. It does not wait for a process that has exited.
+func TestPublisherAwaitsFollowers(t *testing.T) { simulate(t, testPublisherAwaitsFollowers) }
+func testPublisherAwaitsFollowers(t *testing.T) {
 	nodes := trio(t)
 	leader := leaderOf(t, nodes)
 	member := nodes[slices.IndexFunc(nodes, func(tn *testNode) bool { return tn != leader })]

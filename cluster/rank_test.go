@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-func TestPlaceOf(t *testing.T) {
+func TestRankOf(t *testing.T) {
 	yes := func(term, last uint64) leaderReport {
 		return leaderReport{Gone: true, Able: true, LastTerm: term, Last: last}
 	}

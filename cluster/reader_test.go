@@ -6,10 +6,12 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/tests/memnet"
 )
 
 // pollVoter answers a poll after some time.
@@ -19,7 +21,7 @@ type pollVoter struct {
 	term  uint64 // 0: an error
 }
 
-// pollOf returns a node that can only ask these voters.
+// pollOf returns a poll of the given voters.
 func pollOf(t *testing.T, voters []pollVoter) (*termPoll, []string) {
 	t.Helper()
 	var mu sync.Mutex
@@ -27,7 +29,7 @@ func pollOf(t *testing.T, voters []pollVoter) (*termPoll, []string) {
 	start := func(id string, prepare func(*transport.Transport)) *transport.Transport {
 		trans, err := transport.New(transport.Config{
 			Addr: "127.0.0.1:0", Self: transport.Identity{ID: id, Cluster: "c"},
-			Listen: network.Listen, Dial: network.Dial, Ticker: ticker.NewTicker(),
+			Listen: pollNetwork.Listen, Dial: pollNetwork.Dial, Ticker: ticker.NewTicker(),
 			Resolve: func(id string) (addr string, ok bool) {
 				mu.Lock()
 				defer mu.Unlock()
@@ -66,9 +68,8 @@ func pollOf(t *testing.T, voters []pollVoter) (*termPoll, []string) {
 	return &termPoll{r: n, term: 7, number: 1, replies: make(chan termReply, len(ids))}, ids
 }
 
-// TestPoll checks the result of a read round for different answers at different times.
-// The times are those of a network between regions: all answers come long after the rest
-// of the voters was asked, too.
+// The delays are those of a wide-area network, so all replies arrive long after the remaining
+// voters were asked.
 func TestPoll(t *testing.T) {
 	t.Parallel()
 	const far = 50 * time.Millisecond
@@ -87,7 +88,7 @@ func TestPoll(t *testing.T) {
 		{"a minority", []pollVoter{{"a", far, 7}, {"b", 0, 6}, {"c", 0, 0}}, 2, false},
 		{"nobody answers in time", []pollVoter{{"a", 3 * roundTimeout, 7}, {"b", 3 * roundTimeout, 7}}, 1, false},
 	} {
-		t.Run(c.name, simulated(func(t *testing.T) {
+		t.Run(c.name, inBubble(func(t *testing.T) {
 			p, ids := pollOf(t, c.voters)
 			begin := time.Now()
 			if got := p.run(ids, c.need); got != c.want {
@@ -98,4 +99,12 @@ func TestPoll(t *testing.T) {
 			}
 		}))
 	}
+}
+
+// pollNetwork connects the transports of all tests.
+var pollNetwork memnet.Network
+
+// inBubble runs a subtest in simulated time.
+func inBubble(test func(*testing.T)) func(*testing.T) {
+	return func(t *testing.T) { synctest.Test(t, test) }
 }

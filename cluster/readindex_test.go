@@ -17,8 +17,9 @@ func othersOf(nodes []*testNode, one *testNode) (others []*testNode) {
 	return others
 }
 
-// atOnce returns the index that a node gives to a follower whose term is that far from its own.
-func (tn *testNode) atOnce(follower string, later int) (index uint64, answers bool) {
+// fastReadIndex returns the index that a node gives a follower whose term is later than its own by
+// the given amount.
+func (tn *testNode) fastReadIndex(follower string, later int) (index uint64, answers bool) {
 	term := tn.state.raft.Load().CurrentTerm() + uint64(later)
 	answer := tn.reader.handleFastReadIndex(append(binary.LittleEndian.AppendUint64(nil, term), follower...))
 	if len(answer) != 24 {
@@ -27,8 +28,8 @@ func (tn *testNode) atOnce(follower string, later int) (index uint64, answers bo
 	return binary.LittleEndian.Uint64(answer[8:]), true
 }
 
-func TestAnswerAtOnce(t *testing.T) { simulate(t, testAnswerAtOnce) }
-func testAnswerAtOnce(t *testing.T) {
+func TestFastReadIndex(t *testing.T) { simulate(t, testFastReadIndex) }
+func testFastReadIndex(t *testing.T) {
 	nodes := trio(t)
 	learner := newNode(t, "n4")
 	learner.run(t, "n4")
@@ -38,7 +39,7 @@ func testAnswerAtOnce(t *testing.T) {
 	written, others := leader.machine.Applied().Index, othersOf(nodes, leader)
 	voter := others[0].cfg.NodeID
 	eventually(t, "a voter gets an index", func() bool {
-		index, ok := leaderOf(t, nodes).atOnce(othersOf(nodes, leaderOf(t, nodes))[0].cfg.NodeID, 0)
+		index, ok := leaderOf(t, nodes).fastReadIndex(othersOf(nodes, leaderOf(t, nodes))[0].cfg.NodeID, 0)
 		if ok && index < written {
 			t.Fatalf("index %d after a write at %d", index, written)
 		}
@@ -58,7 +59,7 @@ func testAnswerAtOnce(t *testing.T) {
 		{"the leader itself", leader, leader.cfg.NodeID, 0},
 		{"a follower is asked", others[1], voter, 0},
 	} {
-		if _, ok := tt.asked.atOnce(tt.follower, tt.later); ok {
+		if _, ok := tt.asked.fastReadIndex(tt.follower, tt.later); ok {
 			t.Errorf("%s: there is an answer", tt.name)
 		}
 	}
@@ -71,13 +72,13 @@ func testAnswerAtOnce(t *testing.T) {
 	addMember(t, leader, api.JoinRequest{ID: "n5", Raft: fourth.addr})
 	leader = leaderOf(t, append(nodes, fourth))
 	eventually(t, "four vote", func() bool { return len(leader.state.voters()) == 4 })
-	if _, ok := leader.atOnce(othersOf(nodes, leader)[0].cfg.NodeID, 0); ok {
+	if _, ok := leader.fastReadIndex(othersOf(nodes, leader)[0].cfg.NodeID, 0); ok {
 		t.Error("two of four voters are taken for a majority")
 	}
 }
 
-// The last entry of an idle cluster may be a configuration. A node that starts from a snapshot does
-// not apply that again, so it must not be told to wait for it.
+// The last entry of an idle cluster may be a configuration. A node restored from a snapshot never
+// applies it, so it must not be asked to wait for that index.
 func TestFollowerReadsAfterASnapshotOfAConfiguration(t *testing.T) {
 	simulate(t, testFollowerReadsAfterASnapshotOfAConfiguration)
 }
@@ -103,7 +104,7 @@ func testFollowerReadsAfterASnapshotOfAConfiguration(t *testing.T) {
 	}
 }
 
-// A reader that waits for a key to expire gets through a change of leaders.
+// A reader's request to advance the log clock survives a leader change.
 func TestWantedTimeOutlastsARound(t *testing.T) { simulate(t, testWantedTimeOutlastsARound) }
 func testWantedTimeOutlastsARound(t *testing.T) {
 	nodes := trio(t)

@@ -17,8 +17,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// gate holds back the parts of its state that a node sends, until open is closed. After that each
-// part takes a millisecond. asked signals the first request.
+// gate blocks the chunks that a node serves until open is closed; each then takes a millisecond.
+// asked signals the first request.
 func (tn *testNode) gate() (asked <-chan struct{}, open chan<- struct{}) {
 	seen, way := make(chan struct{}, 1), make(chan struct{})
 	tn.trans.Handle(kindChunk, false, func(ctx context.Context, p transport.Peer, req []byte) ([]byte, error) {
@@ -37,8 +37,8 @@ func (tn *testNode) gate() (asked <-chan struct{}, open chan<- struct{}) {
 	return seen, way
 }
 
-// layReady copies a node's state for n2, under "nonce".
-func (tn *testNode) layReady(t *testing.T) rebuild.Offer {
+// prepareCopy copies a node's state for n2 under the nonce "nonce".
+func (tn *testNode) prepareCopy(t *testing.T) rebuild.Offer {
 	t.Helper()
 	s := tn.rebuilder.spools.Expect("n2", "nonce")
 	tn.rebuilder.spools.Reach("nonce", tn.machine.Snapshot)
@@ -49,20 +49,20 @@ func (tn *testNode) layReady(t *testing.T) rebuild.Offer {
 
 // While a node waits for the leader's state, it stores, votes and applies as usual: the
 // majority may depend on it.
-func TestRebuildHoldsNothingUp(t *testing.T) { simulate(t, testRebuildHoldsNothingUp) }
-func testRebuildHoldsNothingUp(t *testing.T) {
+func TestRebuildDoesNotBlockRaft(t *testing.T) { simulate(t, testRebuildDoesNotBlockRaft) }
+func testRebuildDoesNotBlockRaft(t *testing.T) {
 	nodes := trio(t)
 	n1, n2, n3 := nodes[0], nodes[1], nodes[2]
 	n1.fill(t, 100, "v")
 	settle(t, nodes...)
-	n2.spoil(t)
+	n2.corrupt(t)
 	n1.audit(t, api.AuditDiffers)
 	n3.stop(t)
 	asked, open := n1.gate()
 	done := make(chan error, 1)
 	go func() { done <- n2.Rebuild(background(t), "") }()
 	<-asked
-	const many = 400 // entries: many more than the library buffers while the applier is busy
+	const many = 400 // far more entries than hashicorp/raft buffers for a busy applier
 	for i := range many {
 		n1.write(t, fmt.Sprintf("SET w%d v", i))
 	}
@@ -102,7 +102,7 @@ func testReplay(t *testing.T) {
 	nodes := trio(t)
 	n1, n2 := nodes[0], nodes[1]
 	n1.write(t, "SET k v")
-	offer := n1.layReady(t)
+	offer := n1.prepareCopy(t)
 	n1.fill(t, 1000, "v")
 	settle(t, nodes...)
 	begin := func() *rebuildJob {
@@ -149,10 +149,9 @@ type shortLog struct{ raft.LogStore }
 func (shortLog) LastIndex() (uint64, error)       { return 10, nil }
 func (shortLog) DeleteRange(uint64, uint64) error { return nil }
 
-// Entries may replace others that were removed from the end of the log since the start.
-// They are new, so their audits and rebuilds count.
-func TestCutTailIsNotOld(t *testing.T) { simulate(t, testCutTailIsNotOld) }
-func testCutTailIsNotOld(t *testing.T) {
+// Entries that replace a truncated tail are not replays, so their audit markers count.
+func TestReplacedTailIsNotReplay(t *testing.T) { simulate(t, testReplacedTailIsNotReplay) }
+func testReplacedTailIsNotReplay(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	b := &entry.Batch{Proposals: []entry.Proposal{{System: true, Commands: []entry.Command{system.Audit("nonce", "")}}}}
@@ -160,7 +159,7 @@ func testCutTailIsNotOld(t *testing.T) {
 	a.state.applied.boot.Store(10)
 	for _, tt := range []struct {
 		name     string
-		min, max uint64 // of what is removed
+		min, max uint64 // range to delete
 		boot     uint64
 	}{
 		{"begin", 1, 5, 10},
@@ -179,10 +178,12 @@ func testCutTailIsNotOld(t *testing.T) {
 	}
 }
 
-// If a leader takes a new entry for an old one, it says so at once, so that nobody waits
-// for a copy that is never made.
-func TestRebuildDoesNotWaitForNothing(t *testing.T) { simulate(t, testRebuildDoesNotWaitForNothing) }
-func testRebuildDoesNotWaitForNothing(t *testing.T) {
+// If the leader mistakes its marker for a replay, it fails immediately instead of waiting for a
+// copy that is never made.
+func TestRebuildFailsFastOnMissedMarker(t *testing.T) {
+	simulate(t, testRebuildFailsFastOnMissedMarker)
+}
+func testRebuildFailsFastOnMissedMarker(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
 	nodes[0].state.applied.boot.Store(1 << 40)

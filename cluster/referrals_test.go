@@ -4,6 +4,7 @@ import (
 	"io"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -26,8 +27,8 @@ func TestReferralsEndAndAreLimited(t *testing.T) {
 	}
 }
 
-func TestMissedAtTheFirstSilence(t *testing.T) { simulate(t, testMissedAtTheFirstSilence) }
-func testMissedAtTheFirstSilence(t *testing.T) {
+func TestMissedAfterFirstTimeout(t *testing.T) { synctest.Test(t, testMissedAfterFirstTimeout) }
+func testMissedAfterFirstTimeout(t *testing.T) {
 	var l liveness
 	ports := api.Ports{Forward: "a:1"}
 	l.recordResponse("n2", progress{Ports: &ports})

@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// relay has a command done by whichever node leads, as a session does.
+// relay runs a command on the current leader, as a session does.
 func (tn *testNode) relay(cmd string) (reply string, err error) {
 	for forward := true; ; {
 		done := make(chan struct{})
@@ -93,8 +93,8 @@ func testFeedBreaksWithinATerm(t *testing.T) {
 	}
 }
 
-// The follower has taken a command for one that waits, and the leader does not. It is done, so it
-// must not be reported as taken back.
+// The follower treats a command as blocking but the leader does not. It was applied, so it must not
+// be reported as canceled.
 func TestForwardedWaitThatNeverWaits(t *testing.T) { simulate(t, testForwardedWaitThatNeverWaits) }
 func testForwardedWaitThatNeverWaits(t *testing.T) {
 	nodes := trio(t)

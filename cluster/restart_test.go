@@ -4,12 +4,12 @@ import (
 	"testing"
 )
 
-// The followers never find the port of a leader closed that is started again at once.
-func TestLeaderThatIsBackAtOnceIsReplaced(t *testing.T) {
-	simulate(t, testLeaderThatIsBackAtOnceIsReplaced)
+// If the leader restarts immediately, its followers never see a refused connection.
+func TestRestartedLeaderIsReplaced(t *testing.T) {
+	simulate(t, testRestartedLeaderIsReplaced)
 }
-func testLeaderThatIsBackAtOnceIsReplaced(t *testing.T) {
-	_, leader, others := patientTrio(t)
+func testRestartedLeaderIsReplaced(t *testing.T) {
+	_, leader, others := longTimeoutTrio(t)
 	leader.write(t, "SET k v")
 	id := leader.cfg.NodeID
 	open, err := network.Listen("tcp", "127.0.0.1:0")
@@ -32,18 +32,18 @@ func testLeaderThatIsBackAtOnceIsReplaced(t *testing.T) {
 			return tn.elector.vacant(before) || tn.state.raft.Load().CurrentTerm() > before.Term
 		})
 	}
-	bePatient(t, leader)
+	useLongTimeouts(t, leader)
 	if got := leaderOf(t, others).read(t, "GET k"); got != "$1\r\nv\r\n" {
 		t.Errorf("GET k = %q", got)
 	}
 }
 
-// A copy of a leader that lives says that it is new, too.
+// A clone of a live leader also announces a restart.
 func TestRestartOfALivingLeaderIsNoEvidence(t *testing.T) {
 	simulate(t, testRestartOfALivingLeaderIsNoEvidence)
 }
 func testRestartOfALivingLeaderIsNoEvidence(t *testing.T) {
-	_, leader, others := patientTrio(t)
+	_, leader, others := longTimeoutTrio(t)
 	before, _ := leader.state.leaderTerm()
 	leader.elector.announceRestart([]string{others[0].addr, others[1].addr})()
 	for _, tn := range others {
@@ -53,9 +53,9 @@ func testRestartOfALivingLeaderIsNoEvidence(t *testing.T) {
 	}
 }
 
-func TestNoHandOverToANodeThatStops(t *testing.T) { simulate(t, testNoHandOverToANodeThatStops) }
-func testNoHandOverToANodeThatStops(t *testing.T) {
-	_, leader, others := patientTrio(t)
+func TestNoTransferToStoppingNode(t *testing.T) { simulate(t, testNoTransferToStoppingNode) }
+func testNoTransferToStoppingNode(t *testing.T) {
+	_, leader, others := longTimeoutTrio(t)
 	others[0].TakeLeave(background(t))
 	eventually(t, "the other one is chosen", func() bool { return leader.transferer.successor(background(t)) == others[1].cfg.NodeID })
 	others[1].TakeLeave(background(t))

@@ -9,7 +9,7 @@ import (
 )
 
 // The next round first asks the voters that answered the last one.
-func TestPromptFirst(t *testing.T) {
+func TestResponsiveFirst(t *testing.T) {
 	var rs roundQueue
 	rs.responsive.Store(&[]string{"d", "b"})
 	for range 50 {
@@ -20,12 +20,12 @@ func TestPromptFirst(t *testing.T) {
 	}
 }
 
-// Readers come at an even pace. Each is in a round that began after it came. Far from the other
-// nodes it waits for little more than one round trip, and near them for the last round to end.
-func TestRoundsOverlapWhereNodesAreFar(t *testing.T) {
+// Readers arrive at a steady rate, and each joins a round that starts after its arrival. On slow
+// links it waits little more than one round trip; on fast links it waits for the previous round.
+func TestRoundsOverlapOnSlowLinks(t *testing.T) {
 	for _, tt := range []struct {
 		trip, longest time.Duration
-		atOnce        int
+		fastReadIndex int
 	}{
 		{minOverlapRTT / 2, minOverlapRTT * 2, 1},
 		{20 * time.Millisecond, 26 * time.Millisecond, maxRounds},
@@ -65,7 +65,7 @@ func TestRoundsOverlapWhereNodesAreFar(t *testing.T) {
 			}
 			all.Wait()
 			cancel()
-			if most != tt.atOnce || longest > tt.longest {
+			if most != tt.fastReadIndex || longest > tt.longest {
 				t.Errorf("round trip %s: %d rounds at once, and a reader waited for %s", tt.trip, most, longest)
 			}
 		})

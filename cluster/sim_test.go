@@ -51,7 +51,7 @@ func simulated(test func(*testing.T)) func(*testing.T) {
 }
 
 // slowDiskTrio is like trio, but each disk write takes simulated time. That lets a test act between
-// the pieces of a large proposal, to which entryTime does not apply.
+// the chunks of a large proposal, to which entryTime does not apply.
 func slowDiskTrio(t *testing.T) []*testNode {
 	t.Helper()
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}

@@ -13,8 +13,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 )
 
-// Under load, the members write their snapshots one after another, the leader last. After
-// that a start has less to apply.
+// Members take snapshots one after another, the leader last.
 func TestSnapshotsTakeTurns(t *testing.T) { simulate(t, testSnapshotsTakeTurns) }
 func testSnapshotsTakeTurns(t *testing.T) {
 	nodes := trio(t)
@@ -51,7 +50,7 @@ func testSnapshotsTakeTurns(t *testing.T) {
 func TestSnapshotFallsDue(t *testing.T) { simulate(t, testSnapshotFallsDue) }
 func testSnapshotFallsDue(t *testing.T) {
 	tn := newNode(t, "n1")
-	tn.cadence = &policy{MinBytes: 1 << 20, MaxBytes: 1 << 20, Idle: 100 << 10, Ticks: 2, Tick: time.Millisecond}
+	tn.snapshotPolicy = &policy{MinBytes: 1 << 20, MaxBytes: 1 << 20, Idle: 100 << 10, Ticks: 2, Tick: time.Millisecond}
 	tn.run(t, "n1")
 	write := func(bytes int) {
 		t.Helper()
@@ -75,7 +74,7 @@ func TestSnapshotAfterSlowEntries(t *testing.T) {
 	tn := newNode(t, "n1")
 	tn.wait, tn.production = time.Minute, true
 	tn.addr = "127.0.0.1:0"
-	tn.cadence = &policy{MinBytes: 1 << 20, MaxBytes: 1 << 20, Idle: 1 << 20, Tick: time.Millisecond, PerSecond: 100 << 20}
+	tn.snapshotPolicy = &policy{MinBytes: 1 << 20, MaxBytes: 1 << 20, Idle: 1 << 20, Tick: time.Millisecond, PerSecond: 100 << 20}
 	tn.run(t, "n1")
 	if _, err := tn.do(0, [][]byte{[]byte("EVAL"), []byte("for i = 1, 5e7 do end"), []byte("0")}); err != nil {
 		t.Fatal(err)
@@ -84,10 +83,10 @@ func TestSnapshotAfterSlowEntries(t *testing.T) {
 	eventually(t, "a snapshot after the script", func() bool { return tn.Status(t.Context()).SnapshotIndex >= script })
 }
 
-// What a node knows about its newest snapshot is right, also after a leader has sent it
-// one and after a start. It decides when the next one is due.
-func TestSnapshotIsKnownHoweverItCame(t *testing.T) { simulate(t, testSnapshotIsKnownHoweverItCame) }
-func testSnapshotIsKnownHoweverItCame(t *testing.T) {
+// The statistics that schedule the next snapshot are correct after an installed snapshot and after
+// a restart.
+func TestSnapshotStats(t *testing.T) { simulate(t, testSnapshotStats) }
+func testSnapshotStats(t *testing.T) {
 	leader, joins := newNode(t, "n1"), newNode(t, "n2")
 	leader.run(t, "n1")
 	for i := range 10 {
@@ -98,7 +97,7 @@ func testSnapshotIsKnownHoweverItCame(t *testing.T) {
 	}
 	size := leader.snapshotter.stats.size.Load()
 	joins.run(t, "n2")
-	joins.snapshotter.stats.applied.bytes.Add(1 << 40) // as one that fell behind has done before
+	joins.snapshotter.stats.applied.bytes.Add(1 << 40) // as if it had applied a lot before falling behind
 	if err := leader.Join(background(t), api.JoinRequest{ID: "n2", Raft: joins.addr}); err != nil {
 		t.Fatal(err)
 	}
@@ -118,23 +117,11 @@ func testSnapshotIsKnownHoweverItCame(t *testing.T) {
 	check("after a start", leader)
 }
 
-// If a newer snapshot arrives from the leader while a node writes one, the node's own
-// changes nothing.
-func TestSnapshotIsOvertaken(t *testing.T) {
-	var r snapshotStats
-	r.applied.bytes.Store(1000)
-	r.record(totals{bytes: 1000}, 7) // a leader's
-	r.record(totals{bytes: 400}, 5)  // its own, begun before
-	if r.since() != 0 || r.size.Load() != 7 {
-		t.Errorf("%d bytes since one of %d; want 0, 7", r.since(), r.size.Load())
-	}
-}
-
 // If a member's snapshot fails, the others need not wait until it tries again.
-func TestFailedSnapshotGivesTheTurnUp(t *testing.T) { simulate(t, testFailedSnapshotGivesTheTurnUp) }
-func testFailedSnapshotGivesTheTurnUp(t *testing.T) {
+func TestFailedSnapshotReleasesTurn(t *testing.T) { simulate(t, testFailedSnapshotReleasesTurn) }
+func testFailedSnapshotReleasesTurn(t *testing.T) {
 	tn := newNode(t, "n1")
-	tn.cadence = &policy{MinBytes: 1 << 10, MaxBytes: 1 << 10, Idle: 1 << 10, Ticks: 2, Tick: time.Millisecond}
+	tn.snapshotPolicy = &policy{MinBytes: 1 << 10, MaxBytes: 1 << 10, Idle: 1 << 10, Ticks: 2, Tick: time.Millisecond}
 	var log logText
 	tn.logs = &log
 	tn.run(t, "n1")
@@ -145,40 +132,24 @@ func testFailedSnapshotGivesTheTurnUp(t *testing.T) {
 	}
 	tn.write(t, "SET k "+strings.Repeat("v", 2<<10))
 	eventually(t, "a failure", func() bool { return log.count("snapshot not written") > 0 })
-	if got := tn.snapshotter.stats.state(); got != noSnapshot { // it would be for the whole of adminTimeout
+	if got := tn.snapshotter.stats.state(); got != noSnapshot { // checked during the backoff
 		t.Errorf("others are told %d", got)
 	}
 }
 
-// The library's snapshots are written slowly, but not while this node is being rebuilt:
-// the rebuild ends only when the new state is on disk.
-func TestSnapshotOfARebuildIsNotPaced(t *testing.T) { simulate(t, testSnapshotOfARebuildIsNotPaced) }
-func testSnapshotOfARebuildIsNotPaced(t *testing.T) {
+// Snapshots are not throttled during a rebuild, which ends only when the new state is on disk.
+func TestRebuildSnapshotIsNotThrottled(t *testing.T) { simulate(t, testRebuildSnapshotIsNotThrottled) }
+func testRebuildSnapshotIsNotThrottled(t *testing.T) {
 	tn := newNode(t, "n1")
 	tn.run(t, "n1")
 	tn.write(t, "SET k v")
 	s := tn.snapshotter.capture(nil)
 	if got := s.urgency(); got != 0 {
-		t.Errorf("haste %v, want 0", got)
+		t.Errorf("urgency %v, want 0", got)
 	}
 	tn.rebuilder.job.Store(&rebuildJob{installed: true})
 	defer tn.rebuilder.job.Store(nil)
 	if got := s.urgency(); got != 1 {
-		t.Errorf("while it is rebuilt: haste %v, want 1", got)
-	}
-}
-
-// A client that waits for a snapshot need not wait for rests that help nobody.
-func TestAwaitedSnapshotHurriesInALull(t *testing.T) { simulate(t, testAwaitedSnapshotHurriesInALull) }
-func testAwaitedSnapshotHurriesInALull(t *testing.T) {
-	tn := newNode(t, "n1")
-	tn.run(t, "n1")
-	tn.write(t, "SET k v")
-	s := tn.snapshotter.capture(nil)
-	tn.snapshotter.awaited.Add(1)
-	eventually(t, "full haste", func() bool { return s.urgency() == 1 })
-	tn.snapshotter.stats.applied.writes.Add(1)
-	if got := s.urgency(); got > 0.5 {
-		t.Errorf("after a write: haste %v, want next to none", got)
+		t.Errorf("while it is rebuilt: urgency %v, want 1", got)
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 )
 
-// patientTrio starts three nodes whose election timers do not fire during a test.
-func patientTrio(t *testing.T) (nodes []*testNode, leader *testNode, others []*testNode) {
+// longTimeoutTrio starts three nodes whose election timers do not fire during a test.
+func longTimeoutTrio(t *testing.T) (nodes []*testNode, leader *testNode, others []*testNode) {
 	t.Helper()
 	nodes = trio(t)
 	leader = leaderOf(t, nodes)
@@ -27,7 +27,7 @@ func patientTrio(t *testing.T) (nodes []*testNode, leader *testNode, others []*t
 		return true
 	})
 	for _, tn := range nodes {
-		bePatient(t, tn)
+		useLongTimeouts(t, tn)
 		if tn != leader {
 			others = append(others, tn)
 		}
@@ -35,7 +35,7 @@ func patientTrio(t *testing.T) (nodes []*testNode, leader *testNode, others []*t
 	return nodes, leader, others
 }
 
-func bePatient(t *testing.T, tn *testNode) {
+func useLongTimeouts(t *testing.T, tn *testNode) {
 	t.Helper()
 	r := tn.state.raft.Load()
 	conf := r.ReloadableConfig()
@@ -47,11 +47,11 @@ func bePatient(t *testing.T, tn *testNode) {
 
 // If the leader's process ends, it is replaced before any timer fires, and no
 // acknowledged write is lost.
-func TestLeaderThatIsGoneIsReplacedAtOnce(t *testing.T) {
-	simulate(t, testLeaderThatIsGoneIsReplacedAtOnce)
+func TestFastFailover(t *testing.T) {
+	simulate(t, testFastFailover)
 }
-func testLeaderThatIsGoneIsReplacedAtOnce(t *testing.T) {
-	_, leader, others := patientTrio(t)
+func testFastFailover(t *testing.T) {
+	_, leader, others := longTimeoutTrio(t)
 	leader.write(t, "SET k v")
 	leader.stop(t)
 	next := leaderOf(t, others)
@@ -64,10 +64,10 @@ func testLeaderThatIsGoneIsReplacedAtOnce(t *testing.T) {
 	next.write(t, "SET k w")
 }
 
-// A node that must not lead leaves it to the other one, whose turn comes later.
-func TestAbstainerDoesNotStand(t *testing.T) { simulate(t, testAbstainerDoesNotStand) }
-func testAbstainerDoesNotStand(t *testing.T) {
-	_, leader, others := patientTrio(t)
+// An abstaining node leaves the election to the next candidate.
+func TestAbstainerDoesNotCampaign(t *testing.T) { simulate(t, testAbstainerDoesNotCampaign) }
+func testAbstainerDoesNotCampaign(t *testing.T) {
+	_, leader, others := longTimeoutTrio(t)
 	leader.write(t, "SET k v")
 	eventually(t, "both have it", func() bool { return others[0].state.applied.index.Load() == others[1].state.applied.index.Load() })
 	shy, bold := others[0], others[1]
@@ -81,11 +81,10 @@ func testAbstainerDoesNotStand(t *testing.T) {
 	}
 }
 
-// If only one of two followers thinks that the leader is gone, it does nothing. A leader
-// that both can hear stays.
-func TestLeaderThatIsHeardStays(t *testing.T) { simulate(t, testLeaderThatIsHeardStays) }
-func testLeaderThatIsHeardStays(t *testing.T) {
-	nodes, leader, others := patientTrio(t)
+// One follower's evidence is not enough to depose a leader.
+func TestHealthyLeaderIsNotDeposed(t *testing.T) { simulate(t, testHealthyLeaderIsNotDeposed) }
+func testHealthyLeaderIsNotDeposed(t *testing.T) {
+	nodes, leader, others := longTimeoutTrio(t)
 	now, _ := leader.state.leaderTerm()
 	// As if its address had once refused a connection because of the network.
 	for _, tn := range others {
@@ -121,13 +120,12 @@ func testLeaderThatIsHeardStays(t *testing.T) {
 	}
 }
 
-// A leader that hands over steps down as soon as its successor asks for votes. It must not
-// stand against it.
-func TestLeaderThatHandsOverDoesNotComeBack(t *testing.T) {
-	simulate(t, testLeaderThatHandsOverDoesNotComeBack)
+// A leader steps down when its transfer target requests votes, and must not campaign against it.
+func TestNoReclaimAfterTransfer(t *testing.T) {
+	simulate(t, testNoReclaimAfterTransfer)
 }
-func testLeaderThatHandsOverDoesNotComeBack(t *testing.T) {
-	_, leader, _ := patientTrio(t)
+func testNoReclaimAfterTransfer(t *testing.T) {
+	_, leader, _ := longTimeoutTrio(t)
 	now, _ := leader.state.leaderTerm()
 	leader.transferer.offered.Store(now.Term)
 	leader.trans.Mute(true)
@@ -139,8 +137,8 @@ func testLeaderThatHandsOverDoesNotComeBack(t *testing.T) {
 	}
 }
 
-// steeredPulse returns a Pulse, and a function that moves its clock in steps of that length.
-func steeredPulse(t *testing.T) (p *clock.StallDetector, pass func(total, step time.Duration)) {
+// manualStalls returns a StallDetector and a function that advances its clock in steps.
+func manualStalls(t *testing.T) (p *clock.StallDetector, pass func(total, step time.Duration)) {
 	t.Helper()
 	var now, looks atomic.Int64
 	p = clock.NewStallDetector(func() time.Duration { return time.Duration(now.Load()) }, ticker.Shortest)
@@ -159,13 +157,13 @@ func steeredPulse(t *testing.T) (p *clock.StallDetector, pass func(total, step t
 	}
 }
 
-// A leader that stood still must not help a follower to its place. That holds if it has never followed
-// anybody, and if it has got over an earlier standstill in the same term.
-func TestLeaderThatStoodStillHoldsBack(t *testing.T) { simulate(t, testLeaderThatStoodStillHoldsBack) }
-func testLeaderThatStoodStillHoldsBack(t *testing.T) {
-	_, leader, others := patientTrio(t)
+// A leader that stalled must not help a follower replace it, even if it was never a follower or has
+// already stalled once in the same term.
+func TestStalledLeaderDelaysPreVotes(t *testing.T) { simulate(t, testStalledLeaderDelaysPreVotes) }
+func testStalledLeaderDelaysPreVotes(t *testing.T) {
+	_, leader, others := longTimeoutTrio(t)
 	now, _ := leader.state.leaderTerm()
-	p, pass := steeredPulse(t)
+	p, pass := manualStalls(t)
 	s := &elector{state: leader.Node.state, tasks: leader.Node.tasks, log: leader.Node.log, trans: leader.Node.trans, timing: leader.Node.timing, stalls: p}
 	s.init()
 	s.sender.Store(leader.elector.sender.Load())
@@ -178,7 +176,7 @@ func testLeaderThatStoodStillHoldsBack(t *testing.T) {
 	}
 	pass(time.Minute, time.Millisecond)
 
-	leader.transferer.offered.Store(now.Term) // so it does not come back by itself
+	leader.transferer.offered.Store(now.Term) // prevents it from reclaiming leadership
 	leader.trans.Mute(true)
 	eventually(t, "it steps down", func() bool { return leader.state.raft.Load().State() != raft.Leader })
 	pass(time.Second, time.Second)
@@ -190,10 +188,10 @@ func testLeaderThatStoodStillHoldsBack(t *testing.T) {
 	}
 }
 
-// Evidence is of one leadership: it says nothing of the same node's next one.
-func TestEvidenceIsOfOneTerm(t *testing.T) { simulate(t, testEvidenceIsOfOneTerm) }
-func testEvidenceIsOfOneTerm(t *testing.T) {
-	_, leader, others := patientTrio(t)
+// Evidence applies to one term, not to a later term of the same leader.
+func TestEvidenceIsPerTerm(t *testing.T) { simulate(t, testEvidenceIsPerTerm) }
+func testEvidenceIsPerTerm(t *testing.T) {
+	_, leader, others := longTimeoutTrio(t)
 	before, _ := leader.state.leaderTerm()
 	if err := leader.Transfer(background(t), others[0].cfg.NodeID); err != nil {
 		t.Fatal(err)
@@ -214,9 +212,9 @@ func testEvidenceIsOfOneTerm(t *testing.T) {
 	}
 }
 
-// Who has no vote asks for none.
-func TestLearnerDoesNotStand(t *testing.T) { simulate(t, testLearnerDoesNotStand) }
-func testLearnerDoesNotStand(t *testing.T) {
+// A learner never campaigns.
+func TestLearnerDoesNotCampaign(t *testing.T) { simulate(t, testLearnerDoesNotCampaign) }
+func testLearnerDoesNotCampaign(t *testing.T) {
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2")}
 	for _, tn := range nodes {
 		tn.run(t, tn.dir[len(tn.dir)-2:])

@@ -9,15 +9,15 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// A key expires while there is no leader. The first reads on a follower after that must not find
-// it, although the log does not say yet how late it is.
+// A key expires while there is no leader. The next reads on a follower must not see it, even though
+// the log clock has not advanced yet.
 func TestExpiredWithoutALeader(t *testing.T) { simulate(t, testExpiredWithoutALeader) }
 func testExpiredWithoutALeader(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v PX 500")
 	nodes[0].stop(t)
 	nodes[1].stop(t)
-	time.Sleep(1500 * time.Millisecond) // the key's time must pass
+	time.Sleep(1500 * time.Millisecond) // let the key expire
 	ctx, cancel := context.WithCancel(background(t))
 	found := make(chan int)
 	for _, at := range []int{1, 2} {

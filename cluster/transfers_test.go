@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The library gives a handover up after an election timeout. If the successor only waits for its
-// disk, it takes over all the same, and the operator must not be told otherwise.
+// hashicorp/raft abandons a transfer after one election timeout. A target that was only waiting for
+// its disk still takes over, and the transfer must report success.
 func TestTransferToSlowDisk(t *testing.T) { simulate(t, testTransferToSlowDisk) }
 func testTransferToSlowDisk(t *testing.T) {
 	nodes := heldTrio(t)

@@ -14,7 +14,7 @@ func testUnloadableSnapshotKeepsTheLog(t *testing.T) {
 	const complaint = "snapshot failed validation"
 	var log logText
 	tn := newNode(t, "n1")
-	tn.cadence = &policy{MinBytes: 10 << 10, MaxBytes: 10 << 10, Idle: 10 << 10, Ticks: 2, Tick: time.Second}
+	tn.snapshotPolicy = &policy{MinBytes: 10 << 10, MaxBytes: 10 << 10, Idle: 10 << 10, Ticks: 2, Tick: time.Second}
 	tn.logs = &log
 	tn.run(t, "n1")
 	if _, err := tn.system(system.UsersSet(0, system.UserChange{Name: "u", Rules: "on"})); err != nil {

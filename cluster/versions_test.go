@@ -21,12 +21,12 @@ import (
 	"github.com/raftkv/raftkv/tests/ports"
 )
 
-// oldTrio is a cluster of three nodes whose programs know only the first version.
+// oldTrio starts three nodes whose binaries support only the first cluster version.
 func oldTrio(t *testing.T) []*testNode {
 	t.Helper()
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
 	for i, tn := range nodes {
-		tn.knows = feature.First
+		tn.maxVersion = feature.First
 		tn.run(t, fmt.Sprintf("n%d", i+1))
 	}
 	for i, tn := range nodes[1:] {
@@ -35,12 +35,12 @@ func oldTrio(t *testing.T) []*testNode {
 	return nodes
 }
 
-// upgrade restarts a node with this program.
+// upgrade restarts a node with the current binary.
 func (tn *testNode) upgrade(t *testing.T) {
 	t.Helper()
 	id := tn.cfg.NodeID
 	tn.stop(t)
-	tn.knows = 0
+	tn.maxVersion = 0
 	tn.run(t, id)
 }
 
@@ -49,9 +49,8 @@ func (tn *testNode) awaitVersion(t *testing.T, want uint64) {
 	eventually(t, fmt.Sprintf("%s at cluster version %d", tn.cfg.NodeID, want), func() bool { return tn.machine.Version() == want })
 }
 
-// holdsUp fails the test unless the leader finds that exactly these members keep the
-// version from rising.
-func holdsUp(t *testing.T, nodes []*testNode, want string) {
+// wantBlockedBy fails the test unless exactly these members hold the version back.
+func wantBlockedBy(t *testing.T, nodes []*testNode, want string) {
 	t.Helper()
 	last := ""
 	defer func() {
@@ -115,8 +114,7 @@ func raises(b *entry.Batch) (all []uint64) {
 	return all
 }
 
-// From its first entry on, a new cluster has the newest version that its founder knows,
-// and every entry says so.
+// Every entry of a new cluster has the newest version that its first node supports.
 func TestNewClusterHasTheNewestVersion(t *testing.T) { simulate(t, testNewClusterHasTheNewestVersion) }
 func testNewClusterHasTheNewestVersion(t *testing.T) {
 	a := newNode(t, "n1")
@@ -154,7 +152,7 @@ func testRollingUpgrade(t *testing.T) {
 		if i == 0 {
 			eventually(t, "n1 leads", func() bool { leaderOf(t, nodes).Transfer(background(t), "n1"); return leaderOf(t, nodes) == nodes[0] })
 		}
-		holdsUp(t, nodes, behind)
+		wantBlockedBy(t, nodes, behind)
 		var refused *api.RefusedError
 		if _, err := leaderOf(t, nodes).system(bob); !errors.As(err, &refused) || !strings.Contains(err.Error(), "knows cluster version 2, and the cluster is at 1") {
 			t.Errorf("users in a mixed cluster: %v", err)
@@ -172,11 +170,11 @@ func testRollingUpgrade(t *testing.T) {
 			t.Errorf("an entry of a cluster of version 1 has version %d", b.Version)
 		}
 	}
-	// The old one leads, and stops. The others must not take its silence for consent.
+	// The old binary leads and then stops. Its silence must not count as support.
 	eventually(t, "n3 leads", func() bool { leaderOf(t, nodes).Transfer(background(t), "n3"); return leaderOf(t, nodes) == nodes[2] })
 	nodes[2].stop(t)
-	holdsUp(t, nodes[:2], "n3 (no answer)")
-	nodes[2].knows = 0
+	wantBlockedBy(t, nodes[:2], "n3 (no answer)")
+	nodes[2].maxVersion = 0
 	nodes[2].run(t, "n3")
 	for _, tn := range nodes {
 		tn.awaitVersion(t, feature.Newest)
@@ -232,28 +230,27 @@ func checkRaised(t *testing.T, all []*entry.Batch) {
 func TestLearnerHoldsTheVersion(t *testing.T) { simulate(t, testLearnerHoldsTheVersion) }
 func testLearnerHoldsTheVersion(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
-	a.knows, b.knows = feature.First, feature.First
+	a.maxVersion, b.maxVersion = feature.First, feature.First
 	a.run(t, "n1")
 	b.run(t, "n2")
 	must(t, a.Join(background(t), api.JoinRequest{ID: "n2", Raft: b.addr, Learner: true}))
 	must(t, a.proposer.proposeSystem(background(t), system.MemberSet(system.Member{ID: "n3", Raft: freeAddr()})))
 	a.upgrade(t)
 	pair := []*testNode{a, b}
-	holdsUp(t, pair, "n2 (knows 1), n3 (no answer)")
+	wantBlockedBy(t, pair, "n2 (knows 1), n3 (no answer)")
 	b.upgrade(t)
-	holdsUp(t, pair, "n3 (no answer)")
+	wantBlockedBy(t, pair, "n3 (no answer)")
 	must(t, a.Leave(background(t), "n3"))
 	b.awaitVersion(t, feature.Newest)
 	settle(t, leaderOf(t, pair), b)
 	leaderOf(t, pair).audit(t, api.AuditOK)
 }
 
-// A node with a new program can ask to join an old cluster. It becomes a member with the
-// entries of the first version, and waits for the others to be upgraded.
-func TestNewProgramJoinsOldCluster(t *testing.T) { simulate(t, testNewProgramJoinsOldCluster) }
-func testNewProgramJoinsOldCluster(t *testing.T) {
+// A new binary can join an old cluster, using entries of the first version.
+func TestNewBinaryJoinsOldCluster(t *testing.T) { simulate(t, testNewBinaryJoinsOldCluster) }
+func testNewBinaryJoinsOldCluster(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
-	a.knows = feature.First
+	a.maxVersion = feature.First
 	a.run(t, "n1")
 	a.write(t, "SET k v")
 	b.run(t, "n2", a.addr)
@@ -262,17 +259,17 @@ func testNewProgramJoinsOldCluster(t *testing.T) {
 		t.Errorf("GET = %q", got)
 	}
 	must(t, a.Transfer(background(t), "n2"))
-	holdsUp(t, []*testNode{b}, "n1 (knows 1)")
+	wantBlockedBy(t, []*testNode{b}, "n1 (knows 1)")
 	a.upgrade(t)
 	a.awaitVersion(t, feature.Newest)
 	b.awaitVersion(t, feature.Newest)
 }
 
 // A single node whose data has the first version raises the version by itself.
-func TestOldDataRise(t *testing.T) { simulate(t, testOldDataRise) }
-func testOldDataRise(t *testing.T) {
+func TestOldDataIsUpgraded(t *testing.T) { simulate(t, testOldDataIsUpgraded) }
+func testOldDataIsUpgraded(t *testing.T) {
 	a := newNode(t, "n1")
-	a.knows = feature.First
+	a.maxVersion = feature.First
 	a.run(t, "n1")
 	a.write(t, "SET k v")
 	if v := a.machine.Version(); v != feature.First {
@@ -287,7 +284,7 @@ func testOldDataRise(t *testing.T) {
 }
 
 // raftkv recover keeps the cluster version. After that the node raises it by itself.
-func TestRecoveredNodeRises(t *testing.T) {
+func TestRecoveredNodeIsUpgraded(t *testing.T) {
 	// Recovery probes the members over TCP and uses the process-wide ticker, so it runs outside the
 	// bubble. Simulated time stands still while the test waits on these channels.
 	dirs, errs := make(chan string), make(chan error)
@@ -303,17 +300,17 @@ func TestRecoveredNodeRises(t *testing.T) {
 		}
 	}()
 	simulate(t, func(t *testing.T) {
-		testRecoveredNodeRises(t, func(dir string) error {
+		testRecoveredNodeIsUpgraded(t, func(dir string) error {
 			dirs <- dir
 			return <-errs
 		})
 	})
 }
 
-func testRecoveredNodeRises(t *testing.T, recoverDir func(string) error) {
+func testRecoveredNodeIsUpgraded(t *testing.T, recoverDir func(string) error) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.addr, b.addr = ports.Free(t), ports.Free(t) // reserved, so the probes reach no other process
-	a.knows, b.knows = feature.First, feature.First
+	a.maxVersion, b.maxVersion = feature.First, feature.First
 	startTrio(t, []*testNode{a, b})
 	eventually(t, "n2 votes", func() bool { return len(a.state.otherVoters()) == 1 })
 	a.write(t, "SET k v")
@@ -323,7 +320,7 @@ func testRecoveredNodeRises(t *testing.T, recoverDir func(string) error) {
 	a.stop(t)
 	b.stop(t)
 	must(t, recoverDir(b.dir))
-	b.run(t, "n2") // which would end if the data were of a newer version
+	b.run(t, "n2") // would exit if the data had a newer version
 	if got := b.read(t, "GET k"); got != "$1\r\nv\r\n" {
 		t.Errorf("GET after the recover = %q", got)
 	}
@@ -334,17 +331,17 @@ func testRecoveredNodeRises(t *testing.T, recoverDir func(string) error) {
 	b.awaitVersion(t, feature.Newest)
 }
 
-// If a node's program does not know the cluster's version, the node is not admitted. It
-// stays as it was; if it asked to join, it ends.
-func TestOldProgramCannotJoin(t *testing.T) { simulate(t, testOldProgramCannotJoin) }
-func testOldProgramCannotJoin(t *testing.T) {
+// A node whose binary does not support the cluster version is rejected and left unchanged. If it
+// asked to join, it exits.
+func TestOldBinaryCannotJoin(t *testing.T) { simulate(t, testOldBinaryCannotJoin) }
+func testOldBinaryCannotJoin(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.run(t, "n1")
-	b.knows = feature.First
+	b.maxVersion = feature.First
 	b.run(t, "n2")
 	want := fmt.Sprintf("n2 runs a version of raftkv that knows cluster versions up to 1, and the cluster is at %d", feature.Newest)
 	var refused *api.RefusedError
-	for range 2 { // a fresh node invites, then one that has a cluster
+	for range 2 { // first an uninitialized inviter, then a bootstrapped inviter
 		err := a.Join(background(t), api.JoinRequest{ID: "n2", Raft: b.addr})
 		if !errors.As(err, &refused) || !refused.Final || !strings.Contains(err.Error(), want) {
 			t.Errorf("join: %v", err)
@@ -358,16 +355,15 @@ func testOldProgramCannotJoin(t *testing.T) {
 	b.run(t, "n2", a.addr)
 	wantFatal(t, b, want)
 	b.stop(t)
-	b.knows = 0
+	b.maxVersion = 0
 	b.run(t, "n2", a.addr)
 	eventually(t, "n2 votes", func() bool { return len(a.state.otherVoters()) == 1 })
 }
 
-// If this program finds an entry or a leader's snapshot that a newer program wrote, it
-// ends with a line that says what to do. Otherwise the leader would send the snapshot
-// again for ever.
-func TestNewerDataEndTheNode(t *testing.T) { simulate(t, testNewerDataEndTheNode) }
-func testNewerDataEndTheNode(t *testing.T) {
+// An entry or snapshot from a newer binary is fatal, and the error includes a remedy. Otherwise the
+// leader would resend the snapshot forever.
+func TestNewerDataIsFatal(t *testing.T) { simulate(t, testNewerDataIsFatal) }
+func testNewerDataIsFatal(t *testing.T) {
 	const wayOut = "this program knows up to %d; start this node with the version of raftkv that wrote it, or a newer one"
 	for name, meet := range map[string]func(a *applier){
 		"entry": func(a *applier) {
@@ -392,8 +388,7 @@ func testNewerDataEndTheNode(t *testing.T) {
 	}
 }
 
-// newerSnapshot returns the beginning of a snapshot, up to its header, with a cluster
-// version that this program does not know.
+// newerSnapshot returns a snapshot header with an unsupported cluster version.
 func newerSnapshot() []byte {
 	data := []byte("RaftKVsn\x01\x00")
 	table := crc32.MakeTable(crc32.Castagnoli)

@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// await has a client wait, and calls served with its reply.
+// await blocks a client and calls served with its reply.
 func (tn *testNode) await(call string, served func(reply []byte)) (cancel func()) {
 	return tn.Wait(api.Proposal{
 		Proposal: entry.Proposal{Commands: []entry.Command{{Args: words(call)}}}, Proto: 2,

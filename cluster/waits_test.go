@@ -17,17 +17,17 @@ import (
 
 // waitTest is a blocked client.
 type waitTest struct {
-	t        *testing.T
-	call     string
-	outcome  chan string // its reply with the line ends as spaces, "taken back", or an error
-	takeBack func()
+	t       *testing.T
+	call    string
+	outcome chan string // its reply with the line ends as spaces, "taken back", or an error
+	cancel  func()
 }
 
-// waiter has a client wait.
+// waiter starts a blocking command.
 func (tn *testNode) waiter(t *testing.T, call string) *waitTest {
 	t.Helper()
 	w := &waitTest{t: t, call: call, outcome: make(chan string, 2)}
-	w.takeBack = tn.Wait(api.Proposal{
+	w.cancel = tn.Wait(api.Proposal{
 		Proposal: entry.Proposal{Commands: []entry.Command{{Args: words(call), Read: strings.HasPrefix(call, "XREAD ")}}},
 		Proto:    2,
 		Done: func(reply []byte, err error) {
@@ -118,8 +118,8 @@ func testWaitForStreams(t *testing.T) {
 	c2.want("-NOGROUP")
 }
 
-// TestWaitAtALeaderThatIsBehind: a follower may answer a write before the leader has applied it. A
-// command that comes after that answer must not wait for a key that has another type by now.
+// A follower may acknowledge a write before the leader has applied it. A later command must not
+// block on a key whose type that write changed.
 func TestWaitAtALeaderThatIsBehind(t *testing.T) { simulate(t, testWaitAtALeaderThatIsBehind) }
 func testWaitAtALeaderThatIsBehind(t *testing.T) {
 	nodes := heldTrio(t)
@@ -150,7 +150,7 @@ func testWaitAtALeaderThatIsBehind(t *testing.T) {
 	empty.want("*2 $1 q $1 a")
 }
 
-// TestWaitingIsFree: while nothing comes, the log gets no entries.
+// Blocked clients add no log entries.
 func TestWaitingIsFree(t *testing.T) { simulate(t, testWaitingIsFree) }
 func testWaitingIsFree(t *testing.T) {
 	a := newNode(t, "n1")
@@ -165,9 +165,9 @@ func testWaitingIsFree(t *testing.T) {
 			a.waiter(t, "XREADGROUP GROUP g c BLOCK 0 STREAMS s >"), a.waiter(t, "BZMPOP 0 1 z MIN"))
 	}
 	for _, w := range ws {
-		w.takeBack()
+		w.cancel()
 		w.want("taken back")
-		w.takeBack()
+		w.cancel()
 	}
 	if n := a.state.raft.Load().LastIndex() - before; n != 0 {
 		t.Errorf("%d entries were logged", n)
@@ -177,18 +177,18 @@ func testWaitingIsFree(t *testing.T) {
 	}
 }
 
-func TestTakenBackTakesNothing(t *testing.T) { simulate(t, testTakenBackTakesNothing) }
-func testTakenBackTakesNothing(t *testing.T) {
+func TestCanceledWaitConsumesNothing(t *testing.T) { simulate(t, testCanceledWaitConsumesNothing) }
+func testCanceledWaitConsumesNothing(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	gone, there := a.waiter(t, "BLPOP q 0"), a.waiter(t, "BLPOP q 0")
-	gone.takeBack()
+	gone.cancel()
 	a.write(t, "RPUSH q a")
 	gone.want("taken back")
 	there.want("*2 $1 q $1 a")
 }
 
-// TestWaitEndsWithLeadership: those that wait are sent to the new leader, and took nothing.
+// Blocked clients are redirected to the new leader and consume nothing.
 func TestWaitEndsWithLeadership(t *testing.T) { simulate(t, testWaitEndsWithLeadership) }
 func testWaitEndsWithLeadership(t *testing.T) {
 	nodes := trio(t)
@@ -202,8 +202,7 @@ func testWaitEndsWithLeadership(t *testing.T) {
 	nodes[1].waiter(t, "BLPOP q 0").want("*2 $1 q $1 a")
 }
 
-// TestWaitOutlivesALeaderlessMoment: a leader that steps down and is elected again has kept
-// those that wait.
+// Blocked clients stay blocked if the leader steps down and is reelected.
 func TestWaitOutlivesALeaderlessMoment(t *testing.T) { simulate(t, testWaitOutlivesALeaderlessMoment) }
 func testWaitOutlivesALeaderlessMoment(t *testing.T) {
 	a := newNode(t, "n1")
@@ -253,10 +252,9 @@ func testWaitEndsWithTheNode(t *testing.T) {
 	a.waiter(t, "BLPOP q 0").want(api.ErrShutdown.Error())
 }
 
-// TestWaitBesidePieces: a client for whom something is there does not wait until all pieces of
-// another one's value are logged.
-func TestWaitBesidePieces(t *testing.T) { simulate(t, testWaitBesidePieces) }
-func testWaitBesidePieces(t *testing.T) {
+// A blocked client is served without waiting for all chunks of another client's value.
+func TestWaitDuringChunkedWrite(t *testing.T) { simulate(t, testWaitDuringChunkedWrite) }
+func testWaitDuringChunkedWrite(t *testing.T) {
 	a := newNode(t, "n1")
 	a.diskLatency = 2 * time.Millisecond
 	a.run(t, "n1")
@@ -277,7 +275,7 @@ func testWaitBesidePieces(t *testing.T) {
 	}
 }
 
-// TestTooLargeToWait: such a command could not share an entry with others.
+// A blocking command must be small enough to share an entry.
 func TestTooLargeToWait(t *testing.T) { simulate(t, testTooLargeToWait) }
 func testTooLargeToWait(t *testing.T) {
 	a := newNode(t, "n1")
@@ -297,7 +295,7 @@ type queue struct {
 	unknown int // pops without a known outcome
 }
 
-// ask gives a command to the leader until something is known of its outcome.
+// ask retries a command at the leader until it gets an outcome.
 func (q *queue) ask(run func(tn *testNode) error) error {
 	for i := 0; ; i++ {
 		err := run(q.nodes[i%len(q.nodes)])
@@ -320,8 +318,8 @@ func (q *queue) push(value string) {
 	q.mu.Unlock()
 }
 
-// pop waits for an element. Some clients lose their patience.
-func (q *queue) pop(patience time.Duration) {
+// pop blocks for an element, canceling after timeout.
+func (q *queue) pop(timeout time.Duration) {
 	err := q.ask(func(tn *testNode) error {
 		done := make(chan error, 1)
 		cancel := tn.Wait(api.Proposal{
@@ -335,7 +333,7 @@ func (q *queue) pop(patience time.Duration) {
 				done <- err
 			},
 		})
-		defer time.AfterFunc(patience, cancel).Stop()
+		defer time.AfterFunc(timeout, cancel).Stop()
 		return <-done
 	})
 	if err != nil {
@@ -345,8 +343,8 @@ func (q *queue) pop(patience time.Duration) {
 	}
 }
 
-// TestQueueWhileTheLeaderChanges: each element is delivered once or is still there, unless
-// the client that took it was told that the outcome is unknown.
+// Each element is delivered once or remains in the list, unless its consumer got an unknown
+// outcome.
 func TestQueueWhileTheLeaderChanges(t *testing.T) { simulate(t, testQueueWhileTheLeaderChanges) }
 func testQueueWhileTheLeaderChanges(t *testing.T) {
 	nodes := trio(t)
@@ -378,7 +376,7 @@ func testQueueWhileTheLeaderChanges(t *testing.T) {
 	}
 	more(20)
 	gone := leaderOf(t, nodes)
-	gone.stop(t) // without handing over
+	gone.stop(t) // without transferring leadership
 	more(20)
 	q.over.Store(true)
 	work.Wait()
