@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/membership"
 )
 
 // logText collects what a node logs.
@@ -35,7 +36,7 @@ func testAllMoved(t *testing.T) {
 	nodes[0].write(t, "SET k v")
 	eventually(t, "all are voters everywhere", func() bool {
 		for _, tn := range nodes {
-			if len(tn.state.otherVoters()) != 2 || len(tn.machine.Members()) != 3 {
+			if len(tn.state.OtherVoters()) != 2 || len(tn.machine.Members()) != 3 {
 				return false
 			}
 		}
@@ -73,7 +74,7 @@ func TestJustInvitedIsLearner(t *testing.T) { simulate(t, testJustInvitedIsLearn
 func testJustInvitedIsLearner(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
-	if _, err := a.lifecycle.acceptInvitation(invitation{Cluster: "c", Inviter: "n0", ID: "n1"}); err != nil {
+	if _, err := a.lifecycle.AcceptInvitation(membership.Invitation{Cluster: "c", Inviter: "n0", ID: "n1"}); err != nil {
 		t.Fatal(err)
 	}
 	s := a.Status(background(t))

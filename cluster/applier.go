@@ -13,6 +13,12 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/internal/leadership"
+	"github.com/raftkv/raftkv/cluster/internal/repair"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/snapshot"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/internal/write"
 	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -25,22 +31,22 @@ var _ raft.ConfigurationStore = (*applier)(nil)
 // applier adapts fsm.Machine to raft.FSM. hashicorp/raft calls all of its methods from one
 // goroutine.
 type applier struct {
-	state      *core
-	tasks      *taskGroup
+	state      *replica.State
+	tasks      *task.Group
 	machine    *fsm.Machine
 	watchdog   *poison.Watchdog
 	leaderWait time.Duration
 
-	auditor           *auditor
+	auditor           *repair.Auditor
 	book              *datadir.Book
 	clock             *clock.Clock
-	disk              *diskHealth
-	divergence        *divergence
-	leadership        *tracker
-	outbox            *outbox
-	rebuilder         *rebuilder
-	proposalForwarder *proposalForwarder
-	snapshotter       *snapshotter
+	disk              *replica.DiskHealth
+	divergence        *repair.Divergence
+	leadership        *leadership.Tracker
+	outbox            *write.Outbox
+	rebuilder         *repair.Rebuilder
+	proposalForwarder *write.ProposalForwarder
+	snapshotter       *snapshot.Snapshotter
 	terms             *termOpener
 
 	start uint64 // index of the newest local snapshot at startup, or 0
@@ -55,61 +61,61 @@ var errBroken = errors.New("this node stopped at an entry that it could not appl
 // Apply applies one entry and replies to the proposals that originated on this node.
 func (a *applier) Apply(l *raft.Log) any {
 	if !faults.On(faults.ApplyEarly) && !a.disk.Await(l.Index) {
-		a.state.applied.broken.Store(true)
+		a.state.Applied.Broken.Store(true)
 	}
-	if a.state.applied.broken.Load() {
+	if a.state.Applied.Broken.Load() {
 		return nil
 	}
 	at := fsm.Position{Index: l.Index, Term: l.Term}
-	b, f, err := a.outbox.claim(l, &a.decoder)
+	b, f, err := a.outbox.Claim(l, &a.decoder)
 	if err != nil {
-		a.state.applied.broken.Store(true)
-		a.tasks.fail(withUpgradeHint(fmt.Errorf("log entry %d cannot be applied: %w", l.Index, err)))
+		a.state.Applied.Broken.Store(true)
+		a.tasks.Fail(withUpgradeHint(fmt.Errorf("log entry %d cannot be applied: %w", l.Index, err)))
 		return nil
 	}
 	var writers []*resp.Writer
 	marks := a.auditMarkers(l, b)
 	injectFaults(b, f)
 	if f == nil {
-		writers = a.outbox.forwarded.Claim(b, l.Term)
-	} else if writers = f.writers; slices.ContainsFunc(b.Proposals, hasTicket) {
-		a.proposalForwarder.leader.Committed(l.Term, l.Index)
+		writers = a.outbox.Forwarded.Claim(b, l.Term)
+	} else if writers = f.Writers; slices.ContainsFunc(b.Proposals, hasTicket) {
+		a.proposalForwarder.Leader.Committed(l.Term, l.Index)
 	}
-	a.outbox.queue.Busy()
+	a.outbox.Queue.Busy()
 	began := time.Now()
 	var cut entry.Cut
 	a.watchdog.Run(poison.Entry(at), b, func() { cut = a.machine.Apply(at, b, writers) })
 	ended := time.Now()
-	a.outbox.queue.Idle(ended.Add(a.leaderWait))
+	a.outbox.Queue.Idle(ended.Add(a.leaderWait))
 	for _, m := range marks {
 		a.handleMarker(m)
 	}
 	a.clock.Observe(a.machine.Clocks())
 	a.updateAddressBook(b, l.Index)
-	a.snapshotter.addWrites(b)
+	a.snapshotter.AddWrites(b)
 	if f != nil {
-		a.outbox.complete(f, cut, a.replyError())
+		a.outbox.Complete(f, cut, a.replyError())
 	} else if writers != nil {
-		a.outbox.forwarded.Answer(b, cut, writers, a.replyError())
+		a.outbox.Forwarded.Answer(b, cut, writers, a.replyError())
 	}
-	a.snapshotter.addBytes(len(l.Data), ended.Sub(began))
-	a.state.applied.index.Store(l.Index)
+	a.snapshotter.AddBytes(len(l.Data), ended.Sub(began))
+	a.state.Applied.Index.Store(l.Index)
 	if b.ID == a.terms.opening.Load() {
 		a.clock.Lead()
-		if a.state.raft.Load().State() != raft.Leader { // leadership was lost before the call to Lead
+		if a.state.Raft.Load().State() != raft.Leader { // leadership was lost before the call to Lead
 			a.clock.Follow()
 		}
-		a.leadership.markReady(l.Term)
-		a.state.changed.Broadcast()
+		a.leadership.MarkReady(l.Term)
+		a.state.Changed.Broadcast()
 	}
-	a.state.applied.Broadcast()
+	a.state.Applied.Broadcast()
 	return nil
 }
 
 // replyError returns ErrUnknownOutcome if an audit has found this node diverged, because its replies
 // cannot be trusted.
 func (a *applier) replyError() error {
-	if a.divergence.isDiverged() {
+	if a.divergence.IsDiverged() {
 		return api.ErrUnknownOutcome
 	}
 	return nil
@@ -118,7 +124,7 @@ func (a *applier) replyError() error {
 func hasTicket(p entry.Proposal) bool { return p.Ticket.Term != 0 }
 
 // injectFaults corrupts an entry if a fault is enabled. It is a no-op in normal builds.
-func injectFaults(b *entry.Batch, f *inflight) {
+func injectFaults(b *entry.Batch, f *write.Inflight) {
 	if faults.On(faults.LocalClock) {
 		b.Now = faults.Now().UnixMilli()
 	}
@@ -134,8 +140,8 @@ func (a *applier) updateAddressBook(b *entry.Batch, index uint64) {
 		if p := &b.Proposals[i]; !p.System || fsm.Evicts(p) { // at maxmemory every write carries an eviction
 			continue
 		}
-		a.book.Note(a.machine.Members(), index, index > a.state.applied.boot.Load())
-		a.state.changed.Broadcast()
+		a.book.Note(a.machine.Members(), index, index > a.state.Applied.Boot.Load())
+		a.state.Changed.Broadcast()
 		return
 	}
 }
@@ -157,7 +163,7 @@ func (a *applier) auditMarkers(l *raft.Log, b *entry.Batch) []auditMarker {
 			}
 		}
 	}
-	if l.Index <= a.state.applied.boot.Load() {
+	if l.Index <= a.state.Applied.Boot.Load() {
 		return nil
 	}
 	return found
@@ -167,34 +173,34 @@ func (a *applier) auditMarkers(l *raft.Log, b *entry.Batch) []auditMarker {
 // next.
 func (a *applier) handleMarker(m auditMarker) {
 	if m.rebuild == "" {
-		a.auditor.digests.Take(m.nonce, a.machine.Snapshot())
+		a.auditor.Digests.Take(m.nonce, a.machine.Snapshot())
 	} else {
-		a.rebuilder.spools.Reach(m.nonce, a.machine.Snapshot)
+		a.rebuilder.Spools.Reach(m.nonce, a.machine.Snapshot)
 	}
 }
 
 // StoreConfiguration records that a configuration change was committed.
 func (a *applier) StoreConfiguration(index uint64, _ raft.Configuration) {
-	if a.state.applied.broken.Load() {
+	if a.state.Applied.Broken.Load() {
 		return
 	}
-	a.state.applied.index.Store(index)
-	a.state.applied.Broadcast()
-	a.state.changed.Broadcast()
+	a.state.Applied.Index.Store(index)
+	a.state.Applied.Broadcast()
+	a.state.Changed.Broadcast()
 }
 
 // Snapshot returns the current state.
 func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
-	if a.state.applied.broken.Load() {
+	if a.state.Applied.Broken.Load() {
 		return nil, errBroken
 	}
-	if err := a.rebuilder.swapIn(); err != nil {
+	if err := a.rebuilder.SwapIn(); err != nil {
 		return nil, err
 	}
-	if !a.divergence.canSnapshot() {
-		return nil, errDiverged
+	if !a.divergence.CanSnapshot() {
+		return nil, repair.ErrDiverged
 	}
-	return a.snapshotter.capture(a.machine.Snapshot()), nil
+	return a.snapshotter.Capture(a.machine.Snapshot()), nil
 }
 
 // Restore replaces the state with a snapshot: the newest local snapshot at startup, and later any
@@ -205,22 +211,22 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	if err := a.machine.Restore(in); err != nil {
 		a.restoreErr = withUpgradeHint(err)
 		if fsm.Newer(err) { // the leader would resend it forever
-			a.tasks.fail(a.restoreErr)
+			a.tasks.Fail(a.restoreErr)
 		}
 		return err
 	}
 	at := a.machine.Applied().Index
 	if at > a.start {
-		a.divergence.installed(at)
+		a.divergence.Installed(at)
 	}
-	a.snapshotter.restored(in.bytes)
-	a.outbox.forwarded.Abandon()
-	a.state.applied.restored.Store(at) // before index, or resolve would mistake a skipped entry for a lost entry
-	a.state.applied.index.Store(at)
+	a.snapshotter.Restored(in.bytes)
+	a.outbox.Forwarded.Abandon()
+	a.state.Applied.Restored.Store(at) // before index, or resolve would mistake a skipped entry for a lost entry
+	a.state.Applied.Index.Store(at)
 	a.clock.Observe(a.machine.Clocks())
 	a.book.Note(a.machine.Members(), at, false)
-	a.state.changed.Broadcast()
-	a.state.applied.Broadcast()
+	a.state.Changed.Broadcast()
+	a.state.Applied.Broadcast()
 	return nil
 }
 

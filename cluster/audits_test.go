@@ -17,7 +17,10 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/read"
 	"github.com/raftkv/raftkv/cluster/internal/rebuild"
+	"github.com/raftkv/raftkv/cluster/internal/repair"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -47,7 +50,7 @@ func (tn *testNode) corrupt(t *testing.T) {
 	}
 }
 
-func (tn *testNode) lastAudit() api.AuditReport { return tn.Node.auditor.report() }
+func (tn *testNode) lastAudit() api.AuditReport { return tn.Node.auditor.Report() }
 
 // fill writes k0 to k<count-1>, many at a time.
 func (tn *testNode) fill(t *testing.T, count int, value string) {
@@ -99,13 +102,13 @@ func (tn *testNode) refuses(t *testing.T) {
 	if _, err := tn.do(0, words("SET k v")); !errors.As(err, &moved) || moved.Leader.ID == tn.cfg.NodeID {
 		t.Errorf("%s: write: %v, want the leader", tn.cfg.NodeID, err)
 	}
-	if got := tn.peers.role(); got != api.Diverged {
+	if got := tn.peers.Role(); got != api.Diverged {
 		t.Errorf("%s: role = %s, want diverged", tn.cfg.NodeID, got)
 	}
-	if err := tn.reader.followerRound(&round{}); err == nil { // as if the leader had just become known
+	if err := tn.reader.FollowerRound(&read.Round{}); err == nil { // as if the leader had just become known
 		t.Errorf("%s: a read round ends well", tn.cfg.NodeID)
 	}
-	if !tn.candidacy.active()[hasDiverged] {
+	if !tn.candidacy.Active()[replica.HasDiverged] {
 		t.Errorf("%s: it may ask for votes", tn.cfg.NodeID)
 	}
 }
@@ -119,7 +122,7 @@ func heal(t *testing.T, at *testNode, tn *testNode) {
 	if _, err := os.Stat(tn.dir + "/" + datadir.DivergedFile); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("%s is still there: %v", datadir.DivergedFile, err)
 	}
-	if got := tn.peers.role(); got != api.Follower && got != api.Learner {
+	if got := tn.peers.Role(); got != api.Follower && got != api.Learner {
 		t.Errorf("%s: role after a rebuild = %s", tn.cfg.NodeID, got)
 	}
 }
@@ -193,7 +196,7 @@ func testDivergedLeaderStepsDown(t *testing.T) {
 	if err != nil || report.Verdict != api.AuditDiffers || report.Nodes[0].Verdict != api.AuditDiffers || report.Nodes[1].Verdict != api.AuditOK {
 		t.Fatalf("audit: %+v, %v, want n1 to differ", report, err)
 	}
-	if _, ok := nodes[0].leadership.serving(); ok {
+	if _, ok := nodes[0].leadership.Serving(); ok {
 		t.Error("n1 serves with a state that a majority does not have")
 	}
 	leader := leaderOf(t, nodes[1:])
@@ -218,18 +221,18 @@ func testDivergedNodeNeverServes(t *testing.T) {
 	settle(t, nodes...)
 	nodes[1].corrupt(t)
 	nodes[0].audit(t, api.AuditDiffers)
-	term := nodes[0].state.raft.Load().CurrentTerm()
-	if err := nodes[0].state.raft.Load().LeadershipTransferToServer("n2", "n2").Error(); err != nil {
+	term := nodes[0].state.Raft.Load().CurrentTerm()
+	if err := nodes[0].state.Raft.Load().LeadershipTransferToServer("n2", "n2").Error(); err != nil {
 		t.Fatal(err)
 	}
 	others := []*testNode{nodes[0], nodes[2]}
 	eventually(t, "n2 hands over at once", func() bool {
-		if _, ok := nodes[1].leadership.serving(); ok {
+		if _, ok := nodes[1].leadership.Serving(); ok {
 			t.Fatal("n2 serves")
 		}
-		_, one := others[0].leadership.serving()
-		_, other := others[1].leadership.serving()
-		return (one || other) && nodes[1].state.raft.Load().CurrentTerm() >= term+2
+		_, one := others[0].leadership.Serving()
+		_, other := others[1].leadership.Serving()
+		return (one || other) && nodes[1].state.Raft.Load().CurrentTerm() >= term+2
 	})
 	leader := leaderOf(t, others)
 	leader.write(t, "SET k w")
@@ -237,8 +240,8 @@ func testDivergedNodeNeverServes(t *testing.T) {
 	leader.stop(t)
 	for _, tn := range others {
 		if tn != leader {
-			eventually(t, "the sound one leads", func() bool { _, ok := tn.leadership.serving(); return ok })
-			if got, _ := tn.peers.bestSuccessor(background(t)); got != "" {
+			eventually(t, "the sound one leads", func() bool { _, ok := tn.leadership.Serving(); return ok })
+			if got, _ := tn.peers.BestSuccessor(background(t)); got != "" {
 				t.Errorf("%s would hand over to %s", tn.cfg.NodeID, got)
 			}
 			tn.stop(t)
@@ -255,10 +258,10 @@ func TestAbstainingHasTwoReasons(t *testing.T) { simulate(t, testAbstainingHasTw
 func testAbstainingHasTwoReasons(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
-	a.candidacy.abstain(hasDiverged, true)
-	a.candidacy.abstain(lacksSpace, true)
-	a.candidacy.abstain(lacksSpace, false)
-	if !a.candidacy.active()[hasDiverged] {
+	a.candidacy.Abstain(replica.HasDiverged, true)
+	a.candidacy.Abstain(replica.LacksSpace, true)
+	a.candidacy.Abstain(replica.LacksSpace, false)
+	if !a.candidacy.Active()[replica.HasDiverged] {
 		t.Error("that there is space again makes a diverged node ask for votes")
 	}
 }
@@ -303,8 +306,8 @@ func testDivergedLearner(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.run(t, "n1")
 	b.run(t, "n2")
-	if _, err := a.Audit(background(t)); err == nil || a.state.identity().State != datadir.Pristine {
-		t.Errorf("audit of a fresh node: %v, state %s; want a refusal and pristine", err, a.state.identity().State)
+	if _, err := a.Audit(background(t)); err == nil || a.state.Identity().State != datadir.Pristine {
+		t.Errorf("audit of a fresh node: %v, state %s; want a refusal and pristine", err, a.state.Identity().State)
 	}
 	if err := a.Join(background(t), api.JoinRequest{ID: "n2", Raft: b.addr, Learner: true}); err != nil {
 		t.Fatal(err)
@@ -332,7 +335,7 @@ func testPeriodicAudits(t *testing.T) {
 	a.auditEvery, b.auditEvery = 100*time.Millisecond, 100*time.Millisecond
 	a.run(t, "n1")
 	b.run(t, "n2", a.addr)
-	eventually(t, "two voters", func() bool { return len(a.state.otherVoters()) == 1 })
+	eventually(t, "two voters", func() bool { return len(a.state.OtherVoters()) == 1 })
 	var first uint64
 	eventually(t, "both know of an audit of both", func() bool {
 		first = b.lastAudit().Index
@@ -340,7 +343,7 @@ func testPeriodicAudits(t *testing.T) {
 	})
 	settle(t, a, b)
 	b.corrupt(t)
-	eventually(t, "the divergence is found", func() bool { return b.peers.role() == api.Diverged })
+	eventually(t, "the divergence is found", func() bool { return b.peers.Role() == api.Diverged })
 }
 
 func TestRebuildRefusals(t *testing.T) { simulate(t, testRebuildRefusals) }
@@ -394,7 +397,7 @@ func testRebuildUnderLoad(t *testing.T) {
 			}
 		})
 	}
-	nodes[1].rebuilder.chunkSize = 4 << 10
+	nodes[1].rebuilder.ChunkSize = 4 << 10
 	heal(t, nodes[2], nodes[1])
 	cancel()
 	writers.Wait()
@@ -418,7 +421,7 @@ func testRebuildSurvivesTheLeadersDeath(t *testing.T) {
 	settle(t, nodes...)
 	nodes[1].corrupt(t)
 	nodes[0].audit(t, api.AuditDiffers)
-	nodes[1].rebuilder.chunkSize = 64 // some 64,000 calls: the leader is gone before all is fetched
+	nodes[1].rebuilder.ChunkSize = 64 // some 64,000 calls: the leader is gone before all is fetched
 	asked, open := nodes[0].gate()
 	done := make(chan error, 1)
 	go func() { done <- nodes[1].Rebuild(context.Background(), "") }()
@@ -430,9 +433,9 @@ func testRebuildSurvivesTheLeadersDeath(t *testing.T) {
 	}
 	leader := leaderOf(t, []*testNode{nodes[2]})
 	leader.write(t, "SET more v") // the leader continues without the third
-	eventually(t, "n2 goes on", func() bool { return nodes[1].state.applied.index.Load() >= leader.state.applied.index.Load() })
+	eventually(t, "n2 goes on", func() bool { return nodes[1].state.Applied.Index.Load() >= leader.state.Applied.Index.Load() })
 	nodes[1].refuses(t)
-	nodes[1].rebuilder.chunkSize = rebuild.MaxPart
+	nodes[1].rebuilder.ChunkSize = rebuild.MaxPart
 	heal(t, leader, nodes[1])
 	for i := range 400 {
 		if got := nodes[1].read(t, fmt.Sprintf("GET k%d", i)); !strings.HasSuffix(got, value+"\r\n") {
@@ -460,26 +463,26 @@ func testMarkerRacesWithRebuild(t *testing.T) {
 	d := a.divergence
 	set := func(index uint64) {
 		t.Helper()
-		if err := d.set(datadir.Divergence{Index: index}); err != nil {
+		if err := d.Set(datadir.Divergence{Index: index}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	set(5)
-	if d.canSnapshot() {
+	if d.CanSnapshot() {
 		t.Error("the state of a diverged node may be written down")
 	}
-	d.replaced(10)
+	d.Replaced(10)
 	set(9)
-	if !d.canSnapshot() || !d.isDiverged() {
-		t.Errorf("after an old finding: keeps %v, on %v; want both", d.canSnapshot(), d.isDiverged())
+	if !d.CanSnapshot() || !d.IsDiverged() {
+		t.Errorf("after an old finding: keeps %v, on %v; want both", d.CanSnapshot(), d.IsDiverged())
 	}
 	set(11)
-	if d.canSnapshot() || d.clear(10) == nil {
+	if d.CanSnapshot() || d.Clear(10) == nil {
 		t.Error("a rebuild takes away what was found after it")
 	}
-	d.replaced(12)
-	if err := d.clear(12); err != nil || d.isDiverged() {
-		t.Errorf("clear: %v, on %v", err, d.isDiverged())
+	d.Replaced(12)
+	if err := d.Clear(12); err != nil || d.IsDiverged() {
+		t.Errorf("clear: %v, on %v", err, d.IsDiverged())
 	}
 }
 
@@ -495,7 +498,7 @@ func testCorruptMarkerCounts(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.run(t, "n1")
-	eventually(t, "the library elects it", func() bool { return a.state.raft.Load().State() == raft.Leader })
+	eventually(t, "the library elects it", func() bool { return a.state.Raft.Load().State() == raft.Leader })
 	if _, err := a.do(0, words("SET k w")); !errors.Is(err, api.ErrNoLeader) {
 		t.Errorf("write: %v, want ErrNoLeader", err)
 	}
@@ -515,11 +518,11 @@ func testRebuildRejectsCorruptCopy(t *testing.T) {
 	offer := n1.prepareCopy(t)
 	before := n2.machine.Digest()
 	take := func(change func(*rebuild.Offer)) (*fsm.Machine, error) {
-		rb := &rebuildJob{nonce: "nonce", ctx: background(t), from: offer}
-		change(&rb.from)
-		return n2.rebuilder.load(rb)
+		rb := &repair.RebuildJob{Nonce: "nonce", Ctx: background(t), From: offer}
+		change(&rb.From)
+		return n2.rebuilder.Load(rb)
 	}
-	n2.rebuilder.chunkSize = 1000
+	n2.rebuilder.ChunkSize = 1000
 	for name, change := range map[string]func(*rebuild.Offer){
 		"another sum":      func(from *rebuild.Offer) { from.Sum = strings.Repeat("0", 64) },
 		"cut off":          func(from *rebuild.Offer) { from.Size /= 2 },
@@ -535,7 +538,7 @@ func testRebuildRejectsCorruptCopy(t *testing.T) {
 	if err != nil || whole.Digest() != n1.machine.Digest() {
 		t.Errorf("the whole: %v; equal: %v", err, err == nil && whole.Digest() == n1.machine.Digest())
 	}
-	n2.rebuilder.releaseCopy("n1", "nonce")
+	n2.rebuilder.ReleaseCopy("n1", "nonce")
 	if _, err := take(func(*rebuild.Offer) {}); err == nil {
 		t.Error("what was let go still lies ready")
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -28,7 +29,7 @@ func (tn *testNode) submitAll(lists ...[]string) []outcomeOf {
 	var done sync.WaitGroup
 	done.Add(len(lists))
 	for i, lines := range lists {
-		ps[i] = api.Proposal{Proto: 2, Forward: !tn.reader.isLeader(), Done: func(reply []byte, err error) {
+		ps[i] = api.Proposal{Proto: 2, Forward: !tn.reader.IsLeader(), Done: func(reply []byte, err error) {
 			outcomes[i] = outcomeOf{string(reply), err}
 			done.Done()
 		}}
@@ -173,17 +174,17 @@ func TestPipelineKeepsMaxMemory(t *testing.T) {
 			tn := newNode(t, "n1")
 			tn.evicting(limit)
 			var peak atomic.Int64
-			tn.onBatch = func() { storeMax(&peak, tn.machine.Bytes()) }
+			tn.onBatch = func() { task.StoreMax(&peak, tn.machine.Bytes()) }
 			tn.run(t, "n1")
 			tn.write(t, fmt.Sprint("SETBIT day ", 8*size, " 1"))
-			must(t, tn.proposer.proposeSystem(background(t), system.SettingsSet(system.Value{Name: system.MaxMemoryPolicy, N: int64(n)})))
+			must(t, tn.proposer.ProposeSystem(background(t), system.SettingsSet(system.Value{Name: system.MaxMemoryPolicy, N: int64(n)})))
 			var lines []string
 			for i := range copies {
 				lines = append(lines, fmt.Sprintf("EVAL redis.call('SETRANGE',KEYS[1],%d,'x')redis.call('EXPIRE',KEYS[1],100) 1 away:%d", size, i))
 				lines = append(lines, fmt.Sprintf("SETEX text:%d 100 %s", i, strings.Repeat("x", 2000)))
 			}
 			got := tn.submitAll(lines)[0]
-			storeMax(&peak, tn.machine.Bytes())
+			task.StoreMax(&peak, tn.machine.Bytes())
 			if rejected := strings.Contains(got.reply, "OOM"); got.err != nil || rejected != (policy == system.NoEviction) {
 				t.Errorf("got %.200q, %v", got.reply, got.err)
 			}

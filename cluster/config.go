@@ -7,10 +7,26 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/write"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
+
+// Size limits in bytes for a command or transaction.
+const (
+	// MaxCommand applies below cluster version 4.
+	MaxCommand = write.MaxCommand
+	// MaxLarge applies from cluster version 4 on, which splits large proposals into chunks.
+	MaxLarge = write.MaxLarge
+)
+
+// Network selects a set of timeouts: "lan" or "wan".
+type Network = replica.Network
+
+// Evictor enforces maxmemory on the leader.
+type Evictor = write.Evictor
 
 // DefaultDiskReserve leaves space for some pending entries and for the writes that an election
 // requires.
@@ -29,7 +45,7 @@ type Config struct {
 	Join []string
 	// JoinToken is presented with that request.
 	JoinToken string
-	// Network selects the timeouts; empty means LAN.
+	// Network selects the timeouts; empty means "lan".
 	Network Network
 	// LeaderWait is how long a request waits for a leader. It should be longer than a
 	// failover.
@@ -67,12 +83,12 @@ type Config struct {
 	// Ticker schedules all of the node's periodic work; nil means the process-wide ticker.
 	Ticker *ticker.Ticker
 
-	// maxVersion overrides the newest supported cluster version, so tests can simulate older
+	// MaxVersion overrides the newest supported cluster version, so tests can simulate older
 	// binaries. 0 means feature.Newest.
 	maxVersion uint64
 	// defaultEntrySteps overrides the work budget of an entry in tests; 0 means the default.
 	entrySteps int64
-	// newAddress indicates that no peer can know RaftAddr yet, so a new node in a test need not
+	// NewAddress indicates that no peer can know RaftAddr yet, so a new node in a test need not
 	// wait for calls from an existing cluster.
 	newAddress bool
 	// elapsed is the monotonic clock that drives log time. nil means clock.SinceBoot, which asks

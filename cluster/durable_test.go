@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/internal/replica"
 )
 
 // writeHold delays the completion of a node's disk writes. Hang detection does not count the delay.
@@ -39,7 +41,7 @@ func heldTrio(t *testing.T) []*testNode {
 	t.Helper()
 	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
 	for _, tn := range nodes {
-		tn.network = WAN
+		tn.network = replica.WAN
 	}
 	nodes[0].hold = new(writeHold)
 	startTrio(t, nodes)
@@ -50,7 +52,7 @@ func heldTrio(t *testing.T) []*testNode {
 func holdWrite(t *testing.T, leader *testNode) *heldWrite {
 	t.Helper()
 	leader.write(t, "SET k old")
-	rn := leader.state.raft.Load().Raft
+	rn := leader.state.Raft.Load().Raft
 	w := &heldWrite{index: rn.LastIndex() + 1, answered: make(chan error, 1), release: leader.hold.start()}
 	t.Cleanup(w.release)
 	go func() {
@@ -72,13 +74,13 @@ func testHeldWriteIsStoredButNotSeen(t *testing.T) {
 	leader := nodes[0]
 	w := holdWrite(t, leader)
 	for _, tn := range nodes[1:] {
-		eventually(t, "each follower stores the entry", func() bool { return tn.state.raft.Load().LastIndex() == w.index })
+		eventually(t, "each follower stores the entry", func() bool { return tn.state.Raft.Load().LastIndex() == w.index })
 	}
 	// A restarted process knows no commit index, so whatever it learns was sent after
 	// hashicorp/raft committed the write.
 	nodes[2].stop(t)
 	nodes[2].run(t, "n3")
-	eventually(t, "n3 hears what is committed", func() bool { return nodes[2].state.raft.Load().CommitIndex() >= w.index-1 })
+	eventually(t, "n3 hears what is committed", func() bool { return nodes[2].state.Raft.Load().CommitIndex() >= w.index-1 })
 	// A leader that claimed an entry and then lost it would be mistaken for an older copy of
 	// itself.
 	eventually(t, "the leader's claim", func() bool { return nodes[1].cloneGuard.Known()["n1"].Commit >= w.index-1 })
@@ -94,13 +96,13 @@ func testHeldWriteIsStoredButNotSeen(t *testing.T) {
 	}
 	for what, got := range map[string]uint64{
 		"the read index at once":    fastReadIndex,
-		"the read index of a round": leader.reader.confirmedCommit(background(t)),
-		"the leader's progress":     leader.peers.progress().Commit,
+		"the read index of a round": leader.reader.ConfirmedCommit(background(t)),
+		"the leader's progress":     leader.peers.Progress().Commit,
 		"the leader's status":       leader.Status(background(t)).CommitIndex,
 		"the leader's claim":        nodes[1].cloneGuard.Known()["n1"].Commit,
-		"what the leader applied":   leader.state.applied.index.Load(),
-		"n2's commit index":         nodes[1].state.raft.Load().CommitIndex(),
-		"n3's commit index":         nodes[2].state.raft.Load().CommitIndex(),
+		"what the leader applied":   leader.state.Applied.Index.Load(),
+		"n2's commit index":         nodes[1].state.Raft.Load().CommitIndex(),
+		"n3's commit index":         nodes[2].state.Raft.Load().CommitIndex(),
 	} {
 		if got >= w.index {
 			t.Errorf("%s is %d, but entry %d is not durable on the leader", what, got, w.index)
@@ -142,14 +144,14 @@ func TestHeldWriteIsLostInACrash(t *testing.T) {
 			}
 			w.release() // the leader has already crashed
 			<-w.answered
-			rn := leader.state.raft.Load()
-			must(t, rn.stop())
-			must(t, rn.logs.DeleteRange(w.index, rn.LastIndex()))
+			rn := leader.state.Raft.Load()
+			must(t, rn.Stop())
+			must(t, rn.Logs.DeleteRange(w.index, rn.LastIndex()))
 			leader.stop(t)
 
 			for _, up := range [][]*testNode{{leader, nodes[tt.first]}, {nodes[tt.last]}} {
 				for _, tn := range up {
-					tn.network = LAN
+					tn.network = replica.LAN
 					tn.run(t, tn.cfg.NodeID)
 				}
 				leaderOf(t, nodes)

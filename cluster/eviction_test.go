@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/internal/write"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/settings"
@@ -15,7 +16,7 @@ import (
 func (tn *testNode) evicting(limit int64) *settings.Settings {
 	s := settings.New()
 	s.MaxMemory.Store(limit)
-	tn.evictor = func() Evictor { return eviction.New(tn.machine, s, time.Now) }
+	tn.evictor = func() write.Evictor { return eviction.New(tn.machine, s, time.Now) }
 	return s
 }
 
@@ -30,7 +31,7 @@ func testEviction(t *testing.T) {
 	}
 	startTrio(t, nodes)
 	leader := leaderOf(t, nodes)
-	must(t, leader.proposer.proposeSystem(background(t), system.SettingsSet(system.Value{Name: system.MaxMemoryPolicy, N: 4})))
+	must(t, leader.proposer.ProposeSystem(background(t), system.SettingsSet(system.Value{Name: system.MaxMemoryPolicy, N: 4})))
 	next := 0
 	fill := func() {
 		for range 300 {
@@ -69,7 +70,7 @@ func testEvictionWithoutWrites(t *testing.T) {
 	s := tn.evicting(0)
 	tn.run(t, "n1")
 	tn.write(t, "SET a 1")
-	must(t, tn.proposer.proposeSystem(background(t), system.SettingsSet(system.Value{Name: system.MaxMemoryPolicy, N: 6})))
+	must(t, tn.proposer.ProposeSystem(background(t), system.SettingsSet(system.Value{Name: system.MaxMemoryPolicy, N: 6})))
 	s.MaxMemory.Store(1)
 	eventually(t, "the key is evicted", func() bool { return tn.machine.Bytes() == 0 })
 }

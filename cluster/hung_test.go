@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -31,13 +32,13 @@ func (tn *testNode) forwardedWaiter(t *testing.T, call string) *waitTest {
 // poll and opens no feed until resume is called.
 func hang(t *testing.T, follower, leader *testNode) (resume func()) {
 	resumed := make(chan struct{})
-	follower.trans.Handle(kindProgress, false, func(_ context.Context, from transport.Peer, text []byte) ([]byte, error) {
+	follower.trans.Handle(rpc.KindProgress, false, func(_ context.Context, from transport.Peer, text []byte) ([]byte, error) {
 		<-resumed
-		return follower.peers.handleProgress(from.ID, text)
+		return follower.peers.HandleProgress(from.ID, text)
 	})
 	leader.trans.HandleFeeds(transport.Proposals, func(f *transport.Feed) {
 		<-resumed
-		leader.proposalForwarder.leader.Serve(leader.tasks.ctx, f)
+		leader.proposalForwarder.Leader.Serve(leader.tasks.Ctx, f)
 	})
 	resume = sync.OnceFunc(func() { close(resumed) })
 	t.Cleanup(resume)
@@ -70,7 +71,7 @@ func TestHungFollowerTakesNoJobs(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		leader, follower := leaderAndFollower(t)
 		w := follower.forwardedWaiter(t, "BRPOP q 0")
-		eventually(t, "the leader has the waiter", leader.outbox.waiters.Any)
+		eventually(t, "the leader has the waiter", leader.outbox.Waiters.Any)
 		resume := hang(t, follower, leader)
 		time.Sleep(2500 * time.Millisecond)
 		leader.write(t, "LPUSH q first second")
@@ -91,7 +92,7 @@ func TestBusyFollowerKeepsItsWaiters(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		leader, follower := leaderAndFollower(t)
 		first := follower.forwardedWaiter(t, "BRPOP q 0")
-		eventually(t, "the leader has the waiter", leader.outbox.waiters.Any)
+		eventually(t, "the leader has the waiter", leader.outbox.Waiters.Any)
 		second := leader.waiter(t, "BRPOP q 0")
 		follower.machine.OnSignals(slowEntry{sync.OnceFunc(func() { time.Sleep(5 * time.Second) })})
 		leader.write(t, "SET slow entry")

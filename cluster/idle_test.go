@@ -65,7 +65,7 @@ func testFewMessagesWhenIdle(t *testing.T) {
 			addMember(t, nodes[0], api.JoinRequest{ID: id, Raft: tn.advertise})
 		}
 	}
-	eventually(t, "three voters", func() bool { return len(nodes[0].state.voters()) == 3 })
+	eventually(t, "three voters", func() bool { return len(nodes[0].state.Voters()) == 3 })
 	eventually(t, fmt.Sprint("at most ", most, " messages a second"), func() bool {
 		before, began := messages.Load(), time.Now()
 		time.Sleep(window)
@@ -75,8 +75,8 @@ func testFewMessagesWhenIdle(t *testing.T) {
 	})
 	leader := leaderOf(t, nodes)
 	leader.write(t, "SET k v")
-	index := leader.state.applied.index.Load()
+	index := leader.state.Applied.Index.Load()
 	for _, tn := range nodes {
-		must(t, tn.state.awaitApplied(background(t), index))
+		must(t, tn.state.AwaitApplied(background(t), index))
 	}
 }

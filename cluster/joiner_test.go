@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
+	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/logstore"
 )
 
@@ -42,13 +43,13 @@ func testJoinExitsOnFinalRefusal(t *testing.T) {
 	other.run(t, "n7")
 	promised := newNode(t, "n8")
 	promised.run(t, "n8")
-	if _, err := promised.lifecycle.acceptInvitation(invitation{Cluster: other.state.identity().UUID, Inviter: "n7", ID: "n8"}); err != nil {
+	if _, err := promised.lifecycle.AcceptInvitation(membership.Invitation{Cluster: other.state.Identity().UUID, Inviter: "n7", ID: "n8"}); err != nil {
 		t.Fatal(err)
 	}
 	promised.stop(t)
 	promised.run(t, "n8", nodes[1].addr)
 	wantFatal(t, promised, "already holds cluster")
-	if got := promised.state.identity().State; got != datadir.Pledged {
+	if got := promised.state.Identity().State; got != datadir.Pledged {
 		t.Errorf("state = %s, want pledged", got)
 	}
 	if got := len(nodes[0].Members()); got != 3 {
@@ -62,12 +63,12 @@ func testJoinKeepsRetrying(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	_, port, _ := strings.Cut(b.addr, ":")
 	b.run(t, "n2", "localhost:"+port, a.addr)
-	reasons, final := b.joiner.trySeeds(b.state.identity())
+	reasons, final := b.joiner.TrySeeds(b.state.Identity())
 	if final != nil || !strings.Contains(reasons, "cannot reach "+a.addr) || strings.Contains(reasons, "localhost") {
 		t.Errorf("reasons %q, final %v", reasons, final)
 	}
 	a.run(t, "n1")
-	eventually(t, "it joins once the seed is there", func() bool { return len(a.state.otherVoters()) == 1 })
+	eventually(t, "it joins once the seed is there", func() bool { return len(a.state.OtherVoters()) == 1 })
 }
 
 func TestBadNodeIDIsNotDialled(t *testing.T) { simulate(t, testBadNodeIDIsNotDialled) }
@@ -110,9 +111,9 @@ func lostInvitation(t *testing.T) (a, b *testNode, cluster string) {
 // acceptFrom makes a node accept an invitation to the cluster that inviter would bootstrap.
 func (tn *testNode) acceptFrom(t *testing.T, inviter *testNode) (cluster string) {
 	t.Helper()
-	cluster = inviter.state.identity().UUID
-	r := invitation{Cluster: cluster, Inviter: "n1", ID: "n2", Seeds: []string{inviter.addr}}
-	if _, err := tn.lifecycle.acceptInvitation(r); err != nil {
+	cluster = inviter.state.Identity().UUID
+	r := membership.Invitation{Cluster: cluster, Inviter: "n1", ID: "n2", Seeds: []string{inviter.addr}}
+	if _, err := tn.lifecycle.AcceptInvitation(r); err != nil {
 		t.Fatal(err)
 	}
 	return cluster
@@ -122,7 +123,7 @@ func (tn *testNode) acceptFrom(t *testing.T, inviter *testNode) (cluster string)
 func TestPendingJoinResumes(t *testing.T) { simulate(t, testPendingJoinResumes) }
 func testPendingJoinResumes(t *testing.T) {
 	a, b, _ := lostInvitation(t)
-	eventually(t, "n2 is a voter of n1's cluster", func() bool { return len(a.state.otherVoters()) == 1 })
+	eventually(t, "n2 is a voter of n1's cluster", func() bool { return len(a.state.OtherVoters()) == 1 })
 	a.write(t, "SET k v")
 	if got := b.read(t, "GET k"); got != "$1\r\nv\r\n" {
 		t.Errorf("GET k = %q", got)
@@ -151,12 +152,12 @@ func testVoidJoinIsReleased(t *testing.T) {
 			t.Fatalf("what the restart finds: %+v, %v, want it pledged", id, err)
 		}
 		b.run(t, "n2")
-		eventually(t, "n2 is released", func() bool { return b.state.identity().State == datadir.Pristine && b.state.raft.Load() == nil })
+		eventually(t, "n2 is released", func() bool { return b.state.Identity().State == datadir.Pristine && b.state.Raft.Load() == nil })
 		if restart {
 			b.stop(t)
 			b.run(t, "n2")
 		}
-		id := b.state.identity()
+		id := b.state.Identity()
 		if id.UUID == "" || len(id.Former) != 1 || id.Former[0] == id.UUID || id.Former[0] == cluster {
 			t.Errorf("identity after the release: %+v", id)
 		}
@@ -191,10 +192,10 @@ func testJoinWithStateIsNotReleased(t *testing.T) {
 	}
 	votes.Close()
 	b.run(t, "n2")
-	if err := b.lifecycle.release(cluster); err == nil {
+	if err := b.lifecycle.Release(cluster); err == nil {
 		t.Error("released in spite of a term")
 	}
-	if got := b.state.identity().State; got != datadir.Pledged {
+	if got := b.state.Identity().State; got != datadir.Pledged {
 		t.Errorf("state = %s, want pledged", got)
 	}
 	if _, err := os.Stat(b.dir + "/" + datadir.VoteFile); err != nil {

@@ -28,22 +28,22 @@ func testLostTailUnderSnapshot(t *testing.T) {
 				others = append(others, tn)
 			}
 		}
-		term := old.state.raft.Load().CurrentTerm()
+		term := old.state.Raft.Load().CurrentTerm()
 		old.stop(t)
 		next := leaderOf(t, others)
 		for range 10 {
 			next.write(t, "INCR n")
 		}
-		last, _ := next.state.raft.Load().logs.LastIndex()
+		last, _ := next.state.Raft.Load().Logs.LastIndex()
 		for _, tn := range others {
-			eventually(t, "both have all", func() bool { return tn.state.applied.index.Load() >= last })
+			eventually(t, "both have all", func() bool { return tn.state.Applied.Index.Load() >= last })
 			must(t, tn.Snapshot(background(t)))
 		}
-		snapshots, err := next.state.raft.Load().snaps.List()
+		snapshots, err := next.state.Raft.Load().Snaps.List()
 		must(t, err)
 
 		// Append the entries that it wrote while partitioned.
-		logs, err := old.state.identity().LogKind().Open(old.Node.dir.Stores(), old.state.identity().Cluster, logstore.WithTicker(old.cfg.Ticker))
+		logs, err := old.state.Identity().LogKind().Open(old.Node.dir.Stores(), old.state.Identity().Cluster, logstore.WithTicker(old.cfg.Ticker))
 		must(t, err)
 		at, err := logs.LastIndex()
 		must(t, err)
@@ -56,7 +56,7 @@ func testLostTailUnderSnapshot(t *testing.T) {
 
 		old.run(t, old.cfg.NodeID)
 		next.write(t, "SET k new")
-		eventually(t, "the former leader follows", func() bool { return old.state.applied.index.Load() >= next.state.applied.index.Load() })
+		eventually(t, "the former leader follows", func() bool { return old.state.Applied.Index.Load() >= next.state.Applied.Index.Load() })
 		for cmd, want := range map[string]string{"GET k": "$3\r\nnew\r\n", "GET n": "$2\r\n10\r\n", "GET lost": "$-1\r\n"} {
 			if got := old.read(t, cmd); got != want {
 				t.Errorf("%s = %q, want %q", cmd, got, want)

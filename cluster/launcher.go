@@ -10,7 +10,10 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
+	"github.com/raftkv/raftkv/cluster/internal/failover"
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -27,31 +30,31 @@ const (
 
 // launcher opens the stores and starts hashicorp/raft.
 type launcher struct {
-	state       *core
-	tasks       *taskGroup
+	state       *replica.State
+	tasks       *task.Group
 	log         *slog.Logger
 	machine     *fsm.Machine
 	trans       *transport.Transport
 	dir         *datadir.Dir
 	watchdog    *poison.Watchdog
-	timing      timing
+	timing      replica.Timing
 	logStore    logstore.Kind
 	ownsProcess bool
 	retryEntry  uint64
 	segmentSize int64
 
 	applier    *applier
-	disk       *diskHealth
-	elector    *elector
+	disk       *replica.DiskHealth
+	elector    *failover.Elector
 	cloneGuard *cloneguard.Claims
 	terms      *termOpener
 }
 
 // start opens or creates the stores and starts Raft. The caller must hold the lifecycle lock.
 func (l *launcher) start() error {
-	defer l.elector.announceRestart(l.applier.book.Others(l.state.id))()
+	defer l.elector.AnnounceRestart(l.applier.book.Others(l.state.ID))()
 	l.disk.Arm(false)
-	logs, votes, err := l.dir.OpenStores(l.logStore, logstore.WithTicker(l.tasks.ticker), logstore.WithSegmentSize(l.segmentSize))
+	logs, votes, err := l.dir.OpenStores(l.logStore, logstore.WithTicker(l.tasks.Ticker), logstore.WithSegmentSize(l.segmentSize))
 	if err != nil {
 		return err
 	}
@@ -81,8 +84,8 @@ func (l *launcher) start() error {
 	if err != nil {
 		return closeStores(err)
 	}
-	l.state.applied.boot.Store(last)
-	l.machine.ReplaysWhile(func(index uint64) bool { return index <= l.state.applied.boot.Load() })
+	l.state.Applied.Boot.Store(last)
+	l.machine.ReplaysWhile(func(index uint64) bool { return index <= l.state.Applied.Boot.Load() })
 	trans := l.trans.ScreenedRaft(l.screen(joint))
 	store, stable := l.disk.Guard(joint, votes)
 	if err := l.bootstrap(store, stable, snaps); err != nil {
@@ -101,8 +104,8 @@ func (l *launcher) start() error {
 		return closeStores(fmt.Errorf("start Raft: %w", err))
 	}
 	l.disk.Arm(true)
-	node := &raftNode{Raft: r, disk: l.disk.Disk, logs: joint, votes: votes, snaps: snaps, stopped: make(chan struct{})}
-	l.state.raft.Store(node)
+	node := &replica.RaftNode{Raft: r, Disk: l.disk.Disk, Logs: joint, Votes: votes, Snaps: snaps, Stopped: make(chan struct{})}
+	l.state.Raft.Store(node)
 	observed := make(chan raft.Observation, 16)
 	r.RegisterObserver(raft.NewObserver(observed, true, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
@@ -113,7 +116,7 @@ func (l *launcher) start() error {
 	}))
 	l.tasks.Go(func() { l.terms.run(node, notify, observed) })
 	l.tasks.Go(func() { l.terms.electSelf(node) })
-	l.state.changed.Broadcast()
+	l.state.Changed.Broadcast()
 	return nil
 }
 
@@ -123,14 +126,14 @@ func (l *launcher) screen(joint *logstore.Joint) transport.Screen {
 	return func(req any) any {
 		switch req := req.(type) {
 		case *raft.AppendEntriesRequest:
-			l.elector.observeAppend(req)
+			l.elector.ObserveAppend(req)
 			joint.Fit(req)
 		case *raft.RequestVoteRequest:
 			if !l.cloneGuard.VotesFor(string(req.ID)) {
 				return &raft.RequestVoteResponse{RPCHeader: req.RPCHeader}
 			}
 		case *raft.RequestPreVoteRequest:
-			if !l.cloneGuard.VotesFor(string(req.ID)) || l.elector.delaysPreVote(req) {
+			if !l.cloneGuard.VotesFor(string(req.ID)) || l.elector.DelaysPreVote(req) {
 				return &raft.RequestPreVoteResponse{Term: req.Term}
 			}
 		}
@@ -150,7 +153,7 @@ func (r restorer) Restore(rc io.ReadCloser) error {
 		return err
 	}
 	if err := r.joint.Installed(); err != nil {
-		r.tasks.fail(fmt.Errorf("the newest snapshot cannot be read: %w", err))
+		r.tasks.Fail(fmt.Errorf("the newest snapshot cannot be read: %w", err))
 		return err
 	}
 	return nil
@@ -192,7 +195,7 @@ func (l *launcher) bootstrap(logs raft.LogStore, votes raft.StableStore, snaps r
 	if err := l.dir.Save(id); err != nil {
 		return err
 	}
-	l.state.changed.Broadcast()
+	l.state.Changed.Broadcast()
 	return nil
 }
 
@@ -210,16 +213,16 @@ func (l *launcher) finishBootstrap(logs raft.LogStore) error {
 
 // firstConfiguration returns a configuration with this node as the only voter.
 func (l *launcher) firstConfiguration() raft.Configuration {
-	me := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(l.state.id), Address: raft.ServerAddress(l.state.id)}
+	me := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(l.state.ID), Address: raft.ServerAddress(l.state.ID)}
 	return raft.Configuration{Servers: []raft.Server{me}}
 }
 
 func (l *launcher) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
-	c.LocalID = raft.ServerID(l.state.id)
-	l.timing.configure(c)
+	c.LocalID = raft.ServerID(l.state.ID)
+	l.timing.Configure(c)
 	c.MaxAppendEntries = maxAppend
-	c.TrailingLogs = trailingLogs
+	c.TrailingLogs = replica.TrailingLogs
 	// The snapshotter triggers by bytes. The entry count is only a backstop.
 	c.SnapshotThreshold = 1 << 20
 	c.ShutdownOnRemove = false
@@ -247,7 +250,7 @@ func (l wakingLog) StoreLogs(es []*raft.Log) error {
 // checkCrashes opens the crash file before the log is replayed. It returns a *poison.Error if the
 // replay would reach an entry that has crashed this node repeatedly.
 func (l *launcher) checkCrashes(logs raft.LogStore, snapshotIndex, lastIndex uint64) error {
-	file, err := poison.OpenCrashFile(l.dir.Root(), l.state.identity().Cluster)
+	file, err := poison.OpenCrashFile(l.dir.Root(), l.state.Identity().Cluster)
 	if err != nil { // a node must be able to start on a full disk
 		l.log.Warn("cannot open the crash file; repeated crashes at one log entry will not be detected", "error", err)
 		return nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -24,10 +25,10 @@ func wantNoService(t *testing.T, tn *testNode) {
 	if _, err := tn.ReadBarrier(background(t)); !errors.Is(err, api.ErrNoLeader) {
 		t.Errorf("a read: %v, want ErrNoLeader", err)
 	}
-	if _, _, ok := tn.Leader(); ok || tn.peers.role() == api.Leader {
+	if _, _, ok := tn.Leader(); ok || tn.peers.Role() == api.Leader {
 		t.Error("it says that there is a leader")
 	}
-	if got := tn.state.identity().State; got != datadir.Pristine {
+	if got := tn.state.Identity().State; got != datadir.Pristine {
 		t.Errorf("state = %s, want pristine", got)
 	}
 }
@@ -67,8 +68,8 @@ func testLateCallPreventsBootstrap(t *testing.T) {
 	if _, err := a.ReadBarrier(background(t)); err != nil {
 		t.Fatal(err)
 	}
-	a.lifecycle.claimed(transport.Peer{ID: "n2", Cluster: "x", Addr: freeAddr()})
-	if err := a.lifecycle.bootstrap(); err == nil {
+	a.lifecycle.Claimed(transport.Peer{ID: "n2", Cluster: "x", Addr: freeAddr()})
+	if err := a.lifecycle.Bootstrap(); err == nil {
 		t.Error("it founded a cluster")
 	}
 	wantNoService(t, a)
@@ -77,7 +78,7 @@ func testLateCallPreventsBootstrap(t *testing.T) {
 	if err := a.Join(background(t), api.JoinRequest{ID: "n3", Raft: b.addr}); err == nil {
 		t.Error("it invited another node")
 	}
-	if got := b.state.identity().State; got != datadir.Pristine {
+	if got := b.state.Identity().State; got != datadir.Pristine {
 		t.Errorf("the node that it was to invite is %s, want pristine", got)
 	}
 }
@@ -95,14 +96,14 @@ func testBootstrapIgnoresRemovedCaller(t *testing.T) {
 	if err := a.Leave(background(t), "n2"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "n2 knows that it was removed", func() bool { return b.state.identity().State == datadir.Left })
+	eventually(t, "n2 knows that it was removed", func() bool { return b.state.Identity().State == datadir.Left })
 	a.stop(t)
 	if err := os.RemoveAll(a.dir); err != nil {
 		t.Fatal(err)
 	}
 	a.known = true
 	a.run(t, "n1")
-	a.lifecycle.claimed(transport.Peer{ID: "n2", Cluster: b.state.identity().Cluster, Addr: b.addr})
+	a.lifecycle.Claimed(transport.Peer{ID: "n2", Cluster: b.state.Identity().Cluster, Addr: b.addr})
 	a.write(t, "SET k v")
 }
 
@@ -113,16 +114,16 @@ func testFreshNodeListensFirst(t *testing.T) {
 	a.known = true
 	began := time.Now()
 	a.run(t, "n1")
-	if took := time.Since(began); took < listenTime {
-		t.Errorf("it was ready after %s, want %s at least", took, listenTime)
+	if took := time.Since(began); took < membership.ListenTime {
+		t.Errorf("it was ready after %s, want %s at least", took, membership.ListenTime)
 	}
 	b.run(t, "n2")
-	a.lifecycle.discovery.listened.Store(false)
+	a.lifecycle.Discovery.Listened.Store(false)
 	wantNoService(t, a)
 	if err := a.Join(background(t), api.JoinRequest{ID: "n2", Raft: b.addr}); !errors.Is(err, api.ErrNoLeader) {
 		t.Errorf("an invitation while it listens: %v, want ErrNoLeader", err)
 	}
-	a.lifecycle.discovery.listened.Store(true)
+	a.lifecycle.Discovery.Listened.Store(true)
 	if err := a.Join(background(t), api.JoinRequest{ID: "n2", Raft: b.addr}); err != nil {
 		t.Error(err)
 	}
@@ -142,7 +143,7 @@ func testDuplicateIDIsLogged(t *testing.T) {
 	a.addr, a.logs = nodes[0].addr, &log
 	a.run(t, "n1")
 	eventually(t, "it is told", func() bool { return log.count(told) > 0 })
-	a.lifecycle.claimed(transport.Peer{ID: "n2", Cluster: nodes[1].state.identity().Cluster, Addr: nodes[1].addr})
+	a.lifecycle.Claimed(transport.Peer{ID: "n2", Cluster: nodes[1].state.Identity().Cluster, Addr: nodes[1].addr})
 	if got := log.count(told); got != 1 {
 		t.Errorf("told %d times, want once", got)
 	}
@@ -196,7 +197,7 @@ func testSameJoinListFormsOneCluster(t *testing.T) {
 	}
 	for _, tn := range nodes {
 		eventually(t, "five voters in one cluster", func() bool {
-			return len(tn.state.voters()) == 5 && tn.state.identity().Cluster == nodes[0].state.identity().Cluster
+			return len(tn.state.Voters()) == 5 && tn.state.Identity().Cluster == nodes[0].state.Identity().Cluster
 		})
 	}
 }

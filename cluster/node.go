@@ -17,6 +17,16 @@ import (
 	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
+	"github.com/raftkv/raftkv/cluster/internal/failover"
+	"github.com/raftkv/raftkv/cluster/internal/leadership"
+	"github.com/raftkv/raftkv/cluster/internal/membership"
+	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/read"
+	"github.com/raftkv/raftkv/cluster/internal/repair"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/snapshot"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/internal/write"
 	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
@@ -27,64 +37,64 @@ import (
 // parts, which are created in wire.go and never refer back to the Node.
 type Node struct {
 	cfg      Config
-	state    *core
-	tasks    *taskGroup
+	state    *replica.State
+	tasks    *task.Group
 	log      *slog.Logger
 	machine  *fsm.Machine
 	trans    *transport.Transport
 	dir      *datadir.Dir
 	watchdog *poison.Watchdog
-	timing   timing
+	timing   replica.Timing
 
 	stopOnce sync.Once
 
 	book       *datadir.Book
 	clock      *clock.Clock
 	cloneGuard *cloneguard.Claims
-	candidacy  *candidacy
-	disk       *diskHealth
+	candidacy  *replica.Candidacy
+	disk       *replica.DiskHealth
 
 	// Writes, reads and pub/sub.
-	outbox            *outbox
-	proposer          *proposer
-	blocker           *blocker
-	proposalForwarder *proposalForwarder
-	commandForwarder  *commandForwarder
-	acks              *ackTracker
-	reader            *reader
+	outbox            *write.Outbox
+	proposer          *write.Proposer
+	blocker           *write.Blocker
+	proposalForwarder *write.ProposalForwarder
+	commandForwarder  *write.CommandForwarder
+	acks              *write.AckTracker
+	reader            *read.Reader
 	publisher         *publisher
 
 	// Leadership and failover.
 	launcher     *launcher
-	leadership   *tracker
-	hints        *hintCache
-	former       *formerCluster
-	transferer   *transferer
-	elector      *elector
-	clockMonitor *clockMonitor
-	diskMonitor  *diskMonitor
+	leadership   *leadership.Tracker
+	hints        *leadership.HintCache
+	former       *leadership.FormerCluster
+	transferer   *leadership.Transferer
+	elector      *failover.Elector
+	clockMonitor *failover.ClockMonitor
+	diskMonitor  *failover.DiskMonitor
 
 	// Membership and peers.
-	lifecycle        *lifecycle
-	joiner           *joiner
-	admin            *admin
-	quorumGuard      *quorumGuard
-	tokens           *tokens
-	announcer        *announcer
-	upgrader         *upgrader
-	peers            *peers
-	eventLog         *eventLog
-	reconnectMonitor *reconnectMonitor
+	lifecycle        *membership.Lifecycle
+	joiner           *membership.Joiner
+	admin            *membership.Admin
+	quorumGuard      *membership.QuorumGuard
+	tokens           *membership.Tokens
+	announcer        *membership.Announcer
+	upgrader         *membership.Upgrader
+	peers            *peer.Monitor
+	eventLog         *peer.EventLog
+	reconnectMonitor *peer.ReconnectMonitor
 	status           *statusReporter
 
 	// Snapshots and repair.
-	snapshotter       *snapshotter
-	stats             *snapshotStats
-	auditor           *auditor
-	rebuilder         *rebuilder
-	divergence        *divergence
-	divergenceMonitor *divergenceMonitor
-	dirMonitor        *dirMonitor
+	snapshotter       *snapshot.Snapshotter
+	stats             *snapshot.Stats
+	auditor           *repair.Auditor
+	rebuilder         *repair.Rebuilder
+	divergence        *repair.Divergence
+	divergenceMonitor *repair.DivergenceMonitor
+	dirMonitor        *repair.DirMonitor
 }
 
 // Open opens the data directory and binds the Raft port. Its errors are single lines that include a
@@ -102,7 +112,7 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 	if cfg.maxVersion == 0 {
 		cfg.maxVersion = feature.Newest
 	}
-	network, timing, err := timingOf(cfg.Network)
+	network, timing, err := replica.TimingOf(cfg.Network)
 	if err != nil {
 		return nil, err
 	}
@@ -115,17 +125,17 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 		dir.Close()
 		return nil, err
 	}
-	n := &Node{cfg: cfg, tasks: newTaskGroup(cfg.Ticker), log: cfg.Logger, machine: m, dir: dir, timing: timing}
-	n.state = &core{
-		id: cfg.NodeID, maxVersion: cfg.maxVersion, respAddr: cfg.RESPAdvertise, httpAddr: cfg.HTTPAdvertise,
-		machine: m, dir: dir,
+	n := &Node{cfg: cfg, tasks: task.NewGroup(cfg.Ticker), log: cfg.Logger, machine: m, dir: dir, timing: timing}
+	n.state = &replica.State{
+		ID: cfg.NodeID, MaxVersion: cfg.maxVersion, RESPAddr: cfg.RESPAdvertise, HTTPAddr: cfg.HTTPAdvertise,
+		Machine: m, Dir: dir,
 	}
 	if err := n.wire(); err != nil {
 		dir.Close()
 		return nil, err
 	}
-	n.candidacy.abstain(hasDiverged, n.divergence.isDiverged())
-	n.state.loading.Store(dir.Identity().State != datadir.Pristine)
+	n.candidacy.Abstain(replica.HasDiverged, n.divergence.IsDiverged())
+	n.state.Loading.Store(dir.Identity().State != datadir.Pristine)
 	n.registerHandlers()
 	n.cloneGuard.Attach(n.trans)
 	return n, nil
@@ -136,23 +146,23 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 // waits briefly for calls from an existing cluster, because a member that lost its data also looks
 // uninitialized.
 func (n *Node) Start() error {
-	if err := n.lifecycle.start(); err != nil {
+	if err := n.lifecycle.Start(); err != nil {
 		return err
 	}
-	n.state.loading.Store(false)
+	n.state.Loading.Store(false)
 	n.trans.Start()
 	for _, loop := range []func(){
-		n.proposer.run, n.proposer.sweep, n.proposer.expire,
-		n.reader.serveLeading, n.reader.serveFollowing, n.publisher.run, n.proposalForwarder.run,
-		n.elector.run, n.cloneGuard.Watch, n.reconnectMonitor.run,
-		n.lifecycle.listen, n.joiner.run, n.admin.reconcile, n.announcer.run, n.upgrader.run, n.eventLog.run,
-		n.snapshotter.run, n.auditor.run, n.divergenceMonitor.run, n.clockMonitor.run,
-		n.acks.run, n.diskMonitor.watchHang, n.diskMonitor.watchSpace, n.dirMonitor.run,
+		n.proposer.Run, n.proposer.Sweep, n.proposer.Expire,
+		n.reader.ServeLeading, n.reader.ServeFollowing, n.publisher.run, n.proposalForwarder.Run,
+		n.elector.Run, n.cloneGuard.Watch, n.reconnectMonitor.Run,
+		n.lifecycle.Listen, n.joiner.Run, n.admin.Reconcile, n.announcer.Run, n.upgrader.Run, n.eventLog.Run,
+		n.snapshotter.Run, n.auditor.Run, n.divergenceMonitor.Run, n.clockMonitor.Run,
+		n.acks.Run, n.diskMonitor.WatchHang, n.diskMonitor.WatchSpace, n.dirMonitor.Run,
 	} {
 		n.tasks.Go(loop)
 	}
-	n.tasks.Go(func() { n.watchdog.Watch(n.tasks.ctx) })
-	n.lifecycle.awaitDiscovery()
+	n.tasks.Go(func() { n.watchdog.Watch(n.tasks.Ctx) })
+	n.lifecycle.AwaitDiscovery()
 	return nil
 }
 
@@ -165,23 +175,23 @@ func (n *Node) Fatal() <-chan error { return n.tasks.Fatal() }
 func (n *Node) Stop(ctx context.Context) error {
 	var err error
 	n.stopOnce.Do(func() {
-		_ = n.outbox.drain(ctx) // on timeout the entry's outcome is unknown
-		n.lifecycle.shutdown()
-		n.state.changed.Broadcast()
-		n.state.applied.Broadcast()
-		if r := n.state.raft.Load(); r != nil {
-			err = r.stop()
+		_ = n.outbox.Drain(ctx) // on timeout the entry's outcome is unknown
+		n.lifecycle.Shutdown()
+		n.state.Changed.Broadcast()
+		n.state.Applied.Broadcast()
+		if r := n.state.Raft.Load(); r != nil {
+			err = r.Stop()
 		}
 		n.tasks.Wait()
-		n.outbox.close()
+		n.outbox.Close()
 		err = errors.Join(err, n.trans.Close())
-		if r := n.state.raft.Load(); r != nil {
-			err = errors.Join(err, r.close())
+		if r := n.state.Raft.Load(); r != nil {
+			err = errors.Join(err, r.Close())
 		}
 		n.watchdog.Close()
 		n.cloneGuard.Close()
 		n.book.Close()
-		n.rebuilder.spools.Close()
+		n.rebuilder.Spools.Close()
 		n.dir.Close()
 	})
 	return err

@@ -18,6 +18,10 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/snapshot"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/internal/write"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/fsm"
@@ -36,12 +40,12 @@ type testNode struct {
 	wall           func() time.Time
 	wait           time.Duration // how long to wait for a leader
 	auditEvery     time.Duration // the interval between audits; 0 for no automatic ones
-	network        Network
+	network        replica.Network
 	known          bool                  // peers may know the address, so an uninitialized node listens first
 	maxVersion     uint64                // newest supported cluster version; 0 for the default
-	snapshotPolicy *policy               // snapshot policy; nil for the default
+	snapshotPolicy *snapshot.Policy      // snapshot policy; nil for the default
 	logs           io.Writer             // nil to print the end of the log if the test fails
-	evictor        func() Evictor        // creates the evictor; nil for none
+	evictor        func() write.Evictor  // creates the evictor; nil for none
 	hold           *writeHold            // delays disk writes; nil for none
 	diskLatency    time.Duration         // added to each write to the log or the vote
 	logStore       logstore.Kind         // empty for testKind
@@ -79,7 +83,7 @@ func (tn *testNode) run(t testing.TB, id string, join ...string) {
 	}
 	tn.Node = n
 	if tn.snapshotPolicy != nil {
-		n.snapshotter.policy = *tn.snapshotPolicy
+		n.snapshotter.Policy = *tn.snapshotPolicy
 	}
 	n.OnForward(func(ctx context.Context, c api.Caller, args [][]byte) ([]byte, error) {
 		if err := tn.refusal.Load(); err != nil {
@@ -242,7 +246,7 @@ func addMember(t *testing.T, leader *testNode, r api.JoinRequest) {
 		if err == nil {
 			return
 		}
-		if sleep(ctx, retryInterval); ctx.Err() != nil {
+		if task.Sleep(ctx, replica.RetryInterval); ctx.Err() != nil {
 			t.Fatalf("join %s: %v", r.ID, err)
 		}
 	}
@@ -252,7 +256,7 @@ func leaderOf(t *testing.T, nodes []*testNode) (leader *testNode) {
 	t.Helper()
 	eventually(t, "a leader that serves", func() bool {
 		for _, tn := range nodes {
-			if _, ok := tn.leadership.serving(); ok {
+			if _, ok := tn.leadership.Serving(); ok {
 				leader = tn
 				return true
 			}
@@ -269,13 +273,13 @@ func testUninitializedServesStandalone(t *testing.T) {
 	if got := a.read(t, "GET k"); got != "$-1\r\n" {
 		t.Errorf("GET on a pristine node = %q, want null", got)
 	}
-	if got := a.state.identity().State; got != datadir.Pristine {
+	if got := a.state.Identity().State; got != datadir.Pristine {
 		t.Errorf("state after a read = %s, want pristine", got)
 	}
 	if got := a.write(t, "SET k v"); got != "+OK\r\n" {
 		t.Errorf("SET = %q", got)
 	}
-	if got := a.state.identity().State; got != datadir.Founded {
+	if got := a.state.Identity().State; got != datadir.Founded {
 		t.Errorf("state after a write = %s, want founded", got)
 	}
 	if got := a.read(t, "GET k"); got != "$1\r\nv\r\n" {
@@ -321,8 +325,8 @@ func testSnapshotKeepsTheEntryItEndsWith(t *testing.T) {
 		if err := a.Snapshot(background(t)); err != nil {
 			t.Fatal(err)
 		}
-		r := a.state.raft.Load()
-		first, err := r.logs.FirstIndex()
+		r := a.state.Raft.Load()
+		first, err := r.Logs.FirstIndex()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -376,7 +380,7 @@ func testTransferAndForward(t *testing.T) {
 		if err := nodes[round%3].Transfer(background(t), id); err != nil {
 			t.Fatalf("transfer to %s: %v", id, err)
 		}
-		eventually(t, id+" leads", func() bool { _, ok := nodes[to].leadership.serving(); return ok })
+		eventually(t, id+" leads", func() bool { _, ok := nodes[to].leadership.Serving(); return ok })
 		nodes[to].write(t, fmt.Sprintf("SET round %d", round))
 		other := nodes[(to+1)%3]
 		eventually(t, "the follower knows", func() bool { m, self, ok := other.Leader(); return ok && !self && m.ID == id })
@@ -435,7 +439,7 @@ func testLeave(t *testing.T) {
 		t.Errorf("%d members after the leader left, want 2", got)
 	}
 	leader.write(t, "SET k w")
-	eventually(t, "n1 knows that it left", func() bool { return nodes[0].state.identity().State == datadir.Left })
+	eventually(t, "n1 knows that it left", func() bool { return nodes[0].state.Identity().State == datadir.Left })
 	nodes[0].stop(t)
 	_, err := Open(nodes[0].cfg, fsm.New())
 	if err == nil || !strings.Contains(err.Error(), "has left cluster") {
@@ -458,7 +462,7 @@ func testFailover(t *testing.T) {
 	}
 	leader.write(t, "SET more v")
 	nodes[0].run(t, "n1")
-	eventually(t, "n1 has caught up", func() bool { return nodes[0].state.applied.index.Load() >= leader.state.applied.index.Load() })
+	eventually(t, "n1 has caught up", func() bool { return nodes[0].state.Applied.Index.Load() >= leader.state.Applied.Index.Load() })
 	if got := nodes[0].read(t, "GET more"); got != "$1\r\nv\r\n" {
 		t.Errorf("GET more on the restarted node = %q", got)
 	}
@@ -471,7 +475,7 @@ func testJoinByFlagAndNewAddresses(t *testing.T) {
 	b.run(t, "n2", a.addr)
 	c.run(t, "n3", a.addr, b.addr)
 	nodes := []*testNode{a, b, c}
-	eventually(t, "three voters", func() bool { return len(a.state.otherVoters()) == 2 })
+	eventually(t, "three voters", func() bool { return len(a.state.OtherVoters()) == 2 })
 	a.write(t, "SET k v")
 	for _, tn := range nodes {
 		tn.stop(t)
@@ -506,7 +510,7 @@ func testLearnerStaysLearner(t *testing.T) {
 	if got := b.read(t, "GET k"); got != "$1\r\nv\r\n" {
 		t.Errorf("GET on the learner = %q", got)
 	}
-	if got := b.peers.role(); got != api.Learner {
+	if got := b.peers.Role(); got != api.Learner {
 		t.Errorf("role = %s, want learner", got)
 	}
 	s := a.Status(background(t))
@@ -526,7 +530,7 @@ func testMinorityRefusesInTime(t *testing.T) {
 	nodes[1].stop(t)
 	nodes[2].stop(t)
 	nodes[0].cfg.LeaderWait = 300 * time.Millisecond
-	eventually(t, "the leader steps down", func() bool { _, ok := nodes[0].leadership.serving(); return !ok })
+	eventually(t, "the leader steps down", func() bool { _, ok := nodes[0].leadership.Serving(); return !ok })
 	if _, err := nodes[0].do(0, words("SET k v")); !errors.Is(err, api.ErrNoLeader) {
 		t.Errorf("write in a minority: %v, want ErrNoLeader", err)
 	}
@@ -654,11 +658,11 @@ func testJoiningNodeDoesNotBootstrap(t *testing.T) {
 	if _, err := b.FollowerBarrier(background(t)); !errors.Is(err, api.ErrNoLeader) {
 		t.Errorf("read before there is a cluster: %v, want ErrNoLeader", err)
 	}
-	if got := b.state.identity().State; got != datadir.Pristine {
+	if got := b.state.Identity().State; got != datadir.Pristine {
 		t.Errorf("state = %s, want pristine", got)
 	}
 	a.run(t, "n1")
-	eventually(t, "it joins once there is one", func() bool { return len(a.state.otherVoters()) == 1 })
+	eventually(t, "it joins once there is one", func() bool { return len(a.state.OtherVoters()) == 1 })
 }
 
 // A member left over from an interrupted change can be removed and does not reserve its address.
@@ -669,7 +673,7 @@ func testGhostMember(t *testing.T) {
 	a.write(t, "SET k v")
 	ghosts := []string{"ghost", "other"}
 	for _, id := range ghosts {
-		if err := a.proposer.proposeSystem(background(t), system.MemberSet(system.Member{ID: id, Raft: b.addr})); err != nil {
+		if err := a.proposer.ProposeSystem(background(t), system.MemberSet(system.Member{ID: id, Raft: b.addr})); err != nil {
 			t.Fatal(err)
 		}
 	}

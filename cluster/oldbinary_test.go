@@ -8,6 +8,8 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 )
@@ -47,13 +49,13 @@ func TestVersionIsRecordedBeforeItRises(t *testing.T) {
 		b.run(t, "n2")
 		addMember(t, a, api.JoinRequest{ID: "n2", Raft: b.addr, Learner: true})
 		b.read(t, "GET k")
-		if id := b.state.identity(); id.Format != 1 {
+		if id := b.state.Identity(); id.Format != 1 {
 			t.Errorf("identity has format %d in a mixed cluster", id.Format)
 		}
-		handle(b.trans, kindPrepareVersion, false, func(context.Context, *uint64) (any, error) { return nil, api.Refusef("disk full") })
+		rpc.Handle(b.trans, rpc.KindPrepareVersion, false, func(context.Context, *uint64) (any, error) { return nil, api.Refusef("disk full") })
 		a.upgrade(t)
 		eventually(t, "n2 holds the version up", func() bool {
-			_, behind, _ := leaderOf(t, []*testNode{a}).upgrader.raiseOnce(background(t))
+			_, behind, _ := leaderOf(t, []*testNode{a}).upgrader.RaiseOnce(background(t))
 			return behind == "n2 (disk full)"
 		})
 		b.upgrade(t)
@@ -69,7 +71,7 @@ func TestOldBinaryCountsAsDown(t *testing.T) {
 		log := &logText{}
 		nodes[0].logs = log
 		startTrio(t, nodes)
-		nodes[2].misreport(func(p *progress) { p.Knows = 3 })
+		nodes[2].misreport(func(p *peer.Progress) { p.Knows = 3 })
 		eventually(t, "a warning", func() bool { return log.count("runs a binary that is too old") > 0 })
 		m := nodes[1].Status(background(t)).Nodes[2]
 		if m.Alive || m.Role != api.Down || !strings.Contains(m.Problem, "knows cluster versions up to 3") {

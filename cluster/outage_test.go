@@ -46,7 +46,7 @@ func TestMembersAreKnownBeforeTheLog(t *testing.T) { simulate(t, testMembersAreK
 func testMembersAreKnownBeforeTheLog(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
-	eventually(t, "n3 has applied it", func() bool { return nodes[2].state.applied.index.Load() >= nodes[0].state.applied.index.Load() })
+	eventually(t, "n3 has applied it", func() bool { return nodes[2].state.Applied.Index.Load() >= nodes[0].state.Applied.Index.Load() })
 	for _, tn := range nodes {
 		tn.stop(t)
 	}

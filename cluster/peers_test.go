@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/fsm"
 )
 
@@ -13,7 +14,7 @@ func TestNetworkMismatchWarning(t *testing.T) { simulate(t, testNetworkMismatchW
 func testNetworkMismatchWarning(t *testing.T) {
 	const warning = "a member runs with another --network"
 	a, b := newNode(t, "n1"), newNode(t, "n2")
-	b.network = WAN
+	b.network = replica.WAN
 	logs := map[*testNode]*logText{a: {}, b: {}}
 	for tn, log := range logs {
 		tn.logs = log
@@ -25,8 +26,8 @@ func testNetworkMismatchWarning(t *testing.T) {
 	for _, log := range logs {
 		eventually(t, "a warning", func() bool { return log.count(warning) > 0 })
 	}
-	a.peers.pollAll()
-	b.peers.pollAll()
+	a.peers.PollAll()
+	b.peers.PollAll()
 	for tn, log := range logs {
 		if n := log.count(warning); n != 1 {
 			t.Errorf("%s warned %d times, want once", tn.cfg.NodeID, n)

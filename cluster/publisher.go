@@ -6,27 +6,32 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/internal/broadcast"
+	"github.com/raftkv/raftkv/cluster/internal/leadership"
+	"github.com/raftkv/raftkv/cluster/internal/membership"
+	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
 // publisher connects the pub/sub hub to the current leader.
 type publisher struct {
-	state  *core
-	tasks  *taskGroup
+	state  *replica.State
+	tasks  *task.Group
 	trans  *transport.Transport
-	timing timing
+	timing replica.Timing
 
-	leadership *tracker
-	lifecycle  *lifecycle
-	peers      *peers
+	leadership *leadership.Tracker
+	lifecycle  *membership.Lifecycle
+	peers      *peer.Monitor
 	hub        *broadcast.Hub
 }
 
 // run switches the hub between leading and following as this node's role changes.
 func (p *publisher) run() {
 	defer p.hub.Leave()
-	for p.tasks.ctx.Err() == nil {
-		changed := p.state.changed.C()
+	for p.tasks.Ctx.Err() == nil {
+		changed := p.state.Changed.C()
 		switch now, stillLeads := p.role(); {
 		case stillLeads != nil:
 			p.hub.Lead(now.Term, stillLeads, p.followers())
@@ -37,7 +42,7 @@ func (p *publisher) run() {
 		default:
 			select {
 			case <-changed:
-			case <-p.tasks.ctx.Done():
+			case <-p.tasks.Ctx.Done():
 			}
 		}
 	}
@@ -45,30 +50,30 @@ func (p *publisher) run() {
 
 // role returns the known leader. If that is this node, stillLeads is non-nil and reports whether it
 // remains so.
-func (p *publisher) role() (now leaderTerm, stillLeads func() bool) {
-	if p.state.raft.Load() == nil {
-		if !p.lifecycle.standalone() {
-			return leaderTerm{}, nil
+func (p *publisher) role() (now replica.LeaderTerm, stillLeads func() bool) {
+	if p.state.Raft.Load() == nil {
+		if !p.lifecycle.Standalone() {
+			return replica.LeaderTerm{}, nil
 		}
-		return leaderTerm{}, func() bool { return p.state.raft.Load() == nil && p.lifecycle.standalone() }
+		return replica.LeaderTerm{}, func() bool { return p.state.Raft.Load() == nil && p.lifecycle.Standalone() }
 	}
-	if term, ok := p.leadership.serving(); ok {
-		return leaderTerm{Leader: p.state.id, Term: term}, func() bool {
-			t, ok := p.leadership.serving()
+	if term, ok := p.leadership.Serving(); ok {
+		return replica.LeaderTerm{Leader: p.state.ID, Term: term}, func() bool {
+			t, ok := p.leadership.Serving()
 			return ok && t == term
 		}
 	}
-	if now, known := p.state.leaderTerm(); known && now.Leader != p.state.id {
+	if now, known := p.state.LeaderTerm(); known && now.Leader != p.state.ID {
 		return now, nil
 	}
-	return leaderTerm{}, nil
+	return replica.LeaderTerm{}, nil
 }
 
 // followers returns the members expected to connect. It includes recently unresponsive members,
 // which may be back or may have been following the previous leader all along.
 func (p *publisher) followers() (ids []string) {
-	for _, s := range p.state.servers() {
-		if id := string(s.ID); id != p.state.id && !p.exited(id) {
+	for _, s := range p.state.Servers() {
+		if id := string(s.ID); id != p.state.ID && !p.exited(id) {
 			ids = append(ids, id)
 		}
 	}
@@ -78,19 +83,19 @@ func (p *publisher) followers() (ids []string) {
 // exited reports whether a member's process has exited. A member that refused the last poll but has
 // connected since has restarted.
 func (p *publisher) exited(id string) bool {
-	return p.peers.liveness.connRefused(id) && !p.trans.Linked(id)
+	return p.peers.Liveness.ConnRefused(id) && !p.trans.Linked(id)
 }
 
 // awaitStepDown waits until this node is no longer the leader.
 func (p *publisher) awaitStepDown(stillLeads func() bool) {
 	for {
-		changed := p.state.changed.C()
+		changed := p.state.Changed.C()
 		if !stillLeads() {
 			return
 		}
 		select {
 		case <-changed:
-		case <-p.tasks.ctx.Done():
+		case <-p.tasks.Ctx.Done():
 			return
 		}
 	}
@@ -98,7 +103,7 @@ func (p *publisher) awaitStepDown(stillLeads func() bool) {
 
 // backoff waits before reconnecting to the leader.
 func (p *publisher) backoff(why error) {
-	changed, d := p.state.changed.C(), retryInterval
+	changed, d := p.state.Changed.C(), replica.RetryInterval
 	var refused *transport.HandshakeError
 	if errors.As(why, &refused) { // an older binary; it will refuse until it is upgraded
 		d = time.Second
@@ -108,8 +113,8 @@ func (p *publisher) backoff(why error) {
 	select {
 	case <-t.C:
 	case <-changed:
-		sleep(p.tasks.ctx, retryInterval)
-	case <-p.tasks.ctx.Done():
+		task.Sleep(p.tasks.Ctx, replica.RetryInterval)
+	case <-p.tasks.Ctx.Done():
 	}
 }
 
@@ -118,8 +123,8 @@ func (p *publisher) backoff(why error) {
 const feedDrainTimeout = 200 * time.Millisecond
 
 // follow subscribes to a leader's feed until the leader changes.
-func (p *publisher) follow(leader leaderTerm) {
-	ctx, cancel := context.WithTimeout(p.tasks.ctx, p.timing.heartbeat)
+func (p *publisher) follow(leader replica.LeaderTerm) {
+	ctx, cancel := context.WithTimeout(p.tasks.Ctx, p.timing.Heartbeat)
 	f, err := p.trans.OpenFeed(ctx, leader.Leader, transport.Messages)
 	cancel()
 	if err != nil {
@@ -129,7 +134,7 @@ func (p *publisher) follow(leader leaderTerm) {
 	ended := make(chan error, 1)
 	go func() { ended <- p.hub.Follow(f, leader.Term) }()
 	for {
-		changed := p.state.changed.C()
+		changed := p.state.Changed.C()
 		if now, stillLeads := p.role(); stillLeads != nil || now.Leader != "" && now != leader {
 			break
 		}
@@ -141,7 +146,7 @@ func (p *publisher) follow(leader leaderTerm) {
 			return
 		case <-changed:
 			continue
-		case <-p.tasks.ctx.Done():
+		case <-p.tasks.Ctx.Done():
 		}
 		break
 	}

@@ -17,7 +17,7 @@ func testPublisherAwaitsFollowers(t *testing.T) {
 	id := member.cfg.NodeID
 	eventually(t, "the member has called", func() bool { return leader.trans.Linked(id) })
 	for _, why := range []error{io.EOF, syscall.ECONNREFUSED} {
-		leader.peers.liveness.recordFailure(id, why, true)
+		leader.peers.Liveness.RecordFailure(id, why, true)
 		if others := leader.publisher.followers(); !slices.Contains(others, id) {
 			t.Errorf("after %v it waits for %q, and not for %s", why, others, id)
 		}

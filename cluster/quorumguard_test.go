@@ -11,6 +11,10 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/leadership"
+	"github.com/raftkv/raftkv/cluster/internal/membership"
+	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -25,9 +29,9 @@ func wantRefusal(t *testing.T, what string, err error, part string, final bool) 
 }
 
 // misreport changes the progress that a node reports to the others.
-func (tn *testNode) misreport(change func(*progress)) {
-	tn.trans.Handle(kindProgress, false, func(context.Context, transport.Peer, []byte) ([]byte, error) {
-		p := tn.peers.progress()
+func (tn *testNode) misreport(change func(*peer.Progress)) {
+	tn.trans.Handle(rpc.KindProgress, false, func(context.Context, transport.Peer, []byte) ([]byte, error) {
+		p := tn.peers.Progress()
 		change(&p)
 		return json.Marshal(p)
 	})
@@ -42,8 +46,8 @@ func TestLeaveKeepsAQuorum(t *testing.T) {
 			askers := []*testNode{n1, n3}
 			if version == feature.QuorumGuard {
 				askers = askers[1:]
-				handle(n1.trans, kindLeave, false, func(ctx context.Context, r *transferRequest) (any, error) {
-					return struct{}{}, n1.admin.handleLeave(ctx, leaveRequest{ID: r.ID, Force: true})
+				rpc.Handle(n1.trans, rpc.KindLeave, false, func(ctx context.Context, r *leadership.TransferRequest) (any, error) {
+					return struct{}{}, n1.admin.HandleLeave(ctx, membership.LeaveRequest{ID: r.ID, Force: true})
 				})
 			}
 			for _, at := range askers {
@@ -66,7 +70,7 @@ func TestForcedLeave(t *testing.T) {
 			t.Fatal(err)
 		}
 		nodes[1].run(t, "n2")
-		eventually(t, "n3 is removed", func() bool { return !leaderOf(t, nodes[:2]).state.inConfig("n3") })
+		eventually(t, "n3 is removed", func() bool { return !leaderOf(t, nodes[:2]).state.InConfig("n3") })
 	})
 }
 
@@ -75,11 +79,11 @@ func TestInterruptedLeaveKeepsAQuorum(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := trio(t)
 		nodes[1].stop(t)
-		must(t, nodes[0].proposer.proposeSystem(background(t), system.MemberLeft("n3")))
+		must(t, nodes[0].proposer.ProposeSystem(background(t), system.MemberLeft("n3")))
 		time.Sleep(3 * time.Second)
 		nodes[0].write(t, "SET k v")
 		nodes[1].run(t, "n2")
-		eventually(t, "n3 is removed", func() bool { return !leaderOf(t, nodes[:2]).state.inConfig("n3") })
+		eventually(t, "n3 is removed", func() bool { return !leaderOf(t, nodes[:2]).state.InConfig("n3") })
 	})
 }
 
@@ -88,10 +92,10 @@ func TestPromotionKeepsAQuorum(t *testing.T) {
 		a, b := newNode(t, "n1"), newNode(t, "n2")
 		a.run(t, "n1")
 		b.run(t, "n2")
-		b.misreport(func(p *progress) { p.Ending = true })
+		b.misreport(func(p *peer.Progress) { p.Ending = true })
 		join := api.JoinRequest{ID: "n2", Raft: b.addr}
 		wantRefusal(t, "join", a.Join(t.Context(), join), "needs 2 of 2 voters, but n2 is shutting down", false)
-		if got := len(a.state.voters()); got != 1 {
+		if got := len(a.state.Voters()); got != 1 {
 			t.Errorf("%d voters, want 1", got)
 		}
 		join.Force = true
@@ -106,18 +110,18 @@ func TestSafeToStop(t *testing.T) {
 		for _, tn := range nodes {
 			must(t, tn.SafeToStop(background(t)))
 		}
-		for want, change := range map[string]func(*progress){
-			"n3 is shutting down":     func(p *progress) { p.Ending = true },
-			"n3 cannot vote":          func(p *progress) { p.Waits = true },
-			"n3 has not caught up":    func(p *progress) { p.Commit-- },
-			"binary that is too old":  func(p *progress) { p.Knows-- },
-			"n3 cannot connect to n2": func(p *progress) { p.Unreachable = map[string]string{"n2": "bad certificate"} },
+		for want, change := range map[string]func(*peer.Progress){
+			"n3 is shutting down":     func(p *peer.Progress) { p.Ending = true },
+			"n3 cannot vote":          func(p *peer.Progress) { p.Waits = true },
+			"n3 has not caught up":    func(p *peer.Progress) { p.Commit-- },
+			"binary that is too old":  func(p *peer.Progress) { p.Knows-- },
+			"n3 cannot connect to n2": func(p *peer.Progress) { p.Unreachable = map[string]string{"n2": "bad certificate"} },
 		} {
 			n3.misreport(change)
 			wantRefusal(t, want, n1.SafeToStop(background(t)), want, false)
 		}
-		n2.misreport(func(p *progress) { p.Busy = true })
-		n3.misreport(func(p *progress) { p.Short = true })
+		n2.misreport(func(p *peer.Progress) { p.Busy = true })
+		n3.misreport(func(p *peer.Progress) { p.Short = true })
 		wantRefusal(t, "no successor", n1.SafeToStop(background(t)), "n2 is busy applying the log, n3 has a full or stalled disk", false)
 		n3.stop(t)
 		for _, tn := range nodes[:2] {
@@ -159,7 +163,7 @@ func TestFailedReconnectIsReported(t *testing.T) {
 		log := &logText{}
 		nodes[1].logs, nodes[1].onDial = log, func(addr string) {
 			if addr == nodes[2].addr && blocked.Load() {
-				time.Sleep(probeTimeout + time.Millisecond)
+				time.Sleep(peer.ProbeTimeout + time.Millisecond)
 			}
 		}
 		startTrio(t, nodes)
@@ -172,7 +176,7 @@ func TestFailedReconnectIsReported(t *testing.T) {
 		wantRefusal(t, "stop of the leader", nodes[0].SafeToStop(background(t)), "n2 cannot connect to n3", false)
 		must(t, nodes[2].SafeToStop(background(t)))
 		blocked.Store(false)
-		time.Sleep(2 * probeTimeout)
+		time.Sleep(2 * peer.ProbeTimeout)
 		if got := nodes[0].problemOf(t, "n3"); got != "" {
 			t.Errorf("the problem of n3 is still %q", got)
 		}

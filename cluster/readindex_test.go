@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/read"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/task"
 )
 
 // othersOf returns the nodes besides one.
@@ -20,8 +23,8 @@ func othersOf(nodes []*testNode, one *testNode) (others []*testNode) {
 // fastReadIndex returns the index that a node gives a follower whose term is later than its own by
 // the given amount.
 func (tn *testNode) fastReadIndex(follower string, later int) (index uint64, answers bool) {
-	term := tn.state.raft.Load().CurrentTerm() + uint64(later)
-	answer := tn.reader.handleFastReadIndex(append(binary.LittleEndian.AppendUint64(nil, term), follower...))
+	term := tn.state.Raft.Load().CurrentTerm() + uint64(later)
+	answer := tn.reader.HandleFastReadIndex(append(binary.LittleEndian.AppendUint64(nil, term), follower...))
 	if len(answer) != 24 {
 		return 0, false
 	}
@@ -71,7 +74,7 @@ func testFastReadIndex(t *testing.T) {
 	fourth.run(t, "n5")
 	addMember(t, leader, api.JoinRequest{ID: "n5", Raft: fourth.addr})
 	leader = leaderOf(t, append(nodes, fourth))
-	eventually(t, "four vote", func() bool { return len(leader.state.voters()) == 4 })
+	eventually(t, "four vote", func() bool { return len(leader.state.Voters()) == 4 })
 	if _, ok := leader.fastReadIndex(othersOf(nodes, leader)[0].cfg.NodeID, 0); ok {
 		t.Error("two of four voters are taken for a majority")
 	}
@@ -88,13 +91,13 @@ func testFollowerReadsAfterASnapshotOfAConfiguration(t *testing.T) {
 	leader.write(t, "SET k v")
 	follower := othersOf(nodes, leader)[0]
 	id := follower.cfg.NodeID
-	r := leader.state.raft.Load()
-	for _, s := range leader.state.servers() {
+	r := leader.state.Raft.Load()
+	for _, s := range leader.state.Servers() {
 		if string(s.ID) == id {
-			must(t, r.AddVoter(s.ID, s.Address, 0, adminTimeout).Error())
+			must(t, r.AddVoter(s.ID, s.Address, 0, replica.AdminTimeout).Error())
 		}
 	}
-	must(t, follower.state.awaitApplied(background(t), r.LastIndex()))
+	must(t, follower.state.AwaitApplied(background(t), r.LastIndex()))
 	must(t, follower.Snapshot(background(t)))
 	follower.stop(t)
 	follower.run(t, id)
@@ -112,10 +115,10 @@ func testWantedTimeOutlastsARound(t *testing.T) {
 	nodes[0].stop(t)
 	nodes[1].stop(t)
 	r := nodes[2].reader
-	wanted := r.machine.Now() + 60_000
-	storeMax(&r.wanted, wanted)
-	if r.followerRound(new(round)) == nil {
+	wanted := r.Machine.Now() + 60_000
+	task.StoreMax(&r.Wanted, wanted)
+	if r.FollowerRound(new(read.Round)) == nil {
 		t.Fatal("a round has succeeded without a leader")
 	}
-	eventually(t, "the time is still wanted", func() bool { return r.wanted.Load() == wanted })
+	eventually(t, "the time is still wanted", func() bool { return r.Wanted.Load() == wanted })
 }

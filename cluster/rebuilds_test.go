@@ -12,6 +12,8 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/rebuild"
+	"github.com/raftkv/raftkv/cluster/internal/repair"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -21,7 +23,7 @@ import (
 // asked signals the first request.
 func (tn *testNode) gate() (asked <-chan struct{}, open chan<- struct{}) {
 	seen, way := make(chan struct{}, 1), make(chan struct{})
-	tn.trans.Handle(kindChunk, false, func(ctx context.Context, p transport.Peer, req []byte) ([]byte, error) {
+	tn.trans.Handle(rpc.KindChunk, false, func(ctx context.Context, p transport.Peer, req []byte) ([]byte, error) {
 		select {
 		case seen <- struct{}{}:
 		default:
@@ -29,7 +31,7 @@ func (tn *testNode) gate() (asked <-chan struct{}, open chan<- struct{}) {
 		select {
 		case <-way:
 			time.Sleep(time.Millisecond)
-			return tn.rebuilder.handleChunk(ctx, p, req)
+			return tn.rebuilder.HandleChunk(ctx, p, req)
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
@@ -40,8 +42,8 @@ func (tn *testNode) gate() (asked <-chan struct{}, open chan<- struct{}) {
 // prepareCopy copies a node's state for n2 under the nonce "nonce".
 func (tn *testNode) prepareCopy(t *testing.T) rebuild.Offer {
 	t.Helper()
-	s := tn.rebuilder.spools.Expect("n2", "nonce")
-	tn.rebuilder.spools.Reach("nonce", tn.machine.Snapshot)
+	s := tn.rebuilder.Spools.Expect("n2", "nonce")
+	tn.rebuilder.Spools.Reach("nonce", tn.machine.Snapshot)
 	offer, err := s.Await(background(t))
 	must(t, err)
 	return offer
@@ -71,14 +73,14 @@ func testRebuildDoesNotBlockRaft(t *testing.T) {
 	if n2.machine.Digest() == n1.machine.Digest() {
 		t.Error("n2 has the right state before it got it")
 	}
-	if err := n2.Snapshot(background(t)); err == nil || !strings.Contains(err.Error(), errRebuilding.Error()) {
+	if err := n2.Snapshot(background(t)); err == nil || !strings.Contains(err.Error(), repair.ErrRebuilding.Error()) {
 		t.Errorf("a snapshot would cut the log that the rebuild needs: %v", err)
 	}
 	close(open)
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	if n2.divergence.isDiverged() || n2.marked() {
+	if n2.divergence.IsDiverged() || n2.marked() {
 		t.Error("n2 is still marked")
 	}
 	n3.run(t, "n3")
@@ -105,40 +107,40 @@ func testReplay(t *testing.T) {
 	offer := n1.prepareCopy(t)
 	n1.fill(t, 1000, "v")
 	settle(t, nodes...)
-	begin := func() *rebuildJob {
-		rb := &rebuildJob{nonce: "nonce", ctx: background(t), from: offer, ended: make(chan error, 1)}
-		fresh, err := n2.rebuilder.load(rb)
+	begin := func() *repair.RebuildJob {
+		rb := &repair.RebuildJob{Nonce: "nonce", Ctx: background(t), From: offer, Ended: make(chan error, 1)}
+		fresh, err := n2.rebuilder.Load(rb)
 		if err != nil {
 			t.Fatal(err)
 		}
-		rb.fresh.Store(fresh)
+		rb.Fresh.Store(fresh)
 		return rb
 	}
 	to := n2.machine.Applied()
 
 	rb := begin()
-	if err := n2.rebuilder.replay(rb, rb.fresh.Load(), to); err != nil || rb.fresh.Load().Digest() != n2.machine.Digest() {
+	if err := n2.rebuilder.Replay(rb, rb.Fresh.Load(), to); err != nil || rb.Fresh.Load().Digest() != n2.machine.Digest() {
 		t.Errorf("replay: %v", err)
 	}
 	rb = begin()
 	another := to
 	another.Term++
-	if err := n2.rebuilder.replay(rb, rb.fresh.Load(), another); err == nil {
+	if err := n2.rebuilder.Replay(rb, rb.Fresh.Load(), another); err == nil {
 		t.Error("the log leads to a place where this node has never been")
 	}
 	rb = begin()
-	was := n2.state.applied.restored.Swap(offer.Index)
-	if err := n2.rebuilder.replay(rb, rb.fresh.Load(), to); err == nil {
+	was := n2.state.Applied.Restored.Swap(offer.Index)
+	if err := n2.rebuilder.Replay(rb, rb.Fresh.Load(), to); err == nil {
 		t.Error("entries that a snapshot may have skipped are replayed")
 	}
-	n2.state.applied.restored.Store(was)
+	n2.state.Applied.Restored.Store(was)
 	if err := n2.Snapshot(background(t)); err != nil {
 		t.Fatal(err)
 	}
 	n1.write(t, "SET k w")
 	settle(t, nodes...)
 	rb = begin()
-	if err := n2.rebuilder.replay(rb, rb.fresh.Load(), n2.machine.Applied()); !errors.Is(err, raft.ErrLogNotFound) {
+	if err := n2.rebuilder.Replay(rb, rb.Fresh.Load(), n2.machine.Applied()); !errors.Is(err, raft.ErrLogNotFound) {
 		t.Errorf("replay of what the log does not hold any more: %v", err)
 	}
 }
@@ -156,7 +158,7 @@ func testReplacedTailIsNotReplay(t *testing.T) {
 	a.run(t, "n1")
 	b := &entry.Batch{Proposals: []entry.Proposal{{System: true, Commands: []entry.Command{system.Audit("nonce", "")}}}}
 	g, _ := a.disk.Guard(shortLog{}, nil)
-	a.state.applied.boot.Store(10)
+	a.state.Applied.Boot.Store(10)
 	for _, tt := range []struct {
 		name     string
 		min, max uint64 // range to delete
@@ -169,7 +171,7 @@ func testReplacedTailIsNotReplay(t *testing.T) {
 		if err := g.DeleteRange(tt.min, tt.max); err != nil {
 			t.Fatal(err)
 		}
-		if got := a.state.applied.boot.Load(); got != tt.boot {
+		if got := a.state.Applied.Boot.Load(); got != tt.boot {
 			t.Errorf("%s: old up to %d, want %d", tt.name, got, tt.boot)
 		}
 	}
@@ -186,12 +188,12 @@ func TestRebuildFailsFastOnMissedMarker(t *testing.T) {
 func testRebuildFailsFastOnMissedMarker(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].write(t, "SET k v")
-	nodes[0].state.applied.boot.Store(1 << 40)
+	nodes[0].state.Applied.Boot.Store(1 << 40)
 	err := nodes[1].Rebuild(background(t), "")
 	if err == nil || !strings.Contains(err.Error(), "run it again") {
 		t.Fatalf("rebuild: %v, want a refusal", err)
 	}
-	nodes[0].state.applied.boot.Store(0)
+	nodes[0].state.Applied.Boot.Store(0)
 	heal(t, nodes[0], nodes[1])
 }
 
@@ -202,14 +204,14 @@ func testNoSpoolOnAFullDisk(t *testing.T) {
 	n1 := nodes[0]
 	n1.write(t, "SET k v")
 	settle(t, nodes...)
-	last := n1.state.raft.Load().LastIndex()
+	last := n1.state.Raft.Load().LastIndex()
 	eventually(t, "a refusal, unless the disk was measured just then", func() bool {
 		n1.fillDisk(t)
-		last = n1.state.raft.Load().LastIndex()
-		_, err := n1.rebuilder.handleSpool(background(t), spoolRequest{ID: "n2", Nonce: "1"})
+		last = n1.state.Raft.Load().LastIndex()
+		_, err := n1.rebuilder.HandleSpool(background(t), repair.SpoolRequest{ID: "n2", Nonce: "1"})
 		return err != nil && strings.Contains(err.Error(), "no room")
 	})
-	if now := n1.state.raft.Load().LastIndex(); now != last {
+	if now := n1.state.Raft.Load().LastIndex(); now != last {
 		t.Errorf("%d entries logged", now-last)
 	}
 }

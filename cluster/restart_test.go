@@ -19,9 +19,9 @@ func testRestartedLeaderIsReplaced(t *testing.T) {
 	defer open.Close()
 	// No more handshakes may follow: they would correct the address.
 	eventually(t, "the leader is connected", func() bool {
-		return leader.peers.liveness.alive(others[0].cfg.NodeID) && leader.peers.liveness.alive(others[1].cfg.NodeID)
+		return leader.peers.Liveness.Alive(others[0].cfg.NodeID) && leader.peers.Liveness.Alive(others[1].cfg.NodeID)
 	})
-	before, _ := leader.state.leaderTerm()
+	before, _ := leader.state.LeaderTerm()
 	for _, tn := range others {
 		tn.book.Learn(id, open.Addr().String())
 	}
@@ -29,7 +29,7 @@ func testRestartedLeaderIsReplaced(t *testing.T) {
 	leader.run(t, id)
 	for _, tn := range others {
 		eventually(t, "each has evidence, or knows the next term", func() bool {
-			return tn.elector.vacant(before) || tn.state.raft.Load().CurrentTerm() > before.Term
+			return tn.elector.Vacant(before) || tn.state.Raft.Load().CurrentTerm() > before.Term
 		})
 	}
 	useLongTimeouts(t, leader)
@@ -44,10 +44,10 @@ func TestRestartOfALivingLeaderIsNoEvidence(t *testing.T) {
 }
 func testRestartOfALivingLeaderIsNoEvidence(t *testing.T) {
 	_, leader, others := longTimeoutTrio(t)
-	before, _ := leader.state.leaderTerm()
-	leader.elector.announceRestart([]string{others[0].addr, others[1].addr})()
+	before, _ := leader.state.LeaderTerm()
+	leader.elector.AnnounceRestart([]string{others[0].addr, others[1].addr})()
 	for _, tn := range others {
-		if ended, _ := tn.elector.lastEnded(); ended == before {
+		if ended, _ := tn.elector.LastEnded(); ended == before {
 			t.Errorf("%s takes the leader for gone", tn.cfg.NodeID)
 		}
 	}
@@ -57,7 +57,7 @@ func TestNoTransferToStoppingNode(t *testing.T) { simulate(t, testNoTransferToSt
 func testNoTransferToStoppingNode(t *testing.T) {
 	_, leader, others := longTimeoutTrio(t)
 	others[0].TakeLeave(background(t))
-	eventually(t, "the other one is chosen", func() bool { return leader.transferer.successor(background(t)) == others[1].cfg.NodeID })
+	eventually(t, "the other one is chosen", func() bool { return leader.transferer.Successor(background(t)) == others[1].cfg.NodeID })
 	others[1].TakeLeave(background(t))
 	if _, err := leader.HandOver(background(t)); err == nil {
 		t.Error("leadership went to a node that stops")

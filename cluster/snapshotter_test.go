@@ -11,6 +11,9 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/repair"
+	"github.com/raftkv/raftkv/cluster/internal/snapshot"
 )
 
 // Members take snapshots one after another, the leader last.
@@ -18,7 +21,7 @@ func TestSnapshotsTakeTurns(t *testing.T) { simulate(t, testSnapshotsTakeTurns) 
 func testSnapshotsTakeTurns(t *testing.T) {
 	nodes := trio(t)
 	leader := leaderOf(t, nodes)
-	order := leader.snapshotter.order()
+	order := leader.snapshotter.Order()
 	if len(order) != 3 || order[2] != leader.cfg.NodeID || order[0] >= order[1] {
 		t.Fatalf("order %v, and %s leads", order, leader.cfg.NodeID)
 	}
@@ -27,20 +30,20 @@ func testSnapshotsTakeTurns(t *testing.T) {
 	}
 	first, second := byID(order[0]), byID(order[1])
 
-	second.snapshotter.stats.writing.Add(1)
-	if first.snapshotter.myTurn() || leader.snapshotter.myTurn() {
+	second.snapshotter.Stats.Writing.Add(1)
+	if first.snapshotter.MyTurn() || leader.snapshotter.MyTurn() {
 		t.Error("two would write at once")
 	}
-	second.snapshotter.stats.writing.Add(-1)
-	second.snapshotter.stats.wants.Store(true)
-	if !first.snapshotter.myTurn() {
+	second.snapshotter.Stats.Writing.Add(-1)
+	second.snapshotter.Stats.Wants.Store(true)
+	if !first.snapshotter.MyTurn() {
 		t.Error("the first gives way to the second")
 	}
-	if leader.snapshotter.myTurn() {
+	if leader.snapshotter.MyTurn() {
 		t.Error("the leader does not give way")
 	}
-	second.snapshotter.stats.wants.Store(false)
-	if !leader.snapshotter.myTurn() {
+	second.snapshotter.Stats.Wants.Store(false)
+	if !leader.snapshotter.MyTurn() {
 		t.Error("the leader gives way to nobody")
 	}
 }
@@ -50,7 +53,7 @@ func testSnapshotsTakeTurns(t *testing.T) {
 func TestSnapshotFallsDue(t *testing.T) { simulate(t, testSnapshotFallsDue) }
 func testSnapshotFallsDue(t *testing.T) {
 	tn := newNode(t, "n1")
-	tn.snapshotPolicy = &policy{MinBytes: 1 << 20, MaxBytes: 1 << 20, Idle: 100 << 10, Ticks: 2, Tick: time.Millisecond}
+	tn.snapshotPolicy = &snapshot.Policy{MinBytes: 1 << 20, MaxBytes: 1 << 20, Idle: 100 << 10, Ticks: 2, Tick: time.Millisecond}
 	tn.run(t, "n1")
 	write := func(bytes int) {
 		t.Helper()
@@ -60,10 +63,10 @@ func testSnapshotFallsDue(t *testing.T) {
 	}
 	write(1 << 20) // more than enough, under load and then idle
 	eventually(t, "a snapshot of nearly all", func() bool {
-		return tn.Status(t.Context()).SnapshotIndex > 0 && tn.snapshotter.stats.state() == noSnapshot && tn.snapshotter.stats.since() < 100<<10
+		return tn.Status(t.Context()).SnapshotIndex > 0 && tn.snapshotter.Stats.State() == peer.NoSnapshot && tn.snapshotter.Stats.Since() < 100<<10
 	})
-	if tn.snapshotter.stats.size.Load() < 50_000 {
-		t.Errorf("its size is said to be %d bytes", tn.snapshotter.stats.size.Load())
+	if tn.snapshotter.Stats.Size.Load() < 50_000 {
+		t.Errorf("its size is said to be %d bytes", tn.snapshotter.Stats.Size.Load())
 	}
 }
 
@@ -74,7 +77,7 @@ func TestSnapshotAfterSlowEntries(t *testing.T) {
 	tn := newNode(t, "n1")
 	tn.wait, tn.production = time.Minute, true
 	tn.addr = "127.0.0.1:0"
-	tn.snapshotPolicy = &policy{MinBytes: 1 << 20, MaxBytes: 1 << 20, Idle: 1 << 20, Tick: time.Millisecond, PerSecond: 100 << 20}
+	tn.snapshotPolicy = &snapshot.Policy{MinBytes: 1 << 20, MaxBytes: 1 << 20, Idle: 1 << 20, Tick: time.Millisecond, PerSecond: 100 << 20}
 	tn.run(t, "n1")
 	if _, err := tn.do(0, [][]byte{[]byte("EVAL"), []byte("for i = 1, 5e7 do end"), []byte("0")}); err != nil {
 		t.Fatal(err)
@@ -95,22 +98,22 @@ func testSnapshotStats(t *testing.T) {
 	if err := leader.Snapshot(background(t)); err != nil {
 		t.Fatal(err)
 	}
-	size := leader.snapshotter.stats.size.Load()
+	size := leader.snapshotter.Stats.Size.Load()
 	joins.run(t, "n2")
-	joins.snapshotter.stats.applied.bytes.Add(1 << 40) // as if it had applied a lot before falling behind
+	joins.snapshotter.Stats.Applied.Bytes.Add(1 << 40) // as if it had applied a lot before falling behind
 	if err := leader.Join(background(t), api.JoinRequest{ID: "n2", Raft: joins.addr}); err != nil {
 		t.Fatal(err)
 	}
 	check := func(when string, tn *testNode) {
 		t.Helper()
-		if got := tn.snapshotter.stats.size.Load(); got != size {
+		if got := tn.snapshotter.Stats.Size.Load(); got != size {
 			t.Errorf("%s: the newest snapshot has %d bytes, it is said to have %d", when, size, got)
 		}
-		if got := tn.snapshotter.stats.since(); got > 10_000 {
+		if got := tn.snapshotter.Stats.Since(); got > 10_000 {
 			t.Errorf("%s: %d bytes are said to have been applied since", when, got)
 		}
 	}
-	eventually(t, "n2 has the snapshot", func() bool { return joins.state.applied.restored.Load() > 0 })
+	eventually(t, "n2 has the snapshot", func() bool { return joins.state.Applied.Restored.Load() > 0 })
 	check("sent by a leader", joins)
 	leader.stop(t)
 	leader.run(t, "n1")
@@ -121,7 +124,7 @@ func testSnapshotStats(t *testing.T) {
 func TestFailedSnapshotReleasesTurn(t *testing.T) { simulate(t, testFailedSnapshotReleasesTurn) }
 func testFailedSnapshotReleasesTurn(t *testing.T) {
 	tn := newNode(t, "n1")
-	tn.snapshotPolicy = &policy{MinBytes: 1 << 10, MaxBytes: 1 << 10, Idle: 1 << 10, Ticks: 2, Tick: time.Millisecond}
+	tn.snapshotPolicy = &snapshot.Policy{MinBytes: 1 << 10, MaxBytes: 1 << 10, Idle: 1 << 10, Ticks: 2, Tick: time.Millisecond}
 	var log logText
 	tn.logs = &log
 	tn.run(t, "n1")
@@ -132,7 +135,7 @@ func testFailedSnapshotReleasesTurn(t *testing.T) {
 	}
 	tn.write(t, "SET k "+strings.Repeat("v", 2<<10))
 	eventually(t, "a failure", func() bool { return log.count("snapshot not written") > 0 })
-	if got := tn.snapshotter.stats.state(); got != noSnapshot { // checked during the backoff
+	if got := tn.snapshotter.Stats.State(); got != peer.NoSnapshot { // checked during the backoff
 		t.Errorf("others are told %d", got)
 	}
 }
@@ -143,13 +146,13 @@ func testRebuildSnapshotIsNotThrottled(t *testing.T) {
 	tn := newNode(t, "n1")
 	tn.run(t, "n1")
 	tn.write(t, "SET k v")
-	s := tn.snapshotter.capture(nil)
-	if got := s.urgency(); got != 0 {
+	s := tn.snapshotter.Capture(nil)
+	if got := s.Urgency(); got != 0 {
 		t.Errorf("urgency %v, want 0", got)
 	}
-	tn.rebuilder.job.Store(&rebuildJob{installed: true})
-	defer tn.rebuilder.job.Store(nil)
-	if got := s.urgency(); got != 1 {
+	tn.rebuilder.Job.Store(&repair.RebuildJob{Installed: true})
+	defer tn.rebuilder.Job.Store(nil)
+	if got := s.Urgency(); got != 1 {
 		t.Errorf("while it is rebuilt: urgency %v, want 1", got)
 	}
 }

@@ -8,14 +8,16 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/leadership"
+	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
 // Loading reports whether Start has yet to restore the node's state.
-func (n *Node) Loading() bool { return n.state.loading.Load() }
+func (n *Node) Loading() bool { return n.state.Loading.Load() }
 
 // LeadersUsers returns the ACL revision from a recent leader hint.
-func (n *Node) LeadersUsers() (revision uint64, ok bool) { return n.hints.usersRevision() }
+func (n *Node) LeadersUsers() (revision uint64, ok bool) { return n.hints.UsersRevision() }
 
 // Scout polls the other members for leader hints until ctx is done. It may be called before Start.
 func (n *Node) Scout(ctx context.Context) {
@@ -33,24 +35,24 @@ func (n *Node) Scout(ctx context.Context) {
 func (n *Node) pollHints(ctx context.Context, id string) {
 	const minBackoff, maxBackoff = 5 * time.Millisecond, 100 * time.Millisecond
 	for backoff := minBackoff; ctx.Err() == nil && n.canCatchUp(); backoff = min(2*backoff, maxBackoff) {
-		n.hints.refresh(ctx, n.trans, id, n.peers.liveness.recordHint)
-		sleep(ctx, backoff)
+		n.hints.Refresh(ctx, n.trans, id, n.peers.Liveness.RecordHint)
+		task.Sleep(ctx, backoff)
 	}
 }
 
 // canCatchUp reports whether waiting for the leader can bring this node up to date. A removed or
 // diverged node cannot catch up, and uses the ACLs that it has.
 func (n *Node) canCatchUp() bool {
-	return n.state.identity().State != datadir.Left && (n.Loading() || !n.divergence.isDiverged())
+	return n.state.Identity().State != datadir.Left && (n.Loading() || !n.divergence.IsDiverged())
 }
 
 // handleLeaderHint returns a hint if this node is the leader and the caller is a member.
 func (n *Node) handleLeaderHint(ctx context.Context, from transport.Peer, _ []byte) ([]byte, error) {
-	if _, ok := n.leadership.serving(); !ok || !n.state.inConfig(from.ID) {
+	if _, ok := n.leadership.Serving(); !ok || !n.state.InConfig(from.ID) {
 		return nil, api.ErrNoLeader
 	}
-	if _, err := n.reader.leaderBarrier(ctx); err != nil {
+	if _, err := n.reader.LeaderBarrier(ctx); err != nil {
 		return nil, err
 	}
-	return json.Marshal(leaderHint{Leader: n.state.self(), Members: n.status.members(), Users: n.machine.UsersRevision()})
+	return json.Marshal(leadership.LeaderHint{Leader: n.state.Self(), Members: n.status.members(), Users: n.machine.UsersRevision()})
 }

@@ -12,6 +12,11 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/leadership"
+	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/repair"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/snapshot"
 	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
@@ -20,43 +25,43 @@ import (
 
 // statusReporter assembles the cluster status for RAFT.STATUS and related commands.
 type statusReporter struct {
-	state    *core
+	state    *replica.State
 	machine  *fsm.Machine
 	trans    *transport.Transport
 	watchdog *poison.Watchdog
 	ports    api.Ports
 
-	hints      *hintCache
-	stats      *snapshotStats
-	auditor    *auditor
+	hints      *leadership.HintCache
+	stats      *snapshot.Stats
+	auditor    *repair.Auditor
 	book       *datadir.Book
-	divergence *divergence
-	former     *formerCluster
-	leadership *tracker
-	peers      *peers
+	divergence *repair.Divergence
+	former     *leadership.FormerCluster
+	leadership *leadership.Tracker
+	peers      *peer.Monitor
 }
 
 // members returns all members and their roles, sorted by ID.
 func (s *statusReporter) members() []api.MemberStatus {
-	if s.state.loading.Load() {
-		if all := s.hints.members(s.book); len(all) > 0 {
+	if s.state.Loading.Load() {
+		if all := s.hints.Members(s.book); len(all) > 0 {
 			return all
 		}
 	}
-	if s.state.raft.Load() == nil {
+	if s.state.Raft.Load() == nil {
 		return s.onlySelf()
 	}
-	leader, _, _ := s.leadership.leader()
-	if s.state.identity().State == datadir.Left {
+	leader, _, _ := s.leadership.Leader()
+	if s.state.Identity().State == datadir.Left {
 		return s.formerMembers(leader.ID)
 	}
-	servers := s.state.servers()
+	servers := s.state.Servers()
 	if len(servers) == 0 {
 		return s.onlySelf()
 	}
 	var all []api.MemberStatus
 	for _, server := range servers {
-		m, ok := s.leadership.member(string(server.ID))
+		m, ok := s.leadership.Member(string(server.ID))
 		if !ok {
 			m.ID = string(server.ID)
 			m.Raft, _ = s.book.Address(m.ID)
@@ -65,12 +70,12 @@ func (s *statusReporter) members() []api.MemberStatus {
 		switch {
 		case m.ID == leader.ID:
 			role = api.Leader
-		case m.ID == s.state.id && s.divergence.isDiverged():
+		case m.ID == s.state.ID && s.divergence.IsDiverged():
 			role = api.Diverged
 		case server.Suffrage != raft.Voter:
 			role = api.Learner
-		case m.ID == s.state.id:
-			role = s.peers.role()
+		case m.ID == s.state.ID:
+			role = s.peers.Role()
 		}
 		all = append(all, s.member(m, role, server.Suffrage == raft.Voter))
 	}
@@ -80,10 +85,10 @@ func (s *statusReporter) members() []api.MemberStatus {
 
 // member combines a member's record with its cached liveness.
 func (s *statusReporter) member(m system.Member, role api.Role, voter bool) api.MemberStatus {
-	one := s.peers.liveness.status(m.ID)
+	one := s.peers.Liveness.Status(m.ID)
 	switch {
-	case m.ID == s.state.id:
-		one = api.MemberStatus{Alive: role != api.Diverged, Ports: s.ports, Heard: api.Heard{Index: s.state.applied.index.Load()}}
+	case m.ID == s.state.ID:
+		one = api.MemberStatus{Alive: role != api.Diverged, Ports: s.ports, Heard: api.Heard{Index: s.state.Applied.Index.Load()}}
 	case role == api.Leader:
 		one.Alive, one.Missed = true, false
 	case !s.trans.Linked(m.ID): // detects a killed process immediately
@@ -95,14 +100,14 @@ func (s *statusReporter) member(m system.Member, role api.Role, voter bool) api.
 
 // onlySelf returns the member list of a node without peers.
 func (s *statusReporter) onlySelf() []api.MemberStatus {
-	role := s.peers.role()
-	return []api.MemberStatus{{Member: s.state.self(), Role: role, Voter: role == api.Leader, Alive: true, Ports: s.ports}}
+	role := s.peers.Role()
+	return []api.MemberStatus{{Member: s.state.Self(), Role: role, Voter: role == api.Leader, Alive: true, Ports: s.ports}}
 }
 
 // formerMembers returns the member list as a removed node knows it.
 func (s *statusReporter) formerMembers(leader string) []api.MemberStatus {
 	var all []api.MemberStatus
-	for _, m := range s.former.members() {
+	for _, m := range s.former.Members() {
 		role := api.Follower
 		switch {
 		case m.ID == leader:
@@ -110,7 +115,7 @@ func (s *statusReporter) formerMembers(leader string) []api.MemberStatus {
 		case m.Learner:
 			role = api.Learner
 		}
-		all = append(all, api.MemberStatus{Member: m, Role: role, Alive: s.peers.liveness.alive(m.ID), Ports: s.peers.liveness.status(m.ID).Ports})
+		all = append(all, api.MemberStatus{Member: m, Role: role, Alive: s.peers.Liveness.Alive(m.ID), Ports: s.peers.Liveness.Status(m.ID).Ports})
 	}
 	slices.SortFunc(all, func(a, b api.MemberStatus) int { return strings.Compare(a.ID, b.ID) })
 	return all
@@ -118,28 +123,28 @@ func (s *statusReporter) formerMembers(leader string) []api.MemberStatus {
 
 // report returns the cluster status, polling the other members for their progress.
 func (s *statusReporter) report(ctx context.Context) api.Status {
-	id := s.state.identity()
-	report := api.Status{NodeID: id.NodeID, ClusterID: id.Cluster, ClusterVersion: s.machine.Version(), Role: s.peers.role(), Nodes: s.members(), Audit: s.auditor.report()}
+	id := s.state.Identity()
+	report := api.Status{NodeID: id.NodeID, ClusterID: id.Cluster, ClusterVersion: s.machine.Version(), Role: s.peers.Role(), Nodes: s.members(), Audit: s.auditor.Report()}
 	if id.State == datadir.Pristine {
-		report.ClusterID, report.ClusterVersion = id.UUID, s.state.maxVersion
+		report.ClusterID, report.ClusterVersion = id.UUID, s.state.MaxVersion
 	}
-	report.Leader, _, _ = s.leadership.leader()
+	report.Leader, _, _ = s.leadership.Leader()
 	report.Slow = s.watchdog.Slow()
-	if r := s.state.raft.Load(); r != nil {
+	if r := s.state.Raft.Load(); r != nil {
 		report.Term, report.CommitIndex, report.LastLogIndex = r.CurrentTerm(), r.CommitIndex(), r.LastIndex()
-		report.AppliedIndex = s.state.applied.index.Load()
-		report.SnapshotIndex = r.snapshotIndex()
+		report.AppliedIndex = s.state.Applied.Index.Load()
+		report.SnapshotIndex = r.SnapshotIndex()
 	}
-	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	ctx, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
 	defer cancel()
-	answers := make([]progress, len(report.Nodes))
+	answers := make([]peer.Progress, len(report.Nodes))
 	var wg sync.WaitGroup
 	for i := range report.Nodes {
 		wg.Go(func() {
-			p, err := s.peers.fetchProgress(ctx, report.Nodes[i].ID)
+			p, err := s.peers.FetchProgress(ctx, report.Nodes[i].ID)
 			m := &report.Nodes[i]
 			answers[i], m.Reachable = p, err == nil
-			if old := (*oldBinaryError)(nil); errors.As(err, &old) {
+			if old := (*peer.OldBinaryError)(nil); errors.As(err, &old) {
 				m.Problem = old.Error()
 			}
 			// A node that timed out may still be alive; a refused connection means it is down.
@@ -172,7 +177,7 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 }
 
 // connectProblem names the members that cannot connect to a member, or returns "".
-func connectProblem(id string, members []api.MemberStatus, answers []progress) string {
+func connectProblem(id string, members []api.MemberStatus, answers []peer.Progress) string {
 	var problems []string
 	for i, p := range answers {
 		if err, ok := p.Unreachable[id]; ok {
@@ -184,13 +189,13 @@ func connectProblem(id string, members []api.MemberStatus, answers []progress) s
 
 // local returns this node's local statistics.
 func (s *statusReporter) local() api.Local {
-	l := api.Local{LeaderSilence: -1, Snapshots: s.stats.info(time.Now())}
+	l := api.Local{LeaderSilence: -1, Snapshots: s.stats.Info(time.Now())}
 	l.Syncs.Full, l.Syncs.Partial = s.trans.Syncs()
-	r := s.state.raft.Load()
+	r := s.state.Raft.Load()
 	if r == nil {
 		return l
 	}
-	l.FirstIndex, _ = r.logs.FirstIndex()
+	l.FirstIndex, _ = r.Logs.FirstIndex()
 	if at := r.LastContact(); !at.IsZero() && r.State() != raft.Leader {
 		l.LeaderSilence = time.Since(at)
 	}

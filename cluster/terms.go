@@ -9,6 +9,10 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/internal/failover"
+	"github.com/raftkv/raftkv/cluster/internal/repair"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -17,42 +21,42 @@ import (
 
 // termOpener commits the first entry of each term that this node leads.
 type termOpener struct {
-	state   *core
-	tasks   *taskGroup
+	state   *replica.State
+	tasks   *task.Group
 	machine *fsm.Machine
 	trans   *transport.Transport
-	timing  timing
+	timing  replica.Timing
 
 	clock        *clock.Clock
-	clockMonitor *clockMonitor
-	divergence   *divergence
-	elector      *elector
+	clockMonitor *failover.ClockMonitor
+	divergence   *repair.Divergence
+	elector      *failover.Elector
 
 	opening atomic.Uint64 // batch ID of the current opening entry
 }
 
 // run reacts to leadership changes. It must not block, because hashicorp/raft's main loop waits on
 // its channels.
-func (t *termOpener) run(r *raftNode, notify <-chan bool, observed <-chan raft.Observation) {
+func (t *termOpener) run(r *replica.RaftNode, notify <-chan bool, observed <-chan raft.Observation) {
 	var opened uint64
 	for {
 		select {
 		case leads := <-notify:
 			if !leads {
 				was := opened
-				t.tasks.Go(func() { t.elector.reclaim(was) })
+				t.tasks.Go(func() { t.elector.Reclaim(was) })
 			}
 		case <-observed:
-		case <-r.stopped:
+		case <-r.Stopped:
 			return
-		case <-t.tasks.ctx.Done():
+		case <-t.tasks.Ctx.Done():
 			// Keep draining until hashicorp/raft has stopped.
 			for {
 				select {
 				case <-notify:
 				case <-observed:
 					t.trans.Rouse()
-				case <-r.stopped:
+				case <-r.Stopped:
 					return
 				}
 			}
@@ -63,22 +67,22 @@ func (t *termOpener) run(r *raftNode, notify <-chan bool, observed <-chan raft.O
 		}
 		if term := r.CurrentTerm(); r.State() == raft.Leader && term != opened {
 			opened = term
-			t.elector.becameLeader(term)
+			t.elector.BecameLeader(term)
 			t.tasks.Go(func() { t.open(r, term) })
 		}
-		t.state.changed.Broadcast()
+		t.state.Changed.Broadcast()
 	}
 }
 
 // electSelf campaigns immediately if this node is the only voter, since there is no heartbeat to
 // wait for.
-func (t *termOpener) electSelf(r *raftNode) {
-	if voters := t.state.voters(); len(voters) != 1 || voters[0] != t.state.id {
+func (t *termOpener) electSelf(r *replica.RaftNode) {
+	if voters := t.state.Voters(); len(voters) != 1 || voters[0] != t.state.ID {
 		return
 	}
-	ctx, cancel := context.WithTimeout(t.tasks.ctx, t.timing.heartbeat) // the election timeout takes over after this
+	ctx, cancel := context.WithTimeout(t.tasks.Ctx, t.timing.Heartbeat) // the election timeout takes over after this
 	defer cancel()
-	for changed := t.state.changed.C(); !t.trans.Admitted(); changed = t.state.changed.C() {
+	for changed := t.state.Changed.C(); !t.trans.Admitted(); changed = t.state.Changed.C() {
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -90,24 +94,24 @@ func (t *termOpener) electSelf(r *raftNode) {
 
 // open proposes the first entry of a term. Like raft.Barrier, applying it implies that everything
 // committed by earlier leaders is applied. Only then is the log clock known.
-func (t *termOpener) open(r *raftNode, term uint64) {
-	if t.divergence.isDiverged() { // it will step down soon, and its clock may be wrong too
+func (t *termOpener) open(r *replica.RaftNode, term uint64) {
+	if t.divergence.IsDiverged() { // it will step down soon, and its clock may be wrong too
 		return
 	}
-	if !t.clock.Count(t.state.otherVoters()) { // typical after a cold start; takes one round trip
-		t.clockMonitor.sampleClocks()
+	if !t.clock.Count(t.state.OtherVoters()) { // typical after a cold start; takes one round trip
+		t.clockMonitor.SampleClocks()
 	}
-	for t.tasks.ctx.Err() == nil && r.State() == raft.Leader && r.CurrentTerm() == term {
+	for t.tasks.Ctx.Err() == nil && r.State() == raft.Leader && r.CurrentTerm() == term {
 		b := entry.Batch{ID: rand.Uint64()} // no timestamp: the last committed time is not known yet
 		if cmds := t.openingCommands(); len(cmds) > 0 {
 			b.Proposals = []entry.Proposal{{System: true, Commands: cmds}}
 		}
-		b.Version = t.state.batchVersion(b.Proposals)
+		b.Version = t.state.BatchVersion(b.Proposals)
 		t.opening.Store(b.ID)
-		if r.do(func() raft.Future { return r.Apply(entry.Append(nil, &b), adminTimeout) }) == nil {
+		if r.Do(func() raft.Future { return r.Apply(entry.Append(nil, &b), replica.AdminTimeout) }) == nil {
 			return
 		}
-		sleep(t.tasks.ctx, retryInterval)
+		task.Sleep(t.tasks.Ctx, replica.RetryInterval)
 	}
 }
 
@@ -115,13 +119,13 @@ func (t *termOpener) open(r *raftNode, term uint64) {
 // cluster at the newest supported version, and announce this node's addresses if they have changed.
 func (t *termOpener) openingCommands() []entry.Command {
 	var cmds []entry.Command
-	id, me := t.state.identity(), t.state.self()
+	id, me := t.state.Identity(), t.state.Self()
 	if id.State == datadir.Founded && t.machine.ClusterID() == "" {
 		cmds = append(cmds, system.ClusterInit(id.Cluster))
 		// The state machine is also empty after a restart. If there is a log, the cluster may be at
 		// an older version and have other members.
-		if t.state.applied.boot.Load() == 0 {
-			cmds = append(cmds, system.ClusterVersion(t.state.maxVersion))
+		if t.state.Applied.Boot.Load() == 0 {
+			cmds = append(cmds, system.ClusterVersion(t.state.MaxVersion))
 		}
 	}
 	if known, _ := t.machine.Member(me.ID); known != me {

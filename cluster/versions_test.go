@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/offline"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -59,7 +60,7 @@ func wantBlockedBy(t *testing.T, nodes []*testNode, want string) {
 		}
 	}()
 	eventually(t, "held up by "+want, func() bool {
-		to, behind, err := leaderOf(t, nodes).upgrader.raiseOnce(background(t))
+		to, behind, err := leaderOf(t, nodes).upgrader.RaiseOnce(background(t))
 		if to != 0 || err != nil {
 			t.Fatalf("raised to %d, %v; %s was to hold it up", to, err, want)
 		}
@@ -87,12 +88,12 @@ func (tn *testNode) system(cmds ...entry.Command) (reply string, err error) {
 // batches returns the batches in a node's log.
 func (tn *testNode) batches(t *testing.T) (all []*entry.Batch) {
 	t.Helper()
-	r := tn.Node.state.raft.Load()
-	first, err := r.logs.FirstIndex()
+	r := tn.Node.state.Raft.Load()
+	first, err := r.Logs.FirstIndex()
 	must(t, err)
 	for i := first; i <= r.LastIndex(); i++ {
 		var l raft.Log
-		must(t, r.logs.GetLog(i, &l))
+		must(t, r.Logs.GetLog(i, &l))
 		if l.Type == raft.LogCommand {
 			b, err := entry.Decode(l.Data)
 			must(t, err)
@@ -157,7 +158,7 @@ func testRollingUpgrade(t *testing.T) {
 		if _, err := leaderOf(t, nodes).system(bob); !errors.As(err, &refused) || !strings.Contains(err.Error(), "knows cluster version 2, and the cluster is at 1") {
 			t.Errorf("users in a mixed cluster: %v", err)
 		}
-		for _, change := range []error{leaderOf(t, nodes).tokens.handleToken(background(t), tokenRequest{Off: true}), leaderOf(t, nodes).tokens.handleToken(background(t), tokenRequest{Hash: system.HashToken("a"), TTL: 1000})} {
+		for _, change := range []error{leaderOf(t, nodes).tokens.HandleToken(background(t), membership.TokenRequest{Off: true}), leaderOf(t, nodes).tokens.HandleToken(background(t), membership.TokenRequest{Hash: system.HashToken("a"), TTL: 1000})} {
 			if !errors.As(change, &refused) {
 				t.Errorf("join tokens in a mixed cluster: %v", change)
 			}
@@ -193,7 +194,7 @@ func testRollingUpgrade(t *testing.T) {
 	// Another leader does not raise the version again, and a snapshot keeps it.
 	must(t, leader.Transfer(background(t), ""))
 	leader = leaderOf(t, nodes)
-	if to, behind, err := leader.upgrader.raiseOnce(background(t)); to != 0 || behind != "" && err != nil {
+	if to, behind, err := leader.upgrader.RaiseOnce(background(t)); to != 0 || behind != "" && err != nil {
 		t.Errorf("raised again, to %d", to)
 	}
 	checkRaised(t, leader.batches(t))
@@ -234,7 +235,7 @@ func testLearnerHoldsTheVersion(t *testing.T) {
 	a.run(t, "n1")
 	b.run(t, "n2")
 	must(t, a.Join(background(t), api.JoinRequest{ID: "n2", Raft: b.addr, Learner: true}))
-	must(t, a.proposer.proposeSystem(background(t), system.MemberSet(system.Member{ID: "n3", Raft: freeAddr()})))
+	must(t, a.proposer.ProposeSystem(background(t), system.MemberSet(system.Member{ID: "n3", Raft: freeAddr()})))
 	a.upgrade(t)
 	pair := []*testNode{a, b}
 	wantBlockedBy(t, pair, "n2 (knows 1), n3 (no answer)")
@@ -254,7 +255,7 @@ func testNewBinaryJoinsOldCluster(t *testing.T) {
 	a.run(t, "n1")
 	a.write(t, "SET k v")
 	b.run(t, "n2", a.addr)
-	eventually(t, "n2 votes", func() bool { return len(a.state.otherVoters()) == 1 })
+	eventually(t, "n2 votes", func() bool { return len(a.state.OtherVoters()) == 1 })
 	if got := b.read(t, "GET k"); got != "$1\r\nv\r\n" {
 		t.Errorf("GET = %q", got)
 	}
@@ -312,7 +313,7 @@ func testRecoveredNodeIsUpgraded(t *testing.T, recoverDir func(string) error) {
 	a.addr, b.addr = ports.Free(t), ports.Free(t) // reserved, so the probes reach no other process
 	a.maxVersion, b.maxVersion = feature.First, feature.First
 	startTrio(t, []*testNode{a, b})
-	eventually(t, "n2 votes", func() bool { return len(a.state.otherVoters()) == 1 })
+	eventually(t, "n2 votes", func() bool { return len(a.state.OtherVoters()) == 1 })
 	a.write(t, "SET k v")
 	if got := b.read(t, "GET k"); got != "$1\r\nv\r\n" {
 		t.Errorf("GET = %q", got)
@@ -346,7 +347,7 @@ func testOldBinaryCannotJoin(t *testing.T) {
 		if !errors.As(err, &refused) || !refused.Final || !strings.Contains(err.Error(), want) {
 			t.Errorf("join: %v", err)
 		}
-		if got := b.state.identity().State; got != datadir.Pristine {
+		if got := b.state.Identity().State; got != datadir.Pristine {
 			t.Errorf("a node that was refused is %s", got)
 		}
 		a.write(t, "SET k v")
@@ -357,7 +358,7 @@ func testOldBinaryCannotJoin(t *testing.T) {
 	b.stop(t)
 	b.maxVersion = 0
 	b.run(t, "n2", a.addr)
-	eventually(t, "n2 votes", func() bool { return len(a.state.otherVoters()) == 1 })
+	eventually(t, "n2 votes", func() bool { return len(a.state.OtherVoters()) == 1 })
 }
 
 // An entry or snapshot from a newer binary is fatal, and the error includes a remedy. Otherwise the

@@ -1,0 +1,219 @@
+package cluster
+
+import (
+	"context"
+	"crypto/tls"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/faults"
+	"github.com/raftkv/raftkv/cluster/internal/membership"
+	"github.com/raftkv/raftkv/cluster/internal/write"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// This file is the Node's API. Each method delegates to the part that implements it.
+
+// Submit queues proposals to be committed in the given order.
+func (n *Node) Submit(ps []api.Proposal) {
+	if len(ps) > 0 && ps[0].Forward {
+		n.proposalForwarder.Forward(ps)
+	} else {
+		n.proposer.Submit(ps)
+	}
+}
+
+// Wait submits a blocking command outside MULTI. p.Done is called exactly once:
+//   - with a reply, once the command is served or rejected;
+//   - with neither reply nor error, if it was canceled and consumed nothing;
+//   - with an error, as for Submit.
+//
+// cancel may be called from any goroutine, at any time, and more than once.
+func (n *Node) Wait(p api.Proposal) (cancel func()) {
+	p.Done = faults.HandOver(p.Commands[0].Args[0], p.Done)
+	if p.Forward {
+		return n.proposalForwarder.ForwardWait(p)
+	}
+	return n.blocker.Begin(p)
+}
+
+// Tick waits until the log clock reaches now.
+func (n *Node) Tick(ctx context.Context, now int64) error { return n.reader.Tick(ctx, now) }
+
+// ReadBarrier waits until every write acknowledged before the call is applied locally. It fails on
+// a follower.
+func (n *Node) ReadBarrier(ctx context.Context) (now int64, err error) {
+	return n.reader.LeaderBarrier(ctx)
+}
+
+// FollowerBarrier is like ReadBarrier but works on any node.
+func (n *Node) FollowerBarrier(ctx context.Context) (now int64, err error) {
+	return n.reader.FollowerBarrier(ctx)
+}
+
+// Freshness returns an upper bound on the staleness of the local state. If the bound exceeds renew,
+// it starts a barrier in the background.
+func (n *Node) Freshness(renew time.Duration) (api.Freshness, error) {
+	return n.reader.Freshness(renew)
+}
+
+// Used reports a key access to the leader, which uses it to choose keys to evict.
+func (n *Node) Used(db int, key []byte) { n.outbox.Forwarded.Used(db, key) }
+
+// Forward runs a command on the leader. It returns ErrUnknownOutcome if it cannot tell whether the
+// command was executed.
+func (n *Node) Forward(ctx context.Context, c api.Caller, args [][]byte) ([]byte, error) {
+	return n.commandForwarder.Forward(ctx, c, args)
+}
+
+// OnForward sets the function that runs commands forwarded by other nodes. Call it before
+// Start.
+func (n *Node) OnForward(run func(context.Context, api.Caller, [][]byte) ([]byte, error)) {
+	n.commandForwarder.Execute = run
+}
+
+// Publish delivers messages to subscribers on all nodes, in a single cluster-wide order.
+func (n *Node) Publish(ctx context.Context, ms []api.Message) error {
+	return n.publisher.hub.Publish(ctx, ms)
+}
+
+// Post is like Publish for one message, but does not wait.
+func (n *Node) Post(m api.Message) { n.publisher.hub.Post(m) }
+
+// Listen waits until this node receives all newly published messages. It gives up after a short
+// time if there is no leader.
+func (n *Node) Listen(ctx context.Context) { n.publisher.hub.Listen(ctx) }
+
+// OnMessage sets the pub/sub callbacks: deliver passes messages to local clients and sets
+// Receivers, and listening reports whether there are subscribers. Neither may block or call the
+// Node. Call OnMessage before Start.
+func (n *Node) OnMessage(deliver func([]api.Message), listening func() bool) {
+	n.publisher.hub.Deliver, n.publisher.hub.Listening = deliver, listening
+}
+
+// Settled reports whether this leader has applied everything acknowledged before its term.
+func (n *Node) Settled() bool { return n.leadership.Settled() }
+
+// Leader returns the leader and its advertised addresses. self reports whether it is this node; ok
+// is false if no live leader is known.
+func (n *Node) Leader() (m system.Member, self, ok bool) { return n.leadership.Leader() }
+
+// Members returns all members and their roles, sorted by ID.
+func (n *Node) Members() []api.MemberStatus { return n.status.members() }
+
+// Status returns the cluster status, polling the other members for their progress.
+func (n *Node) Status(ctx context.Context) api.Status { return n.status.report(ctx) }
+
+// Holders returns the number of followers that have stored index durably. It fails on a follower.
+func (n *Node) Holders(index uint64) (int, error) { return n.acks.Count(index) }
+
+// AwaitHolders calls notify once want followers have stored index, or this node is no longer the
+// leader.
+func (n *Node) AwaitHolders(index uint64, want int, notify func()) (stop func()) {
+	return n.acks.Await(index, want, notify)
+}
+
+// AskHolders is like Holders but works on any node. The leader waits briefly for the count to reach
+// want.
+func (n *Node) AskHolders(ctx context.Context, index uint64, want int) (int, error) {
+	return n.acks.Query(ctx, write.AckRequest{index, want})
+}
+
+// Join adds a node at an operator's request.
+func (n *Node) Join(ctx context.Context, r api.JoinRequest) error { return n.admin.Join(ctx, r) }
+
+// Leave removes a node; "" means this one. It refuses if the remaining voters have no quorum.
+func (n *Node) Leave(ctx context.Context, id string) error {
+	return n.admin.Leave(ctx, membership.LeaveRequest{ID: id})
+}
+
+// ForceLeave is Leave without the quorum check.
+func (n *Node) ForceLeave(ctx context.Context, id string) error {
+	return n.admin.Leave(ctx, membership.LeaveRequest{ID: id, Force: true})
+}
+
+// SafeToStop returns nil if the cluster keeps its quorum without this node, and an
+// *api.RefusedError otherwise. The error is Final if waiting cannot help: the cluster has too few
+// voters to lose any, or has no quorum even with this node.
+func (n *Node) SafeToStop(ctx context.Context) error { return n.quorumGuard.SafeToStop(ctx) }
+
+// ProbeMembers opens a new connection to each other member with the given TLS configuration, and
+// returns the results by node id.
+func (n *Node) ProbeMembers(ctx context.Context, secure func(host string) *tls.Config) map[string]error {
+	var ids []string
+	for _, m := range n.status.members() {
+		if m.ID != n.cfg.NodeID {
+			ids = append(ids, m.ID)
+		}
+	}
+	return n.peers.Probe(ctx, ids, secure)
+}
+
+// Transfer transfers leadership to the voter id; "" picks the best candidate.
+func (n *Node) Transfer(ctx context.Context, id string) error { return n.transferer.Transfer(ctx, id) }
+
+// HandOver transfers leadership if this node is the leader and there is another voter; led reports
+// whether it tried. Commands that arrive during the transfer wait and are then redirected.
+func (n *Node) HandOver(ctx context.Context) (led bool, err error) { return n.transferer.StepDown(ctx) }
+
+// TakeLeave notifies the other members of a graceful shutdown, so they do not log warnings. It
+// waits only briefly for them.
+func (n *Node) TakeLeave(ctx context.Context) { n.peers.AnnounceShutdown(ctx) }
+
+// CreateToken creates a join token. Only its hash leaves this node.
+func (n *Node) CreateToken(ctx context.Context, ttl time.Duration) (string, error) {
+	return n.tokens.Create(ctx, ttl)
+}
+
+// Tokens returns the join tokens' hashes and expiry times, and whether a token is required.
+func (n *Node) Tokens(ctx context.Context) (open []system.Token, required bool, err error) {
+	return n.tokens.List(ctx)
+}
+
+// DropTokens deletes all join tokens and stops requiring them.
+func (n *Node) DropTokens(ctx context.Context) error { return n.tokens.Drop(ctx) }
+
+// Snapshot writes a snapshot now and removes all log entries that it covers.
+func (n *Node) Snapshot(ctx context.Context) error { return n.snapshotter.WriteNow(ctx) }
+
+// LastSnapshot returns when the last snapshot was finished, in Unix seconds.
+func (n *Node) LastSnapshot() int64 { return n.snapshotter.Stats.LastAt() }
+
+// Local returns this node's local statistics without contacting peers.
+func (n *Node) Local() api.Local { return n.status.local() }
+
+// SlowEntry reports whether this node is stuck applying an entry. It never blocks.
+func (n *Node) SlowEntry() api.SlowEntry { return n.watchdog.Slow() }
+
+// Audit compares the states of all members at the same log index.
+func (n *Node) Audit(ctx context.Context) (api.AuditReport, error) { return n.auditor.Audit(ctx) }
+
+// Rebuild replaces a node's state with the leader's.
+func (n *Node) Rebuild(ctx context.Context, id string) error { return n.rebuilder.Rebuild(ctx, id) }
+
+// Wall returns the wall-clock time reported to clients.
+func (n *Node) Wall() time.Time { return n.clock.Wall() }
+
+// Refer notifies the members in ids, which may include this node, that a Sentinel client on host was
+// referred to them. It waits only briefly for them.
+func (n *Node) Refer(ctx context.Context, ids []string, host string, as api.Referral) {
+	n.peers.Refer(ctx, ids, host, as)
+}
+
+// Referred returns the role in which this node was recently advertised to a client on host.
+func (n *Node) Referred(host string) api.Referral { return n.peers.Referred(host) }
+
+// EvictBy sets the evictor. It must be called before Start.
+func (n *Node) EvictBy(e Evictor) { n.proposer.Evictor = e }
+
+// Ports returns the additional client addresses that a member has reported.
+func (n *Node) Ports(id string) api.Ports {
+	if id == n.cfg.NodeID {
+		return n.cfg.Ports
+	}
+	return n.peers.Liveness.Status(id).Ports
+}
+
+// Changed returns a channel that is closed when the leader, the membership or a member's liveness
+// may have changed. Call it before Leader and Members.
+func (n *Node) Changed() <-chan struct{} { return n.state.Changed.C() }

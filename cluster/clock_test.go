@@ -1,0 +1,128 @@
+package cluster
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// skewedClock is a wall clock with an adjustable offset.
+type skewedClock struct{ by atomic.Int64 }
+
+func (c *skewedClock) set(d time.Duration) { c.by.Store(int64(d)) }
+func (c *skewedClock) now() time.Time      { return time.Now().Add(time.Duration(c.by.Load())) }
+
+// number returns the number in a reply.
+func number(t *testing.T, reply string) int64 {
+	t.Helper()
+	n, err := strconv.ParseInt(strings.Trim(reply, ":\r\n"), 10, 64)
+	if err != nil {
+		t.Fatalf("%q is no number", reply)
+	}
+	return n
+}
+
+// wantAbout fails the test unless the reply is a number from min to max.
+func wantAbout(t *testing.T, what, reply string, min, max int64) {
+	t.Helper()
+	if n := number(t, reply); n < min || n > max {
+		t.Errorf("%s = %d, want %d to %d", what, n, min, max)
+	}
+}
+
+// checkTimes fails the test unless this node uses the true clock for absolute times.
+func (tn *testNode) checkTimes(t *testing.T) {
+	t.Helper()
+	hour := time.Now().Unix() + 3600
+	tn.write(t, fmt.Sprint("SET s v EXAT ", hour))
+	if got := tn.read(t, "GET s"); got != "$1\r\nv\r\n" {
+		t.Errorf("GET of a key that expires in an hour: %q", got)
+	}
+	wantAbout(t, "TTL of EXAT", tn.read(t, "TTL s"), 3595, 3600)
+	wantAbout(t, "EXPIRETIME of EXAT", tn.read(t, "EXPIRETIME s"), hour, hour)
+	tn.write(t, "SET e v")
+	tn.write(t, fmt.Sprint("EXPIREAT e ", hour))
+	wantAbout(t, "TTL of EXPIREAT", tn.read(t, "TTL e"), 3595, 3600)
+	tn.write(t, "HSET h f v g v")
+	tn.write(t, fmt.Sprint("HEXPIREAT h ", hour, " FIELDS 1 f"))
+	if got := tn.read(t, "HEXPIRETIME h FIELDS 1 f"); got != fmt.Sprintf("*1\r\n:%d\r\n", hour) {
+		t.Errorf("HEXPIRETIME = %q, want %d", got, hour)
+	}
+	tn.write(t, "SET soon v")
+	tn.write(t, fmt.Sprint("PEXPIREAT soon ", time.Now().Add(time.Second).UnixMilli()))
+	if got := tn.read(t, "GET soon"); got != "$1\r\nv\r\n" {
+		t.Errorf("GET of a key that expires in a second: %q", got)
+	}
+	eventually(t, "the end of a key that was to live for a second", func() bool { return tn.read(t, "GET soon") == "$-1\r\n" })
+	tn.write(t, "SET r v EX 1000")
+	now := time.Now().Unix()
+	wantAbout(t, "EXPIRETIME of EX", tn.read(t, "EXPIRETIME r"), now+999, now+1001)
+	tn.write(t, "DEL x")
+	id := tn.write(t, "XADD x * f v")
+	ms, _, _ := strings.Cut(strings.Split(id, "\r\n")[1], "-")
+	wantAbout(t, "XADD's id", ms, time.Now().UnixMilli()-2000, time.Now().UnixMilli()+100)
+}
+
+// The first leader's clock is a day ahead; the next leader's is correct.
+func TestLeaderClockADayAhead(t *testing.T) { simulate(t, testLeaderClockADayAhead) }
+func testLeaderClockADayAhead(t *testing.T) {
+	var off skewedClock
+	off.set(24 * time.Hour)
+	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
+	nodes[0].wall = off.now
+	startTrio(t, nodes)
+	nodes[0].write(t, "SET relative v EX 1000")
+	nodes[0].stop(t)
+	leader := leaderOf(t, nodes[1:])
+	leader.checkTimes(t)
+	wantAbout(t, "TTL of EX", leader.read(t, "TTL relative"), 980, 1000)
+}
+
+// The clock is 30 days behind at the start, and then corrected.
+func TestClockCorrectedByAMonth(t *testing.T) { simulate(t, testClockCorrectedByAMonth) }
+func testClockCorrectedByAMonth(t *testing.T) {
+	var off skewedClock
+	off.set(-30 * 24 * time.Hour)
+	a := newNode(t, "n1")
+	a.wall = off.now
+	a.run(t, "n1")
+	a.write(t, "SET relative v EX 1000")
+	off.set(0)
+	eventually(t, "the right time in the log", func() bool { return a.ttlOf(t, time.Now().Add(time.Hour)) < 3700 })
+	a.checkTimes(t)
+	wantAbout(t, "TTL of EX", a.read(t, "TTL relative"), 980, 1000)
+}
+
+// ttlOf is the time to live, in seconds, of a key that expires at that time.
+func (tn *testNode) ttlOf(t *testing.T, at time.Time) int64 {
+	t.Helper()
+	tn.write(t, fmt.Sprint("SET probe v PXAT ", at.UnixMilli()))
+	return number(t, tn.read(t, "TTL probe"))
+}
+
+// A leader whose clock is stepped to a wrong time keeps using the correct time, logs a warning
+// once, and gives up leadership.
+func TestWrongClockYieldsLeadership(t *testing.T) { simulate(t, testWrongClockYieldsLeadership) }
+func testWrongClockYieldsLeadership(t *testing.T) {
+	var off skewedClock
+	var log logText
+	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
+	nodes[0].wall, nodes[0].logs = off.now, &log
+	startTrio(t, nodes)
+	nodes[0].clockMonitor.SampleClocks()
+	off.set(-24 * time.Hour)
+	nodes[0].checkTimes(t)
+	eventually(t, "another leader", func() bool { return leaderOf(t, nodes) != nodes[0] })
+	leaderOf(t, nodes).checkTimes(t)
+	off.set(0)
+	nodes[0].clockMonitor.SampleClocks()
+	if ahead, counts := nodes[0].clock.Compare(); ahead != 0 || !counts {
+		t.Errorf("put right, it is ahead by %v, and counts: %t", ahead, counts)
+	}
+	if got := log.count("this machine's clock differs"); got != 1 {
+		t.Errorf("it said %d times that its clock is wrong, want once", got)
+	}
+}

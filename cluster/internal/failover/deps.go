@@ -1,0 +1,31 @@
+package failover
+
+import (
+	"context"
+
+	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// Outbox controls this node's pending proposals. It is implemented by write.Outbox.
+type Outbox interface {
+	AbortInflight()
+}
+
+// Peers reports the progress of the other members. It is implemented by peer.Monitor.
+type Peers interface {
+	BestSuccessor(ctx context.Context) (id string, its peer.Progress)
+	PollVoters(ctx context.Context) map[string]peer.Progress
+}
+
+// Leadership reports who leads and whether this node may serve. It is implemented by leadership.Tracker.
+type Leadership interface {
+	Leader() (m system.Member, self bool, ok bool)
+	Serving() (term uint64, ok bool)
+}
+
+// Transferer transfers leadership. It is implemented by leadership.Transferer.
+type Transferer interface {
+	OfferedIn(term uint64) bool
+	TransferTo(ctx context.Context, id string) error
+}

@@ -1,0 +1,29 @@
+package leadership
+
+import (
+	"context"
+
+	"github.com/raftkv/raftkv/cluster/internal/peer"
+)
+
+// Divergence reports whether this node's state has diverged. It is implemented by repair.Divergence.
+type Divergence interface {
+	IsDiverged() bool
+}
+
+// Lifecycle is the state of the data directory. It is implemented by membership.Lifecycle.
+type Lifecycle interface {
+	Standalone() bool
+}
+
+// Outbox controls this node's pending proposals. It is implemented by write.Outbox.
+type Outbox interface {
+	Drain(ctx context.Context) error
+	SetPaused(paused bool)
+}
+
+// Peers reports the progress of the other members. It is implemented by peer.Monitor.
+type Peers interface {
+	FetchProgress(ctx context.Context, id string) (its peer.Progress, err error)
+	PollVoters(ctx context.Context) map[string]peer.Progress
+}

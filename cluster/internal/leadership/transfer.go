@@ -1,0 +1,148 @@
+package leadership
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/transport"
+)
+
+// Transferer transfers leadership to another voter.
+type Transferer struct {
+	State      *replica.State
+	Trans      *transport.Transport
+	Timing     replica.Timing
+	LeaderWait time.Duration
+
+	Leadership *Tracker
+	Outbox     Outbox
+	Peers      Peers
+	ChangeMu   task.Mutex
+
+	Offered atomic.Uint64 // last term in which this node started a transfer
+}
+
+// Transfer asks the leader to transfer leadership to id; "" picks the best candidate.
+func (t *Transferer) Transfer(ctx context.Context, id string) error {
+	if t.State.Identity().State == datadir.Pristine {
+		return api.Refusef("%s is alone; there is no other voter", t.State.ID)
+	}
+	return t.Leadership.AtLeader(ctx, rpc.KindTransfer, TransferRequest{id}, func(ctx context.Context) error { return t.HandleTransfer(ctx, id) })
+}
+
+// HandleTransfer validates the target and transfers leadership. It runs on the leader.
+func (t *Transferer) HandleTransfer(ctx context.Context, id string) error {
+	if _, ok := t.Leadership.Serving(); !ok {
+		return api.ErrNoLeader
+	}
+	others := t.State.OtherVoters()
+	switch {
+	case id == t.State.ID:
+		return nil
+	case len(others) == 0:
+		return api.Refusef("%s is the only voter", t.State.ID)
+	case id != "" && !slices.Contains(others, id):
+		return api.Refusef("no voter has the id %q", id)
+	}
+	if id != "" {
+		if p, err := t.Peers.FetchProgress(ctx, id); err == nil && p.Diverged {
+			return api.Refusef("the state of %s differs from the others'; rebuild it with RAFT.REBUILD %s first", id, id)
+		}
+	}
+	return t.TransferTo(ctx, id)
+}
+
+// StepDown transfers leadership if this node is the leader and there is another voter; led reports
+// whether it tried.
+func (t *Transferer) StepDown(ctx context.Context) (led bool, err error) {
+	if _, leading := t.Leadership.Serving(); !leading || len(t.State.OtherVoters()) == 0 {
+		return false, nil
+	}
+	return true, t.TransferTo(ctx, "")
+}
+
+// TransferTo transfers leadership to id, or to the best candidate if id is empty. It pauses
+// proposals and drains the entry in flight first, so no outcome becomes unknown. It returns once
+// the new leader is known; queued proposals are then redirected.
+func (t *Transferer) TransferTo(ctx context.Context, id string) error {
+	if err := t.ChangeMu.Lock(ctx); err != nil {
+		return err
+	}
+	defer t.ChangeMu.Unlock()
+	if id == "" { // choose before pausing proposals, because a voter may be slow to respond
+		id = t.Successor(ctx)
+	}
+	if id == "" {
+		return api.Refusef("leadership not transferred: no voter that may lead answers")
+	}
+	t.Outbox.SetPaused(true)
+	defer func() {
+		t.Outbox.SetPaused(false)
+		t.State.Changed.Broadcast()
+	}()
+	if err := t.Outbox.Drain(ctx); err != nil {
+		return err
+	}
+	defer t.Trans.KeepAwake()()
+	r := t.State.Raft.Load()
+	term := r.CurrentTerm()
+	t.Offered.Store(term)
+	if err := r.Do(func() raft.Future {
+		return r.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(id))
+	}); err != nil && !t.takesOver(ctx, id, term) {
+		return api.Refusef("leadership not transferred: %v", err)
+	}
+	wait, cancel := context.WithTimeout(ctx, t.LeaderWait)
+	defer cancel()
+	for wait.Err() == nil {
+		changed := t.State.Changed.C()
+		if _, _, ok := t.Leadership.Leader(); ok && r.State() != raft.Leader {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-wait.Done():
+		}
+	}
+	return nil
+}
+
+// takesOver reports whether id wins a later term even though hashicorp/raft has abandoned the
+// transfer. It waits only one election timeout, which a slow disk can exceed.
+func (t *Transferer) takesOver(ctx context.Context, id string, term uint64) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*t.Timing.Heartbeat)
+	defer cancel()
+	for ; ctx.Err() == nil; task.Sleep(ctx, replica.RetryInterval) {
+		if p, err := t.Peers.FetchProgress(ctx, id); err != nil || p.Role != api.Candidate {
+			return err == nil && p.Role == api.Leader && p.Term > term
+		}
+	}
+	return false
+}
+
+// Successor returns the best voter to lead next, or "". It skips voters that are shutting down.
+func (t *Transferer) Successor(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
+	defer cancel()
+	voters := t.Peers.PollVoters(ctx)
+	maps.DeleteFunc(voters, func(_ string, p peer.Progress) bool { return p.Ending })
+	id, _ := peer.PickSuccessor(voters)
+	return id
+}
+
+// TransferRequest names the target of a leadership transfer; "" lets the leader choose.
+type TransferRequest struct{ ID string }
+
+// OfferedIn reports whether this node started a transfer in term.
+func (t *Transferer) OfferedIn(term uint64) bool { return t.Offered.Load() == term }

@@ -1,0 +1,343 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// Admin adds and removes members. Requests may start on any node and are executed on the leader.
+type Admin struct {
+	State   *replica.State
+	Tasks   *task.Group
+	Log     *slog.Logger
+	Machine *fsm.Machine
+	Trans   *transport.Transport
+	Dir     *datadir.Dir
+
+	Book       *datadir.Book
+	Disk       *replica.DiskHealth
+	Guard      *QuorumGuard
+	Leadership Leadership
+	Lifecycle  *Lifecycle
+	Peers      Peers
+	Proposer   Proposer
+	Tokens     *Tokens
+	Transferer Transferer
+	ChangeMu   task.Mutex
+
+	warnStillLeader logadapter.OnceAMinute // rate-limits the warning that a removed node still leads
+	warnPostponed   logadapter.OnceAMinute // rate-limits the warning that a change is waiting for a quorum
+}
+
+// Join adds a node at an operator's request.
+func (m *Admin) Join(ctx context.Context, r api.JoinRequest) error {
+	return m.admit(ctx, admission{r, false})
+}
+
+// admit asks the leader to add a node.
+func (m *Admin) admit(ctx context.Context, r admission) error {
+	if err := system.CheckNodeID(r.ID); err != nil {
+		return api.RefuseFinalf("%v", err)
+	}
+	if host, port, err := net.SplitHostPort(r.Raft); err != nil || host == "" || port == "" || port == "0" {
+		return api.Refusef("bad Raft address %q: host:port is needed", r.Raft)
+	}
+	kind := rpc.KindAddNode
+	if r.selfRequested {
+		kind = rpc.KindJoin
+	}
+	return m.Leadership.AtLeader(ctx, kind, r.JoinRequest, func(ctx context.Context) error { return m.addNode(ctx, r) })
+}
+
+// HandleJoin handles a node's own request for admission, possibly forwarded by a member. If this
+// node is itself waiting to join, it accepts only nodes with which it may bootstrap.
+func (m *Admin) HandleJoin(ctx context.Context, r api.JoinRequest) error {
+	if id := m.State.Identity(); id.State == datadir.Pristine && m.Lifecycle.shouldJoin(id) && !m.Lifecycle.mayBootstrapWith(r.ID) {
+		return api.Refusef("%s is itself waiting to join a cluster", m.State.ID)
+	}
+	return m.admit(ctx, admission{r, true})
+}
+
+// addNode runs on the leader. It invites the node, adds it as a learner, and waits for its
+// promotion. Every step is idempotent, and reconcile does the promotion, so a new leader finishes
+// an interrupted join.
+func (m *Admin) addNode(ctx context.Context, r admission) error {
+	if err := m.Lifecycle.checkBootstrap(); err != nil {
+		return err
+	}
+	if err := m.addLearner(ctx, r); err != nil || r.Learner {
+		return err
+	}
+	return m.awaitVoter(ctx, r.ID, r.Force && !r.selfRequested)
+}
+
+// checkSpace rejects membership changes on a nearly full disk, because hashicorp/raft would adopt a
+// configuration that it failed to store.
+func (m *Admin) checkSpace() error {
+	if m.Disk.Short() {
+		return api.Refusef("the disk of the leader, %s, is nearly full: make space first", m.State.ID)
+	}
+	return nil
+}
+
+// addLearner invites a node and adds it as a non-voter.
+func (m *Admin) addLearner(ctx context.Context, r admission) error {
+	if err := m.ChangeMu.Lock(ctx); err != nil {
+		return err
+	}
+	defer m.ChangeMu.Unlock()
+	if err := m.checkSpace(); err != nil {
+		return err
+	}
+	servers := m.State.Servers()
+	at := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == r.ID })
+	if r.ID == m.State.ID {
+		return api.RefuseFinalf("node id %q is in use by the node at %s; start the new one with another --node-id", r.ID, m.Trans.Addr())
+	}
+	if at >= 0 && servers[at].Suffrage == raft.Voter && r.Learner {
+		return api.Refusef("%s is a voter already", r.ID)
+	}
+	gone, rejoining := m.Machine.Departure(r.ID)
+	if version := m.Machine.Version(); rejoining && version < feature.ReusedNodeIDs {
+		return api.RefuseFinalf("%s", system.IDIsSpent(r.ID, version))
+	}
+	if rejoining && at >= 0 { // finish its interrupted removal
+		if err := m.Guard.allowRemoval(ctx, r.ID); err != nil {
+			return err
+		}
+		if err := m.removeServer(ctx, r.ID); err != nil {
+			return err
+		}
+		at = -1
+	}
+	// A member that is missing from the configuration had its join interrupted.
+	known, ok := m.Machine.Member(r.ID)
+	if err := m.Tokens.check(r, at >= 0 || ok); err != nil {
+		return err
+	}
+	member, err := m.Invite(ctx, r.JoinRequest, at >= 0 || ok)
+	if err != nil {
+		return err
+	}
+	if ok && known.Dir != "" && known.Dir != member.Dir {
+		return api.RefuseFinalf("node id %q is in use by another node, at %s; start this one with a fresh --data-dir and another --node-id; if the other is lost, remove it with RAFT.LEAVE %s", r.ID, known.Raft, r.ID)
+	}
+	if rejoining && system.Incarnation(member.Dir) <= system.Incarnation(gone.Dir) {
+		return api.RefuseFinalf("%s", system.IDIsSpent(r.ID, m.Machine.Version()))
+	}
+	for _, other := range m.Machine.Members() {
+		in := slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == other.ID })
+		if in && other.ID != member.ID && other.Raft == member.Raft {
+			return api.Refusef("address %s is in use by member %s", member.Raft, other.ID)
+		}
+	}
+	member.Learner = r.Learner
+	m.Book.Learn(member.ID, member.Raft)
+	if err := m.Proposer.ProposeSystem(ctx, m.Tokens.admitCommand(r, member)); err != nil {
+		return err
+	}
+	if at < 0 {
+		rn := m.State.Raft.Load()
+		if err := membershipError(rn.Do(func() raft.Future {
+			return rn.AddNonvoter(raft.ServerID(member.ID), raft.ServerAddress(member.ID), 0, replica.AdminTimeout)
+		})); err != nil {
+			return err
+		}
+		m.Log.Info("node added as learner", "node", member.ID, "raft", member.Raft)
+	}
+	return nil
+}
+
+// Invite sends an invitation to r.Raft. An uninitialized inviter bootstraps only after the
+// invitation is accepted, so a refusal leaves it uninitialized.
+func (m *Admin) Invite(ctx context.Context, r api.JoinRequest, known bool) (member system.Member, err error) {
+	ctx, cancel := context.WithTimeout(ctx, replica.AdminTimeout)
+	defer cancel()
+	m.Lifecycle.mu.Lock()
+	id := m.Dir.Identity()
+	fresh := id.State == datadir.Pristine
+	if fresh {
+		m.Lifecycle.inviting = r.ID
+	}
+	m.Lifecycle.mu.Unlock()
+	cluster := id.Cluster
+	if fresh {
+		cluster = id.UUID
+	}
+	err = rpc.CallAddr(ctx, m.Trans, r.Raft, rpc.Request{Kind: rpc.KindInvitation, Result: &member, Body: Invitation{
+		Cluster: cluster, Inviter: m.State.ID, ID: r.ID, Known: known, Learner: r.Learner, Version: m.State.Version(),
+		Seeds: append(m.Book.Others(r.ID), m.Trans.Addr()), Incarnation: m.nextIncarnation(r.ID),
+	}})
+	if fresh {
+		defer func() {
+			m.Lifecycle.mu.Lock()
+			m.Lifecycle.inviting = ""
+			m.Lifecycle.mu.Unlock()
+		}()
+	}
+	var refused *api.RefusedError
+	switch {
+	case errors.As(err, &refused):
+		return member, err
+	case errors.Is(err, transport.ErrSelf):
+		return member, api.Refusef("the node at that address is %q, not %q", m.State.ID, r.ID)
+	case err != nil:
+		return member, api.Refusef("cannot reach node %s at %s: %v", r.ID, r.Raft, err)
+	case !fresh:
+		return member, nil
+	}
+	if err := m.Lifecycle.Bootstrap(); err != nil {
+		return member, err
+	}
+	if m.State.Identity().State != datadir.Founded {
+		return member, api.Refusef("%s has joined another cluster meanwhile", m.State.ID)
+	}
+	return member, m.Leadership.AwaitServing(ctx)
+}
+
+// nextIncarnation returns the incarnation for a rejoining ID: the next log index, which exceeds all
+// earlier incarnations. It returns 0 for a new ID.
+func (m *Admin) nextIncarnation(id string) uint64 {
+	if _, rejoining := m.Machine.Departure(id); !rejoining {
+		return 0
+	}
+	return m.State.Raft.Load().LastIndex() + 1
+}
+
+// awaitVoter waits until a node is a voter. With force it promotes the node itself, because
+// reconcile would wait for a quorum.
+func (m *Admin) awaitVoter(ctx context.Context, id string, force bool) error {
+	wait, cancel := context.WithTimeout(ctx, 3*replica.AdminTimeout)
+	defer cancel()
+	for {
+		servers := m.State.Servers()
+		for _, s := range servers {
+			if string(s.ID) == id && s.Suffrage == raft.Voter {
+				return nil
+			}
+		}
+		term, ok := m.Leadership.Serving()
+		switch {
+		case !ok:
+			return api.ErrNoLeader
+		case wait.Err() != nil:
+			return m.explainLearner(ctx, id, term)
+		case force && m.caughtUp(id, term):
+			_ = m.promote(raft.ServerID(id), true) // fails only in the quorum check, which force skips
+		}
+		task.Sleep(wait, replica.RetryInterval)
+	}
+}
+
+// explainLearner returns the refusal for a node that was not promoted in time.
+func (m *Admin) explainLearner(ctx context.Context, id string, term uint64) error {
+	if ctx.Err() == nil && m.caughtUp(id, term) {
+		if err := m.Guard.allowPromotion(ctx, id); err != nil {
+			return err
+		}
+	}
+	return api.Refusef("%s is a learner now, and becomes a voter once it has caught up", id)
+}
+
+// postpone logs a deferred change and sleeps, so that other changes can take ChangeMu.
+func (m *Admin) postpone(why error) {
+	if m.warnPostponed.Due() && m.Tasks.Ctx.Err() == nil {
+		m.Log.Warn("a membership change is postponed", "error", why)
+	}
+	task.Sleep(m.Tasks.Ctx, time.Second)
+}
+
+// Reconcile completes membership changes, including those begun by earlier leaders. It promotes
+// learners that have caught up and removes departed nodes from the configuration.
+func (m *Admin) Reconcile() {
+	for m.Tasks.Ctx.Err() == nil {
+		m.Tasks.AwaitTick(m.State.HasPeers(), 2*ticker.Shortest)
+		term, ok := m.Leadership.Serving()
+		if !ok {
+			continue
+		}
+		for _, s := range m.State.Servers() {
+			var err error
+			if _, gone := m.Machine.Departure(string(s.ID)); gone {
+				err = m.finishLeaving(string(s.ID))
+			} else if m.promotable(s) && m.caughtUp(string(s.ID), term) {
+				err = m.promote(s.ID, false)
+			}
+			if err != nil {
+				m.postpone(err)
+			}
+		}
+	}
+}
+
+// promotable reports whether s is a non-voter that is meant to become a voter.
+func (m *Admin) promotable(s raft.Server) bool {
+	logged, known := m.Machine.Member(string(s.ID))
+	return s.Suffrage != raft.Voter && known && !logged.Learner
+}
+
+// promote makes a learner a voter, unless it has been removed. Only a failed quorum check returns
+// an error; the caller retries after other failures.
+func (m *Admin) promote(id raft.ServerID, force bool) error {
+	if m.ChangeMu.Lock(m.Tasks.Ctx) != nil {
+		return nil
+	}
+	defer m.ChangeMu.Unlock()
+	if m.checkSpace() != nil || !slices.ContainsFunc(m.State.Servers(), func(s raft.Server) bool { return s.ID == id && m.promotable(s) }) {
+		return nil
+	}
+	if !force {
+		if err := m.Guard.allowPromotion(m.Tasks.Ctx, string(id)); err != nil {
+			return err
+		}
+	}
+	r := m.State.Raft.Load()
+	if err := r.Do(func() raft.Future { return r.AddVoter(id, raft.ServerAddress(id), 0, replica.AdminTimeout) }); err != nil {
+		m.Log.Info("learner not made a voter yet; trying on", "node", id, "error", err)
+		return nil
+	}
+	m.Log.Info("learner made a voter", "node", id)
+	m.State.Changed.Broadcast()
+	return nil
+}
+
+// caughtUp reports whether a learner is within a few entries of the commit index.
+func (m *Admin) caughtUp(id string, term uint64) bool {
+	const few = 64
+	target := m.State.Raft.Load().CommitIndex()
+	ctx, cancel := context.WithTimeout(m.Tasks.Ctx, replica.RoundTimeout)
+	defer cancel()
+	p, err := m.Peers.FetchProgress(ctx, id)
+	return err == nil && p.Term == term && p.Commit+few >= target
+}
+
+// membershipError translates the hashicorp/raft error from a configuration change.
+func membershipError(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, raft.ErrNotLeader):
+		return api.ErrNoLeader
+	case errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrRaftShutdown):
+		return api.ErrUnknownOutcome
+	}
+	return api.Refusef("membership not changed: %v", err)
+}

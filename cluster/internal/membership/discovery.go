@@ -1,0 +1,115 @@
+package membership
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/transport"
+)
+
+// An empty data directory may belong to a member whose disk was not mounted or was lost. Such a
+// node must not bootstrap a second cluster. It cannot detect this locally, but its peers keep
+// calling it, so an uninitialized node listens briefly before it serves, and joins any cluster that
+// calls.
+
+const (
+	// ListenTime is how long an uninitialized node waits for such calls. Each peer calls four times
+	// a second; the first call was measured to arrive within 31 ms.
+	ListenTime = 500 * time.Millisecond
+	// maxCallers caps the caller addresses stored on disk, so unauthenticated peers cannot grow the
+	// file.
+	maxCallers = 16
+)
+
+// discovery is what an uninitialized node learns about other nodes before it bootstraps.
+type discovery struct {
+	Listened atomic.Bool // the listening period is over
+	// peers are the uninitialized nodes with which this node may bootstrap. It is empty if another
+	// node takes precedence.
+	peers     atomic.Pointer[[]string]
+	duplicate atomic.Bool // a duplicate of this node's ID in another cluster has been logged
+}
+
+// Listen holds an uninitialized node back for ListenTime. A node that is configured to join skips
+// the wait.
+func (l *Lifecycle) Listen() {
+	if id := l.State.Identity(); id.State == datadir.Pristine && !l.shouldJoin(id) && !l.NewAddress {
+		task.Sleep(l.Tasks.Ctx, ListenTime)
+	}
+	l.Discovery.Listened.Store(true)
+	l.State.Changed.Broadcast()
+}
+
+// AwaitDiscovery waits until this node knows whether it serves standalone.
+func (l *Lifecycle) AwaitDiscovery() {
+	for {
+		changed := l.State.Changed.C()
+		if id := l.State.Identity(); id.State != datadir.Pristine || l.shouldJoin(id) || l.Discovery.Listened.Load() {
+			return
+		}
+		select {
+		case <-changed:
+		case <-l.Tasks.Ctx.Done():
+			return
+		}
+	}
+}
+
+// mayBootstrapWith reports whether this uninitialized node may bootstrap a cluster with the node
+// id.
+func (l *Lifecycle) mayBootstrapWith(id string) bool {
+	ids := l.Discovery.peers.Load()
+	return ids != nil && slices.Contains(*ids, id)
+}
+
+// Claimed is called when a node of another cluster addresses this node as a member. An
+// uninitialized node persists the caller as a seed, so it joins that cluster even after a restart.
+// A node that has already bootstrapped can only log the conflict.
+func (l *Lifecycle) Claimed(by transport.Peer) {
+	id := l.State.Identity()
+	switch {
+	case by.Cluster == "" || by.Addr == "" || by.Cluster == id.UUID || slices.Contains(id.Former, by.Cluster):
+		// Only this data directory could have bootstrapped that cluster, so it has no other
+		// members.
+	case id.State == datadir.Pristine:
+		if !slices.Contains(id.Seeds, by.Addr) && !l.wasRemoved(by) {
+			l.recordCaller(by)
+		}
+	case id.State == datadir.Founded && !l.Discovery.duplicate.Swap(true):
+		l.Log.Error("two clusters have a node of this name: a member of the other one takes this node for one of its own; clients may write to both, so stop the cluster whose data you do not need",
+			"cluster", id.Cluster, "other-cluster", by.Cluster, "called-by", by.ID, "at", by.Addr)
+	}
+}
+
+// wasRemoved reports whether the caller says it was removed from its cluster; removed nodes keep
+// polling their former peers. A caller that does not respond counts as a member.
+func (l *Lifecycle) wasRemoved(by transport.Peer) bool {
+	ctx, cancel := context.WithTimeout(l.Tasks.Ctx, ListenTime/2)
+	defer cancel()
+	_, caller, err := cloneguard.Who(ctx, l.Trans, by.Addr)
+	return err == nil && caller.Left
+}
+
+func (l *Lifecycle) recordCaller(by transport.Peer) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	id := l.Dir.Identity()
+	if id.State != datadir.Pristine || slices.Contains(id.Seeds, by.Addr) || len(id.Seeds) == maxCallers {
+		return
+	}
+	if len(id.Seeds) == 0 {
+		l.Log.Info("this node has no data, but a member of a cluster takes it for one of its own: it founds no cluster and asks to join that one",
+			"cluster", by.Cluster, "called-by", by.ID, "at", by.Addr)
+	}
+	id.Seeds = append(slices.Clone(id.Seeds), by.Addr)
+	if err := l.Dir.Save(id); err != nil {
+		l.Log.Warn("cannot save which member called this node; it is forgotten at the next start", "error", err)
+		l.Dir.Assume(id)
+	}
+	l.State.Changed.Broadcast()
+}

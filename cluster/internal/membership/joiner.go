@@ -1,0 +1,247 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/transport"
+)
+
+const (
+	// The delay between join attempts doubles from minJoinBackoff to maxJoinBackoff. It starts
+	// short for nodes that are launched together.
+	minJoinBackoff = 50 * time.Millisecond
+	maxJoinBackoff = 500 * time.Millisecond
+	// inviterTimeout is how long an invited node waits for its inviter to add it.
+	inviterTimeout = 3 * time.Second
+)
+
+// Joiner requests admission to a cluster on behalf of this node.
+type Joiner struct {
+	State     *replica.State
+	Tasks     *task.Group
+	Log       *slog.Logger
+	Trans     *transport.Transport
+	Dir       *datadir.Dir
+	JoinAddrs []string
+	JoinToken string
+
+	Lifecycle *Lifecycle
+}
+
+// Run retries the join list, or the seeds from an invitation, for as long as this node needs to be
+// admitted.
+func (j *Joiner) Run() {
+	j.warnOfForeignSeeds()
+	var c logadapter.Complaint
+	invited, wait := false, minJoinBackoff
+	for j.Tasks.Ctx.Err() == nil {
+		changed := j.State.Changed.C()
+		id := j.State.Identity()
+		switch {
+		case !j.wantsToJoin(id):
+			invited = id.State == datadir.Pristine
+			select {
+			case <-changed:
+			case <-j.Tasks.Ctx.Done():
+			}
+		case invited && id.State == datadir.Pledged:
+			invited = false
+			task.Sleep(j.Tasks.Ctx, inviterTimeout)
+		default:
+			j.attempt(id, &c)
+			task.Sleep(j.Tasks.Ctx, wait)
+			wait = min(2*wait, maxJoinBackoff)
+		}
+	}
+}
+
+// wantsToJoin reports whether this node should request admission: it is configured to join, or has
+// accepted an invitation and not been added yet. A node that Raft has contacted was admitted once
+// and must not ask again, because it may have been removed since.
+func (j *Joiner) wantsToJoin(id datadir.Identity) bool {
+	switch id.State {
+	case datadir.Pristine:
+		return j.Lifecycle.shouldJoin(id)
+	case datadir.Pledged:
+		r := j.State.Raft.Load()
+		return r != nil && r.Untouched()
+	}
+	return false
+}
+
+// attempt tries each seed once. A final refusal is fatal.
+func (j *Joiner) attempt(id datadir.Identity, c *logadapter.Complaint) {
+	reasons, final := j.TrySeeds(id)
+	now := j.State.Identity()
+	switch {
+	case reasons == "" || j.Tasks.Ctx.Err() != nil:
+	case now.State != id.State || now.Cluster != id.Cluster || !j.wantsToJoin(now):
+		// An invitation arrived in the meantime, so the responses are obsolete.
+	case id.State == datadir.Pledged && j.releaseIfVoid(id):
+	case final != nil:
+		j.Tasks.Fail(final)
+	case c.Due(reasons, time.Now()):
+		j.Log.Warn("not admitted to a cluster yet; keeps trying", j.logAttrs(id, reasons)...)
+	}
+}
+
+// TrySeeds returns "" if a seed admitted this node, and otherwise the reason for each failure.
+// final is set if a seed refused permanently.
+func (j *Joiner) TrySeeds(id datadir.Identity) (reasons string, final error) {
+	expect, err := api.Expected(j.JoinAddrs)
+	if err != nil {
+		return err.Error(), err
+	}
+	var all []string
+	found := seedSurvey{me: id, addr: j.Trans.Addr(), expect: expect}
+	for _, s := range resolveSeeds(j.Tasks.Ctx, j.Lifecycle.seeds(id)) {
+		if s.err != nil {
+			all = append(all, describeFailure(s.name, s.err))
+		}
+		answers := make([]*transport.Peer, len(s.ips))
+		for i, ip := range s.ips {
+			peer, err := j.requestJoin(id, s.dialAddr(ip))
+			switch {
+			case err == nil:
+				j.Log.Info("joined", "by", s.dialAddr(ip))
+				return "", nil
+			case errors.Is(err, transport.ErrSelf):
+				continue
+			}
+			answers[i] = &peer
+			all = append(all, describeFailure(s.dialAddr(ip), err))
+			final = cmp.Or(finalRefusal(id, s.dialAddr(ip), err), final)
+		}
+		found.add(s, answers)
+	}
+	peers := found.bootstrapPeers()
+	j.Lifecycle.Discovery.peers.Store(&peers)
+	if len(all) == 0 {
+		all = append(all, "the list has only this node's own address")
+	}
+	if doubt := found.incomplete(); doubt != "" && id.State == datadir.Pristine && len(id.Seeds) == 0 {
+		all = append(all, doubt)
+	}
+	return strings.Join(all, "; "), final
+}
+
+// finalRefusal returns a fatal error if err is a permanent refusal, and nil otherwise.
+func finalRefusal(id datadir.Identity, seed string, err error) error {
+	var refused *api.RefusedError
+	if !errors.As(err, &refused) || !refused.Final {
+		return nil
+	}
+	final := fmt.Errorf("%s does not admit this node: %s", seed, refused.Reason)
+	if id.State == datadir.Pledged {
+		return fmt.Errorf("%w (this node has pledged itself to cluster %s; to join another, start it with a fresh --data-dir)", final, id.Cluster)
+	}
+	return final
+}
+
+// requestJoin requests admission from the node at addr and returns that node's identity.
+func (j *Joiner) requestJoin(id datadir.Identity, addr string) (transport.Peer, error) {
+	ctx, cancel := context.WithTimeout(j.Tasks.Ctx, 3*replica.AdminTimeout)
+	defer cancel()
+	text, err := json.Marshal(api.JoinRequest{ID: j.State.ID, Raft: j.Trans.Addr(), Learner: id.Learner, Token: j.JoinToken})
+	if err != nil {
+		return transport.Peer{}, err
+	}
+	peer, text, err := j.Trans.CallAddr(ctx, addr, rpc.KindJoin, text)
+	if err != nil {
+		return peer, err
+	}
+	return peer, rpc.DecodeResponse(text, nil)
+}
+
+// logAttrs returns the attributes of the "not admitted" warning. They include a remedy, because
+// there may be no node left that could admit or release this one.
+func (j *Joiner) logAttrs(id datadir.Identity, reasons string) []any {
+	args := []any{"reason", reasons}
+	switch {
+	case id.State == datadir.Pristine && len(id.Seeds) == 0:
+		args = append(args, "hint", "to join an existing cluster, make sure that its members run; to form a new one, start all nodes with the same --join, which has the address of each as that node advertises it or says how many they are (expect=N), or start one of them without --join the first time")
+	case id.State == datadir.Pristine:
+		args = append(args, "hint", "members of a cluster take this node for one of theirs, but it has no data; to form a new cluster, stop them, remove this node's data dir "+j.Dir.Path()+", which holds nothing, and start it again")
+	case id.State == datadir.Pledged:
+		args = append(args, "cluster", id.Cluster, "invited-by", id.Inviter,
+			"hint", "if that cluster does not exist, stop this node, remove its data dir "+j.Dir.Path()+", which holds nothing yet, and start it again")
+	}
+	return args
+}
+
+// describeFailure describes why a seed failed. The text is stable across attempts, so repeats can
+// be suppressed.
+func describeFailure(seed string, err error) string {
+	var refused *api.RefusedError
+	var handshake *transport.HandshakeError
+	var op *net.OpError
+	switch {
+	case errors.As(err, &refused):
+		return seed + " refuses: " + refused.Reason
+	case errors.As(err, &handshake):
+		return handshake.Error()
+	case errors.Is(err, api.ErrNoLeader):
+		return seed + " knows no leader"
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return "cannot reach " + seed + ": no answer in time"
+	case errors.As(err, &op): // omit the ports, which vary
+		return "cannot reach " + seed + ": " + op.Err.Error()
+	}
+	return "cannot reach " + seed + ": " + err.Error()
+}
+
+// warnOfForeignSeeds warns if this node has bootstrapped its own cluster but --join names another.
+// The node keeps serving its own.
+func (j *Joiner) warnOfForeignSeeds() {
+	id := j.State.Identity()
+	if id.State != datadir.Founded {
+		return
+	}
+	for _, seed := range seedAddresses(j.Tasks.Ctx, j.JoinAddrs) {
+		ctx, cancel := context.WithTimeout(j.Tasks.Ctx, replica.RoundTimeout)
+		peer, _, err := j.Trans.CallAddr(ctx, seed, rpc.KindHello, []byte("{}"))
+		cancel()
+		if err == nil && peer.Cluster != "" && peer.Cluster != id.Cluster {
+			j.Log.Warn("--join has no effect: this node already has a cluster of its own; to join the other one, start it with an empty --data-dir and another --node-id",
+				"cluster", id.Cluster, "seed", seed, "its-cluster", peer.Cluster)
+		}
+	}
+}
+
+// VoidRequest asks a node whether it can prove that a cluster will never be bootstrapped.
+type VoidRequest struct{ Cluster string }
+
+// releaseIfVoid cancels a pending join if a seed proves that the cluster will never be
+// bootstrapped. This happens when the inviter misses the response to its invitation and then joins
+// another cluster.
+func (j *Joiner) releaseIfVoid(id datadir.Identity) bool {
+	for _, seed := range seedAddresses(j.Tasks.Ctx, j.Lifecycle.seeds(id)) {
+		ctx, cancel := context.WithTimeout(j.Tasks.Ctx, replica.RoundTimeout)
+		var void bool
+		err := rpc.CallAddr(ctx, j.Trans, seed, rpc.Request{Kind: rpc.KindVoid, Body: VoidRequest{id.Cluster}, Result: &void})
+		cancel()
+		if err != nil || !void {
+			continue
+		}
+		if err := j.Lifecycle.Release(id.Cluster); err != nil {
+			j.Tasks.Fail(fmt.Errorf("take back a void pledge: %w", err))
+		}
+		return true
+	}
+	return false
+}

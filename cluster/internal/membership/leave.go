@@ -1,0 +1,148 @@
+package membership
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// LeaveRequest asks the leader to remove a node.
+type LeaveRequest struct {
+	ID    string
+	Force bool `json:",omitempty"` // even if no quorum remains
+}
+
+// Leave removes a node, by default this one. It may be called on any member.
+func (m *Admin) Leave(ctx context.Context, r LeaveRequest) error {
+	if r.ID == "" {
+		r.ID = m.State.ID
+	}
+	if m.State.Identity().State == datadir.Pristine {
+		return api.Refusef("%s is alone; there is no cluster to leave", m.State.ID)
+	}
+	if _, self, ok := m.Leadership.Leader(); ok && !self && m.Machine.Version() < feature.QuorumGuard {
+		if err := m.checkRemoval(ctx, r); err != nil {
+			return err
+		}
+	}
+	return m.Leadership.AtLeader(ctx, rpc.KindLeave, r, func(ctx context.Context) error { return m.HandleLeave(ctx, r) })
+}
+
+// checkRemoval rejects a removal that would leave no quorum, unless it is forced.
+func (m *Admin) checkRemoval(ctx context.Context, r LeaveRequest) error {
+	if r.Force {
+		return nil
+	}
+	return m.Guard.allowRemoval(ctx, r.ID)
+}
+
+// HandleLeave removes a node. It runs on the leader. To remove itself, the leader transfers
+// leadership and asks its successor.
+func (m *Admin) HandleLeave(ctx context.Context, r LeaveRequest) error {
+	id := r.ID
+	if _, ok := m.Leadership.Serving(); !ok {
+		return api.ErrNoLeader
+	}
+	if id == m.State.ID && m.State.InConfig(id) {
+		if len(m.State.OtherVoters()) == 0 {
+			return api.Refusef("%s is the last voter; a cluster cannot be left without one", id)
+		}
+		if err := m.checkRemoval(ctx, r); err != nil {
+			return err
+		}
+		if err := m.Transferer.TransferTo(ctx, ""); err != nil {
+			return err
+		}
+		return m.Leadership.AtLeader(ctx, rpc.KindLeave, r, func(context.Context) error {
+			return api.Refusef("leadership came back to %s; try again", id)
+		})
+	}
+	if err := m.ChangeMu.Lock(ctx); err != nil {
+		return err
+	}
+	defer m.ChangeMu.Unlock()
+	_, known := m.Machine.Member(id)
+	configured := m.State.InConfig(id)
+	if !known && !configured {
+		return api.Refusef("no member has the id %q", id)
+	}
+	if configured {
+		if err := m.checkSpace(); err != nil {
+			return err
+		}
+		if err := m.checkRemoval(ctx, r); err != nil {
+			return err
+		}
+	}
+	// Commit the departure before changing the configuration. That way a member missing from the
+	// configuration was never in it, and reconcile can finish an interrupted leave.
+	if known {
+		if err := m.Proposer.ProposeSystem(ctx, system.MemberLeft(id)); err != nil {
+			return err
+		}
+	}
+	if !configured { // an interrupted join
+		return nil
+	}
+	return m.removeServer(ctx, id)
+}
+
+// removeServer removes a departed node from the configuration. The caller must hold ChangeMu.
+func (m *Admin) removeServer(ctx context.Context, id string) error {
+	if err := m.checkSpace(); err != nil {
+		return err
+	}
+	r := m.State.Raft.Load()
+	if err := membershipError(r.Do(func() raft.Future { return r.RemoveServer(raft.ServerID(id), 0, replica.AdminTimeout) })); err != nil {
+		return err
+	}
+	m.Log.Info("node removed", "node", id)
+	// Notification is best effort. A node that is down has no vote and can do no harm; it learns of
+	// its removal when it next announces itself.
+	tell, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
+	defer cancel()
+	if err := rpc.Call(tell, m.Trans, id, rpc.Request{Kind: rpc.KindRemoved, Body: m.Leadership.View()}); err != nil {
+		m.Log.Info("the removed node could not be told; it learns of it when it comes back", "node", id, "error", err)
+	}
+	return nil
+}
+
+// finishLeaving completes an interrupted leave. Voters may have failed since it began, so the
+// quorum is checked again; only that check returns an error.
+func (m *Admin) finishLeaving(id string) error {
+	ctx, cancel := context.WithTimeout(m.Tasks.Ctx, replica.AdminTimeout)
+	defer cancel()
+	if id == m.State.ID { // the next leader removes this node
+		if err := m.Transferer.TransferTo(ctx, ""); err != nil {
+			if m.warnStillLeader.Due() {
+				m.Log.Warn("this node was removed and cannot hand leadership over; start a voter that has all entries", "error", err)
+			}
+			task.Sleep(m.Tasks.Ctx, time.Second)
+		}
+		return nil
+	}
+	if m.ChangeMu.Lock(ctx) != nil {
+		return nil
+	}
+	defer m.ChangeMu.Unlock()
+	if !m.State.InConfig(id) {
+		return nil
+	}
+	if err := m.Guard.allowRemoval(ctx, id); err != nil {
+		return err
+	}
+	if err := m.removeServer(ctx, id); err != nil {
+		m.Log.Info("the removed node is still in the configuration; trying again", "node", id, "error", err)
+		task.Sleep(m.Tasks.Ctx, time.Second)
+	}
+	return nil
+}

@@ -1,0 +1,288 @@
+// Package membership bootstraps clusters, adds and removes members, and raises the cluster version.
+// Lifecycle and Joiner act for the local node; Admin, Tokens and Upgrader act on the leader. The
+// package does not handle client requests.
+package membership
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// Lifecycle moves the data directory through its states: from uninitialized to bootstrapped (its
+// own cluster) or joining (another cluster), and finally to left.
+type Lifecycle struct {
+	State      *replica.State
+	Tasks      *task.Group
+	Log        *slog.Logger
+	Trans      *transport.Transport
+	Dir        *datadir.Dir
+	JoinAddrs  []string
+	NewAddress bool
+
+	Disk      *replica.DiskHealth
+	Former    FormerCluster
+	StartRaft func() error // called with mu held
+
+	mu          sync.Mutex    // held during state transitions
+	inviting    string        // guarded by mu; the node that this uninitialized node is inviting
+	invitations atomic.Uint64 // accepted invitations, including repeats
+	Discovery   discovery
+}
+
+// Start starts Raft, unless the node is uninitialized.
+func (l *Lifecycle) Start() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.Dir.Identity().State == datadir.Pristine {
+		return nil
+	}
+	return l.StartRaft()
+}
+
+// Shutdown cancels the node's tasks. It waits for a transition in progress, which may be starting
+// Raft; no transition starts Raft afterward.
+func (l *Lifecycle) Shutdown() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.Tasks.Cancel()
+}
+
+// RewriteIdentity writes identity.json again. It reports false if a transition is in progress, which
+// writes the file anyway.
+func (l *Lifecycle) RewriteIdentity() (tried bool, err error) {
+	if !l.mu.TryLock() {
+		return false, nil
+	}
+	defer l.mu.Unlock()
+	return true, l.Dir.Save(l.Dir.Identity())
+}
+
+// HandleRemoved handles the leader's notice that this node was removed.
+func (l *Lifecycle) HandleRemoved(v replica.View) error {
+	return l.markRemoved(v, l.invitations.Load())
+}
+
+// transition persists a new identity and passes it to the transport. The caller must hold mu.
+func (l *Lifecycle) transition(id datadir.Identity) error {
+	if err := l.Dir.Save(id); err != nil {
+		return fmt.Errorf("data dir: %w", err)
+	}
+	l.State.Changed.Broadcast()
+	l.Trans.SetIdentity(l.State.WireIdentity())
+	return nil
+}
+
+// RequireVersion records version in the data directory, so that older binaries refuse to open it.
+func (l *Lifecycle) RequireVersion(version uint64) error {
+	if id := l.State.Identity(); id.WithVersion(version).ClusterVersion == id.ClusterVersion {
+		return nil
+	}
+	if err := l.State.CheckVersion(version); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.Dir.Save(l.Dir.Identity().WithVersion(version))
+}
+
+// Standalone reports whether this node is uninitialized and serving as a cluster of one.
+func (l *Lifecycle) Standalone() bool {
+	id := l.State.Identity()
+	return id.State == datadir.Pristine && !l.shouldJoin(id) && l.Discovery.Listened.Load()
+}
+
+// shouldJoin reports whether an uninitialized node should join a cluster instead of bootstrapping.
+func (l *Lifecycle) shouldJoin(id datadir.Identity) bool {
+	return len(l.JoinAddrs) > 0 || len(id.Seeds) > 0
+}
+
+// seeds returns the unresolved join addresses, excluding this node's own.
+func (l *Lifecycle) seeds(id datadir.Identity) []string {
+	var all []string
+	for _, seed := range append(slices.Clone(l.JoinAddrs), id.Seeds...) {
+		if seed != l.Trans.Addr() && !slices.Contains(all, seed) {
+			all = append(all, seed)
+		}
+	}
+	return all
+}
+
+// checkBootstrap returns an error if an uninitialized node must not bootstrap. ErrNoLeader means
+// not yet, and callers retry.
+func (l *Lifecycle) checkBootstrap() error {
+	id := l.State.Identity()
+	switch {
+	case id.State != datadir.Pristine:
+		return nil
+	case len(id.Seeds) > 0:
+		return api.Refusef("%s has no data, but members of a cluster (%s) take it for one of theirs: it waits to join them", id.NodeID, id.Seeds[0])
+	case !l.Discovery.Listened.Load():
+		return api.ErrNoLeader
+	}
+	return nil
+}
+
+// Bootstrap durably turns an uninitialized node into a cluster of one and starts Raft.
+func (l *Lifecycle) Bootstrap() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.Tasks.Ctx.Err() != nil {
+		return api.ErrShutdown
+	}
+	if l.Dir.Identity().State != datadir.Pristine {
+		return nil
+	}
+	if err := l.checkBootstrap(); err != nil {
+		return err
+	}
+	id := l.Dir.Identity()
+	id.State, id.Cluster = datadir.Founded, id.UUID
+	if err := l.transition(id.WithVersion(l.State.MaxVersion)); err != nil {
+		return err
+	}
+	l.Log.Info("founding a cluster of one", "cluster", id.Cluster)
+	if err := l.StartRaft(); err != nil {
+		// The new state is already on disk, so only a restart can recover.
+		l.Tasks.Fail(err)
+		return err
+	}
+	return nil
+}
+
+// Invitation asks a node to commit to joining a cluster.
+type Invitation struct {
+	Cluster string
+	Inviter string   // ID of the sender
+	ID      string   // expected ID of the receiver
+	Seeds   []string // Raft addresses of members
+	// Known indicates that ID is already a member. A receiver that is still uninitialized has lost
+	// its data and must not take the old member's place.
+	Known bool
+	// Learner keeps the node a non-voter, even if it has to repeat the join.
+	Learner bool
+	// Version is the cluster version.
+	Version uint64
+	// Incarnation distinguishes this node from earlier nodes with the same ID.
+	Incarnation uint64 `json:",omitempty"`
+}
+
+// AcceptInvitation durably commits this node to joining the inviter's cluster and never
+// bootstrapping its own. It is idempotent.
+func (l *Lifecycle) AcceptInvitation(r Invitation) (system.Member, error) {
+	if err := l.State.CheckVersion(r.Version); err != nil {
+		return system.Member{}, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	id := l.Dir.Identity()
+	switch {
+	case l.Tasks.Ctx.Err() != nil:
+		return system.Member{}, api.ErrShutdown
+	case r.ID != id.NodeID:
+		return system.Member{}, api.Refusef("the node at that address is %q, not %q", id.NodeID, r.ID)
+	case id.State != datadir.Pristine && id.Cluster != r.Cluster:
+		return system.Member{}, api.RefuseFinalf("%s already holds cluster %s; POST /join there", id.NodeID, id.Cluster)
+	case id.State == datadir.Left:
+		return system.Member{}, api.Refusef("%s has left this cluster; start it with a fresh --data-dir", id.NodeID)
+	case id.State == datadir.Pledged && r.Incarnation > id.Incarnation && l.State.Raft.Load().Untouched():
+		// The previous join was canceled before the node received any data.
+		id.Incarnation = r.Incarnation
+		if err := l.transition(id); err != nil {
+			return system.Member{}, err
+		}
+		l.invitations.Add(1)
+		return l.State.Self(), nil
+	case id.State == datadir.Founded || id.State == datadir.Pledged:
+		l.invitations.Add(1)
+		return l.State.Self(), nil
+	case r.Known:
+		return system.Member{}, api.RefuseFinalf("%s", lostDiskAdvice(r.ID, r.Version))
+	case l.inviting != "" && (l.inviting != r.Inviter || id.NodeID < r.Inviter):
+		return system.Member{}, api.Refusef("%s is inviting a node itself; if two nodes invite each other, the smaller id wins", id.NodeID)
+	}
+	id.State, id.Cluster, id.Seeds, id.Learner, id.Inviter = datadir.Pledged, r.Cluster, r.Seeds, r.Learner, r.Inviter
+	id.Incarnation = r.Incarnation
+	if err := l.transition(id.WithVersion(r.Version)); err != nil {
+		return system.Member{}, err
+	}
+	l.invitations.Add(1)
+	l.Log.Info("pledged to a cluster", "cluster", r.Cluster, "inviter", r.Inviter)
+	if err := l.StartRaft(); err != nil {
+		l.Tasks.Fail(err)
+		return system.Member{}, err
+	}
+	return l.State.Self(), nil
+}
+
+// lostDiskAdvice returns the remedy for a member that came back without its data.
+func lostDiskAdvice(id string, version uint64) string {
+	backoff := "start this node again"
+	if version < feature.ReusedNodeIDs {
+		backoff = "start this node with a new --node-id and --join"
+	}
+	return fmt.Sprintf("node id %q is in use by a member, and this node has no data of it: if it is a new node, choose another --node-id; if its disk did not come back, mount it and start the node again; if the disk is lost, run RAFT.LEAVE %s at a member, and %s", id, id, backoff)
+}
+
+// Release cancels a pending join to a cluster that will never exist, making the node uninitialized
+// again. The node gets a new UUID, so anything it proved about the old UUID stays true. If it has
+// Raft state, the cluster does exist and release fails.
+func (l *Lifecycle) Release(cluster string) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	id, r := l.Dir.Identity(), l.State.Raft.Load()
+	if l.Tasks.Ctx.Err() != nil || id.State != datadir.Pledged || id.Cluster != cluster {
+		return nil
+	}
+	if err := r.Stop(); err != nil {
+		return err
+	}
+	if !r.Untouched() {
+		return fmt.Errorf("a node says that cluster %s was never founded, but this node has data of it", cluster)
+	}
+	l.Disk.Arm(false)
+	if err := r.Close(); err != nil {
+		return err
+	}
+	// A crash after this point leaves empty stores behind, which the next bootstrap or join
+	// replaces.
+	if err := l.transition(id.Renewed()); err != nil {
+		return err
+	}
+	l.State.Raft.Store(nil)
+	l.Log.Warn("the cluster that this node had agreed to join was never founded; it is a fresh node again", "cluster", cluster, "invited-by", id.Inviter)
+	l.State.Changed.Broadcast()
+	return nil
+}
+
+// markRemoved records this node's removal and stops Raft. invitations is the invitation count from
+// before the removal was learned; if it has changed, the node was invited back and remains a
+// member.
+func (l *Lifecycle) markRemoved(o replica.View, invitations uint64) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	id := l.Dir.Identity()
+	r := l.State.Raft.Load()
+	if l.Tasks.Ctx.Err() != nil || r == nil || id.State == datadir.Left || l.invitations.Load() != invitations {
+		return nil
+	}
+	id.State = datadir.Left
+	l.Log.Warn("this node was removed from its cluster; stop it, and start it with a fresh --data-dir to join again", "cluster", id.Cluster)
+	l.Former.Observe(o)
+	if err := l.Dir.Save(id); err != nil {
+		return err
+	}
+	l.State.Changed.Broadcast()
+	l.Tasks.Go(func() { r.Stop() })
+	return nil
+}

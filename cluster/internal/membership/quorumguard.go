@@ -1,0 +1,144 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/quorum"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+)
+
+// QuorumGuard checks that a quorum remains before a voter is added, removed or stopped. It polls
+// the voters directly, so it works on any member.
+type QuorumGuard struct {
+	State *replica.State
+
+	Lifecycle  *Lifecycle
+	Leadership Leadership
+	Peers      Peers
+}
+
+const (
+	// surveyTimeout is how long voters get to catch up or to notice that a member is back.
+	surveyTimeout  = time.Second
+	surveyInterval = 50 * time.Millisecond
+)
+
+// allowRemoval returns a refusal if the voters other than id have no quorum.
+func (g *QuorumGuard) allowRemoval(ctx context.Context, id string) error {
+	voters := g.State.Voters()
+	at := slices.Index(voters, id)
+	if at < 0 || len(voters) == 1 { // the last voter is refused even with FORCE
+		return nil
+	}
+	if err := g.check(ctx, slices.Delete(voters, at, at+1), ""); err != nil {
+		return api.Refusef("removing %s would leave no quorum: %v; check the id, or use FORCE to remove it anyway", id, err)
+	}
+	return nil
+}
+
+// allowPromotion returns a refusal if the voters and the learner id together have no quorum.
+func (g *QuorumGuard) allowPromotion(ctx context.Context, id string) error {
+	if err := g.check(ctx, append(g.State.Voters(), id), ""); err != nil {
+		return api.Refusef("making %s a voter would leave no quorum: %v; it stays a learner until that changes, unless you use FORCE", id, err)
+	}
+	return nil
+}
+
+// SafeToStop returns nil if the cluster keeps its quorum without this node. The refusal is final if
+// waiting cannot help.
+func (g *QuorumGuard) SafeToStop(ctx context.Context) error {
+	self, voters := g.State.ID, g.State.Voters()
+	switch {
+	case g.State.Loading.Load():
+		return api.Refusef("%s is still loading its data", self)
+	case g.Lifecycle.Standalone():
+		voters = []string{self}
+	case g.State.Identity().State == datadir.Left, !slices.Contains(voters, self):
+		return nil
+	}
+	if need := quorum.Size(len(voters)); need == len(voters) {
+		return api.RefuseFinalf("a quorum needs %d of %d voters; only three or more voters tolerate a stop", need, len(voters))
+	}
+	err := g.check(ctx, voters, self)
+	if err == nil {
+		return nil
+	}
+	if _, _, led := g.Leadership.Leader(); !led {
+		if down := quorum.Check(g.survey(ctx, voters, "", new(uint64))); down != nil {
+			return api.RefuseFinalf("the cluster has no quorum even with this node: %v", down)
+		}
+	}
+	return &api.RefusedError{Reason: err.Error()}
+}
+
+// check returns nil if voters have a quorum without the voter named by stopped, which may be "".
+func (g *QuorumGuard) check(ctx context.Context, voters []string, stopped string) error {
+	var commit uint64
+	err := quorum.Check(g.survey(ctx, voters, stopped, &commit))
+	for end := time.Now().Add(surveyTimeout); err != nil && ctx.Err() == nil && time.Now().Before(end); {
+		task.Sleep(ctx, surveyInterval)
+		err = quorum.Check(g.survey(ctx, voters, stopped, &commit))
+	}
+	return err
+}
+
+// survey polls the voters. A voter counts once it has reached *commit. If *commit is 0, survey sets
+// it to the highest known commit index; a moving target would be unreachable under load.
+func (g *QuorumGuard) survey(ctx context.Context, ids []string, stopped string, commit *uint64) []quorum.Voter {
+	ctx, cancel := context.WithTimeout(ctx, peer.PollTimeout)
+	defer cancel()
+	answers, errs := make([]peer.Progress, len(ids)), make([]error, len(ids))
+	var wg sync.WaitGroup
+	for i, id := range ids {
+		wg.Go(func() { answers[i], errs[i] = g.Peers.FetchProgress(ctx, id) })
+	}
+	wg.Wait()
+	if *commit == 0 {
+		for _, p := range append(answers, g.Peers.Progress()) {
+			*commit = max(*commit, p.Commit)
+		}
+	}
+	voters := make([]quorum.Voter, len(ids))
+	for i, id := range ids {
+		voters[i] = describeVoter(id, answers[i], errs[i], *commit)
+		if id == stopped {
+			voters[i].Unavailable = "would be stopped"
+		}
+	}
+	return voters
+}
+
+// describeVoter interprets a voter's answer. The reasons name no addresses, because
+// unauthenticated clients see them.
+func describeVoter(id string, p peer.Progress, err error, commit uint64) quorum.Voter {
+	v := quorum.Voter{ID: id, Unreachable: slices.Collect(maps.Keys(p.Unreachable))}
+	var old *peer.OldBinaryError
+	switch {
+	case errors.As(err, &old):
+		v.Unavailable = "runs a binary that is too old"
+	case err != nil:
+		v.Unavailable = "does not answer"
+	case p.Ending:
+		v.Unavailable = "is shutting down"
+	case p.Waits, p.Role == api.Removed:
+		v.Unavailable = "cannot vote"
+	case p.Commit < commit:
+		v.Unavailable = "has not caught up"
+	case p.Diverged:
+		v.CannotLead = "has diverged"
+	case p.Busy:
+		v.CannotLead = "is busy applying the log"
+	case p.Short:
+		v.CannotLead = "has a full or stalled disk"
+	}
+	return v
+}

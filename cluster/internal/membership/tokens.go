@@ -1,0 +1,154 @@
+package membership
+
+import (
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// tokenPrefix makes a leaked join token recognizable.
+const tokenPrefix = "raftkv-join-"
+
+// Tokens manages join tokens.
+type Tokens struct {
+	State   *replica.State
+	Log     *slog.Logger
+	Machine *fsm.Machine
+
+	Clock      *clock.Clock
+	Leadership Leadership
+	Lifecycle  *Lifecycle
+	Proposer   Proposer
+	Reader     Reader
+
+	warnRejected logadapter.OnceAMinute // rate-limits warnings about rejected nodes
+}
+
+// TokenRequest asks the leader to add a token hash, or to drop all tokens.
+type TokenRequest struct {
+	Hash string
+	TTL  int64 // milliseconds
+	Off  bool
+}
+
+// Create creates a join token. Only its hash leaves this node.
+func (t *Tokens) Create(ctx context.Context, ttl time.Duration) (string, error) {
+	token := tokenPrefix + rand.Text()
+	err := t.send(ctx, TokenRequest{Hash: system.HashToken(token), TTL: ttl.Milliseconds()})
+	if err != nil {
+		return "", err
+	}
+	return token, nil
+}
+
+// Drop deletes all join tokens and stops requiring them.
+func (t *Tokens) Drop(ctx context.Context) error {
+	return t.send(ctx, TokenRequest{Off: true})
+}
+
+// List returns the stored token hashes and reports whether a token is required.
+func (t *Tokens) List(ctx context.Context) (open []system.Token, required bool, err error) {
+	if _, err := t.Reader.FollowerBarrier(ctx); err != nil {
+		return nil, false, err
+	}
+	open, required = t.Machine.Tokens()
+	for i := range open { // convert from the log clock to wall time
+		open[i].Expires += t.Machine.Clocks().Ahead
+	}
+	return open, required, nil
+}
+
+func (t *Tokens) send(ctx context.Context, r TokenRequest) error {
+	if err := t.Leadership.CheckRemoved(); err != nil {
+		return err
+	}
+	return t.Leadership.AtLeader(ctx, rpc.KindToken, r, func(ctx context.Context) error { return t.HandleToken(ctx, r) })
+}
+
+// HandleToken runs on the leader, whose clock determines expiry. An uninitialized node bootstraps
+// first.
+func (t *Tokens) HandleToken(ctx context.Context, r TokenRequest) error {
+	if t.State.Identity().State == datadir.Pristine {
+		if r.Off {
+			return nil // no cluster, so no tokens
+		}
+		if err := t.bootstrap(ctx); err != nil {
+			return err
+		}
+	}
+	if _, ok := t.Leadership.Serving(); !ok {
+		return api.ErrNoLeader
+	}
+	if r.Off {
+		return t.Proposer.ProposeSystem(ctx, system.TokensOff())
+	}
+	now := t.Clock.Now()
+	return t.Proposer.ProposeSystem(ctx, system.TokenAdd(system.Token{Hash: r.Hash, Expires: now + r.TTL}, now))
+}
+
+// bootstrap turns an uninitialized node into a cluster that can store tokens.
+func (t *Tokens) bootstrap(ctx context.Context) error {
+	if t.Lifecycle.shouldJoin(t.State.Identity()) {
+		return api.Refusef("%s is itself waiting to join a cluster", t.State.ID)
+	}
+	if err := t.Lifecycle.Bootstrap(); err != nil {
+		return err
+	}
+	if t.State.Identity().State != datadir.Founded {
+		return api.Refusef("%s has joined another cluster in the meantime", t.State.ID)
+	}
+	ctx, cancel := context.WithTimeout(ctx, replica.AdminTimeout)
+	defer cancel()
+	return t.Leadership.AwaitServing(ctx)
+}
+
+// admission is a request to add a node.
+type admission struct {
+	api.JoinRequest
+	// selfRequested is set if the node itself asked to join, and so may need a token. Operators
+	// need none, since they could create one anyway.
+	selfRequested bool
+}
+
+// check rejects a self-requested join without a valid token. An existing member has already spent
+// its token and is retrying an interrupted join.
+func (t *Tokens) check(a admission, member bool) error {
+	if !a.selfRequested || member {
+		return nil
+	}
+	err := t.Machine.CheckToken(a.hash(), t.Clock.Now())
+	if err == nil {
+		return nil
+	}
+	if t.warnRejected.Due() {
+		t.Log.Warn("a node that asks to join was turned away", "node", a.ID, "raft", a.Raft, "reason", err)
+	}
+	return api.RefuseFinalf("%v", err)
+}
+
+// hash returns the hash of the node's token, or "" if it has none.
+func (a admission) hash() string {
+	if a.Token == "" {
+		return ""
+	}
+	return system.HashToken(a.Token)
+}
+
+// admitCommand returns the command that adds a member. The same command spends the token, so only
+// one of two nodes with the same token is admitted.
+func (t *Tokens) admitCommand(a admission, m system.Member) api.Command {
+	if _, required := t.Machine.Tokens(); a.selfRequested && (required || t.Machine.HasAccess()) {
+		return system.MemberAdmit(m, a.hash(), t.Clock.Now())
+	}
+	return system.MemberSet(m)
+}

@@ -1,0 +1,20 @@
+package peer
+
+import (
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// Divergence reports whether this node's state has diverged. It is implemented by repair.Divergence.
+type Divergence interface {
+	IsDiverged() bool
+}
+
+// Lifecycle is the state of the data directory. It is implemented by membership.Lifecycle.
+type Lifecycle interface {
+	Standalone() bool
+}
+
+// Leadership reports who leads and whether this node may serve. It is implemented by leadership.Tracker.
+type Leadership interface {
+	Leader() (m system.Member, self bool, ok bool)
+}

@@ -1,0 +1,220 @@
+package peer
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+)
+
+// Liveness caches which members respond, so that CLUSTER SLOTS never waits for the network.
+type Liveness struct {
+	shuttingDown atomic.Bool // this node has announced its shutdown
+
+	mu         sync.Mutex
+	contacts   map[string]contact         // guarded by mu; last response of each member not known to be down
+	mismatched map[string]replica.Network // guarded by mu; members with a different network setting
+	stopping   map[string]bool            // guarded by mu; members that announced a shutdown
+	errs       map[string]error           // guarded by mu; error from the last poll, if it failed
+	timeouts   map[string]int             // guarded by mu; consecutive timeouts
+	redial     map[string]error           // guarded by mu; responsive members to which new connections fail
+	info       map[string]peerInfo        // guarded by mu; kept while the member is down
+}
+
+// peerInfo is what a member last reported about itself.
+type peerInfo struct {
+	at    time.Time // time of the report, or of the first failed poll if there was none
+	last  uint64
+	ports api.Ports
+	older bool
+}
+
+// contact is a successful poll of a member.
+type contact struct {
+	at     time.Time
+	serves bool // false for a diverged member
+}
+
+const (
+	pollInterval = 250 * time.Millisecond
+	// PollTimeout is how long a member has to respond to a poll.
+	PollTimeout = api.AnswerWait
+	// livenessTTL is how long a response counts as proof of life. It tolerates two late responses.
+	livenessTTL = 2 * time.Second
+)
+
+// recordResponse records a successful poll.
+func (l *Liveness) recordResponse(id string, p Progress) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.contacts == nil {
+		l.contacts, l.stopping = make(map[string]contact), make(map[string]bool)
+	}
+	delete(l.errs, id)
+	delete(l.timeouts, id)
+	l.contacts[id] = contact{time.Now(), !p.Diverged}
+	l.stopping[id] = p.Ending
+	t := peerInfo{at: time.Now(), last: p.Last, older: p.Ports == nil}
+	if p.Ports != nil {
+		t.ports = *p.Ports
+	}
+	l.setInfoLocked(id, t)
+}
+
+// RecordHint adopts the leader's information about members that this node has not polled yet.
+func (l *Liveness) RecordHint(members []api.MemberStatus) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, m := range members {
+		if _, ok := l.info[m.ID]; !ok {
+			l.setInfoLocked(m.ID, peerInfo{at: time.Now().Add(-m.Heard.Ago), last: m.Heard.Index, ports: m.Ports, older: m.Older})
+		}
+	}
+}
+
+func (l *Liveness) setInfoLocked(id string, t peerInfo) {
+	if l.info == nil {
+		l.info = make(map[string]peerInfo)
+	}
+	l.info[id] = t
+}
+
+// Status returns a member's cached status. A member that announced a shutdown is reported as
+// missed, so clients are not sent there.
+func (l *Liveness) Status(id string) api.MemberStatus {
+	m := api.MemberStatus{Alive: l.Alive(id)}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	m.Missed = l.errs[id] != nil || l.stopping[id]
+	if t, ok := l.info[id]; ok {
+		m.Heard, m.Ports, m.Older = api.Heard{Ago: time.Since(t.at), Index: t.last}, t.ports, t.older
+	}
+	return m
+}
+
+// RecordFailure records a failed poll. down marks the member as down immediately, as after a
+// refused or closed connection; a timeout counts only after livenessTTL.
+func (l *Liveness) RecordFailure(id string, why error, gone bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.errs == nil {
+		l.errs, l.timeouts = make(map[string]error), make(map[string]int)
+	}
+	l.errs[id] = why
+	if _, ok := l.info[id]; !ok {
+		l.setInfoLocked(id, peerInfo{at: time.Now()})
+	}
+	if gone {
+		delete(l.contacts, id)
+		delete(l.timeouts, id)
+	} else {
+		l.timeouts[id]++
+	}
+}
+
+// hung reports whether a member has been unresponsive for livenessTTL. It requires two timeouts,
+// because this node may have been paused itself. A member that is applying a slow entry still
+// responds.
+func (l *Liveness) hung(id string) bool {
+	_, recent := l.LastContact(id)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !recent && l.timeouts[id] >= 2
+}
+
+// setReconnectErrors replaces the list of members to which a new connection fails.
+func (l *Liveness) setReconnectErrors(errs map[string]error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.redial = errs
+}
+
+// unreachable returns the errors for members that are down or reject new connections.
+func (l *Liveness) unreachable(members []raft.Server) (errs map[string]string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range members {
+		id := string(s.ID)
+		err := l.redial[id]
+		if l.errs[id] != nil && time.Since(l.contacts[id].at) >= livenessTTL {
+			err = l.errs[id]
+		}
+		if err == nil {
+			continue
+		}
+		if errs == nil {
+			errs = make(map[string]string)
+		}
+		errs[id] = err.Error()
+	}
+	return errs
+}
+
+// runsOldBinary reports whether a member's last answer came from a binary that is too old.
+func (l *Liveness) runsOldBinary(id string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var old *OldBinaryError
+	return errors.As(l.errs[id], &old)
+}
+
+// reason describes why a member is unresponsive.
+func (l *Liveness) reason(id string) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.errs[id] == nil {
+		return "no answer"
+	}
+	return l.errs[id].Error()
+}
+
+// ConnRefused reports whether the last poll of a member failed with a refused connection.
+func (l *Liveness) ConnRefused(id string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return errors.Is(l.errs[id], syscall.ECONNREFUSED)
+}
+
+// newMismatch reports whether a member's network setting differs from this node's and has not been
+// reported before. Older binaries do not send the setting.
+func (l *Liveness) newMismatch(id string, its, ours replica.Network) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if its == ours || its == "" {
+		delete(l.mismatched, id)
+		return false
+	}
+	if l.mismatched == nil {
+		l.mismatched = make(map[string]replica.Network)
+	}
+	was := l.mismatched[id]
+	l.mismatched[id] = its
+	return was != its
+}
+
+// Alive reports whether a member responded recently and serves clients.
+func (l *Liveness) Alive(id string) bool {
+	s, ok := l.LastContact(id)
+	return ok && s.serves
+}
+
+// LastContact returns a member's last response and reports whether it is recent.
+func (l *Liveness) LastContact(id string) (contact, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s, ok := l.contacts[id]
+	return s, ok && time.Since(s.at) < livenessTTL
+}
+
+// isStopping reports whether a member has announced a shutdown.
+func (l *Liveness) isStopping(id string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.stopping[id]
+}

@@ -1,0 +1,294 @@
+// Package peer polls the other members for their progress, caches which of them are alive, and logs
+// outages. Its answers are advisory: consistency never depends on them.
+package peer
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/poison"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
+)
+
+// Monitor polls the other members for their progress and reports this node's own.
+type Monitor struct {
+	State    *replica.State
+	Tasks    *task.Group
+	Log      *slog.Logger
+	Machine  *fsm.Machine
+	Trans    *transport.Transport
+	Watchdog *poison.Watchdog
+	Network  replica.Network
+	Ports    api.Ports
+
+	Disk          *replica.DiskHealth
+	Divergence    Divergence
+	Lifecycle     Lifecycle
+	SnapshotState func() SnapshotState
+	CloneGuard    *cloneguard.Claims
+	// DropFeeds releases what the leader holds on behalf of nodes for which gone returns true.
+	DropFeeds func(gone func(id string) bool)
+
+	Liveness  Liveness
+	referrals referrals
+}
+
+// Progress is the status that a node reports to its peers. It is encoded as JSON.
+type Progress struct {
+	Role        api.Role
+	Term        uint64
+	Last        uint64          // last log index; a leader may still be writing it
+	Commit      uint64          // highest stored index known to be committed
+	LastContact int64           // milliseconds since the leader's last contact; 0 on the leader
+	Short       bool            // the disk is nearly full or hung
+	Diverged    bool            // the state differs from the rest of the cluster
+	Ending      bool            // the node is shutting down
+	Network     replica.Network // empty from older binaries
+	Knows       uint64          // newest supported cluster version; 0 if unreported
+	Snapshot    SnapshotState
+	Waits       bool       `json:",omitempty"` // the clone guard has not yet allowed the node to vote
+	Ports       *api.Ports `json:",omitempty"` // nil from older binaries
+	// Busy indicates that the node is applying a slow entry or replaying its log.
+	Busy bool `json:",omitempty"`
+	// Unreachable maps the members that the node cannot connect to, to the errors.
+	Unreachable map[string]string `json:",omitempty"`
+}
+
+// progressRequest is the optional body of a progress RPC. Older binaries send nothing, or only
+// their progress.
+type progressRequest struct {
+	Progress
+	Referral *referral `json:",omitempty"`
+}
+
+// Progress returns this node's own progress.
+func (p *Monitor) Progress() Progress {
+	r := p.State.Raft.Load()
+	if r == nil {
+		return Progress{Role: p.Role(), Network: p.Network, Knows: p.State.MaxVersion, Ports: &p.Ports}
+	}
+	own := Progress{
+		Ports: &p.Ports, Ending: p.Liveness.shuttingDown.Load(), Role: p.Role(), Network: p.Network, Knows: p.State.MaxVersion,
+		Waits: !p.CloneGuard.Votes(), Snapshot: p.SnapshotState(), Short: p.Disk.Short() || p.Disk.Hung(), Diverged: p.Divergence.IsDiverged(),
+		Term: r.CurrentTerm(), Last: r.LastIndex(), Commit: min(r.CommitIndex(), r.LastIndex()),
+	}
+	own.Busy = p.Watchdog.Slow().Index != 0 || p.State.Applied.Index.Load() < p.State.Applied.Boot.Load()
+	own.Unreachable = p.Liveness.unreachable(p.State.Servers())
+	if own.Role != api.Leader {
+		if at := r.LastContact(); !at.IsZero() {
+			own.LastContact = time.Since(at).Milliseconds()
+		}
+	}
+	return own
+}
+
+// Role returns this node's current role.
+func (p *Monitor) Role() api.Role {
+	if p.State.Identity().State == datadir.Left {
+		return api.Removed
+	}
+	r := p.State.Raft.Load()
+	if r == nil {
+		if p.Lifecycle.Standalone() {
+			return api.Leader // a cluster of one
+		}
+		return api.Follower
+	}
+	switch state := r.State(); {
+	case p.Divergence.IsDiverged():
+		return api.Diverged
+	case state == raft.Leader:
+		return api.Leader
+	case state == raft.Candidate:
+		return api.Candidate
+	}
+	servers := p.State.Servers()
+	for _, s := range servers {
+		if string(s.ID) == p.State.ID && s.Suffrage != raft.Voter {
+			return api.Learner
+		}
+	}
+	if len(servers) == 0 && p.State.Identity().State == datadir.Pledged && r.State() != raft.Shutdown {
+		return api.Learner // just joined; no configuration received yet
+	}
+	return api.Follower
+}
+
+// FetchProgress requests a node's progress. If the node's binary is too old to apply the log, the
+// result comes with an *OldBinaryError.
+func (p *Monitor) FetchProgress(ctx context.Context, id string) (its Progress, err error) {
+	if id == p.State.ID {
+		return p.Progress(), nil
+	}
+	text, err := p.Trans.Call(ctx, id, rpc.KindProgress, nil)
+	if err == nil {
+		err = json.Unmarshal(text, &its)
+	}
+	if knows, cluster := max(its.Knows, feature.First), p.Machine.Version(); err == nil && knows < cluster {
+		err = &OldBinaryError{knows, cluster}
+	}
+	return its, err
+}
+
+// PollVoters returns the progress of every other voter that responds.
+func (p *Monitor) PollVoters(ctx context.Context) map[string]Progress {
+	type reply struct {
+		id string
+		p  Progress
+		ok bool
+	}
+	others := p.State.OtherVoters()
+	replies := make(chan reply, len(others))
+	for _, id := range others {
+		go func() {
+			its, err := p.FetchProgress(ctx, id)
+			replies <- reply{id, its, err == nil}
+		}()
+	}
+	answered := map[string]Progress{}
+	for range others {
+		if r := <-replies; r.ok {
+			answered[r.id] = r.p
+		}
+	}
+	return answered
+}
+
+// BestSuccessor returns the best voter to transfer leadership to, and its progress. id is "" if no
+// eligible voter responds.
+func (p *Monitor) BestSuccessor(ctx context.Context) (id string, its Progress) {
+	ctx, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
+	defer cancel()
+	return PickSuccessor(p.PollVoters(ctx))
+}
+
+// PickSuccessor picks a voter that has not diverged, preferring free disk space and then the
+// longest log.
+func PickSuccessor(voters map[string]Progress) (best string, of Progress) {
+	for id, p := range voters {
+		better := best == "" || of.Short && !p.Short || of.Short == p.Short && p.Last > of.Last
+		if !p.Diverged && better {
+			best, of = id, p
+		}
+	}
+	return best, of
+}
+
+// PollAll polls all other members concurrently and records the results.
+func (p *Monitor) PollAll() {
+	ctx, cancel := context.WithTimeout(p.Tasks.Ctx, PollTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, s := range p.State.Servers() {
+		if id := string(s.ID); id != p.State.ID {
+			wg.Go(func() {
+				its, err := p.FetchProgress(ctx, id)
+				if err == nil && p.Liveness.newMismatch(id, its.Network, p.Network) {
+					p.Log.Warn("a member runs with another --network; start all of them with the same one, or leaders may change without need",
+						"member", id, "network", its.Network, "here", p.Network)
+				}
+				p.update(id, func() {
+					if err == nil {
+						p.Liveness.recordResponse(id, its)
+					} else {
+						p.Liveness.RecordFailure(id, err, ctx.Err() == nil)
+					}
+				})
+			})
+		}
+	}
+	wg.Wait()
+	p.DropFeeds(func(id string) bool { return p.Liveness.hung(id) || !p.State.InConfig(id) })
+}
+
+// allHealthy reports whether a leader is known and every other member answered the last poll and is
+// still connected. A hung member keeps its connections, but a hung leader is soon deposed.
+func (p *Monitor) allHealthy() bool {
+	if _, known := p.State.LeaderTerm(); !known {
+		return false
+	}
+	for _, s := range p.State.Servers() {
+		if id := string(s.ID); id != p.State.ID {
+			if m := p.Liveness.Status(id); !m.Alive || m.Missed || !p.Trans.Connected(id) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// update calls record and signals a change if the member's client-visible status differs afterward.
+func (p *Monitor) update(id string, record func()) {
+	before := p.Liveness.Status(id)
+	record()
+	after := p.Liveness.Status(id)
+	if before.Heard = after.Heard; before != after {
+		p.State.Changed.Broadcast()
+	}
+}
+
+// AnnounceShutdown notifies the other members of a graceful shutdown, so they do not log warnings.
+// It waits only briefly for them.
+func (p *Monitor) AnnounceShutdown(ctx context.Context) {
+	p.Liveness.shuttingDown.Store(true)
+	text, err := json.Marshal(p.Progress())
+	if err != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, pollInterval)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, s := range p.State.Servers() {
+		if id := string(s.ID); id != p.State.ID && p.Liveness.Alive(id) {
+			wg.Go(func() { _, _ = p.Trans.Call(ctx, id, rpc.KindProgress, text) }) // best effort
+		}
+	}
+	wg.Wait()
+}
+
+// HandleProgress returns this node's progress. The request may carry a shutdown notice or a
+// referral.
+func (p *Monitor) HandleProgress(from string, text []byte) ([]byte, error) {
+	var q progressRequest
+	if len(text) > 0 && json.Unmarshal(text, &q) == nil {
+		if q.Ending {
+			p.update(from, func() { p.Liveness.recordResponse(from, q.Progress) })
+		}
+		if q.Referral != nil {
+			p.referrals.add(*q.Referral, time.Now())
+		}
+	}
+	return json.Marshal(p.Progress())
+}
+
+// OldBinaryError describes a member that was started with a binary older than the cluster version.
+type OldBinaryError struct{ knows, cluster uint64 }
+
+func (e *OldBinaryError) Error() string {
+	return fmt.Sprintf("its binary knows cluster versions up to %d, and the cluster is at %d", e.knows, e.cluster)
+}
+
+// SnapshotState lets members stagger their snapshots, which fall due at about the same time and
+// often share a disk.
+type SnapshotState int32
+
+// Snapshot states. The values are part of the wire format.
+const (
+	NoSnapshot    SnapshotState = iota
+	WantsSnapshot               // a snapshot is due and the node is polling its peers
+	WritesSnapshot
+)

@@ -1,0 +1,74 @@
+package peer
+
+import (
+	"io"
+	"reflect"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+)
+
+func TestPickSuccessor(t *testing.T) {
+	right, short, wrong := Progress{Last: 5}, Progress{Last: 9, Short: true}, Progress{Last: 9, Diverged: true}
+	tests := []struct {
+		name   string
+		voters map[string]Progress
+		want   string
+	}{
+		{"nobody", nil, ""},
+		{"only a diverged one", map[string]Progress{"n1": wrong}, ""},
+		{"space before length", map[string]Progress{"n1": short, "n2": right, "n3": wrong}, "n2"},
+		{"length", map[string]Progress{"n1": right, "n2": {Last: 6}}, "n2"},
+		{"none with space", map[string]Progress{"n1": short, "n2": {Last: 8, Short: true}}, "n1"},
+	}
+	for _, tt := range tests {
+		for range 20 { // the order of a map is random
+			if got, p := PickSuccessor(tt.voters); got != tt.want || !reflect.DeepEqual(p, tt.voters[tt.want]) {
+				t.Fatalf("%s: %q, %+v; want %q", tt.name, got, p, tt.want)
+			}
+		}
+	}
+}
+
+func TestLiveness(t *testing.T) { synctest.Test(t, testLiveness) }
+
+func testLiveness(t *testing.T) {
+	var l Liveness
+	want := func(when string, want bool) {
+		t.Helper()
+		if got := l.Alive("n2"); got != want {
+			t.Errorf("%s: alive %v, want %v", when, got, want)
+		}
+	}
+	want("never asked", false)
+	l.RecordFailure("n2", io.EOF, true)
+	want("gone from the beginning", false)
+	l.recordResponse("n2", Progress{})
+	want("answered", true)
+	l.mu.Lock()
+	l.contacts["n2"] = contact{at: time.Now().Add(-livenessTTL), serves: true}
+	l.mu.Unlock()
+	want("silent for long", false)
+	l.recordResponse("n2", Progress{Diverged: true})
+	want("diverged", false)
+	if _, there := l.LastContact("n2"); !there {
+		t.Error("one that has diverged answers all the same")
+	}
+	l.recordResponse("n2", Progress{})
+	l.RecordFailure("n2", io.EOF, true)
+	want("refused", false)
+}
+
+func TestNetworkMismatchIsReportedOnce(t *testing.T) {
+	var seen Liveness
+	for step, tt := range []struct {
+		its  replica.Network
+		want bool
+	}{{replica.LAN, false}, {replica.WAN, true}, {replica.WAN, false}, {replica.LAN, false}, {replica.WAN, true}, {"", false}} {
+		if got := seen.newMismatch("n2", tt.its, replica.LAN); got != tt.want {
+			t.Errorf("step %d, %q: %v, want %v", step, tt.its, got, tt.want)
+		}
+	}
+}

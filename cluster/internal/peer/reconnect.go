@@ -1,0 +1,89 @@
+package peer
+
+import (
+	"context"
+	"crypto/tls"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+)
+
+const (
+	// Members are probed every reconnectInterval, or every reconnectRetry after a failure.
+	reconnectInterval = 8 * time.Second
+	reconnectRetry    = time.Second
+	// ProbeTimeout allows for three round trips between regions on a busy machine.
+	ProbeTimeout = 2 * time.Second
+)
+
+// ReconnectMonitor checks that the members still accept new connections. Open connections outlive
+// changes to certificates, DNS records and firewall rules, so such a fault would otherwise surface
+// only at the next failover.
+type ReconnectMonitor struct {
+	State *replica.State
+	Tasks *task.Group
+	Log   *slog.Logger
+
+	Peers *Monitor
+}
+
+// Run reports members that respond on an open connection but fail two probes in a row.
+func (w *ReconnectMonitor) Run() {
+	failing := map[string]*logadapter.Complaint{}
+	for wait := reconnectInterval; w.Tasks.Ctx.Err() == nil; {
+		w.Tasks.Ticker.Await(w.Tasks.Ctx, wait)
+		failing = w.check(failing)
+		if wait = reconnectInterval; len(failing) > 0 {
+			wait = reconnectRetry
+		}
+	}
+}
+
+// check probes the responsive members. It takes the failures of the previous check and returns the
+// current failures.
+func (w *ReconnectMonitor) check(before map[string]*logadapter.Complaint) (failing map[string]*logadapter.Complaint) {
+	var ids []string
+	for _, s := range w.State.Servers() {
+		if _, answers := w.Peers.Liveness.LastContact(string(s.ID)); answers {
+			ids = append(ids, string(s.ID))
+		}
+	}
+	failing, confirmed := map[string]*logadapter.Complaint{}, map[string]error{}
+	for id, err := range w.Peers.Probe(w.Tasks.Ctx, ids, nil) {
+		if err == nil || w.Tasks.Ctx.Err() != nil {
+			continue
+		}
+		if failing[id] = before[id]; failing[id] == nil {
+			failing[id] = new(logadapter.Complaint)
+			continue
+		}
+		confirmed[id] = err
+		if failing[id].Due(id, time.Now()) {
+			w.Log.Warn("a member answers on an open connection, but a new connection fails, so a failover may fail too; check certificates, DNS and firewalls",
+				"member", id, "error", err)
+		}
+	}
+	w.Peers.Liveness.setReconnectErrors(confirmed)
+	return failing
+}
+
+// Probe opens and closes a new connection to each member in ids; see transport.Probe.
+func (p *Monitor) Probe(ctx context.Context, ids []string, secure func(host string) *tls.Config) map[string]error {
+	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
+	defer cancel()
+	errs := make([]error, len(ids))
+	var wg sync.WaitGroup
+	for i, id := range ids {
+		wg.Go(func() { errs[i] = p.Trans.Probe(ctx, id, secure) })
+	}
+	wg.Wait()
+	results := make(map[string]error, len(ids))
+	for i, id := range ids {
+		results[id] = errs[i]
+	}
+	return results
+}

@@ -1,0 +1,290 @@
+// Package read implements linearizable reads with the ReadIndex protocol. Waiting readers share one
+// quorum round, and no lease is used. The package provides barriers; it does not execute reads.
+package read
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/faults"
+	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
+)
+
+// Reader implements ReadIndex barriers on the leader and on followers.
+type Reader struct {
+	State      *replica.State
+	Tasks      *task.Group
+	Machine    *fsm.Machine
+	Trans      *transport.Transport
+	LeaderWait time.Duration
+
+	Clock      *clock.Clock
+	Divergence Divergence
+	Leadership Leadership
+	Lifecycle  Lifecycle
+	CloneGuard *cloneguard.Claims
+	Proposer   Proposer
+
+	leading   roundQueue   // rounds on the leader, including those requested by followers
+	following roundQueue   // rounds for a follower's own reads
+	Wanted    atomic.Int64 // the log clock value that a reader on this follower is waiting for
+
+	mu        sync.Mutex
+	confirmed *Round // guarded by mu; the successful round that started last
+}
+
+// Init prepares the internal state. It must be called once, after the exported fields are set.
+func (r *Reader) Init() {
+	r.leading, r.following = newRoundQueue(), newRoundQueue()
+}
+
+// ServeLeading runs the leader's rounds until shutdown.
+func (r *Reader) ServeLeading() { r.leading.serve(r.Tasks.Ctx, r.recording(r.leaderRound)) }
+
+// ServeFollowing runs a follower's rounds until shutdown.
+func (r *Reader) ServeFollowing() { r.following.serve(r.Tasks.Ctx, r.recording(r.FollowerRound)) }
+
+// LeaderBarrier waits until every write acknowledged before the call is applied locally, and
+// returns the time to read at. It fails on a follower.
+func (r *Reader) LeaderBarrier(ctx context.Context) (now int64, err error) {
+	_, err = r.barrier(ctx, &r.leading, r.Leadership.CheckLeader)
+	return r.Clock.Now(), err
+}
+
+// FollowerBarrier is like LeaderBarrier but works on any node.
+func (r *Reader) FollowerBarrier(ctx context.Context) (now int64, err error) {
+	for {
+		if r.IsLeader() {
+			now, err = r.LeaderBarrier(ctx)
+			var moved *api.NotLeaderError
+			if !errors.As(err, &moved) {
+				return now, err
+			}
+		}
+		now, err = r.barrier(ctx, &r.following, func() error {
+			if r.IsLeader() {
+				return errBecameLeader
+			}
+			return r.Leadership.CheckReadable()
+		})
+		if !errors.Is(err, errBecameLeader) {
+			return now, err
+		}
+	}
+}
+
+// errBecameLeader aborts a follower's barrier when this node becomes the leader.
+var errBecameLeader = errors.New("this node has become leader")
+
+// IsLeader reports whether this node is the leader.
+func (r *Reader) IsLeader() bool {
+	if rn := r.State.Raft.Load(); rn != nil && rn.State() != raft.Leader { // fast path
+		return false
+	}
+	_, self, ok := r.Leadership.Leader()
+	return ok && self
+}
+
+// barrier joins rounds until one succeeds, check returns an error, or the leader timeout expires.
+func (r *Reader) barrier(ctx context.Context, rs *roundQueue, check func() error) (now int64, err error) {
+	if r.Lifecycle.Standalone() {
+		return r.Clock.Now(), nil
+	}
+	if r.State.Loading.Load() {
+		if err := r.awaitLoaded(ctx); err != nil {
+			return 0, err
+		}
+	}
+	var late <-chan time.Time
+	for {
+		changed := r.State.Changed.C()
+		if err := check(); err != nil {
+			return 0, err
+		}
+		rd := rs.join()
+		select {
+		case <-rd.done:
+		case <-ctx.Done():
+			return 0, ctx.Err()
+		case <-r.Tasks.Ctx.Done():
+			return 0, api.ErrShutdown
+		}
+		if rd.err == nil {
+			return rd.now, nil
+		}
+		if late == nil {
+			t := time.NewTimer(r.LeaderWait)
+			defer t.Stop()
+			late = t.C
+		}
+		retry := time.NewTimer(replica.RetryInterval)
+		select {
+		case <-changed:
+		case <-retry.C:
+		case <-late:
+			return 0, api.ErrNoLeader
+		case <-ctx.Done():
+			return 0, ctx.Err()
+		case <-r.Tasks.Ctx.Done():
+			return 0, api.ErrShutdown
+		}
+		retry.Stop()
+	}
+}
+
+// leaderRound confirms leadership with a quorum, then waits until the commit index is applied.
+// Linearizability depends on the order: the round's readers are already fixed, then the commit
+// index and configuration are read, and only then are new term requests sent to the voters.
+func (r *Reader) leaderRound(rd *Round) error {
+	term, ok := r.Leadership.Serving()
+	if !ok {
+		return errRound
+	}
+	rn := r.State.Raft.Load()
+	rd.term, rd.index = term, rn.CommitIndex()
+	if faults.On(faults.VerifyLeader) {
+		if rn.Do(rn.VerifyLeader) != nil {
+			return errRound
+		}
+	} else if !r.quorumInTerm(term, r.State.Servers()) {
+		return errRound
+	}
+	if now, ok := r.Leadership.Serving(); !ok || now != term {
+		return errRound
+	}
+	ctx, cancel := context.WithTimeout(r.Tasks.Ctx, r.LeaderWait)
+	defer cancel()
+	if r.State.AwaitApplied(ctx, rd.index) != nil {
+		return errRound
+	}
+	// Followers wait for this index, so it must be visible to their state machines. Raft's own
+	// entries (no-ops and configurations) are not.
+	rd.index, rd.now = r.Machine.Applied().Index, r.Clock.Now()
+	return nil
+}
+
+// quorumInTerm reports whether a majority of the voters, counting this node, is still in term. A
+// single voter in a later term fails the check.
+func (r *Reader) quorumInTerm(term uint64, servers []raft.Server) bool {
+	var others []string
+	voters, votes := 0, 0
+	for _, s := range servers {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		if string(s.ID) == r.State.ID {
+			votes++
+		} else {
+			others = append(others, string(s.ID))
+		}
+	}
+	need := voters/2 + 1 - votes
+	if voters == 0 || need <= 0 {
+		return voters > 0
+	}
+	p := termPoll{r: r, term: term, number: roundNumber.Add(1), replies: make(chan termReply, len(others))}
+	return p.run(r.leading.responsiveFirst(others), need)
+}
+
+// ConfirmedCommit returns the commit index after a read round has confirmed leadership, and 0
+// otherwise. Processes that may not vote yet do not count in that round.
+func (r *Reader) ConfirmedCommit(ctx context.Context) uint64 {
+	if _, ok := r.Leadership.Serving(); !ok {
+		return 0
+	}
+	rd := r.leading.join()
+	select {
+	case <-rd.done:
+	case <-ctx.Done():
+		return 0
+	}
+	if rd.err != nil {
+		return 0
+	}
+	return rd.index
+}
+
+// HandleTerm returns this node's current term. It returns nothing if the process may not vote,
+// because it could be a stale clone. A voter persists a term before it votes in it, so a majority
+// still in term T has elected no later leader.
+func (r *Reader) HandleTerm(req []byte) []byte {
+	rn := r.State.Raft.Load()
+	if rn == nil || len(req) != 8 || !r.CloneGuard.Votes() {
+		return nil
+	}
+	return binary.LittleEndian.AppendUint64(req[:8:8], rn.CurrentTerm())
+}
+
+// recording wraps run to remember the most recently started successful round.
+func (r *Reader) recording(run func(*Round) error) func(*Round) error {
+	return func(rd *Round) error {
+		rd.began = r.Clock.Elapsed()
+		if err := run(rd); err != nil {
+			return err
+		}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.confirmed == nil || r.confirmed.began < rd.began {
+			r.confirmed = rd
+		}
+		return nil
+	}
+}
+
+// Freshness returns an upper bound on the staleness of the local state. If the bound exceeds renew,
+// it starts a round in the background.
+func (r *Reader) Freshness(renew time.Duration) (api.Freshness, error) {
+	f := api.Freshness{Age: -1, Now: r.Clock.Now()}
+	if err := r.Leadership.CheckReadable(); err != nil {
+		return f, err
+	}
+	if r.Divergence.IsDiverged() {
+		return f, api.ErrNoLeader
+	}
+	r.mu.Lock()
+	rd := r.confirmed
+	r.mu.Unlock()
+	if rd != nil {
+		f.Age, f.Then = r.Clock.Elapsed()-rd.began, rd.now
+	}
+	switch {
+	case r.Lifecycle.Standalone():
+		f.Age, f.Then = 0, f.Now
+	case rd != nil && f.Age <= renew:
+	case r.IsLeader():
+		r.leading.begin()
+	default:
+		r.following.begin()
+	}
+	if faults.On(faults.IgnoreBound) {
+		f.Age = min(f.Age, 0)
+	}
+	return f, nil
+}
+
+// awaitLoaded waits up to the leader timeout for the snapshot to be restored.
+func (r *Reader) awaitLoaded(ctx context.Context) error {
+	wait, cancel := context.WithTimeout(ctx, r.LeaderWait)
+	defer cancel()
+	for r.State.Loading.Load() {
+		if wait.Err() != nil {
+			return cmp.Or(ctx.Err(), api.ErrNoLeader)
+		}
+		task.Sleep(wait, 5*time.Millisecond)
+	}
+	return nil
+}

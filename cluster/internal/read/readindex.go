@@ -1,0 +1,156 @@
+package read
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm/feature"
+)
+
+// FollowerRound asks the leader for an index that covers every write acknowledged before the round
+// started, and waits until that index is applied locally.
+func (r *Reader) FollowerRound(rd *Round) error {
+	ctx, cancel := context.WithTimeout(r.Tasks.Ctx, r.LeaderWait)
+	defer cancel()
+	var answer []byte
+	wanted, exact := r.Wanted.Swap(0), r.Machine.Version() >= feature.Forwarding
+	if rn := r.State.Raft.Load(); exact && wanted <= r.Machine.Now() && r.CloneGuard.Votes() && r.quorumWithLeader(r.State.ID) {
+		req := binary.LittleEndian.AppendUint64(nil, rn.CurrentTerm())
+		var err error
+		if answer, err = r.callLeader(ctx, rpc.KindFastReadIndex, append(req, r.State.ID...)); err != nil {
+			return errRound
+		}
+	}
+	if len(answer) == 0 {
+		answer, _ = r.callLeader(ctx, rpc.KindReadIndex, binary.LittleEndian.AppendUint64(nil, uint64(wanted)))
+	}
+	if len(answer) != 24 {
+		task.StoreMax(&r.Wanted, wanted) // the reader retries in the next round
+		return errRound
+	}
+	rd.term, rd.index = binary.LittleEndian.Uint64(answer), binary.LittleEndian.Uint64(answer[8:])
+	now := int64(binary.LittleEndian.Uint64(answer[16:]))
+	r.Clock.Sync(now)
+	if r.State.Applied.Index.Load() < rd.index {
+		r.Trans.Committed(ctx, rd.term, rd.index)
+	}
+	if r.State.AwaitApplied(ctx, rd.index) != nil || r.Divergence.IsDiverged() {
+		return errRound
+	}
+	if rd.now = r.Machine.Now(); r.Machine.Version() >= feature.Forwarding {
+		rd.now = now
+	}
+	return nil
+}
+
+// CallLeader sends an RPC to the leader. It gives up as soon as the known leader changes, because a
+// partitioned leader never responds.
+func (r *Reader) callLeader(ctx context.Context, k transport.Kind, req []byte) ([]byte, error) {
+	changed := r.State.Changed.C()
+	leader, self, ok := r.Leadership.Leader()
+	if !ok || self {
+		return nil, errRound
+	}
+	var answer []byte
+	done := make(chan error, 1)
+	r.Trans.Ask(transport.Question{ID: leader.ID, Kind: k, Req: req, Timeout: r.LeaderWait}, func(body []byte, err error) {
+		answer = body
+		done <- err
+	})
+	for {
+		select {
+		case err := <-done:
+			return answer, err
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-changed:
+		}
+		changed = r.State.Changed.C()
+		if now, _, _ := r.Leadership.Leader(); now.ID != leader.ID {
+			return nil, errRound
+		}
+	}
+}
+
+// quorumWithLeader reports whether follower and the leader form a majority by themselves.
+func (r *Reader) quorumWithLeader(follower string) bool {
+	voters := r.State.Voters()
+	return len(voters) <= 3 && slices.Contains(voters, follower)
+}
+
+// HandleFastReadIndex serves a follower that read its own term after its round started. If the
+// follower and the leader form a majority and are in the same term, leadership is confirmed without
+// further RPCs. Otherwise the response is empty.
+func (r *Reader) HandleFastReadIndex(req []byte) []byte {
+	term, ok := r.Leadership.Serving()
+	if !ok || len(req) <= 8 || binary.LittleEndian.Uint64(req) != term {
+		return nil
+	}
+	index, voters := r.State.Raft.Load().CommitIndex(), r.State.Voters()
+	follower := string(req[8:])
+	if len(voters) > 3 || follower == r.State.ID || !slices.Contains(voters, follower) || !slices.Contains(voters, r.State.ID) {
+		return nil
+	}
+	if now, ok := r.Leadership.Serving(); !ok || now != term {
+		return nil
+	}
+	if r.State.Applied.Index.Load() >= index { // index may be a configuration entry, which a restored state machine does not count
+		index = r.Machine.Applied().Index
+	}
+	return r.encodeIndex(term, index)
+}
+
+// HandleReadIndex returns the index from a round that starts after the request arrived. It first
+// advances the log clock to the time that the follower asks for.
+func (r *Reader) HandleReadIndex(ctx context.Context, req []byte) ([]byte, error) {
+	var wanted int64
+	if len(req) == 8 { // older binaries send an empty request
+		wanted = int64(binary.LittleEndian.Uint64(req))
+	}
+	if r.Proposer.Overdue() {
+		wanted = max(wanted, r.Clock.Now())
+	}
+	if ahead := wanted - r.Clock.Now(); ahead > 0 { // the time came from the previous leader's clock
+		task.Sleep(ctx, time.Duration(min(ahead, replica.MaxExpiryLag.Milliseconds()))*time.Millisecond)
+	}
+	if err := errors.Join(ctx.Err(), r.Proposer.ReachTick(ctx, min(wanted, r.Clock.Now()))); err != nil {
+		return nil, err
+	}
+	rd := r.leading.join()
+	select {
+	case <-rd.done:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if rd.err != nil {
+		return nil, rd.err
+	}
+	return r.encodeIndex(rd.term, rd.index), nil
+}
+
+func (r *Reader) encodeIndex(term, index uint64) []byte {
+	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 24), term)
+	b = binary.LittleEndian.AppendUint64(b, index)
+	return binary.LittleEndian.AppendUint64(b, uint64(r.Clock.Now()))
+}
+
+// Tick waits until the log clock reaches now. It works on any node, and may return early if the
+// leader changes.
+func (r *Reader) Tick(ctx context.Context, now int64) error {
+	err := r.Proposer.ReachTick(ctx, now)
+	var other *api.NotLeaderError
+	if r.Machine.Version() < feature.Forwarding || !errors.As(err, &other) && !errors.Is(err, api.ErrNoLeader) {
+		return err
+	}
+	task.StoreMax(&r.Wanted, now)
+	_, err = r.FollowerBarrier(ctx)
+	return err
+}

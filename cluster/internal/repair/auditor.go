@@ -1,0 +1,278 @@
+// Package repair detects and repairs damage to a replica. The Auditor compares state digests,
+// Divergence takes a wrong replica out of service, the Rebuilder replaces its state with the
+// leader's, and the DirMonitor notices deleted files. The package never modifies the log's entries.
+package repair
+
+import (
+	"context"
+	crand "crypto/rand"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/audit"
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
+)
+
+const (
+	// Followers get auditTimeoutFactor times as long as the leader needed for its digest, plus
+	// auditGrace.
+	auditGrace         = 10 * time.Second
+	auditTimeoutFactor = 4
+)
+
+// DigestRequest asks a node for the digest of its state at a log index.
+type DigestRequest struct {
+	Nonce string
+	Index uint64
+}
+
+// DigestReply answers a DigestRequest. Form is the responder's fsm.DigestForm.
+type DigestReply struct {
+	Form int
+	Sum  string
+}
+
+// Auditor compares the states of all members at the same log index.
+type Auditor struct {
+	State         *replica.State
+	Tasks         *task.Group
+	Log           *slog.Logger
+	Trans         *transport.Transport
+	AuditInterval time.Duration
+
+	Divergence *Divergence
+	Leadership Leadership
+	Proposer   Proposer
+
+	Digests *audit.Digests
+	running chan struct{} // semaphore held by the running audit
+
+	mu   sync.Mutex
+	last api.AuditReport // guarded by mu; the latest report that this node has received
+}
+
+// Init prepares the internal state. It must be called once, after the exported fields are set.
+func (a *Auditor) Init() {
+	a.running, a.Digests = make(chan struct{}, 1), audit.NewDigests(a.Tasks.Ctx, a.Tasks.Go)
+}
+
+// Audit runs an audit on the leader and returns its report. It may be called on any node.
+func (a *Auditor) Audit(ctx context.Context) (report api.AuditReport, err error) {
+	if a.State.Identity().State == datadir.Pristine {
+		return report, api.Refusef("%s is alone, and nothing was written; there is nothing to compare", a.State.ID)
+	}
+	if err := a.Leadership.CheckRemoved(); err != nil {
+		return report, err
+	}
+	err = a.Leadership.CallLeader(ctx, rpc.Request{Kind: rpc.KindAudit, Result: &report}, func(ctx context.Context) (err error) {
+		report, err = a.HandleAudit(ctx)
+		return err
+	})
+	return report, err
+}
+
+// HandleAudit runs an audit. It runs on the leader.
+func (a *Auditor) HandleAudit(ctx context.Context) (api.AuditReport, error) {
+	select {
+	case a.running <- struct{}{}:
+		defer func() { <-a.running }()
+	case <-ctx.Done():
+		return api.AuditReport{}, api.Refusef("another audit is running")
+	}
+	term, ok := a.Leadership.Serving()
+	if !ok {
+		return api.AuditReport{}, api.ErrNoLeader
+	}
+	nonce := crand.Text()
+	if err := a.Proposer.ProposeMarker(ctx, nonce, ""); err != nil {
+		return api.AuditReport{}, err
+	}
+	own := a.Digests.Find(nonce)
+	if own == nil { // this node once applied another entry at that index, truncated before it became leader
+		return api.AuditReport{}, api.Refusef("the audit was not finished: %v; run it again", audit.ErrNoDigest)
+	}
+	answers, err := a.collect(ctx, own)
+	if err != nil {
+		return api.AuditReport{}, api.Refusef("the audit was not finished: %v; run it again", err)
+	}
+	if now, ok := a.Leadership.Serving(); !ok || now != term {
+		return api.AuditReport{}, api.ErrNoLeader
+	}
+	r := audit.Judge(a.State.ID, answers)
+	r.Report.Index, r.Report.Time = own.Index, time.Now().Unix()
+	a.broadcastResult(ctx, r)
+	return r.Report, nil
+}
+
+// collect gathers a digest from every member of the latest configuration.
+func (a *Auditor) collect(ctx context.Context, own *audit.Digest) ([]audit.Answer, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	began := time.Now()
+	servers := a.State.Servers()
+	answers := make([]audit.Answer, len(servers))
+	var others sync.WaitGroup
+	for i, s := range servers {
+		reply := &answers[i]
+		reply.ID, reply.Voter = string(s.ID), s.Suffrage == raft.Voter
+		if reply.ID == a.State.ID {
+			continue
+		}
+		others.Go(func() {
+			var err error
+			if reply.Sum, err = a.fetchDigest(ctx, reply.ID, own); err != nil {
+				a.Log.Info("no digest for an audit", "from", reply.ID, "index", own.Index, "error", err)
+			}
+		})
+	}
+	made, err := own.Await(ctx)
+	if err == nil {
+		late := time.AfterFunc(auditGrace+auditTimeoutFactor*time.Since(began), cancel)
+		defer late.Stop()
+	} else {
+		cancel()
+	}
+	others.Wait()
+	for i := range answers {
+		if answers[i].ID == a.State.ID && err == nil {
+			answers[i].Sum = made
+		}
+	}
+	return answers, err
+}
+
+// Digest waits until this node has applied the requested index and returns the digest taken there.
+func (a *Auditor) Digest(ctx context.Context, r DigestRequest) (string, error) {
+	for {
+		applied := a.State.Applied.C()
+		passed := a.State.Applied.Index.Load() >= r.Index
+		if d := a.Digests.Find(r.Nonce); d != nil {
+			return d.Await(ctx)
+		}
+		if passed {
+			return "", audit.ErrNoDigest
+		}
+		select {
+		case <-applied:
+		case <-ctx.Done():
+			return "", ctx.Err()
+		}
+	}
+}
+
+// fetchDigest requests a peer's digest at the same index as own.
+func (a *Auditor) fetchDigest(ctx context.Context, id string, own *audit.Digest) (string, error) {
+	var r DigestReply
+	err := rpc.Call(ctx, a.Trans, id, rpc.Request{Kind: rpc.KindDigest, Body: DigestRequest{own.Nonce, own.Index}, Result: &r})
+	switch {
+	case err != nil:
+		return "", err
+	case r.Form != fsm.DigestForm:
+		return "", fmt.Errorf("its program makes digests of form %d, but this one of form %d", r.Form, fsm.DigestForm)
+	}
+	return r.Sum, nil
+}
+
+// broadcastResult sends the result to every member that responded. On return, each diverged member
+// has persisted its marker, or an error has been logged. This node goes last because it may have to
+// give up leadership.
+func (a *Auditor) broadcastResult(ctx context.Context, r audit.Ruling) {
+	ctx, cancel := context.WithTimeout(ctx, replica.AdminTimeout)
+	defer cancel()
+	if r.Report.Verdict == api.AuditUndecided {
+		a.Log.Error("AUDIT: STATES DIFFER, and no majority of the voters says which is right; get the missing voters to answer, and audit again", "index", r.Report.Index, "digests", r.Report.Nodes)
+	}
+	var wg sync.WaitGroup
+	for _, d := range r.Report.Nodes {
+		if d.Verdict == api.AuditDiffers {
+			a.Log.Error("AUDIT: A NODE HAS DIVERGED; RAFT.REBUILD replaces its state", "diverged", d.ID, "index", r.Report.Index, "digest", d.Digest, "right", r.Report.Digest)
+		}
+		if d.ID == a.State.ID || d.Verdict == api.AuditUnknown {
+			continue
+		}
+		wg.Go(func() {
+			if err := rpc.Call(ctx, a.Trans, d.ID, rpc.Request{Kind: rpc.KindAuditResult, Body: r}); err != nil {
+				a.Log.Error("a node was not told how an audit ended", "untold", d.ID, "verdict", d.Verdict, "error", err)
+			}
+		})
+	}
+	wg.Wait()
+	if err := a.ApplyResult(r); err != nil {
+		a.Log.Error("how an audit ended for this node is not on its disk", "error", err)
+	}
+}
+
+// ApplyResult marks this node diverged if its digest was wrong, and clears the marker if it matched
+// a majority. It relies only on the result, because the node may have restarted since it computed
+// the digest.
+func (a *Auditor) ApplyResult(r audit.Ruling) error {
+	a.record(r.Report)
+	for _, d := range r.Report.Nodes {
+		switch {
+		case d.ID != a.State.ID:
+		case d.Verdict == api.AuditDiffers:
+			return a.Divergence.Set(datadir.Divergence{Index: r.Report.Index, Digest: d.Digest, Right: r.Report.Digest, Found: time.Now().Unix()})
+		case d.Verdict == api.AuditOK && r.Majority:
+			return a.Divergence.clearAfterAudit(r.Report.Index)
+		}
+	}
+	return nil
+}
+
+// Run audits periodically while this node is the leader. The interval has 10% jitter so that
+// clusters do not audit in lockstep.
+func (a *Auditor) Run() {
+	interval := a.AuditInterval
+	for interval > 0 {
+		task.Sleep(a.Tasks.Ctx, interval-interval/10+rand.N(interval/5+1))
+		if a.Tasks.Ctx.Err() != nil {
+			return
+		}
+		last := time.Unix(a.Report().Time, 0)
+		if _, ok := a.Leadership.Serving(); !ok || len(a.running) > 0 || time.Since(last) < interval/2 {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(a.Tasks.Ctx, max(interval, time.Minute))
+		report, err := a.HandleAudit(ctx)
+		cancel()
+		if err != nil {
+			if _, leads := a.Leadership.Serving(); leads { // otherwise the next leader audits
+				a.Log.Warn("the states of the members were not compared; RAFT.AUDIT tries again", "error", err)
+			}
+			continue
+		}
+		level := slog.LevelInfo
+		if report.Verdict == api.AuditOK {
+			level = logadapter.Verbose
+		}
+		a.Log.Log(a.Tasks.Ctx, level, "audit", "index", report.Index, "verdict", report.Verdict, "digest", report.Digest)
+	}
+}
+
+// record keeps r if it is newer than the current report.
+func (a *Auditor) record(r api.AuditReport) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if r.Index > a.last.Index {
+		a.last = r
+	}
+}
+
+// Report returns the latest audit report known to this node.
+func (a *Auditor) Report() api.AuditReport {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.last
+}

@@ -1,0 +1,196 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+)
+
+// Divergence records that this node's state differs from the rest of the cluster. A diverged node
+// serves no reads or writes, does not lead, and takes no snapshots. Its log is intact, so it still
+// stores entries and votes. A rebuild clears the marker, as does an audit in which the node matches
+// a majority.
+type Divergence struct {
+	State *replica.State
+	Log   *slog.Logger
+	Dir   *datadir.Dir
+
+	Outbox    Outbox
+	Candidacy *replica.Candidacy
+
+	Marker atomic.Pointer[datadir.Divergence] // nil if this node has not diverged
+
+	mu      sync.Mutex // serializes changes to the marker
+	rebuilt uint64     // guarded by mu; index at which the state was replaced; earlier findings are obsolete
+	Swapped bool       // guarded by mu; a rebuild has replaced the state, which may now be persisted
+}
+
+var ErrDiverged = errors.New("this node's state differs from the others'; RAFT.REBUILD replaces it")
+
+const (
+	alarmInterval = 10 * time.Second
+	yieldInterval = 250 * time.Millisecond
+)
+
+// Init loads the marker from disk. It must be called once, after the exported fields are set.
+func (d *Divergence) Init() {
+	mark, err := d.Dir.Divergence()
+	if err != nil {
+		d.Log.Warn("cannot read the file that marks this node's state as wrong; the mark still counts", "error", err)
+	}
+	d.Marker.Store(mark)
+}
+
+// IsDiverged reports whether this node is marked as diverged.
+func (d *Divergence) IsDiverged() bool { return d.Marker.Load() != nil }
+
+// CanSnapshot reports whether the state may be written to disk.
+func (d *Divergence) CanSnapshot() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return !d.IsDiverged() || d.Swapped
+}
+
+// Set marks this node as diverged, which stops it from serving immediately. If set returns nil, the
+// marker survives a restart. Findings that predate a rebuild or an installed snapshot are ignored.
+func (d *Divergence) Set(mark datadir.Divergence) error {
+	d.mu.Lock()
+	past := mark.Index <= d.rebuilt
+	if !past {
+		d.Swapped = false
+		d.Marker.Store(&mark)
+		d.Candidacy.Abstain(replica.HasDiverged, true)
+	}
+	d.mu.Unlock()
+	if past {
+		return nil
+	}
+	d.State.Changed.Broadcast()
+	d.Outbox.AbortInflight() // its replies would come from the wrong state
+	d.alarm()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if m := d.Marker.Load(); m == nil || *m != mark {
+		return nil // superseded concurrently
+	}
+	return d.Dir.NoteDivergence(mark)
+}
+
+// Replaced records that a rebuild replaced the state at index. The marker stays until the new state
+// is on disk.
+func (d *Divergence) Replaced(index uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.rebuilt, d.Swapped = index, true
+}
+
+// Installed records that the leader's snapshot at index replaced the state. The marker stays until
+// the next audit.
+func (d *Divergence) Installed(index uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.rebuilt, d.Swapped = max(index, d.rebuilt), false
+}
+
+// Clear removes the marker once the state rebuilt at index is on disk. It fails if a later audit
+// has found another divergence.
+func (d *Divergence) Clear(index uint64) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.IsDiverged() && (d.rebuilt != index || !d.Swapped) {
+		return api.Refusef("an audit has found %s diverged again", d.State.ID)
+	}
+	return d.remove()
+}
+
+// clearAfterAudit removes the marker because this node matched a majority of the voters at a later
+// index. It is a no-op during a rebuild, which removes the marker itself.
+func (d *Divergence) clearAfterAudit(index uint64) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	m := d.Marker.Load()
+	if m == nil || index <= m.Index || d.Swapped {
+		return nil
+	}
+	d.Log.Info("an audit finds this node's state to be that of most voters; it serves again", "index", index, "diverged-at", m.Index)
+	return d.remove()
+}
+
+// remove deletes the marker, from disk first. The caller must hold mu.
+func (d *Divergence) remove() error {
+	if err := d.Dir.ForgetDivergence(); err != nil {
+		return err
+	}
+	d.Swapped = false
+	d.Marker.Store(nil)
+	d.Candidacy.Abstain(replica.HasDiverged, false)
+	d.State.Changed.Broadcast()
+	return nil
+}
+
+func (d *Divergence) alarm() {
+	if m := d.Marker.Load(); m != nil {
+		d.Log.Error("THIS NODE HAS DIVERGED: its state differs from the others' at the same log index; it serves no data until RAFT.REBUILD",
+			"index", m.Index, "digest", m.Digest, "right", m.Right, "found", time.Unix(m.Found, 0).UTC())
+	}
+}
+
+// DivergenceMonitor keeps a diverged node from holding leadership.
+type DivergenceMonitor struct {
+	State *replica.State
+	Tasks *task.Group
+	Log   *slog.Logger
+
+	Divergence *Divergence
+	Peers      Peers
+	Transferer Transferer
+}
+
+// Run logs the divergence periodically and transfers leadership whenever this node gains it.
+func (w *DivergenceMonitor) Run() {
+	w.Divergence.alarm()
+	last := time.Now()
+	for w.Tasks.Ctx.Err() == nil {
+		changed := w.State.Changed.C()
+		if !w.Divergence.IsDiverged() {
+			select {
+			case <-changed:
+			case <-w.Tasks.Ctx.Done():
+			}
+			last = time.Now()
+			continue
+		}
+		if time.Since(last) >= alarmInterval {
+			w.Divergence.alarm()
+			last = time.Now()
+		}
+		if r := w.State.Raft.Load(); r != nil && r.State() == raft.Leader {
+			w.yield()
+		}
+		task.Sleep(w.Tasks.Ctx, yieldInterval)
+	}
+}
+
+// yield transfers leadership to a healthy voter.
+func (w *DivergenceMonitor) yield() {
+	ctx, cancel := context.WithTimeout(w.Tasks.Ctx, replica.AdminTimeout)
+	defer cancel()
+	to, _ := w.Peers.BestSuccessor(ctx)
+	if to == "" {
+		w.Log.Debug("no voter answers that could lead instead of this node")
+		return
+	}
+	if err := w.Transferer.TransferTo(ctx, to); err != nil {
+		w.Log.Warn("leadership not handed over", "to", to, "error", err)
+	}
+}

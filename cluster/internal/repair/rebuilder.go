@@ -1,0 +1,393 @@
+package repair
+
+import (
+	"context"
+	crand "crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/internal/rebuild"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+)
+
+const (
+	rebuildTimeout = 10 * time.Minute
+	// Each chunk is requested up to chunkAttempts times, with chunkTimeout per attempt.
+	chunkTimeout  = 10 * time.Second
+	chunkAttempts = 5
+	chunkBackoff  = 500 * time.Millisecond
+	// maxFinalReplay is roughly how many entries may be replayed while the applier is blocked.
+	maxFinalReplay = 1024
+)
+
+var ErrRebuilding = errors.New("this node is being rebuilt")
+
+// SpoolRequest asks the leader to commit a marker and copy its state at that index for node ID.
+type SpoolRequest struct{ ID, Nonce string }
+
+// chunkRequest fetches part of the copy. Done releases the copy instead.
+type chunkRequest struct {
+	Nonce        string
+	Offset, Size int64
+	Done         bool
+}
+
+// Rebuilder replaces this node's state with the leader's. On the leader it serves copies of the
+// state.
+type Rebuilder struct {
+	State   *replica.State
+	Tasks   *task.Group
+	Log     *slog.Logger
+	Machine *fsm.Machine
+	Trans   *transport.Transport
+
+	Book        *datadir.Book
+	Clock       *clock.Clock
+	Disk        *replica.DiskHealth
+	Divergence  *Divergence
+	Leadership  Leadership
+	Proposer    Proposer
+	Snapshotter Snapshotter
+	Spools      *rebuild.Spools
+
+	Job       atomic.Pointer[RebuildJob] // the running rebuild, or nil
+	ChunkSize int                        // bytes per chunkRequest
+}
+
+// RebuildJob is a running rebuild of this node. The leader identifies it by its nonce.
+type RebuildJob struct {
+	Nonce string
+	Ctx   context.Context
+	From  rebuild.Offer
+	// Fresh offers the rebuilt state to the applier. The goroutine that swaps it out owns it.
+	Fresh     atomic.Pointer[fsm.Machine]
+	Ended     chan error // receives the result of the applier's attempt to install the state
+	Installed bool       // owned by the applier
+}
+
+// Running reports whether this node is being rebuilt.
+func (r *Rebuilder) Running() bool { return r.Job.Load() != nil }
+
+// Rebuild replaces the state of node id, by default this node, with the leader's.
+func (r *Rebuilder) Rebuild(ctx context.Context, id string) error {
+	if err := r.Leadership.CheckRemoved(); err != nil {
+		return err
+	}
+	if id == "" || id == r.State.ID {
+		return r.RebuildSelf(ctx)
+	}
+	if !r.State.InConfig(id) {
+		return api.Refusef("no member has the id %q", id)
+	}
+	err := rpc.Call(ctx, r.Trans, id, rpc.Request{Kind: rpc.KindRebuild})
+	var refused *api.RefusedError
+	switch {
+	case err == nil, errors.As(err, &refused), errors.Is(err, api.ErrNoLeader):
+		return err
+	case errors.Is(err, transport.ErrNotSent):
+		return api.Refusef("cannot reach node %s: %v", id, err)
+	}
+	return api.Refusef("no answer from node %s: %v; run RAFT.STATUS there to see whether it is rebuilt", id, err)
+}
+
+// RebuildSelf rebuilds this node. The rebuild continues in the background if ctx is done first.
+func (r *Rebuilder) RebuildSelf(ctx context.Context) error {
+	rn := r.State.Raft.Load()
+	switch {
+	case r.Tasks.Ctx.Err() != nil:
+		return api.ErrShutdown
+	case rn == nil:
+		return api.Refusef("%s is not in a cluster, so there is nothing to rebuild it from", r.State.ID)
+	case rn.State() == raft.Leader:
+		return api.Refusef("%s leads; hand leadership over with RAFT.TRANSFER first", r.State.ID)
+	}
+	limited, cancel := context.WithTimeout(r.Tasks.Ctx, rebuildTimeout)
+	rb := &RebuildJob{Nonce: crand.Text(), Ctx: limited, Ended: make(chan error, 1)}
+	if !r.Job.CompareAndSwap(nil, rb) {
+		cancel()
+		return api.Refusef("%s is already being rebuilt", r.State.ID)
+	}
+	done := make(chan error, 1)
+	r.Tasks.Go(func() {
+		err := r.run(rb)
+		cancel()
+		r.Job.Store(nil)
+		done <- err
+	})
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return api.Refusef("the rebuild of %s continues; RAFT.STATUS there tells when it is done", r.State.ID)
+	}
+}
+
+// run loads a copy of the leader's state into a second Machine while the applier keeps running. The
+// second Machine catches up from the local log, replaces the first, and is written to disk. Only
+// then does the node serve again.
+func (r *Rebuilder) run(rb *RebuildJob) error {
+	id := r.State.ID
+	r.Log.Info("rebuilding this node's state from the leader's")
+	err := r.Leadership.CallLeader(rb.Ctx, rpc.Request{Kind: rpc.KindSpool, Body: SpoolRequest{ID: id, Nonce: rb.Nonce}, Result: &rb.From},
+		func(context.Context) error { return api.Refusef("%s leads now; run it again", id) })
+	if err != nil {
+		return r.clientError(err)
+	}
+	fresh, err := r.Load(rb)
+	r.ReleaseCopy(rb.From.From, rb.Nonce)
+	if err == nil {
+		err = r.install(rb, fresh)
+	}
+	if err != nil {
+		r.Log.Error("not rebuilt", "error", err)
+		return r.clientError(err)
+	}
+	index := fresh.Applied().Index
+	if err := r.Divergence.Clear(index); err != nil {
+		return r.clientError(err)
+	}
+	r.Log.Info("this node's state was rebuilt from the leader's", "leader", rb.From.From, "index", index, "bytes", rb.From.Size)
+	return nil
+}
+
+// clientError converts err into the error for the client that requested the rebuild.
+func (r *Rebuilder) clientError(err error) error {
+	var refused *api.RefusedError
+	if errors.Is(err, api.ErrNoLeader) || errors.As(err, &refused) {
+		return err
+	}
+	return api.Refusef("%s was not rebuilt: %v", r.State.ID, err)
+}
+
+// Load restores the leader's copy into a new Machine.
+func (r *Rebuilder) Load(rb *RebuildJob) (*fsm.Machine, error) {
+	fresh := fsm.New()
+	if err := fresh.Restore(rb.From.Reader(int64(r.ChunkSize), func(offset, size int64) ([]byte, error) { return r.fetch(rb, offset, size) })); err != nil {
+		return nil, err
+	}
+	if got := fresh.Applied().Index; got != rb.From.Index {
+		return nil, fmt.Errorf("the leader's state should be at index %d, but is at %d", rb.From.Index, got)
+	}
+	return fresh, nil
+}
+
+// install hands the fresh state to the applier and persists it. It reaches the applier by
+// requesting a snapshot, which works even in an idle cluster. The applier swaps the state in first,
+// so the snapshot contains the new state.
+func (r *Rebuilder) install(rb *RebuildJob, fresh *fsm.Machine) error {
+	for {
+		if err := r.catchUp(rb, fresh); err != nil {
+			return err
+		}
+		rb.Fresh.Store(fresh)
+		err := r.Snapshotter.Write(rb.Ctx, 0)
+		if rb.Fresh.Swap(nil) == nil { // the applier took it
+			select {
+			case failed := <-rb.Ended:
+				if failed != nil {
+					return failed
+				}
+				return r.persist(rb.Ctx, fresh.Applied().Index, err)
+			case <-rb.Ctx.Done():
+			}
+		}
+		if task.Sleep(rb.Ctx, replica.RetryInterval); rb.Ctx.Err() != nil {
+			return errors.Join(errors.New("the leader's state could not be taken over in time"), err)
+		}
+		if err := r.Leadership.CheckRemoved(); err != nil {
+			return err
+		}
+	}
+}
+
+// catchUp replays the log into fresh until it is close to the applier's position.
+func (r *Rebuilder) catchUp(rb *RebuildJob, fresh *fsm.Machine) error {
+	for {
+		applied := r.State.Applied.C()
+		to := r.Machine.Applied()
+		if to.Index >= fresh.Applied().Index {
+			if err := r.Replay(rb, fresh, to); err != nil {
+				return err
+			}
+			if r.Machine.Applied().Index-to.Index <= maxFinalReplay {
+				return nil
+			}
+			continue
+		}
+		select {
+		case <-applied:
+		case <-rb.Ctx.Done():
+			return errors.New("this node does not catch up with the leader's log")
+		}
+	}
+}
+
+// Replay applies local log entries to fresh up to the given position. They are still in the log,
+// because SwapIn blocks snapshots during a rebuild.
+func (r *Rebuilder) Replay(rb *RebuildJob, fresh *fsm.Machine, to fsm.Position) error {
+	rn := r.State.Raft.Load()
+	var decoder entry.Decoder
+	for i := fresh.Applied().Index + 1; i <= to.Index; i++ {
+		switch {
+		case rb.Ctx.Err() != nil:
+			return errors.New("it took too long")
+		case r.State.Applied.Restored.Load() >= rb.From.Index: // the log lacks the entries that the snapshot skipped
+			return errors.New("the leader sent a snapshot first; run it again if this node still differs")
+		}
+		var l raft.Log
+		if err := rn.Logs.GetLog(i, &l); err != nil {
+			return fmt.Errorf("this node's log: %w", err)
+		}
+		if l.Type != raft.LogCommand {
+			continue
+		}
+		b, err := decoder.Decode(l.Data)
+		if err != nil {
+			return err
+		}
+		fresh.Apply(fsm.Position{Index: l.Index, Term: l.Term}, b, nil)
+	}
+	if got := fresh.Applied(); got != to {
+		return fmt.Errorf("this node's log leads to entry %d of term %d instead of %d of %d", got.Index, got.Term, to.Index, to.Term)
+	}
+	return nil
+}
+
+// ReleaseCopy lets the leader delete its copy. If the RPC fails, the copy expires on its own.
+func (r *Rebuilder) ReleaseCopy(from, nonce string) {
+	ctx, cancel := context.WithTimeout(r.Tasks.Ctx, replica.RoundTimeout)
+	defer cancel()
+	req, err := json.Marshal(chunkRequest{Nonce: nonce, Done: true})
+	if err == nil {
+		_, err = r.Trans.Call(ctx, from, rpc.KindChunk, req)
+	}
+	if err != nil {
+		r.Log.Debug("the leader was not told that a rebuild is over", "leader", from, "error", err)
+	}
+}
+
+// persist ensures that a snapshot at index or later is on disk and the log is compacted, so a
+// restart cannot bring back the old state. err is the result of the first attempt.
+func (r *Rebuilder) persist(ctx context.Context, index uint64, err error) error {
+	for {
+		if err == nil && r.State.Raft.Load().SnapshotIndex() >= index {
+			return nil
+		}
+		if task.Sleep(ctx, chunkBackoff); ctx.Err() != nil || r.Snapshotter.BackingOff() && err != nil {
+			return errors.Join(errors.New("its new state could not be written to disk"), err)
+		}
+		err = r.Snapshotter.Write(ctx, 0)
+	}
+}
+
+// SwapIn installs the fresh state if a rebuild is running. The applier calls it before each
+// snapshot and blocks only for the final replay. An error forbids the snapshot, which would compact
+// entries that the rebuild still needs.
+func (r *Rebuilder) SwapIn() error {
+	rb := r.Job.Load()
+	if rb == nil || rb.Installed {
+		return nil
+	}
+	fresh := rb.Fresh.Swap(nil)
+	if fresh == nil {
+		return ErrRebuilding
+	}
+	at := r.Machine.Applied()
+	if at.Index-fresh.Applied().Index > 2*maxFinalReplay {
+		rb.Fresh.Store(fresh)
+		return ErrRebuilding
+	}
+	err := r.Replay(rb, fresh, at)
+	if err == nil && r.State.Raft.Load().State() == raft.Leader {
+		err = api.Refusef("%s leads now; run it again", r.State.ID)
+	}
+	if err == nil {
+		r.Machine.Become(fresh)
+		r.Divergence.Replaced(at.Index)
+		r.Clock.Observe(r.Machine.Clocks())
+		r.Book.Note(r.Machine.Members(), at.Index, false)
+		r.State.Changed.Broadcast()
+		r.State.Applied.Broadcast()
+		rb.Installed = true
+	}
+	rb.Ended <- err
+	return err
+}
+
+// HandleSpool copies the leader's state to a file for another node to fetch.
+func (r *Rebuilder) HandleSpool(ctx context.Context, req SpoolRequest) (rebuild.Offer, error) {
+	switch _, ok := r.Leadership.Serving(); {
+	case !ok:
+		return rebuild.Offer{}, api.ErrNoLeader
+	case req.ID == r.State.ID || !r.State.InConfig(req.ID):
+		return rebuild.Offer{}, api.Refusef("%s leads, and %q is not another member", r.State.ID, req.ID)
+	}
+	if size := r.Machine.Stats().Bytes; r.Disk.Short() || r.Spools.Room(size) != nil {
+		return rebuild.Offer{}, api.Refusef("the disk of the leader, %s, has no room for the copy of its state (%d MiB) that a rebuild needs", r.State.ID, size>>20)
+	}
+	s := r.Spools.Expect(req.ID, req.Nonce)
+	err := r.Proposer.ProposeMarker(ctx, req.Nonce, req.ID)
+	if err == nil && !s.Reached() { // the applier treated the marker as a replay
+		err = api.Refusef("%s was not ready to be copied from; run it again", r.State.ID)
+	}
+	var ready rebuild.Offer
+	if err == nil {
+		r.Log.Info("copying this node's state to rebuild another node", "rebuilds", req.ID)
+		if ready, err = s.Await(ctx); err != nil && ctx.Err() == nil {
+			err = api.Refusef("the leader, %s, cannot copy its state: %v", r.State.ID, err)
+		}
+	}
+	if err != nil {
+		r.Spools.Drop(req.Nonce)
+		return rebuild.Offer{}, err
+	}
+	return ready, nil
+}
+
+// HandleChunk serves a chunkRequest.
+func (r *Rebuilder) HandleChunk(_ context.Context, _ transport.Peer, text []byte) ([]byte, error) {
+	var asked chunkRequest
+	if err := json.Unmarshal(text, &asked); err != nil {
+		return nil, err
+	}
+	if asked.Done {
+		r.Spools.Drop(asked.Nonce)
+		return nil, nil
+	}
+	return r.Spools.Read(asked.Nonce, asked.Offset, asked.Size)
+}
+
+// fetch downloads part of the leader's copy.
+func (r *Rebuilder) fetch(rb *RebuildJob, offset, size int64) ([]byte, error) {
+	req, err := json.Marshal(chunkRequest{Nonce: rb.Nonce, Offset: offset, Size: size})
+	if err != nil {
+		return nil, err
+	}
+	for try := 1; ; try++ {
+		ctx, cancel := context.WithTimeout(rb.Ctx, chunkTimeout)
+		chunk, err := r.Trans.Call(ctx, rb.From.From, rpc.KindChunk, req)
+		cancel()
+		var remote *transport.RemoteError
+		switch {
+		case err == nil:
+			return chunk, nil
+		case errors.As(err, &remote), rb.Ctx.Err() != nil, try == chunkAttempts:
+			return nil, err
+		}
+		task.Sleep(rb.Ctx, chunkBackoff)
+	}
+}

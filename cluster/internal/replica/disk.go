@@ -1,0 +1,84 @@
+package replica
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/internal/disk"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+const (
+	// HangTimeout is how long a write may take before this node gives up leadership. It is far
+	// above the latency of a busy disk and well below typical client timeouts.
+	HangTimeout       = 2 * time.Second
+	HangCheckInterval = ticker.Shortest
+	// maxStoreTime is how long a follower keeps answering heartbeats during one log write.
+	maxStoreTime       = time.Second
+	SpaceCheckInterval = 250 * time.Millisecond
+)
+
+// DiskHealth records whether the disk is full or hung. Either condition costs the node only its
+// leadership, and only until the disk recovers. failover.DiskMonitor keeps it up to date.
+type DiskHealth struct {
+	state *State
+
+	*disk.Disk
+	Now func() time.Duration // excludes time during which the process was stalled
+
+	Hanging   atomic.Bool
+	Next      atomic.Pointer[system.Member] // the leader while the disk is hung, if known
+	Rejecting atomic.Bool                   // the disk is nearly full and no other voter can lead
+}
+
+// NewDiskHealth creates the disk guard, filling in the fields of cfg that depend on Raft's state.
+func NewDiskHealth(c *State, cfg disk.Config) *DiskHealth {
+	cfg.Leads = func() bool {
+		r := c.Raft.Load()
+		return r == nil || r.State() == raft.Leader
+	}
+	cfg.Proposes = func() bool {
+		r := c.Raft.Load()
+		return r != nil && r.State() == raft.Leader
+	}
+	cfg.Cut = c.Applied.truncated
+	return &DiskHealth{state: c, Now: cfg.Now, Disk: disk.New(cfg)}
+}
+
+// Hung reports whether a write has been in progress for longer than the hang timeout. If so, this
+// node no longer acts as leader, even if hashicorp/raft still thinks it is.
+func (d *DiskHealth) Hung() bool { return d.Hanging.Load() }
+
+// Deposed reports whether the disk is hung in a write that this node began as leader.
+// hashicorp/raft cannot learn of a new leader until the write returns.
+func (d *DiskHealth) Deposed() bool {
+	r := d.state.Raft.Load()
+	return d.Hung() && r != nil && (r.State() == raft.Leader || d.Overlaps())
+}
+
+// Successor returns the leader while the disk is hung. hashicorp/raft cannot know it, even on a
+// follower, because its main loop is blocked in the write.
+func (d *DiskHealth) Successor() (m system.Member, ok bool) {
+	if next := d.Next.Load(); next != nil {
+		return *next, true
+	}
+	return system.Member{}, false
+}
+
+// RejectsWrites reports whether client writes are rejected for lack of space.
+func (d *DiskHealth) RejectsWrites() bool { return d.Rejecting.Load() }
+
+// StoringFor returns the leader and term whose entries this follower is writing, for up to
+// maxStoreTime. Neither can change during the write, because it blocks hashicorp/raft's main loop.
+func (d *DiskHealth) StoringFor() (leader string, term uint64, ok bool) {
+	began := d.StoringSince()
+	r := d.state.Raft.Load()
+	if began == 0 || d.Now()-began > maxStoreTime || r == nil || r.State() == raft.Leader {
+		return "", 0, false
+	}
+	now, known := d.state.LeaderTerm()
+	return now.Leader, now.Term, known && d.StoringSince() == began
+}

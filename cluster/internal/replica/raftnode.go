@@ -1,0 +1,109 @@
+package replica
+
+import (
+	"errors"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/internal/disk"
+	"github.com/raftkv/raftkv/cluster/logstore"
+)
+
+// TrailingLogs is how many entries are kept after a snapshot, so that a brief outage needs no
+// snapshot transfer.
+const TrailingLogs = 4096
+
+// RaftNode is a running hashicorp/raft instance and its stores.
+type RaftNode struct {
+	*raft.Raft
+	Disk  *disk.Disk
+	Logs  logstore.Store
+	Votes *logstore.Vote
+	Snaps *logstore.Snapshots
+
+	pending  sync.RWMutex // read-locked while a caller waits on a future
+	stopping atomic.Bool
+	Stopped  chan struct{} // closed when hashicorp/raft's goroutines have exited
+}
+
+// CommitIndex returns the commit index, capped at the last durable local entry. hashicorp/raft's
+// own value may include an entry that is still being written.
+func (r *RaftNode) CommitIndex() uint64 { return r.Disk.Durable(r.Raft.CommitIndex()) }
+
+// Do issues a request and waits for its future. Every request that passes through hashicorp/raft's
+// buffered channels must use do: shutdown drops buffered futures without resolving them
+// (raft/fsm.go:runFSM), even for committed entries, so stop lets them drain first.
+func (r *RaftNode) Do(request func() raft.Future) error {
+	r.pending.RLock()
+	defer r.pending.RUnlock()
+	if r.stopping.Load() {
+		return raft.ErrRaftShutdown
+	}
+	return request().Error()
+}
+
+// drainTimeout is how long stop waits for pending futures. Committed entries resolve within that
+// time, and shutdown fails the rest.
+const drainTimeout = 2 * time.Second
+
+// Stop shuts Raft down and waits for it to exit. It may be called more than once.
+func (r *RaftNode) Stop() error {
+	if r.stopping.Swap(true) {
+		<-r.Stopped
+		return nil
+	}
+	defer close(r.Stopped)
+	for limit := time.Now().Add(drainTimeout); time.Now().Before(limit); time.Sleep(time.Millisecond) {
+		if r.pending.TryLock() {
+			r.pending.Unlock()
+			break
+		}
+	}
+	return r.Shutdown().Error()
+}
+
+// Close closes the stores. It must be called after stop.
+func (r *RaftNode) Close() error {
+	r.Snaps.Close()
+	return errors.Join(r.Logs.Close(), r.Votes.Close())
+}
+
+// Compact deletes all entries before the last one covered by the newest snapshot.
+func (r *RaftNode) Compact() error {
+	end := r.SnapshotIndex()
+	first, err := r.Logs.FirstIndex()
+	if err != nil || first == 0 || first >= end {
+		return err
+	}
+	return r.Logs.DeleteRange(first, end-1)
+}
+
+// LastEntry returns the term and index of the last entry in the log or snapshot, as compared in
+// elections.
+func (r *RaftNode) LastEntry() (term, index uint64) {
+	stats := r.Stats()
+	number := func(name string) uint64 {
+		v, _ := strconv.ParseUint(stats[name], 10, 64) // always decimal
+		return v
+	}
+	term, index = number("last_log_term"), number("last_log_index")
+	if snap := number("last_snapshot_index"); snap > index {
+		term, index = number("last_snapshot_term"), snap
+	}
+	return term, index
+}
+
+// Untouched reports whether r's Raft state is still empty, so that no peer can have relied on it.
+func (r *RaftNode) Untouched() bool {
+	return r.CurrentTerm() == 0 && r.LastIndex() == 0
+}
+
+// SnapshotIndex returns the index of the newest snapshot, or 0 if there is none.
+func (r *RaftNode) SnapshotIndex() uint64 {
+	index, _ := strconv.ParseUint(r.Stats()["last_snapshot_index"], 10, 64) // always decimal
+	return index
+}

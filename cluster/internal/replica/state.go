@@ -1,0 +1,227 @@
+// Package replica holds the local Raft replica's state: its identity, the hashicorp/raft instance,
+// the applied index, the timeouts and the health of its disk. It runs no goroutines of its own and
+// never contacts a peer.
+package replica
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// State is the local replica's view of Raft: its identity, the latest configuration, and how far the
+// log has been applied. It is safe for concurrent use.
+type State struct {
+	// These fields are set before Start and are read-only afterward.
+	ID                           string
+	MaxVersion                   uint64 // newest cluster version that this binary supports
+	RaftAddr, RESPAddr, HTTPAddr string // advertised addresses
+	Machine                      *fsm.Machine
+	Dir                          *datadir.Dir
+
+	Raft    atomic.Pointer[RaftNode] // nil while the node is uninitialized
+	Loading atomic.Bool              // the stored state has not been restored yet
+	Applied Applied
+	Changed task.Signal // fires when the leader, the membership or this node's ability to serve changes
+}
+
+// Applied tracks how far the log has been applied. Its signal fires when the index or the log clock
+// advances.
+type Applied struct {
+	task.Signal
+	Index    atomic.Uint64 // last entry applied and replied to
+	Restored atomic.Uint64 // index of the last restored snapshot
+	// Boot is the last log index at startup, lowered if the log is truncated. Entries up to boot
+	// are replays.
+	Boot   atomic.Uint64
+	Broken atomic.Bool // an entry failed to apply, so no later entry is applied
+}
+
+// truncated records that the log was truncated at from, so later entries are no longer replays.
+func (a *Applied) truncated(from uint64) {
+	for old := a.Boot.Load(); from > 0 && from <= old && !a.Boot.CompareAndSwap(old, from-1); old = a.Boot.Load() {
+	}
+}
+
+// AwaitApplied waits until this node has applied index.
+func (c *State) AwaitApplied(ctx context.Context, index uint64) error {
+	for {
+		moved := c.Applied.C()
+		if c.Applied.Index.Load() >= index {
+			return nil
+		}
+		select {
+		case <-moved:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// Identity returns this node's identity and the state of its data directory.
+func (c *State) Identity() datadir.Identity { return c.Dir.Identity() }
+
+// WireIdentity returns the identity that this node presents in handshakes.
+func (c *State) WireIdentity() transport.Identity {
+	id := c.Identity()
+	if id.State == datadir.Pristine {
+		return transport.Identity{ID: id.NodeID}
+	}
+	return transport.Identity{ID: id.NodeID, Cluster: id.Cluster}
+}
+
+// Self returns this node's member record with its advertised addresses.
+func (c *State) Self() system.Member {
+	m := c.SelfAsVoter()
+	if known, ok := c.Machine.Member(m.ID); ok {
+		m.Learner = known.Learner
+	}
+	return m
+}
+
+// SelfAsVoter is like self for a node known to be a voter. It avoids the state machine's lock.
+func (c *State) SelfAsVoter() system.Member {
+	return system.Member{
+		ID: c.ID, Raft: c.RaftAddr, RESP: c.RESPAddr, HTTP: c.HTTPAddr,
+		Dir: c.Identity().DirName(),
+	}
+}
+
+// LeaderTerm identifies a leader and its term.
+type LeaderTerm struct {
+	Leader string
+	Term   uint64
+}
+
+// LeaderTerm returns the current leader and term, if a leader is known.
+func (c *State) LeaderTerm() (now LeaderTerm, known bool) {
+	r := c.Raft.Load()
+	if r == nil {
+		return LeaderTerm{}, false
+	}
+	for {
+		_, before := r.LeaderWithID()
+		now = LeaderTerm{string(before), r.CurrentTerm()}
+		// hashicorp/raft clears the leader before it changes the term, so an unchanged leader
+		// belongs to the term just read.
+		if _, after := r.LeaderWithID(); before == after {
+			return now, before != ""
+		}
+	}
+}
+
+// Servers returns the latest configuration, committed or not. hashicorp/raft does not expose its
+// index, so the prevIndex guard is unusable; the leader serializes changes with a lock instead.
+func (c *State) Servers() []raft.Server {
+	r := c.Raft.Load()
+	if r == nil {
+		return nil
+	}
+	f := r.GetConfiguration()
+	if f.Error() != nil {
+		return nil
+	}
+	return f.Configuration().Servers
+}
+
+// Voters returns the IDs of all voters, including this node.
+func (c *State) Voters() (ids []string) {
+	for _, s := range c.Servers() {
+		if s.Suffrage == raft.Voter {
+			ids = append(ids, string(s.ID))
+		}
+	}
+	return ids
+}
+
+// OtherVoters returns the IDs of all voters except this node.
+func (c *State) OtherVoters() []string {
+	servers := c.Servers()
+	var ids []string
+	for _, s := range servers {
+		if s.Suffrage == raft.Voter && string(s.ID) != c.ID {
+			ids = append(ids, string(s.ID))
+		}
+	}
+	return ids
+}
+
+// InConfig reports whether id is in the latest configuration.
+func (c *State) InConfig(id string) bool {
+	return slices.ContainsFunc(c.Servers(), func(s raft.Server) bool { return string(s.ID) == id })
+}
+
+// ReplicatesTo reports whether this node is the leader of term and has id in its configuration.
+func (c *State) ReplicatesTo(id string, term uint64) bool {
+	r := c.Raft.Load()
+	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term && c.InConfig(id)
+}
+
+// HasPeers reports whether the cluster has another member.
+func (c *State) HasPeers() bool { return len(c.Servers()) > 1 }
+
+// While returns a context that is canceled once holds returns false. holds is evaluated on every
+// state change.
+func (c *State) While(parent context.Context, holds func() bool) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(parent)
+	go func() {
+		defer cancel()
+		for changed := c.Changed.C(); ctx.Err() == nil && holds(); {
+			select {
+			case <-changed:
+				changed = c.Changed.C()
+			case <-ctx.Done():
+			}
+		}
+	}()
+	return ctx, cancel
+}
+
+// Version returns the cluster version, or the version that an uninitialized node would bootstrap
+// with.
+func (c *State) Version() uint64 {
+	if v := c.Machine.Version(); v != 0 {
+		return v
+	}
+	return c.MaxVersion
+}
+
+// CheckVersion returns a final refusal if this binary does not support the given cluster version.
+func (c *State) CheckVersion(cluster uint64) error {
+	if cluster <= c.MaxVersion {
+		return nil
+	}
+	return api.RefuseFinalf("%s runs a version of raftkv that knows cluster versions up to %d, and the cluster is at %d: start it with the version that the members run", c.ID, c.MaxVersion, cluster)
+}
+
+// BatchVersion returns the format version for an entry containing ps: the applied cluster version,
+// or the version that the entry raises it to.
+func (c *State) BatchVersion(ps []entry.Proposal) uint16 {
+	v := max(c.Machine.Version(), feature.First)
+	for i := range ps {
+		if !ps[i].System {
+			continue
+		}
+		for j := range ps[i].Commands {
+			v = max(v, system.RaisesTo(&ps[i].Commands[j]))
+		}
+	}
+	return uint16(v)
+}
+
+// View is the cluster as seen by one member.
+type View struct {
+	Leader  system.Member   // zero if unknown
+	Members []system.Member // sorted by ID
+}

@@ -1,0 +1,74 @@
+package replica
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
+)
+
+// Timeouts and intervals that do not depend on the network.
+const (
+	RetryInterval  = 20 * time.Millisecond
+	SweepInterval  = ticker.Shortest
+	OutcomeTimeout = 10 * time.Second // for an entry's outcome after leadership is lost
+	RoundTimeout   = time.Second      // for one round of RPCs, such as a quorum check
+	AdminTimeout   = 10 * time.Second
+)
+
+// Network selects a set of timeouts. All members should use the same value; a mismatch is logged.
+type Network string
+
+const (
+	// LAN is for members within a region: round trips of up to about 20 ms.
+	LAN Network = "lan"
+	// WAN is for members in several regions: round trips of up to about 150 ms.
+	WAN Network = "wan"
+)
+
+// Timing holds the Raft timeouts and the timeouts derived from them. hashicorp/raft sends
+// heartbeats at a tenth to a fifth of the heartbeat timeout.
+type Timing struct {
+	Heartbeat time.Duration // heartbeat and election timeout
+	lease     time.Duration // a leader steps down after this long without a quorum
+	commit    time.Duration // how soon followers learn the commit index when no entries follow
+	// Stagger separates successive candidates in a fast failover. It is long enough for one
+	// election.
+	Stagger time.Duration
+	// Leaderless is how long the cluster may lack a leader before that counts as an outage. It is
+	// long enough for several elections.
+	Leaderless time.Duration
+}
+
+var timings = map[Network]Timing{
+	LAN: {Heartbeat: 300 * time.Millisecond, lease: 300 * time.Millisecond, commit: 10 * time.Millisecond,
+		Stagger: 100 * time.Millisecond, Leaderless: 5 * time.Second},
+	WAN: {Heartbeat: 1500 * time.Millisecond, lease: 1500 * time.Millisecond, commit: 50 * time.Millisecond,
+		Stagger: 600 * time.Millisecond, Leaderless: 15 * time.Second},
+}
+
+// TimingOf returns the effective network and its timeouts; "" means LAN.
+func TimingOf(n Network) (Network, Timing, error) {
+	if n == "" {
+		n = LAN
+	}
+	t, ok := timings[n]
+	if !ok {
+		return "", Timing{}, fmt.Errorf("there are no timeouts for a network %q", n)
+	}
+	return n, t, nil
+}
+
+// HeartbeatInterval returns the maximum time between two Raft heartbeats.
+func (t Timing) HeartbeatInterval() time.Duration { return t.Heartbeat / 5 }
+
+// Configure copies the timeouts into c.
+func (t Timing) Configure(c *raft.Config) {
+	c.HeartbeatTimeout, c.ElectionTimeout = t.Heartbeat, t.Heartbeat
+	c.LeaderLeaseTimeout, c.CommitTimeout = t.lease, t.commit
+}
+
+// MaxExpiryLag is how far the log may lag behind an expiry before it counts as overdue.
+const MaxExpiryLag = 200 * time.Millisecond

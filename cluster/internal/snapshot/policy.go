@@ -1,0 +1,62 @@
+package snapshot
+
+import (
+	"time"
+)
+
+// Policy decides when a snapshot is due, based on how many bytes of entries a restart would replay.
+type Policy struct {
+	// Under load a snapshot is due after half the size of the previous snapshot, clamped to this
+	// range. That keeps both write amplification and replay time proportional to the state.
+	// Replaying is a few times slower than loading a snapshot of the same size.
+	MinBytes, MaxBytes int64
+	// After Ticks nearly idle ticks, the threshold drops to Idle bytes or a quarter of the previous
+	// snapshot, whichever is larger.
+	Idle  int64
+	Ticks int
+	Tick  time.Duration
+	// PerSecond is the minimum weight in bytes of one second of apply time. It accounts for script
+	// calls, which are small but may run long.
+	PerSecond int64
+}
+
+// defaultPolicy is the policy used outside tests.
+var defaultPolicy = Policy{MinBytes: 32 << 20, MaxBytes: 1 << 30, Idle: 8 << 20, Ticks: 3, Tick: time.Second, PerSecond: 8 << 20}
+
+// maxIdleBytes is how much a node may apply per tick and still count as idle.
+const maxIdleBytes = 64 << 10
+
+// weight returns how many bytes an entry counts for, given its size and apply time.
+func (c *Policy) weight(size int, took time.Duration) int64 {
+	return max(int64(size), int64(took.Seconds()*float64(c.PerSecond)))
+}
+
+// threshold returns the bytes after which a snapshot is due under load. size is the previous
+// snapshot's size.
+func (c *Policy) threshold(size int64) int64 { return max(c.MinBytes, min(size/2, c.MaxBytes)) }
+
+// due reports whether a snapshot is due.
+func (c *Policy) due(behind, size int64, idleTicks int) bool {
+	return behind >= c.threshold(size) || idleTicks >= c.Ticks && behind >= max(c.Idle, size/4)
+}
+
+// urgent reports whether a snapshot is due even while another member is writing its own.
+func (c *Policy) urgent(behind, size int64) bool { return behind >= c.threshold(size)*3/2 }
+
+// quietPeriod is how long writes must pause to count as stopped. Steady clients write more often.
+const quietPeriod = 50 * time.Millisecond
+
+// quietDetector detects that clients have stopped writing, which makes throttling pointless. The
+// zero value is ready for use by one goroutine.
+type quietDetector struct {
+	applied int64
+	since   time.Time // when applied last changed
+}
+
+// quiet reports whether applied has been unchanged for quietPeriod.
+func (l *quietDetector) quiet(applied int64, now time.Time) bool {
+	if l.since.IsZero() || applied != l.applied {
+		l.applied, l.since = applied, now
+	}
+	return now.Sub(l.since) >= quietPeriod
+}

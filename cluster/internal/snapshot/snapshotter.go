@@ -1,0 +1,239 @@
+// Package snapshot decides when a node takes a snapshot, staggers snapshots across members, and
+// throttles the writing. It does not know the snapshot format.
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
+	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/throttle"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+)
+
+// Snapshotter schedules and writes this node's snapshots.
+type Snapshotter struct {
+	State *replica.State
+	Tasks *task.Group
+	Log   *slog.Logger
+
+	Divergence Divergence
+	Peers      Peers
+	Stats      *Stats
+
+	Policy     Policy
+	writeMu    task.Mutex   // serializes snapshots, since each sets TrailingLogs
+	Rebuilding func() bool  // reports whether a rebuild is running; only the rebuild may snapshot then
+	awaited    atomic.Int32 // number of clients waiting for a snapshot
+}
+
+// Init prepares the internal state. It must be called once, after the exported fields are set.
+func (s *Snapshotter) Init() {
+	s.Policy, s.writeMu = defaultPolicy, task.NewMutex()
+}
+
+// Run writes a snapshot whenever one is due and no other member is writing its own.
+func (s *Snapshotter) Run() {
+	idle, before := 0, int64(0)
+	var c logadapter.Complaint
+	for s.Tasks.Ctx.Err() == nil {
+		s.Tasks.Ticker.Await(s.Tasks.Ctx, s.Policy.Tick)
+		behind, size := s.Stats.Since(), s.Stats.Size.Load()
+		if idle++; behind-before > maxIdleBytes || behind < before {
+			idle = 0
+		}
+		before = behind
+		if !s.Policy.due(behind, size, idle) || s.State.Applied.Broken.Load() || !s.Divergence.CanSnapshot() || s.Rebuilding() {
+			continue
+		}
+		if s.BackingOff() {
+			continue
+		}
+		var err error
+		s.Stats.Wants.Store(true)
+		if s.Policy.urgent(behind, size) || s.MyTurn() {
+			err = s.Write(s.Tasks.Ctx, replica.TrailingLogs)
+		}
+		s.Stats.Wants.Store(false) // before the backoff, so peers do not wait for this node
+		switch {
+		case err == nil:
+			c = logadapter.Complaint{}
+		case s.BackingOff(): // already logged by Persist
+		case s.Tasks.Ctx.Err() == nil:
+			if c.Due(err.Error(), time.Now()) { // warn only if it persists; a configuration change may be in progress
+				s.Log.Warn("cannot write a snapshot, so the log keeps growing; trying again", "error", err)
+			}
+			task.Sleep(s.Tasks.Ctx, replica.AdminTimeout)
+		}
+	}
+}
+
+// MyTurn reports whether no other member is writing a snapshot or is ahead in line. This node
+// advertises its intent first, so of two concurrent contenders at least one sees the other.
+func (s *Snapshotter) MyTurn() bool {
+	ctx, cancel := context.WithTimeout(s.Tasks.Ctx, peer.PollTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	var taken atomic.Bool
+	order := s.Order()
+	mine := slices.Index(order, s.State.ID)
+	for i, id := range order {
+		if i == mine {
+			continue
+		}
+		wg.Go(func() {
+			p, err := s.Peers.FetchProgress(ctx, id) // unresponsive members are ignored
+			if err == nil && (p.Snapshot == peer.WritesSnapshot || p.Snapshot == peer.WantsSnapshot && i < mine) {
+				taken.Store(true)
+			}
+		})
+	}
+	wg.Wait()
+	return !taken.Load()
+}
+
+// Order returns the order in which contending members take snapshots. The leader goes last, because
+// clients wait on it.
+func (s *Snapshotter) Order() (ids []string) {
+	for _, server := range s.State.Servers() {
+		ids = append(ids, string(server.ID))
+	}
+	slices.Sort(ids)
+	if r := s.State.Raft.Load(); r != nil {
+		_, leader := r.LeaderWithID()
+		if i := slices.Index(ids, string(leader)); i >= 0 {
+			ids = append(slices.Delete(ids, i, i+1), string(leader))
+		}
+	}
+	return ids
+}
+
+// Write takes a snapshot and keeps trailing entries in the log. With 0 it keeps only the last entry
+// that the snapshot covers. hashicorp/raft does not consult the snapshot for that entry's term, so
+// a follower that lacked it but had later uncommitted entries would reject a new leader forever.
+func (s *Snapshotter) Write(ctx context.Context, trailing uint64) error {
+	r := s.State.Raft.Load()
+	if r == nil {
+		return nil // no log yet
+	}
+	done := make(chan error, 1)
+	s.Tasks.Go(func() {
+		s.writeMu <- struct{}{}
+		defer s.writeMu.Unlock()
+		conf := r.ReloadableConfig()
+		if conf.TrailingLogs = trailing; trailing == 0 {
+			conf.TrailingLogs = math.MaxUint64 // Compact deletes the entries instead
+		}
+		err := r.ReloadConfig(conf)
+		if err == nil {
+			err = r.Snapshot().Error()
+		}
+		if err == nil && trailing == 0 {
+			err = r.Compact()
+		}
+		conf.TrailingLogs = replica.TrailingLogs
+		done <- errors.Join(err, r.ReloadConfig(conf))
+	})
+	select {
+	case err := <-done:
+		if err == nil || errors.Is(err, raft.ErrNothingNewToSnapshot) {
+			return nil
+		}
+		return api.Refusef("snapshot not written: %v", err)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// WriteNow takes a snapshot for a waiting client and compacts the log.
+func (s *Snapshotter) WriteNow(ctx context.Context) error {
+	s.awaited.Add(1)
+	defer s.awaited.Add(-1)
+	return s.Write(ctx, 0)
+}
+
+// BackingOff reports whether automatic snapshots are suspended after a failed validation.
+func (s *Snapshotter) BackingOff() bool { return s.Stats.unloadable.backingOff(time.Now()) }
+
+// AddWrites counts the client writes in an applied entry.
+func (s *Snapshotter) AddWrites(b *entry.Batch) { s.Stats.Applied.writes.Add(countWrites(b)) }
+
+// AddBytes counts an applied entry toward the next snapshot.
+func (s *Snapshotter) AddBytes(size int, took time.Duration) {
+	s.Stats.Applied.Bytes.Add(s.Policy.weight(size, took))
+}
+
+// Restored records that the state was restored from a snapshot of the given size.
+func (s *Snapshotter) Restored(size int64) { s.Stats.record(s.Stats.Applied.load(), size) }
+
+// Capture wraps a view of the state for hashicorp/raft. It must be called from the applier.
+func (s *Snapshotter) Capture(view *fsm.Snapshot) *FSMSnapshot {
+	return &FSMSnapshot{s: s, state: view, covers: s.Stats.Applied.load()}
+}
+
+// FSMSnapshot is a point-in-time view of the state. It implements raft.FSMSnapshot.
+type FSMSnapshot struct {
+	s      *Snapshotter
+	state  *fsm.Snapshot
+	covers totals // applied totals when the snapshot was taken
+	writes quietDetector
+}
+
+// Persist writes the snapshot while the state machine keeps running. It is throttled unless the log
+// grows so fast that the next snapshot is nearly due. If validation fails, hashicorp/raft keeps the
+// log and the previous snapshot.
+func (s *FSMSnapshot) Persist(sink raft.SnapshotSink) error {
+	s.s.Stats.Writing.Add(1)
+	defer s.s.Stats.Writing.Add(-1)
+	defer s.s.Stats.begin()()
+	s.state.Once()
+	size, err := s.state.WriteValidated(throttle.NewWriter(s.s.Tasks.Ctx, sink, s.Urgency))
+	if errors.Is(err, fsm.ErrUnloadable) {
+		s.s.Log.Error("snapshot failed validation and was discarded; no data is lost, but the log grows until a snapshot succeeds. "+
+			"This is a bug in raftkv: please report it. If the error names a key, rewrite or delete that key and run RAFT.SNAPSHOT",
+			"index", s.state.Position().Index, "error", err, "retry_in", s.s.Stats.unloadable.fail(time.Now()))
+	}
+	if err != nil {
+		sink.Cancel()
+		return fmt.Errorf("write snapshot: %w", err)
+	}
+	if err := sink.Close(); err != nil {
+		return fmt.Errorf("write snapshot: %w", err)
+	}
+	s.s.Stats.record(s.covers, size)
+	s.s.Stats.written.Add(1)
+	s.s.Stats.at.Store(time.Now().Unix())
+	s.s.Log.Log(s.s.Tasks.Ctx, logadapter.Verbose, "snapshot written", "bytes", size) // verbose: there may be thousands a day
+	return nil
+}
+
+// Urgency controls throttling; 1 or more means full speed. It grows with the log and reaches 1
+// halfway to the next snapshot. It is also 1 during a rebuild, when the node serves no clients, and
+// while a client waits for the snapshot and there are no writes.
+func (s *FSMSnapshot) Urgency() float64 {
+	if s.s.Rebuilding() {
+		return 1
+	}
+	r := s.s.Stats
+	if s.s.awaited.Load() > 0 && s.writes.quiet(r.Applied.writes.Load(), time.Now()) {
+		return 1
+	}
+	return 2 * float64(r.Applied.Bytes.Load()-s.covers.bytes) / float64(s.s.Policy.threshold(r.Size.Load()))
+}
+
+// Release frees the view. hashicorp/raft calls it whether or not Persist ran.
+func (s *FSMSnapshot) Release() { s.state.Release() }

@@ -1,0 +1,39 @@
+package snapshot
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// A local snapshot that finishes after a newer one was installed does not change the statistics.
+func TestSnapshotIsOvertaken(t *testing.T) {
+	var r Stats
+	r.Applied.Bytes.Store(1000)
+	r.record(totals{bytes: 1000}, 7) // installed from the leader
+	r.record(totals{bytes: 400}, 5)  // local, started earlier
+	if r.Since() != 0 || r.Size.Load() != 7 {
+		t.Errorf("%d bytes since one of %d; want 0, 7", r.Since(), r.Size.Load())
+	}
+}
+
+// A snapshot that a client is waiting for is not throttled while there are no writes.
+func TestAwaitedSnapshotIsNotThrottledWhenQuiet(t *testing.T) {
+	synctest.Test(t, testAwaitedSnapshotIsNotThrottledWhenQuiet)
+}
+
+func testAwaitedSnapshotIsNotThrottledWhenQuiet(t *testing.T) {
+	sn := &Snapshotter{Stats: new(Stats), Rebuilding: func() bool { return false }}
+	sn.Init()
+	s := sn.Capture(nil)
+	sn.awaited.Add(1)
+	s.Urgency() // starts the quiet period
+	time.Sleep(quietPeriod)
+	if got := s.Urgency(); got != 1 {
+		t.Errorf("without writes: urgency %v, want 1", got)
+	}
+	sn.Stats.Applied.writes.Add(1)
+	if got := s.Urgency(); got > 0.5 {
+		t.Errorf("after a write: urgency %v, want next to none", got)
+	}
+}

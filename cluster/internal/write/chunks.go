@@ -1,0 +1,123 @@
+package write
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/batch"
+	"github.com/raftkv/raftkv/fsm/chunk"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/resp"
+)
+
+const (
+	// MaxCommand is the maximum size in bytes of a command or transaction below cluster version 4.
+	MaxCommand = 16 << 20
+	maxEntry   = 1 << 20   // bytes in one entry
+	maxQueued  = 256 << 20 // bytes of pending proposals
+	// MaxLarge is the maximum size in bytes of a command or transaction when chunking is available.
+	// It fits the longest string plus its key and options.
+	MaxLarge = 513 << 20
+	// ChunkSize is the chunk size while other clients write, since they wait for each chunk to be
+	// synced. Otherwise a chunk fills a whole entry.
+	ChunkSize = 256 << 10
+	// KeyAllowance lets a value of exactly 1 MiB fit in one entry with its key.
+	KeyAllowance = 4 << 10
+)
+
+// maxProposal returns the maximum proposal size at a cluster version.
+func maxProposal(version uint64) int {
+	if version >= feature.Chunks {
+		return MaxLarge
+	}
+	return MaxCommand
+}
+
+// needsChunking reports whether a proposal must be split into chunks.
+func (p *Proposer) needsChunking(it *batch.Item) bool {
+	whole := batch.Whole
+	if it.Ticket.Term == 0 { // forwarding followers rely on the exact limit
+		whole += KeyAllowance
+	}
+	return it.Size > whole && !it.System && (p.Machine.Version() >= feature.Chunks || it.Size > MaxCommand)
+}
+
+// proposeChunk proposes the next chunk of a large proposal and waits for the outcome. The proposal
+// has no effect until its last chunk, and returns to the queue between chunks. If a chunk fails,
+// the proposal starts over.
+func (p *Proposer) proposeChunk(it *batch.Item) {
+	if p.Machine.Version() < feature.Chunks { // accepted before this node joined an older cluster
+		p.Outbox.Queue.Refuse([]*batch.Item{it}, api.ErrTooLarge)
+		return
+	}
+	if term, _ := p.Leadership.Serving(); it.Ticket.Term != 0 && it.Ticket.Term != term { // Apply would reject the stale ticket
+		p.Outbox.Queue.Refuse([]*batch.Item{it}, api.ErrOutdated)
+		return
+	}
+	if !p.awaitChunkDelay() {
+		p.Outbox.Queue.PutBack([]*batch.Item{it})
+		return
+	}
+	if it.Pieces == nil {
+		p.startChunking(it)
+	}
+	start := time.Now()
+	size := ChunkSize
+	if p.Outbox.Queue.Rest().IsZero() {
+		size = maxEntry
+	}
+	next := it.Pieces.Next(size)
+	part := next.Proposal()
+	f := &Inflight{Writers: []*resp.Writer{p.writer(it.Proto)}, done: make(chan struct{})}
+	if next.Last() {
+		part.Whole, part.Ticket, f.items = &it.Proposal.Proposal, it.Ticket, []*batch.Item{it}
+	}
+	p.seal(f, []entry.Proposal{part})
+	p.send(f)
+	if next.Last() {
+		return
+	}
+	if len(f.Writers[0].Bytes()) == 0 {
+		it.Pieces.Restart()
+		p.Outbox.Queue.PutBack([]*batch.Item{it})
+		return
+	}
+	it.Pieces.Advance()
+	p.Outbox.Queue.Continue(it, time.Since(start), time.Now().Add(p.LeaderWait))
+}
+
+// awaitChunkDelay waits until the next chunk is due. It returns false if another proposal arrives
+// first.
+func (p *Proposer) awaitChunkDelay() bool {
+	rest := time.Until(p.Outbox.Queue.Rest())
+	if rest <= 0 {
+		return true
+	}
+	t := time.NewTimer(rest)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return true
+	case <-p.Outbox.Queue.Ready():
+	case <-p.Tasks.Ctx.Done():
+	}
+	return false
+}
+
+// startChunking splits a proposal into chunks. The state machine gives an empty reply to a final
+// chunk that is out of sequence, as after a leader change. Nothing was applied in that case, so all
+// chunks are sent again.
+func (p *Proposer) startChunking(it *batch.Item) {
+	it.Pieces = chunk.Cut(&it.Proposal.Proposal, rand.Uint64(), p.State.BatchVersion(nil))
+	done := it.Done
+	it.Done = func(reply []byte, err error) {
+		if err == nil && len(reply) == 0 {
+			it.Pieces.Restart()
+			p.Outbox.Queue.PutBack([]*batch.Item{it})
+			return
+		}
+		done(reply, err)
+	}
+}

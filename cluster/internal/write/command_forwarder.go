@@ -1,0 +1,145 @@
+package write
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/transport"
+)
+
+// CommandForwarder runs single commands on the leader on behalf of a follower's clients.
+type CommandForwarder struct {
+	State      *replica.State
+	Trans      *transport.Transport
+	LeaderWait time.Duration
+
+	Leadership Leadership
+
+	Execute func(context.Context, api.Caller, [][]byte) ([]byte, error) // executes a command locally
+}
+
+// Status codes, sent as the first byte of the response.
+const (
+	forwardReply byte = iota
+	forwardNoLeader
+	forwardUnknown
+	forwardRefused
+	forwardTooLarge
+	forwardOverloaded
+	forwardDiskFull
+)
+
+// forwardErrors maps status codes to errors that the follower returns to its client unchanged. In
+// each case the command was not executed.
+var forwardErrors = map[byte]error{
+	forwardTooLarge: api.ErrTooLarge, forwardOverloaded: api.ErrOverloaded, forwardDiskFull: api.ErrDiskFull,
+}
+
+// Forward runs a command on the leader. It returns ErrUnknownOutcome if it cannot tell whether the
+// command was executed.
+func (f *CommandForwarder) Forward(ctx context.Context, c api.Caller, args [][]byte) ([]byte, error) {
+	if err := f.Leadership.CheckRemoved(); err != nil {
+		return nil, err
+	}
+	wait, cancel := context.WithTimeout(ctx, f.LeaderWait)
+	defer cancel()
+	for {
+		changed := f.State.Changed.C()
+		leader, self, ok := f.Leadership.Leader()
+		if ok && self {
+			return f.Execute(ctx, c, args)
+		}
+		if ok {
+			reply, err := f.send(ctx, leader.ID, c, args)
+			if !errors.Is(err, api.ErrNoLeader) {
+				return reply, err
+			}
+		}
+		if !f.Leadership.AwaitRetry(wait, changed) {
+			return nil, api.ErrNoLeader
+		}
+	}
+}
+
+// send sends a command to one node. ErrNoLeader means that the command was not executed.
+func (f *CommandForwarder) send(ctx context.Context, id string, c api.Caller, args [][]byte) ([]byte, error) {
+	req := binary.AppendUvarint(nil, uint64(c.DB))
+	req = binary.AppendUvarint(req, uint64(c.Proto))
+	for _, a := range args {
+		req = append(binary.AppendUvarint(req, uint64(len(a))), a...)
+	}
+	text, err := f.Trans.Call(ctx, id, rpc.KindForward, req)
+	switch {
+	case errors.Is(err, transport.ErrTooLarge): // nothing was sent
+		return nil, api.ErrTooLarge
+	case errors.Is(err, transport.ErrNotSent):
+		return nil, api.ErrNoLeader
+	case err != nil || len(text) == 0 || text[0] == forwardUnknown:
+		return nil, api.ErrUnknownOutcome
+	case text[0] == forwardReply:
+		return text[1:], nil
+	case text[0] == forwardRefused:
+		return nil, &api.RefusedError{Reason: string(text[1:])}
+	case forwardErrors[text[0]] != nil:
+		return nil, forwardErrors[text[0]]
+	}
+	return nil, api.ErrNoLeader
+}
+
+// HandleForward executes a command forwarded by a follower.
+func (f *CommandForwarder) HandleForward(ctx context.Context, req []byte) ([]byte, error) {
+	next := func() (uint64, bool) {
+		v, size := binary.Uvarint(req)
+		if size <= 0 {
+			return 0, false
+		}
+		req = req[size:]
+		return v, true
+	}
+	db, ok1 := next()
+	proto, ok2 := next()
+	if !ok1 || !ok2 {
+		return nil, errors.New("malformed request")
+	}
+	var args [][]byte
+	for len(req) > 0 {
+		size, ok := next()
+		if !ok || size > uint64(len(req)) {
+			return nil, errors.New("malformed request")
+		}
+		args, req = append(args, req[:size:size]), req[size:]
+	}
+	if _, self, ok := f.Leadership.Leader(); !ok || !self {
+		return []byte{forwardNoLeader}, nil
+	}
+	return encodeResult(f.Execute(ctx, api.Caller{DB: int(db), Proto: int(proto)}, args)), nil
+}
+
+// encodeResult encodes the result of a forwarded command. A leader that is shutting down or was
+// removed executed nothing, so the follower retries at the next leader. Any unrecognized error is
+// an unknown outcome.
+func encodeResult(reply []byte, err error) []byte {
+	var moved *api.NotLeaderError
+	var refused *api.RefusedError
+	switch {
+	case err == nil:
+		return append([]byte{forwardReply}, reply...)
+	case errors.Is(err, api.ErrUnknownOutcome):
+		return []byte{forwardUnknown}
+	case errors.As(err, &moved), errors.Is(err, api.ErrNoLeader), errors.Is(err, api.ErrShutdown), errors.Is(err, api.ErrRemoved):
+		return []byte{forwardNoLeader}
+	case errors.As(err, &refused):
+		return append([]byte{forwardRefused}, refused.Reason...)
+	}
+	for code, known := range forwardErrors {
+		if errors.Is(err, known) {
+			return []byte{code}
+		}
+	}
+	return []byte{forwardUnknown}
+}

@@ -1,0 +1,36 @@
+package write
+
+import (
+	"context"
+
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// Divergence reports whether this node's state has diverged. It is implemented by repair.Divergence.
+type Divergence interface {
+	IsDiverged() bool
+}
+
+// Lifecycle is the state of the data directory. It is implemented by membership.Lifecycle.
+type Lifecycle interface {
+	Bootstrap() error
+	Standalone() bool
+}
+
+// Reader provides read barriers. It is implemented by read.Reader.
+type Reader interface {
+	LeaderBarrier(ctx context.Context) (now int64, err error)
+}
+
+// Leadership reports who leads and whether this node may serve. It is implemented by leadership.Tracker.
+type Leadership interface {
+	AwaitRetry(wait context.Context, changed <-chan struct{}) bool
+	AwaitServing(ctx context.Context) error
+	CallLeader(ctx context.Context, req rpc.Request, local func(context.Context) error) error
+	CheckLeader() error
+	CheckReadable() error
+	CheckRemoved() error
+	Leader() (m system.Member, self bool, ok bool)
+	Serving() (term uint64, ok bool)
+}

@@ -1,0 +1,190 @@
+package write
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/batch"
+	"github.com/raftkv/raftkv/cluster/internal/blocking"
+	"github.com/raftkv/raftkv/cluster/internal/forward"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// Outbox holds this node's unanswered proposals: queued, blocked on a key, in flight, or forwarded
+// to the leader.
+type Outbox struct {
+	Queue         *batch.Queue
+	Waiters       *blocking.List
+	Forwarded     *forward.Follower
+	linger        *batch.Linger            // batches ordinary clients
+	blockedLinger *batch.Linger            // batches blocking clients, which may do work before they return
+	inflight      atomic.Pointer[Inflight] // the entry in flight, or nil
+	paused        atomic.Bool              // proposing is paused for a leadership transfer
+	sealed        atomic.Bool              // proposing has stopped because the process is exiting
+}
+
+// NewOutbox returns an empty outbox and subscribes it to the state machine's key signals.
+func NewOutbox(c *replica.State, m *fsm.Machine, t *transport.Transport, leaderWait time.Duration) *Outbox {
+	o := &Outbox{linger: batch.NewLinger(), blockedLinger: batch.NewLinger(), Waiters: blocking.New(maxQueued)}
+	m.OnSignals(o.Waiters)
+	o.Queue = batch.New(maxQueued, func() int { return maxProposal(c.Version()) }, o.linger.Come)
+	o.Forwarded = forward.NewFollower(forward.Options{
+		Committed: func(ctx context.Context, term, index uint64) { t.Committed(ctx, term, index) },
+		Await:     c.AwaitApplied, Version: m.Version, LeaderWait: leaderWait, OutcomeWait: replica.OutcomeTimeout,
+	})
+	return o
+}
+
+// Inflight is a proposed entry that has not completed. The goroutine that swaps it out of the
+// outbox owns it and must answer its proposals: the applier with replies, any other with an error.
+type Inflight struct {
+	batch   entry.Batch
+	data    []byte // encoded batch
+	waiters []*blocking.Waiter
+	items   []*batch.Item
+	Writers []*resp.Writer // reply buffers: waiters first, then items
+	done    chan struct{}  // closed once the proposals are answered or requeued
+}
+
+// rejectAll fails every queued and blocked proposal with err. None of them was applied.
+func (o *Outbox) rejectAll(err error) {
+	o.Queue.Refuse(o.Queue.TakeAll(), err)
+	o.Waiters.Refuse(err, 0)
+}
+
+// reply delivers an entry's replies. Blocking commands without a reply stay blocked, and proposals
+// from the cut onward are requeued.
+func (o *Outbox) reply(f *Inflight, cut entry.Cut) {
+	served := 0
+	for _, w := range f.Writers[:len(f.waiters)] {
+		served += min(w.Mark(), 1)
+	}
+	o.blockedLinger.Expect(served)
+	answered := o.deferRest(f, cut)
+	o.linger.Expect(answered)
+	o.Waiters.Finish(f.waiters, func(i int) []byte { return f.Writers[i].Bytes() })
+	for i, it := range f.items {
+		if _, deferred := cut.Defers(&f.batch, len(f.waiters)+i); !deferred {
+			it.Done(f.Writers[len(f.waiters)+i].Bytes(), nil)
+		}
+	}
+}
+
+// deferRest requeues the unapplied commands from the cut onward and returns the number of completed
+// proposals.
+func (o *Outbox) deferRest(f *Inflight, cut entry.Cut) (answered int) {
+	if !cut.Set {
+		return len(f.items)
+	}
+	var rest []*batch.Item
+	var last *batch.Item // last client proposal that was at least partly applied
+	for i, it := range f.items {
+		applied, deferred := cut.Defers(&f.batch, len(f.waiters)+i)
+		if !it.System && (applied > 0 || !deferred) {
+			last = it
+		}
+		if deferred {
+			it.Advance(applied, f.Writers[len(f.waiters)+i].Bytes())
+			rest = append(rest, it)
+		}
+	}
+	o.Queue.Defer(rest, last)
+	return len(f.items) - len(rest)
+}
+
+// abandon fails an entry's proposals with err, which must indicate an unknown outcome.
+func (o *Outbox) abandon(f *Inflight, err error) {
+	o.Waiters.Abandon(f.waiters, err)
+	o.Queue.Refuse(f.items, err)
+}
+
+// requeue returns the proposals of an entry that is known not to have been applied. It is a no-op
+// if another goroutine owns the entry.
+func (o *Outbox) requeue(f *Inflight) {
+	if o.inflight.CompareAndSwap(f, nil) {
+		o.Waiters.PutBack(f.waiters)
+		o.Queue.PutBack(f.items)
+		close(f.done)
+	}
+}
+
+// abort abandons an entry, or waits for its completion if another goroutine owns it.
+func (o *Outbox) abort(f *Inflight, err error) {
+	if o.inflight.CompareAndSwap(f, nil) {
+		o.abandon(f, err)
+		close(f.done)
+		return
+	}
+	<-f.done
+}
+
+// Claim decodes an entry; the batch is valid until dec is used again. If the entry is the one in
+// flight from this node, claim takes ownership and returns it as f. The leader gets back the slice
+// it proposed, so comparing pointers usually avoids decoding; otherwise the batch ID decides.
+func (o *Outbox) Claim(l *raft.Log, dec *entry.Decoder) (b *entry.Batch, f *Inflight, err error) {
+	f = o.inflight.Load()
+	same := f != nil && len(l.Data) > 0 && &l.Data[0] == &f.data[0]
+	if !same {
+		if b, err = dec.Decode(l.Data); err != nil {
+			return nil, nil, err
+		}
+		same = f != nil && b.ID == f.batch.ID
+	}
+	if same && o.inflight.CompareAndSwap(f, nil) {
+		return &f.batch, f, nil
+	}
+	if b == nil {
+		b, err = dec.Decode(l.Data)
+	}
+	return b, nil, err
+}
+
+// Complete answers an entry returned by claim: with its replies, or with err if that is not nil.
+func (o *Outbox) Complete(f *Inflight, cut entry.Cut, err error) {
+	if err != nil {
+		o.abandon(f, err)
+	} else {
+		o.reply(f, cut)
+	}
+	close(f.done)
+}
+
+// AbortInflight fails the entry in flight, if any, with ErrUnknownOutcome.
+func (o *Outbox) AbortInflight() {
+	if f := o.inflight.Load(); f != nil {
+		o.abort(f, api.ErrUnknownOutcome)
+	}
+}
+
+// SetPaused pauses or resumes proposing.
+func (o *Outbox) SetPaused(paused bool) { o.paused.Store(paused) }
+
+// Seal stops proposing permanently.
+func (o *Outbox) Seal() { o.sealed.Store(true) }
+
+// Drain waits until no entry is in flight.
+func (o *Outbox) Drain(ctx context.Context) error {
+	for o.inflight.Load() != nil {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		task.Sleep(ctx, time.Millisecond)
+	}
+	return nil
+}
+
+// Close fails all pending and future proposals with ErrShutdown.
+func (o *Outbox) Close() {
+	o.Queue.Close(api.ErrShutdown)
+	o.Waiters.Close(api.ErrShutdown)
+	o.Forwarded.Close(api.ErrShutdown)
+}

@@ -1,0 +1,418 @@
+// Package write implements the write path. The Proposer batches proposals into log entries (group
+// commit), and the Outbox holds each proposal until its outcome is known. Followers forward to the
+// leader. The package does not apply entries.
+package write
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/batch"
+	"github.com/raftkv/raftkv/cluster/internal/blocking"
+	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// Proposer batches proposals into log entries, with one entry in flight at a time, and ensures that
+// every proposal gets an outcome.
+type Proposer struct {
+	State      *replica.State
+	Tasks      *task.Group
+	Log        *slog.Logger
+	Machine    *fsm.Machine
+	EntrySteps int64
+	LeaderWait time.Duration
+	OnBatch    func(proposals int)
+
+	Clock      *clock.Clock
+	Disk       *replica.DiskHealth
+	Leadership Leadership
+	Lifecycle  Lifecycle
+	Outbox     *Outbox
+	Evictor    Evictor // nil disables eviction
+
+	tick  atomic.Int64 // the log clock value that a reader is waiting for
+	tickC chan struct{}
+
+	// Owned by the run goroutine.
+	replies []*resp.Writer // free list of reply buffers
+	encoded []byte         // scratch buffer for encoding
+}
+
+// Init prepares the internal state. It must be called once, after the exported fields are set.
+func (p *Proposer) Init() {
+	p.tickC = make(chan struct{}, 1)
+}
+
+// Submit queues proposals to be committed in the given order.
+func (p *Proposer) Submit(ps []api.Proposal) {
+	if err := p.checkWritable(); err != nil {
+		failAll(ps, err)
+		return
+	}
+	p.Outbox.Queue.Add(ps, time.Now().Add(p.LeaderWait))
+}
+
+func failAll(ps []api.Proposal, err error) {
+	for i := range ps {
+		ps[i].Done(nil, err)
+	}
+}
+
+// checkWritable returns an error if this node cannot accept proposals.
+func (p *Proposer) checkWritable() error {
+	if p.Tasks.Ctx.Err() != nil {
+		return api.ErrShutdown
+	}
+	if err := p.Leadership.CheckLeader(); err != nil {
+		return err
+	}
+	if p.Disk.RejectsWrites() {
+		return api.ErrDiskFull
+	}
+	return nil
+}
+
+// Run is the group commit loop. Proposals that arrive while an entry is in flight share the next
+// entry.
+func (p *Proposer) Run() {
+	for p.Tasks.Ctx.Err() == nil {
+		runtime.Gosched() // let runnable clients submit first and share the entry
+		changed := p.State.Changed.C()
+		wanted := p.hasWork()
+		if (wanted || p.Outbox.Waiters.Any()) && p.mayPropose() && wanted {
+			start := time.Now()
+			p.proposeOne()
+			took := time.Since(start)
+			p.Outbox.linger.Await(p.Tasks.Ctx, took)
+			p.Outbox.blockedLinger.Await(p.Tasks.Ctx, took)
+			continue
+		}
+		select {
+		case <-p.Outbox.Queue.Ready():
+		case <-p.Outbox.Waiters.Wake():
+		case <-p.tickC:
+		case <-changed:
+		case <-p.Tasks.Ctx.Done():
+		}
+	}
+}
+
+// hasWork reports whether there is anything to propose.
+func (p *Proposer) hasWork() bool {
+	return p.Outbox.Queue.Len() > 0 || p.tickWanted() || p.Outbox.Waiters.Due() && !p.Disk.RejectsWrites()
+}
+
+// mayPropose reports whether this node can propose now. An uninitialized node bootstraps first. If
+// another node leads, all pending proposals are redirected to it.
+func (p *Proposer) mayPropose() bool {
+	if p.State.Identity().State == datadir.Pristine {
+		if !p.hasWork() || !p.Lifecycle.Standalone() {
+			return false
+		}
+		if err := p.Lifecycle.Bootstrap(); err != nil {
+			p.Log.Error("cannot found a cluster", "error", err)
+			p.Outbox.Queue.Refuse(p.Outbox.Queue.TakeAll(), api.ErrNoLeader)
+		}
+		return false
+	}
+	if _, ok := p.Leadership.Serving(); ok {
+		return !p.Outbox.paused.Load() && !p.Outbox.sealed.Load()
+	}
+	if err := p.Leadership.CheckLeader(); err != nil {
+		p.Outbox.rejectAll(err)
+	}
+	return false
+}
+
+// proposeOne proposes the next entry and waits for its outcome.
+func (p *Proposer) proposeOne() {
+	items := p.rejectUnsupported(p.Outbox.Queue.Take(maxEntry))
+	if p.Disk.RejectsWrites() {
+		items = p.rejectClients(items)
+	}
+	if len(items) != 1 || !p.needsChunking(items[0]) {
+		p.proposeWhole(items)
+		return
+	}
+	if p.Outbox.Waiters.Due() { // serve blocked clients first; hundreds of chunks may follow
+		p.proposeWhole(nil)
+	}
+	p.proposeChunk(items[0])
+}
+
+// proposeWhole proposes items in one entry, together with the blocked commands that they may
+// unblock, and waits for the outcome.
+func (p *Proposer) proposeWhole(items []*batch.Item) {
+	waiters := p.pickWaiters(items)
+	if len(items) == 0 && len(waiters) == 0 && !p.tickWanted() {
+		return
+	}
+	f := p.newEntry(waiters, items)
+	if p.OnBatch != nil {
+		p.OnBatch(len(waiters) + len(items))
+	}
+	p.send(f)
+}
+
+// pickWaiters returns the blocked commands that an entry containing items may serve.
+func (p *Proposer) pickWaiters(items []*batch.Item) (ws []*blocking.Waiter) {
+	if !p.Outbox.Waiters.Any() || p.Disk.RejectsWrites() {
+		return nil
+	}
+	p.Machine.Serving(func(serves func(db int, w *fsm.Wait, i int) int) {
+		ws = p.Outbox.Waiters.Pick(serves, func(fill func(fsm.Fill)) {
+			for _, it := range items {
+				fsm.Fills(&it.Proposal.Proposal, fill)
+			}
+		})
+	})
+	return ws
+}
+
+// send submits an entry to Raft and waits for its outcome.
+func (p *Proposer) send(f *Inflight) {
+	r := p.State.Raft.Load()
+	p.Outbox.inflight.Store(f)
+	var future raft.ApplyFuture
+	err := r.Do(func() raft.Future {
+		future = r.Apply(f.data, p.LeaderWait)
+		return future
+	})
+	switch {
+	case err == nil && p.await(f, replica.OutcomeTimeout):
+		p.reuse(f)
+	case err == nil:
+	case notAppended(err):
+		p.Outbox.requeue(f)
+		task.Sleep(p.Tasks.Ctx, time.Millisecond) // give hashicorp/raft's state time to catch up
+	case errors.Is(err, raft.ErrLeadershipLost):
+		p.resolve(f, future.Index())
+	default:
+		p.Outbox.abort(f, api.ErrUnknownOutcome)
+	}
+}
+
+// newEntry builds an entry with the blocked commands first.
+func (p *Proposer) newEntry(waiters []*blocking.Waiter, items []*batch.Item) *Inflight {
+	f := &Inflight{waiters: waiters, items: items, done: make(chan struct{})}
+	n := len(waiters) + len(items)
+	ps := make([]entry.Proposal, 0, n)
+	f.Writers = make([]*resp.Writer, 0, n)
+	add := func(it *api.Proposal) {
+		ps = append(ps, it.Proposal)
+		if it.Ticket.Term != 0 && !it.Waits { // the forwarding follower builds the reply
+			f.Writers = append(f.Writers, nil)
+		} else {
+			f.Writers = append(f.Writers, p.writer(it.Proto))
+		}
+	}
+	for _, w := range waiters {
+		add(&w.Proposal)
+	}
+	for _, it := range items {
+		add(&it.Proposal)
+	}
+	p.seal(f, ps)
+	return f
+}
+
+// seal builds and encodes the batch for f.
+func (p *Proposer) seal(f *Inflight, ps []entry.Proposal) {
+	f.batch = p.NewBatch(ps)
+	p.setBudget(f)
+	size := entry.HeadSize
+	for i := range f.batch.Proposals {
+		size += f.batch.Proposals[i].Size()
+	}
+	f.data = p.encode(&f.batch, size)
+}
+
+// NewBatch returns a batch stamped with the current time.
+func (p *Proposer) NewBatch(ps []entry.Proposal) entry.Batch {
+	now, ahead, _ := p.Clock.Stamp()
+	return entry.Batch{
+		Version: p.State.BatchVersion(ps), ID: rand.Uint64(), Now: max(now, p.Machine.Now()), Ahead: ahead, Proposals: ps,
+	}
+}
+
+// encode encodes a batch of at most size bytes. The log cache retains the result, so it is
+// allocated with little spare capacity. Like writer and reuse, encode must be called from the run
+// goroutine.
+func (p *Proposer) encode(b *entry.Batch, size int) []byte {
+	const large = 64 << 10 // above this, copying costs more than the spare capacity
+	if size >= large {
+		return entry.Append(make([]byte, 0, size), b)
+	}
+	p.encoded = entry.Append(p.encoded[:0], b)
+	return bytes.Clone(p.encoded)
+}
+
+// writer returns an empty writer for one reply.
+func (p *Proposer) writer(proto int) *resp.Writer {
+	last := len(p.replies) - 1
+	if last < 0 {
+		return resp.NewWriter(proto, nil)
+	}
+	w := p.replies[last]
+	p.replies = p.replies[:last]
+	w.Reset(proto)
+	return w
+}
+
+// reuse returns a completed entry's reply buffers to the free list.
+func (p *Proposer) reuse(f *Inflight) {
+	const maxWriters, maxWriterSize = 1024, 16 << 10
+	for _, w := range f.Writers {
+		if w != nil && len(p.replies) < maxWriters && cap(w.Bytes()) <= maxWriterSize {
+			p.replies = append(p.replies, w)
+		}
+	}
+}
+
+// rejectClients fails client proposals with ErrDiskFull and returns the system proposals.
+func (p *Proposer) rejectClients(items []*batch.Item) (rest []*batch.Item) {
+	var refused []*batch.Item
+	for _, it := range items {
+		if it.System {
+			rest = append(rest, it)
+		} else {
+			refused = append(refused, it)
+		}
+	}
+	p.Outbox.Queue.Refuse(refused, api.ErrDiskFull)
+	return rest
+}
+
+// rejectUnsupported fails system commands that the cluster version does not support and returns the
+// remaining proposals.
+func (p *Proposer) rejectUnsupported(items []*batch.Item) (rest []*batch.Item) {
+	if p.Machine.Version() >= feature.Newest {
+		return items
+	}
+	return slices.DeleteFunc(items, func(it *batch.Item) bool {
+		for i := range it.Commands {
+			if !it.System {
+				break
+			}
+			if why := p.Machine.Admits(it.Commands[i].Args); why != nil {
+				p.Outbox.Queue.Refuse([]*batch.Item{it}, &api.RefusedError{Reason: why.Error()})
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// notAppended reports whether a raft.Apply error guarantees that the entry was not appended.
+func notAppended(err error) bool {
+	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrEnqueueTimeout) ||
+		errors.Is(err, raft.ErrLeadershipTransferInProgress) || errors.Is(err, logstore.ErrNoSpace)
+}
+
+// await waits for the applier to complete a committed entry and reports whether it did so in time.
+func (p *Proposer) await(f *Inflight, limit time.Duration) bool {
+	select {
+	case <-f.done:
+		return true
+	default:
+	}
+	t := time.NewTimer(limit)
+	defer t.Stop()
+	select {
+	case <-f.done:
+		return true
+	case <-t.C:
+	case <-p.Tasks.Ctx.Done():
+	}
+	p.Outbox.abort(f, api.ErrUnknownOutcome)
+	return false
+}
+
+// resolve determines the outcome of an entry that was in flight when leadership was lost. If the
+// entry is applied locally, the applier replies. If another entry is applied at its index, the
+// proposals are requeued. If a snapshot skips the index or the wait times out, the outcome is
+// unknown.
+func (p *Proposer) resolve(f *Inflight, index uint64) {
+	ctx, cancel := context.WithTimeout(p.Tasks.Ctx, replica.OutcomeTimeout)
+	defer cancel()
+	for {
+		moved := p.State.Applied.C()
+		seen := p.State.Applied.Index.Load()
+		select {
+		case <-f.done:
+			return
+		default:
+		}
+		if p.State.Applied.Restored.Load() >= index {
+			p.Outbox.abort(f, api.ErrUnknownOutcome)
+			return
+		}
+		if seen >= index {
+			p.Outbox.requeue(f)
+			p.State.Changed.Broadcast()
+			return
+		}
+		select {
+		case <-moved:
+		case <-f.done:
+			return
+		case <-ctx.Done():
+			p.Outbox.abort(f, api.ErrUnknownOutcome)
+			return
+		}
+	}
+}
+
+// ProposeSystem commits system commands and waits until they are applied. It returns a RefusedError
+// if the state machine rejects them, which can happen when other entries commit after the caller's
+// own checks.
+func (p *Proposer) ProposeSystem(ctx context.Context, cmds ...entry.Command) error {
+	done := make(chan error, 1)
+	p.Outbox.Queue.Add([]api.Proposal{{
+		Proposal: entry.Proposal{System: true, Commands: cmds},
+		Done: func(reply []byte, err error) {
+			if why, refused := bytes.CutPrefix(reply, []byte("-ERR ")); err == nil && refused {
+				err = api.Refusef("%s", bytes.TrimSpace(why))
+			}
+			done <- err
+		},
+	}}, time.Now().Add(p.LeaderWait))
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// ProposeMarker commits an Audit command. It must be called on the leader.
+func (p *Proposer) ProposeMarker(ctx context.Context, nonce, rebuild string) error {
+	err := p.ProposeSystem(ctx, system.Audit(nonce, rebuild))
+	var moved *api.NotLeaderError
+	if errors.As(err, &moved) {
+		return api.ErrNoLeader // makes the caller retry at the new leader
+	}
+	return err
+}
+
+// tickWanted reports whether a reader is waiting for the log clock to advance.
+func (p *Proposer) tickWanted() bool { return p.tick.Load() > p.Machine.Now() }

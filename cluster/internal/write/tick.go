@@ -1,0 +1,110 @@
+package write
+
+import (
+	"context"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+)
+
+// Sweep fails proposals that have waited too long for a leader. That includes clients blocked on a
+// key, since this node may be partitioned.
+func (p *Proposer) Sweep() {
+	led := time.Now()
+	for known := false; p.Tasks.Ctx.Err() == nil; {
+		p.Tasks.AwaitTick(!known || p.Outbox.Queue.Len() > 0 || p.Outbox.Waiters.Due() || p.Disk.Hung(), replica.SweepInterval)
+		knew := known
+		if _, _, known = p.Leadership.Leader(); known || knew {
+			led = time.Now()
+		} else if p.Outbox.Waiters.Any() && time.Since(led) > p.LeaderWait {
+			p.Outbox.Waiters.Refuse(api.ErrNoLeader, p.LeaderWait)
+		}
+		p.Outbox.Forwarded.Sweep(time.Now(), p.State.Applied.Index.Load())
+		if late := p.Outbox.Queue.TakeExpired(time.Now()); len(late) > 0 {
+			p.Outbox.Queue.Refuse(late, api.ErrNoLeader)
+		}
+		if _, ok := p.Leadership.Serving(); ok && !p.Outbox.Waiters.Due() || p.Outbox.Queue.Len() == 0 && !p.Outbox.Waiters.Any() {
+			continue
+		}
+		p.State.Changed.Broadcast() // nothing signals a restored leader connection or freed disk space
+		if err := p.Leadership.CheckLeader(); err != nil && p.Disk.Hung() {
+			p.Outbox.rejectAll(err) // the run goroutine is blocked on the disk
+		}
+	}
+}
+
+// Expire proposes an entry soon after a key expires or the wall clock is stepped, and while keys
+// must be evicted. This frees memory and hides expired keys on followers even in an idle cluster.
+func (p *Proposer) Expire() {
+	for p.Tasks.Ctx.Err() == nil {
+		moved, changed := p.State.Applied.C(), p.State.Changed.C()
+		if _, ok := p.Leadership.Serving(); !ok {
+			moved = nil
+		} else if p.proposeDue() {
+			p.Tasks.Ticker.Await(p.Tasks.Ctx, replica.SweepInterval)
+			continue
+		}
+		select {
+		case <-p.Tasks.Ticker.Next(task.IdleInterval): // nothing signals a wall clock step
+			continue
+		case <-moved:
+		case <-changed:
+		case <-p.Tasks.Ctx.Done():
+		}
+		p.Tasks.Ticker.Await(p.Tasks.Ctx, replica.SweepInterval)
+	}
+}
+
+// proposeDue advances the log clock until nothing is due. It reports whether something may fall due
+// within the idle interval.
+func (p *Proposer) proposeDue() (soon bool) {
+	for now := p.Clock.Now(); p.Tasks.Ctx.Err() == nil; {
+		due, ok := p.Machine.NextDue()
+		if _, _, set := p.Clock.Stamp(); !set && (!ok || due > now) && !p.overfull() {
+			return ok && due <= now+task.IdleInterval.Milliseconds()
+		}
+		if p.ReachTick(p.Tasks.Ctx, max(min(due, now), p.Machine.Now()+1)) != nil {
+			break
+		}
+	}
+	return true
+}
+
+// Overdue reports whether an expiry is long past but not yet in the log, as after a period without
+// a leader. This matters to followers running older binaries, which judge expiry by the log clock.
+func (p *Proposer) Overdue() bool {
+	due, ok := p.Machine.NextDue()
+	return ok && due <= p.Clock.Now()-replica.MaxExpiryLag.Milliseconds()
+}
+
+// ReachTick waits until the log clock reaches now. Any entry advances the clock; an empty entry is
+// proposed if necessary.
+func (p *Proposer) ReachTick(ctx context.Context, now int64) error {
+	for {
+		moved, changed := p.State.Applied.C(), p.State.Changed.C()
+		if p.Machine.Now() >= now {
+			return nil
+		}
+		if _, ok := p.Leadership.Serving(); !ok {
+			if err := p.Leadership.CheckLeader(); err != nil {
+				return err
+			}
+			return api.ErrNoLeader
+		}
+		task.StoreMax(&p.tick, now)
+		select {
+		case p.tickC <- struct{}{}:
+		default:
+		}
+		select {
+		case <-moved:
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-p.Tasks.Ctx.Done():
+			return api.ErrShutdown
+		}
+	}
+}

@@ -1,0 +1,262 @@
+package cluster
+
+import (
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/broadcast"
+	"github.com/raftkv/raftkv/cluster/internal/clock"
+	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
+	"github.com/raftkv/raftkv/cluster/internal/disk"
+	"github.com/raftkv/raftkv/cluster/internal/failover"
+	"github.com/raftkv/raftkv/cluster/internal/leadership"
+	"github.com/raftkv/raftkv/cluster/internal/logadapter"
+	"github.com/raftkv/raftkv/cluster/internal/membership"
+	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/read"
+	"github.com/raftkv/raftkv/cluster/internal/rebuild"
+	"github.com/raftkv/raftkv/cluster/internal/repair"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/snapshot"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/internal/write"
+	"github.com/raftkv/raftkv/cluster/poison"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
+	"github.com/raftkv/raftkv/cluster/transport"
+)
+
+// wire creates the parts, each after its dependencies, and binds the Raft port. Closures break the
+// few cycles; none of them is called before Start.
+func (n *Node) wire() error {
+	stalls := clock.NewStallDetector(clock.Monotonic(), n.timing.Heartbeat/2-ticker.Period(n.timing.HeartbeatInterval()))
+	n.clock = clock.New(n.cfg.Clock, n.cfg.elapsed)
+	n.book = datadir.OpenBook(n.dir, n.log)
+	n.watchdog = poison.NewWatchdog(poison.Config{Log: n.log, Ticker: n.cfg.Ticker, Client: n.cfg.DescribeClient})
+	poison.Plant(n.machine)
+	guarded := &guardedNode{state: n.state}
+	n.cloneGuard = cloneguard.New(cloneguard.Config{
+		Node: guarded, NodeID: n.cfg.NodeID, Dir: n.dir, Book: n.book, Machine: n.machine, Log: n.log, Ticker: n.cfg.Ticker,
+		Heartbeat: n.timing.Heartbeat, Leaderless: n.timing.Leaderless, Ctx: n.tasks.Ctx, Changed: &n.state.Changed, Fail: n.tasks.Fail,
+		Behind: func(on bool) { n.candidacy.Abstain(replica.IsBehind, on) },
+	})
+	n.disk = replica.NewDiskHealth(n.state, disk.Config{
+		Dir: n.dir, Reserve: n.cfg.DiskReserve, Ballast: n.cfg.ballast, Log: n.log, Now: stalls.Awake,
+		Wrote: n.cfg.OnDiskWrite, Fail: n.tasks.Fail, Ended: n.tasks.Ctx.Done(),
+	})
+	spools, err := rebuild.Open(rebuild.Config{
+		Node: n.cfg.NodeID, Dir: n.dir, Reserve: n.cfg.DiskReserve, Free: n.disk.Free, Log: n.log, Ctx: n.tasks.Ctx, Spawn: n.tasks.Go,
+	})
+	if err != nil {
+		return err
+	}
+	if err := n.bind(); err != nil {
+		return err
+	}
+
+	changeMu := task.NewMutex() // serializes membership changes, transfers and version upgrades
+	n.wireLeadership(changeMu)
+	n.wireRequests()
+	n.wireMembership(changeMu)
+	n.wireRepair(spools)
+	n.wireRaft(stalls)
+	guarded.leadership, guarded.reader = n.leadership, n.reader
+	return nil
+}
+
+// bind creates the transport and binds the Raft port.
+func (n *Node) bind() (err error) {
+	n.trans, err = transport.New(transport.Config{
+		Addr: n.cfg.RaftAddr, Advertise: n.cfg.RaftAdvertise, Self: n.state.WireIdentity(),
+		Listen: n.cfg.Listen, Dial: n.cfg.Dial, Ticker: n.cfg.Ticker, TLS: n.cfg.TLS, Logger: logadapter.New(n.log),
+		Resolve: n.book.Address, Replicates: n.state.ReplicatesTo, Durable: n.disk.Durable, Storing: n.disk.StoringFor,
+		Learned: n.cloneGuard.Learned, Counts: n.cloneGuard.Counts, Newcomer: n.cloneGuard.Newcomer, Fits: n.cloneGuard.Fits,
+		Gated:   true,
+		Dir:     func() string { return n.state.Identity().DirName() },
+		Beat:    func() time.Duration { return n.elector.IdleHeartbeat() },
+		Lost:    func(id string) { n.elector.Disconnected(id) },
+		Stored:  func(id string, term, index uint64) { n.acks.Stored(id, term, index) },
+		Claimed: func(by transport.Peer) { n.lifecycle.Claimed(by) },
+	})
+	if err != nil {
+		return err
+	}
+	n.state.RaftAddr = n.trans.Addr()
+	return nil
+}
+
+// wireLeadership creates the parts that decide whether this node may lead and serve.
+func (n *Node) wireLeadership(changeMu task.Mutex) {
+	n.outbox = write.NewOutbox(n.state, n.machine, n.trans, n.cfg.LeaderWait)
+	n.candidacy = &replica.Candidacy{Trans: n.trans}
+	n.divergence = &repair.Divergence{
+		State: n.state, Log: n.log, Dir: n.dir, Outbox: n.outbox, Candidacy: n.candidacy,
+	}
+	n.divergence.Init()
+	n.hints, n.stats = new(leadership.HintCache), new(snapshot.Stats)
+	n.former = &leadership.FormerCluster{
+		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Book: n.book,
+	}
+	n.lifecycle = &membership.Lifecycle{
+		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Dir: n.dir, JoinAddrs: n.cfg.Join,
+		NewAddress: n.cfg.newAddress, Disk: n.disk, Former: n.former,
+		StartRaft: func() error { return n.launcher.start() },
+	}
+	n.leadership = &leadership.Tracker{
+		State: n.state, Machine: n.machine, Trans: n.trans, LeaderWait: n.cfg.LeaderWait, Book: n.book, Disk: n.disk,
+		Divergence: n.divergence, Former: n.former, Hints: n.hints, Lifecycle: n.lifecycle,
+	}
+	n.peers = &peer.Monitor{
+		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Watchdog: n.watchdog,
+		Network: n.cfg.Network, Ports: n.cfg.Ports, Disk: n.disk, Divergence: n.divergence, Lifecycle: n.lifecycle,
+		CloneGuard: n.cloneGuard, SnapshotState: n.stats.State, DropFeeds: n.dropFeeds,
+	}
+	n.eventLog = &peer.EventLog{
+		State: n.state, Tasks: n.tasks, Log: n.log, Timing: n.timing, Leadership: n.leadership, Peers: n.peers,
+	}
+	n.eventLog.Init()
+	n.reconnectMonitor = &peer.ReconnectMonitor{State: n.state, Tasks: n.tasks, Log: n.log, Peers: n.peers}
+	n.transferer = &leadership.Transferer{
+		State: n.state, Trans: n.trans, Timing: n.timing, LeaderWait: n.cfg.LeaderWait, Leadership: n.leadership,
+		Outbox: n.outbox, Peers: n.peers, ChangeMu: changeMu,
+	}
+}
+
+// wireRequests creates the parts that serve writes, reads and pub/sub.
+func (n *Node) wireRequests() {
+	n.proposer = &write.Proposer{
+		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, EntrySteps: n.cfg.entrySteps,
+		LeaderWait: n.cfg.LeaderWait, OnBatch: n.cfg.OnBatch, Clock: n.clock, Disk: n.disk, Leadership: n.leadership,
+		Lifecycle: n.lifecycle, Outbox: n.outbox,
+	}
+	n.proposer.Init()
+	n.reader = &read.Reader{
+		State: n.state, Tasks: n.tasks, Machine: n.machine, Trans: n.trans, LeaderWait: n.cfg.LeaderWait,
+		Clock: n.clock, Divergence: n.divergence, Leadership: n.leadership, Lifecycle: n.lifecycle,
+		CloneGuard: n.cloneGuard, Proposer: n.proposer,
+	}
+	n.reader.Init()
+	n.blocker = &write.Blocker{
+		State: n.state, Tasks: n.tasks, Machine: n.machine, Clock: n.clock, Leadership: n.leadership,
+		Lifecycle: n.lifecycle, Outbox: n.outbox, Proposer: n.proposer, Reader: n.reader,
+	}
+	n.proposalForwarder = &write.ProposalForwarder{
+		State: n.state, Tasks: n.tasks, Machine: n.machine, Trans: n.trans, LeaderWait: n.cfg.LeaderWait,
+		Disk: n.disk, Divergence: n.divergence, Leadership: n.leadership, Outbox: n.outbox, Proposer: n.proposer,
+		Blocker: n.blocker,
+	}
+	n.proposalForwarder.Init()
+	n.commandForwarder = &write.CommandForwarder{
+		State: n.state, Trans: n.trans, LeaderWait: n.cfg.LeaderWait, Leadership: n.leadership,
+	}
+	n.acks = &write.AckTracker{
+		State: n.state, Tasks: n.tasks, Machine: n.machine, Leadership: n.leadership, Lifecycle: n.lifecycle,
+	}
+	n.publisher = &publisher{
+		state: n.state, tasks: n.tasks, trans: n.trans, timing: n.timing, leadership: n.leadership,
+		lifecycle: n.lifecycle, peers: n.peers,
+	}
+	n.publisher.hub = broadcast.New(broadcast.Options{
+		Deliver: func([]api.Message) {}, Listening: func() bool { return false }, Patience: n.cfg.LeaderWait, Log: n.log,
+	})
+}
+
+// wireMembership creates the parts that add, remove and upgrade members.
+func (n *Node) wireMembership(changeMu task.Mutex) {
+	n.tokens = &membership.Tokens{
+		State: n.state, Log: n.log, Machine: n.machine, Clock: n.clock, Leadership: n.leadership,
+		Lifecycle: n.lifecycle, Proposer: n.proposer, Reader: n.reader,
+	}
+	n.quorumGuard = &membership.QuorumGuard{
+		State: n.state, Leadership: n.leadership, Lifecycle: n.lifecycle, Peers: n.peers,
+	}
+	n.admin = &membership.Admin{
+		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Dir: n.dir, Book: n.book,
+		Disk: n.disk, Guard: n.quorumGuard, Leadership: n.leadership, Lifecycle: n.lifecycle, Peers: n.peers,
+		Proposer: n.proposer, Tokens: n.tokens, Transferer: n.transferer, ChangeMu: changeMu,
+	}
+	n.joiner = &membership.Joiner{
+		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Dir: n.dir, JoinAddrs: n.cfg.Join,
+		JoinToken: n.cfg.JoinToken, Lifecycle: n.lifecycle,
+	}
+	n.announcer = &membership.Announcer{
+		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Clock: n.clock,
+		Former: n.former, Leadership: n.leadership, Lifecycle: n.lifecycle, Proposer: n.proposer, Reader: n.reader,
+	}
+	n.upgrader = &membership.Upgrader{
+		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Leadership: n.leadership,
+		Lifecycle: n.lifecycle, Peers: n.peers, Proposer: n.proposer, ChangeMu: changeMu,
+	}
+}
+
+// wireRepair creates the parts that persist, verify and repair the state.
+func (n *Node) wireRepair(spools *rebuild.Spools) {
+	n.snapshotter = &snapshot.Snapshotter{
+		State: n.state, Tasks: n.tasks, Log: n.log, Divergence: n.divergence, Peers: n.peers, Stats: n.stats,
+		Rebuilding: func() bool { return n.rebuilder.Running() },
+	}
+	n.snapshotter.Init()
+	n.auditor = &repair.Auditor{
+		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, AuditInterval: n.cfg.AuditInterval,
+		Divergence: n.divergence, Leadership: n.leadership, Proposer: n.proposer,
+	}
+	n.auditor.Init()
+	n.rebuilder = &repair.Rebuilder{
+		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Book: n.book, Clock: n.clock,
+		Disk: n.disk, Divergence: n.divergence, Leadership: n.leadership, Proposer: n.proposer,
+		Snapshotter: n.snapshotter, Spools: spools, ChunkSize: rebuild.MaxPart,
+	}
+	n.divergenceMonitor = &repair.DivergenceMonitor{
+		State: n.state, Tasks: n.tasks, Log: n.log, Divergence: n.divergence, Peers: n.peers,
+		Transferer: n.transferer,
+	}
+	n.dirMonitor = &repair.DirMonitor{
+		State: n.state, Tasks: n.tasks, Log: n.log, Dir: n.dir, Leadership: n.leadership, Lifecycle: n.lifecycle,
+		Outbox: n.outbox, Snapshotter: n.snapshotter, Transferer: n.transferer,
+	}
+	n.status = &statusReporter{
+		state: n.state, machine: n.machine, trans: n.trans, watchdog: n.watchdog, ports: n.cfg.Ports,
+		auditor: n.auditor, book: n.book, divergence: n.divergence, former: n.former, hints: n.hints,
+		leadership: n.leadership, peers: n.peers, stats: n.stats,
+	}
+}
+
+// wireRaft creates the parts that run hashicorp/raft and steer its elections.
+func (n *Node) wireRaft(stalls *clock.StallDetector) {
+	n.elector = &failover.Elector{
+		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Timing: n.timing, Disk: n.disk, Stalls: stalls,
+		Candidacy: n.candidacy, Transferer: n.transferer,
+	}
+	n.elector.Init()
+	n.clockMonitor = &failover.ClockMonitor{
+		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Clock: n.clock, Leadership: n.leadership,
+		Peers: n.peers, Transferer: n.transferer,
+	}
+	n.diskMonitor = &failover.DiskMonitor{
+		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Timing: n.timing,
+		Disk: n.disk, Leadership: n.leadership, Outbox: n.outbox, Peers: n.peers, Candidacy: n.candidacy,
+		Transferer: n.transferer,
+	}
+	terms := &termOpener{
+		state: n.state, tasks: n.tasks, machine: n.machine, trans: n.trans, timing: n.timing, clock: n.clock,
+		clockMonitor: n.clockMonitor, divergence: n.divergence, elector: n.elector,
+	}
+	applier := &applier{
+		state: n.state, tasks: n.tasks, machine: n.machine, watchdog: n.watchdog, leaderWait: n.cfg.LeaderWait,
+		auditor: n.auditor, book: n.book, clock: n.clock, disk: n.disk, divergence: n.divergence,
+		leadership: n.leadership, outbox: n.outbox, rebuilder: n.rebuilder, proposalForwarder: n.proposalForwarder,
+		snapshotter: n.snapshotter, terms: terms,
+	}
+	n.launcher = &launcher{
+		state: n.state, tasks: n.tasks, log: n.log, machine: n.machine, trans: n.trans, dir: n.dir,
+		watchdog: n.watchdog, timing: n.timing, logStore: n.cfg.LogStore, ownsProcess: n.cfg.OwnsProcess,
+		retryEntry: n.cfg.RetryEntry, segmentSize: n.cfg.segmentSize, applier: applier, disk: n.disk,
+		elector: n.elector, cloneGuard: n.cloneGuard, terms: terms,
+	}
+}
+
+// DropFeeds releases the blocked commands and subscriptions held on behalf of dead nodes.
+func (n *Node) dropFeeds(gone func(id string) bool) {
+	n.proposalForwarder.Leader.Drop(gone)
+	n.publisher.hub.Drop(gone)
+}
