@@ -6,15 +6,14 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// TestActiveExpire: if it is off, expired keys are not removed, and nobody is told to
-// wait for that. They still do not exist for any reader. It is a setting of the cluster,
-// so a snapshot has it.
+// With active expiry off, expired keys stay stored but invisible, and NextDue reports nothing. The
+// setting survives a snapshot.
 func TestActiveExpire(t *testing.T) {
 	r := newRig(t)
 	r.do("SET a 1 PX 100", "SET b 1", "HSET h f v g w", "HPEXPIRE h 100 FIELDS 1 f")
 	r.want("off", r.system(system.SettingsSet(system.Value{Name: system.ActiveExpire, N: 0})), "+OK")
 	if _, ok := r.m.NextDue(); ok {
-		t.Error("something is due that nothing removes")
+		t.Error("NextDue reports a deadline although active expiry is off")
 	}
 	r.now += 1000
 	for _, of := range []*Machine{r.m, r.copy()} {
@@ -25,7 +24,7 @@ func TestActiveExpire(t *testing.T) {
 			t.Errorf("%d bytes, %d before; %d expired", of.Bytes(), before, got.Expired)
 		}
 		if _, ok := of.NextDue(); ok {
-			t.Error("something is due that nothing removes")
+			t.Error("NextDue reports a deadline although active expiry is off")
 		}
 		o.want("on", o.system(system.SettingsSet(system.Value{Name: system.ActiveExpire, N: 1})), "+OK")
 		o.apply()
@@ -33,7 +32,7 @@ func TestActiveExpire(t *testing.T) {
 			t.Errorf("%d bytes, %d before; %d expired, want 1", of.Bytes(), before, got.Expired)
 		}
 		if _, ok := of.NextDue(); ok {
-			t.Error("something is due still")
+			t.Error("NextDue still reports a deadline")
 		}
 	}
 }

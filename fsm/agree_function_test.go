@@ -8,8 +8,8 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// function puts names and code of functions into a command about them. There are few, so that
-// commands meet.
+// function fills in names and code for a function command, from a small pool so that commands
+// collide.
 func (g *generator) function(c *spec.Command, args [][]byte) {
 	switch name := fmt.Sprint("lib", g.IntN(3)); c.Name {
 	case "FCALL", "FCALL_RO":
@@ -23,8 +23,8 @@ func (g *generator) function(c *spec.Command, args [][]byte) {
 	}
 }
 
-// library makes a library of random functions. One of them changes a variable of the library,
-// which must not last.
+// library generates a library of random functions. One modifies a library variable, which must not
+// persist.
 func (g *generator) library(name string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "#!lua name=%s\nlocal count = 0\n", name)
@@ -34,7 +34,7 @@ func (g *generator) library(name string) string {
 		b.WriteString([]string{
 			"count = count + 1 return redis.call('SET', 'count', count)",
 			"return {keys, args, redis.call('TIME')}",
-			"redis.call('INCR', 'k1') return string.rep('x', 2^29)", // a limit ends it
+			"redis.call('INCR', 'k1') return string.rep('x', 2^29)", // exceeds the memory limit
 			g.script(),
 		}[min(3, g.IntN(20))])
 		b.WriteString("\nend}\n")

@@ -11,8 +11,8 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// TestGeneratorReaches makes sure that the generator reaches every write and read
-// command, and that most of what it makes is not refused.
+// TestGeneratorReaches checks that the generator produces every command, and that most of its
+// commands succeed.
 func TestGeneratorReaches(t *testing.T) {
 	g := newGenerator(1)
 	m := New()
@@ -41,7 +41,7 @@ func TestGeneratorReaches(t *testing.T) {
 		}
 	}
 	if len(missed) > 0 {
-		t.Errorf("never made: %v", missed)
+		t.Errorf("never generated: %v", missed)
 	}
 	keys := 0
 	for db := range keyspace.Databases {

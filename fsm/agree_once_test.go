@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// prefixed puts prefixes before a command, or makes one again that had some, or one about sessions.
+// prefixed adds prefixes to c, repeats an earlier prefixed command, or generates a session command.
 func (g *generator) prefixed(c entry.Command) entry.Command {
 	session := g.session()
 	switch {
@@ -53,8 +53,8 @@ func (g *generator) session() string {
 	return names[g.IntN(len(names))]
 }
 
-// Whatever a command answers, it answers the same behind RAFT.ONCE, and again when it is repeated:
-// in both protocols, whichever the first try had.
+// RAFT.ONCE returns the inner command's reply, on the first attempt and on retries, in both
+// protocols.
 func TestKeptRepliesAreTheCommands(t *testing.T) {
 	g := newGenerator(5)
 	plain2, plain3, kept := newRig(t), newRig(t), newRig(t)

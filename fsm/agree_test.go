@@ -20,14 +20,14 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// FuzzReplicasAgree applies one random log to two Machines. The first is the proposer: it
-// runs the batches as they were made, with their reads, and writes replies. The second
-// gets them in binary form, writes no replies, and is replaced at one index by a Machine
-// restored from its snapshot. At that index and at the end, both snapshots must be the
-// same bytes. The memory of each batch is reused for the next one, because a Machine must
-// not keep any of it. The cluster begins at any version, mostly the newest, and may be
-// raised on the way. The leaders' wall clocks go forward and back. Snapshots that are taken on
-// the way must show their own positions at the end.
+// FuzzReplicasAgree applies one random log to two Machines. The proposer runs the original batches,
+// including reads, and writes replies. The follower decodes the batches, writes no replies, and is
+// restored from its own snapshot at one index. At that index and at the end, their snapshots must
+// be identical.
+//
+// Batch memory is reused, to catch a Machine that retains it. The cluster version may rise during
+// the run, and wall clocks move in both directions. Snapshots taken along the way must be unchanged
+// at the end.
 func FuzzReplicasAgree(f *testing.F) {
 	for seed := range uint64(8) {
 		f.Add(seed, uint8(60), uint8(seed*7))
@@ -59,7 +59,7 @@ func FuzzReplicasAgree(f *testing.F) {
 			k.check(t, func() {})
 		}
 		if a, b := stream(t, whole), stream(t, other.Machine); !bytes.Equal(a, b) {
-			t.Fatalf("two states of one log, %d and %d bytes, first difference at %d", len(a), len(b), difference(a, b))
+			t.Fatalf("replicas diverged, %d and %d bytes, first difference at %d", len(a), len(b), difference(a, b))
 		}
 	})
 }
@@ -71,7 +71,7 @@ func versionOf(seed uint64) uint64 {
 	return feature.First + seed/2%feature.Newest
 }
 
-// follower is a Machine that gets its entries in binary form.
+// follower is a Machine that receives encoded entries.
 type follower struct {
 	*Machine
 	decoder entry.Decoder
@@ -113,7 +113,7 @@ func applyBoth(t *testing.T, at Position, b *entry.Batch, whole *Machine, other 
 	}
 }
 
-// cutOff restores the follower from its own snapshot.
+// restartFollower restores the follower from its own snapshot.
 func cutOff(t *testing.T, whole, follower *Machine) *Machine {
 	t.Helper()
 	data := stream(t, follower)
@@ -148,8 +148,7 @@ func difference(a, b []byte) int {
 	return min(len(a), len(b))
 }
 
-// checkReplies makes sure that every command has exactly one reply. One that waits may
-// have none.
+// checkReplies checks that every command has exactly one reply. A blocked command may have none.
 func checkReplies(t *testing.T, p *entry.Proposal, data []byte) {
 	t.Helper()
 	if p.Waits && len(data) == 0 {
@@ -167,11 +166,11 @@ func checkReplies(t *testing.T, p *entry.Proposal, data []byte) {
 		rest = rest[n:]
 	}
 	if len(rest) > 0 {
-		t.Fatalf("a reply too many: %q behind those of %v", rest, p.Commands)
+		t.Fatalf("extra reply %q after the replies to %v", rest, p.Commands)
 	}
 }
 
-// replyLen is the length of the first reply in data, 0 if there is none.
+// replyLen returns the length of the first reply in data, or 0.
 func replyLen(data []byte) int {
 	end := bytes.Index(data, []byte("\r\n"))
 	if end < 1 {
@@ -206,12 +205,12 @@ func replyLen(data []byte) int {
 type generator struct {
 	*rand.Rand
 	now    int64
-	ahead  int64 // of the wall clock
+	ahead  int64
 	specs  []*spec.Command
-	group  spec.Group      // of the command that is being made
-	byRank bool            // its ranges are of ranks
-	memory *dedup.Memory   // of the proposer, for the ids of sessions; nil for no prefixes
-	sent   []entry.Command // with a prefix, to be sent again
+	group  spec.Group      // of the command being generated
+	byRank bool            // the command's ranges are ranks
+	memory *dedup.Memory   // the proposer's store, for session ids; nil disables prefixes
+	sent   []entry.Command // prefixed commands, for resending
 }
 
 func newGenerator(seed uint64) *generator {
@@ -250,9 +249,9 @@ func (g *generator) batch(m *Machine) *entry.Batch {
 	b := &entry.Batch{Version: feature.Newest, ID: g.Uint64(), Now: g.now, Ahead: g.ahead}
 	switch g.IntN(20) {
 	case 0:
-		b.Now = 0 // it opens a term
+		b.Now = 0 // first entry of a term
 	case 1:
-		b.Version = feature.WallClock - 1 // from a leader that has not applied everything yet
+		b.Version = feature.WallClock - 1 // from a leader that lags in applying its log
 	}
 	for range g.IntN(6) {
 		if g.IntN(40) == 0 {
@@ -291,7 +290,7 @@ func (g *generator) batch(m *Machine) *entry.Batch {
 	return b
 }
 
-// limit gives most entries a budget, often one that runs out, and some of them keys to evict.
+// limit gives most entries a budget, often a tight one, and some of them eviction candidates.
 func (g *generator) limit(b *entry.Batch, m *Machine) {
 	if m.Version() < feature.Budgets || g.IntN(4) == 0 {
 		return
@@ -312,7 +311,7 @@ func (g *generator) limit(b *entry.Batch, m *Machine) {
 	b.Proposals = append(b.Proposals, Evict(victims))
 }
 
-// waiting makes some blocking commands that wait, and mostly something for one of them.
+// waiting generates blocking commands, usually followed by a write that unblocks one.
 func (g *generator) waiting() (ps []entry.Proposal) {
 	db := max(0, g.IntN(6)-3)
 	for want := 1 + g.IntN(4); len(ps) < want; {
@@ -351,7 +350,7 @@ func (g *generator) system() entry.Proposal {
 		cmd = system.ClusterVersion(feature.First + g.Uint64N(feature.Newest))
 	case 7:
 		s := system.Settings()[g.IntN(len(system.Settings()))]
-		cmd = system.SettingsSet(system.Value{Name: s.Name, N: g.Int64N(80) - 4}) // below 0 most are refused
+		cmd = system.SettingsSet(system.Value{Name: s.Name, N: g.Int64N(80) - 4}) // most settings reject negative values
 	case 6:
 		if g.IntN(8) == 0 {
 			cmd = system.TokensOff()
@@ -360,7 +359,7 @@ func (g *generator) system() entry.Proposal {
 	return entry.Proposal{System: true, Commands: []entry.Command{cmd}}
 }
 
-// command makes one command line, mostly well formed.
+// command generates one command, usually well-formed.
 func (g *generator) command() entry.Command {
 	c := g.specs[g.IntN(len(g.specs))]
 	switch c.Name {
@@ -374,7 +373,7 @@ func (g *generator) command() entry.Command {
 	return g.call(c)
 }
 
-// call makes a command line of a command.
+// call generates a call of c.
 func (g *generator) call(c *spec.Command) entry.Command {
 	g.group, g.byRank = c.Group, g.IntN(2) == 0
 	if c.Name == "SORT" || c.Name == "SORT_RO" {
@@ -469,7 +468,7 @@ func (g *generator) argument(args [][]byte, a *spec.Argument) [][]byte {
 	case g.IntN(5) == 0: // sometimes an invalid word
 	case a.Name == "serialized-value":
 		return append(args, g.payload())
-	case a.Name == "field": // one of a few, so that commands meet
+	case a.Name == "field": // from a small pool, so that commands collide
 		return append(args, []byte("field"+strconv.Itoa(g.IntN(5))))
 	case a.Name == "member":
 		return append(args, strconv.AppendInt(nil, g.Int64N(200)*g.Int64N(200)-50, 10))
@@ -489,8 +488,7 @@ func (g *generator) argument(args [][]byte, a *spec.Argument) [][]byte {
 	return append(args, g.value())
 }
 
-// end returns an end of a range of a sorted set. Both ends in a command are mostly of the
-// same kind.
+// end returns a bound of a sorted-set range. Both bounds of a command are usually of the same kind.
 func (g *generator) end() []byte {
 	if g.byRank {
 		return strconv.AppendInt(nil, g.Int64N(40)-20, 10)
@@ -522,9 +520,8 @@ func (g *generator) streamText(name string) string {
 	return ""
 }
 
-// key returns one of a few keys, so that commands often use the same one. Some share a
-// slot. Mostly it is a key that commands of the same group create. Generic commands use
-// these, too.
+// key returns a key from a small pool, so that commands collide. Some keys share a slot. The key
+// usually has the type of the command's group.
 func (g *generator) key() []byte {
 	group := g.group
 	if group == spec.Generic && g.IntN(8) < 3 {

@@ -10,9 +10,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// The keys and members of commands in the same entry are looked up ahead, but not those
-// of a single command. Both must do the same, whatever earlier commands do to the
-// collection: split its pages, change its form, or remove it.
+// Commands in one entry are prefetched, but a lone command is not. The results must match, even if
+// earlier commands split, convert or remove the collection.
 func TestMembersAheadChangeNothing(t *testing.T) {
 	together, alone := newRig(t), newRig(t)
 	rnd := rand.New(rand.NewPCG(3, 4))
@@ -81,7 +80,7 @@ func TestMembersAheadChangeNothing(t *testing.T) {
 		count, _ := together.read(0, "SCARD s1")
 		n, _ := strconv.Atoi(count[1:])
 		largest = max(largest, n)
-		if rnd.IntN(10) == 0 { // pages are copied from here on
+		if rnd.IntN(10) == 0 { // forces copy-on-write from here on
 			together.m.Snapshot().Release()
 		}
 	}
@@ -97,8 +96,8 @@ func TestMembersAheadChangeNothing(t *testing.T) {
 	}
 }
 
-// Commands may share the bytes of a member if they come from the same program. The place
-// found for one is forgotten while the next ones are looked up.
+// In-process commands may share the bytes of a member. A stale position must not be reused for them
+// after the next prefetch.
 func TestMembersAheadShareBytes(t *testing.T) {
 	together, alone := newRig(t), newRig(t)
 	add := [][]byte{[]byte("SADD"), []byte("s")}

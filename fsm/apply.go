@@ -13,17 +13,18 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Apply runs one log entry. Positions must rise from call to call. replies is nil if
-// nobody waits for them. Otherwise it has a Writer for each proposal, or nil, which gets
-// the replies of its commands one after the other. A client's mistake gives an error
-// reply. A broken invariant panics and leaves the Machine locked: a node that is down is
-// better than one that goes on with a different state.
+// Apply applies one log entry. Positions must increase from call to call. replies is nil if no
+// client is waiting. Otherwise it holds one Writer (or nil) per proposal, which receives that
+// proposal's replies in order.
 //
-// Apply stops where the entry's budget runs out, and returns that position. The commands from
-// there on have no effect and no reply; the proposer logs them again.
+// A client error becomes an error reply. A broken invariant panics and leaves the Machine locked,
+// because crashing is safer than diverging.
+//
+// If the entry's budget runs out, Apply stops and returns that position. The remaining commands
+// have no effect and no reply; the proposer logs them again.
 func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) entry.Cut {
 	if b.Version == 0 || b.Version > feature.Newest {
-		panic(fmt.Sprintf("fsm: entry %d has version %d, this program applies up to %d", at.Index, b.Version, feature.Newest))
+		panic(fmt.Sprintf("fsm: entry %d has version %d, but this binary supports up to %d", at.Index, b.Version, feature.Newest))
 	}
 	if replies != nil && len(replies) != len(b.Proposals) {
 		panic(fmt.Sprintf("fsm: %d writers for %d proposals", len(replies), len(b.Proposals)))
@@ -31,7 +32,7 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 	m.mu.Lock()
 	before := m.advance(at)
 	a := applier{m: m, at: at.Index, term: at.Term, batch: b, replies: replies, now: max(before.now, b.Now), system: before.system}
-	m.gatherSignals()
+	m.observers.collectSignals(m.keys)
 	m.shelf.Expire(a.now)
 	a.beginChanges()
 	a.setWall(before.now)
@@ -41,12 +42,12 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 	for i := range b.Proposals {
 		a.proposal(i)
 	}
-	m.events.Client = 0 // what follows, and the next entry's beginning, is nobody's change
+	m.observers.events.Client = 0 // no client causes the expiry below or at the start of the next entry
 	m.ahead.drop()
-	m.ahead.keys.ExpectMember(m.keys, -1) // later reads are not expected
+	m.ahead.keys.ExpectMember(m.keys, -1) // the hint must not leak to later reads
 	a.removeMore()
-	m.tellSignals()
-	if before.system.Effective() >= feature.Budgets { // earlier, replicas may count differently
+	m.observers.deliverSignals(m.keys)
+	if before.system.Effective() >= feature.Budgets { // older versions may count steps differently
 		m.scripts.used = seed(m.scripts.used, uint64(a.budget.steps))
 	}
 	m.publish(at, a.now, a.system)
@@ -54,32 +55,32 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 	return a.budget.cut
 }
 
-// mostBack is how many keys an entry may remove before the wall clock goes back: they
-// have expired and would exist again. Removing that many takes some milliseconds. The
-// clock goes back once none are left.
+// maxRewindRemovals caps the keys an entry removes before the wall clock may move back; they have
+// expired and must not reappear. Removing this many takes a few milliseconds. The clock moves back
+// once none remain.
 const mostBack = 4096
 
-// setWall takes over how far the leader's wall clock is ahead of the log's, if the entry
-// says so. An entry that opens a term has no time. last is the logged clock before this
-// entry.
+// setWallOffset adopts the leader's wall-clock offset if the entry carries it. last is the log time
+// before this entry.
 func (a *applier) setWall(last int64) {
 	if !a.hasWall() {
 		return
 	}
 	most := mostBack
-	if a.system.Importing() == system.ReplicaImport { // it may still need those keys
+	if a.system.Importing() == system.ReplicaImport { // the import may still need the expired keys
 		most = 0
 	}
 	removed, _ := a.m.keys.SetAhead(a.batch.Ahead, last, most)
 	a.m.expired += uint64(removed)
 }
 
-// hasWall says whether the entry has the time of the wall clock.
+// hasWallClock reports whether the entry carries wall-clock time. The first entry of a term has no
+// time at all.
 func (a *applier) hasWall() bool {
 	return a.batch.Version >= feature.WallClock && a.version() >= feature.WallClock && a.batch.Now != 0
 }
 
-// Skip moves the applied position past an entry without a batch: one of Raft's own.
+// Skip advances the applied position past a Raft-internal entry, which has no batch.
 func (m *Machine) Skip(at Position) {
 	m.mu.Lock()
 	before := m.advance(at)
@@ -87,52 +88,52 @@ func (m *Machine) Skip(at Position) {
 	m.mu.Unlock()
 }
 
-// advance checks that a position follows the last one. Callers hold mu.
+// advance panics unless at follows the applied position, and returns the state before the entry.
+// The caller must hold mu.
 func (m *Machine) advance(at Position) *shown {
-	s := m.look()
+	s := m.status.load()
 	if at.Index <= s.at.Index || at.Term < s.at.Term {
 		panic(fmt.Sprintf("fsm: entry %d of term %d after entry %d of term %d", at.Index, at.Term, s.at.Index, s.at.Term))
 	}
-	if at.Term > s.at.Term { // the new leader does not have the incomplete proposals
+	if at.Term > s.at.Term { // a new leader cannot finish its predecessor's chunked proposals
 		m.shelf.Clear()
 	}
 	return s
 }
 
-// applier runs the proposals of one entry, under the Machine's lock.
+// applier applies the proposals of one entry while holding Machine.mu.
 type applier struct {
 	m       *Machine
-	at      uint64         // the entry's index
-	term    uint64         // and its term
-	batch   *entry.Batch   // its ID is the seed of its random numbers
-	replies []*resp.Writer // one for each proposal, or nil
+	at      uint64
+	term    uint64
+	batch   *entry.Batch   // batch.ID seeds the random numbers
+	replies []*resp.Writer // one per proposal, or nil
 	now     int64
 	system  *system.State
-	txn     *keyspace.Txn // of the last database used; nil before the first
+	txn     *keyspace.Txn // for the last database used; nil at first
 	finder  finder
 	budget  budget
-	// logged and local count the commands so far. The random numbers of a logged command
-	// must not depend on the local ones, because other nodes do not have them.
+	// logged and local count the commands so far. They are separate because a logged command's
+	// random seed must not depend on reads, which other nodes never see.
 	logged, local uint64
-	given         int // see keyspace.View
+	given         int // see keyspace.View.OwnedBytes
 	waiting       waiting
-	fuses         struct{ logged, local fuse } // of the running proposal
-	atomic        bool                         // it is an EXEC
-	untrimmed     []uint64                     // the sessions that it has used
-	kept          int                          // and the bytes of the replies that it has added to them
-	imports       *system.Import               // whose step is running, or nil
-	failure       error                        // of the last command
+	fuses         struct{ logged, local fuse } // for the current proposal
+	atomic        bool                         // the current proposal is an EXEC
+	untrimmed     []uint64                     // sessions used by the current EXEC
+	kept          int                          // reply bytes the current EXEC added to those sessions
+	imports       *system.Import               // the import whose step is running, or nil
+	failure       error                        // error of the last command
 }
 
-// proposal runs proposal i.
 func (a *applier) proposal(i int) {
 	p, w := &a.batch.Proposals[i], (*resp.Writer)(nil)
 	if a.replies != nil {
 		w = a.replies[i]
-		a.m.events.Client = p.Client
+		a.m.observers.events.Client = p.Client
 	}
 	switch piece, is := chunk.Of(p); {
-	case p.Ticket.Term != 0 && p.Ticket.Term != a.term && a.batch.Version >= feature.Forwarding: // its follower may have sent it again
+	case p.Ticket.Term != 0 && p.Ticket.Term != a.term && a.batch.Version >= feature.Forwarding: // stale ticket: the follower may have resent the proposal
 	case a.budget.cut.Set && (is || !p.System):
 	case is:
 		a.piece(i, piece, w)
@@ -145,7 +146,7 @@ func (a *applier) proposal(i int) {
 	}
 }
 
-// run runs a client's proposal at position i of the entry.
+// run runs client proposal p, which is at index i in the batch.
 func (a *applier) run(i int, p *entry.Proposal, w *resp.Writer) {
 	a.atomic = p.Atomic
 	a.fuses.logged, a.fuses.local = fuse{armed: p.Atomic}, fuse{armed: p.Atomic}
@@ -154,7 +155,7 @@ func (a *applier) run(i int, p *entry.Proposal, w *resp.Writer) {
 		w.Error(resp.ErrDBRange)
 	case p.Atomic:
 		a.transaction(i, p, w)
-	case a.waits(p):
+	case p.Waits && len(p.Commands) == 1 && a.batch.Version >= feature.Blocking:
 		if w != nil || !p.Commands[0].Read {
 			a.await(p, w, a.hint(i, p, 0))
 			a.serve()
@@ -164,7 +165,7 @@ func (a *applier) run(i int, p *entry.Proposal, w *resp.Writer) {
 	}
 }
 
-// pipeline runs the commands of a proposal one by one, until the entry's budget runs out.
+// pipeline runs p's commands in order until the entry's budget runs out.
 func (a *applier) pipeline(i int, p *entry.Proposal, w *resp.Writer) {
 	for j := range p.Commands {
 		if a.budget.enabled() && !p.Commands[j].Read {
@@ -183,7 +184,6 @@ func (a *applier) pipeline(i int, p *entry.Proposal, w *resp.Writer) {
 	}
 }
 
-// transaction runs an EXEC.
 func (a *applier) transaction(i int, p *entry.Proposal, w *resp.Writer) {
 	if a.budget.enabled() && slices.ContainsFunc(p.Commands, isLogged) {
 		fits, err := a.admit(p, 0, len(p.Commands))
@@ -196,7 +196,7 @@ func (a *applier) transaction(i int, p *entry.Proposal, w *resp.Writer) {
 			return
 		}
 	}
-	if !a.m.unchanged(p.Watches, a.now) {
+	if !watchesHold(a.m.keys, p.Watches, a.now) {
 		w.NullArray()
 		return
 	}
@@ -219,10 +219,10 @@ func (a *applier) transaction(i int, p *entry.Proposal, w *resp.Writer) {
 	a.serve()
 }
 
-// admitted runs command j of the proposal at position i, unless it exceeds a limit.
+// runAdmitted runs command j of proposal i, unless it exceeds a limit.
 func (a *applier) admitted(i int, p *entry.Proposal, j int, w *resp.Writer) {
 	cmd, db := &p.Commands[j], p.DBOf(j)
-	if cmd.Read && w == nil { // no client waits for the reply
+	if cmd.Read && w == nil {
 		return
 	}
 	if cmd.Proto != 0 {
@@ -237,24 +237,24 @@ func (a *applier) admitted(i int, p *entry.Proposal, j int, w *resp.Writer) {
 	a.command(db, cmd, w, a.hint(i, p, j))
 }
 
-// hint prefetches the key of command j of the proposal at position i; see ahead.
+// hint returns the prefetch slot of command j of proposal i, or -1.
 func (a *applier) hint(i int, p *entry.Proposal, j int) int {
 	return a.m.ahead.hint(a.m.keys, p, j, a.batch.Proposals[i+1:])
 }
 
-// unchanged says whether every watched key still has its version. Callers hold mu.
-func (m *Machine) unchanged(watches []entry.Watch, now int64) bool {
+// watchesHold reports whether every watched key still has its version.
+func watchesHold(keys *keyspace.Space, watches []entry.Watch, now int64) bool {
 	for i := range watches {
 		w := &watches[i]
-		if !isDB(w.DB) || m.keys.Version(w.DB, w.Key, now) != w.Version {
+		if !isDB(w.DB) || keys.Version(w.DB, w.Key, now) != w.Version {
 			return false
 		}
 	}
 	return true
 }
 
-// command runs a command in its place in the entry. hint is the number of its key among
-// those looked up ahead. empty says that the command can wait and found nothing.
+// runCommand runs one command. hint is its prefetch slot, or -1. empty reports that a blocking
+// command found nothing.
 func (a *applier) command(db int, cmd *entry.Command, w *resp.Writer, hint int) (empty bool) {
 	if cmd.Read {
 		a.local++
@@ -276,10 +276,10 @@ func (a *applier) command(db int, cmd *entry.Command, w *resp.Writer, hint int) 
 	a.m.ahead.keys.ExpectMember(a.m.keys, hint)
 	mark := w.Mark()
 	w.LongDoubles(a.version() < feature.Redis72)
-	c, err := a.finder.find(cmd.Args, a.version())
+	c, err := a.m.ahead.find(&a.finder, hint, cmd.Args, a.version())
 	began := int64(0)
 	if w != nil && err == nil {
-		began = a.m.begin(c, cmd)
+		began = a.m.timer.start(c, cmd)
 	}
 	a.m.changes.open()
 	switch {
@@ -288,28 +288,28 @@ func (a *applier) command(db int, cmd *entry.Command, w *resp.Writer, hint int) 
 		err = resp.ErrImporting
 	case c.Script != nil:
 		err = a.script(c, db, cmd, w)
-		t.Empty = false // a script does not wait
+		t.Empty = false // scripts never block
 	case c.Own:
 		err = a.own(c, db, cmd, w)
 	case c.Write == nil:
 		err = c.read(&t.View, cmd.Args, w)
 	case cmd.Read:
-		err = errNotARead // only this node runs it: it must not change anything
+		err = errNotARead // only this node runs it, so it must not write
 	default:
 		err = a.chargedWrite(c, t, cmd.Args, w)
 	}
 	a.m.changes.close()
-	a.m.end(cmd, began)
+	a.m.timer.stop(cmd, began)
 	if a.failure = err; err != nil {
 		writeError(w, mark, err)
 	}
-	if w != nil { // this node's client has asked
-		a.m.looked(t.Hits, t.Misses)
+	if w != nil { // count only lookups by this node's clients
+		a.m.status.countLookups(t.Hits, t.Misses)
 	}
 	return t.Empty
 }
 
-// in returns the entry's Txn for a database.
+// txnFor returns the entry's Txn for db.
 func (a *applier) in(db int) *keyspace.Txn {
 	if a.txn == nil || a.txn.DB() != db {
 		a.txn = a.m.keys.Txn(db, a.now, 0)
@@ -321,7 +321,7 @@ func (a *applier) in(db int) *keyspace.Txn {
 	return a.txn
 }
 
-// version is the cluster version that commands follow at this entry.
+// version returns the cluster version in effect.
 func (a *applier) version() uint64 { return a.system.Effective() }
 
 func (a *applier) systemCommand(args [][]byte, w *resp.Writer) {
@@ -333,7 +333,7 @@ func (a *applier) systemCommand(args [][]byte, w *resp.Writer) {
 	if err == nil && next.ClusterID() != a.system.ClusterID() {
 		err = a.found(next)
 	}
-	if errors.Is(err, entry.ErrVersion) { // nodes that know this version have a different state from here on
+	if errors.Is(err, entry.ErrVersion) { // continuing would diverge from nodes that support the version
 		panic("fsm: " + err.Error())
 	}
 	if err != nil {
@@ -342,31 +342,31 @@ func (a *applier) systemCommand(args [][]byte, w *resp.Writer) {
 	}
 	if otherSettings(next, a.system) {
 		a.m.keys.SetLimits(limits(next))
-		a.m.notifyFrom(a.m.keys, next)
+		a.m.observers.attachNotifications(a.m.keys, next)
 	}
 	if next.Version() != a.system.Version() {
-		a.txn = nil // it has the old version
+		a.txn = nil // the cached Txn has the old version
 	}
 	a.system = next
 	w.OK()
 }
 
-// found makes the keyspace of a new cluster. The cluster's UUID decides the positions of
-// keys, so there must not be any yet.
+// bootstrap creates the keyspace of a new cluster. The cluster UUID determines where keys are
+// stored, so no key may exist yet.
 func (a *applier) found(next *system.State) error {
 	if a.m.keys.Counter() != 0 {
 		return fmt.Errorf("a cluster cannot be founded on existing keys")
 	}
 	a.m.replace(keyspace.New(next.HashKey()), next)
-	a.m.ahead.drop() // its places are in the old keyspace
-	a.m.keys.Signal(&a.m.signals)
+	a.m.ahead.drop() // the probes point into the old keyspace
+	a.m.keys.Signal(&a.m.observers.signals)
 	a.m.keys.Record(a.m.changes.effects)
 	a.txn = nil
 	return nil
 }
 
-// seed mixes two numbers so well that the results for neighbours have nothing in common.
-// It is the finalizer of MurmurHash3, used twice.
+// seed hashes two numbers so that adjacent inputs give unrelated results. It applies the
+// MurmurHash3 finalizer twice.
 func seed(a, b uint64) uint64 { return mix(a ^ mix(b)) }
 
 func mix(x uint64) uint64 {

@@ -13,9 +13,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// TestSeveralDatabases: the commands of a proposal can each have their own database, and
-// answer in the protocol that a HELLO before them chose. This holds in an entry and for a
-// read.
+// Each command of a proposal can have its own database and protocol, in an entry and in a read.
 func TestSeveralDatabases(t *testing.T) {
 	r := newRig(t)
 	r.do("SET k zero")
@@ -41,8 +39,7 @@ func TestSeveralDatabases(t *testing.T) {
 	}})[0], "*6 :0 :1 $3 one :1 $3 one -ERR DB index is out of range")
 }
 
-// TestReadSeesWhatIsDueInEveryDatabase: a transaction that reads in two databases
-// needs a tick for the first one too.
+// A transaction that reads two databases needs a tick for an expiry in either.
 func TestReadSeesWhatIsDueInEveryDatabase(t *testing.T) {
 	for due := range 3 {
 		r := newRig(t)
@@ -89,7 +86,7 @@ func TestAtomicReplies(t *testing.T) {
 	r.want("EXEC", got, "*6 +OK :2 -ERR unknown command 'NOSUCH', with args beginning with:  :3 $1 3 :1")
 }
 
-// TestHandlerErrorTakesBackReply: what a handler has written before its error is removed.
+// A handler's partial reply is discarded if it returns an error.
 func TestHandlerErrorTakesBackReply(t *testing.T) {
 	r := newRig(t)
 	got := r.do("SET k v", "INCRBYFLOAT k 1", "SETRANGE k -1 x", "SET k w EX 0", "GET k")
@@ -112,8 +109,7 @@ func TestDatabases(t *testing.T) {
 	}
 }
 
-// TestReadInBatch: a read runs in its place and at the batch's time, and does not make
-// this state differ from that of other replicas.
+// A read in a batch runs in order and at the batch's time, and does not change the state.
 func TestReadInBatch(t *testing.T) {
 	r := newRig(t)
 	read := func(line string) entry.Command { return entry.Command{Args: words(line), Read: true} }
@@ -126,8 +122,7 @@ func TestReadInBatch(t *testing.T) {
 	r.want("later", r.apply(ps...)[0], "+OK :500 :1")
 }
 
-// TestReadChangesNoChance: the random numbers of logged commands must not depend on
-// reads, which only the proposer runs.
+// The random numbers of logged commands must not depend on reads, which only the proposer runs.
 func TestReadChangesNoChance(t *testing.T) {
 	read := entry.Command{Args: words("RANDOMKEY"), Read: true}
 	write := writes("SET k v")[0]
@@ -160,7 +155,7 @@ func TestClockNeverGoesBack(t *testing.T) {
 	r.now += 1000
 	r.want("at its time", r.do("EXISTS k"), ":0")
 	r.do("SET k2 v PX 1000")
-	r.now -= 5000 // another leader, its clock behind
+	r.now -= 5000 // a new leader with a slower clock
 	r.want("clock behind", r.do("EXISTS k", "PTTL k2"), ":0 :1000")
 	if got := r.m.Now(); got != start+1000 {
 		t.Errorf("the logged clock is at start%+d, want start+1000", got-start)
@@ -218,7 +213,7 @@ func TestFoundingNeedsNoKeys(t *testing.T) {
 	r.want("key", r.do("GET k"), "$1 v")
 }
 
-// TestFoundingAmongCommands: later commands in the entry use the new keyspace.
+// Commands after CLUSTER-INIT in the same entry use the new keyspace.
 func TestFoundingAmongCommands(t *testing.T) {
 	r := &rig{t: t, m: New(), now: start}
 	got := r.apply(
@@ -258,8 +253,8 @@ func TestBrokenInvariantsPanic(t *testing.T) {
 		{"the same entry again", func(m *Machine) { m.Apply(Position{Index: 5, Term: 3}, good, nil) }, "fsm: entry 5 of term 3 after entry 5 of term 3"},
 		{"an earlier term", func(m *Machine) { m.Skip(Position{Index: 6, Term: 2}) }, "fsm: entry 6 of term 2 after entry 5 of term 3"},
 		{"unknown version", func(m *Machine) { m.Apply(at, &entry.Batch{Version: feature.Newest + 1}, nil) },
-			fmt.Sprintf("fsm: entry 6 has version %d, this program applies up to %d", feature.Newest+1, feature.Newest)},
-		{"no version", func(m *Machine) { m.Apply(at, &entry.Batch{}, nil) }, fmt.Sprintf("fsm: entry 6 has version 0, this program applies up to %d", feature.Newest)},
+			fmt.Sprintf("fsm: entry 6 has version %d, but this binary supports up to %d", feature.Newest+1, feature.Newest)},
+		{"no version", func(m *Machine) { m.Apply(at, &entry.Batch{}, nil) }, fmt.Sprintf("fsm: entry 6 has version 0, but this binary supports up to %d", feature.Newest)},
 		{"writers missing", func(m *Machine) { m.Apply(at, good, []*resp.Writer{}) }, "fsm: 0 writers for 1 proposals"},
 	}
 	for _, tt := range tests {

@@ -11,8 +11,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// TestServingIsTrue: what the leader finds out without the log is what the log says. A call
-// that does not have to run finds nothing, and one that can be served is answered.
+// Await and Serving must predict what applying the command does.
 func TestServingIsTrue(t *testing.T) {
 	g := newGenerator(7)
 	m, index := New(), uint64(0)
@@ -90,7 +89,7 @@ func TestFills(t *testing.T) {
 	}
 }
 
-// TestAwaitSettles: "$" means the last entry when the call came.
+// Await resolves "$" to the stream's last ID at the time of the call.
 func TestAwaitSettles(t *testing.T) {
 	r := newRig(t)
 	r.do("XADD s 5-1 f v")
@@ -105,8 +104,8 @@ func TestAwaitSettles(t *testing.T) {
 	}
 }
 
-// TestConsumersAreSeen: a call that finds nothing is logged if it makes a consumer, or now
-// and then so that XINFO shows that it asks.
+// An XREADGROUP that finds nothing is logged if it creates a consumer, and periodically to keep
+// XINFO current.
 func TestConsumersAreSeen(t *testing.T) {
 	r := newRig(t)
 	r.do("XGROUP CREATE s g $ MKSTREAM")
@@ -127,8 +126,7 @@ func TestConsumersAreSeen(t *testing.T) {
 	}
 }
 
-// TestNothingAfterTheHighestID: a group that stands at the highest ID never gets an entry.
-// Otherwise the leader would log the call again and again.
+// A group at the maximum ID can never be served. Otherwise the leader would log the call endlessly.
 func TestNothingAfterTheHighestID(t *testing.T) {
 	r := newRig(t)
 	r.do("XADD s 1-0 f v")

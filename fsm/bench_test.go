@@ -12,18 +12,18 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// The benchmarks' load is that of redis-benchmark: 16-byte keys drawn evenly, values
-// of 64 bytes, 50 connections of which each puts its pipeline into one proposal.
+// The load matches redis-benchmark: uniform 16-byte keys, 64-byte values, and 50 connections with
+// one proposal per pipeline.
 const (
 	benchCallers = 50
-	benchEntries = 64 // enough different ones that the processor cannot learn all branches
+	benchEntries = 64 // enough to defeat branch prediction
 )
 
 var benchJournal = flag.Int64("journal", 16<<20, "the size of the journal in BenchmarkApply, 0 for none")
 
 var benchValue = []byte(strings.Repeat("v", 64))
 
-// benchBatch is one entry of as many SETs as one pipeline of each caller has.
+// benchBatch returns an entry with one pipeline of SETs per caller.
 func benchBatch(rnd *rand.Rand, pipeline, keys int) *entry.Batch {
 	b := &entry.Batch{Version: feature.Newest, ID: rnd.Uint64(), Now: start}
 	for range benchCallers {
@@ -37,9 +37,8 @@ func benchBatch(rnd *rand.Rand, pipeline, keys int) *entry.Batch {
 	return b
 }
 
-// BenchmarkApply applies entries of SETs: as the followers do, from the binary form and
-// without replies, and as the proposer does, which has the batch and wants replies.
-// Allocations are for each entry.
+// BenchmarkApply applies entries of SETs as a follower (decoding, no replies) and as the proposer.
+// Allocations are per entry.
 func BenchmarkApply(b *testing.B) {
 	for _, keys := range []int{100_000, 1_000_000} {
 		r := newRig(b)
@@ -94,8 +93,7 @@ func benchEntry(b *testing.B, size int, fn func(i int)) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(n*size), "ns/cmd")
 }
 
-// BenchmarkRead reads with GETs, alone and in pipelines, on as many goroutines as
-// -cpu says.
+// BenchmarkRead runs single and pipelined GETs on -cpu goroutines.
 func BenchmarkRead(b *testing.B) {
 	const keys = 100_000
 	r := newRig(b)

@@ -7,9 +7,8 @@ import (
 	"testing"
 )
 
-// Reads run at the same time, even those that build a result. They must not share
-// anything that they change. The race detector sees it even if the replies do not show
-// it.
+// Concurrent reads must not share mutable state, even if they build temporary collections. Run with
+// -race.
 func TestReadsBesideEachOther(t *testing.T) {
 	r := newRig(t)
 	for _, key := range []string{"a", "b"} {

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// bytesPerStep converts the growth of the keyspace into work.
+	// bytesPerStep converts keyspace growth into steps.
 	bytesPerStep = 16
 	// minGrowthLimit keeps a small maxmemory from rejecting commands that any machine can afford.
 	minGrowthLimit = 64 << 20
@@ -25,23 +25,23 @@ const (
 // under a maxmemory that is not 0.
 func MaxGrowth(maxMemory int64) int64 { return max(maxMemory, minGrowthLimit) }
 
-// budget tracks what an entry has spent of its entry.Budget. Only logged commands count, and
-// nothing may depend on whether this node writes replies: all replicas must stop at the same
-// command. The caller holds the Machine's lock.
+// budget tracks how much of its entry.Budget an entry has spent. Every replica must stop at the
+// same command, so only logged commands count, and nothing may depend on whether this node writes
+// replies.
 type budget struct {
 	entry.Budget
 	cut entry.Cut
 
 	steps      int64 // spent so far
-	startBytes int64 // the size of the keyspace before the first command
-	bytes      int64 // its size at the last measurement
+	startBytes int64 // keyspace size before the first command
+	bytes      int64 // keyspace size at the last measurement
 
-	candidates    [][]byte // the arguments of the entry's eviction that are not used yet
+	candidates    [][]byte // unused arguments of the entry's EVICT command
 	hadCandidates bool
 
 	// These describe the running command or transaction.
 	full    bool  // the keyspace exceeds maxmemory, and nothing can be evicted
-	ceiling int64 // the size to which it may grow the keyspace; 0 for any
+	ceiling int64 // maximum keyspace size; 0 means no limit
 	spent   transactionSteps
 }
 
@@ -52,7 +52,6 @@ type transactionSteps struct {
 	largest  int64 // the steps of its most expensive command
 }
 
-// openBudget starts the accounting of the entry.
 func (a *applier) openBudget() {
 	if a.batch.Version < feature.Budgets || a.batch.Budget.Steps == 0 {
 		return
@@ -84,17 +83,9 @@ func (a *applier) chargedWrite(c *command, t *keyspace.Txn, args [][]byte, w *re
 	return err
 }
 
-// chargedRead does the same for a read that all replicas run, because it has a prefix.
-func (a *applier) chargedRead(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) error {
-	v.Searched = 0
-	err := c.read(v, args, w)
-	a.budget.steps += int64(v.Searched)
-	return err
-}
-
-// admit decides whether the entry has the budget for commands from to to of a proposal: one
-// command, or a whole transaction. It evicts keys for them, as Redis does before each command.
-// If it returns false, they are deferred to a later entry. With an error they are rejected.
+// admit checks the budget for p.Commands[from:to], which is one command or a whole transaction, and
+// evicts keys for them as Redis does. If fits is false, the commands are deferred to a later entry.
+// If err is set, they are rejected.
 func (a *applier) admit(p *entry.Proposal, from, to int) (fits bool, err error) {
 	b := &a.budget
 	a.measure()
@@ -134,11 +125,11 @@ type memoryNeed uint8
 
 const (
 	needsNothing  memoryNeed = iota
-	mayNeedMemory            // a script: it runs, but its commands that need memory fail
+	mayNeedMemory            // a script: it runs, but its DenyOOM commands fail
 	needsMemory
 )
 
-// memoryNeed returns the greatest need of the logged commands from to to of a proposal.
+// memoryNeed returns the greatest need among the logged commands in p.Commands[from:to].
 func (a *applier) memoryNeed(p *entry.Proposal, from, to int) (need memoryNeed) {
 	for j := from; j < to; j++ {
 		switch c, _ := a.resolve(&p.Commands[j]); {
@@ -170,14 +161,14 @@ func (a *applier) resolve(cmd *entry.Command) (*command, [][]byte) {
 	return c, args
 }
 
-// repeats reports whether a command's prefix shows that it was applied before. It then only
-// returns the stored reply, and rejecting it would tell the client that it was never applied.
+// isDuplicate reports whether a deduplicated command was already applied. Such a command only
+// returns the stored reply; rejecting it would wrongly tell the client that it never ran.
 func (a *applier) repeats(db int, cmd *entry.Command) bool {
 	return deduplicated(cmd.Args) && a.asker(cmd).repeats(db, cmd.Args)
 }
 
-// checkLimits returns the error for a logged command that would exceed the limits of an admitted
-// command or transaction.
+// checkLimits returns an error if an admitted command would exceed the transaction's step limit or
+// the growth limit.
 func (a *applier) checkLimits(db int, cmd *entry.Command) (err error) {
 	b := &a.budget
 	if a.atomic {
@@ -220,9 +211,8 @@ func (a *applier) checkScriptGrowth(m *lua.Meter, c *command, v *keyspace.View, 
 	return lua.Limit(fmt.Sprintf("script adds more than %d MB (see the setting maxmemory)", MaxGrowth(a.budget.MaxMemory)>>20))
 }
 
-// scriptLimits returns the limits of a logged script. A small maxmemory lowers the defaults of those
-// that cost memory, because the nodes may not have that much to spare. All that a script writes
-// stays in memory until it ends, so that it can be undone.
+// scriptLimits returns the limits of a logged script. A small maxmemory lowers the default memory
+// and write limits, because everything a script writes stays in the undo log until it ends.
 func (a *applier) scriptLimits() script.Limits {
 	l := scriptLimits(a.system)
 	if a.budget.MaxMemory == 0 {
@@ -238,8 +228,8 @@ func (a *applier) scriptLimits() script.Limits {
 	return l
 }
 
-// outgrows reports whether a command would take a keyspace of that size past the ceiling. It leaves
-// the price of the estimate in v.Searched.
+// outgrows reports whether a command would take a keyspace of the given size past the ceiling. It
+// leaves the cost of the estimate in v.Steps.
 func (a *applier) outgrows(c *command, v *keyspace.View, args [][]byte, size int64) bool {
 	if v.Searched = 0; c.Expands != nil {
 		size += c.Expands(v, args)

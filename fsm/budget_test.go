@@ -112,7 +112,8 @@ func TestEvictionWithinAnEntry(t *testing.T) {
 	wantEntry(t, got, cut, entry.Cut{Set: true, Command: 2}, "+OK +OK", "+OK")
 }
 
-// With nothing to evict, an entry rejects what Redis rejects, whatever its proposer believed.
+// With nothing to evict, an entry rejects the same commands as Redis, regardless of what the
+// proposer expected.
 func TestFullKeyspaceWithinAnEntry(t *testing.T) {
 	for _, evicts := range []bool{false, true} {
 		r := newRig(t)

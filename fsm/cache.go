@@ -6,28 +6,26 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
-// cache keeps numbers that reads computed from values, for the next read (PFCOUNT). It is
-// not replicated: each number follows from the value of that version, so a hit or a miss
-// changes nothing but the time it takes.
+// cache memoizes numbers that reads compute from values (PFCOUNT), keyed by value version. It is
+// not replicated: a hit or miss affects only speed.
 type cache struct {
 	mu    sync.Mutex
-	of    *keyspace.Space // guarded by mu; the versions are this keyspace's: another one gives out the same numbers
-	slots []cached        // guarded by mu; nil until the first number comes
+	of    *keyspace.Space // guarded by mu; versions are unique only within one keyspace
+	slots []cached        // guarded by mu; allocated by the first Put
 }
 
-// cached is a number and the version of the value that it was computed from.
 type cached struct{ version, n uint64 }
 
-// cacheSlots is how many numbers there is room for, a power of two.
+// cacheSlots is the capacity of the cache, a power of two.
 const cacheSlots = 1 << 14
 
-// cacheOf is the cache as reads of one keyspace see it.
+// cacheView implements keyspace.Cache for one keyspace.
 type cacheOf struct {
 	cache *cache
 	space *keyspace.Space
 }
 
-// Get returns the number kept for a version.
+// Get implements keyspace.Cache.
 func (c *cacheOf) Get(version uint64) (n uint64, ok bool) {
 	s := c.cache
 	s.mu.Lock()
@@ -39,7 +37,7 @@ func (c *cacheOf) Get(version uint64) (n uint64, ok bool) {
 	return slot.n, slot.version == version && version != 0
 }
 
-// Put keeps a number until another one needs its slot.
+// Put implements keyspace.Cache.
 func (c *cacheOf) Put(version, n uint64) {
 	s := c.cache
 	s.mu.Lock()
@@ -50,12 +48,12 @@ func (c *cacheOf) Put(version, n uint64) {
 	s.slots[slotOf(version)] = cached{version, n}
 }
 
-// clear empties the cache and lets go of the keyspace.
+// clear empties the cache and drops its reference to the keyspace.
 func (s *cache) clear() {
 	s.mu.Lock()
 	s.of, s.slots = nil, nil
 	s.mu.Unlock()
 }
 
-// slotOf gives successive versions, which are even, different slots.
+// slotOf maps consecutive versions, which are even, to consecutive slots.
 func slotOf(version uint64) uint64 { return version >> 1 % cacheSlots }

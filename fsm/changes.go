@@ -1,61 +1,63 @@
 package fsm
 
 import (
+	"bytes"
 	"sync"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/script"
 )
 
-// KeepChanges has the effects of all later entries kept in a journal of size bytes, or in none
-// if size is 0. Call it before the log is replayed, so that the journal has those entries, too.
-// Readers of an earlier journal fail.
+// EnableBacklog records the effects of later entries in a replication backlog of size bytes; 0
+// disables it. Call it before replaying the log, so that the backlog includes the replayed entries.
+// Readers of a previous backlog fail.
 func (m *Machine) KeepChanges(size int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	applied := m.look().at.Index
+	applied := m.status.load().at.Index
 	m.changes.gap(applied)
 	var j *backlog.Journal
 	if m.changes = (changes{}); size > 0 {
 		j, m.changes.log = backlog.New(size, applied, new(sync.Mutex), new(sync.Mutex))
 		m.changes.effects = keyspace.NewEffects(m.changes.log)
 	}
-	m.brief.Lock()
-	m.journal = j
-	m.brief.Unlock()
+	m.status.mu.Lock()
+	m.status.backlog = j
+	m.status.mu.Unlock()
 }
 
-// Journal returns the journal of changes. It is nil if none is kept, and its methods say so then.
-// It stays the same one when a snapshot replaces the state. Journal never waits.
+// Backlog returns the replication backlog, or nil if it is disabled. Restoring a snapshot does not
+// replace it. Backlog never waits for Apply.
 func (m *Machine) Journal() *backlog.Journal {
-	m.brief.Lock()
-	defer m.brief.Unlock()
-	return m.journal
+	m.status.mu.Lock()
+	defer m.status.mu.Unlock()
+	return m.status.backlog
 }
 
-// Follow returns the current state, and a reader of all changes after it. Applied to the
-// snapshot's RDB, they keep that equal to the data here. The caller releases the one and closes
-// the other. The error is journal.ErrOff.
+// Follow returns a snapshot of the current state and a reader of all later changes. Applying the
+// changes to the snapshot's RDB file keeps a copy in sync. The caller must release the snapshot and
+// close the reader. The only error is backlog.ErrOff.
 func (m *Machine) Follow(o backlog.Options) (*Snapshot, *backlog.Reader, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	r, err := m.Journal().Open(backlog.After(m.look().at.Index), o)
+	r, err := m.Journal().Open(backlog.After(m.status.load().at.Index), o)
 	if err != nil {
 		return nil, nil, err
 	}
 	return m.snapshotLocked(), r, nil
 }
 
-// changes is the writing end of the journal. Without a journal its methods do nothing.
+// changeWriter writes effects to the backlog. Its methods do nothing if the backlog is disabled.
 type changes struct {
 	log     *backlog.Writer
 	effects *keyspace.Effects
-	depth   int          // of steps within steps, such as a script in a transaction
-	step    backlog.Mark // where the outermost one began
-	script  backlog.Mark // where the running script did
+	depth   int          // nesting of groups, such as a script inside a transaction
+	step    backlog.Mark // start of the outermost group
+	script  backlog.Mark // start of the running script
 }
 
-// beginChanges begins the entry in the journal.
+// beginChanges starts the entry in the backlog.
 func (a *applier) beginChanges() {
 	c := &a.m.changes
 	a.m.keys.Record(c.effects)
@@ -69,14 +71,13 @@ func (a *applier) beginChanges() {
 	c.log.Begin(a.at, a.now+ahead)
 }
 
-// open begins a step: changes that nobody may see a part of.
+// beginGroup starts a group of changes that replicas must apply atomically.
 func (c *changes) open() {
 	if c.depth++; c.depth == 1 && c.log != nil {
 		c.step = c.log.Mark()
 	}
 }
 
-// close ends the step.
 func (c *changes) close() {
 	if c.depth--; c.depth == 0 && c.log != nil {
 		c.log.Join(c.step)
@@ -95,7 +96,7 @@ func (c *changes) undoScript() {
 	}
 }
 
-// commit shows readers the entries up to index.
+// commit makes the entries up to index visible to readers.
 func (c *changes) commit(index uint64) {
 	if c.log != nil {
 		c.effects.End()
@@ -103,9 +104,48 @@ func (c *changes) commit(index uint64) {
 	}
 }
 
-// gap tells readers that the state after the entry at index does not follow from the changes.
+// reset fails all readers, because the state at index does not follow from the recorded changes.
 func (c *changes) gap(index uint64) {
 	if c.log != nil {
 		c.log.Reset(index)
 	}
+}
+
+// addLibraryChanges records the difference between two sets of function libraries. FUNCTION RESTORE
+// is never propagated, because Redis 7.0 rejects payloads of later versions.
+func (c *changes) libraries(db int, before, after script.Libraries) {
+	if c.log == nil {
+		return
+	}
+	function := func(words ...[]byte) {
+		c.log.Add(&backlog.Subject{DB: db}, append([][]byte{[]byte("FUNCTION")}, words...))
+	}
+	gone, come := missing(before, after), missing(after, before)
+	switch {
+	case len(gone) > 1 && len(after.List()) == 0:
+		function([]byte("FLUSH"))
+	case len(gone) == 1 && len(come) == 1 && gone[0].Name == come[0].Name:
+	default: // delete first: a function may move to another library
+		for _, l := range gone {
+			function([]byte("DELETE"), []byte(l.Name))
+		}
+	}
+	for _, l := range come {
+		function([]byte("LOAD"), []byte("REPLACE"), l.Code)
+	}
+}
+
+// subtractLibraries returns the libraries in these that are absent from others or have different
+// code.
+func missing(these, others script.Libraries) (list []*script.Library) {
+	rest := others.List()
+	for _, l := range these.List() {
+		for len(rest) > 0 && rest[0].Name < l.Name {
+			rest = rest[1:]
+		}
+		if len(rest) == 0 || !bytes.Equal(rest[0].Code, l.Code) {
+			list = append(list, l)
+		}
+	}
+	return list
 }

@@ -22,10 +22,11 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// These tests apply a generated log, and give its effects to a copy for which nothing expires.
-// EFFECTS_SEEDS says how many logs each of them makes.
+// These tests apply a generated log and replay its effects on a copy that expires nothing.
+// EFFECTS_SEEDS sets the number of logs.
 
-// future is the time at which the logs begin: a real Redis must not reach their deadlines.
+// future is the start time of the logs, late enough that a real Redis never reaches their
+// deadlines.
 const future = int64(4_000_000_000_000)
 
 func effectSeeds(usual int) uint64 {
@@ -41,7 +42,7 @@ type dataCopy interface {
 	ask(db int, args [][]byte) []byte
 }
 
-// history is a generated log on a proposer with a journal, a follower with one, and a Machine
+// history applies a generated log to a proposer and a follower with backlogs, and to a Machine
 // without.
 type history struct {
 	t        *testing.T
@@ -53,7 +54,7 @@ type history struct {
 	follower follower
 	plain    *Machine
 	own, its *backlog.Reader // of proposer and follower
-	names    map[string]bool // of all effects, with their causes
+	names    map[string]bool // effect names seen, with their causes
 }
 
 func newHistory(t *testing.T, seed uint64, fieldExpiry bool, names map[string]bool) *history {
@@ -61,7 +62,7 @@ func newHistory(t *testing.T, seed uint64, fieldExpiry bool, names map[string]bo
 	h.g.now = future
 	h.own, h.its = follow(t, h.proposer), follow(t, h.follower.Machine)
 	h.proposer.OnNotifications(keyspace.EveryClass, func(Class, []Notification) {})
-	// Mostly writes, and mostly of one group, so that they build on each other.
+	// Mostly writes from one group, so that they build on each other.
 	themes := []spec.Group{spec.Hash, spec.Stream, spec.SortedSet, spec.SetGroup, spec.List, spec.String, spec.Generic}
 	var specs []*spec.Command
 	for _, c := range h.g.specs {
@@ -87,7 +88,8 @@ func newHistory(t *testing.T, seed uint64, fieldExpiry bool, names map[string]bo
 	return h
 }
 
-// steady says that the wall clock is never corrected. Only then does a copy have the same times.
+// steady reports whether the wall-clock offset is constant. Only then do the copy's deadlines
+// match.
 func (h *history) steady() bool { return h.seed%3 != 2 }
 
 func (h *history) ahead() int64 { return 12_345 }
@@ -103,7 +105,7 @@ func (h *history) step(to dataCopy) {
 	if h.steady() {
 		b.Ahead = h.ahead()
 	}
-	// The size at which a HyperLogLog gets dense is each server's own matter.
+	// Each server has its own threshold for dense HyperLogLogs.
 	b.Proposals = slices.DeleteFunc(b.Proposals, func(p entry.Proposal) bool {
 		return p.System && bytes.Contains(bytes.Join(p.Commands[0].Args, nil), []byte("hll"))
 	})
@@ -122,7 +124,7 @@ func (h *history) step(to dataCopy) {
 	}
 	b.Proposals = append(b.Proposals, entry.Proposal{Commands: writes(more[max(0, g.IntN(len(more)+2)-2)]...)})
 	switch g.IntN(40) {
-	case 0, 1: // a backlog of expired keys comes and goes
+	case 0, 1: // let expired keys accumulate and drain
 		set := system.SettingsSet(system.Value{Name: system.ActiveExpire, N: int64(g.IntN(3) / 2)})
 		b.Proposals = append(b.Proposals, entry.Proposal{System: true, Commands: []entry.Command{set}})
 	case 3:
@@ -146,7 +148,7 @@ func (h *history) apply(b *entry.Batch, to dataCopy) {
 	}
 	for i := range b.Proposals {
 		if with, without := replies[0][i].Bytes(), replies[1][i].Bytes(); !bytes.Equal(with, without) {
-			h.t.Fatalf("seed %d: a journal changes the reply %.200q to %.200q", h.seed, without, with)
+			h.t.Fatalf("seed %d: a backlog changes the reply %.200q to %.200q", h.seed, without, with)
 		}
 	}
 	h.follower.apply(h.t, at, entry.Append(nil, b))
@@ -170,8 +172,8 @@ func headOf(c *backlog.Change) string {
 	return fmt.Sprintf("%v %d %d %q %v %v %v %v", c.Cursor, c.Time, c.DB, c.Keys, c.Type, c.Cause, c.Begins, c.Ends)
 }
 
-// run applies entries, and compares the copy with all that the proposer stores. Half way, the
-// follower starts anew from a snapshot.
+// run applies entries and compares the copy with everything the proposer stores. Halfway through,
+// the follower restarts from a snapshot.
 func (h *history) run(to dataCopy, d detail) {
 	const entries = 400
 	d.times = h.steady()
@@ -192,14 +194,14 @@ func (h *history) run(to dataCopy, d detail) {
 		}
 	}
 	if h.proposer.Digest() != h.plain.Digest() {
-		h.t.Fatalf("seed %d: a journal changes the state", h.seed)
+		h.t.Fatalf("seed %d: a backlog changes the state", h.seed)
 	}
 }
 
-// detail says what is compared besides the values.
+// detail selects what is compared in addition to the values.
 type detail struct{ times, fieldTimes, deliveries bool }
 
-// describe returns a line for each question about the data, with its answer.
+// describe queries the data and returns one line per query and reply.
 func describe(ask func(int, [][]byte) []byte, d detail) (lines []string) {
 	db := 0
 	question := func(tidy func([]string) []string, words ...string) []string {
@@ -279,7 +281,7 @@ func inOrder(n int) func([]string) []string {
 	}
 }
 
-// sameScores writes scores in one way. A small sorted set of Redis has no negative zero.
+// sameScores normalizes scores. Redis's listpack encoding has no negative zero.
 func sameScores(list []string) []string {
 	for i := 1; i < len(list); i += 2 {
 		if score, err := strconv.ParseFloat(list[i], 64); err == nil {
@@ -289,7 +291,7 @@ func sameScores(list []string) []string {
 	return list
 }
 
-// streamFacts returns what XINFO STREAM FULL says, as far as effects carry it.
+// streamFacts returns the fields of XINFO STREAM FULL that effects preserve.
 func streamFacts(reply []byte, d detail) (facts []string) {
 	pairs, _ := realredis.Elements(reply)
 	for pair := range slices.Chunk(pairs, 2) {
@@ -316,7 +318,7 @@ func streamFacts(reply []byte, d detail) (facts []string) {
 	return facts
 }
 
-// stored answers from all that a Machine stores, expired or not.
+// stored answers queries from everything a Machine stores, including expired keys.
 type stored struct{ m *Machine }
 
 func (s stored) ask(db int, args [][]byte) []byte {

@@ -14,7 +14,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// follow turns the journal on and returns a reader of what comes.
+// follow enables the backlog and returns a reader of later changes.
 func follow(t testing.TB, m *Machine) *backlog.Reader {
 	t.Helper()
 	if m.Journal() == nil {
@@ -28,7 +28,7 @@ func follow(t testing.TB, m *Machine) *backlog.Reader {
 	return r
 }
 
-// eachChange calls fn for the changes that are there.
+// eachChange calls fn for each available change.
 func eachChange(t testing.TB, r *backlog.Reader, fn func(*backlog.Change)) {
 	t.Helper()
 	for {
@@ -43,7 +43,8 @@ func eachChange(t testing.TB, r *backlog.Reader, fn func(*backlog.Change)) {
 	}
 }
 
-// effectsOf writes changes as one line. Steps are in brackets, and T is the first digits of start.
+// effectsOf formats changes as one line. Groups are in brackets, and T stands for the leading
+// digits of start.
 func effectsOf(t testing.TB, r *backlog.Reader) string {
 	t.Helper()
 	var all []string
@@ -75,7 +76,7 @@ func (r *rig) keepExpired(keep bool) {
 
 func TestEffectsOfCommands(t *testing.T) {
 	const group = "XADD x 1 f v; XADD x 2 f v; XGROUP CREATE x g 0"
-	// The commands of before run 10 ms earlier. What expires in between is still stored.
+	// The commands in before run 10 ms earlier. Keys that expire in between are still stored.
 	for _, c := range []struct{ before, command, want string }{
 		{"", "set k v", "SET k v"},
 		{"SET k v", "SET k w NX; INCR k; SREM s a; DEL other; PERSIST k; GET k", ""},
@@ -177,7 +178,7 @@ func TestEffectsOfFunctionsAndPayloads(t *testing.T) {
 	r.want("a payload of 7.2", do("RESTORE l 5", newer), "SET l v PXAT T0005")
 }
 
-// The source of an import may prolong what has expired here, so a copy must have it.
+// An import's source may extend a deadline that has passed here, so the copy must keep the key.
 func TestEffectsOfAnImport(t *testing.T) {
 	r := newRig(t)
 	r.do("RAFT.IMPORT OPEN i me REPLICA")
@@ -199,7 +200,7 @@ func TestEffectsOfAnImport(t *testing.T) {
 func TestASnapshotMakesAGap(t *testing.T) {
 	r, other := newRig(t), newRig(t)
 	if _, _, err := r.m.Follow(backlog.Options{}); !errors.Is(err, backlog.ErrOff) {
-		t.Errorf("without a journal: %v", err)
+		t.Errorf("without a backlog: %v", err)
 	}
 	for name, replace := range map[string]func(){
 		"Restore": func() { _ = r.m.Restore(bytes.NewReader(stream(t, other.m))) },
@@ -232,12 +233,12 @@ func TestTheJournalAddsNoAllocations(t *testing.T) {
 		})
 	}
 	if with, without := count(1<<17), count(0); with > without {
-		t.Errorf("%v allocations with a journal, %v without", with, without)
+		t.Errorf("%v allocations with a backlog, %v without", with, without)
 	}
 }
 
-// TestChangesComeAfterTheirUsers: the feed asks for a user's rights when it has a change, and must
-// not get those from before the entry.
+// The feed checks a user's permissions when it receives a change, and must not see those from
+// before the entry.
 func TestChangesComeAfterTheirUsers(t *testing.T) {
 	r := newRig(t)
 	changes, early := follow(t, r.m), ""
@@ -245,6 +246,6 @@ func TestChangesComeAfterTheirUsers(t *testing.T) {
 	r.apply(entry.Proposal{System: true, Commands: []entry.Command{system.UsersSet(0, system.UserChange{Name: "bob", Rules: "off"})}},
 		entry.Proposal{Commands: writes("SET secret 1")})
 	if late := effectsOf(t, changes); early != "" || late != "SET secret 1" {
-		t.Errorf("%q came before the users were told, and %q after", early, late)
+		t.Errorf("%q arrived before OnUsers ran, and %q after", early, late)
 	}
 }

@@ -32,9 +32,7 @@ func (r *clockRig) apply(p entry.Proposal) string {
 
 const day = 24 * 3600 * 1000
 
-// TestWallClockIsPutRight: if a client gives a key a time of its own clock, the key
-// expires at that time. A time to live stays as long as it was, whatever happens to the
-// leaders' clocks. So does any expiry time of a field.
+// An absolute deadline follows wall-clock corrections. A relative TTL and a field deadline do not.
 func TestWallClockIsPutRight(t *testing.T) {
 	for _, off := range []int64{day, -30 * day} {
 		t.Run(fmt.Sprint("off by ", off/day, " days"), func(t *testing.T) {
@@ -56,13 +54,13 @@ func TestWallClockIsPutRight(t *testing.T) {
 				fmt.Sprint("PEXPIREAT s2 ", r.now-1), "EXISTS s2"), fmt.Sprintf("+OK :%d +OK :1 :%d :1 :0", hour-r.now, hour-r.now))
 			r.want("XADD's id", r.do("XADD t * a b"), fmt.Sprintf("$15 %d-0", r.now))
 			if got := r.copy(); got.Digest() != r.m.Digest() || got.Clocks() != r.m.Clocks() {
-				t.Error("a snapshot gives another state")
+				t.Error("a snapshot gives a different state")
 			}
 		})
 	}
 }
 
-// TestExpiredStaysExpired: a wall clock that goes back brings nothing back, stored or not.
+// Moving the wall clock back revives no key, stored or not.
 func TestExpiredStaysExpired(t *testing.T) {
 	r := &clockRig{newRig(t), day}
 	const keys = mostBack + 1000
@@ -84,13 +82,13 @@ func TestExpiredStaysExpired(t *testing.T) {
 	}
 }
 
-// TestRaiseMovesNoDeadline: keys stored below version 4 expire when they would have.
+// Raising the cluster version to 4 does not change existing deadlines.
 func TestRaiseMovesNoDeadline(t *testing.T) {
 	r := &clockRig{rigAt(t, feature.WallClock-1), 0}
 	r.do("SET a v PX 1000", fmt.Sprint("SET b v PXAT ", start+1000), "HSET h f v g v", "HPEXPIRE h 1000 FIELDS 1 f", fmt.Sprintf("HPEXPIREAT h %d FIELDS 1 g", start+1000))
 	times := []string{"PTTL a", "PTTL b", "HPTTL h FIELDS 2 f g", "PEXPIRETIME a", "PEXPIRETIME b", "HPEXPIRETIME h FIELDS 2 f g"}
 	before := r.do(times...)
-	r.ahead = 5 * day // which version 3 does not know
+	r.ahead = 5 * day // ignored by version 3
 	r.want("before the raise", r.do(times...), before)
 	r.ahead = 0
 	r.apply(entry.Proposal{System: true, Commands: []entry.Command{system.ClusterVersion(feature.WallClock)}})
@@ -103,8 +101,7 @@ func TestRaiseMovesNoDeadline(t *testing.T) {
 	r.want("at their time", r.do("EXISTS a b h"), ":0")
 }
 
-// TestWatchSeesTheWallClock: a key that expires because the wall clock was set has
-// changed.
+// A key that expires because the wall clock moved counts as changed.
 func TestWatchSeesTheWallClock(t *testing.T) {
 	r := &clockRig{newRig(t), 0}
 	r.do(fmt.Sprint("SET k v PXAT ", start+day), "HSET h f v g v", fmt.Sprint("PEXPIREAT h ", start+day))
@@ -119,8 +116,8 @@ func TestWatchSeesTheWallClock(t *testing.T) {
 	}
 }
 
-// TestWallClockMovesNoKey: an entry with another wall clock takes the same time however
-// much is stored. Otherwise a million fields would stop everything for 15 s.
+// Changing the wall-clock offset takes constant time. Reindexing a million fields would stall Apply
+// for 15 s.
 func TestWallClockMovesNoKey(t *testing.T) {
 	work := func(n int) float64 {
 		r := &clockRig{newRig(t), 0}
@@ -144,14 +141,13 @@ func TestWallClockMovesNoKey(t *testing.T) {
 	}
 }
 
-// TestHashOfBothClocks: a hash has an expiry time of the wall clock, and all its fields
-// expire. It expires at the earlier of the two times, whatever happens to the wall clock
-// meanwhile.
+// A hash with a wall-clock deadline whose fields all expire is removed at the earlier time, however
+// the wall clock moves.
 func TestHashOfBothClocks(t *testing.T) {
 	for _, tt := range []struct {
 		name            string
-		key, field      int64 // when they expire
-		ahead           int64 // from then on
+		key, field      int64 // deadlines
+		ahead           int64 // new wall-clock offset
 		passes, atClose int64
 	}{
 		{"the key first", 1000, 2000, 0, 1000, 1},

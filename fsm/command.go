@@ -6,25 +6,25 @@ import (
 	"sync"
 
 	"github.com/raftkv/raftkv/fsm/commands"
-	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// command is a data command, ready to run.
+// command is a data command's declaration together with the facts derived from it.
 type command struct {
 	commands.Command
-	sub    *spec.Table[command] // a container's subcommands, otherwise nil
-	own    ownHandler           // of a command that only scripts call here, otherwise nil
-	walk   commands.Walk        // what a script pays before it runs, or nil
-	effect commands.Effect      // how its effects are made, if it writes
-	brief  bool                 // see isBrief
-	before *command             // what answers below From, or nil
-	turned *spec.Command        // the declaration with the other Kind, if calls can be of that (see commands.Command.Turns)
+	sub      *spec.Table[command] // subcommands of a container, or nil
+	own      ownHandler           // set for connection commands that scripts may call
+	walk     commands.Walk        // estimates the steps a script pays up front; may be nil
+	effect   commands.Effect      // how a write is recorded in the backlog
+	brief    bool                 // see isFast
+	keyFirst bool                 // see keyIsFirstArg
+	before   *command             // the implementation below version From, or nil
+	turned   *spec.Command        // the declaration with the opposite Kind, if the Kind depends on the call
 }
 
-// table has all data commands. It only changes in tests, so all Machines share it.
+// table holds all data commands and is shared by all Machines. Only tests modify it.
 var table = sync.OnceValue(func() *spec.Table[command] {
 	return newTable(append(commands.All(), commands.Idempotent()))
 })
@@ -33,6 +33,7 @@ func newTable(list []commands.Command) *spec.Table[command] {
 	items := make([]command, len(list))
 	for i := range list {
 		items[i].Command, items[i].brief = list[i], isBrief(&list[i].Command)
+		items[i].keyFirst = keyIsFirstArg(&list[i].Command)
 		items[i].walk = items[i].Walk()
 		items[i].effect, _ = items[i].Effect()
 		if list[i].Turns != nil {
@@ -48,19 +49,18 @@ func newTable(list []commands.Command) *spec.Table[command] {
 	return spec.NewTable(items, func(c *command) *spec.Command { return &c.Command.Command })
 }
 
-// turn returns a declaration with the other Kind.
+// flipKind returns c with Read and Write swapped.
 func turn(c spec.Command) *spec.Command {
 	if c.Kind == spec.Write {
 		c.Kind = spec.Read
 	} else {
 		c.Kind = spec.Write
 	}
-	_ = c.Resolve() // the table checks the declaration itself
+	_ = c.Resolve() // spec.NewTable validates the declaration
 	return &c
 }
 
-// withContainer returns a container's subcommands. None of them exists before the
-// container does.
+// withContainer returns c's subcommands, with From raised to at least the container's.
 func withContainer(c *commands.Command) []commands.Command {
 	sub := slices.Clone(c.Sub)
 	for i := range sub {
@@ -69,13 +69,13 @@ func withContainer(c *commands.Command) []commands.Command {
 	return sub
 }
 
-// errNotARead refuses a write where only reads may run. No client ever sees it, because
-// the server asks Lookup first what a command is.
+// errNotARead rejects a write submitted as a read. Clients never see it, because the server
+// classifies commands with Lookup first.
 const errNotARead resp.Error = "ERR a command that writes cannot run as a read"
 
-// find is Lookup for running the command, in a cluster with this version. The error is a
-// resp.Error. Together with an error, find returns how far it got: the container of an
-// unknown subcommand, a command with a wrong number of arguments, or nil.
+// find resolves args to a command at the given cluster version. The error is a resp.Error. With an
+// error, find also returns the closest match: the container of an unknown subcommand, the command
+// whose arity is wrong, or nil.
 func find(args [][]byte, version uint64) (*command, error) {
 	if len(args) == 0 {
 		return nil, resp.UnknownCommand([][]byte{nil})
@@ -100,21 +100,10 @@ func find(args [][]byte, version uint64) (*command, error) {
 	return c, nil
 }
 
-// find does the same with the current cluster version. Reading the version takes a lock,
-// so it only does so for commands that the first version did not have.
-func (m *Machine) find(args [][]byte) (*command, error) {
-	c, err := find(args, feature.Newest)
-	if c != nil && c.From > feature.First {
-		return find(args, m.version())
-	}
-	return c, err
-}
-
-// finder is find with a cache of one command: most commands are the same as the one
-// before.
+// finder is find with a one-entry cache, since consecutive commands usually have the same name.
 type finder struct {
-	last *command // not a subcommand
-	name [16]byte // the last name, as the client wrote it
+	last *command // never a subcommand
+	name [16]byte // as the client spelled it
 	n    int
 }
 
@@ -132,7 +121,7 @@ func (f *finder) find(args [][]byte, version uint64) (*command, error) {
 	return c, err
 }
 
-// read runs a command that changes nothing.
+// read runs a read-only command.
 func (c *command) read(v *keyspace.View, args [][]byte, w *resp.Writer) error {
 	switch {
 	case c.Read != nil:
@@ -143,20 +132,20 @@ func (c *command) read(v *keyspace.View, args [][]byte, w *resp.Writer) error {
 	return errNotARead
 }
 
-// write runs a command that may change something, and records its effects.
+// write runs a write command and records its effects.
 func (c *command) write(t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
 	if t.Effects() == nil {
 		return c.Write(t, args, w)
 	}
 	c.effect.Begin(t)
 	err := c.Write(t, args, w)
-	spent := t.Searched // not every replica records effects, so they are free
+	spent := t.Searched // recording effects is free, because not every replica does it
 	c.effect.End(t, args, err)
 	t.Searched = spent
 	return err
 }
 
-// writeError removes what a handler has written and writes its error instead.
+// writeError replaces everything written since mark with an error reply.
 func writeError(w *resp.Writer, mark int, err error) {
 	w.Truncate(mark)
 	var reply resp.Error
@@ -166,27 +155,28 @@ func writeError(w *resp.Writer, mark int, err error) {
 	w.Error(reply)
 }
 
-// Lookup finds the data command that args name (a subcommand if args[0] is a container)
-// and checks the number of arguments. The error is a resp.Error with Redis's text:
-// unknown command, unknown subcommand, wrong number of arguments. A command that is too
-// new for the cluster is unknown. The Kind is that of this call: it depends on the script. For a
-// call with a prefix, see spec.Prefixed.
+// Lookup returns the declaration of the data command or subcommand that args name, and checks its
+// arity. The error is a resp.Error with Redis's text. A command that is too new for the cluster
+// version is unknown.
+//
+// The Kind is that of this call, which for a script depends on its flags. For a prefixed call, see
+// spec.Prefixed.
 func (m *Machine) Lookup(args [][]byte) (*spec.Command, error) {
-	c, err := m.find(args)
+	c, err := m.status.find(args)
 	if err != nil {
 		return nil, err
 	}
 	if c.Words > 0 {
-		return c.declare(args, m.version())
+		return c.declare(args, m.status.version())
 	}
-	if c.Turns != nil && c.Turns(m.look().scripts, args) {
+	if c.Turns != nil && c.Turns(m.status.load().scripts, args) {
 		return c.turned, nil
 	}
 	return &c.Command.Command, nil
 }
 
-// Specs returns the declarations of all data commands, with their Kind set. They include
-// those that are too new for the cluster.
+// Specs returns the resolved declarations of all data commands, including those too new for the
+// cluster version.
 func (m *Machine) Specs() []spec.Command {
 	all := table().All()
 	specs := make([]spec.Command, 0, len(all))

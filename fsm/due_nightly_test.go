@@ -10,9 +10,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// TestBacklogIsBounded: a hundred entries a second with thousands of commands each remove
-// expired keys as fast as new ones expire. Below version 3 they do not, and must not,
-// because older programs do not.
+// A hundred large entries per second must remove keys as fast as they expire. Below version 3 they
+// must not, to match older binaries.
 func TestBacklogIsBounded(t *testing.T) {
 	const (
 		entries, each = 60, 2000

@@ -9,14 +9,14 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// rigAt is a rig whose cluster is at a version.
+// rigAt returns a rig at the given cluster version.
 func rigAt(t testing.TB, version uint64) *rig {
 	r := oldRig(t)
 	r.system(system.ClusterVersion(version))
 	return r
 }
 
-// repeat is an entry of the same line several times.
+// repeat returns a proposal that repeats one command.
 func repeat(line string, times int) entry.Proposal {
 	lines := make([]string, times)
 	for i := range lines {
@@ -25,13 +25,13 @@ func repeat(line string, times int) entry.Proposal {
 	return entry.Proposal{Commands: writes(lines...)}
 }
 
-// TestDueKeysGoInSteps: an entry removes only some of them, but for readers all disappear
-// at once. All programs remove the same number at the same cluster version.
+// Each entry removes a fixed number of expired keys for its cluster version, but readers see them
+// all vanish at once.
 func TestDueKeysGoInSteps(t *testing.T) {
 	const commands = 10
 	for _, tt := range []struct {
 		version   uint64
-		tick, set int // how many an empty entry removes, and one with this many commands
+		tick, set int // keys removed by an empty entry, and by one with commands
 	}{
 		{2, 128, 128},
 		{3, 512, 128 + 2*commands},
@@ -56,14 +56,13 @@ func TestDueKeysGoInSteps(t *testing.T) {
 				}
 				got, err := r.read(start+2000, "DBSIZE", "KEYS *", "RANDOMKEY")
 				r.want("reads", got+fmt.Sprint(err), ":0 *0 $-1<nil>")
-				r.now-- // a clock that is behind stops nothing
+				r.now-- // removal continues under a slower clock
 			}
 		})
 	}
 }
 
-// TestBacklogsAgree: what an entry removes depends only on its logged part, not on the
-// proposer's reads, and not on snapshots.
+// The keys that an entry removes depend neither on the proposer's reads nor on snapshots.
 func TestBacklogsAgree(t *testing.T) {
 	whole, other := New(), follower{Machine: New()}
 	index := uint64(0)
@@ -88,7 +87,7 @@ func TestBacklogsAgree(t *testing.T) {
 	}
 	spoilt := repeat("SET a b", 50)
 	spoilt.Atomic, spoilt.Watches = true, []entry.Watch{{Key: []byte("h"), Version: 1}}
-	nowhere := repeat("SET a b", 1) // one reply, whatever is in it
+	nowhere := repeat("SET a b", 1) // an EXEC has one reply regardless of its contents
 	nowhere.DB = 99
 	wrong := repeat("SET a", 50)
 	given := entry.Proposal{Commands: writes("HSET other stays v e1 v e2 v e3 v", "HEXPIRE other 100 FIELDS 3 e1 e2 e3", "COPY h copy")}

@@ -10,8 +10,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// Who listens is told of every change, in the order of the log, and of a key that expires at the
-// entry that brings its time, however many others wait for their removal.
+// Listeners receive every change in log order. An expiry is reported at the entry that reaches its
+// deadline, even if removal lags.
 func TestEvents(t *testing.T) {
 	r := newRig(t)
 	var told []string
@@ -21,7 +21,7 @@ func TestEvents(t *testing.T) {
 			told = append(told, strings.TrimSpace(fmt.Sprintf("%s %d %s", kind, e.DB, e.Key)))
 		}
 	})
-	// A command may tell of a change more than once.
+	// A command may report a change more than once.
 	want := func(what string, events ...string) {
 		t.Helper()
 		if got := strings.Join(slices.Compact(told), ", "); got != strings.Join(events, ", ") {
@@ -64,7 +64,7 @@ func TestEvents(t *testing.T) {
 	want("nobody listens")
 }
 
-// Nobody is the cause of an expiry, also if the last write was a client's.
+// An Expired event has no client, even if a client wrote the key last.
 func TestExpiryIsNobodysChange(t *testing.T) {
 	r := newRig(t)
 	r.apply(entry.Proposal{Client: 7, Commands: writes("SET k v PX 5")})

@@ -11,18 +11,18 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// Databases is how many there are.
+// Databases is the number of databases.
 const Databases = keyspace.Databases
 
-// Victim is a key that the leader has chosen for eviction, with the version that it had then.
+// Victim is a key that the leader chose for eviction, with its version at that time.
 type Victim struct {
 	DB      int
 	Key     []byte
 	Version uint64
 }
 
-// Evict returns a proposal that removes the victims. A key that has another version when the
-// log gets there was written since, and stays.
+// Evict returns a proposal that removes the victims. A key whose version has changed by the time
+// the proposal is applied is not removed.
 func Evict(victims []Victim) entry.Proposal {
 	args := make([][]byte, 1, 1+2*len(victims))
 	args[0] = []byte(system.CmdEvict)
@@ -33,12 +33,12 @@ func Evict(victims []Victim) entry.Proposal {
 	return entry.Proposal{System: true, Commands: []entry.Command{{Args: args}}}
 }
 
-// Evicts says whether a proposal is one of Evict's.
+// IsEviction reports whether p was created by Evict.
 func Evicts(p *entry.Proposal) bool {
 	return p.System && len(p.Commands) == 1 && len(p.Commands[0].Args) > 0 && string(p.Commands[0].Args[0]) == system.CmdEvict
 }
 
-// evict applies such a proposal. In an entry with a memory budget, it evicts only as many of the
+// evict applies an EVICT command. In an entry with a memory budget, it evicts only as many of the
 // remaining candidates as maxmemory requires.
 func (a *applier) evict(args [][]byte, w *resp.Writer) {
 	if a.budget.MaxMemory > 0 {
@@ -55,8 +55,8 @@ func (a *applier) evict(args [][]byte, w *resp.Writer) {
 // evictTo evicts the entry's candidates in order until the keyspace is no larger than size.
 func (a *applier) evictTo(size int64) {
 	b := &a.budget
-	client := a.m.events.Client
-	a.m.events.Client = 0 // a client with NOLOOP must be notified too
+	client := a.m.observers.events.Client
+	a.m.observers.events.Client = 0 // a client with NOLOOP must be notified too
 	for b.bytes > size && len(b.candidates) > 1 {
 		a.evictKey(b.candidates[0], b.candidates[1])
 		b.candidates = b.candidates[2:]
@@ -64,7 +64,7 @@ func (a *applier) evictTo(size int64) {
 		b.bytes = a.m.keys.Bytes()
 		a.m.evictedBytes += before - b.bytes
 	}
-	a.m.events.Client = client
+	a.m.observers.events.Client = client
 }
 
 func (a *applier) evictKey(key, encodedStamp []byte) {
@@ -77,32 +77,32 @@ func (a *applier) evictKey(key, encodedStamp []byte) {
 // BytesBeforeEviction returns Bytes plus all that entries with a memory budget have evicted since
 // this process started. Its change over an entry is the growth that the commands caused.
 func (m *Machine) BytesBeforeEviction() int64 {
-	s := m.look()
+	s := m.status.load()
 	return s.bytes + s.evictedBytes
 }
 
-// Choices are the keys that could be evicted.
+// Candidates gives access to the keys that could be evicted.
 type Choices struct {
-	Draw func() uint64 // returns random numbers, for Sample
+	Draw func() uint64 // source of random numbers for Sample
 	keys *keyspace.Space
 	now  int64
 }
 
-// Choice is one of them. It is valid until Choose returns.
+// Candidate is a key that could be evicted. It is valid until WithCandidates returns.
 type Choice struct {
 	Victim
 	Size int64
-	// Expires is when it expires by the logged clock, 0 for never, and Expired whether it has:
-	// then no reader sees it any more, but it still takes memory.
+	// Expires is the deadline in log time, or 0 for none. An Expired key is invisible to readers
+	// but still uses memory.
 	Expires int64
 	Expired bool
 }
 
-// Choose shows the keys to choose, which must not keep them nor call the Machine.
+// WithCandidates calls fn under the read lock. fn must not retain keys or call the Machine.
 func (m *Machine) Choose(choose func(*Choices)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	choose(&Choices{keys: m.keys, now: m.shown.now})
+	choose(&Choices{keys: m.keys, now: m.status.current.now})
 }
 
 func (c *Choices) choice(db int, e keyspace.Entry) Choice {
@@ -110,7 +110,8 @@ func (c *Choices) choice(db int, e keyspace.Entry) Choice {
 	return Choice{Victim{db, e.Key(), e.Version()}, int64(e.Size()), end, end != 0 && end <= c.now}
 }
 
-// Len is how many keys a database holds, or only how many of them expire.
+// Len returns the number of stored keys in db. If volatile is set, it counts only keys with a
+// deadline.
 func (c *Choices) Len(db int, volatile bool) int {
 	if volatile {
 		return c.keys.Volatile(db)
@@ -118,7 +119,8 @@ func (c *Choices) Len(db int, volatile bool) int {
 	return c.keys.Stored(db)
 }
 
-// Sample calls fn for up to n random keys of a database, or of those that expire.
+// Sample calls fn for up to n random keys in db. If volatile is set, it samples only keys with a
+// deadline.
 func (c *Choices) Sample(db, n int, volatile bool, fn func(Choice)) {
 	if !volatile {
 		c.keys.Neighbours(db, c.Draw(), n, func(e keyspace.Entry) { fn(c.choice(db, e)) })
@@ -131,8 +133,8 @@ func (c *Choices) Sample(db, n int, volatile bool, fn func(Choice)) {
 	}
 }
 
-// Soonest calls fn for the keys of a database that expire first, up to n by each of the two
-// clocks. Expired ones come, too.
+// Soonest calls fn for the keys in db with the earliest deadlines, up to n for each of the two
+// clocks. It includes expired keys.
 func (c *Choices) Soonest(db, n int, fn func(Choice)) {
 	c.keys.Soonest(db, n, func(e keyspace.Entry) {
 		if one := c.choice(db, e); one.Expired || e.ExpireAt() != 0 {
@@ -141,7 +143,7 @@ func (c *Choices) Soonest(db, n int, fn func(Choice)) {
 	})
 }
 
-// Find returns a key as it is now.
+// Find looks up a stored key.
 func (c *Choices) Find(db int, key []byte) (Choice, bool) {
 	e, ok := c.keys.Find(db, key)
 	if !ok {
@@ -150,7 +152,7 @@ func (c *Choices) Find(db int, key []byte) (Choice, bool) {
 	return c.choice(db, e), true
 }
 
-// Named calls fn for the existing keys that the commands of these proposals name.
+// Named calls fn for each stored key that a command in ps names.
 func (c *Choices) Named(ps []entry.Proposal, fn func(Choice)) {
 	var f finder
 	var keys []spec.KeyPos
@@ -171,9 +173,19 @@ func (c *Choices) Named(ps []entry.Proposal, fn func(Choice)) {
 	}
 }
 
-// SetUses has reads told how this node's clients use the keys.
+// SetAccessStats sets the source of the idle times and access frequencies that reads report.
 func (m *Machine) SetUses(u keyspace.Uses) {
 	m.mu.Lock()
 	m.uses = u
 	m.mu.Unlock()
+}
+
+// Victims is the inverse of Evict. p must satisfy IsEviction. The returned keys alias p.
+func Victims(p *entry.Proposal) (victims []Victim) {
+	args := p.Commands[0].Args
+	for i := 1; i+1 < len(args); i += 2 {
+		stamp, _ := binary.Uvarint(args[i+1])
+		victims = append(victims, Victim{DB: int(stamp % Databases), Key: args[i], Version: stamp / Databases})
+	}
+	return victims
 }

@@ -23,8 +23,7 @@ func (r *rig) victim(db int, key string) (v Victim) {
 	return v
 }
 
-// A logged eviction removes what the leader chose, on every node alike. A key that was
-// written since stays.
+// EVICT removes the chosen keys on every replica, except those written since.
 func TestEvict(t *testing.T) {
 	r := newRig(t)
 	r.do("MSET a 1 b 2 c 3 d 4")
@@ -59,18 +58,18 @@ func TestEvict(t *testing.T) {
 	}
 	clientsGet("notifications", "evicted a@0 by 0, evicted a@5 by 0, evicted brief@0 by 0")
 	if len(removed) != 3 {
-		t.Errorf("removed, as is told: %q", removed)
+		t.Errorf("removal events: %q", removed)
 	}
 }
 
-// Older programs do not know the command.
+// Older binaries do not know EVICT.
 func TestEvictNeedsItsVersion(t *testing.T) {
 	r := &rig{t: t, m: New(), now: start}
 	r.system(system.ClusterInit("test"), system.ClusterVersion(feature.Eviction-1))
 	r.do("SET a 1")
 	p := Evict([]Victim{r.victim(0, "a")})
 	if r.m.Admits(p.Commands[0].Args) == nil {
-		t.Error("it may be logged")
+		t.Error("CheckSupported accepted the command")
 	}
 	r.want("evict", r.apply(entry.Proposal{System: true, Commands: p.Commands})[0], `-ERR unknown system command "EVICT" of 3 words`)
 	r.want("the key", r.do("GET a"), "$1 1")

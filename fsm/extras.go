@@ -9,34 +9,34 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// Extras are the parts of the state that Redis has no place for. A backup has them in auxiliary
-// fields, which Redis skips.
+// Extras is the state that the RDB format cannot represent. Backups store it in auxiliary fields,
+// which Redis skips.
 //
-// Sessions and idempotency keys are left out. They say what was done, and a restored cluster does
-// not know what was done after its backup: it is safer if it refuses a session than if it runs a
-// command again. Members and join tokens belong to the old cluster.
+// Sessions and idempotency keys are omitted: a restored cluster cannot know what ran after the
+// backup, and rejecting a session is safer than running a command twice. Members and join tokens
+// belong to the old cluster.
 type Extras struct {
 	Users []system.User
-	// UsersWithheld says that there are users, but that the caller was not allowed to see them.
+	// UsersWithheld is set if users exist but the caller may not see them.
 	UsersWithheld bool
 	Settings      []system.Value
-	Scripts       [][]byte // those of SCRIPT LOAD
-	Fence         uint64   // no fencing number was higher
-	NeedsToken    bool     // a node needs a join token
+	Scripts       [][]byte // loaded with SCRIPT LOAD
+	Fence         uint64   // upper bound of the fencing tokens issued
+	NeedsToken    bool     // joining requires a token
 }
 
-// The names of the fields. Each user, setting and script has a field of its own.
+// Auxiliary field names. Each user, setting and script has its own field.
 const (
-	auxUser          = "raftkv-user" // the name in quotes, a blank, the rules
+	auxUser          = "raftkv-user" // quoted name, space, rules
 	auxUsersWithheld = "raftkv-users-withheld"
-	auxSetting       = "raftkv-setting" // the name, a blank, the number
-	auxScript        = "lua"            // as Redis had it before 7.0, so importers know it
+	auxSetting       = "raftkv-setting" // name, space, value
+	auxScript        = "lua"            // the name Redis used before 7.0, which importers recognize
 	auxFence         = "raftkv-fence"
 	auxNeedsToken    = "raftkv-needs-join-token"
 )
 
-// Extras returns the snapshot's. The users' rules have the hashes of their passwords, so ask for
-// them only for a caller who may run ACL LIST.
+// Extras returns the snapshot's Extras. User rules contain password hashes, so set withUsers only
+// for a caller who may run ACL LIST.
 func (s *Snapshot) Extras(withUsers bool) Extras {
 	state := s.state.System
 	e := Extras{Settings: state.Changed(), Fence: max(s.state.Once.Fence(), s.state.Index)}
@@ -54,7 +54,7 @@ func (s *Snapshot) Extras(withUsers bool) Extras {
 	return e
 }
 
-// Aux returns the auxiliary fields.
+// Aux encodes e as auxiliary fields.
 func (e Extras) Aux() []AuxField {
 	fields := []AuxField{{auxFence, strconv.FormatUint(e.Fence, 10)}}
 	if e.NeedsToken {
@@ -75,7 +75,8 @@ func (e Extras) Aux() []AuxField {
 	return fields
 }
 
-// Take adds what an auxiliary field says. It skips scripts, and the fields of others. No error shows a value.
+// ParseAux decodes one auxiliary field into e, ignoring scripts and unknown fields. Errors never
+// include the value.
 func (e *Extras) Take(name, value string) error {
 	var err error
 	switch name {
@@ -88,7 +89,7 @@ func (e *Extras) Take(name, value string) error {
 	case auxUser:
 		var quoted string
 		if quoted, err = strconv.QuotedPrefix(value); err == nil {
-			user, _ := strconv.Unquote(quoted) // QuotedPrefix has checked it
+			user, _ := strconv.Unquote(quoted) // validated by QuotedPrefix
 			e.Users = append(e.Users, system.User{Name: user, Rules: strings.TrimPrefix(value[len(quoted):], " "), Born: 1})
 		}
 	case auxSetting:
@@ -99,17 +100,17 @@ func (e *Extras) Take(name, value string) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("the auxiliary field %s cannot be read", name)
+		return fmt.Errorf("invalid auxiliary field %s", name)
 	}
 	return nil
 }
 
-// onto returns a state with the users, the settings and the need for a token.
+// applyTo returns state with e's users, settings and join-token requirement.
 func (e Extras) onto(state *system.State) (_ *system.State, err error) {
 	if len(e.Users) > 0 {
 		state, err = state.WithUsers(&system.Users{Revision: 1, List: e.Users})
 	}
-	if err == nil { // a switch of DEBUG is no setting that anybody would expect back
+	if err == nil { // a DEBUG switch should not survive a restore
 		state, err = state.WithSettings(slices.DeleteFunc(slices.Clone(e.Settings), func(v system.Value) bool { return v.Name == system.ActiveExpire }))
 	}
 	if err == nil && e.NeedsToken {

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A replica may run these after their time has passed, and the master may have prolonged it since.
+// A replica may apply these commands after their deadline, which the master may since have
+// extended.
 func TestFieldsSetWithAPastTimeStayForAReplica(t *testing.T) {
 	r := newRig(t)
 	r.do("RAFT.IMPORT OPEN i me REPLICA")

@@ -11,8 +11,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// TestFieldsNeedTicks: if a field has expired by the leader's clock but not by the logged
-// one, reads must wait for an entry.
+// A read needs a tick if a field has expired by the leader's clock but not by log time.
 func TestFieldsNeedTicks(t *testing.T) {
 	tests := []struct {
 		line string
@@ -66,14 +65,13 @@ func TestFieldsNeedTicks(t *testing.T) {
 			}
 			r.want("after the tick", got, tt.want)
 			if _, ok := r.m.NextDue(); ok {
-				t.Error("something is due still")
+				t.Error("NextDue still reports a deadline")
 			}
 		})
 	}
 }
 
-// TestWatchFields: when a field expires by the logged clock, its hash has changed,
-// whenever the field is removed.
+// A hash changes for WATCH when a field expires, not when the field is removed.
 func TestWatchFields(t *testing.T) {
 	const runs, aborts = true, false
 	many := func(ms int) []string {
@@ -132,7 +130,7 @@ func TestWatchFields(t *testing.T) {
 	}
 }
 
-// TestFieldsMove: fields keep their times to live, whatever happens to the key.
+// Fields keep their deadlines when the key is moved or copied.
 func TestFieldsMove(t *testing.T) {
 	for _, fields := range []int{3, 1000} { // a small hash and a large one
 		r := newRig(t)
@@ -161,7 +159,7 @@ func TestFieldsMove(t *testing.T) {
 			r.apply()
 		}
 		if due, ok := r.m.NextDue(); ok {
-			t.Errorf("something is due still, at %d", due-start)
+			t.Errorf("NextDue still reports a deadline, at %d", due-start)
 		}
 		other := newRig(t)
 		other.do("HSET copy stays v")
@@ -171,7 +169,7 @@ func TestFieldsMove(t *testing.T) {
 	}
 }
 
-// TestHugeReplies: a single short command must not use up the memory.
+// One short command must not exhaust memory.
 func TestHugeReplies(t *testing.T) {
 	r := newRig(t)
 	r.do("HSET h f " + strings.Repeat("v", 100))
@@ -183,7 +181,7 @@ func TestHugeReplies(t *testing.T) {
 	}
 }
 
-// TestGrowthOfHashes: how much a hash grows besides its arguments.
+// Growth must cover a hash's conversion overhead.
 func TestGrowthOfHashes(t *testing.T) {
 	set, names := "HSET h", ""
 	for i := range 512 {
@@ -212,7 +210,7 @@ func TestGrowthOfHashes(t *testing.T) {
 		}
 		got := r.m.Bytes() - before
 		if got < tt.least || got > most || most > 2*got+70_000 {
-			t.Errorf("%s: %d bytes were added, at least %d expected, at most %d foretold", tt.name, got, tt.least, most)
+			t.Errorf("%s: %d bytes were added, at least %d expected, at most %d predicted", tt.name, got, tt.least, most)
 		}
 	}
 }

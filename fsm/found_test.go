@@ -27,7 +27,7 @@ func (r *rig) restoreBody(payload []byte) string {
 	return r.apply(entry.Proposal{Commands: []entry.Command{{Args: args}}})[0]
 }
 
-// No snapshot with such a string could be loaded.
+// A snapshot containing such a string would not load.
 func TestRestoreRefusesTooLongAString(t *testing.T) {
 	r := newRig(t)
 	r.want("RESTORE", r.restoreBody(appendZeros([]byte{0}, keyspace.MaxString+1)), "-"+string(resp.ErrBadFormat))

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// All libraries are loaded at once when a node starts, and by FUNCTION RESTORE. So there are limits
-// for them together. What is deleted makes room.
+// Startup and FUNCTION RESTORE load all libraries at once, so their total is limited. Deleting a
+// library frees capacity.
 func TestLibrariesTogether(t *testing.T) {
 	for _, tt := range []struct {
 		body string

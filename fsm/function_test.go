@@ -22,8 +22,8 @@ redis.register_function("flood", function(keys)
 end)
 redis.register_function{function_name = "peek", flags = {"no-writes"}, callback = function(keys) return redis.call("GET", keys[1]) end}`
 
-// A library begins anew with each call, or replicas that were restored at different times would
-// differ.
+// A library's variables are reset for each call. Otherwise replicas restored at different times
+// would diverge.
 func TestFunctionsForgetTheirVariables(t *testing.T) {
 	r := newRig(t)
 	r.want("FUNCTION LOAD", r.run("FUNCTION", "LOAD", counterLibrary), "$7 counter")
@@ -41,8 +41,8 @@ func TestFunctionsForgetTheirVariables(t *testing.T) {
 			"*6 $4 name $5 flood $11 description $-1 $5 flags *0 *6 $4 name $4 peek $11 description $-1 $5 flags *1 +no-writes")
 }
 
-// That also holds for a library that made so much garbage while it was loaded that its memory was
-// counted.
+// Variables are also reset if loading the library produced enough garbage to trigger a memory
+// recount.
 func TestFunctionsForgetAfterACount(t *testing.T) {
 	r := newRig(t)
 	r.want("FUNCTION LOAD", r.run("FUNCTION", "LOAD", `#!lua name=l
@@ -52,7 +52,7 @@ redis.register_function("count", function() state.calls = state.calls + 1 return
 	r.want("two calls", r.do("FCALL count 0", "FCALL count 0"), ":1 :1")
 }
 
-// What a limit ends leaves nothing behind.
+// A function that hits a limit is rolled back.
 func TestFunctionEndedByALimit(t *testing.T) {
 	r := newRig(t)
 	r.run("FUNCTION", "LOAD", counterLibrary)
@@ -63,7 +63,7 @@ func TestFunctionEndedByALimit(t *testing.T) {
 	r.want("its writes", r.do("GET n", "EXISTS other", "DBSIZE"), "$1 5 :0 :1")
 }
 
-// A function that is loaded in the same pipeline, or replaced in it, runs as what it is then.
+// FCALL sees a function that was loaded or replaced earlier in the same pipeline.
 func TestFunctionChangesWithinAnEntry(t *testing.T) {
 	r := newRig(t)
 	call := func(args ...string) entry.Command {

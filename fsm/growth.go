@@ -4,25 +4,24 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
-// How much a write can add to Bytes for each argument, besides the argument's own bytes
-// and a part of those. The argument may be a key, with all that a key costs (such a write
-// has at least two arguments), or turn a short string into a long one.
+// Upper bounds on the overhead of one argument of a write. The argument may become a key (such a
+// write has at least two arguments), or turn a short string into a long one.
 const (
 	argumentCost = 96
-	argumentPart = 8 // an eighth more than its bytes, because tables are not full
+	argumentPart = 8 // tables are not full, so add 1/8 of the length
 )
 
-// Growth returns how many bytes a write can add to Bytes if it runs in the current state.
-// It does not subtract what the write may free. If other writes run first, a copy may
-// grow by what they add to its source.
+// Growth returns an upper bound on how much a write would add to Bytes in the current state,
+// ignoring what it frees. If other writes run first, a copy may be larger by what they add to its
+// source.
 func (m *Machine) Growth(db int, args [][]byte) int64 {
 	n := int64(0)
 	for _, a := range args {
 		n += argumentCost + int64(len(a)) + int64(len(a))/argumentPart
 	}
-	c, err := m.find(args)
+	c, err := m.status.find(args)
 	if err == nil && isRun(c) {
-		return m.workGrowth(args[6])
+		return importGrowth(m, args[6])
 	}
 	c, args, err = bare(c, args, err)
 	if err != nil || c.Grows == nil || !isDB(db) {
@@ -30,8 +29,8 @@ func (m *Machine) Growth(db int, args [][]byte) int64 {
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	now := m.shown.now
+	now := m.status.current.now
 	v := m.keys.View(db, keyspace.Instant{Logged: now, Now: now})
-	v.ClusterVersion = m.shown.system.Effective()
+	v.ClusterVersion = m.status.current.system.Effective()
 	return n + c.Grows(v, args)
 }

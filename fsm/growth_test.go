@@ -12,22 +12,21 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// TestGrowthIsABound runs generated writes one by one: none may add more to the keyspace
-// than Growth predicts, and only commands with the flag DenyOOM may add more than a key's
-// overhead. Exceptions, which Redis does not flag either, are SMOVE, which may make a
-// small set, HGETEX, which gives fields times, and commands that make entries pending or create a consumer.
+// No generated write may add more than Growth predicts, and only DenyOOM commands may add more than
+// a key's overhead. The exceptions, which Redis does not flag either, are SMOVE, HGETEX and the
+// commands that create pending entries or consumers.
 func TestGrowthIsABound(t *testing.T) {
-	const few = 64 // an expiry time, which EXPIRE adds, and its place in the index
+	const few = 64 // a deadline and its index entry
 	g, m := newGenerator(9), New()
 	grown := map[string]bool{}
-	rare := writes("XADD rare 1-1 f v", "XGROUP CREATE rare g 0", "XREADGROUP GROUP g c STREAMS rare >") // chance may miss them
+	rare := writes("XADD rare 1-1 f v", "XGROUP CREATE rare g 0", "XREADGROUP GROUP g c STREAMS rare >") // the generator may miss these
 	for i := range tier.Size(40_000, 100_000) {
 		cmd := g.command()
 		if i < len(rare) {
 			cmd = rare[i]
 		}
 		decl, err := m.Lookup(cmd.Args)
-		if err != nil || cmd.Read || decl.Group == spec.Scripting { // the commands of a script are refused one by one
+		if err != nil || cmd.Read || decl.Group == spec.Scripting { // a script's commands are checked individually
 			continue
 		}
 		most, before := m.Growth(0, cmd.Args), m.Stats().Bytes
@@ -38,7 +37,7 @@ func TestGrowthIsABound(t *testing.T) {
 			t.Fatalf("%.80q: Bytes says %d, Stats %d", bytes.Join(cmd.Args, []byte(" ")), m.Bytes(), m.Stats().Bytes)
 		}
 		if got > most {
-			t.Errorf("%.80q added %d bytes, %d were foretold", bytes.Join(cmd.Args, []byte(" ")), got, most)
+			t.Errorf("%.80q added %d bytes, %d were predicted", bytes.Join(cmd.Args, []byte(" ")), got, most)
 		}
 		if got > few && decl.Flags&spec.DenyOOM == 0 && decl.Name != "SMOVE" && decl.Name != "HGETEX" && !makesPending(decl.Name) {
 			t.Errorf("%.80q added %d bytes and is not flagged DenyOOM", bytes.Join(cmd.Args, []byte(" ")), got)
@@ -62,8 +61,8 @@ func makesPending(name string) bool {
 	return name == "XREADGROUP" || name == "XCLAIM" || name == "XAUTOCLAIM"
 }
 
-// Some growth does not follow from the arguments' size: the gap before an offset, the
-// size of a copy's source, the digits of a sum.
+// Some growth is unrelated to the argument sizes: the gap before an offset, the source of a copy,
+// the digits of a sum.
 func TestGrowthBeyondArguments(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
@@ -109,7 +108,7 @@ func TestGrowthBeyondArguments(t *testing.T) {
 			apply(tt.cmd)
 			got := m.Bytes() - before
 			if got < tt.least || got > most || most > 2*got+10_000 {
-				t.Errorf("%d bytes were added, at least %d expected, at most %d foretold", got, tt.least, most)
+				t.Errorf("%d bytes were added, at least %d expected, at most %d predicted", got, tt.least, most)
 			}
 		})
 	}
@@ -123,12 +122,12 @@ func TestNoGrowthWithin(t *testing.T) {
 	}}, nil)
 	for _, line := range []string{"SETBIT k 80000000 1", "SETRANGE k 9999990 x", "BITFIELD k SET u8 79999990 1", "SETBIT k 80000015 1"} {
 		if n := m.Growth(0, words(line)); n > 1000 {
-			t.Errorf("%s: %d bytes foretold", line, n)
+			t.Errorf("%s: %d bytes predicted", line, n)
 		}
 	}
 }
 
-// integers are a command with n integers behind its key.
+// integers returns a command with n integer arguments after its key.
 func integers(name, key string, n int) []string {
 	list := []string{name, key}
 	for i := range n {
@@ -137,8 +136,7 @@ func integers(name, key string, n int) []string {
 	return list
 }
 
-// This is about the entries that XREADGROUP and XCLAIM make pending, and the names of
-// consumers.
+// Growth covers consumer names and the pending entries from XREADGROUP and XCLAIM.
 func TestGrowthOfPending(t *testing.T) {
 	m := New()
 	at := Position{0, 1}
@@ -151,7 +149,7 @@ func TestGrowthOfPending(t *testing.T) {
 		before, most := m.Bytes(), m.Growth(0, args)
 		m.Apply(at, &entry.Batch{Version: feature.Newest, Now: start, Proposals: []entry.Proposal{{Commands: []entry.Command{{Args: args}}}}}, nil)
 		if got := m.Bytes() - before; got > most {
-			t.Errorf("%.80q added %d bytes, %d were foretold", words, got, most)
+			t.Errorf("%.80q added %d bytes, %d were predicted", words, got, most)
 		}
 		return most, m.Bytes() - before
 	}
@@ -176,7 +174,7 @@ func TestGrowthOfPending(t *testing.T) {
 		{[]string{"XAUTOCLAIM", "s", "h", strings.Repeat("else", 1000), "0", "0"}, 8000},
 	} {
 		if foretold, added := run(tt.words...); added < tt.least || foretold > 3*added+10_000 {
-			t.Errorf("%.60q: %d bytes were added, at least %d expected, %d foretold", tt.words, added, tt.least, foretold)
+			t.Errorf("%.60q: %d bytes were added, at least %d expected, %d predicted", tt.words, added, tt.least, foretold)
 		}
 	}
 }

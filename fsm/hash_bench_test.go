@@ -10,8 +10,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// BenchmarkHashes applies and reads commands on 100,000 small hashes of 10 fields, on
-// small ones of 100 and on a large one of a million, beside SET and GET.
+// BenchmarkHashes compares commands on hashes of 10, 100 and a million fields with SET and GET.
 func BenchmarkHashes(b *testing.B) {
 	r := newRig(b)
 	rnd := rand.New(rand.NewPCG(1, 2))

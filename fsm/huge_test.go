@@ -41,7 +41,7 @@ func TestHugeString(t *testing.T) {
 		{"INCR k", "-" + string(resp.ErrNotInteger)},
 		{"EXPIRE k 1000", ":1"},
 	} {
-		r.m.Snapshot() // whatever it shares must be copied in parts
+		r.m.Snapshot() // forces copy-on-write
 		before := allocated()
 		r.want(tt.line, r.do(tt.line), tt.want)
 		if got := allocated() - before; got > 4<<20 {
@@ -82,7 +82,7 @@ func checkSameAfterRestore(t *testing.T, m *Machine) {
 	}
 }
 
-// allocated is how many bytes were allocated so far.
+// allocated returns the total bytes allocated so far.
 func allocated() uint64 {
 	var s runtime.MemStats
 	runtime.ReadMemStats(&s)
@@ -126,7 +126,7 @@ func TestHugeList(t *testing.T) {
 		{"RPUSH two z", ":5"},
 		{"DEL l one", ":2"},
 	} {
-		r.m.Snapshot() // whatever it shares must be copied in parts
+		r.m.Snapshot() // forces copy-on-write
 		before := allocated()
 		r.want(tt.line, r.do(tt.line), tt.want)
 		if got := allocated() - before; got > 1<<20 {

@@ -7,12 +7,15 @@ import (
 	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm/work"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
+	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// importLifetime is how long a shared import is remembered without a step, in milliseconds.
+// importLifetime is how long an idle shared import is retained, in milliseconds.
 const importLifetime = 24 * 60 * 60 * 1000
 
 var (
@@ -20,7 +23,7 @@ var (
 	errManyImports = resp.Error(fmt.Sprintf("ERR there are %d imports already: see RAFT.IMPORT LIST", system.MostImports))
 )
 
-// importing is RAFT.IMPORT. sub is its subcommand.
+// importCommand implements RAFT.IMPORT.
 func (a *applier) importing(sub string, args [][]byte, w *resp.Writer) error {
 	switch sub {
 	case "OPEN":
@@ -37,7 +40,7 @@ func (a *applier) importing(sub string, args [][]byte, w *resp.Writer) error {
 	return a.importStep(sub, args, w)
 }
 
-// openImport does nothing for the owner that the import has: it may not have got the reply.
+// openImport is idempotent for the current owner, which may have lost the first reply.
 func (a *applier) openImport(args [][]byte, w *resp.Writer) error {
 	name, owner := string(args[2]), string(args[3])
 	named := slices.IndexFunc(system.ImportModes, func(mode string) bool { return isCalled(args[4], mode) })
@@ -60,7 +63,7 @@ func (a *applier) openImport(args [][]byte, w *resp.Writer) error {
 		return errManyImports
 	}
 	if !known || mode != one.Mode || mode == system.SharedImport && owner != one.Owner {
-		one = system.Import{Name: name, Mode: mode} // its position says nothing about the keys
+		one = system.Import{Name: name, Mode: mode} // the old position no longer describes the keys
 	}
 	if owner != one.Owner {
 		one.Owner, one.Step = owner, 0
@@ -69,7 +72,7 @@ func (a *applier) openImport(args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// empty says whether there are neither keys nor functions.
+// empty reports whether there are no keys and no functions.
 func (a *applier) empty() bool {
 	for db := range Databases {
 		if a.in(db).Len() > 0 {
@@ -95,7 +98,7 @@ func (a *applier) closeImport(args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// importStep is CLEAR or RUN. A step that was done before is answered as if it had been done now.
+// importStep implements CLEAR and RUN. A repeated step is acknowledged without running again.
 func (a *applier) importStep(sub string, args [][]byte, w *resp.Writer) (err error) {
 	one, known := a.system.Import(string(args[2]))
 	step, isNumber := decimal.ParseInt(args[4])
@@ -130,7 +133,7 @@ func (a *applier) importStep(sub string, args [][]byte, w *resp.Writer) (err err
 	return err
 }
 
-// noteImport stores an import, and answers with it.
+// saveImport stores imp and writes it as the reply.
 func (a *applier) noteImport(one system.Import, w *resp.Writer) {
 	one.Seen = a.now
 	a.system = a.system.WithImport(one)
@@ -151,17 +154,17 @@ func writeImport(w *resp.Writer, one system.Import) {
 	}
 }
 
-// shutOut says whether a command must be refused because an import owns all keys and functions.
-// A script is let in, and refused its first write.
+// blockedByImport reports whether an exclusive import forbids c. A script may start, but its first
+// write fails.
 func (a *applier) shutOut(c *command) bool {
 	return a.system.Importing() != system.SharedImport && a.imports == nil &&
 		(c.Write != nil || c.Words > 0 || c.Container == "FUNCTION" && !c.canRead())
 }
 
-// isRun says whether a call is of RAFT.IMPORT RUN.
+// isImportRun reports whether c is RAFT.IMPORT RUN.
 func isRun(c *command) bool { return c.Container == commands.NameImport && c.Name == "RUN" }
 
-// clear removes keys. args are a bit for each database, two slots and a prefix.
+// clear removes keys. args are a database bitmap, the first and last slot, and a key prefix.
 func (a *applier) clear(args [][]byte) error {
 	databases, ok1 := decimal.ParseInt(args[0])
 	first, ok2 := decimal.ParseInt(args[1])
@@ -186,4 +189,87 @@ func (a *applier) clear(args [][]byte) error {
 		}
 	}
 	return nil
+}
+
+// importBatchSize is the number of a step's commands decoded at a time.
+const workAtOnce = 64
+
+const (
+	errWork        resp.Error = "ERR the commands of this step are damaged"
+	errNotImported resp.Error = "ERR an import cannot run this command"
+)
+
+// runImportStep runs the commands of a step. Their replies are discarded, so errors are counted
+// instead.
+func (a *applier) runWork(b []byte) error {
+	if !work.Valid(b) {
+		return errWork
+	}
+	fuses := a.fuses
+	a.fuses.logged = fuse{armed: true}
+	for r := work.NewReader(b); r.Next(workAtOnce); {
+		p := &entry.Proposal{Commands: r.Commands}
+		for j := range p.Commands {
+			cmd, db := &p.Commands[j], p.DBOf(j)
+			hint := a.m.ahead.hint(a.m.keys, p, j, nil)
+			if r.IfAbsent[j] && isDB(db) && a.exists(db, cmd.Args[1], hint) {
+				a.imports.Kept++
+				continue
+			}
+			a.importedCommand(db, cmd, hint)
+		}
+		a.m.ahead.drop() // the reader reuses the commands' memory
+	}
+	a.fuses = fuses
+	return nil
+}
+
+func (a *applier) exists(db int, key []byte, hint int) bool {
+	t := a.in(db)
+	t.Expect(&a.m.ahead.keys, hint)
+	return t.Exists(key)
+}
+
+// runForImport runs a command on behalf of the active import.
+func (a *applier) imported(db int, name string, args ...[]byte) {
+	a.importedCommand(db, &entry.Command{Args: append([][]byte{[]byte(name)}, args...)}, -1)
+}
+
+func (a *applier) importedCommand(db int, cmd *entry.Command, hint int) {
+	c, err := a.finder.find(cmd.Args, a.version())
+	switch {
+	case err != nil:
+	case !isDB(db):
+		err = resp.ErrDBRange
+	case c.Own || c.Kind != spec.Write || c.Flags&spec.Admin != 0:
+		err = errNotImported
+	default:
+		a.command(db, cmd, nil, hint)
+		err = a.failure
+	}
+	if err == nil {
+		return
+	}
+	if a.imports.Failed++; a.imports.Failed == 1 {
+		a.imports.Failure = fmt.Sprintf("%.32q", cmd.Args[0])
+		if len(cmd.Args) > 1 {
+			a.imports.Failure += fmt.Sprintf(" %.128q", cmd.Args[1])
+		}
+		a.imports.Failure += fmt.Sprintf(" in database %d: %.256s", db, err)
+	}
+}
+
+// importGrowth sums Growth over the commands of an import step.
+func importGrowth(m *Machine, b []byte) (n int64) {
+	if !work.Valid(b) {
+		return 0
+	}
+	for r := work.NewReader(b); r.Next(workAtOnce); {
+		for _, cmd := range r.Commands {
+			if c, err := m.status.find(cmd.Args); err == nil && !c.Own {
+				n += m.Growth(int(cmd.OwnDB), cmd.Args)
+			}
+		}
+	}
+	return n
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// workOf makes the commands of a step, in database 0. A line that begins with ? keeps a key that exists.
+// workOf encodes the commands of a step in database 0. A leading ? sets IfAbsent.
 func workOf(lines ...string) (b []byte) {
 	for _, line := range lines {
 		line, ifAbsent := strings.CutPrefix(line, "?")
@@ -23,14 +23,14 @@ func workOf(lines ...string) (b []byte) {
 	return b
 }
 
-// step sends a step of the import i of the owner me.
+// step sends step n of import "i" as owner "me".
 func (r *rig) step(n int, lines ...string) string {
 	args := append(words(fmt.Sprint("RAFT.IMPORT RUN i me ", n, " at", n)), workOf(lines...))
 	return r.apply(entry.Proposal{Commands: []entry.Command{{Args: args}}})[0]
 }
 
 func (r *rig) imported() system.Import {
-	one, _ := r.m.look().system.Import("i")
+	one, _ := r.m.status.load().system.Import("i")
 	return one
 }
 
@@ -46,14 +46,14 @@ func TestStepsAreDoneOnceAndInOrder(t *testing.T) {
 	first := r.step(1, "INCR n", "RPUSH l a")
 	r.want("again", r.step(1, "INCR n", "RPUSH l a"), first)
 	r.want("behind a gap", r.step(3, "INCR n"), "-TRYAGAIN step 2 of this import is missing")
-	r.do("RAFT.IMPORT OPEN i me REPLICA") // its reply was lost
+	r.do("RAFT.IMPORT OPEN i me REPLICA") // retry after a lost reply
 	r.m = r.copy()
 	r.step(1, "INCR n")
 	r.step(2, "INCRBY n 10")
 	r.want("data", r.reads("GET n", "LLEN l"), "$2 11 :1")
 
 	if got := r.do("RAFT.IMPORT OPEN i other REPLICA"); !strings.Contains(got, "position $3 at2") {
-		t.Errorf("the next owner is told %q", got)
+		t.Errorf("the next owner got %q", got)
 	}
 	r.want("the former owner", r.step(3, "INCR n"), refusal(resp.ErrImportTaken))
 	r.want("its CLOSE", r.do("RAFT.IMPORT CLOSE i me"), refusal(resp.ErrImportTaken))
@@ -73,7 +73,7 @@ func TestKeysDoNotExpireForAReplica(t *testing.T) {
 	}
 	r.want("for clients", r.reads("DBSIZE", "GET a"), ":0 $-1")
 	if _, some := r.m.NextDue(); some {
-		t.Error("an idle leader would log ticks for ever")
+		t.Error("an idle leader would log ticks forever")
 	}
 	r.step(2, "INCR a", "PERSIST a", "PERSIST b", "PERSIST c", "HPERSIST h FIELDS 1 f")
 	r.want("prolonged", r.reads("MGET a b c", "HGET h f"), "*3 $1 2 $1 1 $1 1 $1 1")
@@ -95,7 +95,7 @@ func TestHeldKeysOutliveAClockThatGoesBack(t *testing.T) {
 	r.want("prolonged", r.reads("GET a"), "$1 1")
 }
 
-// A full resync would remove what clients have written, so they cannot.
+// Clients cannot write during an exclusive import, because a full resync would remove their writes.
 func TestExclusiveImportShutsWritersOut(t *testing.T) {
 	r := newRig(t)
 	r.doIn(3, "SET k v")
@@ -150,7 +150,7 @@ func TestImportsHaveLimits(t *testing.T) {
 	}
 	r.want("one too many", r.do("RAFT.IMPORT OPEN i me SHARED"), refusal(errManyImports))
 	r.now += importLifetime + 1
-	if r.do("RAFT.IMPORT OPEN i me SHARED"); len(r.m.look().system.Imports()) != 1 {
+	if r.do("RAFT.IMPORT OPEN i me SHARED"); len(r.m.status.load().system.Imports()) != 1 {
 		t.Error("abandoned imports are kept")
 	}
 	if got := rigAt(t, 6).do("RAFT.IMPORT LIST"); !strings.HasPrefix(got, "-ERR unknown command") {
@@ -184,14 +184,14 @@ func FuzzImportsAgree(f *testing.F) {
 			b.Proposals = append(b.Proposals, entry.Proposal{Commands: []entry.Command{g.importing(whole)}})
 		}
 		if a, b := stream(t, whole), stream(t, other.Machine); !bytes.Equal(a, b) {
-			t.Fatalf("two states of one log, first difference at %d", difference(a, b))
+			t.Fatalf("replicas diverged, first difference at %d", difference(a, b))
 		}
 	})
 }
 
-// importing makes the next call of an import.
+// importing generates the next RAFT.IMPORT call.
 func (g *generator) importing(m *Machine) entry.Command {
-	one, open := m.look().system.Import("i")
+	one, open := m.status.load().system.Import("i")
 	switch n := g.IntN(20); {
 	case !open:
 		return entry.Command{Args: words("RAFT.IMPORT OPEN i me " + system.ImportModes[min(2, g.IntN(5))] + " FORCE")}

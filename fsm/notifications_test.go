@@ -11,7 +11,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// notified has all that a Machine tells from now on written to a list.
+// notified records m's notifications and returns a function that checks them.
 func notified(t *testing.T, m *Machine) (want func(what, want string)) {
 	var got []string
 	m.OnNotifications(0, func(classes Class, told []Notification) {
@@ -33,7 +33,7 @@ func notifyAbout(letters string) entry.Command {
 	return system.SettingsSet(system.Value{Name: system.NotifyKeyspaceEvents, N: int64(classes)})
 }
 
-// The setting decides what is told, from its place in the log on, and after a snapshot.
+// The setting takes effect at its log position and survives a snapshot.
 func TestNotificationsFollowTheSetting(t *testing.T) {
 	r := newRig(t)
 	want := notified(t, r.m)
@@ -57,7 +57,7 @@ func TestNotificationsFollowTheSetting(t *testing.T) {
 	want("a time that has come", "expired a@0 by 0")
 }
 
-// What a node was started with counts until the cluster has a setting.
+// The node's own flag applies until the cluster has a setting.
 func TestNotificationsOfANodesOwn(t *testing.T) {
 	r := newRig(t)
 	told := 0
@@ -73,7 +73,7 @@ func TestNotificationsOfANodesOwn(t *testing.T) {
 	}
 }
 
-// A read tells which keys it did not find, once.
+// A read reports each missing key once.
 func TestMissesNotify(t *testing.T) {
 	r := newRig(t)
 	r.do("SET a 1 PX 10")
@@ -97,7 +97,7 @@ func TestMissesNotify(t *testing.T) {
 	want("a read", "keymiss b@0 by 7")
 }
 
-// A node that starts applies the end of its log again. Nobody is told of that.
+// Entries replayed at startup send no notifications.
 func TestReplaysDoNotNotify(t *testing.T) {
 	r := newRig(t)
 	r.system(notifyAbout("KEA"))

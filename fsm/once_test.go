@@ -17,7 +17,7 @@ func (r *rig) open(options string) string {
 	return strings.TrimPrefix(r.do("RAFT.SESSION "+options), "$16 ")
 }
 
-// as logs a command of a user.
+// as logs a command on behalf of user.
 func (r *rig) as(user, line string) string {
 	return r.apply(entry.Proposal{Commands: []entry.Command{{Args: words(line), Caller: &entry.Caller{User: []byte(user)}}}})[0]
 }
@@ -53,12 +53,12 @@ func TestSessionsEnd(t *testing.T) {
 	}
 	r.now += 1000
 	r.want("expired", r.do("RAFT.ONCE "+s+" 2 INCR n", "GET n"), refusal(resp.ErrNoSession)+" $-1")
-	if _, ok := r.m.NextDue(); ok || len(stream(t, r.m)) > empty+8 { // the clock has its bytes
-		t.Error("something of the sessions is left")
+	if _, ok := r.m.NextDue(); ok || len(stream(t, r.m)) > empty+8 { // allow for the encoded clock
+		t.Error("expired sessions were not fully removed")
 	}
 }
 
-// A follower stops recording a long reply, but does all that the command does.
+// A follower stops recording a long reply, but still applies the whole command.
 func TestReplyTooLongToKeep(t *testing.T) {
 	r := newRig(t)
 	long := strings.Repeat("x", dedup.MostReply)
@@ -87,7 +87,7 @@ func TestTransactionOnce(t *testing.T) {
 	r.want("one is refused", exec("INCR a", s+" 3 INCR a", s+" 2 DECR a"), refusal(resp.ErrSeqReused))
 	r.want("two have one number", exec(s+" 3 INCR a", s+" 3 INCR b"), refusal(resp.ErrSeqReused))
 
-	// Its own replies push out higher numbers than that of its last command.
+	// The transaction's replies evict sequence numbers higher than that of its last command.
 	r.do("SET long " + strings.Repeat("x", dedup.MostReply-100))
 	var lines []string
 	for seq := range 70 {
@@ -99,7 +99,7 @@ func TestTransactionOnce(t *testing.T) {
 	r.want("dropped", r.do(s+" 5 INCR a", s+" 6 INCR a", "GET a"), strings.Repeat(refusal(resp.ErrSeqTooOld)+" ", 2)+"$1 3")
 }
 
-// No reply is dropped while a transaction runs. A short one must not fill the memory of all nodes.
+// No reply is dropped during a transaction, so a short transaction must not be able to fill memory.
 func TestTransactionKeepsWithinBounds(t *testing.T) {
 	r := newRig(t)
 	s := "RAFT.ONCE " + r.open("")
@@ -125,7 +125,7 @@ func TestTransactionKeepsWithinBounds(t *testing.T) {
 	r.want("the next transaction", r.apply(entry.Proposal{Atomic: true, Commands: writes(s+" 201 INCR n", s+" 201 INCR n")})[0], "*2 :1 :1")
 }
 
-// What only reads stays so behind a prefix, though it is logged.
+// A prefixed read is logged but still cannot write.
 func TestOnceLetsNoReadWrite(t *testing.T) {
 	r := newRig(t)
 	s := "RAFT.ONCE " + r.open("")
@@ -172,7 +172,7 @@ func TestIdempotencyKeys(t *testing.T) {
 	r.want("expired", r.as("ann", del), "*2 :0 :0")
 }
 
-// Below their version the commands are unknown, also to a script that asks for them.
+// Below feature.Dedup the commands are unknown, including to scripts.
 func TestOnceHasItsVersion(t *testing.T) {
 	r := &rig{t: t, m: New(), now: start}
 	r.system(system.ClusterInit("test"), system.ClusterVersion(feature.Dedup-1))

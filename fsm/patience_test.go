@@ -51,8 +51,7 @@ func TestPatience(t *testing.T) {
 	}
 }
 
-// TestNothingWaitsBelowItsVersion: older programs answer at once, and so must this one
-// while the cluster has their version.
+// Below feature.Blocking, blocking commands return immediately, as in older binaries.
 func TestNothingWaitsBelowItsVersion(t *testing.T) {
 	m := New()
 	m.Apply(Position{Index: 1, Term: 1}, &entry.Batch{Version: feature.Blocking - 1, Proposals: []entry.Proposal{{

@@ -75,7 +75,7 @@ func (g *generator) payload() []byte {
 	return b
 }
 
-// streamPayload is that of a stream with these values, and groups.
+// streamPayload returns the payload of a stream with the given values and some groups.
 func (g *generator) streamPayload(values [][]byte) []byte {
 	const each = 10
 	nodes := (len(values) + each - 1) / each
@@ -116,7 +116,7 @@ func (g *generator) streamPayload(values [][]byte) []byte {
 	return w.End()
 }
 
-// TestPayloads: the generator's payloads of all types are mostly taken.
+// RESTORE accepts most generated payloads of every type.
 func TestPayloads(t *testing.T) {
 	g, r := newGenerator(3), newRig(t)
 	types := map[string]int{}
@@ -140,13 +140,13 @@ func (r *rig) restore(key string, payload []byte) bool {
 	before, most := r.m.Bytes(), r.m.Growth(0, args)
 	reply := r.apply(entry.Proposal{Commands: []entry.Command{{Args: args}}})[0]
 	if got := r.m.Bytes() - before; got > most {
-		r.t.Errorf("%.200q: %d bytes more, %d were foretold", payload, got, most)
+		r.t.Errorf("%.200q: %d bytes more, %d were predicted", payload, got, most)
 	}
 	return reply == "+OK"
 }
 
-// FuzzRestore: if a payload is accepted, the value is valid: snapshots have it, DUMP
-// returns it, and commands of all types can run on it.
+// Any accepted payload must give a valid value: it survives a snapshot and DUMP, and commands of
+// every type can run on it.
 func FuzzRestore(f *testing.F) {
 	const footer = 10
 	g := newGenerator(4)
@@ -171,7 +171,7 @@ func FuzzRestore(f *testing.F) {
 			return
 		}
 		if again := stream(t, r.copy()); !bytes.Equal(again, stream(t, r.m)) {
-			t.Fatal("a restored Machine has another snapshot")
+			t.Fatal("a restored Machine has a different snapshot")
 		}
 		kind := r.do("TYPE k")
 		payload := r.read0("DUMP", "k")
@@ -181,18 +181,18 @@ func FuzzRestore(f *testing.F) {
 		if !r.restore("copy", payload) {
 			t.Fatalf("what DUMP gives is refused: %q", payload)
 		}
-		if again := r.read0("DUMP", "copy"); !bytes.Equal(again, payload) && kind != "+set" { // texts that became numbers
+		if again := r.read0("DUMP", "copy"); !bytes.Equal(again, payload) && kind != "+set" { // a set may re-encode strings as integers
 			t.Fatalf("DUMP gives %q, and then %q", payload, again)
 		}
 		r.do("APPEND k x", "HSET k field v", "SADD k 5 x", "ZADD k 1.5 x", "RPUSH k x", "LPOP k", "HDEL k f", "ZREMRANGEBYRANK k 0 0", "SPOP k",
 			"XADD k * f v", "XADD k MAXLEN ~ 3 * f v g w", "XREADGROUP GROUP g0 c0 STREAMS k >", "XAUTOCLAIM k g0 c1 0 0", "XTRIM k MAXLEN 1", "XGROUP DELCONSUMER k g0 c0", "XDEL k 5-1")
 		if again := stream(t, r.copy()); !bytes.Equal(again, stream(t, r.m)) {
-			t.Fatal("a restored Machine has another snapshot after changes")
+			t.Fatal("a restored Machine has a different snapshot after changes")
 		}
 	})
 }
 
-// read0 is the text that a command answers.
+// read0 returns a command's bulk reply.
 func (r *rig) read0(words ...string) []byte {
 	r.t.Helper()
 	var args [][]byte

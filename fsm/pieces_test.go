@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// founded returns a Machine whose cluster has this version, and its position.
+// bootstrapped returns a Machine at the given cluster version, and its position.
 func founded(version uint64) (*Machine, Position) {
 	m := New()
 	m.Apply(Position{1, 1}, &entry.Batch{Version: uint16(version), ID: 1, Now: 1000, Proposals: []entry.Proposal{{
@@ -28,9 +28,8 @@ func args(words ...string) (a [][]byte) {
 	return a
 }
 
-// The pieces of several proposals come mixed. One Machine has proposed them, and another
-// is restored from a snapshot after each piece. Both are always the same, and a proposal
-// has no effect before its last piece.
+// Chunks of several proposals are interleaved. A follower restored after each chunk must match the
+// proposer, and no proposal has any effect before its last chunk.
 func TestPieces(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
 	a, at := founded(feature.Chunks)
@@ -70,7 +69,7 @@ func TestPieces(t *testing.T) {
 			t.Fatal(err)
 		}
 		if b = restored; a.Digest() != b.Digest() {
-			t.Fatalf("the states differ after the piece at %d of %d", piece.At, piece.Size)
+			t.Fatalf("the states differ after the chunk at %d of %d", piece.At, piece.Size)
 		}
 		key := waiting[i].p.Commands[0].Args[1]
 		want := "+OK\r\n"
@@ -91,12 +90,12 @@ func TestPieces(t *testing.T) {
 		t.Errorf("LLEN = %q", got)
 	}
 	if _, some := a.Unfinished(); some {
-		t.Error("something is unfinished still")
+		t.Error("a chunked proposal is still pending")
 	}
 }
 
-// A value that came in pieces stays in the memory where they were put together. It can be
-// changed like any other, without affecting the values that came with it.
+// A chunked value is stored without a copy. Modifying it must not affect the other values in the
+// same buffer.
 func TestValueOfPieces(t *testing.T) {
 	a, at := founded(feature.Chunks)
 	b, _ := founded(feature.Chunks)
@@ -139,7 +138,7 @@ func snapshotOf(t *testing.T, m *Machine) []byte {
 	return buf.Bytes()
 }
 
-// ask reads in the state as it is.
+// ask runs a read.
 func ask(t *testing.T, m *Machine, words ...string) string {
 	t.Helper()
 	w := resp.NewWriter(2, nil)
@@ -149,9 +148,8 @@ func ask(t *testing.T, m *Machine, words ...string) string {
 	return string(w.Bytes())
 }
 
-// Unfinished proposals are dropped with the first entry of another term, and after some
-// time without a new piece; NextDue says when. Below their cluster version, pieces do
-// nothing.
+// Incomplete proposals are dropped on a term change and after a timeout, which NextDue reports.
+// Below feature.Chunks, chunks are ignored.
 func TestPiecesAreDropped(t *testing.T) {
 	big := &entry.Proposal{Commands: []entry.Command{{Args: args("SET", "k", string(make([]byte, 1000)))}}}
 	apply := func(m *Machine, at Position, now int64, ps ...entry.Proposal) string {
@@ -178,7 +176,7 @@ func TestPiecesAreDropped(t *testing.T) {
 			c := chunk.Cut(big, 1, feature.Chunks)
 			first := c.Next(500)
 			if got := apply(m, Position{2, 1}, 1000, first.Proposal()); got != tt.begun {
-				t.Errorf("the first piece: %q, want %q", got, tt.begun)
+				t.Errorf("the first chunk: %q, want %q", got, tt.begun)
 			}
 			if due, ok := m.NextDue(); ok != (tt.begun != "") || ok && due != 121_000 {
 				t.Errorf("due at %d, %v", due, ok)
@@ -186,13 +184,13 @@ func TestPiecesAreDropped(t *testing.T) {
 			c.Advance()
 			last := c.Next(5000)
 			if got := apply(m, tt.next, tt.now, last.Proposal()); got != tt.ended {
-				t.Errorf("the last piece: %q, want %q", got, tt.ended)
+				t.Errorf("the last chunk: %q, want %q", got, tt.ended)
 			}
 		})
 	}
 }
 
-// All nodes have to know who calls a script, also if it comes in pieces.
+// A chunked script keeps its caller.
 func TestPiecesKeepTheCaller(t *testing.T) {
 	caller := &entry.Caller{Full: true, Rights: []byte("few")}
 	p := &entry.Proposal{Commands: []entry.Command{{Args: args("EVAL", "return 1", "0"), Caller: caller}}}

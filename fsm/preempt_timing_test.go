@@ -56,8 +56,8 @@ func TestCommandsCanBePreempted(t *testing.T) {
 	check("DEBUG DIGEST", func() [][]string { return [][]string{{"DEBUG", "DIGEST-VALUE", "string", "list"}} })
 }
 
-// longestStop stops the world again and again while fn runs, and returns the most CPU time that the
-// process used during one attempt.
+// longestStop repeatedly stops the world while fn runs, and returns the most CPU time that one
+// attempt took.
 func longestStop(fn func()) (longest time.Duration) {
 	var done atomic.Bool
 	var watcher sync.WaitGroup

@@ -11,12 +11,12 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// behind finds the command that follows the prefix c, and returns its words.
+// unwrap resolves the command that follows prefix c, and returns it with its arguments.
 func (c *command) behind(args [][]byte, version uint64) (*command, [][]byte, error) {
 	args = args[c.Words:]
 	inner, err := find(args, version)
 	if inner == nil {
-		if name := strings.ToLower(string(args[0])); slices.Contains(redisCommands(), name) { // one of the server
+		if name := strings.ToLower(string(args[0])); slices.Contains(redisCommands(), name) { // a server-level command
 			err = commands.NotPrefixable(c.Name, name)
 		}
 	}
@@ -26,7 +26,7 @@ func (c *command) behind(args [][]byte, version uint64) (*command, [][]byte, err
 	return inner, args, err
 }
 
-// declare returns the declaration of a call of c, with all that follows a prefix.
+// declare returns the declaration for a call of c, including any prefixed command.
 func (c *command) declare(args [][]byte, version uint64) (*spec.Command, error) {
 	if c.Words == 0 {
 		return &c.Command.Command, nil
@@ -42,7 +42,7 @@ func (c *command) declare(args [][]byte, version uint64) (*spec.Command, error) 
 	return spec.Prefixed(&c.Command.Command, decl), nil
 }
 
-// bare returns the command of a call without its prefixes. It takes what find has returned.
+// stripPrefixes takes the results of find and returns the innermost command.
 func bare(c *command, args [][]byte, err error) (*command, [][]byte, error) {
 	for err == nil && c.Words > 0 {
 		c, args, err = c.behind(args, feature.Newest)
@@ -50,7 +50,7 @@ func bare(c *command, args [][]byte, err error) (*command, [][]byte, error) {
 	return c, args, err
 }
 
-// own runs a command that the Machine runs itself.
+// runBuiltin runs a RAFT.* command that the Machine implements itself.
 func (a *applier) own(c *command, db int, cmd *entry.Command, w *resp.Writer) error {
 	if cmd.Read {
 		return errNotARead
@@ -75,17 +75,17 @@ func (a *applier) own(c *command, db int, cmd *entry.Command, w *resp.Writer) er
 	return a.idempotent(cmd, call, w)
 }
 
-// call is the command behind a prefix.
+// innerCall is the command that follows a prefix.
 type call struct {
 	c   *command
 	db  int
 	cmd *entry.Command
 }
 
-// inner runs the command behind a prefix.
+// runInner runs the command that follows a prefix.
 func (a *applier) inner(in call, w *resp.Writer) error {
 	t := a.in(in.db)
-	t.Uses = nil // each node has its own
+	t.Uses = nil // access statistics are node-local
 	defer func() { t.Uses, t.Empty = a.m.uses, false }()
 	switch c := in.c; {
 	case c.Own:
@@ -93,13 +93,16 @@ func (a *applier) inner(in call, w *resp.Writer) error {
 	case c.Script != nil:
 		return a.script(c, in.db, in.cmd, w)
 	case c.Write == nil:
-		return a.chargedRead(c, &t.View, in.cmd.Args, w)
+		t.Searched = 0 // every replica runs a prefixed read, so it is charged like a write
+		err := c.read(&t.View, in.cmd.Args, w)
+		a.budget.steps += int64(t.Searched)
+		return err
 	}
 	return a.chargedWrite(in.c, t, in.cmd.Args, w)
 }
 
-// fence is RAFT.FENCE. A command that fails uses up its number, too: whether one that only reads
-// fails is not known where nobody wants its reply.
+// fence implements RAFT.FENCE. A failed command still consumes its token, because replicas that
+// discard the reply cannot tell whether a read failed.
 func (a *applier) fence(in call, w *resp.Writer) error {
 	number := a.m.once.Fence(a.at)
 	w.Array(2)

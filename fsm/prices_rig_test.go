@@ -36,7 +36,7 @@ type priceData struct {
 	members int  // of each collection
 	width   int  // bytes by which members and values are padded
 	onlyOne bool // only the middle member is padded
-	packed  bool // the settings keep all collections in their compact forms
+	packed  bool // the settings force compact encodings
 }
 
 func (d priceData) member(i int) string {
@@ -44,7 +44,7 @@ func (d priceData) member(i int) string {
 	if d.width == 0 || d.onlyOne && i != d.members/2+1 {
 		return name
 	}
-	return "m" + strings.Repeat("-", d.width) + name // comparisons have to pass the padding
+	return "m" + strings.Repeat("-", d.width) + name // comparisons must scan the padding
 }
 
 // text returns n bytes that cannot be compressed.
@@ -220,7 +220,7 @@ func (c priceCase) eval(rounds int) entry.Proposal {
 	return entry.Proposal{Commands: cmds}
 }
 
-// idleWitness makes a script do the extra work of the node that proposed it.
+// idleObserver makes a script do the proposing node's extra work.
 type idleWitness struct{ entry.Witness }
 
 func (idleWitness) Ran(int, [][]byte, string, uint32) {}

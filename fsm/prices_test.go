@@ -87,8 +87,7 @@ func TestPricesAreFrozen(t *testing.T) {
 	}
 }
 
-// TestPricesAreTheSameOnAllReplicas compares a node that answers clients and keeps a journal with one
-// that does neither and was restored from a snapshot.
+// A node with replies and a backlog must charge the same steps as a restored node with neither.
 func TestPricesAreTheSameOnAllReplicas(t *testing.T) {
 	leader := newPriceRig(t, priceData{members: 130, width: 70}, feature.Newest)
 	follower := *leader
@@ -107,7 +106,7 @@ func TestPricesAreTheSameOnAllReplicas(t *testing.T) {
 	}
 }
 
-// A page of a sorted set costs what the page costs, whatever the size of the set.
+// The cost of a page does not depend on the size of the sorted set.
 func TestSortPaysOnlyForItsPage(t *testing.T) {
 	members := tier.Size(3_000, 300_000)
 	r := newRig(t)

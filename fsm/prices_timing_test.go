@@ -82,8 +82,8 @@ func (p *priceRig) entryPrice(cmds []entry.Command, rounds int) (price int) {
 	return price
 }
 
-// costPerPrice divides the CPU time of a run by its price. It raises the rounds until the time can be
-// measured. A garbage collection or a busy neighbour only adds time, so it takes the best of a few runs.
+// costPerPrice returns a run's CPU time divided by its price. It adds rounds until the time is
+// measurable, and takes the best of a few runs to filter out noise.
 func (p *priceRig) costPerPrice(line string, prepare func(rounds int) (run func() (steps int))) float64 {
 	const minTime, maxSteps, maxTries = time.Millisecond, 10_000_000, 4
 	best := math.Inf(1)

@@ -70,7 +70,7 @@ func (s *store) generate(db int) {
 	s.generateOddStreams()
 }
 
-// generateOddStreams makes what a server keeps although it looks like damage.
+// generateOddStreams creates streams that look corrupt but that a real server accepts.
 func (s *store) generateOddStreams() {
 	for _, key := range []string{"dead node", "set back", "odd group"} {
 		for i := range 3 {
@@ -102,7 +102,7 @@ func (s *store) reload(file []byte) {
 	s.do("DEBUG", "RELOAD", "NOSAVE")
 }
 
-// load writes what a file has by commands, and returns a line for each thing that is not kept.
+// load replays a file as commands, and returns a note for each item it skips.
 func (s *store) load(file []byte) (notes []string) {
 	s.t.Helper()
 	r, err := rdb.NewReader(bytes.NewReader(file))

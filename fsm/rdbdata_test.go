@@ -17,7 +17,7 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// store is a real server or a Machine, between which data moves.
+// store is a real server or a Machine.
 type store struct {
 	t    *testing.T
 	send func(args [][]byte) []byte
@@ -84,7 +84,8 @@ func leaves(reply []byte) (all []string) {
 
 const farOff = 4_000_000_000_000
 
-// generateStream leaves deleted entries at both ends and between, of which some are pending.
+// generateStream creates a stream with deleted entries at both ends and in the middle, some of them
+// pending.
 func (s *store) generateStream(key string, n int, pair func(int) []string) {
 	for i := range n + 2 {
 		fields := []string{"same", pair(i)[0]}
@@ -103,7 +104,7 @@ func (s *store) generateStream(key string, n int, pair func(int) []string) {
 	s.do("XTRIM", key, "MINID", n/4+2)
 }
 
-// content describes every key. Redis 6.2 cannot tell when a key expires, only that it does.
+// content describes every key. Redis 6.2 reports only whether a key expires, not when.
 func (s *store) content(exactTimes bool) map[string]string {
 	all := map[string]string{}
 	for _, db := range []int{0, 15} {
@@ -145,7 +146,7 @@ func (s *store) value(key string) (v []string) {
 		}
 		return v
 	}
-	// Of a stream, what is left out tells how it is stored, or is not in all versions.
+	// Omit the stream fields that describe storage or vary by version.
 	left := []string{"radix-tree-keys", "radix-tree-nodes", "max-deleted-entry-id", "entries-added", "recorded-first-entry-id",
 		"entries-read", "lag", "active-time", "nacked-count", "idmp-duration", "idmp-maxsize", "pids-tracked", "iids-tracked", "iids-added", "iids-duplicates"}
 	full := s.do("XINFO", "STREAM", key, "FULL", "COUNT", 0)

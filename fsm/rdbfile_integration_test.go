@@ -18,7 +18,7 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// expire leaves keys and fields in memory that have expired: more than one entry removes.
+// expire leaves more expired keys and fields stored than one entry removes.
 func (r *fileRig) expire() {
 	for i := range 1000 {
 		r.write(2, "SET", fmt.Sprint("relative", i), "v", "PX", "10")
@@ -33,7 +33,7 @@ func (r *fileRig) expire() {
 	}
 }
 
-// loadRDB has a real server load a file, and returns its answer to that and how to ask it.
+// loadRDB loads a file into a real server, and returns the server's reply and a query function.
 func loadRDB(t *testing.T, ref *realredis.Reference, file []byte) (loaded string, ask func(line string) string) {
 	dir := t.TempDir()
 	c := ref.Run(t, "--dir", dir, "--sanitize-dump-payload", "yes").Client(t)
@@ -46,7 +46,7 @@ func loadRDB(t *testing.T, ref *realredis.Reference, file []byte) (loaded string
 	return ask("DEBUG RELOAD NOSAVE"), ask
 }
 
-// TestRDBLoads: both real servers load the file, and then have the same data.
+// Both real servers load the file and end up with the same data.
 func TestRDBLoads(t *testing.T) {
 	r := newFileRig(t, 7)
 	reads := [...][]string{0: r.fill(0), 1: r.fill(1), 15: r.fill(15)}
@@ -66,7 +66,7 @@ func TestRDBLoads(t *testing.T) {
 				}
 				for _, line := range append(lines, "DBSIZE") {
 					got, want := ask(line), r.ask(db, line)
-					if _, after, is := strings.Cut(got, "last-generated-id"); is { // before it stands how the server stores it
+					if _, after, is := strings.Cut(got, "last-generated-id"); is { // the earlier fields describe the server's storage
 						got = after
 						_, want, _ = strings.Cut(want, "last-generated-id")
 					}
@@ -87,8 +87,8 @@ func TestRDBLoads(t *testing.T) {
 	}
 }
 
-// TestRDBTimedHash: the times of fields are never dropped. The file has the version and the
-// form that hold them, and a server that would lose them refuses it.
+// Field deadlines are never dropped silently. The file uses a version that supports them, and older
+// servers reject it.
 func TestRDBTimedHash(t *testing.T) {
 	r := newFileRig(t, 1)
 	r.write(0, "HSET", "h", "f", "v", "g", "w")
@@ -115,8 +115,7 @@ func TestRDBTimedHash(t *testing.T) {
 	}
 }
 
-// TestRDBIsStreamed: large values are not copied, the Machine goes on meanwhile without
-// changing the file, and the first error ends it.
+// WriteTo copies no large values, is unaffected by concurrent writes, and stops at the first error.
 func TestRDBIsStreamed(t *testing.T) {
 	const n = 30_000
 	r := newFileRig(t, 1)

@@ -14,9 +14,8 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// fileRig makes a keyspace for an RDB file. Its log is far in the future, so a real server
-// keeps every key of the file, even one that should have been left out. Its wall clock is a
-// day ahead of the log's.
+// fileRig builds a keyspace for an RDB file. Its log time is far in the future, so a real server
+// keeps every key, even one that should have been omitted. Its wall clock is a day ahead.
 type fileRig struct {
 	clockRig
 	*rand.Rand
@@ -40,7 +39,7 @@ func (r *fileRig) write(db int, args ...string) {
 	}
 }
 
-// text is a number, or bytes that can be compressed or not.
+// text returns a number, or compressible or incompressible bytes.
 func (r *fileRig) text(longest int) string {
 	if r.IntN(3) == 0 {
 		return strconv.FormatInt(r.Int64()>>r.IntN(64)*int64(1-2*r.IntN(2)), 10)
@@ -52,7 +51,7 @@ func (r *fileRig) text(longest int) string {
 	return string(b)
 }
 
-// items returns n items of make, one after the other, behind a command's first words.
+// items returns first followed by n generated items.
 func items(n int, make func(i int) []string, first ...string) []string {
 	for i := range n {
 		first = append(first, make(i)...)
@@ -60,7 +59,7 @@ func items(n int, make func(i int) []string, first ...string) []string {
 	return first
 }
 
-// fill makes every type in every form, and returns reads that show what a digest does not.
+// fill creates every type in every encoding, and returns reads for what a digest does not cover.
 func (r *fileRig) fill(db int) (reads []string) {
 	for _, size := range []struct{ n, longest int }{{1, 0}, {5, 30}, {100, 30}, {700, 30}, {3, 20_000}, {2, 3 << 20}} {
 		name := fmt.Sprint(size.n, "x", size.longest)
@@ -71,7 +70,7 @@ func (r *fileRig) fill(db int) (reads []string) {
 		r.write(db, items(size.n, one, "SADD", "set"+name)...)
 		r.write(db, items(size.n, func(int) []string { return []string{fmt.Sprint(r.Int64() >> r.IntN(64))} }, "SADD", "ints"+name)...)
 		r.write(db, items(size.n, pair, "HSET", "hash"+name)...)
-		// Redis 7.0 has other digits in its digest for a score such as 0.1.
+		// Redis 7.0's digest formats a score such as 0.1 differently.
 		score := func(int) []string { return []string{fmt.Sprint(float64(r.IntN(999)-500) / 8), r.text(size.longest)} }
 		r.write(db, items(size.n, score, "ZADD", "zset"+name, "inf", "top", "-inf", "bottom")...)
 		s := "stream" + name
@@ -106,7 +105,7 @@ func (r *fileRig) file(content RDBContent) []byte {
 	defer s.Release()
 	var b bytes.Buffer
 	if n, err := plainRDB(s, content).WriteTo(&b); err != nil || n != int64(b.Len()) {
-		r.t.Fatalf("WriteTo = %d, %v; %d bytes came", n, err, b.Len())
+		r.t.Fatalf("WriteTo = %d, %v; %d bytes written", n, err, b.Len())
 	}
 	return b.Bytes()
 }
@@ -144,7 +143,7 @@ type writerFunc func(b []byte) error
 
 func (f writerFunc) Write(b []byte) (int, error) { return len(b), f(b) }
 
-// TestRDBStreamInPieces: a stream's entries and pending entries do not gather either.
+// A stream's entries and pending entries are written incrementally too.
 func TestRDBStreamInPieces(t *testing.T) {
 	r := newFileRig(t, 1)
 	for range 20_000 {
@@ -156,12 +155,11 @@ func TestRDBStreamInPieces(t *testing.T) {
 	longest := 0
 	n, _ := plainRDB(s, RDBAll).WriteTo(writerFunc(func(b []byte) error { longest = max(longest, len(b)); return nil }))
 	if n < 1<<20 || longest > 128<<10 {
-		t.Errorf("%d of %d bytes came at once", longest, n)
+		t.Errorf("%d of %d bytes were written at once", longest, n)
 	}
 }
 
-// TestRDBBesideApply: random entries are applied while another goroutine writes the file, which
-// stays the same.
+// Applying entries concurrently does not change the file.
 func TestRDBBesideApply(t *testing.T) {
 	r, g := newRig(t), newGenerator(3)
 	for round := range tier.Size(10, 30) {
@@ -182,7 +180,7 @@ func TestRDBBesideApply(t *testing.T) {
 	}
 }
 
-// plainRDB is the file for no chosen target, which holds everything.
+// plainRDB returns the file for the default target, which supports everything.
 func plainRDB(s *Snapshot, content RDBContent) *RDB {
 	file, err := s.RDB(RDBOptions{Content: content})
 	if err != nil {

@@ -24,8 +24,8 @@ var serverTargets = map[*realredis.Reference]rdb.Target{
 	realredis.Redis74: rdb.Redis74, realredis.Redis8: rdb.Redis8, realredis.Valkey9: rdb.Valkey9,
 }
 
-// TestRDBRoundTrips: the data of each real server moves in by its file and by DUMP, back out by
-// our file for that server, and in again.
+// Each real server's data is imported by file and by DUMP, exported for that server, and imported
+// again.
 func TestRDBRoundTrips(t *testing.T) {
 	for i, ref := range realredis.All {
 		t.Run(ref.Name, func(t *testing.T) {
@@ -80,11 +80,11 @@ func TestRDBRoundTrips(t *testing.T) {
 	}
 }
 
-// TestRDBOfClusterNodes: their files tell the size of each slot.
+// The files of cluster nodes include slot sizes.
 func TestRDBOfClusterNodes(t *testing.T) {
 	for _, ref := range []*realredis.Reference{realredis.Redis74, realredis.Redis8, realredis.Followed, realredis.Valkey9} {
 		t.Run(ref.Name, func(t *testing.T) {
-			t.Parallel() // each waits two seconds before it takes writes
+			t.Parallel() // each node waits two seconds before accepting writes
 			host, bus, _ := strings.Cut(ports.Free(t), ":")
 			server := serverStore(t, ref, "--cluster-enabled", "yes", "--bind", host, "--cluster-port", bus)
 			server.do("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
@@ -103,7 +103,7 @@ func TestRDBOfClusterNodes(t *testing.T) {
 	}
 }
 
-// TestRDBOfRedis8: what we do not have is named, and the rest is taken.
+// Unsupported Redis 8 data is reported, and the rest is imported.
 func TestRDBOfRedis8(t *testing.T) {
 	server := serverStore(t, realredis.Redis8)
 	server.do("VADD", "vectors", "VALUES", 2, 1, 2, "e")
@@ -138,7 +138,7 @@ func TestRDBOfRedis8(t *testing.T) {
 	}
 }
 
-// TestConvertForServers: each target takes the payloads of the servers whose forms it does not know.
+// Each target accepts converted payloads from servers with newer formats.
 func TestConvertForServers(t *testing.T) {
 	type dumped struct {
 		payload []byte
@@ -201,8 +201,7 @@ func TestRDBFieldExpiryForOlderTargets(t *testing.T) {
 	}
 }
 
-// TestRestoreInParts: values that are unpacked in several parts are whole, and a member that
-// comes again in a later part is noticed.
+// Values unpacked in several parts are complete, and duplicates across parts are detected.
 func TestRestoreInParts(t *testing.T) {
 	const n = 20_000
 	from, to := machineStore(t), machineStore(t)

@@ -11,7 +11,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// TestNewerPayloadsWaitForTheVersion: members with the program before refuse them.
+// Newer payloads are rejected until the cluster version supports them, as older binaries would.
 func TestNewerPayloadsWaitForTheVersion(t *testing.T) {
 	r := oldRig(t)
 	r.system(system.ClusterVersion(feature.Import - 1))

@@ -11,21 +11,21 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// ErrTickNeeded is Read's error if a key has expired by the leader's clock but not yet by
-// the logged one. Read again once the logged clock has reached that time.
-var ErrTickNeeded = errors.New("a key is due that the log does not yet say is due")
+// ErrTickNeeded is returned by Read if a key has expired by the leader's clock but not yet by log
+// time. Retry once log time has caught up.
+var ErrTickNeeded = errors.New("a key has expired by the leader's clock but not yet by log time")
 
-// Read runs a proposal that only reads, in the current state. Several can run at once.
-// now is the time for remaining times to live: the leader's clock, as far as this node
-// knows it. If it is before the logged clock, that counts. The only error is
-// ErrTickNeeded: something has expired by now but not yet by the logged clock, so
-// read again when the logged clock has reached now. Then w is unchanged.
+// Read runs a read-only proposal against the current state. Reads may run concurrently. now is this
+// node's estimate of the leader's clock, and is used for remaining TTLs; it is clamped to at least
+// the log time.
+//
+// The only error is ErrTickNeeded, in which case w is unchanged.
 func (m *Machine) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
 	r := readers.Get().(*reader)
 	defer r.release()
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	logged := m.shown.now // shown is only replaced while mu is held
+	logged := m.status.current.now
 	r.m, r.w, r.at = m, w, keyspace.Instant{Logged: logged, Now: max(now, logged)}
 	mark, proto := w.Mark(), w.Proto()
 	switch {
@@ -45,34 +45,26 @@ func (m *Machine) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
 		w.SetProto(proto)
 		return ErrTickNeeded
 	}
-	m.looked(r.hits, r.misses)
+	m.status.countLookups(r.hits, r.misses)
 	r.tellMissed()
 	return nil
 }
 
-// drawChance returns a number that no other read gets.
-func (m *Machine) drawChance() uint64 {
-	m.brief.Lock()
-	defer m.brief.Unlock()
-	m.reads++
-	return mix(m.reads)
-}
-
-// reader answers one proposal, under the Machine's read lock.
+// reader runs one read-only proposal while holding the Machine's read lock.
 type reader struct {
 	m    *Machine
 	at   keyspace.Instant
 	w    *resp.Writer
 	tick bool
 
-	hits, misses uint64         // keys found and not found
-	missed       []Notification // those not found, if somebody wants to know
-	client       int64          // who reads
+	hits, misses uint64
+	missed       []Notification // keymiss notifications, if enabled
+	client       int64
 
-	// These are reused for the next proposal.
+	// The remaining fields are reused across proposals.
 	view   keyspace.View
 	finder finder
-	ahead  ahead
+	ahead  prefetcher
 
 	cache cacheOf
 
@@ -81,10 +73,9 @@ type reader struct {
 	fuse   fuse
 }
 
-// readers are the idle ones. Each read needs one for a moment.
 var readers = sync.Pool{New: func() any { return new(reader) }}
 
-// release clears a reader and makes it idle.
+// release resets r and returns it to the pool.
 func (r *reader) release() {
 	r.ahead.drop()
 	r.view.Look(nil, 0, keyspace.Instant{})
@@ -93,8 +84,8 @@ func (r *reader) release() {
 	readers.Put(r)
 }
 
-// unchanged checks the watches. A watched key that has expired, or has an expired field,
-// counts as changed once the logged clock has reached that time. The tick will see to it.
+// watchesHold reports whether the watched keys are unchanged. Expiry of a key or field counts as a
+// change only once log time reaches it, so a pending expiry requests a tick.
 func (r *reader) unchanged(watches []entry.Watch) bool {
 	for i := range watches {
 		if w := &watches[i]; isDB(w.DB) {
@@ -103,7 +94,7 @@ func (r *reader) unchanged(watches []entry.Watch) bool {
 			r.tick = r.tick || v.TickNeeded()
 		}
 	}
-	return r.m.unchanged(watches, r.at.Logged)
+	return watchesHold(r.m.keys, watches, r.at.Logged)
 }
 
 func (r *reader) commands(p *entry.Proposal) {
@@ -122,19 +113,21 @@ func (r *reader) commands(p *entry.Proposal) {
 			r.done()
 			r.look(db)
 		}
+		hint := -1
 		if len(p.Commands) > 1 {
-			v.Expect(&r.ahead.keys, r.ahead.hint(r.m.keys, p, i, nil))
+			hint = r.ahead.hint(r.m.keys, p, i, nil)
+			v.Expect(&r.ahead.keys, hint)
 		}
 		mark := r.w.Mark()
-		c, err := r.finder.find(p.Commands[i].Args, v.ClusterVersion)
+		c, err := r.ahead.find(&r.finder, hint, p.Commands[i].Args, v.ClusterVersion)
 		if err == nil {
-			began := r.m.begin(c, &p.Commands[i])
+			began := r.m.timer.start(c, &p.Commands[i])
 			if c.Script != nil {
 				err = r.script(c, &p.Commands[i])
 			} else {
 				err = c.read(v, p.Commands[i].Args, r.w)
 			}
-			r.m.end(&p.Commands[i], began)
+			r.m.timer.stop(&p.Commands[i], began)
 		}
 		if err != nil {
 			writeError(r.w, mark, err)
@@ -143,7 +136,7 @@ func (r *reader) commands(p *entry.Proposal) {
 	r.done()
 }
 
-// look opens the view of a database.
+// openView points the view at db.
 func (r *reader) look(db int) {
 	r.view.Look(r.m.keys, db, r.at)
 	r.view.Draw, r.view.ClusterVersion = r.m.draw, r.version()
@@ -153,13 +146,53 @@ func (r *reader) look(db int) {
 	r.hear()
 }
 
-// version is the cluster version that commands follow. shown is only replaced while mu is
-// held.
-func (r *reader) version() uint64 { return r.m.shown.system.Effective() }
+// version returns the cluster version in effect.
+func (r *reader) version() uint64 { return r.m.status.current.system.Effective() }
 
-// done collects what the view has noted.
+// closeView accumulates the view's counters and tick request.
 func (r *reader) done() {
 	v := &r.view
 	r.tick = r.tick || v.TickNeeded()
 	r.hits, r.misses = r.hits+v.Hits, r.misses+v.Misses
+}
+
+// trackMisses makes the view collect keymiss notifications if they are enabled.
+func (r *reader) hear() {
+	if r.m.observers.onNotify == nil || r.m.observers.classes(r.m.status.current.system)&keyspace.Misses == 0 {
+		return
+	}
+	r.view.Missed = func(db int, key []byte) {
+		r.missed = append(r.missed, Notification{Class: keyspace.Misses, Event: "keymiss", DB: db, Key: key, Client: r.client})
+	}
+}
+
+func (r *reader) tellMissed() {
+	if len(r.missed) > 0 {
+		r.m.observers.onNotify(r.m.observers.classes(r.m.status.current.system), r.missed)
+	}
+}
+
+// script runs a scripting command as a read.
+func (r *reader) script(c *command, cmd *entry.Command) error {
+	if !c.canRead() {
+		return errNotARead
+	}
+	if r.fuse.stops(c) {
+		return errAfterLimit
+	}
+	if r.runner == nil {
+		r.runner = new(script.Runner)
+	}
+	db := r.view.DB()
+	r.host.r = r
+	r.host.begin(cmd, db, r.m.status.nextSeed(), r.view.Wall()*1000)
+	ctx := script.Context{Host: &r.host, Runner: r.runner, Known: r.m.scripts.known, Limits: scriptLimits(r.m.status.current.system), ReadOnly: true}
+	err := c.Script(&ctx, cmd.Args, r.w)
+	r.fuse.note(err)
+	r.host.r, r.host.cmd = nil, nil
+	if r.view.DB() != db {
+		r.done()
+		r.look(db)
+	}
+	return err
 }

@@ -61,8 +61,7 @@ func TestReadAtomic(t *testing.T) {
 	}
 }
 
-// TestReadNeedsTick: if a key has expired by the leader's clock but not by the logged
-// one, reads must wait for an entry.
+// A read needs a tick if a key has expired by the leader's clock but not by log time.
 func TestReadNeedsTick(t *testing.T) {
 	tests := []struct {
 		line string
@@ -112,7 +111,7 @@ func TestReadWatchNeedsTick(t *testing.T) {
 	}
 }
 
-// TestRandomKeyVaries: two reads of the same state can pick different keys.
+// Two reads of the same state can pick different keys.
 func TestRandomKeyVaries(t *testing.T) {
 	r := newRig(t)
 	r.do("MSET a 1 b 1 c 1 d 1 e 1 f 1 g 1 h 1")
@@ -157,7 +156,7 @@ func TestLookup(t *testing.T) {
 	}
 }
 
-// TestLookupQuotes: how Redis 7.0.15 itself quotes what it does not know.
+// Unknown-command errors quote arguments as Redis 7.0.15 does.
 func TestLookupQuotes(t *testing.T) {
 	x := strings.Repeat
 	tests := []struct {
@@ -187,7 +186,7 @@ func TestLookupQuotes(t *testing.T) {
 	}
 }
 
-// TestHitsAndMisses: which lookups Redis 7.0.15 counts, read or logged.
+// Hits and misses count the same lookups as Redis 7.0.15, in reads and in entries.
 func TestHitsAndMisses(t *testing.T) {
 	for _, tt := range []struct {
 		line         string
@@ -219,12 +218,12 @@ func TestHitsAndMisses(t *testing.T) {
 	r.index++
 	r.m.Apply(Position{Index: r.index, Term: 1}, &entry.Batch{Version: feature.Newest, ID: 1, Now: start, Proposals: []entry.Proposal{{Commands: writes("GETEX k")}}}, nil)
 	if s := r.m.Stats(); s.Hits != 1 {
-		t.Error("a replica counts what another node was asked")
+		t.Error("a replica counted lookups by clients of another node")
 	}
 }
 
-// PFCOUNT's cached result must not be used for another value, nor in another keyspace,
-// which gives out the same versions.
+// PFCOUNT's cached result must not be used for another value, or in another keyspace with the same
+// versions.
 func TestPFCountRemembersOfOneValue(t *testing.T) {
 	r, other := newRig(t), newRig(t)
 	other.do("PFADD k a b c d e")
@@ -272,7 +271,7 @@ func TestPFCountKeepsNoKeyspace(t *testing.T) {
 			t.Fatal(name, err)
 		}
 		runtime.GC()
-		runtime.GC() // what rested in a sync.Pool goes with the second
+		runtime.GC() // sync.Pool releases objects on the second cycle
 		if old.Value() != nil {
 			t.Errorf("%s: the old keyspace is still there", name)
 		}

@@ -7,9 +7,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// TestFormerReplies: until the cluster is at version 4, replies and stored values are as
-// in Redis 7.0, so that old and new members answer the same. From then on they are as in
-// 7.2.
+// Replies and stored values follow Redis 7.0 below cluster version 4, and Redis 7.2 from then on.
 func TestFormerReplies(t *testing.T) {
 	uneven := "ZADD z"
 	for i := range 200 {

@@ -8,8 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// A refounded Machine keeps its keys, times to live, clock and position, and equals what
-// another node gets from its snapshot.
+// Rebootstrap preserves keys, TTLs, clock and position, and the result survives a snapshot.
 func TestRefound(t *testing.T) {
 	r := newRig(t)
 	r.apply(entry.Proposal{Commands: writes("SET a 1", "SET b 2 PX 5000", "SET gone x", "DEL gone", "APPEND long "+string(bytes.Repeat([]byte("x"), 5000)))})
@@ -27,7 +26,7 @@ func TestRefound(t *testing.T) {
 	if due, ok := r.m.NextDue(); !ok || due != now+5000 {
 		t.Errorf("next due %d, %t", due, ok)
 	}
-	if _, ok := users.Get("bob"); !ok { // or a recovered cluster would let anybody in
+	if _, ok := users.Get("bob"); !ok { // otherwise a recovered cluster would be unauthenticated
 		t.Error("the users are lost")
 	}
 	var buf bytes.Buffer
@@ -39,7 +38,7 @@ func TestRefound(t *testing.T) {
 		t.Fatal(err)
 	}
 	if other.Digest() != r.m.Digest() {
-		t.Error("a node that takes its snapshot has another state")
+		t.Error("a node that takes its snapshot has a different state")
 	}
 	got := r.apply(
 		entry.Proposal{Commands: writes("GET a", "PTTL b", "EXISTS gone", "STRLEN long", "SET new 1")},
@@ -49,8 +48,7 @@ func TestRefound(t *testing.T) {
 	r.want("database 3", got[1], "$5 other")
 }
 
-// TestRefoundForgetsTokens: the tokens were made for another cluster. But if joining
-// needed one, it still does, so that a recovery does not let any node in.
+// Rebootstrap drops the old cluster's tokens, but joining still requires one.
 func TestRefoundForgetsTokens(t *testing.T) {
 	for _, required := range []bool{false, true} {
 		r := newRig(t)

@@ -11,8 +11,8 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// TestHugeMembersLoad stores the longest argument in each place that can hold one. A piece of a
-// snapshot is longer than that, because it also holds lengths and other arguments.
+// TestHugeMembersLoad stores a maximum-length argument everywhere one can go. The snapshot part is
+// longer still, because it includes lengths and other arguments.
 func TestHugeMembersLoad(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(10))
 	huge := make([]byte, resp.MaxBulk)

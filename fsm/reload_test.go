@@ -23,7 +23,7 @@ import (
 type reloadPair struct {
 	t              *testing.T
 	plain, restart *rig
-	log            []string // for the report of a failure
+	log            []string // printed on failure
 }
 
 func newReloadPair(t *testing.T, version uint64) *reloadPair {
@@ -91,9 +91,9 @@ func (p *reloadPair) checkBackup() {
 	}
 }
 
-// Arguments at the boundaries of the stored forms.
+// Arguments at the boundaries of the encodings.
 var (
-	// Where a length gets another byte, a value another form, or a chunk ends.
+	// Sizes at which a varint grows, an encoding changes or a chunk ends.
 	boundarySizes   = []int{0, 1, 64, 65, 127, 128, 4095, 4096, 4097, 8191, 8192, 8193, 16383, 16384, 65535, 65536}
 	boundaryNumbers = strings.Fields(`0 1 -1 -0 32767 32768 -32769 70368744177663 9223372036854775807 9223372036854775806
 		-9223372036854775808 9223372036854775 inf -inf 1e308 -1e308 5e-324`)
@@ -101,8 +101,8 @@ var (
 		18446744073709551615-0 18446744073709551615-18446744073709551614 18446744073709551615-18446744073709551615`)
 )
 
-// boundaryTemplates are commands that build and take apart values in few steps. Each placeholder is
-// filled from a small pool, so that the commands meet.
+// boundaryTemplates build and dismantle values in few steps. Placeholders are filled from small
+// pools, so that commands collide.
 var boundaryTemplates = [][]string{
 	{
 		"XADD k ID V V", "XADD k ID f V", "XADD k ID f v", "XADD k MINID ID ID f V", "XADD k * f v", "XDEL k ID", "XDEL k ID ID",
@@ -128,7 +128,7 @@ type boundaryGenerator struct {
 	*rand.Rand
 	templates []string
 	declared  *gen.Generator // all declared commands
-	machine   *Machine       // looks them up
+	machine   *Machine       // resolves the commands
 	pools     map[string][]string
 }
 
@@ -166,7 +166,7 @@ func (g *boundaryGenerator) command() [][]byte {
 func (g *boundaryGenerator) anyWrite() [][]byte {
 	for {
 		_, args := g.declared.Command()
-		if c, err := g.machine.find(args); err != nil || c.Write == nil {
+		if c, err := g.machine.status.find(args); err != nil || c.Write == nil {
 			continue
 		}
 		for i := range args {

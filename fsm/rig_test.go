@@ -11,10 +11,10 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// start is the time that tests begin at.
+// start is the initial log time in tests.
 const start = int64(1_700_000_000_000)
 
-// rig is a Machine with a log that tests write a line at a time.
+// rig drives a Machine with commands written as text lines.
 type rig struct {
 	t     testing.TB
 	m     *Machine
@@ -28,7 +28,7 @@ func newRig(t testing.TB) *rig {
 	return r
 }
 
-// words makes a command of a line; "" in it stands for an empty argument.
+// words splits a line into arguments; "" stands for an empty argument.
 func words(line string) [][]byte {
 	var args [][]byte
 	for word := range strings.FieldsSeq(line) {
@@ -63,7 +63,7 @@ func (r *rig) apply(ps ...entry.Proposal) []string {
 	return replies
 }
 
-// short is a reply with its line ends as single spaces.
+// short formats a reply with spaces instead of line breaks.
 func short(w *resp.Writer) string {
 	return strings.TrimSuffix(strings.ReplaceAll(string(w.Bytes()), "\r\n", " "), " ")
 }
@@ -88,7 +88,7 @@ func (r *rig) watch(db int, keys ...string) (watches []entry.Watch) {
 	return watches
 }
 
-// read reads at the time now, which is not logged.
+// read runs a read at time now, without advancing log time.
 func (r *rig) read(now int64, lines ...string) (string, error) {
 	w := resp.NewWriter(2, nil)
 	err := r.m.Read(&entry.Proposal{Commands: writes(lines...)}, now, w)
@@ -102,7 +102,7 @@ func (r *rig) want(what, got, want string) {
 	}
 }
 
-// copy is the Machine that a snapshot of r.m gives.
+// copy returns a Machine restored from a snapshot of r.m.
 func (r *rig) copy() *Machine {
 	r.t.Helper()
 	m := New()
@@ -112,7 +112,7 @@ func (r *rig) copy() *Machine {
 	return m
 }
 
-// stream is the Machine's snapshot.
+// stream returns m's serialized snapshot.
 func stream(t testing.TB, m *Machine) []byte {
 	t.Helper()
 	var buf bytes.Buffer
@@ -120,7 +120,7 @@ func stream(t testing.TB, m *Machine) []byte {
 	defer s.Release()
 	n, err := s.WriteTo(&buf)
 	if err != nil || n != int64(buf.Len()) {
-		t.Fatalf("WriteTo = %d, %v; %d bytes came", n, err, buf.Len())
+		t.Fatalf("WriteTo = %d, %v; %d bytes written", n, err, buf.Len())
 	}
 	return buf.Bytes()
 }

@@ -15,43 +15,42 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// scripting is what a Machine has for scripts in log entries. Its lock guards it.
+// scripting is the Machine's state for logged scripts. It is guarded by Machine.mu.
 type scripting struct {
 	known  *script.Known
 	runner script.Runner
 	host   host
-	// used is a hash of what log entries and their scripts have used. Tests compare it, because a
-	// difference would show in the state only at a limit.
+	// usageHash hashes the steps and bytes that entries and scripts have used. Tests compare it
+	// across replicas, because the state itself would diverge only at a limit.
 	used uint64
 }
 
-// host runs the commands of one script: in its place of the log, or for a read.
+// host implements script.Host for one script, either in a log entry or in a read.
 type host struct {
-	a      *applier // nil for a read
-	r      *reader  // nil in an entry
+	a      *applier // nil in a read
+	r      *reader  // nil in a log entry
 	cmd    *entry.Command
 	rights callerRights
 	db     int
-	now    int64  // what TIME says, in microseconds
-	seed   uint64 // of the script's own random numbers
-	calls  uint64 // commands so far: each gets a seed of its own
+	now    int64  // result of TIME, in microseconds
+	seed   uint64 // for the script's math.random
+	calls  uint64 // commands run so far; gives each a distinct seed
 	wrote  bool
 	finder finder
 
-	written   int       // bytes of writes and messages that the script has paid for
-	published int       // bytes of its messages
-	messages  []message // only where it has a witness
+	written   int       // bytes of writes and messages charged so far
+	published int       // bytes of published messages
+	messages  []message // collected only if there is an observer
 }
 
-// begin prepares for a script.
 func (h *host) begin(cmd *entry.Command, db int, seed uint64, now int64) {
 	h.cmd, h.db, h.seed, h.now, h.calls, h.wrote = cmd, db, seed, now, 0, false
 	h.written, h.published = 0, 0
 	h.rights.of(cmd.Caller)
 }
 
-// callerRights are the rights of the user who runs the script. They are only decoded if they
-// are not those of the last one.
+// permissionCache holds the decoded permissions of the last caller, to avoid decoding them for
+// every script.
 type callerRights struct {
 	form []byte
 	may  *permission.Rights
@@ -67,16 +66,15 @@ func (r *callerRights) of(c *entry.Caller) {
 	}
 }
 
-// canRead says that a command about scripts never writes, or that this call may run as a
-// read.
+// canRead reports whether a scripting command may run as a read.
 func (c *command) canRead() bool { return c.Kind != spec.Write || c.Turns != nil }
 
-// script runs a command that runs scripts or keeps them, in its place in the entry.
+// script runs a scripting command in a log entry.
 func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer) error {
 	if cmd.Read && !c.canRead() {
 		return errNotARead
 	}
-	// What only this node runs must not decide about what all nodes run.
+	// A local read must not trip the breaker for logged commands.
 	fuse := &a.fuses.logged
 	if cmd.Read {
 		fuse = &a.fuses.local
@@ -93,7 +91,7 @@ func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer)
 		s.host.now = s.known.Moment(s.host.now)
 		a.m.keys.Begin()
 		a.m.changes.beginScript()
-		s.runner.Steps, s.runner.Bytes = 0, 0 // not every command runs a script
+		s.runner.Steps, s.runner.Bytes = 0, 0 // some scripting commands run no script
 	}
 	libraries := s.known.Libraries
 	err := c.Script(&ctx, cmd.Args, w)
@@ -113,7 +111,8 @@ func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer)
 	return err
 }
 
-// settle takes back what a script did if a limit has ended it. Otherwise its messages leave.
+// finishScript rolls back a script that hit a limit. Otherwise it commits the writes and publishes
+// the messages.
 func (a *applier) settle(err error) {
 	h := &a.m.scripts.host
 	if isLimit(err) {
@@ -134,13 +133,13 @@ func isLimit(err error) bool {
 	return is
 }
 
-// fuse stops the scripts of a transaction once one of them has reached a limit. Nothing else could
-// end a transaction of a thousand endless loops, and all nodes would serve nobody for an hour.
+// breaker rejects the remaining scripts of a transaction once one has hit a limit. Without it, a
+// transaction of a thousand infinite loops would stall every node for an hour.
 type fuse struct{ armed, blown bool }
 
 const errAfterLimit resp.Error = "ERR script was not run: an earlier one of this transaction has reached a limit"
 
-func (f *fuse) stops(c *command) bool { return f.blown && c.HasKeys() } // only those that run scripts have keys
+func (f *fuse) stops(c *command) bool { return f.blown && c.HasKeys() } // only the commands that run a script take keys
 
 func (f *fuse) note(err error) { f.blown = f.blown || f.armed && isLimit(err) }
 
@@ -149,7 +148,7 @@ func (h *host) full() bool {
 	return h.cmd.Caller != nil && h.cmd.Caller.Full || h.a != nil && h.a.budget.full
 }
 
-// The errors for commands that a script cannot run. Source: redis/src/script.c (7.2).
+// Errors for commands that a script cannot run. Source: redis/src/script.c (7.2).
 const (
 	errNotInScripts  resp.Error = "ERR Unknown Redis command called from script"
 	errScriptArity   resp.Error = "ERR Wrong number of args calling Redis command from script"
@@ -157,7 +156,7 @@ const (
 	errReadScript    resp.Error = "ERR Write commands are not allowed from read-only scripts."
 )
 
-// Call runs a command of the script.
+// Call implements script.Host.
 func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer) error {
 	c, err := h.find(args)
 	if err == nil {
@@ -183,11 +182,11 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 	witness, timed := h.witness(), entry.Command{Args: args}
 	began := int64(0)
 	if witness != nil {
-		began = h.machine().begin(c, &timed)
+		began = h.machine().timer.start(c, &timed)
 	}
 	exhausted := h.run(c, v, args, w)
 	if witness != nil && !w.Over() && !exhausted {
-		h.machine().end(&timed, began)
+		h.machine().timer.stop(&timed, began)
 		h.tell(witness, args, w, timed.Took)
 	}
 	if c.Kind == spec.Write {
@@ -198,7 +197,7 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 	return m.Step(v.Searched)
 }
 
-// payWrites charges the script for what its last command has written.
+// chargeWrites charges the script for what its last command wrote.
 func (h *host) payWrites(m *lua.Meter) error {
 	before := h.written
 	h.written = h.a.m.keys.Written() + h.published
@@ -211,7 +210,7 @@ func (h *host) payWrites(m *lua.Meter) error {
 	return m.Step((h.written - before) / 16)
 }
 
-// view returns the script's database as it is now.
+// view returns a view of the script's selected database.
 func (h *host) view() *keyspace.View {
 	if h.r == nil {
 		return &h.a.in(h.db).View
@@ -237,11 +236,11 @@ func (h *host) version() uint64 {
 	return h.a.version()
 }
 
-// find returns a command that scripts may call.
+// find resolves a command that scripts may call.
 func (h *host) find(args [][]byte) (*command, error) {
 	c, err := h.finder.find(args, h.version())
 	switch {
-	case err == nil && c.Flags&spec.NoScript != 0 && c.Waits == nil: // those that wait just don't
+	case err == nil && c.Flags&spec.NoScript != 0 && c.Waits == nil: // blocking commands run without blocking
 		return nil, errNotFromScript
 	case err == nil:
 		return c, nil
@@ -253,7 +252,7 @@ func (h *host) find(args [][]byte) (*command, error) {
 	return nil, errScriptArity
 }
 
-// refuses says why a command must not run now.
+// checkAllowed returns an error if the script may not run c now.
 func (h *host) refuses(c *command, args [][]byte, f script.Flags) error {
 	if h.rights.may != nil {
 		if d := h.rights.may.Check(&c.Command.Command, args); d.Reason != permission.Allowed {
@@ -263,7 +262,7 @@ func (h *host) refuses(c *command, args [][]byte, f script.Flags) error {
 			return h.rights.may.InScript(d, &c.Command.Command, args)
 		}
 	}
-	if f&script.NoWrites != 0 && (c.Kind == spec.Write || c.Name == "PFCOUNT") { // which Redis counts among the writes
+	if f&script.NoWrites != 0 && (c.Kind == spec.Write || c.Name == "PFCOUNT") { // Redis treats PFCOUNT as a write
 		return errReadScript
 	}
 	if h.a != nil && h.a.shutOut(c) {
@@ -280,8 +279,7 @@ func (h *host) refuses(c *command, args [][]byte, f script.Flags) error {
 	return nil
 }
 
-// run runs a command in the script's database, of which v is the view. It reports whether the
-// command has used up the script's steps.
+// run runs c against v, and reports whether it exhausted the script's steps.
 func (h *host) run(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) (exhausted bool) {
 	if h.a != nil {
 		v.Seed, v.Given, v.Uses = seed(h.seed, h.calls), 0, nil
@@ -298,14 +296,14 @@ func (h *host) run(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) 
 		err = c.write(h.a.txn, args, w)
 	}
 	exhausted = v.Exhausted()
-	v.Scripted = false // the next command of the entry has the same view
+	v.Scripted = false // the entry's next command reuses the view
 	if err != nil {
 		writeError(w, 0, err)
 	}
 	return exhausted
 }
 
-// tell tells a witness of a command that has run.
+// report passes a finished command to the observer.
 func (h *host) tell(witness entry.Witness, args [][]byte, w *resp.Writer, took uint32) {
 	failure := ""
 	if reply := w.Bytes(); reply[0] == '-' {
@@ -314,7 +312,7 @@ func (h *host) tell(witness entry.Witness, args [][]byte, w *resp.Writer, took u
 	witness.Ran(h.db, args, failure, took)
 }
 
-// witness is told what the script does, if it is not nil.
+// observer returns the script's observer, or nil.
 func (h *host) witness() entry.Witness {
 	if h.cmd.Caller == nil {
 		return nil
@@ -322,9 +320,9 @@ func (h *host) witness() entry.Witness {
 	return h.cmd.Caller.Witness
 }
 
-// Permits says whether the user may run a command.
+// Permits implements script.Host.
 func (h *host) Permits(args [][]byte) (ok, known bool) {
-	c, _ := find(args, h.version()) // older programs do not know newer commands
+	c, _ := find(args, h.version()) // older binaries do not know newer commands
 	if c == nil {
 		var err error
 		if c, err = findOwn(args); err != nil {
@@ -335,12 +333,12 @@ func (h *host) Permits(args [][]byte) (ok, known bool) {
 	return reason == permission.Allowed || reason == permission.DeniedPattern, true
 }
 
-// Log is redis.log. Only the node that proposed the script writes the line.
+// Log implements script.Host. Only the proposing node logs the line.
 func (h *host) Log(level int, text string) {
 	if w := h.witness(); w != nil {
 		w.Logged(level, text)
 	}
 }
 
-// Seed is for the script's own random numbers.
+// Seed implements script.Host.
 func (h *host) Seed() uint64 { return h.seed }

@@ -11,8 +11,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cputime"
 )
 
-// TestTablesThatHoldThemselves: a reply ends at a depth, and what is cut off there counts, too. A
-// follower writes no reply, but goes through it all the same.
+// A self-referencing result stops at the depth limit, and the truncated part is charged too. A
+// follower traverses it even though it writes no reply.
 func TestTablesThatHoldThemselves(t *testing.T) {
 	r := newRig(t)
 	for _, text := range []string{

@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/script"
 )
 
-// TestLimitAtEveryStep ends scripts at each of their steps in turn. What is under way then finds
-// no memory and no values, and a panic would stop all nodes at this entry for good.
+// TestLimitAtEveryStep aborts scripts at each step in turn. The code in flight then gets nil
+// values, and a panic would permanently stop every node at this entry.
 func TestLimitAtEveryStep(t *testing.T) {
 	const steps = 10_000
 	for name, text := range map[string]string{

@@ -8,9 +8,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/script"
 )
 
-// FuzzScriptsAgree runs any script with all of Redis's API, and a limit may end it anywhere: also
-// while a reply or its result is converted. A node that has run another script before and one that
-// was just restored must answer, use and store the same.
+// FuzzScriptsAgree runs arbitrary scripts, which may hit a limit at any point, even during reply
+// conversion. A node that ran another script first and a freshly restored node must agree on reply,
+// usage and state.
 func FuzzScriptsAgree(f *testing.F) {
 	seeds := []string{
 		"return {1, 'two', {3.5, false}, {ok = 'fine'}, {err = 'wrong'}, nil, 7}",

@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/script"
 )
 
-// TestEveryFunctionPays calls all that scripts find with large arguments, again and again.
+// TestEveryFunctionPays repeatedly calls every sandbox function with large arguments.
 func TestEveryFunctionPays(t *testing.T) {
 	r := newRig(t)
 	names := strings.Fields(r.eval(`
@@ -35,7 +35,7 @@ func TestEveryFunctionPays(t *testing.T) {
 	}
 }
 
-// TestCommandsPay repeats commands that read, write or answer far more than they name.
+// TestCommandsPay repeats commands whose work far exceeds their arguments.
 func TestCommandsPay(t *testing.T) {
 	r := newRig(t)
 	r.want("filling", r.eval(large), "$-1")

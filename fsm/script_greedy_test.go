@@ -11,10 +11,11 @@ import (
 	"github.com/raftkv/raftkv/fsm/script"
 )
 
-// Every node runs a script, and again after each restart. One that gets time or memory without
-// paying would take the whole cluster down for good. These tests look for such scripts.
+// Every node runs each script, and reruns it after a restart. A script that gets time or memory
+// without being charged would take the cluster down permanently. These tests search for such
+// scripts.
 
-// spend runs a script, and returns its reply, its processor time and all that it allocated.
+// spend runs a script and returns its reply, CPU time and total allocation.
 func (r *rig) spend(text string, args ...string) (reply string, took time.Duration, allocated int) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -32,8 +33,8 @@ func threadTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// usualStep is how long a step of a harmless script takes. It should be 10 ns, but some machines are
-// slow, and so is the race detector.
+// usualStep measures the duration of a step in a benign script. It is nominally 10 ns, but longer
+// on slow machines and under the race detector.
 func usualStep(t testing.TB) time.Duration {
 	const steps = 1_000_000
 	r := newRig(t)
@@ -42,7 +43,7 @@ func usualStep(t testing.TB) time.Duration {
 	return took / steps
 }
 
-// paysItsWay checks that a limit ends a script before it has had much more than the limits say.
+// checkCharged checks that a script hits a limit before it uses much more than the limits allow.
 func (r *rig) paysItsWay(text string, args ...string) {
 	r.t.Helper()
 	const slack = 50
@@ -59,8 +60,7 @@ func (r *rig) paysItsWay(text string, args ...string) {
 	}
 }
 
-// TestSearchesPay: a long pattern takes time even if the text is empty, and some strings nearly
-// match at many places.
+// A long pattern is expensive even on empty text, and some strings almost match in many places.
 func TestSearchesPay(t *testing.T) {
 	r := newRig(t)
 	r.m.scripts.runner = script.Runner{Limits: lua.Limits{Steps: 600_000, Memory: 32 << 20}}
@@ -71,7 +71,7 @@ func TestSearchesPay(t *testing.T) {
 	r.paysItsWay("while true do string.find(ARGV[1], ARGV[2], 1, true) end", strings.Repeat(unit, 1e5), strings.Repeat(unit, 5e4)+"z")
 }
 
-// TestErrorsPay: an error searches the code and the stack for names and lines.
+// Raising an error scans the code and the stack for names and lines.
 func TestErrorsPay(t *testing.T) {
 	r := newRig(t)
 	r.m.scripts.runner = script.Runner{Limits: lua.Limits{Steps: 1_000_000, Memory: 4 << 20}}
@@ -89,7 +89,7 @@ const large = `
 	redis.call('setrange', 'text', 1e6, 'x') redis.call('hset', 'hash', 'long', redis.call('get', 'text'))
 	redis.call('sadd', 'small', 1)`
 
-// TestQuickCommandsAreCheap: what ends early does not pay for the whole of a large key.
+// A command that stops early is not charged for all of a large key.
 func TestQuickCommandsAreCheap(t *testing.T) {
 	r := newRig(t)
 	r.want("filling", r.eval(large), "$-1")

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestScriptsAsReads: they see the state, and change nothing.
+// A script that runs as a read sees the state and changes nothing.
 func TestScriptsAsReads(t *testing.T) {
 	r := newRig(t)
 	r.do("SET k v", "SELECT 1")
@@ -26,6 +26,6 @@ func TestScriptsAsReads(t *testing.T) {
 	}
 	r.want("SCRIPT FLUSH as a read", r.readArgs("SCRIPT", "FLUSH"), "-ERR a command that writes cannot run as a read")
 	if r.m.scripts.known.Len() != 0 {
-		t.Error("a read has changed what is known")
+		t.Error("a read changed the script cache")
 	}
 }

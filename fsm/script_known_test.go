@@ -14,7 +14,7 @@ const (
 	oneSHA = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"
 )
 
-// TestKnownScripts: scripts are known until SCRIPT FLUSH, also after a restart.
+// Scripts stay cached until SCRIPT FLUSH, even across a restart.
 func TestKnownScripts(t *testing.T) {
 	r := newRig(t)
 	noScript := "-NOSCRIPT No matching script. Please use EVAL."
@@ -43,11 +43,11 @@ func TestKnownScripts(t *testing.T) {
 	}
 	a, b := r.m.Digest(), r.copy().Digest()
 	if a != b {
-		t.Error("a restored Machine has another digest")
+		t.Error("a restored Machine has a different digest")
 	}
 }
 
-// TestForgottenLast: EVALSHA keeps a script that only EVAL has brought.
+// EVALSHA refreshes a script that EVAL cached.
 func TestForgottenLast(t *testing.T) {
 	r := newRig(t)
 	r.run("EVAL", one, "0")
@@ -58,11 +58,11 @@ func TestForgottenLast(t *testing.T) {
 		}
 	}
 	if r.run("EVALSHA", oneSHA, "0") == ":1" {
-		t.Error("a script was kept that nobody ran while 700 others came")
+		t.Error("an unused script survived 700 newer scripts")
 	}
 }
 
-// TestScriptKinds: which calls go to the log.
+// TestScriptKinds checks which calls are logged.
 func TestScriptKinds(t *testing.T) {
 	r := newRig(t)
 	const reads = "#!lua flags=no-writes\nreturn 1"

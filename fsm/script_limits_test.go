@@ -11,8 +11,8 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// TestScriptsEnd: whatever a script does, it ends soon with an error that names its limit, and
-// leaves no writes behind. The limits are a 50th of the usual ones.
+// Every runaway script ends quickly with an error that names the limit, and is rolled back. The
+// limits are 1/50 of the defaults.
 func TestScriptsEnd(t *testing.T) {
 	r := newRig(t)
 	r.eval("for i = 1, 20000 do redis.call('sadd', 'set', i) redis.call('sadd', 'other', i + 10000) redis.call('rpush', 'list', i) end")
@@ -46,7 +46,7 @@ func TestScriptsEnd(t *testing.T) {
 	r.want("they are there", r.do("GET k"), "$3 new")
 }
 
-// TestLimitInTransaction: a transaction reaches a limit once, however many scripts it has.
+// A transaction hits a limit only once, however many scripts it has.
 func TestLimitInTransaction(t *testing.T) {
 	r := newRig(t)
 	const greedy, limit, stopped = "EVAL return('x'):rep(2^29) 0", "-ERR script takes more than 256 MB of memory (see the setting script-max-memory) ", "-" + string(errAfterLimit)

@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// TestLargeRunsLeaveNothing: what a script has made must not stay in memory until the next one comes.
+// A script's memory is released when it ends, not when the next one starts.
 func TestLargeRunsLeaveNothing(t *testing.T) {
 	r := newRig(t)
 	before := heapInUse()
@@ -27,8 +27,8 @@ func TestLargeRunsLeaveNothing(t *testing.T) {
 	runtime.KeepAlive(r)
 }
 
-// TestPiecesHoldNoLongStrings: a piece of a string counts as what it is, so it must not keep the
-// whole alive, however many pieces were between them.
+// A substring is charged at its own length, so it must not keep its parent string alive, even
+// indirectly.
 func TestPiecesHoldNoLongStrings(t *testing.T) {
 	r := newRig(t)
 	before, during := heapInUse(), int64(0)
@@ -47,7 +47,7 @@ func TestPiecesHoldNoLongStrings(t *testing.T) {
 	}
 }
 
-// onLog is a witness that does something while a script stands in redis.log.
+// onLog is an observer that runs a function when the script calls redis.log.
 type onLog struct {
 	entry.Witness
 	do func()
@@ -62,7 +62,7 @@ func heapInUse() int64 {
 	return int64(s.HeapAlloc)
 }
 
-// TestManyScripts: neither a new script nor a call of a function costs more because there are many.
+// The cost of loading a script or calling a function does not grow with their number.
 func TestManyScripts(t *testing.T) {
 	r := newRig(t)
 	const scripts, libraries = 10_000, 100

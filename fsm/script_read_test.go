@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// TestScriptsReadTogether is for the race detector: reads run scripts beside each other and beside
-// entries, also such that were restored and have not run yet.
+// Reads run scripts concurrently with each other and with Apply, including restored scripts that
+// are not compiled yet. Run with -race.
 func TestScriptsReadTogether(t *testing.T) {
 	r := newRig(t)
 	var texts []string

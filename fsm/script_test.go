@@ -38,7 +38,7 @@ func (r *rig) eval(text string) string {
 	return r.run("EVAL", text, "1", "k", "a")
 }
 
-// TestEval compares with what a real Redis 7.2 answers. SHA stands for the hash of the script.
+// TestEval compares replies with those of Redis 7.2. SHA stands for the script's hash.
 func TestEval(t *testing.T) {
 	r := newRig(t)
 	r.do("SET s abc")
@@ -151,7 +151,7 @@ func cutAfter(s, sep string) string {
 	return ""
 }
 
-// TestScriptNumbers: numbers as arguments of commands.
+// TestScriptNumbers checks how numbers are formatted as command arguments.
 func TestScriptNumbers(t *testing.T) {
 	r := newRig(t)
 	for number, want := range map[string]string{

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestScriptsUseTheSame: what a script uses does not depend on what ran before it. Otherwise a node
-// that was restarted would reach a limit at another instruction.
+// A script's usage must not depend on earlier scripts. Otherwise a restarted node would hit a limit
+// at a different instruction.
 func TestScriptsUseTheSame(t *testing.T) {
 	scripts := []string{
 		"return 1", "return {KEYS[1]}", "return redis.pcall('foo')", "return redis.call('set', 'a', 'b')", "return string.rep('x', 2^29)",
@@ -14,7 +14,7 @@ func TestScriptsUseTheSame(t *testing.T) {
 		"redis.setresp(3) return redis.call('zrange', 'z', 0, -1, 'withscores')", "return coroutine.wrap(function() return 1 end)()",
 	}
 	use := func(r *rig, text string) (steps, bytes int) {
-		r.do("FLUSHALL") // a new key costs more than one that is there
+		r.do("FLUSHALL") // creating a key costs more than overwriting it
 		r.eval(text)
 		return r.m.scripts.runner.Steps, r.m.scripts.runner.Bytes
 	}
@@ -30,8 +30,8 @@ func TestScriptsUseTheSame(t *testing.T) {
 	}
 }
 
-// TestScriptsSeeTheSameAddresses: a script can store an address, so it must not depend on what ran
-// before. The function that ipairs returns is shared by all runs, though no table has it.
+// A script can store an address, so addresses must not depend on earlier scripts. The iterator that
+// ipairs returns is shared by all runs, although no table holds it.
 func TestScriptsSeeTheSameAddresses(t *testing.T) {
 	const show = "return tostring((ipairs({}))) .. tostring(pairs({})) .. tostring({})"
 	r := newRig(t)
@@ -39,8 +39,7 @@ func TestScriptsSeeTheSameAddresses(t *testing.T) {
 	r.want("after another script", r.eval(show), newRig(t).eval(show))
 }
 
-// TestScriptsSeeNoLayout: large values lie differently in the memory of a node that was restored.
-// A script can store what it reads, so neither replies nor their prices may show that.
+// A restored node lays out large values differently. Neither replies nor prices may reveal that.
 func TestScriptsSeeNoLayout(t *testing.T) {
 	r := newRig(t)
 	r.want("filling", r.eval(large), "$-1")
@@ -50,7 +49,7 @@ func TestScriptsSeeNoLayout(t *testing.T) {
 		redis.call('lset', 'list', n - 1, ('x'):rep(i % 90)) redis.call('append', 'text', n) redis.call('pfadd', 'hll', n)
 		redis.call('hexpire', 'hash', n, 'fields', 1, i)
 	end redis.call('lrem', 'list', 0, 'x')`), "$-1")
-	r.readArgs("PFCOUNT", "hll") // only this node has it in its cache
+	r.readArgs("PFCOUNT", "hll") // fills the cache on this node only
 	restored := &rig{t: t, m: r.copy(), index: r.index, now: r.now}
 	calls := []string{
 		"randomkey", "scan 0 count 50", "sscan set 0", "hscan hash 0", "zscan zset 0", "srandmember set 9", "srandmember set -9", "hrandfield hash 9",

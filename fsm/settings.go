@@ -10,10 +10,10 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// Setting returns the value of one of the cluster's settings.
-func (m *Machine) Setting(name string) int64 { return m.look().system.Setting(name) }
+// Setting returns the value of a cluster setting.
+func (m *Machine) Setting(name string) int64 { return m.status.load().system.Setting(name) }
 
-// limits returns the limits for the forms of values, from the cluster's settings.
+// limits returns the encoding thresholds from the cluster settings.
 func limits(s *system.State) keyspace.Limits {
 	l := keyspace.DefaultLimits
 	if len(s.Changed()) == 0 {
@@ -33,8 +33,8 @@ func limits(s *system.State) keyspace.Limits {
 	return l
 }
 
-// scriptLimits returns the limits of a script, from the cluster's settings. RAFT.ONCE stores error
-// texts, so they name the settings only in cluster versions that have them.
+// scriptLimits returns the script limits from the cluster settings. RAFT.ONCE stores error texts,
+// so they name a setting only in cluster versions that have it.
 func scriptLimits(s *system.State) script.Limits {
 	set := s.ScriptLimits()
 	l := script.Limits{Limits: lua.Limits{Steps: int(set.Steps), Memory: int(set.Memory)}, Written: int(set.Written), Reply: int(set.Reply)}
@@ -47,7 +47,6 @@ func scriptLimits(s *system.State) script.Limits {
 	return l
 }
 
-// otherSettings says whether the settings of two states differ.
 func otherSettings(a, b *system.State) bool {
 	return a != b && !slices.Equal(a.Changed(), b.Changed())
 }

@@ -13,9 +13,8 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// TestSmallFormsAreBounded: whatever the settings are, small forms stay so short that a
-// change is fast. Without a limit, HSET of 40,000 fields would hold Apply for ten
-// seconds, and of 100,000 for a minute.
+// Compact encodings are capped regardless of the settings. Otherwise an HSET of 40,000 fields would
+// stall Apply for ten seconds, and of 100,000 for a minute.
 func TestSmallFormsAreBounded(t *testing.T) {
 	tests := []struct {
 		name         string

@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// TestSettingsAreLimits: each setting changes a limit, and no other one.
+// Each setting changes exactly one limit.
 func TestSettingsAreLimits(t *testing.T) {
 	if limits(nil) != keyspace.DefaultLimits {
 		t.Error("without settings the limits are not the defaults")
@@ -23,7 +23,7 @@ func TestSettingsAreLimits(t *testing.T) {
 	}
 	seen := map[keyspace.Limits]string{}
 	for _, s := range system.Settings() {
-		if s.Name == system.ActiveExpire || s.Name == system.MaxMemoryPolicy || s.Name == system.NotifyKeyspaceEvents { // they are none
+		if s.Name == system.ActiveExpire || s.Name == system.MaxMemoryPolicy || s.Name == system.NotifyKeyspaceEvents { // not limits
 			continue
 		}
 		if strings.HasPrefix(s.Name, "script-") { // see TestScriptLimitsAreSettings
@@ -41,8 +41,7 @@ func TestSettingsAreLimits(t *testing.T) {
 	}
 }
 
-// TestSettingsHold: they take effect at their position in the log, and still hold after a
-// snapshot and in a refounded cluster.
+// Settings take effect at their log position, and survive a snapshot and Rebootstrap.
 func TestSettingsHold(t *testing.T) {
 	r := newRig(t)
 	r.do("HSET small a 1 b 2 c 3")
@@ -62,8 +61,8 @@ func TestSettingsHold(t *testing.T) {
 	r.want("refused", r.system(system.SettingsSet(system.Value{Name: "nosuch", N: 2})), `-ERR unknown setting "nosuch"`)
 }
 
-// TestSmallHashIsBoundedByWhatIsThere: expired fields do not count for the limit in bytes
-// either. Otherwise the form would depend on how many were already removed.
+// Expired fields do not count toward the size limit. Otherwise the encoding would depend on how
+// many were already removed.
 func TestSmallHashIsBoundedByWhatIsThere(t *testing.T) {
 	r := newRig(t)
 	r.system(system.SettingsSet(system.Value{Name: "hash-max-listpack-value", N: 1 << 20}, system.Value{Name: system.ActiveExpire, N: 0}))

@@ -17,9 +17,8 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// TestWhatIsDueShowsNowhere runs random commands of all kinds on two spaces. One never
-// removes expired keys and fields, the other removes all at once. Every reply must be the
-// same, and so must all keys at any time.
+// TestExpiredDataIsInvisible runs random commands on two Spaces. One never removes expired keys and
+// fields, and the other removes them immediately. All replies and visible keys must match.
 func TestWhatIsDueShowsNowhere(t *testing.T) {
 	commands := tier.Size(15_000, 150_000)
 	least := tier.Size(1, 20) // how often the workload must reach each read command
@@ -33,7 +32,7 @@ func TestWhatIsDueShowsNowhere(t *testing.T) {
 		}
 		if i%5000 == 4999 {
 			p.compareAll()
-			p.clear() // among very many expired keys, few commands would find new ones
+			p.clear() // too many expired keys would crowd out the live ones
 		}
 		p.now += int64(p.rnd.IntN(4))
 		if p.rnd.IntN(100) == 0 {
@@ -53,19 +52,19 @@ func TestWhatIsDueShowsNowhere(t *testing.T) {
 	}
 }
 
-// duePair is two spaces that differ in what is removed from them.
+// duePair is two Spaces that differ only in whether expired data is removed.
 type duePair struct {
 	t      *testing.T
 	rnd    *rand.Rand
 	now    int64
-	keeps  *keyspace.Space // all
-	clears *keyspace.Space // expired ones at once
+	keeps  *keyspace.Space // never removes expired data
+	clears *keyspace.Space // removes it immediately
 	small  bool            // use low limits for small collections
 	met    map[string]int  // for each command, how often one of its keys had expired but was still stored
 }
 
-// clear starts again with empty spaces, every other time with low limits, so that
-// collections soon become large.
+// clear resets both Spaces. Every other reset uses low limits, so that collections are converted
+// early.
 func (p *duePair) clear() {
 	p.keeps, p.clears = keyspace.New([16]byte{1}), keyspace.New([16]byte{1})
 	if p.small = !p.small; p.small {
@@ -88,7 +87,7 @@ func (p *duePair) setWall(ahead int64) {
 
 func (p *duePair) run(args [][]byte) {
 	p.t.Helper()
-	name := "" // of none
+	name := ""
 	if c, err := find(args, feature.Newest); err == nil {
 		name = c.FullName()
 	}
@@ -102,11 +101,11 @@ func (p *duePair) run(args [][]byte) {
 	}
 	got, want := reply(p.keeps, p.now, seed, args), reply(p.clears, p.now, seed, args)
 	if !bytes.Equal(got, want) {
-		p.t.Errorf("%q\nwhile what is due is stored: %.500q\nwhile it is not:             %.500q", args, got, want)
+		p.t.Errorf("%q\nwith expired data:    %.500q\nwithout expired data: %.500q", args, got, want)
 	}
 }
 
-// hurry gives one of the keys in a command a short time to live.
+// shortenTTL gives one of the command's keys a short TTL.
 func (p *duePair) hurry(args [][]byte) {
 	if key := args[p.rnd.IntN(len(args))]; p.rnd.IntN(2) == 0 && p.shown(key) {
 		p.run([][]byte{[]byte("PEXPIRE"), key, []byte(strconv.Itoa(1 + p.rnd.IntN(20)))})
@@ -132,13 +131,13 @@ func reply(s *keyspace.Space, now int64, seed uint64, args [][]byte) []byte {
 	return slices.Clone(w.Bytes())
 }
 
-// touchesDue says whether a key in a command has expired but is still stored, or has such
-// fields. A command without arguments touches all keys.
+// touchesDue reports whether the command names a key with expired but stored data. A command
+// without arguments touches all keys.
 func (p *duePair) touchesDue(args [][]byte) bool {
 	if len(args) == 1 || strings.EqualFold(string(args[0]), "SCAN") || strings.EqualFold(string(args[0]), "KEYS") {
 		return p.keeps.Stats(0, p.now).Due > 0
 	}
-	before := p.keeps.View(0, keyspace.Instant{Logged: 1, Now: 1}) // when all was there
+	before := p.keeps.View(0, keyspace.Instant{Logged: 1, Now: 1}) // before anything expired
 	for _, key := range args[1:] {
 		if old, stored := before.Peek(key); stored {
 			_, there := p.keeps.View(0, keyspace.Instant{Logged: p.now, Now: p.now}).Peek(key)
@@ -150,17 +149,17 @@ func (p *duePair) touchesDue(args [][]byte) bool {
 	return false
 }
 
-// differently compares commands whose replies may depend on what is stored: how far a
-// page of a scan goes, which random key is picked, how much memory is used.
+// compareLoosely handles commands whose replies may depend on what is stored: scan pages, random
+// picks and memory usage.
 func (p *duePair) differently(name string, args [][]byte, seed uint64) bool {
 	switch name {
-	case "memory|usage": // memory is taken until it is given back
+	case "memory|usage": // expired data still uses memory
 		reply(p.keeps, p.now, seed, args)
 		return true
 	case "randomkey":
 		got, want := reply(p.keeps, p.now, seed, args), reply(p.clears, p.now, seed, args)
 		if (string(got) == "$-1\r\n") != (string(want) == "$-1\r\n") || string(got) != "$-1\r\n" && !p.shown(bulk(got)) {
-			p.t.Errorf("RANDOMKEY gives %q, and %q where nothing due is stored", got, want)
+			p.t.Errorf("RANDOMKEY gives %q, and %q without expired data", got, want)
 		}
 		return true
 	case "scan", "hscan":
@@ -170,19 +169,19 @@ func (p *duePair) differently(name string, args [][]byte, seed uint64) bool {
 	return false
 }
 
-// bulk is the string in a reply of one.
+// bulk returns the contents of a bulk reply.
 func bulk(reply []byte) []byte {
 	_, text, _ := bytes.Cut(reply, []byte("\r\n"))
 	return bytes.TrimSuffix(text, []byte("\r\n"))
 }
 
-// shown says whether a key exists in the space that stores no expired ones.
+// shown reports whether key exists in the Space without expired data.
 func (p *duePair) shown(key []byte) bool {
 	_, ok := p.clears.View(0, keyspace.Instant{Logged: p.now, Now: p.now}).Peek(key)
 	return ok
 }
 
-// wholeWalk compares a SCAN or HSCAN page by page to its end.
+// compareScan compares complete SCAN or HSCAN iterations.
 func (p *duePair) wholeWalk(args [][]byte, seed uint64) {
 	at := 1
 	if strings.EqualFold(string(args[0]), "HSCAN") {
@@ -207,21 +206,21 @@ func (p *duePair) wholeWalk(args [][]byte, seed uint64) {
 		}
 	}
 	if got, want := walk(p.keeps), walk(p.clears); !bytes.Equal(got, want) {
-		p.t.Errorf("%q\nwhile what is due is stored: %.500q\nwhile it is not:             %.500q", args, got, want)
+		p.t.Errorf("%q\nwith expired data:    %.500q\nwithout expired data: %.500q", args, got, want)
 	}
 }
 
-// compareAll compares all that the spaces show, and their sums.
+// compareAll compares the visible contents and totals of both Spaces.
 func (p *duePair) compareAll() {
 	p.t.Helper()
 	p.clears.RemoveDue(p.now, 1<<30)
 	a, b := p.keeps.Stats(0, p.now), p.clears.Stats(0, p.now)
 	if a.Keys != b.Keys || b.Due != 0 {
-		p.t.Errorf("%+v where all is kept, %+v where nothing due is", a, b)
+		p.t.Errorf("%+v where all is kept, %+v without expired data", a, b)
 	}
 	for slot := range resp.Slots {
 		if a, b := p.keeps.CountInSlot(0, slot, p.now), p.clears.CountInSlot(0, slot, p.now); a != b {
-			p.t.Errorf("slot %d: %d keys, and %d where nothing due is stored", slot, a, b)
+			p.t.Errorf("slot %d: %d keys, and %d without expired data", slot, a, b)
 		}
 	}
 	at := keyspace.Instant{Logged: p.now, Now: p.now}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
 
 	"github.com/raftkv/raftkv/fsm/chunk"
@@ -13,21 +14,20 @@ import (
 	"github.com/raftkv/raftkv/fsm/snapshot"
 )
 
-// DigestForm must be raised whenever a program writes the same state as different bytes.
-// Digests of different forms cannot be compared, so they are not while the members run
-// different programs.
+// DigestForm must be incremented whenever the same state serializes to different bytes. Members
+// compare digests only if their forms match.
 const DigestForm = 2
 
-// Snapshot is the state at one position. Any goroutine may write it out while the Machine
-// goes on, any number of times, until it is released. Writing takes the readers' lock for some
-// ten microseconds at a time, and never while it calls the io.Writer.
+// Snapshot is the state at one log position. Until it is released, any goroutine may write it, any
+// number of times, concurrently with Apply. Writing holds the read lock for tens of microseconds at
+// a time, and never while calling the io.Writer.
 type Snapshot struct {
 	m     *Machine
 	state snapshot.Frozen
 }
 
-// Snapshot returns the current state. Later entries do not change it. The time this takes
-// does not depend on the number of keys.
+// Snapshot returns an immutable snapshot of the current state, in time independent of the number of
+// keys.
 func (m *Machine) Snapshot() *Snapshot {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -35,7 +35,7 @@ func (m *Machine) Snapshot() *Snapshot {
 }
 
 func (m *Machine) snapshotLocked() *Snapshot {
-	s := m.look()
+	s := m.status.load()
 	return &Snapshot{m, snapshot.Frozen{
 		Meta:      snapshot.Meta{Index: s.at.Index, Term: s.at.Term, Now: s.now},
 		System:    s.system,
@@ -47,14 +47,13 @@ func (m *Machine) snapshotLocked() *Snapshot {
 	}}
 }
 
-// Once says that the snapshot will be written out only once more, as itself or as an RDB file that
-// was already made. Then the Machine need not keep the old values of keys that have been written.
-// Nobody may be reading the snapshot during the call. Writing it a second time panics.
+// SinglePass declares that the snapshot, or an RDB already created from it, will be written only
+// once more. The Machine can then discard old values as soon as they are written. It must not be
+// called concurrently with a write. A second write panics.
 func (s *Snapshot) Once() { s.state.Keys.Once() }
 
-// Release says that the snapshot is no longer needed. Writing it out after that panics.
-// Until the release, the Machine must copy what the snapshot shows before it changes it.
-// Without a release it does so for ever.
+// Release frees the snapshot; writing it afterwards panics. Until then, the Machine copies shared
+// data before modifying it.
 func (s *Snapshot) Release() {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
@@ -62,20 +61,19 @@ func (s *Snapshot) Release() {
 	s.state.Once.Release()
 }
 
-// Position returns the position that the snapshot was taken at.
+// Position returns the log position of the snapshot.
 func (s *Snapshot) Position() Position {
 	return Position{Index: s.state.Index, Term: s.state.Term}
 }
 
-// WriteTo writes the snapshot's binary form: the same bytes on every replica.
+// WriteTo serializes the snapshot. Every replica writes the same bytes.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) { return snapshot.Write(w, &s.state) }
 
-// Digest is the SHA-256 of the binary form, and so of everything that must be the same on
-// all replicas.
+// Digest returns the SHA-256 of the serialized snapshot, which covers all replicated state.
 func (s *Snapshot) Digest() [32]byte {
 	h := sha256.New()
 	if _, err := s.WriteTo(h); err != nil {
-		panic("fsm: digest: " + err.Error()) // writing to a hash cannot fail, so the state itself is broken
+		panic("fsm: digest: " + err.Error()) // hashing cannot fail, so the state is corrupt
 	}
 	return [32]byte(h.Sum(nil))
 }
@@ -89,9 +87,8 @@ func (m *Machine) Digest() [32]byte {
 	return s.Digest()
 }
 
-// Restore replaces the state, with its position and clock, by the one in r. Until all of
-// it has been read and checked, the Machine goes on with the old state. The error has one
-// line.
+// Restore replaces the state, including position and clock, with the snapshot in r. The old state
+// stays in use until the whole snapshot has been read and verified.
 func (m *Machine) Restore(r io.Reader) error {
 	loaded, err := snapshot.Read(r)
 	if err != nil {
@@ -111,47 +108,61 @@ func (m *Machine) Restore(r io.Reader) error {
 	return nil
 }
 
-// thawCode returns the scripts and the libraries of a snapshot.
+// loadScripts rebuilds the script cache and the function libraries of a snapshot.
 func thawCode(loaded *snapshot.Loaded) (*script.Known, error) {
-	known, err := thaw(loaded.Scripts)
-	if err == nil {
-		known.Libraries, err = thawLibraries(loaded.Libraries)
+	known := new(script.Known)
+	known.RestoreMoment(loaded.Scripts.Moment)
+	for _, s := range loaded.Scripts.List {
+		if !known.Restore(s.Text, s.Loaded, s.Used) {
+			return nil, fmt.Errorf("%w: duplicate or invalid script", snapshot.ErrCorrupt)
+		}
 	}
-	return known, err
+	for _, code := range loaded.Libraries {
+		if _, err := known.Libraries.Load(code, false); err != nil {
+			return nil, fmt.Errorf("%w: function library: %v", snapshot.ErrCorrupt, err)
+		}
+	}
+	return known, nil
 }
 
-// Newer says whether an error, from Restore or from decoding an entry, means that a newer
-// program wrote the data.
+// IsNewerVersion reports whether an error from Restore or entry.Decode means that a newer binary
+// wrote the data.
 func Newer(err error) bool {
 	return errors.Is(err, snapshot.ErrVersion) || errors.Is(err, entry.ErrVersion)
 }
 
-// Become replaces the state, with its position and clock, by that of another Machine, in
-// one step. The other Machine must not be changed any more, and its snapshots must have been
-// released.
+// Replace atomically adopts the state of other, including position and clock. other must have no
+// unreleased snapshots and must not be modified afterwards.
 func (m *Machine) Become(other *Machine) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.becomeLocked(other)
 }
 
-// BecomeAt does the same, but only if this Machine is at this position, and says whether
-// it was.
+// ReplaceAt calls Replace only if m is at the given position, and reports whether it was.
 func (m *Machine) BecomeAt(other *Machine, at Position) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.look().at != at {
+	if m.status.load().at != at {
 		return false
 	}
 	m.becomeLocked(other)
 	return true
 }
 
-// becomeLocked is Become for callers that hold mu.
 func (m *Machine) becomeLocked(other *Machine) {
-	s := other.look()
+	s := other.status.load()
 	m.replace(other.keys, s.system)
 	m.shelf, m.scripts.known, m.once = other.shelf, other.scripts.known, other.once
 	m.changes.gap(s.at.Index)
 	m.publish(s.at, s.now, s.system)
+}
+
+// freeze returns the cached scripts in snapshot form.
+func (s *scripting) freeze() snapshot.Scripts {
+	frozen := snapshot.Scripts{Moment: s.known.LastMoment(), List: make([]snapshot.Script, 0, s.known.Len())}
+	s.known.Each(func(one *script.Script) {
+		frozen.List = append(frozen.List, snapshot.Script{Text: one.Text, Loaded: one.Loaded, Used: one.Used})
+	})
+	return frozen
 }

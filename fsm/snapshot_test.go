@@ -38,7 +38,7 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if r.m.Digest() != other.m.Digest() || r.m.Applied() != other.m.Applied() {
-		t.Error("the restored state is another one")
+		t.Error("the restored state differs")
 	}
 	if _, ok := r.m.NextDue(); ok {
 		t.Error("what was due in the old state is due in the new one")
@@ -47,8 +47,7 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 	r.want("goes on", r.do("GET k", "EXISTS key0 key1999"), "$-1 :2")
 }
 
-// TestSnapshotStays: later writes do not change a snapshot, however they change the
-// values.
+// Later writes of any kind do not change a snapshot.
 func TestSnapshotStays(t *testing.T) {
 	r := newRig(t)
 	long := strings.Repeat("x", 100_000)
@@ -72,8 +71,8 @@ func TestSnapshotStays(t *testing.T) {
 	}
 }
 
-// TestReleasedSnapshot: once all snapshots are released, values are changed in place. A
-// released snapshot cannot be written out.
+// Once all snapshots are released, values are modified in place. Writing a released snapshot
+// panics.
 func TestReleasedSnapshot(t *testing.T) {
 	r := newRig(t)
 	r.do("SET long " + strings.Repeat("x", 100_000))
@@ -99,8 +98,7 @@ func TestReleasedSnapshot(t *testing.T) {
 	_, _ = s.WriteTo(io.Discard)
 }
 
-// TestSnapshotBesideApply is for the race detector: snapshots are written out while
-// entries are applied and reads run. Each gives the state at its position.
+// Snapshots written concurrently with Apply and Read must show their own position. Run with -race.
 func TestSnapshotBesideApply(t *testing.T) {
 	r := newRig(t)
 	var wg sync.WaitGroup
@@ -131,7 +129,7 @@ func TestSnapshotBesideApply(t *testing.T) {
 	}
 }
 
-// keptSnapshot is a snapshot and the bytes that it must give.
+// keptSnapshot is a snapshot and its expected bytes.
 type keptSnapshot struct {
 	*Snapshot
 	want []byte
@@ -159,8 +157,8 @@ func (w *interrupted) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// TestSnapshotWhileItIsWritten: keys before and behind the one that is being written change in all
-// ways, and whole databases are swapped and flushed, with several snapshots open.
+// While several snapshots are being written, keys on both sides of the write position change, and
+// databases are swapped and flushed.
 func TestSnapshotWhileItIsWritten(t *testing.T) {
 	const keys = 20_000
 	r, step := newRig(t), 0
@@ -194,7 +192,7 @@ func TestSnapshotWhileItIsWritten(t *testing.T) {
 	}
 }
 
-// TestWritesBesideSnapshotCopyNoPages: what they take is about the size of the old values.
+// A write during a snapshot allocates about the size of the old value, not a page.
 func TestWritesBesideSnapshotCopyNoPages(t *testing.T) {
 	const keys, writes = 50_000, 1000
 	r := newRig(t)
@@ -209,7 +207,7 @@ func TestWritesBesideSnapshotCopyNoPages(t *testing.T) {
 	alone := allocated()
 	defer r.m.Snapshot().Release()
 	if more := (allocated() - alone) / writes; more > 1000 {
-		t.Errorf("a write of 100 bytes allocates %d more beside a snapshot", more)
+		t.Errorf("a write of 100 bytes allocates %d more during a snapshot", more)
 	}
 }
 

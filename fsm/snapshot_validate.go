@@ -13,11 +13,12 @@ import (
 // that Apply can reach must load.
 var ErrUnloadable = errors.New("this state would not load from its snapshot")
 
-// WriteValidated is WriteTo, but also passes the bytes through the checks of Restore as they are
-// written, without building a second state. If a check fails, it stops, and the error wraps
-// ErrUnloadable. After any error, the caller must discard what was written.
+// WriteValidated is like WriteTo, but also runs Restore's checks on the bytes as they are written,
+// without building a second state. If a check fails, the error wraps ErrUnloadable. After any
+// error, the caller must discard the output.
 func (s *Snapshot) WriteValidated(w io.Writer) (n int64, err error) {
-	// The writer is a coroutine of the loader, so it runs on the caller's time and is paced by w.
+	// The writer is a coroutine of the loader, so validation needs no extra CPU core and is
+	// throttled by w.
 	next, stop := iter.Pull(func(yield func([]byte) bool) { n, err = s.WriteTo(tee{w, yield}) })
 	defer stop()
 	loaded, invalid := snapshot.Validate(&pullReader{next: next})

@@ -15,7 +15,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cputime"
 )
 
-// stuttering is a collection that writes its last piece twice.
+// stuttering is a collection that writes its last part twice.
 type stuttering struct{ keyspace.Collection }
 
 func (s stuttering) Parts(fn func([]byte) error) error {
@@ -44,11 +44,11 @@ func TestValidationRejectsWhatRestoreRejects(t *testing.T) {
 		{"ZADD k 1 " + long, stutter, "not sorted"},
 		{"XADD k 1 f v", stutter, "out of order"},
 		{"PING", func(r *rig) { txn := r.m.keys.Txn(3, r.now, 0); txn.Set([]byte("a\n"), txn.NewList(), 0) }, `key "a\n" in database 3: list without`},
-		{"SET k v", func(r *rig) { r.m.keys.SetCounter(0) }, "never given out"},
+		{"SET k v", func(r *rig) { r.m.keys.SetCounter(0) }, "exceeds the version counter"},
 		{"PING", func(r *rig) { r.m.once.Open(1, nil, 5, r.now); r.m.once.Keep(1, 0, dedup.Reply{}) }, dedup.ErrPart.Error()},
 		{"PING", func(r *rig) {
 			r.system(system.UsersSet(0, system.UserChange{Name: "u", Rules: "on"}))
-			r.m.look().system.Users().List[0].Rules = ""
+			r.m.status.load().system.Users().List[0].Rules = ""
 		}, "has no rules"},
 		{"PING", func(r *rig) {
 			r.run("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() end)")

@@ -7,8 +7,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// A forwarded proposal counts only in the term that its ticket names, on all replicas alike. An
-// entry of an older version has no tickets.
+// A forwarded proposal takes effect only in its ticket's term, on every replica. Older entry
+// versions have no tickets.
 func TestTicketIsForOneTerm(t *testing.T) {
 	for _, tt := range []struct {
 		version uint16

@@ -32,8 +32,7 @@ var typesLoads = []struct{ name, command, fill string }{
 	{"XADD-1M", "XADD big * f %v", "XADD big * f 0123456789abcdef"},
 }
 
-// BenchmarkTypes applies them as followers do, from the binary form and without replies,
-// in entries of 800 commands.
+// BenchmarkTypes applies typesLoads as a follower does, in entries of 800 commands.
 func BenchmarkTypes(b *testing.B) {
 	const different = 512 // entries
 	for _, load := range typesLoads {

@@ -13,9 +13,8 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// TestUndoLeavesNoTrace runs random commands on two spaces. One of them also runs commands
-// that it takes back, sometimes while a snapshot is read. Both must give the same replies
-// later, and write the same snapshots.
+// TestUndoLeavesNoTrace runs random commands on two Spaces. One also runs commands that it rolls
+// back, sometimes during a snapshot. Their replies and snapshots must match.
 func TestUndoLeavesNoTrace(t *testing.T) {
 	rounds := tier.Size(60, 2000)
 	p := &undoPair{t: t, Rand: rand.New(rand.NewPCG(5, 5)), now: start}
@@ -83,7 +82,7 @@ func (p *undoPair) command() (args [][]byte, seed uint64) {
 	return args, p.Uint64()
 }
 
-// undo runs commands and takes them back. It says whether there was anything to take back.
+// undo runs commands and rolls them back. It reports whether they changed anything.
 func (p *undoPair) undo() bool {
 	p.signals.Reset()
 	p.events.Take(func([]keyspace.Event, []keyspace.Notification) {})
@@ -100,7 +99,7 @@ func (p *undoPair) undo() bool {
 	p.tried.SetCounter(p.plain.Counter())
 	p.events.Take(func(_ []keyspace.Event, told []keyspace.Notification) {
 		if len(told) > 0 {
-			p.t.Errorf("told of what was undone: %v", told)
+			p.t.Errorf("notifications for undone writes: %v", told)
 		}
 	})
 	if n := len(p.signals.List()); n > 0 {
@@ -109,7 +108,7 @@ func (p *undoPair) undo() bool {
 	return changed
 }
 
-// fill makes so many changes that values are kept as a whole from now on.
+// fill makes enough changes that the undo log switches to copy-on-write.
 func (p *undoPair) fill() {
 	txn := p.tried.Txn(9, p.now, 0)
 	txn.SetString([]byte("k"), make([]byte, keyspace.InlineMax), 0)
@@ -118,7 +117,7 @@ func (p *undoPair) fill() {
 	}
 }
 
-// both runs commands on both spaces, on one of them perhaps as a script that succeeds.
+// both runs commands on both Spaces. If script is set, one of them runs with the undo log on.
 func (p *undoPair) both(script bool) {
 	if script {
 		p.tried.Begin()
@@ -132,8 +131,7 @@ func (p *undoPair) both(script bool) {
 	}
 }
 
-// hold takes a snapshot, and returns a function that makes sure that it has not changed and
-// releases it.
+// hold takes a snapshot, and returns a function that checks it is unchanged and releases it.
 func (p *undoPair) hold() (unchanged func()) {
 	m := New()
 	m.keys = p.tried
@@ -163,7 +161,7 @@ func written(t *testing.T, s *Snapshot) []byte {
 	return buf.Bytes()
 }
 
-// BenchmarkScriptedWrite shows what it costs that a single write could be taken back.
+// BenchmarkScriptedWrite measures the overhead of the undo log on one write.
 func BenchmarkScriptedWrite(b *testing.B) {
 	for _, load := range []struct{ name, command, fill string }{
 		{"INCR", "INCR i", ""},

@@ -68,8 +68,7 @@ func oldRig(t testing.TB) *rig {
 
 const noMark = "-ERR unknown command 'MARK', with args beginning with: 'k' "
 
-// TestCommandTooNew: however a command is run, if it is too new for the cluster it is
-// unknown until the cluster version is raised.
+// A command that is too new is unknown on every path until the cluster version is raised.
 func TestCommandTooNew(t *testing.T) {
 	withNewCommands(t)
 	r := oldRig(t)
@@ -96,8 +95,7 @@ func TestCommandTooNew(t *testing.T) {
 	r.want("read", got, strings.Replace(noMark, "MARK", "MARKED", 1)+" :0")
 	small := r.m.Growth(0, words("WHICH v"))
 
-	// This is in the middle of an entry: the commands before it still run at the old
-	// version.
+	// The version rises mid-entry, so the earlier commands still run at the old version.
 	replies := r.apply(
 		entry.Proposal{Commands: writes("WHICH v", "MARK k")},
 		entry.Proposal{System: true, Commands: []entry.Command{system.ClusterVersion(2)}},
@@ -115,9 +113,9 @@ func TestCommandTooNew(t *testing.T) {
 	}
 	r.want("read", got, ":2")
 	if more := r.m.Growth(0, words("WHICH v")) - small; more != 1<<20 {
-		t.Errorf("Growth was told version %d more, want 1", more>>20)
+		t.Errorf("Growth saw version %d more, want 1", more>>20)
 	}
-	// All Machines share the cache of found commands.
+	// All Machines share the pooled command cache.
 	old := oldRig(t)
 	if got, _ = old.read(start, "MARKED k"); got != strings.Replace(noMark, "MARK", "MARKED", 1) {
 		t.Errorf("in another, older cluster: %q", got)
@@ -127,8 +125,7 @@ func TestCommandTooNew(t *testing.T) {
 	}
 }
 
-// TestFreshMachineHasAllCommands: a node without a cluster founds one at the newest
-// version that it knows.
+// A Machine without a cluster runs at the newest version.
 func TestFreshMachineHasAllCommands(t *testing.T) {
 	withNewCommands(t)
 	m := New()
@@ -141,14 +138,13 @@ func TestFreshMachineHasAllCommands(t *testing.T) {
 	}
 }
 
-// TestNoCommandIsTooNewForItsProgram: a command cannot come with a version that its
-// own program does not know.
+// No command may require a version above feature.Newest.
 func TestNoCommandIsTooNewForItsProgram(t *testing.T) {
 	var check func(list []commands.Command)
 	check = func(list []commands.Command) {
 		for i := range list {
 			if list[i].From > feature.Newest {
-				t.Errorf("%s comes with version %d, and this program knows up to %d", list[i].FullName(), list[i].From, feature.Newest)
+				t.Errorf("%s comes with version %d, and this binary supports up to %d", list[i].FullName(), list[i].From, feature.Newest)
 			}
 			check(list[i].Sub)
 		}
@@ -156,8 +152,8 @@ func TestNoCommandIsTooNewForItsProgram(t *testing.T) {
 	check(commands.All())
 }
 
-// TestUsersOfVersionOne: before the version check existed, programs logged users at
-// version 1. A node that replays this log must get the same state as one with a snapshot.
+// Early binaries logged users at version 1. Replaying such a log must give the same state as their
+// snapshot.
 func TestUsersOfVersionOne(t *testing.T) {
 	r := oldRig(t)
 	users := system.UsersSet(0, system.UserChange{Name: "bob", Rules: "on"})
@@ -166,7 +162,7 @@ func TestUsersOfVersionOne(t *testing.T) {
 	}
 	r.want("in the log", r.system(users), "+OK")
 	if got := r.copy(); got.Digest() != r.m.Digest() || got.Version() != 1 {
-		t.Errorf("a snapshot of it gives another state, of version %d", got.Version())
+		t.Errorf("a snapshot of it gives a different state, of version %d", got.Version())
 	}
 	r.want("the raise", r.system(system.ClusterVersion(2)), "+OK")
 	if err := r.m.Admits(users.Args); err != nil || !r.m.HasAccess() {
@@ -175,8 +171,7 @@ func TestUsersOfVersionOne(t *testing.T) {
 	r.want("never back", r.system(system.ClusterVersion(1)), "-ERR the cluster is at version 2 already")
 }
 
-// TestUnknownVersionStopsTheMachine: programs that know this version have another state
-// from there on.
+// Continuing past an unsupported version would diverge from the nodes that support it.
 func TestUnknownVersionStopsTheMachine(t *testing.T) {
 	r := oldRig(t)
 	defer func() {
@@ -199,8 +194,8 @@ func TestRefoundKeepsTheVersion(t *testing.T) {
 	}
 }
 
-// TestReplicasAgreeThroughARaise: one log is applied as a whole, and with a snapshot at
-// every position. It has commands that do something else before and after the raise.
+// Restoring a snapshot at any position must give the same state as applying the whole log, whose
+// commands behave differently before and after a version change.
 func TestReplicasAgreeThroughARaise(t *testing.T) {
 	withNewCommands(t)
 	rnd := rand.New(rand.NewPCG(1, 2))

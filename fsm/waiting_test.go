@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// proposals makes an entry of lines. A line that begins with "wait" is a blocking command
-// that waits, with "later" before it one that comes again. One with semicolons is an EXEC, and one with & a pipeline.
+// proposals builds an entry from lines. "wait" marks a blocking command, and "later" a parked one.
+// Semicolons separate the commands of an EXEC, and & those of a pipeline.
 func proposals(lines []string) (ps []entry.Proposal) {
 	for _, line := range lines {
 		p := entry.Proposal{}
@@ -32,15 +32,15 @@ func proposals(lines []string) (ps []entry.Proposal) {
 	return ps
 }
 
-// TestWaiting: within an entry, blocking commands are served in Redis's order. A follower
-// comes to the same state.
+// Within an entry, blocking commands are served in Redis's order, and a follower reaches the same
+// state.
 func TestWaiting(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
-		before string // logged before, separated by commas
+		before string // setup commands, separated by commas
 		entry  []string
 		want   []string // replies
-		then   string   // a read after it
+		then   string   // a final read
 		left   string   // its reply
 	}{
 		{
@@ -238,15 +238,14 @@ func TestWaiting(t *testing.T) {
 				Version: feature.Newest, ID: r.index * 7919, Now: r.now, Proposals: ps,
 			}))
 			if !bytes.Equal(stream(t, r.m), stream(t, f.Machine)) {
-				t.Error("a follower has another state")
+				t.Error("a follower has a different state")
 			}
 		})
 	}
 }
 
-// TestEmptyKeyIsOneKey: what comes into the empty key concerns only those who wait for it, also
-// on a node that has signalled nothing before. If others ran again there, the random numbers
-// of later commands would differ.
+// A signal for the empty key must wake only its own waiters, even as a node's first signal.
+// Retrying other waiters would shift the random numbers of later commands.
 func TestEmptyKeyIsOneKey(t *testing.T) {
 	r := newRig(t)
 	r.do("XGROUP CREATE s g $ MKSTREAM")
@@ -259,6 +258,6 @@ func TestEmptyKeyIsOneKey(t *testing.T) {
 		Version: feature.Newest, ID: r.index * 7919, Now: r.now, Proposals: ps,
 	}))
 	if !bytes.Equal(stream(t, r.m), stream(t, f.Machine)) {
-		t.Error("a restarted follower has another state")
+		t.Error("a restarted follower has a different state")
 	}
 }

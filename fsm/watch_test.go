@@ -9,9 +9,8 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// TestWatch: each case sets up keys, watches k of database 0, does something, and says
-// whether the EXEC that follows runs. Every case is tested in three ways: in an entry, as
-// a read, and with a snapshot between WATCH and the change.
+// Each case sets up keys, watches k in database 0, makes a change and checks whether EXEC runs. It
+// is tested in an entry, in a read, and with a snapshot after WATCH.
 func TestWatch(t *testing.T) {
 	const runs, aborts = true, false
 	tests := []struct {
@@ -87,8 +86,7 @@ func TestWatch(t *testing.T) {
 	}
 }
 
-// TestWatchExpired: if a key had already expired at WATCH, its removal is not a change.
-// So it is in Redis 7.
+// As in Redis 7, removing a key that had already expired at WATCH is not a change.
 func TestWatchExpired(t *testing.T) {
 	r := newRig(t)
 	for i := range mostDue + moreDue { // these are due earlier and go first
@@ -122,8 +120,7 @@ func TestWatchSeveral(t *testing.T) {
 	r.want("no such database", r.apply(p)[0], "*-1")
 }
 
-// TestWatchAcrossFounding: founding a cluster makes a new keyspace. An old version must
-// not become valid again.
+// Bootstrap creates a new keyspace, in which old versions must not match.
 func TestWatchAcrossFounding(t *testing.T) {
 	r := &rig{t: t, m: New(), now: start}
 	watches := r.watch(0, "k")

@@ -1,29 +1,31 @@
-// Package backlog keeps the latest effects of the log in memory: commands that do to a copy
-// of the data what the entries did here. One Writer adds them, and any number of Readers follow
-// it. The package knows no keyspace and no command. DESIGN.md says what the effects are.
+// Package backlog implements the in-memory replication backlog: the recent effects of the log, as
+// commands that reproduce them on a copy of the data. One Writer appends, and any number of Readers
+// follow. The package knows nothing of the keyspace or of commands. See DESIGN.md.
 package backlog
 
-import "slices"
+import (
+	"slices"
+)
 
-// chunkSize is the unit of memory, and the most that is copied while the lock is held.
+// chunkSize is the unit of allocation, and the most that is copied under the lock.
 const chunkSize = 32 << 10
 
-// Journal is the changes of the latest entries. Any goroutine may call any method. None of
-// them waits for an entry that is being applied. A nil Journal is one that is switched off.
+// Backlog holds the changes of recent entries. It is safe for concurrent use, and no method waits
+// for Apply. A nil *Backlog is disabled.
 type Journal struct {
 	size int64
-	turn Locker // held by the Reader that copies a large change; taken before mu, and never by the Writer
+	turn Locker // held by a Reader while it copies a large change; taken before mu, never by the Writer
 
-	mu Locker // guards all below, and the fields of Readers that say so
-	// The changes are one run of bytes that is cut into chunks. A position counts these bytes.
+	mu Locker // guards the fields below, and the marked fields of Reader
+	// The changes form one byte stream, split into chunks. A position is an offset in that stream.
 	chunks  []*chunk
-	first   int64  // the position at which chunks[0] begins
-	begin   border // where the journal began; it is complete from there while that is not before first
-	end     border // of the last complete entry; readers see nothing after it
+	first   int64  // position of chunks[0]
+	begin   border // start of the backlog; still available while not before first
+	end     border // end of the last committed entry; readers see nothing beyond it
 	readers []*Reader
 }
 
-// Locker is a mutex. The Machine provides it: it is the only part of fsm that makes locks.
+// Locker is a mutex. The Machine supplies it, because only package fsm may import sync.
 type Locker interface {
 	Lock()
 	Unlock()
@@ -31,37 +33,37 @@ type Locker interface {
 
 type chunk struct {
 	data *[chunkSize]byte
-	// border is the first one in this chunk. Its index is 0 if there is none.
+	// boundary is the first entry boundary in this chunk. Its index is 0 if there is none.
 	border border
 }
 
-// border is a place between two entries.
+// boundary is a position between two entries.
 type border struct {
 	pos    int64
-	index  uint64 // all changes from this entry on come after it, all earlier ones before
+	index  uint64 // first entry after the boundary
 	offset int64  // see Change.Offset
 }
 
-// New returns a Journal that begins after the entry at index applied, and its Writer. Without
-// readers it takes at most size bytes, or 64 KiB if that is more. It takes them only as it fills.
-// Nobody else may use the two locks.
+// New returns a Backlog that starts after log index applied, and its Writer. It grows on demand to
+// max(size, 64 KiB), and beyond that only for slow readers. The two locks must not be used
+// elsewhere.
 func New(size int64, applied uint64, mu, turn Locker) (*Journal, *Writer) {
 	start := border{index: applied + 1}
 	j := &Journal{mu: mu, turn: turn, size: max(size, 2*chunkSize), begin: start, end: start}
 	return j, &Writer{j: j}
 }
 
-// Stats are a Journal's figures at one moment.
+// Stats describes a Backlog.
 type Stats struct {
-	Oldest  Cursor // from here on it is complete
-	Applied uint64 // the index of the last entry that it knows, with or without changes
-	Offset  int64  // the Offset of the next change
-	Size    int64  // how much memory it may take without readers
-	Bytes   int64  // how much it takes
+	Oldest  Cursor // oldest available cursor
+	Applied uint64 // index of the last committed entry, with or without changes
+	Offset  int64  // Offset of the next change
+	Size    int64  // capacity, not counting data retained for readers
+	Bytes   int64  // memory in use
 	Readers int
 }
 
-// Stats returns the figures, all 0 for a Journal that is off.
+// Stats returns the current statistics, which are zero if the Backlog is disabled.
 func (j *Journal) Stats() Stats {
 	if j == nil {
 		return Stats{}
@@ -85,7 +87,7 @@ func (j *Journal) oldestLocked() border {
 	return j.end
 }
 
-// seekLocked returns the last border that it knows before the entry at index.
+// seekLocked returns the last known boundary before the entry at index.
 func (j *Journal) seekLocked(index uint64) (b border, ok bool) {
 	if j.end.index <= index {
 		return j.end, true
@@ -98,14 +100,14 @@ func (j *Journal) seekLocked(index uint64) (b border, ok bool) {
 	return j.begin, j.begin.pos >= j.first && j.begin.index <= index
 }
 
-// atLocked returns the bytes from a position to the end of its chunk.
+// atLocked returns the bytes from pos to the end of its chunk.
 func (j *Journal) atLocked(pos int64) []byte {
 	pos -= j.first
 	return j.chunks[pos/chunkSize].data[pos%chunkSize:]
 }
 
-// trimLocked drops the oldest chunks until room more bytes fit, as far as nobody needs them. It
-// returns one of them, or nil.
+// trimLocked drops the oldest chunks that no reader needs until extra more bytes fit. It returns
+// one dropped chunk for reuse, or nil.
 func (j *Journal) trimLocked(room int64) (free *chunk) {
 	needed := j.end.pos
 	for _, r := range j.readers {
@@ -118,7 +120,7 @@ func (j *Journal) trimLocked(room int64) (free *chunk) {
 	return free
 }
 
-// dismissLocked ends the readers for which why returns an error.
+// failReadersLocked fails and removes the readers for which check returns an error.
 func (j *Journal) dismissLocked(why func(*Reader) error) {
 	j.readers = slices.DeleteFunc(j.readers, func(r *Reader) bool {
 		if r.err = why(r); r.err != nil {
@@ -126,4 +128,12 @@ func (j *Journal) dismissLocked(why func(*Reader) error) {
 		}
 		return r.err != nil
 	})
+}
+
+// Resize changes the Backlog's capacity, keeping the changes that still fit.
+func (j *Journal) Resize(size int64) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.size = max(size, 2*chunkSize)
+	j.trimLocked(0)
 }

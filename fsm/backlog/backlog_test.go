@@ -31,7 +31,7 @@ func open(t *testing.T, j *Journal, from Cursor, o Options) *Reader {
 	return r
 }
 
-// drain returns a line for each change that is there.
+// drain returns one line per available change.
 func drain(t *testing.T, r *Reader) (lines []string) {
 	t.Helper()
 	for {
@@ -74,8 +74,8 @@ func TestAChangeComesBackAsItWasAdded(t *testing.T) {
 	}
 }
 
-// TestAgainstAList writes changes of all sizes, joins some and takes some back. A reader from any
-// cursor gets what a plain list has from there on.
+// TestAgainstModel writes, groups and undoes changes of all sizes. A reader from any cursor must
+// match a plain list.
 func TestAgainstAList(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	const size = 8 * chunkSize
@@ -154,7 +154,7 @@ func TestAReaderKeepsWhatItHasNotRead(t *testing.T) {
 	}
 }
 
-// TestReadersShareALargeChange: else 80 readers would make 8 GB of a value of 100 MB.
+// Without sharing, 80 readers of a 100 MB value would use 8 GB.
 func TestReadersShareALargeChange(t *testing.T) {
 	j, w := New(1<<20, 0, new(sync.Mutex), new(sync.Mutex))
 	readers := make([]*Reader, 8)
@@ -192,7 +192,7 @@ func TestGaps(t *testing.T) {
 	entry(w, 1, 10)
 	entry(w, 2, 1<<20)
 	if s := j.Stats(); s.Oldest != After(2) || s.Bytes != 0 {
-		t.Errorf("after an entry that is larger than the journal: %+v", s)
+		t.Errorf("after an entry that is larger than the backlog: %+v", s)
 	}
 	r := open(t, j, After(2), Options{})
 	w.Reset(50)
@@ -207,7 +207,7 @@ func TestGaps(t *testing.T) {
 		t.Errorf("from a cursor that was yet to come: %q", got)
 	}
 	if _, err := (*Journal)(nil).Open(After(0), Options{}); !errors.Is(err, ErrOff) {
-		t.Errorf("without a journal: %v", err)
+		t.Errorf("without a backlog: %v", err)
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestEntriesWithoutChangesAreKept: those at the beginning too, although no chunk has their borders.
+// Leading entries without changes are readable, although no chunk holds their boundaries.
 func TestEntriesWithoutChangesAreKept(t *testing.T) {
 	j, w := New(1<<20, 0, new(sync.Mutex), new(sync.Mutex))
 	for _, start := range []uint64{0, 10} {

@@ -8,21 +8,21 @@ import (
 	"fmt"
 )
 
-// Form numbers the form of effects. Programs with the same Form make the same changes of the
-// same log. So a place within an entry, or a count of bytes, only means something together with
-// it. Raise it whenever an entry gives other changes than before.
+// Form is the version of the effect encoding. Binaries with the same Form produce the same changes
+// from the same log, so Cursor.Place and byte offsets are comparable only within one Form.
+// Increment it whenever an entry's changes differ.
 const Form = 1
 
-// Cursor is the position of a change. It means the same on all nodes.
+// Cursor identifies a change. It is valid on every node.
 type Cursor struct {
-	Index uint64 // of the log entry
-	Place uint32 // among the entry's changes, from 0
+	Index uint64 // log index
+	Place uint32 // zero-based position among the entry's changes
 }
 
 // After returns the cursor that follows all changes of the entries up to index.
 func After(index uint64) Cursor { return Cursor{Index: index + 1} }
 
-// Next returns the cursor from which to go on after the change at c.
+// Next returns the cursor at which to resume after the change at c.
 func (c Cursor) Next() Cursor { return Cursor{c.Index, c.Place + 1} }
 
 // Compare returns -1, 0 or 1 if c is before, at or after other.
@@ -33,7 +33,7 @@ func (c Cursor) Compare(other Cursor) int {
 // Type is the type of a value.
 type Type uint8
 
-// The types. None is for changes without keys, such as FLUSHDB and FUNCTION LOAD.
+// Value types. None is for changes without keys, such as FLUSHDB and FUNCTION LOAD.
 const (
 	None Type = iota
 	String
@@ -44,12 +44,12 @@ const (
 	Stream
 )
 
-// String is the name that the command TYPE gives.
+// String returns the name used by the TYPE command.
 func (t Type) String() string {
 	return [...]string{"none", "string", "list", "set", "zset", "hash", "stream"}[t]
 }
 
-// Cause says why something changed.
+// Cause is the reason for a change.
 type Cause uint8
 
 // The causes.
@@ -59,36 +59,36 @@ const (
 	Evicted       // the effect is DEL
 )
 
-// String is "command", "expired" or "evicted".
+// String returns "command", "expired" or "evicted".
 func (c Cause) String() string { return [...]string{"command", "expired", "evicted"}[c] }
 
-// Subject says what a change is about.
+// Subject describes what a change affects.
 type Subject struct {
-	DB int // the database in which the effect runs
-	// Keys are the keys that it changes, without those that it only reads. There are none if it
-	// is about whole databases or about functions. MSET may have one twice.
+	DB int
+	// Keys lists the keys written, not those only read. It is empty for changes to whole databases
+	// or to functions. MSET may repeat a key.
 	Keys  [][]byte
-	Type  Type // of their values; for a key that is removed, of the value that it had
+	Type  Type // for a removed key, the type it had
 	Cause Cause
 }
 
-// Change is one effect: a command that does to a copy of the data what was done here.
+// Change is one effect: a command that reproduces a write on a copy of the data.
 type Change struct {
 	Subject
 	Cursor Cursor
-	Time   int64 // of the entry, in Unix milliseconds of the wall clock
-	// Begins and Ends mark the first and the last of several changes that happened in one step:
-	// in a transaction, a script or a single command. They belong between MULTI and EXEC, and are
-	// always in one entry. A change that happened alone has neither.
+	Time   int64 // the entry's wall-clock time, in Unix milliseconds
+	// Begins and Ends mark the first and last change of an atomic group: a transaction, a script,
+	// or a command with several effects. A group belongs inside MULTI/EXEC and never spans entries.
+	// A lone change has neither flag.
 	Begins, Ends bool
 	// RESP is the command as an array of bulk strings. Its name is in upper case.
 	RESP []byte
-	// Offset is the sum of len(RESP) over all earlier changes since this Journal was made. Other
-	// nodes count from elsewhere: only differences are the same there, and none across a gap.
+	// Offset is the sum of len(RESP) over all earlier changes in this Backlog. Each node has its
+	// own origin, so only differences are comparable, and not across a gap.
 	Offset int64
 }
 
-// Args appends the words of the command to dst. They point into c.RESP.
+// Args appends the command's arguments to dst. They alias c.RESP.
 func (c *Change) Args(dst [][]byte) [][]byte {
 	rest := c.RESP[bytes.IndexByte(c.RESP, '\n')+1:]
 	for len(rest) > 0 {
@@ -102,43 +102,43 @@ func (c *Change) Args(dst [][]byte) [][]byte {
 	return dst
 }
 
-// ErrOff says that this node keeps no journal.
+// ErrOff means that the backlog is disabled on this node.
 var ErrOff = errors.New("this node keeps no journal of changes")
 
-// ErrBehind ends a Reader that has left more unread than it may.
+// ErrBehind means that a Reader's lag exceeded Options.MaxLag.
 var ErrBehind = errors.New("the reader is too far behind the changes")
 
-// ErrClosed is what a Reader returns after Close.
+// ErrClosed is returned by a Reader after Close.
 var ErrClosed = errors.New("the reader of changes is closed")
 
-// GoneError says that changes are not in the journal: newer ones have taken their room, or a
-// snapshot has replaced the state.
+// GoneError means that the requested changes are no longer available: they were overwritten, or a
+// snapshot replaced the state.
 type GoneError struct {
-	Oldest Cursor // from here on the journal is complete
+	Oldest Cursor // oldest available cursor
 }
 
 func (e *GoneError) Error() string {
 	return fmt.Sprintf("the changes before log index %d are no longer kept", e.Oldest.Index)
 }
 
-// A stored change is a head, its keys, each after four bytes of length, and its command. These
-// are the places of the head's fields.
+// A stored change is a header, its keys (each with a 4-byte length), and its command. These are the
+// offsets of the header fields.
 const (
 	atBegins  = 0
 	atEnds    = 1
 	atDB      = 2
-	atKind    = 3 // Type, and Cause in the upper half
+	atKind    = 3 // Type in the low nibble, Cause in the high
 	atPlace   = 4
 	atIndex   = 8
 	atTime    = 16
-	atKeys    = 24 // how many bytes they take
-	atCommand = 32 // and how many it takes
+	atKeys    = 24 // size of the keys
+	atCommand = 32 // size of the command
 	headSize  = 40
 )
 
 var le = binary.LittleEndian
 
-// sizeOf returns how many bytes a stored change has.
+// sizeOf returns the total size of a stored change, given its header.
 func sizeOf(head []byte) int {
 	return headSize + int(le.Uint64(head[atKeys:])+le.Uint64(head[atCommand:]))
 }
@@ -147,7 +147,7 @@ func cursorOf(head []byte) Cursor {
 	return Cursor{le.Uint64(head[atIndex:]), le.Uint32(head[atPlace:])}
 }
 
-// decode makes c point into a stored change.
+// decode sets c to alias the stored change b.
 func (c *Change) decode(b []byte) {
 	c.Begins, c.Ends, c.DB = b[atBegins] != 0, b[atEnds] != 0, int(b[atDB])
 	c.Type, c.Cause = Type(b[atKind]&15), Cause(b[atKind]>>4)

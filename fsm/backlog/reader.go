@@ -2,52 +2,52 @@ package backlog
 
 import "slices"
 
-// DefaultKeep is the default of Options.Keep. The longest value fits in, with room to spare.
+// DefaultMaxLag is the default of Options.MaxLag. It comfortably fits the longest value.
 const DefaultKeep = 1 << 30
 
-// Options are a Reader's own settings.
+// Options configures a Reader.
 type Options struct {
-	// Keep is how many bytes the Reader may leave unread before it fails with ErrBehind. The
-	// Journal grows beyond its size to hold them. 0 means DefaultKeep, and less than the Journal's
-	// size means that size.
+	// MaxLag is how many bytes the Reader may leave unread before it fails with ErrBehind. The
+	// Backlog grows to retain them. 0 means DefaultMaxLag. It is raised to at least the Backlog's
+	// size.
 	Keep int64
-	// Wake, if set, is called after each entry, even one without changes, and when the Reader
-	// fails. It must not wait, nor call the Journal, a Reader or the Machine. It usually sends to a
-	// channel with room for one, unless that is full.
+	// Wake, if set, is called after every entry, even one without changes, and when the Reader
+	// fails. It must not block or call the Backlog, a Reader or the Machine. Typically it does a
+	// non-blocking channel send.
 	Wake func()
 }
 
-// Reader returns changes in their order, each once. It belongs to one goroutine, but any may call
-// Close and Unread.
+// Reader returns changes in order, each exactly once. Only Close, Err and Unread are safe for
+// concurrent use.
 type Reader struct {
 	j    *Journal
 	from Cursor
 	keep int64
 	wake func()
 
-	pos   int64 // guarded by j.mu; up to here the journal was copied to buf
+	pos   int64 // guarded by j.mu; end of the data copied to buf
 	err   error // guarded by j.mu
-	large large // guarded by j.mu; the last change, if it was one
+	large large // guarded by j.mu; set if the last change was large
 
 	buf    []byte
-	used   int   // so much of buf was returned or skipped
-	offset int64 // of the change at used
+	used   int   // bytes of buf consumed
+	offset int64 // Offset of the change at buf[used]
 	seen   uint64
 	change Change
 }
 
-// largeSize is from where on the Readers that have a change at the same time share one copy of it.
+// largeSize is the size above which concurrent Readers share one copy of a change.
 const largeSize = 32 * chunkSize
 
-// large is such a copy. Its bytes never change.
+// sharedChange is an immutable copy of a large change.
 type large struct {
 	pos   int64
 	bytes []byte
 }
 
-// Open returns a Reader of the changes at and after from. It must be closed. If this node has
-// not come that far yet, the Reader returns nothing until it has. The error is ErrOff, or a
-// *GoneError if from is before the oldest cursor. The log begins at index 1.
+// Open returns a Reader of the changes at and after from, which the caller must close. If this node
+// has not reached from yet, the Reader returns nothing until it does. The error is ErrOff, or a
+// *GoneError if from is too old. The log starts at index 1.
 func (j *Journal) Open(from Cursor, o Options) (*Reader, error) {
 	if j == nil {
 		return nil, ErrOff
@@ -69,9 +69,9 @@ func (j *Journal) Open(from Cursor, o Options) (*Reader, error) {
 	return r, nil
 }
 
-// Next returns the next change, which is valid until the next call and must not be changed. It
-// returns nil if there is none yet: then wait for Options.Wake. That never happens within an entry.
-// The error is ErrBehind, ErrClosed or a *GoneError, and stays.
+// Next returns the next change, which is read-only and valid until the next call. If there is none
+// yet, it returns nil, and the caller should wait for Options.Wake; this never happens in the
+// middle of an entry. Errors are permanent: ErrBehind, ErrClosed or a *GoneError.
 func (r *Reader) Next() (*Change, error) {
 	for {
 		stored, err := r.take()
@@ -88,7 +88,7 @@ func (r *Reader) Next() (*Change, error) {
 	}
 }
 
-// take returns the next change as it is stored, or nil.
+// take returns the next change in stored form, or nil.
 func (r *Reader) take() ([]byte, error) {
 	if r.large.bytes != nil {
 		r.change = Change{}
@@ -113,8 +113,8 @@ func (r *Reader) take() ([]byte, error) {
 	}
 }
 
-// takeLarge returns the change of that size whose beginning is in buf. Readers take turns at this,
-// so that the first one copies it for all.
+// takeLarge returns the large change that starts in buf. Readers are serialized here, so that only
+// the first makes a copy.
 func (r *Reader) takeLarge(size int) ([]byte, error) {
 	r.j.turn.Lock()
 	defer r.j.turn.Unlock()
@@ -132,14 +132,14 @@ func (r *Reader) takeLarge(size int) ([]byte, error) {
 	return l.bytes, nil
 }
 
-// hold notes the large change that the Reader has, and where it goes on.
+// hold publishes the Reader's shared change and its next position.
 func (r *Reader) hold(l large, pos int64) {
 	r.j.mu.Lock()
 	defer r.j.mu.Unlock()
 	r.large, r.pos = l, pos
 }
 
-// held returns the large change at a position, if a Reader has it.
+// findShared returns another Reader's copy of the change at pos, or nil.
 func (j *Journal) held(pos int64) []byte {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -151,7 +151,7 @@ func (j *Journal) held(pos int64) []byte {
 	return nil
 }
 
-// makeRoom makes buf begin with what is left of it, and large enough for a change of want bytes.
+// reserve compacts buf and ensures capacity for a change of want bytes.
 func (r *Reader) makeRoom(want int) {
 	rest, size := r.buf[r.used:], max(want, chunkSize)
 	switch {
@@ -163,7 +163,7 @@ func (r *Reader) makeRoom(want int) {
 	r.used = 0
 }
 
-// fetch copies up to one chunk to buf, and says whether there was anything.
+// fetch copies up to one chunk into buf, and reports whether there was any data.
 func (r *Reader) fetch() (more bool, err error) {
 	j := r.j
 	j.mu.Lock()
@@ -182,14 +182,14 @@ func (r *Reader) fetch() (more bool, err error) {
 	return true, nil
 }
 
-// Seen returns the index up to which Next has returned all changes that were asked for. After Next
-// has returned nil, that is the last entry of this node, even if it changed nothing.
+// Seen returns the log index up to which Next has returned all requested changes. After Next
+// returns nil, this is the node's last entry, even if that changed nothing.
 func (r *Reader) Seen() uint64 { return r.seen }
 
-// Offset returns the Offset of the change after the last one that Next has returned or skipped.
+// Offset returns the Offset of the next change.
 func (r *Reader) Offset() int64 { return r.offset }
 
-// Unread returns about how many bytes the Journal keeps for this Reader.
+// Unread returns the approximate number of bytes retained for this Reader.
 func (r *Reader) Unread() int64 {
 	r.j.mu.Lock()
 	defer r.j.mu.Unlock()
@@ -199,14 +199,14 @@ func (r *Reader) Unread() int64 {
 	return r.j.end.pos - r.pos
 }
 
-// Err returns the error that has ended the Reader, or nil. Any goroutine may call it.
+// Err returns the error that ended the Reader, or nil.
 func (r *Reader) Err() error {
 	r.j.mu.Lock()
 	defer r.j.mu.Unlock()
 	return r.err
 }
 
-// Close frees what was kept for the Reader. Wake is not called after it.
+// Close releases the data retained for the Reader. Wake is not called afterwards.
 func (r *Reader) Close() {
 	j := r.j
 	j.mu.Lock()

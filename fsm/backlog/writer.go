@@ -2,32 +2,32 @@ package backlog
 
 import "strconv"
 
-// Writer adds the changes of one entry after the other. It belongs to whoever applies the log.
-// Readers see nothing of an entry before Commit.
+// Writer appends changes, one entry at a time. Only the goroutine that applies the log may use it.
+// Readers see an entry only after Commit.
 type Writer struct {
 	j     *Journal
 	index uint64
 	time  int64
 	at    Mark
-	free  []byte // the rest of the chunk at at.pos
-	// lost says that the entry is larger than the journal, and that no reader keeps it. Its
-	// changes are only counted.
+	free  []byte // unused tail of the chunk at at.pos
+	// discard is set if the entry exceeds the backlog and no reader needs it. Its changes are then
+	// only counted.
 	lost bool
 	line [32]byte
 }
 
-// Mark is a place between two changes of the entry that is being written.
+// Mark is a position between two changes of the current entry.
 type Mark struct {
 	pos    int64
-	last   int64 // the position of the change before
+	last   int64 // position of the previous change
 	offset int64
 	place  uint32
 }
 
-// Begin starts the entry at index. time is the entry's, by the wall clock.
+// Begin starts the entry at index, with the given wall-clock time.
 func (w *Writer) Begin(index uint64, time int64) { w.index, w.time, w.at.place = index, time, 0 }
 
-// Add adds a change. It copies what it is given, and writes the command's name in upper case.
+// Add appends a copy of a change, with the command name in upper case.
 func (w *Writer) Add(s *Subject, args [][]byte) {
 	keys, command := 0, lineSize(len(args))
 	for _, key := range s.Keys {
@@ -56,7 +56,7 @@ func (w *Writer) Add(s *Subject, args [][]byte) {
 	w.spread(s.Keys, args)
 }
 
-// encode appends keys and command to b, which has room for them.
+// encode appends the keys and the command to b, which must have enough capacity.
 func encode(b []byte, keys, args [][]byte) {
 	for _, key := range keys {
 		b = append(le.AppendUint32(b, uint32(len(key))), key...)
@@ -68,7 +68,7 @@ func encode(b []byte, keys, args [][]byte) {
 	}
 }
 
-// spread is encode for a change that does not fit into the chunk.
+// encodeSplit is encode for a change that spans chunks.
 func (w *Writer) spread(keys, args [][]byte) {
 	line := w.line[:0]
 	for _, key := range keys {
@@ -111,7 +111,7 @@ func appendUpper(b, name []byte) []byte {
 	return b
 }
 
-// write copies chunk by chunk, so the runtime can interrupt it.
+// write copies one chunk at a time, so that it stays preemptible.
 func (w *Writer) write(b []byte) {
 	for len(b) > 0 && !w.lost {
 		if len(w.free) == 0 {
@@ -122,8 +122,8 @@ func (w *Writer) write(b []byte) {
 	}
 }
 
-// expect prepares for n more bytes. It ends the readers that would be too far behind, and gives
-// up the entry if there is no room for it. So a huge value is not copied for nobody.
+// reserve prepares for n more bytes. It fails the readers that would lag too far, and discards the
+// entry if it cannot fit, to avoid a useless copy of a huge value.
 func (w *Writer) expect(n int64) {
 	j := w.j
 	j.mu.Lock()
@@ -141,7 +141,7 @@ func (w *Writer) expect(n int64) {
 	}
 }
 
-// grow adds a chunk: the oldest one, if it can go.
+// grow adds a chunk, reusing the oldest if possible.
 func (w *Writer) grow() {
 	j := w.j
 	j.mu.Lock()
@@ -159,10 +159,10 @@ func (w *Writer) grow() {
 	j.mu.Unlock()
 }
 
-// Mark returns the place after the last change.
+// Mark returns the current position.
 func (w *Writer) Mark() Mark { return w.at }
 
-// Join makes one step of the changes since a Mark, if there are several (see Change.Begins).
+// Join makes the changes since a Mark an atomic group, if there are several; see Change.Begins.
 func (w *Writer) Join(since Mark) {
 	if w.at.place-since.place < 2 || w.lost {
 		return
@@ -173,7 +173,7 @@ func (w *Writer) Join(since Mark) {
 	w.j.atLocked(w.at.last + atEnds)[0] = 1
 }
 
-// Undo takes back the changes since a Mark.
+// Undo discards the changes since a Mark.
 func (w *Writer) Undo(since Mark) {
 	j := w.j
 	if w.at = since; w.lost {
@@ -189,7 +189,7 @@ func (w *Writer) Undo(since Mark) {
 	}
 }
 
-// Commit shows readers all entries up to index. An entry without changes needs no Begin.
+// Commit makes the entries up to index visible to readers. An entry without changes needs no Begin.
 func (w *Writer) Commit(index uint64) {
 	if w.lost {
 		w.Reset(index)
@@ -212,7 +212,7 @@ func (w *Writer) Commit(index uint64) {
 	}
 }
 
-// Reset makes a gap: the journal begins anew after the entry at index, and all readers fail.
+// Reset restarts the backlog after the entry at index, and fails all readers.
 func (w *Writer) Reset(index uint64) {
 	j := w.j
 	j.mu.Lock()

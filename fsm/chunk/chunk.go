@@ -1,7 +1,6 @@
-// Package chunk takes a proposal through the log that is too large for one entry. Its
-// binary form is cut into pieces. Each piece is a command in an ordinary entry, and with
-// the last one the proposal is complete. The package knows how pieces look and how they
-// are put together. It does not know what the commands mean.
+// Package chunk splits a proposal that is too large for one log entry, and reassembles it. Each
+// chunk is a system command in an ordinary entry, and the proposal runs when the last chunk is
+// applied. The package does not interpret the commands.
 package chunk
 
 import (
@@ -10,22 +9,21 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// name is the name of a piece's command. No client can send it: it only counts in system
-// proposals.
+// name is the system command that carries a chunk.
 const name = "PIECE"
 
-// Piece is a part of a proposal's binary form.
+// Chunk is a slice of a serialized proposal.
 type Piece struct {
-	ID   uint64 // of the proposal
-	Size int    // of its whole form, in bytes
-	At   int    // where in it the piece begins
+	ID   uint64 // identifies the proposal
+	Size int    // total size of the serialized proposal
+	At   int    // offset of Data within it
 	Data []byte
 }
 
-// Last says whether this piece completes the proposal.
+// Last reports whether p completes the proposal.
 func (p *Piece) Last() bool { return p.At+len(p.Data) == p.Size }
 
-// Proposal returns the piece as a proposal for an entry.
+// Proposal wraps p in a system proposal.
 func (p *Piece) Proposal() entry.Proposal {
 	head := binary.LittleEndian.AppendUint64(nil, p.ID)
 	head = binary.AppendUvarint(head, uint64(p.Size))
@@ -33,8 +31,7 @@ func (p *Piece) Proposal() entry.Proposal {
 	return entry.Proposal{System: true, Commands: []entry.Command{{Args: [][]byte{[]byte(name), head, p.Data}}}}
 }
 
-// Of returns the piece in a proposal. is says whether there is one. An invalid piece has
-// the size 0.
+// Of extracts the chunk from p, and reports whether p carries one. A malformed chunk has Size 0.
 func Of(p *entry.Proposal) (piece Piece, is bool) {
 	if !p.System || len(p.Commands) != 1 || len(p.Commands[0].Args) == 0 || string(p.Commands[0].Args[0]) != name {
 		return Piece{}, false

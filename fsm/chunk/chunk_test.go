@@ -39,8 +39,7 @@ func proposal(rnd *rand.Rand) (p, want *entry.Proposal) {
 	return p, want
 }
 
-// Cut and Join give the same proposal, whatever the lengths, even if one piece or all of
-// them are made again.
+// Split and Join round-trip at any chunk size, even if chunks are regenerated.
 func TestCutAndJoin(t *testing.T) {
 	for seed := range tier.Size[uint64](10, 300) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
@@ -51,11 +50,11 @@ func TestCutAndJoin(t *testing.T) {
 		for n := 0; ; n++ {
 			piece := c.Next(most)
 			if len(piece.Data) == 0 {
-				t.Fatalf("seed %d: an empty piece at %d of %d", seed, piece.At, piece.Size)
+				t.Fatalf("seed %d: an empty chunk at %d of %d", seed, piece.At, piece.Size)
 			}
 			switch rnd.IntN(40) {
 			case 0:
-				continue // it was not logged: once more
+				continue // not logged, so retry
 			case 1:
 				if n < 1000 {
 					c.Restart()
@@ -65,11 +64,11 @@ func TestCutAndJoin(t *testing.T) {
 			wire := piece.Proposal()
 			got, is := Of(&wire)
 			if !is || !reflect.DeepEqual(got, piece) {
-				t.Fatalf("seed %d: a piece at %d of %d became one at %d of %d", seed, piece.At, piece.Size, got.At, got.Size)
+				t.Fatalf("seed %d: a chunk at %d of %d became one at %d of %d", seed, piece.At, piece.Size, got.At, got.Size)
 			}
 			whole, taken := s.Put(got, int64(n))
 			if !taken {
-				t.Fatalf("seed %d: the piece at %d was not taken", seed, piece.At)
+				t.Fatalf("seed %d: the chunk at %d was not taken", seed, piece.At)
 			}
 			c.Advance()
 			if !piece.Last() {
@@ -85,7 +84,7 @@ func TestCutAndJoin(t *testing.T) {
 			break
 		}
 		if _, left := s.Due(); left {
-			t.Fatalf("seed %d: the whole is on the shelf still", seed)
+			t.Fatalf("seed %d: the complete proposal is still buffered", seed)
 		}
 	}
 }
@@ -102,15 +101,15 @@ func TestShelf(t *testing.T) {
 			t.Errorf("piece %d of proposal %d: taken is %v", p.At, p.ID, taken)
 		}
 	}
-	put(piece(1, 10, 4, 2), 1, false) // nothing begins there
+	put(piece(1, 10, 4, 2), 1, false) // no first chunk
 	put(piece(1, 10, 0, 4), 1, true)
 	put(piece(2, 10, 0, 5), 2, true)
 	put(piece(1, 10, 5, 2), 3, false) // a gap
-	put(piece(1, 10, 3, 2), 3, false) // twice
-	put(piece(1, 11, 4, 2), 3, false) // another size
+	put(piece(1, 10, 3, 2), 3, false) // duplicate
+	put(piece(1, 11, 4, 2), 3, false) // wrong size
 	put(piece(1, 10, 4, 2), 3, true)
 	shown := s.Parts()
-	put(piece(2, 10, 0, 3), 4, true) // anew
+	put(piece(2, 10, 0, 3), 4, true) // restart
 	if len(shown) != 2 || len(shown[0].Data) != 6 || len(shown[1].Data) != 5 {
 		t.Errorf("what was shown changed: %v", shown)
 	}
@@ -120,7 +119,7 @@ func TestShelf(t *testing.T) {
 	s.Expire(3 + patience)
 	put(piece(1, 10, 6, 1), 5, false)
 	put(piece(2, 10, 3, 1), 5, true)
-	put(piece(3, Most, 0, 1), 6, true) // needs all the room
+	put(piece(3, Most, 0, 1), 6, true) // evicts all others
 	put(piece(2, 10, 4, 1), 7, false)
 	s.Clear()
 	if _, left := s.Due(); left {
@@ -128,8 +127,7 @@ func TestShelf(t *testing.T) {
 	}
 }
 
-// Arbitrary bytes are refused or are a proposal. Nothing panics, and no more memory is
-// allocated than they need.
+// Arbitrary input must not panic or cause excessive allocation.
 func FuzzJoin(f *testing.F) {
 	rnd := rand.New(rand.NewPCG(1, 1))
 	for range 5 {

@@ -1,7 +1,6 @@
-// Package dedup is the replicated memory of what was done already: clients' sessions with the
-// replies to their latest commands, the replies to requests with an idempotency key, and the last
-// fencing number. It does not know what the commands and replies mean. Times are those of the
-// log's clock, in milliseconds.
+// Package dedup holds the replicated state for exactly-once execution: client sessions with their
+// recent replies, replies stored under idempotency keys, and the last fencing token. It does not
+// interpret commands or replies. All times are log time in milliseconds.
 package dedup
 
 import (
@@ -10,68 +9,68 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
 
-// The limits are behaviour: other ones need a new cluster version.
+// Changing any of these limits requires a new cluster version.
 const (
-	// MostSessions can be open at once.
+	// MaxSessions caps the open sessions.
 	MostSessions = 100_000
-	// ownerShare is how many sessions an owner may have for each that is still free. So one takes
-	// nine tenths of what the others have left at most.
+	// ownerShare is how many sessions one owner may hold per free slot, so an owner takes at most
+	// 90% of what the others leave.
 	ownerShare = 9
-	// Window is how many replies a session keeps: those with the highest sequence numbers.
+	// Window is how many replies a session retains, by highest sequence number.
 	Window = 1 << 16
-	// MostReply is the length of the longest reply that is kept.
+	// MaxReply is the length of the longest reply that is stored.
 	MostReply = 256 << 10
-	// MostSessionBytes is what the replies of one session may take, MostBytes those of all.
+	// MaxSessionBytes caps the replies of one session, and MaxBytes those of all sessions.
 	MostSessionBytes = 16 << 20
 	MostBytes        = 128 << 20
-	// MostRequests is how many idempotency keys are known at once, each for RequestLifetime.
+	// MaxRequests caps the idempotency keys. Each is retained for RequestLifetime.
 	MostRequests    = 1_000_000
 	RequestLifetime = 60 * 60 * 1000
 )
 
-// Memory is all that is remembered. The zero value is empty. It must not be copied, and only
-// one goroutine may use it, or several that only read.
+// Store holds the deduplication state. The zero value is empty. It must not be copied. Concurrent
+// reads are safe, but writes need exclusive access.
 type Memory struct {
 	sessions table // by id
-	replies  table // by the session's id, then by sequence number
+	replies  table // by session id, then sequence number
 	requests table // by the two halves of a Name
 	fence    uint64
 
-	// The rest follows from the above.
-	due    table // by the end of a lifetime; the key is a session's id or a Name
-	sizes  table // sessions that have a KiB or more, by KiB; the key is the id
-	bytes  int   // of all sessions' replies
-	owners table // how many sessions each has; the key is the owner
+	// The remaining fields are derived from those above.
+	due    table // by deadline; the key is a session id or a Name
+	sizes  table // sessions of at least 1 KiB, by size in KiB; the key is the id
+	bytes  int   // total size of all sessions' replies
+	owners table // session count by owner
 	cursor dict.Cursor[dict.None]
 }
 
 type table = dict.Table[dict.None]
 
-// Reply is what is kept of a command that was done.
+// Reply is the stored result of a command.
 type Reply struct {
-	// Checksum tells the command from others.
+	// Checksum identifies the command.
 	Checksum uint64
-	// Text is empty if the reply was too long. It is valid until the Memory changes.
+	// Text is empty if the reply was too long. It is valid until the Store changes.
 	Text []byte
 }
 
 func replyOf(data []byte) Reply { return Reply{binary.BigEndian.Uint64(data), data[8:]} }
 
-// Fence returns a fencing number for a write in the entry with this index: the index, or the
-// next number if that was given out already.
+// Fence returns a fencing token for a write at the given log index: the index itself, or the
+// previous token plus one if that is higher.
 func (m *Memory) Fence(index uint64) uint64 {
 	m.fence = max(index, m.fence+1)
 	return m.fence
 }
 
-// Due returns when the next lifetime ends.
+// Due returns the earliest deadline of a session or idempotency key.
 func (m *Memory) Due() (at int64, ok bool) {
 	pos, _, ok := m.due.Min()
 	return int64(pos), ok
 }
 
-// Expire removes up to most sessions, replies and requests whose time is over. Nobody sees
-// those that are left.
+// Expire removes up to limit expired sessions, replies and idempotency keys. Any that remain are
+// already invisible.
 func (m *Memory) Expire(now int64, most int) {
 	for ; most > 0; most-- {
 		at, r, ok := m.due.Min()
@@ -97,5 +96,5 @@ func (m *Memory) remove(t *table, pos uint64, key []byte) {
 	}
 }
 
-// number returns bytes that sort as the numbers do.
+// number encodes n so that byte order matches numeric order.
 func number(n uint64) []byte { return binary.BigEndian.AppendUint64(make([]byte, 0, 8), n) }

@@ -12,7 +12,7 @@ func forgot(m *Memory, id, seq uint64) bool {
 	return s.Forgot(seq)
 }
 
-// The window has the highest numbers. Whatever it has dropped is known to be dropped.
+// The window retains the highest sequence numbers, and reports the others as dropped.
 func TestWindow(t *testing.T) {
 	m := new(Memory)
 	m.Open(7, nil, 10, 0)
@@ -36,8 +36,7 @@ func TestWindow(t *testing.T) {
 	}
 }
 
-// If all sessions together have too much, the small ones lose nothing. A restored Memory chooses
-// the same.
+// When the Store is over its limit, only the largest sessions lose replies, also after a restore.
 func TestLargestSessionPays(t *testing.T) {
 	m, long := new(Memory), make([]byte, MostReply)
 	for id := range uint64(10) {
@@ -57,7 +56,7 @@ func TestLargestSessionPays(t *testing.T) {
 	fill(m, 58, 60)
 	fill(restored, 58, 60)
 	if m.bytes > MostBytes || forgot(m, 0, 1) || !forgot(m, 5, 1) {
-		t.Errorf("%d bytes, or the wrong session has paid", m.bytes)
+		t.Errorf("%d bytes, or the wrong session was trimmed", m.bytes)
 	}
 	for id := range uint64(10) {
 		a, _ := m.session(id)
@@ -67,7 +66,7 @@ func TestLargestSessionPays(t *testing.T) {
 	}
 }
 
-// One owner cannot take all sessions, and a restored Memory knows who has how many.
+// One owner cannot take all sessions, also after a restore.
 func TestOwnersLeaveRoom(t *testing.T) {
 	next := uint64(0)
 	take := func(m *Memory, owner string) (n int) {
@@ -105,6 +104,6 @@ func TestFrozenStays(t *testing.T) {
 	keep(m, 1, 2, []byte("s"))
 	m.Expire(100, 100)
 	if form() != before {
-		t.Error("it has changed with the Memory")
+		t.Error("the snapshot changed with the Store")
 	}
 }

@@ -8,42 +8,42 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
 
-// The stored form is a row of parts. Each has its kind, numbers of 8 bytes (big endian), and
-// then bytes up to its end.
+// A Store is serialized as a sequence of parts. Each has a kind byte, some 8-byte big-endian
+// numbers, and trailing bytes.
 const (
-	partFence   = 1 // the last fencing number
-	partSession = 2 // id, lifetime, its end, the highest dropped sequence number; the owner
-	partReply   = 3 // session, sequence number, checksum; the reply
-	partRequest = 4 // the two halves of the Name, the end of the lifetime, checksum; the reply
+	partFence   = 1 // last fencing token
+	partSession = 2 // id, lifetime, deadline, highest dropped sequence number; owner
+	partReply   = 3 // session, sequence number, checksum; reply
+	partRequest = 4 // both halves of the Name, deadline, checksum; reply
 )
 
-// Frozen is a Memory at one point in time. Any goroutine may read it while the Memory goes on.
+// Frozen is a snapshot of a Store. Any goroutine may read it while the Store changes.
 type Frozen struct {
 	sessions, replies, requests *table
 	fence                       uint64
 }
 
-// Freeze returns the Memory as it is now, in constant time.
+// Freeze returns a snapshot in constant time.
 func (m *Memory) Freeze() *Frozen {
 	return &Frozen{m.sessions.Snapshot(), m.replies.Snapshot(), m.requests.Snapshot(), m.fence}
 }
 
-// Release says that nobody reads f any more. Only who may change the Memory may call it.
+// Release frees the snapshot. Only the Store's writer may call it.
 func (f *Frozen) Release() {
 	f.sessions.Release()
 	f.replies.Release()
 	f.requests.Release()
 }
 
-// Fence is the last fencing number, 0 if there was none.
+// Fence returns the last fencing token, or 0.
 func (f *Frozen) Fence() uint64 { return f.fence }
 
-// Empty says that there are no parts. So it is for nil.
+// Empty reports whether f is nil or has no parts.
 func (f *Frozen) Empty() bool {
 	return f == nil || f.fence == 0 && f.sessions.Len() == 0 && f.requests.Len() == 0
 }
 
-// Parts calls fn with each part of the stored form, until it returns false. fn must not keep it.
+// Parts calls fn with each serialized part until it returns false. fn must not retain the part.
 func (f *Frozen) Parts(fn func(part []byte) bool) {
 	var part []byte
 	more := f.fence == 0 || fn(append([]byte{partFence}, number(f.fence)...))
@@ -61,10 +61,10 @@ func (f *Frozen) Parts(fn func(part []byte) bool) {
 	each(f.requests, partRequest, whole)
 }
 
-// ErrPart says that a part is none that a Memory has written.
-var ErrPart = errors.New("a session, reply or idempotency key cannot be")
+// ErrPart means that a serialized part is invalid.
+var ErrPart = errors.New("invalid session, reply or idempotency key")
 
-// Load adds the next part of a stored form.
+// Load adds the next serialized part.
 func (m *Memory) Load(part []byte) error {
 	if err := m.check(part); err != nil {
 		return err
@@ -118,11 +118,11 @@ func sessionIn(part []byte) Session {
 	}
 }
 
-// Validator runs the checks of Memory.Load on what Frozen.Parts writes. It keeps the sessions, but no
-// replies. The zero value is ready for use.
+// Validator runs the checks of Store.Load on the output of Frozen.Parts. It retains sessions but no
+// replies. The zero value is ready to use.
 type Validator struct {
 	sessions Memory
-	previous [1 + 8*2]byte // the kind and the key of the previous reply or request
+	previous [1 + 8*2]byte // kind and key of the previous reply or request
 }
 
 // Load checks the next part.

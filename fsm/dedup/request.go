@@ -5,10 +5,11 @@ import (
 	"encoding/binary"
 )
 
-// Name stands for an idempotency key of one user.
+// Name is the hash of an owner and an idempotency key.
 type Name [16]byte
 
-// NameOf returns the Name of a user's key. Nobody can find a key that has another user's Name.
+// NameOf returns the Name of an owner's key. The hash is collision-resistant, so one user cannot
+// reach another's replies.
 func NameOf(owner, key []byte) Name {
 	sum := sha256.Sum256(append(append(number(uint64(len(owner))), owner...), key...))
 	return Name(sum[:len(Name{})])
@@ -16,7 +17,7 @@ func NameOf(owner, key []byte) Name {
 
 func (n *Name) place() (pos uint64, key []byte) { return binary.BigEndian.Uint64(n[:]), n[8:] }
 
-// Request returns the reply that was kept under a Name.
+// Request returns the reply stored under n.
 func (m *Memory) Request(n Name, now int64) (Reply, bool) {
 	r, ok := m.requests.Get(n.place())
 	if !ok || endOf(r.Data) <= now {
@@ -25,14 +26,14 @@ func (m *Memory) Request(n Name, now int64) (Reply, bool) {
 	return replyOf(r.Data[8:]), true
 }
 
-// A request's record has the end of its lifetime, and then the reply.
+// deadlineOf decodes the deadline that precedes the reply in a request record.
 func endOf(data []byte) int64 { return int64(binary.BigEndian.Uint64(data)) }
 
-// TakesRequest says whether there is room for one more. None is dropped before its time: it
-// would be done again.
+// HasCapacity reports whether another idempotency key fits. Keys are never evicted early, because
+// the request could then run twice.
 func (m *Memory) TakesRequest() bool { return m.requests.Len() < MostRequests }
 
-// KeepRequest stores a reply under a Name that has none, or one whose time is over.
+// PutRequest stores a reply under a Name that is unused or expired.
 func (m *Memory) KeepRequest(n Name, r Reply, now int64) {
 	if old, ok := m.requests.Get(n.place()); ok {
 		m.removeRequest(n, endOf(old.Data))

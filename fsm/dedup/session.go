@@ -7,22 +7,22 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
 
-// Session is a session as it was when it was looked up.
+// Session is a copy of a session's metadata.
 type Session struct {
 	ID       uint64
 	owner    []byte
 	lifetime int64
-	end      int64  // from then on it does not exist
-	floor    uint64 // the highest sequence number whose reply was dropped
-	count    int    // of its replies
-	bytes    int    // that they take
+	end      int64  // expires at this time
+	floor    uint64 // highest sequence number whose reply was dropped
+	count    int    // number of replies
+	bytes    int    // size of the replies
 }
 
-// replyCost is what a reply counts besides its text.
+// replyCost is the accounted overhead of a reply.
 const replyCost = 48
 
-// Open begins a session that ends once it was not used for its lifetime. Its id is the first
-// free one from a random number on. ok is false if there are too many, or the owner has its share.
+// Open creates a session that expires after being idle for lifetime. Its id is the first free one
+// at or after random. ok is false if the Store is full or the owner has used up its share.
 func (m *Memory) Open(random uint64, owner []byte, lifetime, now int64) (id uint64, ok bool) {
 	if m.owned(owner) >= ownerShare*(MostSessions-m.sessions.Len()) {
 		return 0, false
@@ -57,26 +57,26 @@ func (m *Memory) countOwned(owner []byte, more int) {
 	}
 }
 
-// Session returns a session. For anybody but its owner it does not exist.
+// Session returns a live session. Sessions are visible only to their owner.
 func (m *Memory) Session(id uint64, owner []byte, now int64) (Session, bool) {
 	s, ok := m.session(id)
 	return s, ok && s.end > now && bytes.Equal(s.owner, owner)
 }
 
-// Close ends a session now.
+// Close expires a session immediately.
 func (m *Memory) Close(id uint64, now int64) {
 	m.change(id, func(s *Session) { s.end = now })
 }
 
-// Renew lets a session's lifetime begin again.
+// Renew restarts a session's lifetime.
 func (m *Memory) Renew(id uint64, now int64) {
 	m.change(id, func(s *Session) { s.end = now + s.lifetime })
 }
 
-// Forgot says that the session can no longer tell whether a sequence number was used.
+// Dropped reports whether seq is too old for the session to know if it was used.
 func (s Session) Forgot(seq uint64) bool { return seq <= s.floor }
 
-// Reply returns what a session has kept for a sequence number.
+// Reply returns the reply stored for a session and sequence number.
 func (m *Memory) Reply(id, seq uint64) (Reply, bool) {
 	r, ok := m.replies.Get(id, number(seq))
 	if !ok {
@@ -85,19 +85,19 @@ func (m *Memory) Reply(id, seq uint64) (Reply, bool) {
 	return replyOf(r.Data), true
 }
 
-// Keep stores the reply for a sequence number that is new to the session. Trim must follow.
+// Put stores the reply for a new sequence number. The caller must call Trim afterwards.
 func (m *Memory) Keep(id, seq uint64, r Reply) {
 	m.put(&m.replies, id, number(seq), append(number(r.Checksum), r.Text...))
 	m.change(id, func(s *Session) { s.count, s.bytes = s.count+1, s.bytes+replyCost+len(r.Text) })
 }
 
-// Trim drops replies until a session is within its limits, and all sessions are within theirs.
-// For that, the session that has the most loses its oldest.
+// Trim drops the oldest replies of session id until it is within its limits, and then those of the
+// largest sessions until the Store is within MaxBytes.
 func (m *Memory) Trim(id uint64) {
 	for s, _ := m.session(id); s.count > Window || s.bytes > MostSessionBytes; s, _ = m.session(id) {
 		m.dropOldest(id)
 	}
-	for m.bytes > MostBytes { // MostSessions of less than a KiB each are not that much
+	for m.bytes > MostBytes { // sessions under 1 KiB cannot add up to MaxBytes, so sizes is not empty
 		_, largest, _ := m.sizes.At(m.sizes.Len() - 1)
 		m.dropOldest(binary.BigEndian.Uint64(largest.Key))
 	}
@@ -114,7 +114,7 @@ func (m *Memory) dropOldest(id uint64) {
 	m.change(id, func(s *Session) { s.floor, s.count, s.bytes = seq, s.count-1, s.bytes-size })
 }
 
-// removeSome removes a reply of a session that has ended, or the session if it has none.
+// reclaim removes one reply of an expired session, or the session itself if none is left.
 func (m *Memory) removeSome(id uint64) {
 	s, _ := m.session(id)
 	if s.count > 0 {
@@ -134,7 +134,7 @@ func (m *Memory) session(id uint64) (Session, bool) {
 	return sessionOf(id, r.Data), true
 }
 
-// A session's record has five numbers of 8 bytes, and then the owner.
+// sessionOf decodes a session record: five 8-byte numbers, then the owner.
 func sessionOf(id uint64, data []byte) Session {
 	n := func(i int) uint64 { return binary.BigEndian.Uint64(data[8*i:]) }
 	return Session{ID: id, lifetime: int64(n(0)), end: int64(n(1)), floor: n(2), count: int(n(3)), bytes: int(n(4)), owner: data[8*5:]}
@@ -147,7 +147,7 @@ func (m *Memory) change(id uint64, fn func(*Session)) {
 	m.save(old, s)
 }
 
-// save stores a session and keeps the indexes right. old is what it replaces, or the zero value.
+// save stores s and updates the indexes. old is the previous value, or zero.
 func (m *Memory) save(old, s Session) {
 	data := make([]byte, 0, 8*5+len(s.owner))
 	for _, n := range [...]uint64{uint64(s.lifetime), uint64(s.end), s.floor, uint64(s.count), uint64(s.bytes)} {

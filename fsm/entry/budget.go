@@ -1,16 +1,15 @@
 package entry
 
-// Budget limits what one entry may cost. The leader chooses it and logs it with the entry, so
-// every replica stops at the same command. The zero value limits nothing, and entries below
-// feature.Budgets have no other.
+// Budget limits the cost of one entry. The leader logs it with the entry, so every replica stops at
+// the same command. The zero value, which all entries below feature.Budgets have, means no limit.
 type Budget struct {
-	// Steps is the work after which the entry starts no further command, in steps of about 10 ns.
+	// Steps is the work, in units of about 10 ns, after which the entry starts no further command.
 	Steps int64
-	// MaxMemory is the leader's maxmemory, or 0. If it is set, the entry's evictions are
-	// candidates: they are only evicted as far as the keyspace exceeds the limit.
+	// MaxMemory is the leader's maxmemory, or 0. If it is set, the entry's victims are evicted only
+	// while the keyspace exceeds the limit.
 	MaxMemory int64
-	// Threshold is the size of the keyspace above which no command that needs memory starts. It
-	// equals MaxMemory, except while the keyspace shrinks to a limit that was lowered.
+	// Threshold is the keyspace size above which no command that needs memory starts. It equals
+	// MaxMemory, except while the keyspace is shrinking to a lowered limit.
 	Threshold int64
 	// Evicts reports whether the eviction policy allows a later entry to free memory.
 	Evicts bool

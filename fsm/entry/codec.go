@@ -10,31 +10,32 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// The form of a batch (numbers are varints unless a size is given):
+// A batch is encoded as follows. Numbers are varints unless a size is given.
 //
-//	version          the cluster version; all versions so far have this form
-//	flags            has ahead, from version 4 on; from version 8 on: has steps, has maxmemory, evicts
-//	id               8 bytes, little endian
+//	version          cluster version
+//	flags            wall offset (v4); steps, maxmemory, evicts (v8)
+//	id               8 bytes, little-endian
 //	now              signed
-//	ahead            signed, if flagged; otherwise 0
-//	steps            signed, if flagged: the budget's
-//	maxmemory        signed, if flagged, followed by how far the threshold is above it
-//	count of proposals, then for each
-//	  flags          atomic, system, has database, has watches, several databases; from
-//	                 version 5 on: waits, waits later, has callers; from version 6 on: has a ticket
-//	  ticket         if flagged: its term, and its number in 8 bytes
+//	wall offset      signed, if flagged
+//	steps            signed, if flagged
+//	maxmemory        signed, if flagged; then threshold minus maxmemory
+//	proposal count, then for each proposal:
+//	  flags          atomic, system, database, watches, several databases;
+//	                 waits, parked, callers (v5); ticket (v6)
+//	  ticket         if flagged: term, then number in 8 bytes
 //	  database       if flagged; otherwise 0
-//	  watches        if flagged: count, then for each: database, key, version
-//	  count of commands, then for each: its database, if flagged as several; count
-//	                 of arguments, each as length and bytes; its caller, if flagged: flags
-//	                 (is full, has rights; from version 6 on: has a user), then the rights and the
-//	                 user, if flagged
+//	  watches        if flagged: count, then database, key and version of each
+//	  command count, then for each command:
+//	    database     if flagged as several
+//	    arguments    count, then length and bytes of each
+//	    caller       if flagged: flags (full, permissions; user (v6)), then the
+//	                 permissions and the user, each if flagged
 //
-// A new optional field gets a flag bit of its own. A program that does not know the bit
-// stops with ErrVersion instead of misreading the rest. There is no checksum: the log
-// store has one for each entry.
+// Each new optional field gets its own flag bit. A binary that does not know the bit fails with
+// ErrVersion instead of misreading the rest. There is no checksum, because the log store has one
+// per entry.
 
-// The flags of a batch.
+// Batch flags.
 const (
 	flagAhead = 1 << iota
 	flagSteps
@@ -42,7 +43,7 @@ const (
 	flagEvicts
 )
 
-// The flags of a caller.
+// Caller flags.
 const (
 	flagFull = 1 << iota
 	flagRights
@@ -51,7 +52,7 @@ const (
 	firstCallerFlags = flagFull | flagRights
 )
 
-// The flags of a proposal.
+// Proposal flags.
 const (
 	flagAtomic = 1 << iota
 	flagSystem
@@ -67,15 +68,15 @@ const (
 )
 
 var (
-	// ErrVersion says that a newer program wrote the batch. This program must not apply
-	// it, nor anything after it.
+	// ErrVersion means that a newer binary wrote the batch. This binary must not apply it or any
+	// later entry.
 	ErrVersion = errors.New("log entry of a newer version")
-	// ErrCorrupt says that the bytes are not a batch of a known version.
+	// ErrCorrupt means that the data is not a valid batch.
 	ErrCorrupt = errors.New("log entry is corrupt")
 )
 
-// Append appends the binary form of b to dst. It leaves out Read commands, and proposals
-// that have no others and no ticket: they change nothing on any node.
+// Append appends the encoding of b to dst. It omits Read commands, and proposals that have only
+// reads and no ticket.
 func Append(dst []byte, b *Batch) []byte {
 	dst = binary.AppendUvarint(dst, uint64(b.Version))
 	flags := b.flags()
@@ -126,10 +127,10 @@ func (b *Batch) flags() (flags uint64) {
 	return flags
 }
 
-// HeadSize is an upper bound for the size of a batch without its proposals.
+// HeadSize is an upper bound on the encoded size of a batch without its proposals.
 const HeadSize = 8*binary.MaxVarintLen64 + 8
 
-// Size is an upper bound for what the proposal adds to a batch's binary form.
+// Size returns an upper bound on the encoded size of p.
 func (p *Proposal) Size() int {
 	const number = binary.MaxVarintLen32 // enough for every count and length
 	n := 4 * number
@@ -154,15 +155,15 @@ func (p *Proposal) Size() int {
 	return n
 }
 
-// inLog says whether the proposal goes into the binary form. One with a ticket does even if it
-// only reads: its follower reads at that place.
+// inLog reports whether p is encoded. A read-only proposal with a ticket is, because its follower
+// performs the read at that log position.
 func (p *Proposal) inLog(version uint16) bool { return p.logged() > 0 || p.hasTicket(version) }
 
 func (p *Proposal) hasTicket(version uint16) bool {
 	return p.Ticket.Term != 0 && version >= feature.Forwarding
 }
 
-// logged is the number of commands that go into the binary form.
+// logged returns the number of commands that are encoded.
 func (p *Proposal) logged() int {
 	n := 0
 	for i := range p.Commands {
@@ -221,7 +222,7 @@ func (p *Proposal) append(dst []byte, version uint16) []byte {
 	return p.appendCommands(dst, flags, version)
 }
 
-// severalDBs says whether a logged command runs in another database than the proposal's.
+// severalDBs reports whether a logged command runs in a database other than p.DB.
 func (p *Proposal) severalDBs() bool {
 	for i := range p.Commands {
 		if !p.Commands[i].Read && p.DBOf(i) != p.DB {
@@ -231,7 +232,7 @@ func (p *Proposal) severalDBs() bool {
 	return false
 }
 
-// tellsCallers says whether a logged command has a caller of whom there is something to tell.
+// hasCallers reports whether any logged command has caller data to encode.
 func (p *Proposal) tellsCallers(version uint16) bool {
 	for i := range p.Commands {
 		if c := &p.Commands[i]; !c.Read && c.Caller.flags(version) != 0 {
@@ -286,22 +287,19 @@ func appendCaller(dst []byte, c *Caller, version uint16) []byte {
 	return dst
 }
 
-// appendDB appends a database's number, of which only 32 bits matter. The Machine refuses
-// an invalid number. It must not be refused here: an entry that cannot be decoded stops
-// every node.
+// appendDB appends the low 32 bits of a database number. Invalid numbers are left for the Machine
+// to reject, because an undecodable entry would stop every node.
 func appendDB(dst []byte, db int) []byte { return binary.AppendUvarint(dst, uint64(uint32(db))) }
 
 func appendBytes(dst, b []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
 }
 
-// Decode reads the binary form of a batch. Keys and arguments point into data, which must
-// not be changed after that. Their capacity is cut. The error is ErrVersion or
-// ErrCorrupt, wrapped.
+// Decode decodes a batch. Keys and arguments alias data, with clipped capacity, so data must not be
+// modified afterwards. The error wraps ErrVersion or ErrCorrupt.
 func Decode(data []byte) (*Batch, error) { return new(Decoder).Decode(data) }
 
-// Decoder decodes one batch after the other into the same memory. The zero value is
-// ready for use.
+// Decoder decodes successive batches into reused memory. The zero value is ready to use.
 type Decoder struct {
 	d     decoder
 	batch Batch
@@ -309,7 +307,7 @@ type Decoder struct {
 
 // Decode is like the function Decode, but its result is valid only until the next call.
 func (d *Decoder) Decode(data []byte) (*Batch, error) {
-	clear(d.batch.Proposals) // as slab.reset does
+	clear(d.batch.Proposals) // see slab.reset
 	ps := d.batch.Proposals[:0]
 	if cap(ps) > keptElements {
 		ps = nil
@@ -327,13 +325,13 @@ func (d *Decoder) Decode(data []byte) (*Batch, error) {
 	return &d.batch, nil
 }
 
-// decoder reads from rest. After the first error it reads only zeros.
+// decoder consumes rest. After the first error, all reads return zero.
 type decoder struct {
 	rest []byte
 	err  error
 	cmds slab[Command]
 	args slab[[]byte]
-	// known are the flags that a proposal can have in this version, callerFlags those of a caller.
+	// The proposal and caller flags that are valid in the batch's version.
 	known, callerFlags uint64
 }
 
@@ -377,8 +375,7 @@ func (d *decoder) batch(ps []Proposal) Batch {
 	if d.err != nil || n == 0 {
 		return b
 	}
-	// A proposal is far larger in memory than in binary form, so the slice only grows as
-	// proposals really come.
+	// A Proposal is far larger in memory than encoded, so do not trust n for preallocation.
 	b.Proposals = slices.Grow(b.Proposals, min(n, 128))
 	for range n {
 		p := d.proposal()
@@ -426,7 +423,7 @@ func (d *decoder) proposal() Proposal {
 	}
 	p.Commands = d.cmds.take(d.count(), len(d.rest))
 	for i := range p.Commands {
-		p.Commands[i] = Command{} // the memory may still have an older command
+		p.Commands[i] = Command{} // the slab is not cleared
 		if flags&flagSeveralDBs != 0 {
 			if db := d.db(); db != p.DB {
 				p.Commands[i].In(db)
@@ -447,7 +444,7 @@ func (d *decoder) proposal() Proposal {
 	return p
 }
 
-// caller returns nil if there is nothing to tell of the caller.
+// caller returns nil if no caller flag is set.
 func (d *decoder) caller() *Caller {
 	flags := d.flags(d.callerFlags)
 	if flags == 0 {
@@ -470,9 +467,8 @@ func (d *decoder) corrupt(what string) {
 	d.rest = nil
 }
 
-// number reads an unsigned varint.
 func (d *decoder) number() uint64 {
-	if len(d.rest) > 0 && d.rest[0] < 0x80 { // nearly always
+	if len(d.rest) > 0 && d.rest[0] < 0x80 { // fast path
 		v := uint64(d.rest[0])
 		d.rest = d.rest[1:]
 		return v
@@ -486,7 +482,6 @@ func (d *decoder) number() uint64 {
 	return v
 }
 
-// signed reads a signed varint.
 func (d *decoder) signed() int64 {
 	v, n := binary.Varint(d.rest)
 	if n <= 0 {
@@ -497,7 +492,6 @@ func (d *decoder) signed() int64 {
 	return v
 }
 
-// fixed reads a number of 8 bytes.
 func (d *decoder) fixed() uint64 {
 	if len(d.rest) < 8 {
 		d.corrupt("it is cut off")
@@ -508,7 +502,7 @@ func (d *decoder) fixed() uint64 {
 	return v
 }
 
-// flags reads flag bits. Only the known ones may be set.
+// flags reads flag bits and fails if any is not in known.
 func (d *decoder) flags(known uint64) uint64 {
 	f := d.number()
 	if d.err == nil && f&^known != 0 {
@@ -527,7 +521,7 @@ func (d *decoder) db() int {
 	return int(int32(n))
 }
 
-// count reads how many things follow. Each takes at least one byte.
+// count reads an element count. Every element takes at least one byte.
 func (d *decoder) count() int {
 	n := d.number()
 	if n > uint64(len(d.rest)) {
@@ -537,7 +531,7 @@ func (d *decoder) count() int {
 	return int(n)
 }
 
-// bytes reads a length and that many bytes.
+// bytes reads a length-prefixed byte string.
 func (d *decoder) bytes() []byte {
 	n := d.count()
 	b := d.rest[:n:n]
@@ -545,33 +539,32 @@ func (d *decoder) bytes() []byte {
 	return b
 }
 
-// slab hands out slices of one larger allocation, because a batch needs hundreds of small
-// ones. Their elements are not cleared.
+// slab carves the many small slices of a batch out of one allocation. It does not clear their
+// elements.
 type slab[T any] struct {
 	buf  []T
-	used int // of buf
+	used int // elements of buf in use
 	need int // elements handed out since the last reset
 }
 
-// keptElements is how many elements of each kind are kept from one batch to the next. The
-// memory of a huge batch must not stay for ever.
+// maxRetained caps the elements retained between batches, so that one huge batch does not pin
+// memory forever.
 const keptElements = 1 << 16
 
-// reset takes back everything that was handed out.
+// reset reclaims all slices.
 func (s *slab[T]) reset() {
 	switch {
 	case s.need > keptElements:
 		s.buf = nil
-	case s.need > len(s.buf): // the next batch is probably like the last one
+	case s.need > len(s.buf): // expect the next batch to be similar
 		s.buf = make([]T, s.need)
 	default:
-		clear(s.buf[:s.used]) // or it would keep the data of its batch until a batch as long comes
+		clear(s.buf[:s.used]) // do not pin the previous batch's data
 	}
 	s.used, s.need = 0, 0
 }
 
-// take returns n elements. This call and all later ones together never need more than
-// most.
+// take returns n elements. remaining bounds the total that this and all later calls can need.
 func (s *slab[T]) take(n, most int) []T {
 	if n > len(s.buf)-s.used {
 		s.buf, s.used = make([]T, max(n, min(128, most))), 0

@@ -149,7 +149,7 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// TestForm fixes the bytes of a batch, because existing logs must stay readable.
+// TestEncoding pins the bytes of a batch, because existing logs must stay readable.
 func TestForm(t *testing.T) {
 	got := Append(nil, &Batch{Version: 1, ID: 0x0807060504030201, Now: -1, Proposals: []Proposal{
 		{Commands: []Command{cmd("SET", "k", "v"), read("GET", "k")}},
@@ -167,7 +167,7 @@ func TestForm(t *testing.T) {
 	}
 	for version, want := range map[uint16]string{
 		feature.WallClock - 1: "\x03\x00" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x04" + "\x00",
-		feature.WallClock:     "\x04\x01" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x04" + "\xab\x02" + "\x00", // ahead behind now
+		feature.WallClock:     "\x04\x01" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x04" + "\xab\x02" + "\x00", // the wall offset follows now
 	} {
 		b := &Batch{Version: version, ID: 1, Now: 2, Ahead: -150}
 		got := Append(nil, b)
@@ -183,7 +183,7 @@ func TestForm(t *testing.T) {
 	}
 }
 
-// TestWaitsHasItsVersion: below feature.Blocking the mark is neither written nor read.
+// Below feature.Blocking, the Waits flag is neither written nor accepted.
 func TestWaitsHasItsVersion(t *testing.T) {
 	waits := Proposal{Waits: true, Commands: []Command{cmd("A")}}
 	for version, want := range map[uint16]string{
@@ -200,7 +200,7 @@ func TestWaitsHasItsVersion(t *testing.T) {
 	}
 }
 
-// TestTicketsAndUsersHaveTheirVersion: below it they are not written, and an entry that has them is refused.
+// Below their version, tickets and users are neither written nor accepted.
 func TestTicketsAndUsersHaveTheirVersion(t *testing.T) {
 	const head = "\x00" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x04" + "\x01"
 	for want, p := range map[string]Proposal{
@@ -279,7 +279,7 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
-// TestDecodeAllocatesLittle: a count larger than the data must not cause an allocation.
+// A count larger than the data must not cause an allocation.
 func TestDecodeAllocatesLittle(t *testing.T) {
 	head := Append(nil, &Batch{Version: feature.Newest})
 	head = head[:len(head)-1]
@@ -322,7 +322,7 @@ func FuzzDecode(f *testing.F) {
 			t.Fatalf("what was encoded cannot be decoded: %v", err)
 		}
 		if twice := Append(nil, again); !bytes.Equal(once, twice) {
-			t.Fatalf("two forms of one batch:\n%x\n%x", once, twice)
+			t.Fatalf("two encodings of one batch:\n%x\n%x", once, twice)
 		}
 	})
 }
@@ -351,8 +351,7 @@ func BenchmarkCodec(b *testing.B) {
 	})
 }
 
-// TestDecoderLetsGo: the memory that a Decoder reuses for the next batch must not keep
-// data of earlier ones alive, even if they were much longer.
+// A Decoder's reused memory must not keep earlier, longer batches alive.
 func TestDecoderLetsGo(t *testing.T) {
 	long := &Batch{Version: feature.Newest}
 	for range 100 {
@@ -370,7 +369,7 @@ func TestDecoderLetsGo(t *testing.T) {
 		}
 		return weak.Make(&data[0])
 	}
-	decode(long) // makes room
+	decode(long) // grow the buffers
 	old := decode(long)
 	decode(short)
 	runtime.GC()

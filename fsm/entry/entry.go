@@ -1,131 +1,123 @@
-// Package entry is the binary form of one Raft log entry: a Batch of proposals. It also
-// has a time and a seed, so that the result of applying it depends on nothing else. The
-// package does not know what the commands mean.
+// Package entry defines the contents and encoding of a Raft log entry: a Batch of proposals, with
+// the time and random seed that make applying it deterministic. It does not interpret the commands.
 package entry
 
 // Batch is one log entry.
 type Batch struct {
-	// Version is the cluster version of the node that wrote the entry. A program that
-	// does not know this version stops. What commands do is decided by the version in the
-	// state, not by this one.
+	// Version is the cluster version at the node that wrote the entry, and determines its encoding.
+	// A binary that does not support it stops. Command behavior depends on the version in the state
+	// instead.
 	Version uint16
-	// ID lets the proposer recognize its own batch when it is applied. It is random, and
-	// also the seed of all random numbers in the batch.
+	// ID is random. It lets the proposer recognize its batch when it is applied, and seeds all
+	// random numbers in the batch.
 	ID uint64
-	// Now is the leader's clock when it made the entry, in Unix milliseconds.
+	// Now is the leader's log time when it created the entry, in Unix milliseconds.
 	Now int64
-	// Ahead is how far the leader's wall clock was ahead of Now, in milliseconds. Entries
-	// below feature.WallClock do not have it.
+	// WallOffset is the leader's wall-clock time minus Now, in milliseconds. It is not encoded
+	// below feature.WallClock.
 	Ahead int64
 	// Budget limits the cost of applying the entry.
 	Budget    Budget
 	Proposals []Proposal
 }
 
-// Proposal is what one connection proposes at once: one or more commands, in order.
+// Proposal is a sequence of commands that one connection submits together.
 type Proposal struct {
-	// DB is the database of all commands that do not name their own.
+	// DB is the default database of the commands.
 	DB int
-	// Atomic marks an EXEC. Its reply is one array, and nothing runs unless every watched
-	// key still has its version.
+	// Atomic marks an EXEC. Its reply is one array, and nothing runs if a watched key has changed.
 	Atomic bool
-	// System marks commands for the replicated state that is not keys, such as members
-	// and settings. No client can send them.
+	// System marks commands on cluster metadata, such as members and settings. Clients cannot send
+	// them.
 	System bool
-	// Waits marks a blocking command that waits for the rest of the entry if it finds nothing.
-	// Then it is the only one. If it has found nothing at the end, it has no reply. Below
-	// feature.Blocking it does not wait.
+	// Waits marks a single blocking command. If it finds nothing, it waits for the rest of the
+	// entry, and has no reply if it is still blocked at the end. Waits is ignored below
+	// feature.Blocking.
 	Waits bool
-	// Later marks a Waits that found nothing when it came, in an earlier entry or without one. It
-	// does not run at its own place, but only after a command that brings something for it.
+	// Parked marks a blocking command that was already blocked before this entry. It runs only
+	// after another command signals one of its keys.
 	Later bool
-	// Ticket is set if a follower has forwarded the proposal. Below feature.Forwarding it is left out.
+	// Ticket is set if a follower forwarded the proposal. It is not encoded below
+	// feature.Forwarding.
 	Ticket   Ticket
 	Watches  []Watch
 	Commands []Command
-	// Whole is set in the last piece of a large proposal: it is that proposal. Only the
-	// proposing node has it: it is not in the binary form.
+	// Whole, in the last chunk of a large proposal, points to the original. It is not encoded.
 	Whole *Proposal
-	// Between, if set, is called in an EXEC that runs: before each command, with its number, and
-	// after the last one. It must not wait, nor call the Machine. Only the proposing node has
-	// it, too.
+	// Between, if set, is called during an EXEC before each command, with its index, and after the
+	// last. It must not block or call the Machine. It is not encoded.
 	Between func(next int)
-	// Client is the connection that asked. It is for the node that proposed, and left out of
-	// the binary form.
+	// Client is the ID of the submitting connection. It is not encoded.
 	Client int64
 }
 
-// Ticket lets a follower recognize its proposal in the log. The zero value is none.
+// Ticket lets a follower recognize its proposal in the log. The zero value means no ticket.
 type Ticket struct {
-	// Term is that of the leader that it was sent to. In an entry of another term the proposal
-	// does nothing. So once a later term has begun, the follower may send it again.
+	// Term is the term of the leader that the proposal was sent to. The proposal is ignored in any
+	// other term, so the follower may safely resend it once a later term begins.
 	Term uint64
-	// Number is different for each proposal of all nodes.
+	// Number is unique across all nodes.
 	Number uint64
 }
 
-// Watch is a watched key and the version that it had at WATCH.
+// Watch is a watched key and its version at the time of WATCH.
 type Watch struct {
 	DB      int
 	Key     []byte
 	Version uint64
 }
 
-// Command is a command's arguments, its name first.
+// Command is one command. Args[0] is its name.
 type Command struct {
 	Args [][]byte
-	// Read marks a command that changes nothing. It runs only on the node that proposed
-	// it, in its place among the others, for its reply. It is not in the binary form.
+	// Read marks a read-only command. It is not encoded: only the proposing node runs it, in order
+	// with the other commands.
 	Read bool
-	// Elsewhere says that the command runs in OwnDB and not in the proposal's database,
-	// because a SELECT came before it in its transaction.
+	// HasOwnDB is set if the command runs in OwnDB instead of the proposal's database, because of a
+	// SELECT in its transaction.
 	Elsewhere bool
-	// Proto, if not 0, is the RESP version from this reply of the proposal on, because a
-	// HELLO came before it in its transaction. Only the proposing node has it: it is not
-	// in the binary form.
+	// Proto, if not 0, is the RESP version for this and later replies, because of a HELLO in the
+	// transaction. It is not encoded.
 	Proto uint8
-	// OwnDB is the command's database if Elsewhere is set.
 	OwnDB int32
-	// Took is how many microseconds the command ran on the proposing node, 0 if that was not
-	// measured because it is short. The Machine sets it. It is not in the binary form.
+	// Took is the command's run time on the proposing node in microseconds, or 0 if it was too
+	// short to measure. The Machine sets it. It is not encoded.
 	Took uint32
-	// Caller is set for a command that runs a script, or that belongs to a user's session.
+	// Caller is set for scripts and for commands that use a user's sessions.
 	Caller *Caller
 }
 
-// Caller is what a command has to know of who called it. It never changes, so commands may share
-// one.
+// Caller describes the client that sent a command. It is immutable, so commands may share it.
 type Caller struct {
-	// User tells the owners of sessions and idempotency keys apart. Below feature.Dedup it is
-	// left out.
+	// User identifies the owner of sessions and idempotency keys. It is not encoded below
+	// feature.Dedup.
 	User []byte
-	// Rights are what the user may do, in the form of package rights. Empty: everything.
+	// Permissions is the user's ACL, as encoded by package permission. Empty means unrestricted.
 	Rights []byte
-	// Full says that the keyspace is larger than maxmemory on the leader, which cannot evict
-	// keys: then the script may not run commands that make it larger.
+	// Full is set if the keyspace exceeds maxmemory on the leader and nothing can be evicted. The
+	// script may then not run commands that need memory.
 	Full bool
-	// Witness is told what the script does, if it is set. Only the proposing node has it and
-	// Cost: they are not in the binary form.
+	// Observer, if set, receives the script's activity. It is not encoded.
 	Witness Witness
-	// Cost is how many microseconds the script is expected to take.
+	// Cost is the script's expected run time in microseconds. It is not encoded.
 	Cost uint32
 }
 
-// Witness is told what a script does. It must not wait, nor call the Machine, nor keep args.
+// Observer receives a script's activity. Its methods must not block, call the Machine or retain
+// args.
 type Witness interface {
-	// Ran is told of a command that has run. db is the script's database after it, failure the
-	// text of its error or empty, and took as in Command.
+	// Ran reports a finished command. db is the database selected afterwards, failure is the error
+	// text or "", and took is as in Command.
 	Ran(db int, args [][]byte, failure string, took uint32)
-	// Refused is told of a command that the user may not run.
+	// Refused reports a command that the user's ACL denied.
 	Refused(args [][]byte)
-	// Logged is told of a line for the log. The levels are Redis's: 0 debug, 1 verbose, 2
-	// notice, 3 warning.
+	// Logged reports a redis.log line. The levels are 0 debug, 1 verbose, 2 notice and 3 warning.
 	Logged(level int, text string)
-	// Published is told of the script's messages when it has ended, unless it was undone.
+	// Published reports each of the script's messages after it ends, unless it was rolled back.
 	Published(shard bool, channel, payload []byte)
 }
 
-// In makes the command run in a database of its own.
+// In makes the command run in db instead of the proposal's database.
 func (c *Command) In(db int) { c.Elsewhere, c.OwnDB = true, int32(db) }
 
 // DBOf returns the database of command i.

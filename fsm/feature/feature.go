@@ -6,7 +6,7 @@
 // support the next version, and never falls. A released number must not change.
 package feature
 
-// First is the version of a newly bootstrapped cluster.
+// First is the version that CLUSTER-INIT sets. Bootstrap raises it to Newest in the same entry.
 const First = 1
 
 // Access adds ACL users and join tokens.
@@ -15,7 +15,7 @@ const Access = 2
 // Version 3.
 const (
 	Settings     = 3 // replicated cluster settings
-	ScaledExpiry = 3 // an entry with many commands removes more expired keys
+	ScaledExpiry = 3 // an entry removes more expired keys if it has many commands, or none
 )
 
 // Version 4.

@@ -6,8 +6,7 @@ import (
 
 const benchKeys = 1_000_000
 
-// benchKey writes the i-th key, of 16 bytes, into a buffer: keys in an array would
-// add a cache miss of the benchmark's own.
+// benchKey formats the ith 16-byte key into buf. A precomputed array would add a cache miss.
 func benchKey(buf []byte, i int) []byte {
 	buf = append(buf[:0], "key:000000000000"...)
 	for p := 15; i > 0; p-- {

@@ -11,22 +11,19 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Collection is a value with members. Every type except strings is one.
+// Collection is a value with members: any type but string.
 type Collection interface {
 	Value
-	// Len is the number of members. A key with an empty collection does not exist. Only a
-	// stream may be empty.
+	// Len returns the number of members. Only a stream may be stored while empty.
 	Len() int
-	// Parts calls fn with the pieces of the snapshot form, until fn returns an error,
-	// which Parts returns. A piece has at least one byte and is valid only during the
-	// call. The form depends only on the state: equal replicas give the same pieces.
+	// Parts calls fn with each part of the snapshot encoding, and stops at the first error. Parts
+	// are non-empty, valid only during the call, and identical on equal replicas.
 	Parts(fn func(part []byte) error) error
 }
 
-// Loader makes a collection from the pieces of Collection.Parts. They may come from
-// anywhere.
+// Loader builds a collection from the output of Collection.Parts. The input is untrusted.
 type Loader interface {
-	// Add takes the next piece. It does not keep it.
+	// Add consumes the next part without retaining it.
 	Add(part []byte) error
 	Done() (Collection, error)
 }
@@ -48,7 +45,7 @@ func (s *Space) NewLoader(t Type) (Loader, error) {
 	return nil, fmt.Errorf("value of unknown type %d", t)
 }
 
-// Adopt returns a copy of another Space's collection that belongs to this Space.
+// Adopt copies a collection from another Space into s.
 func (s *Space) Adopt(c Collection) (Collection, error) {
 	load, err := s.NewLoader(c.Type())
 	if err == nil {
@@ -60,26 +57,24 @@ func (s *Space) Adopt(c Collection) (Collection, error) {
 	return load.Done()
 }
 
-// Limits say up to what size collections keep their small form, which OBJECT ENCODING
-// shows. They are the same on all replicas.
+// Limits holds the thresholds up to which collections keep their compact encoding. They are
+// replicated.
 type Limits struct {
 	Hash hash.Limits
 	Set  set.Limits
-	// SparseHLL is the length in bytes up to which a HyperLogLog stays sparse:
-	// hll-sparse-max-bytes.
+	// SparseHLL is hll-sparse-max-bytes.
 	SparseHLL int
-	// ListNode says how Redis would cut a list into nodes, for commands that show Redis's
-	// form: list-max-listpack-size.
+	// ListNode is list-max-listpack-size. Only commands that expose Redis's list layout use it.
 	ListNode int
 	ZSet     zset.Limits
-	// Stream says how long the runs of entries are that "~" trims as a whole.
+	// Stream sets the size of the nodes that approximate ("~") trimming removes whole.
 	Stream stream.Limits
 }
 
-// DefaultLimits are Redis 7.0's.
+// DefaultLimits are the defaults of Redis 7.0.
 var DefaultLimits = Limits{
 	Hash: hash.Limits{Entries: 512, Value: 64},
-	Set:  set.Limits{Ints: 512, Entries: 128, Value: 64}, // the last two are 7.2's
+	Set:  set.Limits{Ints: 512, Entries: 128, Value: 64}, // the last two are from 7.2
 
 	SparseHLL: 3000,
 	ListNode:  -2,
@@ -87,22 +82,22 @@ var DefaultLimits = Limits{
 	Stream:    stream.Limits{Bytes: 4096, Entries: 100},
 }
 
-// SetLimits changes the limits. Values keep their forms until they are changed.
+// SetLimits changes the limits. Values keep their encoding until they are modified.
 func (s *Space) SetLimits(l Limits) { s.limits = l }
 
-// SetOffline says that no log entry and no client reaches these keys. Then a command may take as
-// long as it needs.
+// SetOffline marks the Space as unreachable by log entries and clients, so commands may take
+// unbounded time.
 func (s *Space) SetOffline() { s.offline = true }
 
-// Offline says whether SetOffline was called.
+// Offline reports whether SetOffline was called.
 func (v *View) Offline() bool { return v.space.offline }
 
 // Limits returns the current limits.
 func (v *View) Limits() *Limits { return &v.space.limits }
 
-// Find returns the collection under a key. It must not be changed. ok is false if there
-// is no such key, and the error is resp.ErrWrongType if the key has another type. For
-// hashes use FindHash, which hides expired fields.
+// Find returns the collection at key, for reading only. ok is false if the key is absent. The error
+// is resp.ErrWrongType if it holds another type. For hashes use FindHash, which hides expired
+// fields.
 func Find[C Collection](v *View, key []byte) (c C, ok bool, err error) {
 	e, ok := v.Get(key)
 	if !ok {
@@ -114,9 +109,8 @@ func Find[C Collection](v *View, key []byte) (c C, ok bool, err error) {
 	return c, true, nil
 }
 
-// Edit returns the collection under a key, for changing it in place. ok and err are as in
-// Find. Call Changed after a change. If nothing was changed, Edit has no effect. For
-// hashes use EditHash.
+// Edit is like Find, but the collection may be modified in place. Call Txn.Changed after modifying
+// it; otherwise Edit has no effect. For hashes use EditHash.
 func Edit[C Collection](t *Txn, key []byte) (c C, ok bool, err error) {
 	e, ok := t.Get(key)
 	if !ok {

@@ -9,84 +9,85 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Effects gathers what the running command does, for the journal (fsm/backlog/DESIGN.md). What
-// expires is written there at once. The command's own effects follow when it has ended. Nothing
-// of the state depends on any of this.
+// Effects collects what the running command does, for the replication backlog (see
+// fsm/backlog/DESIGN.md). Expirations are written immediately; the command's own effects follow
+// when it ends. The state never depends on Effects.
 type Effects struct {
 	log *backlog.Writer
 
 	written []Written
-	whole   bool // a whole database has changed
-	// hidden are the expired keys that the command took for absent, and that are still stored.
+	whole   bool // an entire database changed
+	// hidden lists the expired but still stored keys that the command treated as absent.
 	hidden []Written
-	// fields are those that it has changed in a hash, if wantFields is set.
+	// fields lists the changed hash fields, if wantFields is set.
 	fields     []ChangedField
 	wantFields bool
 
 	stated []stated
-	words  [][]byte // of all stated effects
-	memory []byte   // for keys and words
-	large  bool     // there is more memory than that
-	keys   [][]byte // for a Subject
+	words  [][]byte // arguments of all pending effects
+	memory []byte   // backs the keys and words
+	large  bool     // memory overflowed, so do not reuse it
+	keys   [][]byte // scratch space for a backlog.Subject
 }
 
-// Written is a key that a command has changed or removed.
+// Written is a key that a command changed or removed.
 type Written struct {
 	DB   int
 	Key  []byte
-	Type Type // of the last value that it had
+	Type Type // type of its last value
 }
 
-// ChangedField is a field of a hash that a command has set, removed, or given another time.
+// ChangedField is a hash field that a command set, removed or gave a new deadline.
 type ChangedField struct {
 	Name []byte
 	Set  bool
 }
 
-// stated is an effect whose words begin at from.
+// pendingEffect is an effect whose arguments start at Effects.words[from].
 type stated struct {
 	about Written
 	from  int
 }
 
-// NewEffects returns Effects that are written to log.
+// NewEffects returns an Effects that writes to log.
 func NewEffects(log *backlog.Writer) *Effects { return &Effects{log: log} }
 
-// Record has the effects of later Txns gathered in e; nil for none.
+// SetEffects makes later Txns record their effects in e. A nil e disables recording.
 func (s *Space) Record(e *Effects) { s.effects = e }
 
-// Effects returns where effects are gathered, nil if they are not.
+// Effects returns the effect recorder, or nil if recording is disabled.
 func (t *Txn) Effects() *Effects { return t.effects }
 
-// Begin begins a command. With fields, the changed fields of a hash are gathered, too.
+// Begin starts a command. If fields is set, changed hash fields are recorded too.
 func (e *Effects) Begin(fields bool) {
-	if e.wantFields = fields; len(e.hidden) > 0 { // by reads, which not all nodes run
+	if e.wantFields = fields; len(e.hidden) > 0 { // left over from reads, which not every replica runs
 		e.End()
 	}
 }
 
-// Changed says whether the command has changed anything.
+// Changed reports whether the command changed anything.
 func (e *Effects) Changed() bool { return len(e.written) > 0 || e.whole }
 
-// Written returns the keys that it has changed, in order.
+// Written returns the keys that the command changed, in order.
 func (e *Effects) Written() []Written { return e.written }
 
-// Hidden says that it took a key for absent which a copy still has, because its DEL is yet to come.
+// Hidden reports whether the command treated a key as absent that a replica still has, because its
+// DEL is not yet written.
 func (e *Effects) Hidden() bool { return len(e.hidden) > 0 }
 
-// Fields returns the fields that it has changed, in order, if Begin has asked for them.
+// Fields returns the hash fields that the command changed, in order, if Begin requested them.
 func (e *Effects) Fields() []ChangedField { return e.fields }
 
-// Stated says whether any effect was stated.
+// HasPending reports whether an effect was started and not yet flushed.
 func (e *Effects) Stated() bool { return len(e.stated) > 0 }
 
-// Effect states an effect of the running command on a key. Its words are added to the result.
-// Where no effects are gathered, that is nil, and its methods do nothing.
+// Effect starts an effect of the running command on key; append its arguments to the result. If
+// recording is disabled, the result is nil and its methods do nothing.
 func (t *Txn) Effect(name string, key []byte, of Type) *Effects {
 	return t.effects.State(Written{t.index, key, of}).Word(name).Arg(key)
 }
 
-// State begins an effect on a key, as yet without words.
+// Start starts an effect on a key, with no arguments yet.
 func (e *Effects) State(about Written) *Effects {
 	if e != nil {
 		e.stated = append(e.stated, stated{about, len(e.words)})
@@ -94,7 +95,7 @@ func (e *Effects) State(about Written) *Effects {
 	return e
 }
 
-// Arg adds words that do not change while the command runs, such as its arguments.
+// Arg appends arguments without copying them. They must not change while the command runs.
 func (e *Effects) Arg(words ...[]byte) *Effects {
 	if e != nil {
 		e.words = append(e.words, words...)
@@ -102,7 +103,7 @@ func (e *Effects) Arg(words ...[]byte) *Effects {
 	return e
 }
 
-// Copy adds a copy of a word.
+// Copy appends a copy of word.
 func (e *Effects) Copy(word []byte) *Effects {
 	if e != nil {
 		e.words = append(e.words, e.keep(word))
@@ -110,26 +111,26 @@ func (e *Effects) Copy(word []byte) *Effects {
 	return e
 }
 
-// Word adds a short word.
+// Word appends a short string.
 func (e *Effects) Word(word string) *Effects {
 	var b [32]byte
 	return e.Copy(append(b[:0], word...))
 }
 
-// Int adds a number.
+// Int appends a number.
 func (e *Effects) Int(n int64) *Effects {
 	var b [20]byte
 	return e.Copy(strconv.AppendInt(b[:0], n, 10))
 }
 
-// keptWords is for how many words and keys memory is kept between commands, and keptBytes for how
-// many of their bytes.
+// Limits on the buffers retained between commands.
 const (
 	keptWords = 4096
 	keptBytes = 64 << 10
 )
 
-// keep copies bytes until the command has ended. Where the memory is full, earlier ones stay in it.
+// clone returns a copy of b that is valid until the command ends. Earlier copies stay valid when
+// the buffer is replaced.
 func (e *Effects) keep(b []byte) []byte {
 	if len(b) > keptBytes {
 		e.large = true
@@ -143,7 +144,7 @@ func (e *Effects) keep(b []byte) []byte {
 	return e.memory[start:len(e.memory):len(e.memory)]
 }
 
-// Repeat writes a command as the effect on all keys that were changed.
+// Repeat writes args verbatim as the effect on all changed keys.
 func (e *Effects) Repeat(db int, args [][]byte) {
 	s := backlog.Subject{DB: db, Keys: e.keys[:0]}
 	for i := range e.written {
@@ -157,8 +158,8 @@ func (e *Effects) Repeat(db int, args [][]byte) {
 	e.keys = s.Keys
 }
 
-// Flush writes the effects that were stated. A handler may only call it once it cannot meet
-// anything expired any more, because that must be written first.
+// Flush writes the pending effects. Expirations must be written first, so a handler may call Flush
+// only when it can no longer encounter an expired key or field.
 func (e *Effects) Flush() {
 	if e != nil && len(e.stated) > 0 {
 		e.flush(backlog.Command)
@@ -176,14 +177,14 @@ func (e *Effects) flush(cause backlog.Cause) {
 	e.Retract()
 }
 
-// Retract forgets the effects that were stated.
+// Retract discards the pending effects.
 func (e *Effects) Retract() {
 	clear(e.stated)
 	clear(e.words)
 	e.stated, e.words = e.stated[:0], e.words[:0]
 }
 
-// End writes what was stated, and forgets the command.
+// End flushes the pending effects and resets e for the next command.
 func (e *Effects) End() {
 	e.Flush()
 	if !e.large && max(cap(e.written), cap(e.hidden), cap(e.fields), cap(e.words)) <= keptWords {
@@ -202,7 +203,7 @@ func (t Type) inJournal() backlog.Type { return backlog.String + backlog.Type(t)
 
 func (w *Written) is(db int, key []byte) bool { return w.DB == db && bytes.Equal(w.Key, key) }
 
-// wrote notes that the command changes or removes a key.
+// wrote records that the command changed or removed key.
 func (t *Txn) wrote(key []byte, of Type) {
 	e := t.effects
 	if e == nil {
@@ -215,28 +216,28 @@ func (t *Txn) wrote(key []byte, of Type) {
 	e.written = append(e.written, Written{t.index, e.keep(key), of})
 }
 
-// wroteAll notes that the command removes or moves all keys of a database.
+// wroteAll records that the command removed or moved every key of d.
 func (s *Space) wroteAll(d *database) {
 	if s.effects != nil && d.keys.Len() > 0 {
 		s.effects.whole = true
 	}
 }
 
-// hide notes that the command takes a stored key for absent.
+// hide records that the command treated a stored key as absent.
 func (e *Effects) hide(db int, key []byte) {
 	if n := len(e.hidden); n == 0 || !e.hidden[n-1].is(db, key) {
 		e.hidden = append(e.hidden, Written{DB: db, Key: e.keep(key)})
 	}
 }
 
-// wroteField notes that the command changes a field of a hash.
+// wroteField records that the command changed a hash field.
 func (e *Effects) wroteField(name []byte, set bool) {
 	if e != nil && e.wantFields {
 		e.fields = append(e.fields, ChangedField{e.keep(name), set})
 	}
 }
 
-// replacesField writes the HDEL of an expired field that is about to be set.
+// replacesField writes the HDEL for an expired field that is about to be overwritten.
 func (h *HashEdit) replacesField(name []byte) {
 	e := h.t.effects
 	if e == nil || h.m.Fading() == 0 {
@@ -247,7 +248,7 @@ func (h *HashEdit) replacesField(name []byte) {
 	}
 }
 
-// removeDueFields removes up to most expired fields of a hash, and writes their HDEL.
+// removeDueFields removes up to limit expired fields of a hash and writes their HDEL.
 func (t *Txn) removeDueFields(key []byte, h HashValue, most int) (removed int) {
 	e := t.space.effects
 	if e == nil {
@@ -262,11 +263,11 @@ func (t *Txn) removeDueFields(key []byte, h HashValue, most int) (removed int) {
 
 var wordDel, wordHDel = []byte("DEL"), []byte("HDEL")
 
-// mostHidden is among how many hidden keys one is searched. If it stays there, the effect is only
-// longer than it need be.
+// maxHiddenScan caps the linear search of Effects.hidden. A stale entry only makes the effect
+// longer than necessary.
 const mostHidden = 8
 
-// removed writes the DEL of a key that no command has removed.
+// removed writes the DEL for an expired or evicted key.
 func (e *Effects) removed(key Written, cause backlog.Cause) {
 	if e == nil {
 		return
@@ -277,5 +278,5 @@ func (e *Effects) removed(key Written, cause backlog.Cause) {
 	}
 }
 
-// kind is the type of the value that is stored with this object, which may be nil.
+// kind returns the value's type. A nil object is an inline string.
 func (o *object) kind() Type { return Entry{obj: o}.Type() }

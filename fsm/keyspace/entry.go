@@ -6,56 +6,53 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
 
-// Entry is a key with its value and expiry time, as stored in the table: a short string
-// in the record itself, any other value behind a pointer. It points into the table, so it
-// is valid until the next change of its database. The zero Entry is not a key.
+// Entry is a stored key with its value and deadline. A short string is inline in the table record;
+// any other value is behind a pointer. An Entry points into the table, so it is valid only until
+// its database next changes. The zero Entry is not a key.
 type Entry struct {
 	key []byte
-	// data is the stamp (8 bytes), the deadline if the stamp has the flag for it (8
-	// bytes), the times of a hash with fields that expire if it has the flag for those
-	// (16 bytes), and if obj is nil, the string that is the value.
+	// data holds the stamp (8 bytes), the deadline (8 bytes, if hasExpiry), the first and last
+	// field deadlines (16 bytes, if hasFields), and the string value (if obj is nil).
 	data []byte
 	obj  *object
 }
 
-// object is a value outside the table's pages.
+// object is a value stored outside the table's pages.
 type object struct {
 	value Value
-	// epoch is the space's epoch when this object was made. It decides whether the value
-	// may be changed in place (dict.Epochs).
+	// epoch is the Space's epoch when the object was created. It determines whether the value may
+	// be modified in place (see dict.Epochs).
 	epoch uint64
-	// size is value.Size() when it was last added to the database's bytes.
+	// size is value.Size() as last counted in the database's total.
 	size int
 }
 
-// The stamp is a byte of flags and the version, little-endian. Its size is fixed, so a
-// new value of the same length can replace the old one in place.
+// The stamp is one byte of flags followed by the version, little-endian. Its fixed size lets a
+// value of equal length be overwritten in place.
 const (
 	stampSize  = 8
 	timeSize   = 8
 	hasExpiry  = 1
-	hasFields  = 2 // it is a hash with fields that expire
+	hasFields  = 2 // a hash with expiring fields
 	flagBits   = 8
 	maxVersion = 1<<(64-flagBits) - 1
 )
 
-// InlineMax is how many bytes a string may have to be stored in its entry. Changing such
-// a string moves or copies other data in its page, so this also limits the cost of a
-// change.
+// InlineMax is the length of the longest string stored inline. Modifying an inline string moves
+// other data in its page, so this also bounds the cost of a write.
 const InlineMax = 4096
 
-// meta is what an entry stores besides key and value.
+// meta is an entry's metadata.
 type meta struct {
 	version  uint64
 	expireAt Deadline
-	// For a hash with fields that expire: when the first of them expires, and when the
-	// last field does, 0 if one never expires. put computes them from the value.
+	// For a hash with expiring fields, first and last are the earliest and latest field deadlines.
+	// last is 0 if some field never expires. put derives both from the value.
 	first, last int64
 }
 
-// ends returns when the key expires by the log's clock, and when by the wall clock; 0
-// means never. What comes first counts. Only a hash whose fields all expire can have
-// both.
+// deadlines returns the key's deadline on each clock, or 0 for none. The earlier one applies. Only
+// a hash whose fields all expire can have both.
 func (m *meta) ends() (byLog, byWall int64) {
 	if m.expireAt < 0 {
 		return m.last, -int64(m.expireAt)
@@ -63,11 +60,10 @@ func (m *meta) ends() (byLog, byWall int64) {
 	return earlier(m.last, int64(m.expireAt)), 0
 }
 
-// end returns when the key expires, by the log's clock, 0 for never. ahead is how far the
-// wall clock is ahead of it.
+// expiry returns the key's effective deadline in log time, or 0 for none.
 func (m *meta) end(ahead int64) int64 { return earlier(m.last, m.expireAt.byLog(ahead)) }
 
-// earlier returns the earlier of two times. 0 means never.
+// earlier returns the earlier of two deadlines, where 0 means none.
 func earlier(a, b int64) int64 {
 	if a == 0 || b == 0 {
 		return a + b
@@ -75,7 +71,7 @@ func earlier(a, b int64) int64 {
 	return min(a, b)
 }
 
-// head is a meta as it is stored before the value.
+// header is a buffer for an encoded meta.
 type head struct {
 	buf [stampSize + 3*timeSize]byte
 	n   int
@@ -102,14 +98,11 @@ func (h *head) time(ms int64) {
 	h.n += timeSize
 }
 
-// entryOf returns the entry in a record of the table.
 func entryOf(r dict.Record[object]) Entry { return Entry{key: r.Key, data: r.Data, obj: r.Ref} }
 
-// head reads the entry's meta.
 func (e Entry) head() meta { return metaOf(e.data) }
 
-// Version is the version of the value. No other value of the keyspace has it or ever had
-// it.
+// Version returns the value's version, which is never reused within the keyspace.
 func (e Entry) Version() uint64 { return e.head().version }
 
 func metaOf(data []byte) (m meta) {
@@ -127,8 +120,7 @@ func metaOf(data []byte) (m meta) {
 	return m
 }
 
-// end returns when the key expires, by the log's clock, 0 for never: at its own deadline,
-// or when the last of its fields expires. ahead is how far the wall clock is ahead of it.
+// expiry returns the log time at which the key or its last hash field expires, or 0 for never.
 func (e Entry) end(ahead int64) int64 {
 	if e.data[0]&(hasExpiry|hasFields) == 0 {
 		return 0
@@ -137,10 +129,10 @@ func (e Entry) end(ahead int64) int64 {
 	return m.end(ahead)
 }
 
-// Key is the key's bytes.
+// Key returns the key.
 func (e Entry) Key() []byte { return e.key }
 
-// ExpireAt is the key's own deadline.
+// ExpireAt returns the key's own deadline, ignoring hash fields.
 func (e Entry) ExpireAt() Deadline {
 	if len(e.data) == 0 || e.data[0]&hasExpiry == 0 {
 		return 0
@@ -156,7 +148,7 @@ func (e Entry) inline() []byte {
 	return e.data[stampSize:]
 }
 
-// Type is the type of the value.
+// Type returns the value's type.
 func (e Entry) Type() Type {
 	if e.obj == nil {
 		return String
@@ -164,7 +156,7 @@ func (e Entry) Type() Type {
 	return e.obj.value.Type()
 }
 
-// Value is the value, or nil if it is a short string.
+// Value returns the value, or nil for an inline string.
 func (e Entry) Value() Value {
 	if e.obj == nil {
 		return nil
@@ -172,7 +164,7 @@ func (e Entry) Value() Value {
 	return e.obj.value
 }
 
-// Text is the value of a string. ok is false for other types.
+// Text returns the value of a string. ok is false for other types.
 func (e Entry) Text() (t Text, ok bool) {
 	if e.obj == nil {
 		return Text{short: e.inline()}, true
@@ -181,9 +173,8 @@ func (e Entry) Text() (t Text, ok bool) {
 	return Text{long: r}, ok
 }
 
-// Encoding is the name of the value's representation, as OBJECT ENCODING shows it. It
-// depends only on replicated state, so every replica gives the same answer before and
-// after a snapshot.
+// Encoding returns the OBJECT ENCODING of the value. It depends only on replicated state and
+// survives a snapshot.
 func (e Entry) Encoding() string {
 	if e.obj != nil {
 		return e.obj.value.Encoding()
@@ -192,8 +183,7 @@ func (e Entry) Encoding() string {
 	return t.encoding()
 }
 
-// Size estimates the memory of the key with its value, in bytes. It is the same on every
-// replica.
+// Size estimates the memory used by the key and value, in bytes. It is equal on every replica.
 func (e Entry) Size() int { return sizeOf(len(e.key), len(e.data), e.obj) }
 
 func sizeOf(key, data int, obj *object) int {
@@ -204,5 +194,5 @@ func sizeOf(key, data int, obj *object) int {
 	return n
 }
 
-// objectCost is about what an object takes, with its pointer and the header of its value.
+// objectCost approximates the size of an object, its pointer and its value's header.
 const objectCost = 40

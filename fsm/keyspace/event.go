@@ -5,49 +5,47 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// Event is what has happened to a key, or to many. Events are this node's own knowledge:
-// they are no part of the state.
+// Event describes a change to one key or to many. Events are node-local and not part of the state.
 type Event struct {
 	Kind Kind
 	DB   int
-	Key  []byte // good only while the listener is called; nil where it concerns many
-	// Client is the connection whose command did it, 0 where no client of this node did.
+	Key  []byte // valid only during the callback; nil if many keys are affected
+	// Client is the local connection that caused the event, or 0.
 	Client int64
 }
 
-// Kind is what an Event tells.
+// Kind is the type of an Event.
 type Kind uint8
 
 const (
-	// Changed tells that a key was written, or what it holds.
+	// Changed means that a key or its contents were written.
 	Changed Kind = iota + 1
-	// Removed tells that a key is gone because a command took it away.
+	// Removed means that a command deleted a key.
 	Removed
-	// Expired tells that the time of a key, or of a field in it, has come. It comes with the
-	// logged clock, also where the key is still stored.
+	// Expired means that log time reached the deadline of a key or one of its fields. The key may
+	// still be stored.
 	Expired
-	// Flushed tells that a database has no keys any more.
+	// Flushed means that a database was emptied.
 	Flushed
-	// Replaced tells that any key of any database may be another one: a snapshot took the
-	// state's place, databases were swapped, or so many keys expired at once that they are
-	// not told one by one.
+	// Replaced means that any key in any database may have changed: a snapshot was restored,
+	// databases were swapped, or too many keys expired to list.
 	Replaced
 )
 
-// Events gathers what happens to keys, in order, for who listens.
+// Events collects events and notifications in order.
 type Events struct {
-	// Client is whose commands run now, see Event.
+	// Client is the connection whose commands are running.
 	Client int64
 
 	list     []Event
 	notified []Notification
-	keys     []byte // memory for the keys of both
+	keys     []byte // backs the keys of both lists
 }
 
-// keptEvents is how many events' memory is kept for the next ones.
+// maxRetainedEvents caps the buffer capacity retained between entries.
 const keptEvents = 4096
 
-// Take calls fn with what has gathered, if anything has, and forgets it.
+// Take calls fn with the collected events and notifications, if any, and resets e.
 func (e *Events) Take(fn func([]Event, []Notification)) {
 	e.Client = 0
 	if len(e.list)+len(e.notified) == 0 {
@@ -70,30 +68,31 @@ func (e *Events) notify(class Class, event string, db int, key []byte) {
 	e.notified = append(e.notified, Notification{class, event, db, e.keep(key), e.Client})
 }
 
-// keep copies a key. Where the memory moves, earlier keys stay in the old one.
+// clone copies key into the buffer. Earlier copies stay valid when the buffer grows.
 func (e *Events) keep(key []byte) []byte {
 	start := len(e.keys)
 	e.keys = bigcopy.Append(e.keys, key)
 	return e.keys[start:len(e.keys):len(e.keys)]
 }
 
-// addAll adds an event that concerns no key in particular.
+// addAll adds an event that affects many keys.
 func (e *Events) addAll(kind Kind, db int) {
 	e.list = append(e.list, Event{Kind: kind, DB: db, Client: e.Client})
 }
 
-// Tell has what happens from now on gathered in e; nil ends it.
+// SetEvents makes s collect events in e. A nil e stops collection.
 func (s *Space) Tell(e *Events) { s.events = e }
 
-// Notifies has the notifications of some classes gathered in e from now on; nil ends it.
+// SetNotifications makes s collect notifications of the given classes in e. A nil e stops
+// collection.
 func (s *Space) Notifies(classes Class, e *Events) {
-	if e == nil || classes&(ByKey|ByEvent) == 0 { // nobody could get one
+	if e == nil || classes&(ByKey|ByEvent) == 0 { // no channel is enabled
 		classes = 0
 	}
 	s.notified, s.classes = e, classes
 }
 
-// Notify tells who listens what a command has done to a key. The event is Redis's word for it.
+// Notify emits a keyspace notification, if its class is enabled. event is Redis's event name.
 func (t *Txn) Notify(class Class, event string, key []byte) { t.NotifyIn(t.index, class, event, key) }
 
 // NotifyIn is Notify for a key of another database.
@@ -103,8 +102,8 @@ func (t *Txn) NotifyIn(db int, class Class, event string, key []byte) {
 	}
 }
 
-// notifyExpired notifies of a key that has expired at now and is not stored any more. m is
-// what it was stored with. Redis has no time for a hash as a whole whose fields all expire.
+// notifyExpired emits the notifications for an expired key that was just removed. A hash whose
+// fields all expired has no deadline of its own in Redis, so it gets "hexpired" and "del" instead.
 func (s *Space) notifyExpired(db int, key []byte, m *meta, now int64) {
 	if s.classes&(Expiries|Hashes|Generic) == 0 {
 		return
@@ -118,14 +117,14 @@ func (s *Space) notifyExpired(db int, key []byte, m *meta, now int64) {
 	t.Notify(Generic, "del", key)
 }
 
-// TellReplaced tells those who listen that this space took another one's place.
+// EmitReplaced emits a Replaced event.
 func (s *Space) TellReplaced() {
 	if s.events != nil {
 		s.events.addAll(Replaced, 0)
 	}
 }
 
-// tell notes what happened to a key, where somebody listens.
+// emit records an event for key and charges the key to Written.
 func (t *Txn) tell(kind Kind, key []byte) {
 	t.space.written += len(key)
 	if t.space.events != nil {
@@ -133,12 +132,12 @@ func (t *Txn) tell(kind Kind, key []byte) {
 	}
 }
 
-// mostExpired is how many keys that expire at one entry are told one by one.
+// maxExpiredEvents caps the Expired events of one entry.
 const mostExpired = 10_000
 
-// TellExpired tells those who listen which keys, and hashes with a field, have expired since
-// the logged clock was at last and the wall clock was ahead of it by lastAhead. It comes
-// before RemoveDue, which says nothing: most of them may wait long for their removal.
+// EmitExpired emits Expired events for the keys and hash fields whose deadlines fall between the
+// previous entry (log time last, wall-clock offset lastOffset) and now. Call it before RemoveDue,
+// which may not reach these keys until much later.
 func (s *Space) TellExpired(last, lastAhead, now int64) {
 	if s.events == nil {
 		return

@@ -5,8 +5,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
 
-// Evict removes a key if it still has this version. It says whether the key existed: one that
-// had expired is removed all the same.
+// Evict removes key if it still has the given version, and reports whether it was live. An expired
+// key is removed too.
 func (t *Txn) Evict(key []byte, version uint64) (existed bool) {
 	d, at := t.data(), t.place(key)
 	if !d.seek(at, key) {
@@ -27,15 +27,14 @@ func (t *Txn) Evict(key []byte, version uint64) (existed bool) {
 	}
 }
 
-// Volatile is how many keys of a database have an expiry time of their own.
+// Volatile returns the number of keys in db that have their own deadline.
 func (s *Space) Volatile(db int) int {
 	d := s.dbs[db]
 	return d.ending() - d.fieldsOnly
 }
 
-// Neighbours calls fn for up to n keys that follow each other in a database's table. chance
-// is a random number that decides where. The order in the table is that of hashes, so
-// neighbours have nothing in common but perhaps their slot.
+// Sample calls fn for up to n consecutive keys in db, starting at a position chosen by random. The
+// table is in hash order, so consecutive keys are unrelated except perhaps by slot.
 func (s *Space) Neighbours(db int, chance uint64, n int, fn func(Entry)) {
 	keys := s.dbs[db].keys
 	if n = min(n, keys.Len()); n == 0 {
@@ -46,13 +45,12 @@ func (s *Space) Neighbours(db int, chance uint64, n int, fn func(Entry)) {
 		n--
 		return n > 0
 	}
-	if keys.AscendAt(int(chance%uint64(keys.Len())), take); n > 0 { // the first key follows the last one
+	if keys.AscendAt(int(chance%uint64(keys.Len())), take); n > 0 { // wrap around
 		keys.AscendAt(0, take)
 	}
 }
 
-// AnyVolatile returns a key of a database that expires. chance is a random number that
-// decides which.
+// RandomVolatile returns an expiring key in db, chosen by random.
 func (s *Space) AnyVolatile(db int, chance uint64) (Entry, bool) {
 	d := s.dbs[db]
 	logs, all := uint64(d.due.Len()), uint64(d.due.Len()+d.wall.Len())
@@ -67,8 +65,8 @@ func (s *Space) AnyVolatile(db int, chance uint64) (Entry, bool) {
 	return s.Find(db, r.Key)
 }
 
-// Soonest calls fn for keys of a database that expire, the first ones by each of the two
-// clocks, up to n each.
+// Soonest calls fn for the keys in db with the earliest deadlines, up to n for each of the two
+// clocks.
 func (s *Space) Soonest(db, n int, fn func(Entry)) {
 	d := s.dbs[db]
 	for _, index := range []*schedule{&d.due, &d.wall} {
@@ -83,11 +81,11 @@ func (s *Space) Soonest(db, n int, fn func(Entry)) {
 	}
 }
 
-// Find returns the entry of a stored key, whether it has expired or not.
+// Find returns the entry of a stored key, even if it has expired.
 func (s *Space) Find(db int, key []byte) (Entry, bool) {
 	r, ok := s.dbs[db].keys.Get(s.position(key), key)
 	return entryOf(r), ok
 }
 
-// End is when a stored key expires, by the log's clock, or 0 for never.
+// Expiry returns e's effective deadline in log time, or 0 for none.
 func (s *Space) End(e Entry) int64 { return e.end(s.ahead) }

@@ -5,8 +5,8 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// HashValue is the value of a hash with everything that it stores, even expired fields.
-// Commands use a HashView or a HashEdit instead.
+// HashValue is a stored hash, including its expired fields. Commands use HashView or HashEdit
+// instead.
 type HashValue struct{ *hash.Map }
 
 // NewHash returns an empty hash for Txn.Set.
@@ -15,8 +15,7 @@ func (t *Txn) NewHash() HashValue { return HashValue{hash.New(&t.space.kit)} }
 // Type implements Value.
 func (h HashValue) Type() Type { return Hash }
 
-// Encoding implements Value. The names are Redis 7.0's, and 7.4's for a small hash with
-// expiry times.
+// Encoding implements Value. The names are those of Redis 7.0, plus listpackex from 7.4.
 func (h HashValue) Encoding() string {
 	switch {
 	case !h.Small():
@@ -41,26 +40,24 @@ func (l hashLoader) Done() (Collection, error) {
 	return HashValue{m}, nil
 }
 
-// HashView is a hash at its View's instant. It hides fields that have expired by the
-// logged clock. If an answer depends on a time that the log has not reached, the View
-// notes it (TickNeeded). The HashView of an absent key is an empty hash. What the methods
-// return is valid until the next change.
+// HashView reads a hash at its View's instant, hiding expired fields. If a result depends on a
+// deadline that log time has not reached, it sets View.TickNeeded. An absent key reads as an empty
+// hash. Results are valid until the next write.
 type HashView struct {
 	v *View
 	m *hash.Map // nil for an absent key
 }
 
-// FindHash returns the hash under a key. The error is resp.ErrWrongType if the key has
-// another type.
+// FindHash returns the hash at key. The error is resp.ErrWrongType if the key holds another type.
 func FindHash(v *View, key []byte) (HashView, error) {
 	h, _, err := Find[HashValue](v, key)
 	return HashView{v, h.Map}, err
 }
 
-// Exists says whether there is such a key.
+// Exists reports whether the key exists.
 func (h HashView) Exists() bool { return h.m != nil }
 
-// Len is the number of fields.
+// Len returns the number of fields.
 func (h HashView) Len() int {
 	if h.m == nil {
 		return 0
@@ -70,7 +67,7 @@ func (h HashView) Len() int {
 	return h.m.Count(h.v.at.Logged)
 }
 
-// lookAtAll notes whether any field has expired by Now but not by Logged.
+// checkAll requests a tick if any field has expired by Now but not by Logged.
 func (h HashView) lookAtAll() {
 	if at := h.v.at; at.Now > at.Logged && h.m.Due(at.Logged, at.Now) {
 		h.v.tick = true
@@ -103,19 +100,19 @@ func (h HashView) Each(fn func(hash.Field)) {
 	})
 }
 
-// Scan is like hash.Map.Scan.
+// Scan is like hash.Map.Scan at the View's instant.
 func (h HashView) Scan(cursor uint64, count int, fn func(hash.Field)) (next uint64) {
 	if h.m == nil {
 		return 0
 	}
 	h.lookAtAll()
-	if h.m.Fading() > 0 { // fn is not called for the expired fields
+	if h.m.Fading() > 0 { // charge for the expired fields, which fn never sees
 		h.v.Spend(min(count, h.m.Len()-h.m.Count(h.v.at.Logged)))
 	}
 	return h.m.Scan(cursor, count, h.v.at.Logged, fn)
 }
 
-// Pick numbers the fields. The hash must exist.
+// Pick returns a Picker for selecting fields by rank. The hash must exist.
 func (h HashView) Pick() hash.Picker {
 	h.lookAtAll()
 	if h.m.Small() {
@@ -124,17 +121,17 @@ func (h HashView) Pick() hash.Picker {
 	return h.m.Pick(h.v.at.Logged)
 }
 
-// HashEdit is a hash that is being changed or created. Call Done after the last change.
+// HashEdit modifies or creates a hash. Call Done after the last change.
 type HashEdit struct {
 	HashView
 	t       *Txn
 	key     []byte
-	entry   Entry // the entry before the change; the zero Entry if there was none
+	entry   Entry // the entry before the change; zero if the key was absent
 	changed bool
 }
 
-// EditHash returns the hash under a key for changing it. If there is none, a change
-// creates it. The error is resp.ErrWrongType if the key has another type.
+// EditHash opens the hash at key for writing. The first change creates it if it is absent. The
+// error is resp.ErrWrongType if the key holds another type.
 func EditHash(t *Txn, key []byte) (h HashEdit, err error) {
 	h = HashEdit{HashView: HashView{v: &t.View}, t: t, key: key}
 	e, ok := t.Get(key)
@@ -149,7 +146,6 @@ func EditHash(t *Txn, key []byte) (h HashEdit, err error) {
 	return h, nil
 }
 
-// own makes the hash writable.
 func (h *HashEdit) own() {
 	switch {
 	case h.changed:
@@ -162,8 +158,8 @@ func (h *HashEdit) own() {
 	h.changed = true
 }
 
-// Set stores a field and says whether it is new. Its bytes must not point into the hash.
-// If it has an expiry time, that must be in the future.
+// Set stores a field and reports whether it is new. f must not alias the hash, and its deadline, if
+// any, must be in the future.
 func (h *HashEdit) Set(f hash.Field) (created bool) {
 	h.own()
 	h.spendOnChange(f.Name)
@@ -174,13 +170,13 @@ func (h *HashEdit) Set(f hash.Field) (created bool) {
 	}
 	small := h.m.Small()
 	created = h.m.Set(f, h.t.at.Logged, &h.t.space.limits.Hash)
-	if small && !h.m.Small() { // all fields have moved to a table
+	if small && !h.m.Small() { // the hash was converted to a table
 		h.t.Spend(h.m.Len() * fieldChangeSteps)
 	}
 	return created
 }
 
-// Delete removes a field and says whether it existed.
+// Delete removes a field and reports whether it existed.
 func (h *HashEdit) Delete(name []byte) bool {
 	if _, ok := h.Get(name); !ok {
 		return false
@@ -191,8 +187,8 @@ func (h *HashEdit) Delete(name []byte) bool {
 	return h.m.Delete(name, h.t.at.Logged)
 }
 
-// SetExpiry gives an existing field an expiry time by the log's clock, 0 for none. A time
-// that has passed removes the field.
+// SetExpiry sets an existing field's deadline in log time; 0 clears it. A past deadline removes the
+// field.
 func (h *HashEdit) SetExpiry(name []byte, expires int64) {
 	if h.t.expired(Deadline(expires)) {
 		h.Delete(name)
@@ -210,8 +206,7 @@ func (h *HashEdit) SetExpiry(name []byte, expires int64) {
 	h.m.SetExpiry(name, expires, h.t.at.Logged)
 }
 
-// Done stores the changes. A hash without fields is removed, even if it still stores
-// expired ones. Done says whether it was.
+// Done stores the changes. If no live fields remain, it removes the key and returns true.
 func (h *HashEdit) Done() (gone bool) {
 	if !h.changed {
 		return false
@@ -224,7 +219,7 @@ func (h *HashEdit) Done() (gone bool) {
 	case there:
 		h.t.Set(h.key, HashValue{h.m}, 0)
 	case before:
-		if h.m.Fading() > 0 { // a copy has these fields, too
+		if h.m.Fading() > 0 { // a replica still has the expired fields
 			h.t.Effect("DEL", h.key, Hash)
 		}
 		h.t.drop(h.key)
@@ -233,27 +228,26 @@ func (h *HashEdit) Done() (gone bool) {
 	return false
 }
 
-// removeFields removes up to most expired fields from a hash. No client can see that, so
-// the version stays.
+// removeFields removes up to limit expired fields from a hash. Clients cannot observe this, so the
+// version is unchanged.
 func (t *Txn) removeFields(key []byte, most int) (removed int) {
 	e, ok := t.Get(key)
 	if !ok {
-		panic("keyspace: a hash whose fields are due is not there")
+		panic("keyspace: field deadline index refers to a missing hash")
 	}
 	e = t.edit(e)
 	value := e.obj.value.(HashValue)
 	if removed = t.removeDueFields(key, value, most); removed == 0 {
-		panic("keyspace: no field of a hash is due that should be")
+		panic("keyspace: field deadline index refers to a hash with no expired field")
 	}
-	t.tell(Expired, key) // more fields than the one that was told of may have waited
+	t.tell(Expired, key) // the earlier event covered only the first field to expire
 	t.Notify(Hashes, "hexpired", key)
 	t.recount(key, e, e.head().version)
 	return removed
 }
 
-// HashGrowth returns how much the hash under a key grows, besides the arguments, when it
-// becomes large, and when a field gets an expiry time for the first time. Both are 0 if
-// the key is not a hash.
+// HashGrowth returns the overhead of converting the hash at key to a table, and of giving it its
+// first field deadline. Both are 0 if the key is not a hash.
 func HashGrowth(v *View, key []byte) (enlarging, timing int) {
 	if e, ok := v.Peek(key); ok {
 		if h, is := e.Value().(HashValue); is {
@@ -263,7 +257,7 @@ func HashGrowth(v *View, key []byte) (enlarging, timing int) {
 	return 0, 0
 }
 
-// TimedHashGrowth is HashGrowth for a hash that becomes large and gets its first expiry time at once.
+// TimedHashGrowth is HashGrowth for a command that does both conversions at once.
 func TimedHashGrowth(v *View, key []byte) int {
 	if e, ok := v.Peek(key); ok {
 		if h, is := e.Value().(HashValue); is {

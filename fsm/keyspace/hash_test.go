@@ -19,7 +19,7 @@ type hashes map[string]map[string]modelValue
 
 const own = "its own"
 
-// live forgets what has expired.
+// live removes expired data from the model.
 func (m hashes) live(now, ahead int64) {
 	for key, fields := range m {
 		self, limited := fields[own]
@@ -76,9 +76,8 @@ func hashesOf(t *testing.T, s *Space, db int, now int64) hashes {
 	return m
 }
 
-// This makes random changes to hashes whose fields expire, on three Spaces. One removes
-// expired fields at once, one a few at a time, and one none. All must look like the
-// model, and have the same versions, even after snapshots, moves and copies.
+// Three Spaces remove expired fields immediately, gradually and never. Under random changes,
+// snapshots, moves and copies, all must match the model and agree on versions.
 func TestHashesAgainstModel(t *testing.T) {
 	spaces := []*Space{newSpace(), newSpace(), newSpace()}
 	for _, s := range spaces {
@@ -174,7 +173,7 @@ func TestHashesAgainstModel(t *testing.T) {
 		spaces[0].RemoveDue(now, 1000)
 		spaces[1].RemoveDue(now, 1)
 		if due, ok := spaces[0].NextDue(); ok && due <= now {
-			t.Fatalf("step %d: something is due still", step)
+			t.Fatalf("step %d: NextDue still reports a deadline", step)
 		}
 		switch rnd.IntN(100) {
 		case 0:
@@ -214,7 +213,7 @@ func TestHashesAgainstModel(t *testing.T) {
 	}
 }
 
-// reloaded is what comes out of a Space's snapshot.
+// reloaded returns a Space restored from a snapshot of s.
 func reloaded(t *testing.T, s *Space) *Space {
 	t.Helper()
 	back := newSpace()
@@ -243,7 +242,7 @@ func reloaded(t *testing.T, s *Space) *Space {
 	return back
 }
 
-// An entry removes no more than it may. The rest does not exist for any reader either.
+// RemoveDue respects its limit, and the remaining expired data stays invisible.
 func TestRemoveDueIsBounded(t *testing.T) {
 	s := newSpace()
 	tx := s.Txn(0, 1, 0)
@@ -327,7 +326,7 @@ func TestFieldsNeedTicks(t *testing.T) {
 	}
 }
 
-// INFO's figures are of keys, not of fields.
+// Stats counts keys, not fields.
 func TestStatsLeaveFieldsOut(t *testing.T) {
 	s := newSpace()
 	for i := range 100 {
@@ -346,9 +345,7 @@ func TestStatsLeaveFieldsOut(t *testing.T) {
 	}
 }
 
-// A snapshot is written by one goroutine while another changes the same hashes, large
-// ones and small ones; it must show the old contents, and the race detector must find
-// nothing.
+// A snapshot is unaffected by concurrent changes to small and large hashes. Run with -race.
 func TestSnapshotBesideEdits(t *testing.T) {
 	s := newSpace()
 	s.limits.Hash = hash.Limits{Entries: 20, Value: 64}

@@ -11,7 +11,7 @@ func (t *Txn) NewList() ListValue { return ListValue{&list.List{}} }
 // Type implements Value.
 func (l ListValue) Type() Type { return List }
 
-// Encoding implements Value: in Redis 7.0 every list has this one.
+// Encoding implements Value. In Redis 7.0 every list is a quicklist.
 func (l ListValue) Encoding() string { return "quicklist" }
 
 // Clone implements Value.

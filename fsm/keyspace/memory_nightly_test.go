@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestMemoryPerKey holds the budget: at most 64 bytes over key and value.
+// The overhead per key must not exceed 64 bytes.
 func TestMemoryPerKey(t *testing.T) {
 	heap := func() int64 {
 		runtime.GC()

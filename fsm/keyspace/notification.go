@@ -2,22 +2,21 @@ package keyspace
 
 import "strings"
 
-// Notification tells what a command did to a key, in the words of Redis's keyspace
-// notifications. Like events, notifications are this node's own knowledge.
+// Notification is a Redis keyspace notification. Like events, notifications are node-local.
 type Notification struct {
 	Class Class
 	Event string // such as "set" or "expired"
 	DB    int
-	Key   []byte // good only while the listener is called
-	// Client is the connection whose command did it, 0 where no client of this node did.
+	Key   []byte // valid only during the callback
+	// Client is the local connection that caused the notification, or 0.
 	Client int64
 }
 
-// Class is a kind of notifications, or several of them. The numbers are Redis's, and part
-// of the cluster's setting notify-keyspace-events.
+// Class is a set of notification classes. The bit values match Redis's and are stored in the
+// notify-keyspace-events setting.
 type Class uint16
 
-// The classes, with their letters in notify-keyspace-events. The first two are channels.
+// The classes, with their letters in notify-keyspace-events. The first two select channels.
 const (
 	ByKey     Class = 1 << iota // K: messages on __keyspace@<db>__:<key>
 	ByEvent                     // E: messages on __keyevent@<db>__:<event>
@@ -27,22 +26,22 @@ const (
 	Sets                        // s
 	Hashes                      // h
 	ZSets                       // z
-	Expiries                    // x: a key's time has come
-	Evictions                   // e: a key had to go because of maxmemory
+	Expiries                    // x: a key expired
+	Evictions                   // e: a key was evicted
 	Streams                     // t
-	Misses                      // m: a read did not find a key
-	_                           // only within Redis
-	Modules                     // d: Redis's modules; there are none here
-	Creations                   // n: a key came into being
+	Misses                      // m: a read missed a key
+	_                           // internal to Redis
+	Modules                     // d: module events; never emitted
+	Creations                   // n: a key was created
 )
 
-// AllClasses are those of the letter A: all but Misses and Creations.
+// AllClasses is the letter A: every event class except Misses and Creations.
 const AllClasses = Generic | Strings | Lists | Sets | Hashes | ZSets | Expiries | Evictions | Streams | Modules
 
-// EveryClass is the highest valid number.
+// EveryClass has all valid bits set.
 const EveryClass = AllClasses | Misses | Creations | ByKey | ByEvent
 
-// letters are those of the classes, in the order in which Redis shows them.
+// letters maps classes to letters, in the order Redis prints them.
 var letters = [...]struct {
 	letter byte
 	class  Class
@@ -51,7 +50,7 @@ var letters = [...]struct {
 	{'t', Streams}, {'d', Modules}, {'n', Creations}, {'K', ByKey}, {'E', ByEvent}, {'m', Misses},
 }
 
-// ParseClasses reads the value of notify-keyspace-events.
+// ParseClasses parses a value of notify-keyspace-events.
 func ParseClasses(text string) (c Class, ok bool) {
 next:
 	for i := range len(text) {
@@ -70,7 +69,7 @@ next:
 	return c, true
 }
 
-// String is the value as Redis shows it: next to A, it leaves out n.
+// String formats c as Redis does, which omits n when A is set.
 func (c Class) String() string {
 	var b strings.Builder
 	if c&AllClasses == AllClasses {

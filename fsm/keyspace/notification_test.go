@@ -30,8 +30,8 @@ func TestClasses(t *testing.T) {
 	}
 }
 
-// The redis-server recorded what handlers tell (fsm/commands). Here are the notifications that
-// come from the keyspace itself, because a time has come.
+// This test covers the expiry notifications, which the keyspace emits itself. Those of command
+// handlers are tested in fsm/commands.
 func TestExpiriesNotify(t *testing.T) {
 	s := newSpace()
 	var events Events
@@ -51,7 +51,7 @@ func TestExpiriesNotify(t *testing.T) {
 	set := func(key string, at int64) { s.Txn(0, 10, 0).SetString([]byte(key), nil, Deadline(at)) }
 	set("a", 30)
 	set("b", 20)
-	set("c", -25) // a time of the wall clock
+	set("c", -25) // wall-clock deadline
 	set("later", 40)
 	want("stored", "new a, new b, new c, new later")
 	s.RemoveDue(30, 10)
@@ -112,7 +112,7 @@ func TestSwapIsPrecise(t *testing.T) {
 			do(s)
 		}
 		version := s.Version(0, []byte("k"), now)
-		copied := reload(t, s) // what decides is in snapshots
+		copied := reload(t, s) // the versions must survive a snapshot
 		for _, s := range []*Space{s, copied} {
 			for _, do := range tt.change {
 				do(s)
@@ -127,7 +127,7 @@ func TestSwapIsPrecise(t *testing.T) {
 	}
 }
 
-// reload returns a space with what a snapshot of another one has.
+// reload returns a Space restored from a snapshot of s.
 func reload(t *testing.T, s *Space) *Space {
 	t.Helper()
 	snap, other := s.Snapshot(), newSpace()

@@ -5,33 +5,33 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// chunkSize is the length of every chunk of a rope except the last. It limits what a
-// change copies: one chunk and the list of chunks.
+// chunkSize is the length of every rope chunk but the last. A write copies at most the chunks it
+// touches and the chunk list.
 const chunkSize = 64 << 10
 
-// rope is a long string in chunks. So it can grow and change in place without being
-// copied as a whole, even right after a snapshot. It implements Value.
+// rope is a long string stored in chunks, so that it can be modified without a full copy, even
+// right after a snapshot. It implements Value.
 type rope struct {
 	chunks []chunk
 	size   int
-	log    *dict.Log // where changes are noted, or nil
+	log    *dict.Log // undo log, or nil
 }
 
-// chunk has chunkSize bytes. The last chunk of a rope may have fewer, but at least 1.
+// chunk holds chunkSize bytes, except that a rope's last chunk may be shorter. It is never empty.
 type chunk struct {
 	data []byte
-	// owned says that no other rope shares data, so it may be written.
+	// owned is set if no other rope shares data, so it may be written.
 	owned bool
 }
 
-// newRope copies text.
+// newRope returns a rope holding a copy of text.
 func newRope(text []byte) *rope {
 	r := &rope{}
 	r.write(0, text)
 	return r
 }
 
-// ropeOf returns a rope of text without copying it. text belongs to the rope from now on.
+// ropeOf returns a rope that takes ownership of text.
 func ropeOf(text []byte) *rope {
 	r := &rope{size: len(text), chunks: make([]chunk, 0, (len(text)+chunkSize-1)/chunkSize)}
 	for len(text) > 0 {
@@ -55,7 +55,7 @@ func (r *rope) Size() int { return r.size + len(r.chunks)*40 + 32 }
 func (r *rope) Clone() Value {
 	c := &rope{chunks: make([]chunk, len(r.chunks)), size: r.size}
 	for i, ch := range r.chunks {
-		// The capacity is cut: two clones must not grow into the same room.
+		// Clip the capacity, so that two clones cannot append into the same array.
 		c.chunks[i] = chunk{data: ch.data[:len(ch.data):len(ch.data)]}
 	}
 	return c
@@ -69,7 +69,7 @@ func (r *rope) appendTo(dst []byte, from, to int) []byte {
 	return dst
 }
 
-// each calls fn with the pieces of [from, to) in order.
+// each calls fn with the slices that make up [from, to), in order.
 func (r *rope) each(from, to int, fn func([]byte)) {
 	for from < to {
 		data := r.chunks[from/chunkSize].data
@@ -80,7 +80,7 @@ func (r *rope) each(from, to int, fn func([]byte)) {
 	}
 }
 
-// write writes data at offset. If that is after the end, zeros fill the gap.
+// write writes data at offset, zero-filling any gap.
 func (r *rope) write(offset int, data []byte) {
 	if r.log.On() {
 		r.note(offset, len(data))
@@ -96,13 +96,13 @@ func (r *rope) write(offset int, data []byte) {
 // Track implements Value.
 func (r *rope) Track(log *dict.Log) { r.log = log }
 
-// mostNoted is how many bytes that are overwritten together are noted.
+// maxUndoBytes is the largest overwrite that is saved byte by byte in the undo log.
 const mostNoted = 4096
 
-// note notes n bytes at an offset before they are overwritten, and the size.
+// saveUndo logs the rope's size and the n bytes at offset before they are overwritten.
 func (r *rope) note(offset, n int) {
 	old := *r
-	if n > mostNoted || r.log.Full() { // chunks are copied before they change
+	if n > mostNoted || r.log.Full() { // fall back to copy-on-write chunks
 		*r = *r.Clone().(*rope)
 		old.log.Note(func() { *r = old })
 		return
@@ -117,7 +117,6 @@ func (r *rope) note(offset, n int) {
 	})
 }
 
-// cut shortens the rope to size bytes.
 func (r *rope) cut(size int) {
 	n := (size + chunkSize - 1) / chunkSize
 	clear(r.chunks[n:])
@@ -126,8 +125,8 @@ func (r *rope) cut(size int) {
 	last.data = last.data[:size-(n-1)*chunkSize]
 }
 
-// writable returns the bytes of chunk i for writing. After that the rope owns them. It is
-// never inlined, so that the runtime can interrupt write: see package bigcopy.
+// writable returns chunk i for writing, copying it first if it is shared. It is never inlined, so
+// that write stays preemptible; see package bigcopy.
 //
 //go:noinline
 func (r *rope) writable(i int) []byte {
@@ -138,7 +137,7 @@ func (r *rope) writable(i int) []byte {
 	return c.data
 }
 
-// extend makes the rope at least size bytes long, with zeros at the end.
+// extend zero-extends the rope to at least size bytes.
 func (r *rope) extend(size int) {
 	if size <= r.size {
 		return
@@ -152,8 +151,7 @@ func (r *rope) extend(size int) {
 	r.size = size
 }
 
-// fill makes chunk i n bytes long, with zeros at the end. Its capacity doubles, so a
-// string that grows byte by byte is seldom copied.
+// fill zero-extends chunk i to n bytes. The capacity doubles, to amortize small appends.
 func (r *rope) fill(i, n int) {
 	c := &r.chunks[i]
 	old := len(c.data)
@@ -170,17 +168,17 @@ func (r *rope) fill(i, n int) {
 	clear(c.data[old:])
 }
 
-// LongString is a string of more than InlineMax bytes that arrives in pieces.
+// LongString builds a string longer than InlineMax incrementally.
 type LongString struct {
 	r    rope
-	size int // as announced
+	size int // expected final length
 }
 
-// NewLongString returns an empty string that will become size bytes long. Memory is only
-// allocated as they arrive.
+// NewLongString returns a builder for a string of size bytes. Memory is allocated only as data is
+// appended.
 func NewLongString(size int) *LongString { return &LongString{size: size} }
 
-// Append appends a copy of a piece.
+// Append appends a copy of data.
 func (s *LongString) Append(piece []byte) {
 	r := &s.r
 	for len(piece) > 0 {
@@ -195,5 +193,5 @@ func (s *LongString) Append(piece []byte) {
 	}
 }
 
-// Text returns the string, for an Item. Append must not be called after that.
+// Text returns the string. Append must not be called afterwards.
 func (s *LongString) Text() Text { return Text{long: &s.r} }

@@ -8,9 +8,8 @@ import (
 	"testing"
 )
 
-// The garbage collector has to stop all goroutines for a moment. It can do so again and
-// again while a long string is stored; if the copy could not be interrupted, it would run
-// only once or twice.
+// Storing a long string must be preemptible, so the garbage collector can complete many cycles
+// during the copy instead of one or two.
 func TestStoringIsInterrupted(t *testing.T) {
 	text := make([]byte, 256<<20)
 	for range 20 { // a busy machine may need several tries

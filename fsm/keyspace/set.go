@@ -11,14 +11,13 @@ type SetValue struct{ *set.Set }
 // NewSet returns an empty set for Txn.Set.
 func (t *Txn) NewSet() SetValue { return SetValue{set.New(&t.space.kit)} }
 
-// NewSet returns an empty set that does not belong to the keyspace. It can be filled
-// while others read.
+// NewSet returns an empty temporary set, which is safe to fill concurrently with other readers.
 func (v *View) NewSet() SetValue { return SetValue{set.New(&dict.Kit{Hasher: v.space.hasher})} }
 
 // Type implements Value.
 func (s SetValue) Type() Type { return Set }
 
-// Encoding implements Value. The names are Redis 7.2's.
+// Encoding implements Value. The names are those of Redis 7.2.
 func (s SetValue) Encoding() string {
 	large, _ := s.Lies()
 	switch {

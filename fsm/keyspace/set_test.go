@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The forms of a set have Redis's names, and a copy is independent.
+// Set encodings have Redis's names, and a copy is independent.
 func TestSetValue(t *testing.T) {
 	tx := New([16]byte{1}).Txn(0, 1, 1)
 	tx.Set([]byte("s"), tx.NewSet(), 0)
@@ -43,8 +43,7 @@ func TestSetValue(t *testing.T) {
 	}
 }
 
-// A text equals its pieces, whatever its length, and a string built from pieces is like
-// any other.
+// A Text equals the concatenation of its chunks, and a LongString behaves like any other string.
 func TestPieces(t *testing.T) {
 	for _, size := range []int{0, 1, InlineMax, InlineMax + 1, chunkSize, chunkSize + 1, 3*chunkSize - 1} {
 		want := make([]byte, size)
@@ -75,7 +74,7 @@ func TestPieces(t *testing.T) {
 				at += len(piece)
 			}
 			if !bytes.Equal(got, want[from:]) {
-				t.Errorf("the pieces of %d bytes from %d on are %d others", size, from, len(got))
+				t.Errorf("the chunks of %d bytes from %d on are %d others", size, from, len(got))
 			}
 		}
 		if e, _ := tx.Get([]byte("k")); e.ExpireAt() != 0 || e.Value() == nil != (size <= InlineMax) {

@@ -1,23 +1,23 @@
 package keyspace
 
-// Signals gathers the keys at which something has come that clients may wait for, in
-// order: a list, a sorted set or a stream, an entry of a stream, or that a stream or a
-// group is gone. It may have a key that nobody waits for, but it lacks none.
+// Signals collects, in order, the keys that may unblock a client: a list, sorted set or stream was
+// created, a stream gained an entry, or a stream or consumer group was removed. It may contain
+// extra keys but never misses one.
 type Signals struct {
 	list []Signal
-	keys []byte // memory for their keys
+	keys []byte // backs the keys in list
 }
 
-// Signal is one of them.
+// Signal names a key that may unblock a client.
 type Signal struct {
 	DB  int
 	Key []byte // nil for all keys of the database
 }
 
-// List returns what has gathered since the last Reset. It is valid until the next one.
+// List returns the collected signals. They are valid until Reset.
 func (s *Signals) List() []Signal { return s.list }
 
-// Reset forgets what has gathered.
+// Reset discards the collected signals.
 func (s *Signals) Reset() {
 	if cap(s.list) > keptEvents || cap(s.keys) > keptEvents*64 {
 		s.list, s.keys = nil, nil
@@ -28,14 +28,14 @@ func (s *Signals) Reset() {
 
 func (s *Signals) add(db int, key []byte) {
 	if s.keys == nil {
-		s.keys = make([]byte, 0, 64) // so that an empty key is not nil, which would mean all keys
+		s.keys = make([]byte, 0, 64) // an empty key must not be nil, which means all keys
 	}
 	start := len(s.keys)
-	s.keys = append(s.keys, key...) // if it moves, the signals before keep the old memory
+	s.keys = append(s.keys, key...) // earlier signals stay valid if the buffer grows
 	s.list = append(s.list, Signal{db, s.keys[start:len(s.keys):len(s.keys)]})
 }
 
-// Signal has signals gathered in to from now on; nil ends it.
+// SetSignals makes s collect signals in to. A nil value stops collection.
 func (s *Space) Signal(to *Signals) { s.signals = to }
 
 // SignalAll signals all keys of a database.
@@ -45,15 +45,15 @@ func (s *Space) SignalAll(db int) {
 	}
 }
 
-// Signal signals that a stream has a new entry, or lacks a group that it had. New and
-// removed keys are signalled anyway.
+// Signal signals that a stream gained an entry or lost a group. Created and removed keys are
+// signaled automatically.
 func (t *Txn) Signal(key []byte) {
 	if t.space.signals != nil {
 		t.space.signals.add(t.index, key)
 	}
 }
 
-// awaited says whether commands can wait for this object, or for its end.
+// canUnblock reports whether creating or removing o can unblock a client.
 func (o *object) awaited() bool {
 	if o == nil {
 		return false

@@ -7,42 +7,39 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
 
-// Snapshot is a space at one point in time. Any goroutine may read it while the space
-// changes.
+// Snapshot is a point-in-time view of a Space. Any goroutine may read it while the Space is
+// modified.
 type Snapshot struct {
 	dbs     [Databases]frozen
 	counter uint64
 	ahead   int64
-	of      *Space // nil after the release
-	last    uint64 // the last epoch of objects that it shows
-	once    bool   // see Once
+	of      *Space // nil after Release
+	last    uint64 // newest object epoch in the snapshot
+	once    bool
 }
 
-// frozen is a database in a snapshot.
 type frozen struct {
 	keys          *dict.Checkpoint[object]
 	created       []uint64
 	base, arrived uint64
 }
 
-// Item is a key as snapshots store it.
+// Item is a key as stored in a snapshot.
 type Item struct {
 	Key      []byte
 	Type     byte
-	Value    []byte     // a short string
-	Long     Text       // a string of more than InlineMax bytes
-	Members  Collection // the value of every other type
+	Value    []byte     // an inline string
+	Long     Text       // a string longer than InlineMax
+	Members  Collection // any other type
 	ExpireAt Deadline
 	Version  uint64
 }
 
-// Snapshot returns the space as it is now. The time this takes does not depend on the
-// number of keys.
+// Snapshot returns a snapshot of s, in time independent of the number of keys.
 func (s *Space) Snapshot() *Snapshot { return s.SnapshotWith(nil) }
 
-// SnapshotWith is Snapshot for a space with a lock that keeps its writer out. Such a snapshot costs
-// the writer far less time and memory. Each takes the lock from time to time, so its caller must not
-// hold it.
+// SnapshotWith is like Snapshot, given a lock that excludes the writer. It costs the writer far
+// less time and memory. Snapshot.Each takes the lock periodically, so its caller must not hold it.
 func (s *Space) SnapshotWith(lock dict.Lock) *Snapshot {
 	snap := &Snapshot{counter: s.counter, ahead: s.ahead, of: s, last: s.epochs.Copy()}
 	for i, d := range s.dbs {
@@ -56,13 +53,12 @@ func (s *Space) SnapshotWith(lock dict.Lock) *Snapshot {
 	return snap
 }
 
-// Once says that Each will be called only once more for each database. From then on the snapshot
-// lets go of each key that it has shown.
+// SinglePass declares that Each will be called at most once more per database, so the snapshot can
+// release each key after visiting it.
 func (s *Snapshot) Once() { s.once = true }
 
-// Release says that nobody reads the snapshot any more. Until then, the space has to copy
-// what the snapshot shows before it changes it. Only the space's writer may call it.
-// Without a release everything works, but slower. A second call does nothing.
+// Release frees the snapshot. Until then, the Space copies shared data before modifying it. Only
+// the Space's writer may call Release. Further calls do nothing.
 func (s *Snapshot) Release() {
 	if s.of == nil {
 		return
@@ -74,15 +70,14 @@ func (s *Snapshot) Release() {
 	}
 }
 
-// use panics if the snapshot was released, because its data may be changing: a crash is
-// better than a wrong snapshot.
+// checkLive panics if the snapshot was released, because its data may be changing.
 func (s *Snapshot) use() {
 	if s.of == nil {
-		panic("keyspace: a released snapshot is read")
+		panic("keyspace: use of released snapshot")
 	}
 }
 
-// Databases returns the numbers of the databases that have anything to store.
+// Databases returns the numbers of the databases that have state to store.
 func (s *Snapshot) Databases() []int {
 	s.use()
 	var dbs []int
@@ -94,15 +89,14 @@ func (s *Snapshot) Databases() []int {
 	return dbs
 }
 
-// Len is the number of keys that Each shows in a database.
+// Len returns the number of keys that Each visits in db.
 func (s *Snapshot) Len(db int) int {
 	s.use()
 	return s.dbs[db].keys.Len()
 }
 
-// Each calls fn for every key of a database, in the order of their positions,
-// until fn returns an error, which it returns. The item's slices are valid only
-// during the call.
+// Each calls fn for every key in db, in position order, and stops at the first error. The item's
+// slices are valid only during the call.
 func (s *Snapshot) Each(db int, fn func(Item) error) error {
 	s.use()
 	var err error
@@ -116,7 +110,7 @@ func (s *Snapshot) Each(db int, fn func(Item) error) error {
 		it := Item{Key: r.Key, Type: byte(e.Type()), ExpireAt: m.expireAt, Version: m.version}
 		text, isText := e.Text()
 		switch {
-		case text.long != nil: // it may have half a gigabyte, so it stays in pieces
+		case text.long != nil: // up to 512 MiB, so leave it in chunks
 			it.Long = text
 		case isText:
 			it.Value = text.short
@@ -129,14 +123,14 @@ func (s *Snapshot) Each(db int, fn func(Item) error) error {
 	return err
 }
 
-// Two numbers that are no buckets: no key of the database has a lower version.
+// Pseudo-buckets that hold a lower bound on key versions.
 const (
-	WholeDatabase = -1          // present or absent
-	PresentKeys   = 2 * buckets // present
+	WholeDatabase = -1          // bounds present and absent keys
+	PresentKeys   = 2 * buckets // bounds present keys
 )
 
-// EachCreation calls fn for the versions of the last creations in the buckets of a
-// database, until fn returns an error, which it returns.
+// EachCreation calls fn with the last creation version of each bucket in db, and stops at the first
+// error.
 func (s *Snapshot) EachCreation(db int, fn func(bucket int, version uint64) error) error {
 	s.use()
 	d := &s.dbs[db]
@@ -158,41 +152,40 @@ func (s *Snapshot) EachCreation(db int, fn func(bucket int, version uint64) erro
 	return nil
 }
 
-// Counter is the last version given out.
+// Counter returns the last version assigned.
 func (s *Snapshot) Counter() uint64 { return s.counter }
 
-// Ahead is how far the wall clock was ahead of the log's.
+// WallOffset returns wall-clock time minus log time, in milliseconds.
 func (s *Snapshot) Ahead() int64 { return s.ahead }
 
 // SetCounter restores what Snapshot.Counter returned.
 func (s *Space) SetCounter(n uint64) { s.counter = n }
 
-// Stored is how many keys of a database are stored, with expired ones.
+// Stored returns the number of keys stored in db, including expired keys.
 func (s *Space) Stored(db int) int { return s.dbs[db].keys.Len() }
 
-// Counter is the last version given out.
+// Counter returns the last version assigned.
 func (s *Space) Counter() uint64 { return s.counter }
 
-// LoadCreation restores what EachCreation showed.
+// LoadCreation restores a bucket reported by Snapshot.EachCreation.
 func (s *Space) LoadCreation(db, bucket int, version uint64) error {
 	switch {
 	case db < 0 || db >= Databases:
-		return fmt.Errorf("creations of database %d", db)
+		return fmt.Errorf("creation versions for invalid database %d", db)
 	case bucket == WholeDatabase:
 		s.dbs[db].base = version
 	case bucket == PresentKeys:
 		s.dbs[db].arrived = version
 	case bucket < 0 || bucket >= buckets:
-		return fmt.Errorf("creations of bucket %d", bucket)
+		return fmt.Errorf("invalid creation bucket %d", bucket)
 	default:
 		s.dbs[db].noteCreation(uint64(bucket), version)
 	}
 	return nil
 }
 
-// LoadItem restores a key that Each showed. It does not keep the item, except that a long
-// string shares its bytes until they are changed. So the item may come from a Snapshot of
-// another Space. But a collection must belong to this Space and come from its Loader.
+// LoadItem restores a key reported by Snapshot.Each, possibly of another Space. Strings are copied
+// (long ones copy-on-write), but a collection must come from a Loader of s.
 func (s *Space) LoadItem(db int, it Item) error {
 	if err := it.check(db); err != nil {
 		return err
@@ -214,24 +207,24 @@ func (s *Space) LoadItem(db int, it Item) error {
 	return nil
 }
 
-// check returns an error if an item cannot be stored in a database. It does not look at Members.
+// check returns an error if the item cannot be stored in db. It ignores Members.
 func (it *Item) check(db int) error {
 	switch {
 	case db < 0 || db >= Databases:
-		return fmt.Errorf("key of database %d", db)
+		return fmt.Errorf("invalid database %d", db)
 	case it.ExpireAt == math.MinInt64:
-		return fmt.Errorf("expiry time %d", it.ExpireAt)
+		return fmt.Errorf("invalid deadline %d", it.ExpireAt)
 	case it.Version > maxVersion:
-		return fmt.Errorf("version %d", it.Version)
+		return fmt.Errorf("version %d is out of range", it.Version)
 	case it.Long.long != nil && it.Long.Len() <= InlineMax:
-		return fmt.Errorf("long string of %d bytes", it.Long.Len())
+		return fmt.Errorf("long string has only %d bytes", it.Long.Len())
 	case len(it.Value) > InlineMax:
-		return fmt.Errorf("string of %d bytes in one piece", len(it.Value))
+		return fmt.Errorf("inline string of %d bytes is too long", len(it.Value))
 	}
 	return nil
 }
 
-// load is put for keys that usually come in the table's own order.
+// load is put, optimized for keys that arrive in table order.
 func (d *database) load(pos uint64, key []byte, c content) {
 	if !d.at.SeekEnd(d.keys, pos, key) {
 		d.put(place{pos: pos}, key, c)
@@ -243,4 +236,22 @@ func (d *database) load(pos uint64, key []byte, c content) {
 	d.at.Put(key, b, c.inline, c.obj)
 	d.bytes += c.size(key, b)
 	d.reschedule(key, meta{}, c.meta)
+}
+
+// Exists reports whether an item from Each is live at log time now. Snapshots include expired keys
+// that were not yet removed.
+func (s *Snapshot) Exists(it Item, now int64) bool {
+	if it.ExpireAt != 0 && it.ExpireAt.byLog(s.ahead) <= now {
+		return false
+	}
+	h, isHash := it.Members.(HashValue)
+	return !isHash || h.Count(now) > 0
+}
+
+// ByWall converts d to wall-clock time. It returns 0 for no deadline.
+func (s *Snapshot) ByWall(d Deadline) int64 {
+	if d == 0 {
+		return 0
+	}
+	return d.byWall(s.ahead)
 }

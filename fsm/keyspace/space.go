@@ -1,7 +1,7 @@
-// Package keyspace holds the databases: keys with typed values, expiry times and
-// versions. A View reads it at one instant, and a Txn also writes. It knows no commands,
-// no clock and no locks: the caller provides time and random numbers, and makes sure that
-// nobody reads while a Txn writes, except from a Snapshot. DESIGN.md explains the layout.
+// Package keyspace stores the databases: keys with typed values, deadlines and versions. A View
+// reads at one instant; a Txn also writes. The package knows no commands, clocks or locks: the
+// caller supplies time and randomness, and must not read while a Txn writes, except from a
+// Snapshot. See DESIGN.md.
 package keyspace
 
 import (
@@ -15,94 +15,81 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// Databases is the number of databases. Clients call them 0 to 15.
+// Databases is the number of databases.
 const Databases = 16
 
-// Instant is the time at which a View reads. Both are in Unix milliseconds.
+// Instant is the time at which a View reads, in Unix milliseconds.
 type Instant struct {
-	// Logged decides what exists: a key has expired if its expiry time is at or before
-	// Logged. All replicas have the same Logged at the same log position.
+	// Logged is the log time, which is equal on all replicas at a given index. A key has expired if
+	// its deadline is at or before Logged.
 	Logged int64
-	// Now is the time for showing remaining times to live. It is never before Logged.
+	// Now is the base for remaining TTLs. It is never before Logged.
 	Now int64
 }
 
-// Space is all databases.
+// Space holds all databases.
 type Space struct {
 	dbs    [Databases]*database
 	hasher dict.Hasher
-	// counter is the last version that was given to a key. It is always even (see
-	// version.go).
+	// counter is the last version assigned. It is always even; see version.go.
 	counter uint64
-	epochs  dict.Epochs // of objects
-	kit     dict.Kit    // of all collections
+	epochs  dict.Epochs // copy-on-write epochs of objects
+	kit     dict.Kit    // shared by all collections
 	limits  Limits
-	// offline says that no node has these keys (see SetOffline).
 	offline bool
-	// ahead is how far the wall clock is ahead of the log's, in milliseconds (see
-	// wall.go).
+	// wallOffset is wall-clock time minus log time, in milliseconds; see wall.go.
 	ahead int64
-	// given counts how many expiry times were set on fields of hashes.
+	// fieldExpiries counts the deadlines set on hash fields.
 	given int
 	// scratch holds a copy of a value that moves within a table.
 	scratch []byte
-	// log notes changes while they may be taken back, and before has what else Undo needs
-	// (journal.go).
+	// log and savepoint hold the state for Undo; see undo.go.
 	log    dict.Log
 	before before
-	// written counts the bytes that writes have taken since Begin (see Written).
+	// See Written and Shared.
 	written int
-	// shared is the part of written that copies share with their sources (see Shared).
-	shared int
-	// events, where somebody listens, gathers what happens to keys (event.go).
-	events *Events
-	// signals, where somebody waits, gathers the keys that may have something for them.
-	signals *Signals
-	// notified gathers notifications of some classes, 0 where nobody listens.
+	shared  int
+	// The remaining fields collect output for observers, and are zero if there are none.
+	events   *Events
+	signals  *Signals
 	notified *Events
 	classes  Class
-	// effects, where a journal is kept, gathers what commands do (effect.go).
-	effects *Effects
+	effects  *Effects
 }
 
-// database is one database.
 type database struct {
 	space *Space
 	keys  *dict.Table[object]
-	at    dict.Cursor[object] // the writer's place in keys
-	// due is an index of the keys that expire at a known time of the log's clock: those
-	// with such a deadline, and hashes whose fields all expire. The time is the key's
-	// position there. wall does the same for keys that expire at a time of the wall
-	// clock.
+	at    dict.Cursor[object] // the writer's cursor in keys
+	// due indexes keys by their log-time deadline, including hashes whose fields all expire. wall
+	// indexes keys by their wall-clock deadline.
 	due, wall schedule
-	// both has the hashes that are in due and in wall, so that they are not counted
-	// twice. It is like due, with the time in wall as data.
+	// both lists the hashes that are in due and in wall, so that they are not counted twice. It is
+	// ordered like due, with the wall-clock deadline as data.
 	both schedule
-	// fading has every hash with fields that expire, at the time when the first of them
-	// does.
+	// fieldDue indexes hashes by their earliest field deadline.
 	fading schedule
-	// created has the version of the last creation in each bucket (see version.go). It is
-	// nil while all are 0.
+	// created holds the version of the last key creation in each bucket; see version.go. It is nil
+	// until the first creation.
 	created []uint64
 	sums
 }
 
-// sums are numbers that follow from all writes.
+// totals holds the scalar state of a database, which Begin saves by value.
 type sums struct {
-	// fieldsOnly counts the keys in due that have no expiry time of their own.
+	// fieldsOnly counts the keys in due that have no deadline of their own.
 	fieldsOnly int
-	// base is a lower bound for the versions of all keys, present and absent: the version
-	// of the last SWAPDB below cluster version 5.
+	// base is a lower bound on the versions of all keys, present or absent: the version of the last
+	// SWAPDB before feature.PreciseSwap.
 	base uint64
-	// arrived is a lower bound for the versions of the keys that exist: the version of the
-	// last SWAPDB.
+	// swapVersion is a lower bound on the versions of present keys: the version of the last SWAPDB.
 	arrived uint64
 	// bytes is the sum of Entry.Size over all keys.
 	bytes int64
 }
 
-// New returns an empty space. hashKey is the secret of the hash that gives keys their
-// positions. All replicas of a cluster must use the same.
+// New returns an empty Space. hashKey is the secret for hashing keys, and must be equal on all
+// replicas.
 func New(hashKey [16]byte) *Space {
 	s := &Space{hasher: dict.NewHasher(hashKey), limits: DefaultLimits}
 	s.kit.Hasher = s.hasher
@@ -127,11 +114,10 @@ func (s *Space) View(db int, at Instant) *View {
 	return v
 }
 
-// Look turns v into what Space.View returns, whatever it was before.
+// Reset reinitializes v as Space.View would.
 func (v *View) Look(s *Space, db int, at Instant) { *v = View{space: s, index: db, at: at} }
 
-// Txn returns a writer of one database at the logged time now, with a seed for the random
-// numbers of its commands.
+// Txn returns a writer of db at log time now. seed seeds its commands' random numbers.
 func (s *Space) Txn(db int, now int64, seed uint64) *Txn {
 	t := &Txn{View: View{space: s, index: db, at: Instant{Logged: now, Now: now}, Seed: seed, effects: s.effects}}
 	if s.classes&Misses != 0 {
@@ -140,23 +126,23 @@ func (s *Space) Txn(db int, now int64, seed uint64) *Txn {
 	return t
 }
 
-// Stats are INFO's figures for a database.
+// Stats holds the INFO statistics of one database.
 type Stats struct {
-	Keys int // keys that exist
-	// Expires is how many of them have an expiry time. It is too low until hashes whose
-	// fields have all expired are removed.
+	Keys int // live keys
+	// Expires counts the live keys with a deadline. It undercounts until fully expired hashes are
+	// removed.
 	Expires int
-	AvgTTL  int64 // their mean time to live in milliseconds, from a sample
-	Due     int   // expired keys that have not been removed yet
+	AvgTTL  int64 // sampled mean time to live, in milliseconds
+	Due     int   // expired keys not yet removed
 }
 
-// Stats returns the figures of one database at the time now.
+// Stats returns the statistics of db at log time now.
 func (s *Space) Stats(db int, now int64) Stats {
 	d := s.dbs[db]
 	due := d.dueBy(now)
 	live := d.ending() - due
 	st := Stats{Keys: d.keys.Len() - due, Expires: max(0, live-d.fieldsOnly), Due: due}
-	const samples = 32 // spread evenly over the index, so the mean is about right
+	const samples = 32 // spread evenly over the index
 	var left []int64
 	for i, n := 0, min(samples, live); i < n; i++ {
 		if e := d.later(now, (2*i+1)*live/(2*n)); e.ExpireAt() != 0 {
@@ -169,10 +155,10 @@ func (s *Space) Stats(db int, now int64) Stats {
 	return st
 }
 
-// ending is how many stored keys expire at a known time.
+// expiring returns the number of stored keys with an effective deadline.
 func (d *database) ending() int { return d.due.Len() + d.wall.Len() - d.both.Len() }
 
-// dueBy is how many stored keys have expired at now.
+// dueBy returns the number of stored keys that have expired at now.
 func (d *database) dueBy(now int64) int {
 	byLog, byWall := d.expired(now)
 	n := byLog + byWall
@@ -180,7 +166,7 @@ func (d *database) dueBy(now int64) int {
 	return n
 }
 
-// eachTwice calls fn for every stored key that has expired at now by both clocks.
+// eachDueTwice calls fn for every stored key that has expired on both clocks.
 func (d *database) eachTwice(now int64, fn func(key []byte)) {
 	if d.both.Len() == 0 {
 		return
@@ -196,7 +182,7 @@ func (d *database) eachTwice(now int64, fn func(key []byte)) {
 	})
 }
 
-// expired is how many stored keys have expired at now by each clock.
+// expired returns the number of stored keys that have expired on each clock.
 func (d *database) expired(now int64) (byLog, byWall int) {
 	if d.wall.Len() > 0 {
 		byWall = d.wall.CountRange(0, uint64(max(0, now+d.space.ahead))+1)
@@ -204,8 +190,8 @@ func (d *database) expired(now int64) (byLog, byWall int) {
 	return d.due.CountRange(0, uint64(now)+1), byWall
 }
 
-// later returns key i of those that expire at a known time after now. The keys that
-// expire by the log's clock come first. Each kind is in the order of its times.
+// liveExpiring returns the ith live key that has a deadline. Log-time deadlines come first, then
+// wall-clock deadlines, each in ascending order.
 func (d *database) later(now int64, i int) Entry {
 	byLog, byWall := d.expired(now)
 	logs, walls := d.due.Len()-byLog, d.wall.Len()-byWall
@@ -217,14 +203,14 @@ func (d *database) later(now int64, i int) Entry {
 			_, r, _ = d.wall.At(byWall + n - logs)
 		}
 		r, _ = d.keys.Get(d.space.position(r.Key), r.Key)
-		if e := entryOf(r); e.end(d.space.ahead) > now { // otherwise it has expired by the other clock
+		if e := entryOf(r); e.end(d.space.ahead) > now { // skip keys that expired on the other clock
 			return e
 		}
 	}
 }
 
-// Bytes estimates the memory of keys and values with their overhead. It is the same on
-// every replica.
+// Bytes estimates the memory used by keys and values, including overhead. It is equal on every
+// replica.
 func (s *Space) Bytes() int64 {
 	var n int64
 	for _, d := range s.dbs {
@@ -233,8 +219,7 @@ func (s *Space) Bytes() int64 {
 	return n
 }
 
-// firstByWall returns the first key that expires by the wall clock, and when that is by
-// the log's.
+// firstByWall returns the key with the earliest wall-clock deadline, and that deadline in log time.
 func (d *database) firstByWall() (at int64, key []byte, ok bool) {
 	if d.wall.Len() == 0 {
 		return 0, nil, false
@@ -243,7 +228,7 @@ func (d *database) firstByWall() (at int64, key []byte, ok bool) {
 	return ByWall(int64(pos)).byLog(d.space.ahead), r.Key, true
 }
 
-// NextDue is the earliest expiry time of any key, or field of a hash, by the log's clock.
+// NextDue returns the earliest deadline of any key or hash field, in log time.
 func (s *Space) NextDue() (ms int64, ok bool) {
 	for _, d := range s.dbs {
 		for _, index := range [...]*schedule{&d.due, &d.fading} {
@@ -258,27 +243,25 @@ func (s *Space) NextDue() (ms int64, ok bool) {
 	return ms, ok
 }
 
-// TakeTimesGiven returns how many expiry times were set on fields of hashes since the
-// last call.
+// TakeFieldExpiries returns the number of deadlines set on hash fields since the last call.
 func (s *Space) TakeTimesGiven() int {
 	n := s.given
 	s.given = 0
 	return n
 }
 
-// RemoveDue removes up to max keys and fields of hashes that have expired at now, and
-// returns how many keys it removed. First come the keys, in the order of expiry time,
-// database and key. Then come the fields of the remaining hashes. The hash with the
-// earliest expired field comes first.
-func (s *Space) RemoveDue(now int64, max int) (keys int) {
-	for ; keys < max; keys++ {
+// RemoveDue removes up to limit keys and hash fields that have expired at now, and returns the
+// number of keys removed. It removes keys first, ordered by deadline, database and name, and then
+// fields, starting with the hash that has the earliest field deadline.
+func (s *Space) RemoveDue(now int64, limit int) (keys int) {
+	for ; keys < limit; keys++ {
 		db, key := s.nextGone(now)
 		if key == nil {
 			break
 		}
 		s.removeExpired(db, key, now)
 	}
-	for left := max - keys; left > 0; {
+	for left := limit - keys; left > 0; {
 		key, db := s.nextFading(now)
 		if key == nil {
 			break
@@ -289,7 +272,7 @@ func (s *Space) RemoveDue(now int64, max int) (keys int) {
 	return keys
 }
 
-// removeExpired removes a key that has expired at now. The key may point into an index.
+// removeExpired removes an expired key. key may alias an index.
 func (s *Space) removeExpired(db int, key []byte, now int64) {
 	key = s.hold(key) // the index is about to change
 	before, was, _ := s.dbs[db].remove(place{pos: s.position(key)}, key)
@@ -297,7 +280,7 @@ func (s *Space) removeExpired(db int, key []byte, now int64) {
 	s.notifyExpired(db, key, &before, now)
 }
 
-// nextGone returns the first expired key and its database, or nil if there is none.
+// nextExpiredKey returns the earliest expired key and its database. key is nil if there is none.
 func (s *Space) nextGone(now int64) (db int, key []byte) {
 	var first int64
 	take := func(i int, at int64, k []byte) {
@@ -316,7 +299,7 @@ func (s *Space) nextGone(now int64) (db int, key []byte) {
 	return db, key
 }
 
-// nextFading returns the hash with the earliest expired field, or nil if there is none.
+// nextExpiredField returns the hash with the earliest expired field, or nil if there is none.
 func (s *Space) nextFading(now int64) (key []byte, db int) {
 	var first uint64
 	for i, d := range s.dbs {
@@ -327,9 +310,8 @@ func (s *Space) nextFading(now int64) (key []byte, db int) {
 	return key, db
 }
 
-// CountInSlot is how many keys of a hash slot exist in a database at the time now. While
-// expired keys wait for their removal, it checks all of these or all keys of the slot,
-// whichever are fewer.
+// CountInSlot returns the number of live keys in a hash slot. It scans either the expired keys or
+// the slot, whichever is smaller.
 func (s *Space) CountInSlot(db, slot int, now int64) int {
 	d := s.dbs[db]
 	stored, due := d.keys.CountRange(slotStart(slot), slotStart(slot+1)), d.dueBy(now)
@@ -357,7 +339,7 @@ func (s *Space) CountInSlot(db, slot int, now int64) int {
 	return stored
 }
 
-// ListSlot returns up to n keys of a hash slot that exist at the time now.
+// ListSlot returns up to n live keys in a hash slot.
 func (s *Space) ListSlot(db, slot, n int, now int64) [][]byte {
 	var keys [][]byte
 	end := slotStart(slot + 1)
@@ -373,8 +355,8 @@ func (s *Space) ListSlot(db, slot, n int, now int64) [][]byte {
 	return keys
 }
 
-// hashBits is how many bits of a position are the hash. The bits above are the slot.
-// Together they have 53 bits, which the number type of every client can hold exactly.
+// hashBits is the number of hash bits in a position; the slot is above them. The total is 53 bits,
+// which a float64 represents exactly, so every client can hold a SCAN cursor.
 const hashBits = 39
 
 // position returns a key's position in its database's table.
@@ -384,7 +366,7 @@ func (s *Space) position(key []byte) uint64 {
 
 func slotStart(slot int) uint64 { return uint64(slot) << hashBits }
 
-// hold copies bytes of a table that is about to change. The copy is valid until the next
+// hold copies b, which may alias a table that is about to change. The copy is valid until the next
 // call.
 func (s *Space) hold(b []byte) []byte {
 	s.scratch = bigcopy.Append(s.scratch[:0], b)
@@ -395,26 +377,25 @@ func (s *Space) hold(b []byte) []byte {
 	return held
 }
 
-// place is a key's position in its database's table, with the probe that has already
-// searched there, if any.
+// place is a key's position in its table, with the prefetch probe for it, if any.
 type place struct {
 	pos   uint64
 	probe *dict.Probe[object]
 }
 
-// seek moves the writer's cursor to a key and says whether it is stored.
+// seek moves the writer's cursor to key and reports whether it is stored.
 func (d *database) seek(at place, key []byte) bool {
 	return d.at.Seek(d.keys, at.pos, key, at.probe)
 }
 
-// content is what is stored for a key: the value is inline if obj is nil.
+// content is the data stored for a key. The value is inline if obj is nil.
 type content struct {
 	meta
 	inline []byte
 	obj    *object
 }
 
-// measure computes the fields that follow from the value.
+// setFieldDeadlines derives first and last from the value.
 func (c *content) measure() {
 	c.first, c.last = 0, 0
 	if c.obj == nil {
@@ -425,13 +406,13 @@ func (c *content) measure() {
 	}
 }
 
-// size is the memory of the content together with its key and head.
+// size returns the accounted size of the content with its key and header.
 func (c *content) size(key, head []byte) int64 {
 	return int64(sizeOf(len(key), len(head)+len(c.inline), c.obj))
 }
 
-// put stores a key and updates the sums and indexes. inline must not point into the
-// table. put returns whether the key was stored before, with its meta and object.
+// put stores a key and updates the totals and indexes. c.inline must not alias the table. If the
+// key was already stored, put returns its old metadata and object.
 func (d *database) put(at place, key []byte, c content) (before meta, oldObj *object, replaced bool) {
 	c.measure()
 	var h head
@@ -448,8 +429,8 @@ func (d *database) put(at place, key []byte, c content) (before meta, oldObj *ob
 	return before, oldObj, replaced
 }
 
-// extend appends bytes to a stored short string. The cursor must be at its key, and m
-// must have its expiry time.
+// extend appends to an inline string. The cursor must be at key, and m must carry the key's current
+// deadline.
 func (d *database) extend(key []byte, m meta, more []byte) {
 	var h head
 	old, _ := d.at.Data()
@@ -457,14 +438,14 @@ func (d *database) extend(key []byte, m meta, more []byte) {
 	d.at.Append(key, h.set(m), more)
 }
 
-// patch overwrites bytes of such a string at an offset. m is as in extend.
+// patch overwrites part of an inline string, with the same preconditions as extend.
 func (d *database) patch(m meta, offset int, part []byte) {
 	var h head
 	b := h.set(m)
 	d.at.Patch(b, len(b)+offset, part)
 }
 
-// reschedule updates the indexes by time, and their counts.
+// reschedule updates the deadline indexes and their counts.
 func (d *database) reschedule(key []byte, from, to meta) {
 	oldLog, oldWall := from.ends()
 	newLog, newWall := to.ends()
@@ -491,15 +472,15 @@ func (d *database) reschedule(key []byte, from, to meta) {
 	}
 }
 
-// schedule is an index of keys by time. The positions are Unix milliseconds.
+// schedule is an index of keys by deadline, in Unix milliseconds.
 type schedule struct {
 	*dict.Table[object]
-	at dict.Cursor[object] // the writer's place
+	at dict.Cursor[object] // the writer's cursor
 }
 
 func newSchedule() schedule { return schedule{Table: dict.New[object]()} }
 
-// move moves a key to another time, with its data. 0 means no time.
+// move changes a key's deadline and data. A deadline of 0 means not indexed.
 func (s *schedule) move(key []byte, from, to int64, data ...byte) {
 	if from != 0 {
 		s.at.Seek(s.Table, uint64(from), key, nil)
@@ -511,8 +492,8 @@ func (s *schedule) move(key []byte, from, to int64, data ...byte) {
 	}
 }
 
-// remove removes a key, if it is stored, and updates the sums and indexes. It returns the
-// key's meta and the type of its value.
+// remove removes key if it is stored, updates the totals and indexes, and returns the old metadata
+// and type.
 func (d *database) remove(at place, key []byte) (before meta, was Type, stored bool) {
 	if !d.seek(at, key) {
 		return meta{}, 0, false
@@ -520,7 +501,7 @@ func (d *database) remove(at place, key []byte) (before meta, was Type, stored b
 	old := entryOf(d.at.Record())
 	d.bytes -= int64(old.Size())
 	before, was = old.head(), old.Type()
-	if s := d.space; s.signals != nil && was == Stream { // who reads it as a group must not wait any longer
+	if s := d.space; s.signals != nil && was == Stream { // unblock XREADGROUP clients
 		s.signals.add(slices.Index(s.dbs[:], d), key)
 	}
 	d.at.Delete()

@@ -20,7 +20,7 @@ import (
 
 func newSpace() *Space { return New([16]byte{7}) }
 
-// checkSums recomputes what a database keeps as sums and indexes.
+// checkSums recomputes and checks each database's totals and indexes.
 func checkSums(t *testing.T, s *Space) {
 	t.Helper()
 	for i, d := range s.dbs {
@@ -80,7 +80,7 @@ type modelValue struct {
 	expireAt Deadline
 }
 
-// live says whether the key exists at a time of the log's clock.
+// live reports whether the key exists at log time now.
 func (v modelValue) live(now, ahead int64) bool {
 	return v.expireAt == 0 || v.expireAt.byLog(ahead) > now
 }
@@ -99,7 +99,7 @@ func TestAgainstModel(t *testing.T) {
 		v, ok := model[db][string(k)]
 		return v, ok && v.live(now, s.ahead)
 	}
-	// either turns a time of the log's clock into a deadline by one of the two clocks.
+	// either converts a log time to a deadline on a random clock.
 	either := func(at int64) Deadline {
 		if at == 0 || rnd.IntN(2) == 0 {
 			return Deadline(at)
@@ -370,7 +370,7 @@ func TestTickNeeded(t *testing.T) {
 	}
 }
 
-// TestScanSeesAllThatStays walks while other keys come and go.
+// Scan returns every stable key while other keys are added and removed.
 func TestScanSeesAllThatStays(t *testing.T) {
 	s := newSpace()
 	for i := range 2000 {
@@ -425,8 +425,8 @@ func TestRandomKeyIsEvenAndAlive(t *testing.T) {
 	}
 }
 
-// TestRandomKeyAmongTheDue: if nearly all stored keys have expired, the others with an
-// expiry time are still equally likely, and keys without one get their share.
+// Even if nearly all stored keys have expired, live expiring keys are equally likely, and
+// persistent keys get their share.
 func TestRandomKeyAmongTheDue(t *testing.T) {
 	const due, live, picks = 20_000, 10, 3000
 	for _, stay := range []int{0, 10} {
@@ -466,8 +466,7 @@ func TestRandomKeyAmongTheDue(t *testing.T) {
 	}
 }
 
-// TestSlots: expired keys that wait for their removal are in no slot, whether there are
-// more or fewer of them than keys in the slot.
+// Expired keys count toward no slot, whether or not they outnumber the slot's keys.
 func TestSlots(t *testing.T) {
 	for _, elsewhere := range []int{0, 20, 1000} {
 		s := newSpace()
@@ -583,19 +582,18 @@ func TestSnapshotStaysAndRestores(t *testing.T) {
 	if back.Bytes() != s.Bytes() {
 		t.Errorf("the restored space counts %d bytes, the original %d", back.Bytes(), s.Bytes())
 	}
-	// What follows must be the same too, versions included.
+	// Later behavior must match too, including versions.
 	change(s, rand.New(rand.NewPCG(6, 6)), 500)
 	change(back, rand.New(rand.NewPCG(6, 6)), 500)
 	if dump(t, back.Snapshot()) != dump(t, s.Snapshot()) {
-		t.Error("the restored space goes another way")
+		t.Error("the restored space diverged")
 	}
 	if back.Bytes() != s.Bytes() {
 		t.Errorf("afterwards the restored space counts %d bytes, the original %d", back.Bytes(), s.Bytes())
 	}
 }
 
-// rebuilt returns an item as a reader makes it: a long string shares nothing with the
-// original.
+// rebuilt returns it as a snapshot reader would build it, sharing no memory with the original.
 func rebuilt(it Item) Item {
 	if it.Long.Len() == 0 {
 		return it
@@ -609,8 +607,8 @@ func rebuilt(it Item) Item {
 	return it
 }
 
-// TestLoadFromAnotherSpace: a space made of another one's snapshot shares long strings
-// with it, and neither sees the other's changes.
+// A Space loaded from another's snapshot shares long strings with it, but neither sees the other's
+// changes.
 func TestLoadFromAnotherSpace(t *testing.T) {
 	old, fresh := newSpace(), newSpace()
 	key := []byte("k")

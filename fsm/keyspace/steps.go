@@ -5,8 +5,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/hash"
 )
 
-// Spend adds work to Searched, in steps of 10 ns. The amount must follow from replicated state and
-// the arguments alone. Before feature.Prices, Spend does nothing.
+// Spend adds to Steps. The amount must depend only on replicated state and the arguments. Before
+// feature.Prices, Spend does nothing.
 func (v *View) Spend(steps int) {
 	if v.ClusterVersion >= feature.Prices {
 		v.Searched += steps
@@ -20,11 +20,11 @@ func (v *View) Exhausted() bool {
 }
 
 const (
-	keySteps   = 4   // to pass a key in an iteration
-	flushSteps = 100 // to replace a database
+	keySteps   = 4   // visiting one key in an iteration
+	flushSteps = 100 // replacing a database
 )
 
-// cloneSteps is the price of Clone, and of the pages that the first change after it copies.
+// cloneSteps returns the cost of Clone, plus the pages that the next write copies.
 func cloneSteps(value Value) int {
 	const tree = 60
 	switch c := value.(type) {
@@ -46,13 +46,13 @@ func cloneSteps(value Value) int {
 	return tree
 }
 
-// The prices of a field in a large hash.
+// Costs of accessing a field in a large hash.
 const (
 	fieldLookupSteps = 5
 	fieldChangeSteps = 20
 )
 
-// spendOnLookup pays for finding a field. A small hash is searched from its start.
+// spendOnLookup charges for finding a field. A small hash is searched linearly.
 func (h HashView) spendOnLookup() {
 	if h.m.Small() {
 		h.v.Spend(h.m.Len() / 3)
@@ -61,19 +61,20 @@ func (h HashView) spendOnLookup() {
 	}
 }
 
-// spendOnChange pays for finding a field and changing it.
+// spendOnChange charges for finding and changing a field.
 func (h HashView) spendOnChange(name []byte) {
 	switch {
 	case h.m.Small():
 		h.v.Spend(h.m.Len()/3 + h.m.Size()/1024 + timesSteps(h.m))
-	case h.m.Fading() > 0: // such fields are in two more tables
+	case h.m.Fading() > 0: // expiring fields are in two more tables
 		h.v.Spend(3 * (fieldChangeSteps + len(name)/16))
 	default:
 		h.v.Spend(fieldChangeSteps + len(name)/16)
 	}
 }
 
-// timesSteps is the price of a pass over the expiry times of a small hash, which has no index of them.
+// deadlineScanSteps returns the cost of scanning the field deadlines of a small hash, which has no
+// index.
 func timesSteps(m *hash.Map) int {
 	if m.Small() && m.Timed() {
 		return m.Len()
@@ -81,7 +82,7 @@ func timesSteps(m *hash.Map) int {
 	return 0
 }
 
-// spendOnIndex pays for updating the index of expiry times when an object is stored. o may be nil.
+// spendOnIndex charges for updating the deadline index when o is stored. o may be nil.
 func (v *View) spendOnIndex(o *object) {
 	if o == nil {
 		return

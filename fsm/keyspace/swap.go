@@ -5,8 +5,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
 
-// SwapDB exchanges the contents of two databases. It counts as a change of all keys that one
-// of them has. The time it takes has a limit.
+// SwapDB exchanges the contents of two databases in bounded time. It counts as a change to every
+// key in either.
 func (t *Txn) SwapDB(a, b int) {
 	s := t.space
 	if a == b {
@@ -22,7 +22,7 @@ func (t *Txn) SwapDB(a, b int) {
 	if t.ClusterVersion < feature.PreciseSwap {
 		da.base, db.base = version, version
 	} else {
-		// What is known of absent keys belongs to the database's number.
+		// The versions of absent keys stay with the database number.
 		da.created, db.created = db.created, da.created
 		da.base, db.base = db.base, da.base
 		da.arrive(version, t.at.Logged)
@@ -33,10 +33,10 @@ func (t *Txn) SwapDB(a, b int) {
 	s.SignalAll(b)
 }
 
-// arrive notes that all keys of a database came into it just now, by a swap.
+// markSwapped records every key of d as created by a swap.
 func (d *database) arrive(version uint64, now int64) {
 	d.arrived = version
-	if d.keys.Len() > buckets { // most buckets have one, and going through all keys takes long
+	if d.keys.Len() > buckets { // most buckets are in use, and a full scan would be slow
 		for bucket := range uint64(buckets) {
 			d.noteCreation(bucket, version)
 		}

@@ -5,20 +5,19 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// MaxString is the length of the longest possible string, Redis's default for
-// proto-max-bulk-len.
+// MaxString is the maximum string length, Redis's default proto-max-bulk-len.
 const MaxString = 512 << 20
 
-// Txn reads and writes one database at one logged time. For it, expired keys do not
-// exist, even if they have not been removed yet.
+// Txn reads and writes one database at one log time. It treats expired keys as absent, even if they
+// are still stored.
 type Txn struct{ View }
 
-// ExpireNothing has all stored keys and fields exist for the Txn, and no deadline count as passed.
-// That is how a replica runs its master's commands.
+// ExpireNothing makes t treat every stored key and field as live, as a Redis replica does for its
+// master's commands.
 func (t *Txn) ExpireNothing() { t.at.Logged = 0 }
 
-// Get returns the entry of a key that exists. The entry is valid until the next change.
-// If that changes the same key, it needs no second search.
+// Get returns the entry of a live key. The entry is valid until the next write. A following write
+// to the same key reuses the lookup.
 func (t *Txn) Get(key []byte) (Entry, bool) {
 	d := t.data()
 	if !d.seek(t.place(key), key) {
@@ -31,14 +30,13 @@ func (t *Txn) Get(key []byte) (Entry, bool) {
 	return e, true
 }
 
-// Exists says whether a key exists.
+// Exists reports whether key exists.
 func (t *Txn) Exists(key []byte) bool {
 	_, ok := t.Get(key)
 	return ok
 }
 
-// String returns the value of a string key, as View.String does. It is valid until the
-// next change.
+// String is like View.String. The result is valid until the next write.
 func (t *Txn) String(key []byte) (text Text, ok bool, err error) {
 	e, ok := t.Get(key)
 	if !ok {
@@ -47,8 +45,8 @@ func (t *Txn) String(key []byte) (text Text, ok bool, err error) {
 	return e.text()
 }
 
-// SetString stores a string with a deadline (0 for none) and replaces any old value. With
-// a deadline that has passed, the key does not exist after that.
+// SetString stores a string with a deadline (0 for none), replacing any old value. A past deadline
+// deletes the key.
 func (t *Txn) SetString(key, value []byte, expireAt Deadline) {
 	if t.expired(expireAt) {
 		t.comeAndGo(key)
@@ -57,7 +55,7 @@ func (t *Txn) SetString(key, value []byte, expireAt Deadline) {
 	var obj *object
 	switch {
 	case len(value) <= InlineMax:
-	case t.Given > 0 && len(value) >= t.Given/8*7: // perhaps hundreds of megabytes: everybody would have to wait for a copy
+	case t.Given > 0 && len(value) >= t.Given/8*7: // take ownership: copying hundreds of megabytes would stall all clients
 		obj, value = t.newObject(ropeOf(value)), nil
 	default:
 		obj, value = t.newObject(newRope(value)), nil
@@ -65,8 +63,8 @@ func (t *Txn) SetString(key, value []byte, expireAt Deadline) {
 	t.store(key, value, obj, expireAt)
 }
 
-// SetLong stores a string that came in pieces, without an expiry time, and replaces any
-// old value. Nothing may be appended to the string after that.
+// SetLong stores s without a deadline, replacing any old value. s must not be appended to
+// afterwards.
 func (t *Txn) SetLong(key []byte, s *LongString) {
 	if s.r.size <= InlineMax {
 		t.SetString(key, s.r.appendTo(nil, 0, s.r.size), 0)
@@ -75,8 +73,8 @@ func (t *Txn) SetLong(key []byte, s *LongString) {
 	t.store(key, nil, t.newObject(&s.r), 0)
 }
 
-// Set stores a value with a deadline (0 for none) and replaces any old value. The value
-// belongs to the space from now on.
+// Set stores value with a deadline (0 for none), replacing any old value. The Space takes ownership
+// of value.
 func (t *Txn) Set(key []byte, value Value, expireAt Deadline) {
 	if t.expired(expireAt) {
 		t.comeAndGo(key)
@@ -88,7 +86,7 @@ func (t *Txn) Set(key []byte, value Value, expireAt Deadline) {
 	t.store(key, nil, t.newObject(value), expireAt)
 }
 
-// expired says whether a deadline has passed.
+// expired reports whether d has passed.
 func (t *Txn) expired(d Deadline) bool { return d != 0 && t.ByLog(d) <= t.at.Logged }
 
 func (t *Txn) newObject(v Value) *object {
@@ -118,8 +116,8 @@ func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
 	}
 }
 
-// comeAndGo removes a key that is stored with a deadline that has passed. The key existed
-// for a moment, so this counts as a change.
+// storeExpired handles a write with a past deadline: the key is removed, but counts as having been
+// created.
 func (t *Txn) comeAndGo(key []byte) {
 	t.tell(Removed, key)
 	if t.space.classes&Creations != 0 && !t.Exists(key) {
@@ -136,8 +134,8 @@ func (t *Txn) comeAndGo(key []byte) {
 	t.data().noteCreation(at.pos%buckets, t.space.nextVersion())
 }
 
-// Edit returns a value for changing it in place. Call Changed after the change. ok is
-// false if there is no such key or its value is a short string.
+// Edit returns a value for in-place modification; call Changed afterwards. ok is false if the key
+// is absent or holds an inline string.
 func (t *Txn) Edit(key []byte) (v Value, ok bool) {
 	e, ok := t.Get(key)
 	if !ok || e.obj == nil {
@@ -146,7 +144,7 @@ func (t *Txn) Edit(key []byte) (v Value, ok bool) {
 	return t.edit(e).obj.value, true
 }
 
-// edit makes the object of a stored entry safe to change in place.
+// edit makes e's object safe to modify in place, cloning it if a snapshot shares it.
 func (t *Txn) edit(e Entry) Entry {
 	s := t.space
 	if s.epochs.Owns(e.obj.epoch) {
@@ -162,9 +160,8 @@ func (t *Txn) edit(e Entry) Entry {
 	return e
 }
 
-// Changed gives a key a new version after its value was changed in place, and counts its
-// memory again. It removes a collection without members, except a stream, and says whether
-// it did.
+// Changed assigns a new version to a key that was modified in place, and updates its size. If a
+// collection other than a stream is now empty, Changed removes it and returns true.
 func (t *Txn) Changed(key []byte) (gone bool) {
 	e, ok := t.Get(key)
 	if !ok {
@@ -178,7 +175,7 @@ func (t *Txn) Changed(key []byte) (gone bool) {
 	return false
 }
 
-// Used is Changed for what does not count as a change for WATCH.
+// ChangedSilently is like Changed but keeps the version, so WATCH does not see the change.
 func (t *Txn) Used(key []byte) {
 	if e, ok := t.Get(key); ok {
 		t.tell(Changed, key)
@@ -194,7 +191,7 @@ func (t *Txn) changed(key []byte, e Entry) {
 	t.recount(key, e, t.space.nextVersion())
 }
 
-// recount stores a key after its value was changed in place.
+// recount updates the size and version of a key that was modified in place.
 func (t *Txn) recount(key []byte, e Entry, version uint64) {
 	size := e.obj.value.Size()
 	t.data().bytes += int64(size - e.obj.size)
@@ -204,13 +201,12 @@ func (t *Txn) recount(key []byte, e Entry, version uint64) {
 	t.data().put(t.place(key), key, content{m, nil, e.obj})
 }
 
-// AtEnd is the offset of a string's end.
+// AtEnd is the offset that makes WriteString append.
 const AtEnd = -1
 
-// WriteString writes data into a string at an offset, which may be AtEnd, and returns the
-// string's new length. Zeros fill a gap before the data. An absent key counts as an empty
-// string. The expiry time stays. The time it takes depends on the length of data, not on
-// that of the string.
+// WriteString writes data at offset, zero-filling any gap, and returns the new length. An absent
+// key counts as an empty string. The deadline is preserved. The cost depends on len(data), not on
+// the string's length.
 func (t *Txn) WriteString(key []byte, offset int, data []byte) (n int, err error) {
 	e, exists := t.Get(key)
 	old, isText := Text{}, true
@@ -254,8 +250,8 @@ func (t *Txn) WriteString(key []byte, offset int, data []byte) (n int, err error
 	return n, nil
 }
 
-// Hold returns a copy of a string, for making the new value from the old one. It is valid
-// until the next Hold or the next change of any key.
+// Hold returns a scratch copy of text, for deriving a new value from it. The copy is valid until
+// the next Hold or write.
 func (t *Txn) Hold(text Text) []byte {
 	if text.long != nil {
 		return text.AppendTo(nil, 0, text.Len())
@@ -263,7 +259,7 @@ func (t *Txn) Hold(text Text) []byte {
 	return t.space.hold(text.short)
 }
 
-// Delete removes a key and says whether it existed.
+// Delete removes key and reports whether it existed.
 func (t *Txn) Delete(key []byte) bool {
 	if !t.Exists(key) {
 		return false
@@ -272,15 +268,15 @@ func (t *Txn) Delete(key []byte) bool {
 	return true
 }
 
-// drop removes a key that exists.
+// drop removes a live key.
 func (t *Txn) drop(key []byte) {
 	t.tell(Removed, key)
 	_, was, _ := t.data().remove(t.place(key), key)
 	t.wrote(key, was)
 }
 
-// SetExpiry gives a key a deadline, 0 for none, and says whether the key existed. A
-// deadline that has passed removes the key.
+// SetExpiry sets key's deadline (0 for none) and reports whether the key existed. A past deadline
+// removes the key.
 func (t *Txn) SetExpiry(key []byte, expireAt Deadline) bool {
 	e, ok := t.Get(key)
 	switch {
@@ -292,7 +288,7 @@ func (t *Txn) SetExpiry(key []byte, expireAt Deadline) bool {
 		t.tell(Changed, key)
 		t.wrote(key, e.Type())
 		if t.spendOnIndex(e.obj); e.obj == nil {
-			t.Spend(len(e.inline()) / 16) // a short string is stored again
+			t.Spend(len(e.inline()) / 16) // an inline string is rewritten
 		}
 		m := meta{version: t.space.nextVersion(), expireAt: expireAt}
 		t.data().put(t.place(key), key, content{m, t.space.lift(e), e.obj})
@@ -300,7 +296,7 @@ func (t *Txn) SetExpiry(key []byte, expireAt Deadline) bool {
 	return true
 }
 
-// lift copies the inline value of an entry, because its table is about to change.
+// holdInline copies e's inline value before its table changes.
 func (s *Space) lift(e Entry) []byte {
 	if e.obj != nil {
 		return nil
@@ -308,12 +304,11 @@ func (s *Space) lift(e Entry) []byte {
 	return s.hold(e.inline())
 }
 
-// Rename moves a key's value and expiry time to another key of the same database and
-// replaces that one. It says whether the key existed.
+// Rename is MoveTo within the current database.
 func (t *Txn) Rename(from, to []byte) bool { return t.MoveTo(t.index, from, to) }
 
-// MoveTo moves a key's value and expiry time to a key of any database and replaces that
-// one. It says whether the key existed.
+// MoveTo moves the value and deadline of from to the key to in db, replacing any old value. It
+// reports whether from existed.
 func (t *Txn) MoveTo(db int, from, to []byte) bool {
 	e, ok := t.Get(from)
 	if !ok {
@@ -326,8 +321,7 @@ func (t *Txn) MoveTo(db int, from, to []byte) bool {
 	return true
 }
 
-// CopyTo copies a key's value and expiry time to a key of any database and replaces that
-// one. It says whether the source existed.
+// CopyTo is like MoveTo, but keeps the source.
 func (t *Txn) CopyTo(db int, from, to []byte) bool {
 	e, ok := t.Get(from)
 	if !ok {
@@ -335,10 +329,10 @@ func (t *Txn) CopyTo(db int, from, to []byte) bool {
 	}
 	inline, obj, m := t.space.lift(e), e.obj, e.head()
 	if obj != nil {
-		// Both keys get a clone, because the original must not change any more.
+		// Clone freezes its receiver, so both keys need a clone.
 		t.data().put(t.place(from), from, content{m, nil, t.newObject(obj.value.Clone())})
 		obj = t.newObject(obj.value.Clone())
-		t.space.written -= obj.size // only one of them is new data
+		t.space.written -= obj.size // only one clone is new data
 		t.space.shared += obj.size
 		t.Spend(2 * cloneSteps(obj.value))
 		t.spendOnIndex(obj)
@@ -347,7 +341,7 @@ func (t *Txn) CopyTo(db int, from, to []byte) bool {
 	return true
 }
 
-// storeAnew is store for commands that, in Redis, first delete what they replace.
+// storeAsNew is store for commands that, in Redis, delete the destination first.
 func (t *Txn) storeAnew(key, inline []byte, obj *object, expireAt Deadline) {
 	replaces := t.space.classes&Creations != 0 && t.Exists(key)
 	t.store(key, inline, obj, expireAt)
@@ -363,7 +357,7 @@ func (t *Txn) in(db int) *Txn {
 	return other
 }
 
-// TxnIn returns t if it is of this database, or else a Txn of it at the same time.
+// TxnIn returns a Txn for db at the same time, which may be t itself.
 func (t *Txn) TxnIn(db int) *Txn {
 	if db == t.index {
 		return t
@@ -392,7 +386,7 @@ func (s *Space) flush(db int) {
 	s.noteDatabases()
 	s.written += databasesCost
 	fresh, old := s.newDatabase(), s.dbs[db]
-	fresh.created, fresh.base = old.created, old.base // absent keys have not changed
+	fresh.created, fresh.base = old.created, old.base // absent keys keep their versions
 	s.dbs[db] = fresh
 	s.wroteAll(old)
 	if s.events != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// Validator has the loading methods of a Space and runs the same checks, but stores no key and builds
-// no collection. It must not be used after an error.
+// Validator runs the same checks as a Space's loading methods, but stores nothing. It must not be
+// used after an error.
 type Validator struct {
 	space   *Space
 	loaders [Stream + 1]Loader
@@ -45,7 +45,7 @@ func (v *Validator) NewLoader(t Type) (Loader, error) {
 	return v.loaders[t], nil
 }
 
-// LoadItem checks a key. The item needs neither Long nor Members.
+// LoadItem checks a key. it.Long and it.Members may be unset.
 func (v *Validator) LoadItem(db int, it Item) error {
 	if err := it.check(db); err != nil {
 		return err
@@ -60,16 +60,16 @@ func (v *Validator) LoadItem(db int, it Item) error {
 	return nil
 }
 
-// Stored is how many keys of a database LoadItem has accepted.
+// Stored returns the number of keys in db that LoadItem has accepted.
 func (v *Validator) Stored(db int) int { return v.stored[db] }
 
-// partValidator is the Validator of one type of collection.
+// partValidator validates one type of collection.
 type partValidator interface {
 	Add(part []byte) error
 	Done() error
 }
 
-// discarding makes a Loader of a partValidator.
+// discarding adapts a partValidator to the Loader interface.
 type discarding struct{ partValidator }
 
 // Done implements Loader.

@@ -10,10 +10,10 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// Type is the type of a value. The numbers are part of the snapshot's format.
+// Type is the type of a value. The numbers are part of the snapshot format.
 type Type byte
 
-// The types of Redis.
+// The Redis data types.
 const (
 	String Type = iota
 	List
@@ -23,7 +23,7 @@ const (
 	Stream
 )
 
-// String is the type's name in the reply of TYPE and in SCAN's TYPE option.
+// String returns the name used by TYPE and by SCAN's TYPE option.
 func (t Type) String() string {
 	names := [...]string{"string", "list", "set", "zset", "hash", "stream"}
 	if int(t) < len(names) {
@@ -32,32 +32,29 @@ func (t Type) String() string {
 	return "unknown"
 }
 
-// Value is a value that is too large for a table entry or that changes in place: a
-// Collection or a long string.
+// Value is a value stored outside the table: a Collection or a long string.
 type Value interface {
 	Type() Type
-	// Encoding is the reply of OBJECT ENCODING. It depends only on replicated state.
+	// Encoding returns the OBJECT ENCODING. It depends only on replicated state.
 	Encoding() string
-	// Size estimates the value's memory in bytes. It must be the same on every replica,
-	// and fast.
+	// Size estimates the value's memory in bytes. It must be fast and equal on every replica.
 	Size() int
-	// Clone returns an equal value that may be changed without affecting the receiver.
-	// The receiver never changes again. Another goroutine may read it while the clone is
-	// changed. Clone must be much faster than a full copy.
+	// Clone returns a copy that may be modified independently. The receiver is never modified
+	// again, and may be read concurrently with writes to the copy. Clone must be much faster than a
+	// deep copy.
 	Clone() Value
-	// Track has all changes from now on noted in a log that is on, so that they can be
-	// taken back.
+	// Track records later changes in log while it is on, so that they can be undone.
 	Track(log *dict.Log)
 }
 
-// Text is the value of a string key. It refers to the stored bytes, so it is cheap to
-// pass, and valid until the next change of the key. The zero Text is the empty string.
+// Text is the value of a string key. It aliases the stored bytes, so it is cheap to pass and valid
+// until the key next changes. The zero Text is the empty string.
 type Text struct {
 	short []byte
 	long  *rope // nil if the string is short
 }
 
-// Len is the length in bytes.
+// Len returns the length in bytes.
 func (t Text) Len() int {
 	if t.long != nil {
 		return t.long.size
@@ -65,7 +62,7 @@ func (t Text) Len() int {
 	return len(t.short)
 }
 
-// AppendTo appends the bytes from index from up to but not including to.
+// AppendTo appends the bytes in [from, to) to dst.
 func (t Text) AppendTo(dst []byte, from, to int) []byte {
 	if t.long != nil {
 		return t.long.appendTo(dst, from, to)
@@ -73,7 +70,7 @@ func (t Text) AppendTo(dst []byte, from, to int) []byte {
 	return append(dst, t.short[from:to]...)
 }
 
-// Each calls fn with the pieces of the text in order.
+// Each calls fn with each chunk of the text, in order.
 func (t Text) Each(fn func(piece []byte)) {
 	if t.long != nil {
 		t.long.each(0, t.long.size, fn)
@@ -82,8 +79,7 @@ func (t Text) Each(fn func(piece []byte)) {
 	}
 }
 
-// Piece returns the bytes from index at on that are in one piece of memory. At the end it
-// returns none.
+// Chunk returns the contiguous bytes that start at index at, or nil at the end.
 func (t Text) Piece(at int) []byte {
 	switch {
 	case at >= t.Len():
@@ -108,21 +104,21 @@ func (t Text) String() string {
 // Bulk writes the text as a bulk string.
 func (t Text) Bulk(w *resp.Writer) { t.BulkRange(w, 0, t.Len()) }
 
-// BulkRange writes the bytes from index from up to but not including to as a bulk string.
+// BulkRange writes the bytes in [from, to) as a bulk string.
 func (t Text) BulkRange(w *resp.Writer, from, to int) {
 	switch {
 	case w == nil:
 	case t.long == nil:
 		w.Bulk(t.short[from:to])
 	default:
-		w.Grow(to - from + 24) // the length's line and the last one
+		w.Grow(to - from + 24) // plus the length line and the final CRLF
 		w.Raw(append(strconv.AppendInt([]byte{'$'}, int64(to-from), 10), '\r', '\n'))
 		t.long.each(from, to, w.Raw)
 		w.Raw([]byte("\r\n"))
 	}
 }
 
-// Int returns the integer that the text is, if it is written exactly as Redis writes it.
+// Int parses the text as an integer in Redis's canonical form.
 func (t Text) Int() (n int64, ok bool) {
 	if t.long != nil {
 		return 0, false // longer than any integer

@@ -6,68 +6,63 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// View reads one database at an instant. It never changes anything, so any number of
-// Views may read at once.
+// View reads one database at an instant. It never modifies the Space, so Views may be used
+// concurrently.
 type View struct {
-	// Seed is the seed for random numbers in reads (RANDOMKEY). The creator of the View
-	// sets it, from the position of the read.
+	// Seed seeds the command's random numbers. The View's creator sets it.
 	Seed uint64
-	// Draw, if set, is called for a seed instead of using Seed.
+	// NextSeed, if set, supplies seeds instead of Seed.
 	Draw func() uint64
-	// Hits and Misses count the keys that Get found and did not find. A Txn's own Get
-	// does not count, only that of its View: as in Redis, looking up a key to change it
-	// is not a read.
+	// Hits and Misses count View.Get lookups. As in Redis, lookups for writing (Txn.Get) are not
+	// counted.
 	Hits, Misses uint64
 	// Missed, if set, is called for each key that Get did not find.
 	Missed func(db int, key []byte)
-	// ClusterVersion is the cluster version, for commands whose behaviour depends on it.
-	// The creator of the View sets it.
+	// ClusterVersion gates version-dependent behavior. The View's creator sets it.
 	ClusterVersion uint64
-	// Given, if not 0, says that the commands' arguments are in a buffer of this many
-	// bytes that nobody else will use. An argument that is nearly all of it may be stored
-	// without a copy.
+	// OwnedBytes, if not 0, is the size of an unshared buffer that holds the arguments. An argument
+	// that fills most of the buffer may be stored without a copy.
 	Given int
-	// Scripted says that a script runs the command. SORT gives it sets in a defined order.
+	// Scripted is set when a script runs the command. SORT then orders sets deterministically.
 	Scripted bool
-	// Searched is the work that commands have reported, in steps of 10 ns (see Spend). A script or
-	// an entry pays for it, so it must not depend on how values lie in memory.
+	// Steps is the work that commands have reported with Spend, in units of 10 ns. It is charged to
+	// a script or entry, so it must not depend on memory layout.
 	Searched int
-	// StepsLeft is what the script had left when it called the command, if Scripted is set.
+	// StepsLeft is the script's remaining budget at the start of the command, if Scripted is set.
 	StepsLeft int
-	// Empty is set by a command that can wait, if it found nothing. Its reply is a null then.
+	// Empty is set by a blocking command that found nothing and replied with a null.
 	Empty bool
-	// Cache, if set, has what earlier reads computed from values.
+	// Cache, if set, holds results of earlier reads.
 	Cache Cache
-	// Uses, if set, knows how this node's clients use the keys. Only reads may ask.
+	// Access, if set, reports how this node's clients use keys. Only reads may consult it.
 	Uses Uses
 
 	space *Space
 	index int
 	at    Instant
 	tick  bool
-	// effects is only set in a Txn, and only where a journal is kept.
+	// effects is set only in a Txn, and only if the backlog is enabled.
 	effects *Effects
 
-	expected []byte // the key whose place is known (see Ahead)
+	expected []byte // the prefetched key; see Prefetch
 	found    *dict.Probe[object]
 }
 
-// Cache keeps numbers that were computed from values. The version of the key stands for
-// the value: no two values of a keyspace share one, unless they are streams (see Txn.Used). A
-// number may be dropped at any time.
+// Cache memoizes numbers computed from values, keyed by version. No two values in a keyspace share
+// a version, except streams (see Txn.ChangedSilently). Entries may be dropped at any time.
 type Cache interface {
 	Get(version uint64) (n uint64, ok bool)
 	Put(version, n uint64)
 }
 
-// Uses knows how keys were used. Each answer has ok false where the cluster's policy of
-// eviction does not need it.
+// AccessStats reports how keys were used. ok is false if the eviction policy does not track that
+// statistic.
 type Uses interface {
 	Idle(db int, key []byte) (seconds int64, ok bool)
 	Frequency(db int, key []byte) (n int64, ok bool)
 }
 
-// data returns the database. FLUSHDB and SWAPDB replace it by another one.
+// data returns the database. Do not cache the result: FLUSHDB and SWAPDB replace it.
 func (v *View) data() *database { return v.space.dbs[v.index] }
 
 func (v *View) seed() uint64 {
@@ -77,10 +72,10 @@ func (v *View) seed() uint64 {
 	return v.Seed
 }
 
-// Chance is the source of a command's random numbers. It is the same on all replicas.
+// Rand returns the command's random source, which is identical on all replicas.
 func (v *View) Chance() *prng.Source { return prng.New(v.seed()) }
 
-// DB is the number of the database.
+// DB returns the database number.
 func (v *View) DB() int { return v.index }
 
 // Within calls fn with a View of another database at the same instant.
@@ -91,25 +86,25 @@ func (v *View) Within(db int, fn func(v *View)) {
 	v.tick, v.Hits, v.Misses = other.tick, other.Hits, other.Misses
 }
 
-// Counts returns how many keys exist, and how many of them expire at a known time: those
-// with an expiry time, and hashes whose fields all expire.
+// Counts returns the number of live keys, and how many of them will expire, including hashes whose
+// fields all expire.
 func (v *View) Counts() (keys, expire int) {
 	d := v.data()
 	return v.Len(), d.ending() - d.dueBy(v.at.Logged)
 }
 
-// Now is the time for showing remaining times to live, in Unix milliseconds of the log's
-// clock. Clients use the time of Wall.
+// Now returns the base for remaining TTLs, in Unix milliseconds of log time. For times shown to
+// clients, use Wall.
 func (v *View) Now() int64 { return v.at.Now }
 
-// Logged is the time that decides which keys exist, in Unix milliseconds.
+// Logged returns the log time that determines which keys exist, in Unix milliseconds.
 func (v *View) Logged() int64 { return v.at.Logged }
 
-// TickNeeded says that something read so far has expired by Now but not by Logged. Then
-// the result must be thrown away, and the read repeated once the log has caught up.
+// TickNeeded reports whether anything read so far has expired by Now but not by Logged. If so, the
+// caller must discard the result and retry once log time has caught up.
 func (v *View) TickNeeded() bool { return v.tick }
 
-// Get returns the entry of a key that exists.
+// Get returns the entry of a live key.
 func (v *View) Get(key []byte) (Entry, bool) {
 	e, ok := v.Peek(key)
 	if ok {
@@ -136,7 +131,6 @@ func (v *View) Peek(key []byte) (Entry, bool) {
 	return e, true
 }
 
-// lookUp finds the record of a key.
 func (v *View) lookUp(key []byte) (dict.Record[object], bool) {
 	at := v.place(key)
 	if at.probe != nil && at.probe.Table == v.data().keys {
@@ -145,7 +139,7 @@ func (v *View) lookUp(key []byte) (dict.Record[object], bool) {
 	return v.data().keys.Get(at.pos, key)
 }
 
-// exists says whether a stored entry exists at the view's instant.
+// exists reports whether a stored entry is live at the View's instant.
 func (v *View) exists(e Entry) bool {
 	at := e.end(v.space.ahead)
 	if at == 0 {
@@ -163,8 +157,7 @@ func (v *View) exists(e Entry) bool {
 	return true
 }
 
-// Watch looks at everything that a key holds, for an EXEC that watches it. After that,
-// TickNeeded says whether any of it has expired.
+// Watch checks a watched key and its fields for pending expiry, which TickNeeded then reports.
 func (v *View) Watch(key []byte) {
 	if e, ok := v.Peek(key); ok && e.obj != nil {
 		if m, is := e.obj.value.(HashValue); is {
@@ -173,7 +166,7 @@ func (v *View) Watch(key []byte) {
 	}
 }
 
-// Exists says whether a key exists.
+// Exists reports whether key exists.
 func (v *View) Exists(key []byte) bool {
 	_, ok := v.Get(key)
 	return ok
@@ -189,7 +182,6 @@ func (v *View) String(key []byte) (t Text, ok bool, err error) {
 	return e.text()
 }
 
-// text is String for an entry.
 func (e Entry) text() (t Text, ok bool, err error) {
 	t, isText := e.Text()
 	if !isText {
@@ -198,22 +190,21 @@ func (e Entry) text() (t Text, ok bool, err error) {
 	return t, true, nil
 }
 
-// Len is the number of keys that exist.
+// Len returns the number of live keys.
 func (v *View) Len() int {
 	d := v.data()
 	v.checkAll()
 	return d.keys.Len() - d.dueBy(v.at.Logged)
 }
 
-// checkAll notes whether any key has expired by Now but not by Logged.
+// checkAll requests a tick if any key has expired by Now but not by Logged.
 func (v *View) checkAll() {
 	if d := v.data(); v.at.Now > v.at.Logged && d.dueBy(v.at.Now) > d.dueBy(v.at.Logged) {
 		v.tick = true
 	}
 }
 
-// Each calls fn for every key that exists, in the order of their positions, until
-// fn returns false.
+// Each calls fn for every live key, in position order, until fn returns false.
 func (v *View) Each(fn func(Entry) bool) {
 	v.checkAll()
 	v.Spend(keySteps * v.data().keys.Len())
@@ -223,10 +214,10 @@ func (v *View) Each(fn func(Entry) bool) {
 	})
 }
 
-// Scan looks at count keys from a cursor on, calls fn for each that exists, and returns
-// the next cursor, 0 at the end. Cursors are positions: they mean the same on every node
-// and after a restart. Keys that exist during the whole scan are seen. Keys that share a
-// position come together, so there may be a few more than count.
+// Scan visits count keys starting at cursor, calls fn for the live ones, and returns the next
+// cursor, or 0 at the end. Cursors are positions, so they are valid on every node and across
+// restarts. Keys that exist throughout a scan are always returned. Keys that share a position are
+// visited together, so count may be exceeded.
 func (v *View) Scan(cursor uint64, count int, fn func(Entry)) (next uint64) {
 	v.checkAll()
 	seen, last := 0, uint64(0)
@@ -245,15 +236,14 @@ func (v *View) Scan(cursor uint64, count int, fn func(Entry)) (next uint64) {
 	return next
 }
 
-// RandomKey picks one of the keys that exist. Each is equally likely, unless nearly all
-// stored keys have expired. Then it picks keys with an expiry time from the index by
-// time, after the expired ones. To pick a key without an expiry time, it takes the next
-// one after a random place, and may have to search long.
+// RandomKey returns a live key, chosen uniformly unless nearly all stored keys have expired. In
+// that case it picks an expiring key from the deadline index, or scans from a random position for a
+// persistent key, which may be slow.
 func (v *View) RandomKey() (key []byte, ok bool) {
 	if v.Len() == 0 {
 		return nil, false
 	}
-	const tries = 100 // after that at least 95 of 100 have expired, or it was very bad luck
+	const tries = 100 // if all fail, at least 95% of the keys have almost certainly expired
 	rnd, d := v.Chance(), v.data()
 	stored := uint64(d.keys.Len())
 	var pos uint64

@@ -2,17 +2,15 @@ package keyspace
 
 import "github.com/raftkv/raftkv/fsm/internal/dict"
 
-// There are two clocks (see Deadline). The log's clock never goes back and is never set.
-// How far the wall clock is ahead of it is part of the state. It changes when a leader's
-// clock is corrected, and when a new leader's clock differs. A key that has expired stays
-// expired, even if the wall clock goes back. Each index uses one of the two clocks, so no
-// key has to move when the difference changes.
+// There are two clocks (see Deadline). Log time is monotonic and never adjusted. The wall clock's
+// offset from it is replicated, and changes when the leader's clock is corrected or a new leader's
+// clock differs. An expired key stays expired even if the wall clock moves back. Each clock has its
+// own index, so no key moves when the offset changes.
 
-// SetAhead sets how far the wall clock is ahead of the log's, in milliseconds, before
-// anything else happens at an entry. last is the log's time until then. Keys that had
-// expired by the old wall clock and would exist again by the new one are removed. If
-// these are more than most keys, it removes only that many and changes nothing else: then
-// done is false.
+// SetWallOffset sets the wall-clock offset in milliseconds, at the start of an entry. last is the
+// previous log time. It first removes the expired keys that the new offset would revive. If there
+// are more than limit, it removes only that many, leaves the offset unchanged and returns done ==
+// false.
 func (s *Space) SetAhead(ahead, last int64, most int) (removed int, done bool) {
 	if ahead == s.ahead {
 		return 0, true
@@ -30,9 +28,8 @@ func (s *Space) SetAhead(ahead, last int64, most int) (removed int, done bool) {
 	return removed, true
 }
 
-// back returns a key that has expired at the log's time last, but would exist again if
-// the wall clock were this far ahead, or nil if there is none. The key is valid until the
-// next call.
+// nextRevived returns a key that had expired at log time last but would be live under the given
+// offset, or nil. The key is valid until the next call.
 func (d *database) back(last, ahead int64) (key []byte) {
 	if ahead > d.space.ahead || d.wall.Len() == 0 {
 		return nil
@@ -46,8 +43,8 @@ func (d *database) back(last, ahead int64) (key []byte) {
 	return key
 }
 
-// LoadAhead restores what Snapshot.Ahead returned.
+// LoadWallOffset restores the result of Snapshot.WallOffset.
 func (s *Space) LoadAhead(ahead int64) { s.ahead = ahead }
 
-// Ahead is how far the wall clock is ahead of the log's, in milliseconds.
+// WallOffset returns wall-clock time minus log time, in milliseconds.
 func (s *Space) Ahead() int64 { return s.ahead }

@@ -15,9 +15,9 @@ func (t *Txn) NewZSet() ZSetValue { return ZSetValue{zset.New(&t.space.kit)} }
 // before the Txn changes anything else.
 func (t *Txn) BuildZSet() *zset.Builder { return zset.NewBuilder(&t.space.kit) }
 
-// BuildZSet returns a Builder of a sorted set that lives as long as the View.
+// BuildZSet returns a Builder of a temporary sorted set.
 func (v *View) BuildZSet() *zset.Builder {
-	return zset.NewBuilder(&dict.Kit{Hasher: v.space.kit.Hasher}) // others may be reading
+	return zset.NewBuilder(&dict.Kit{Hasher: v.space.kit.Hasher}) // the shared Kit is not safe for concurrent readers
 }
 
 // Type implements Value.

@@ -7,12 +7,11 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// usualKeys is how many keys a command line may have before Check allocates memory.
+// stackKeys is the number of keys that Check handles without allocating.
 const usualKeys = 16
 
-// Check decides whether the user may run a command line. One selector must allow all of it. If
-// there are several reasons to refuse it, Check returns the same one as
-// acl.c:ACLCheckAllUserCommandPerm.
+// Check decides whether the user may run a command. A single selector must allow the whole call.
+// Among several denials, Check picks the same one as acl.c:ACLCheckAllUserCommandPerm.
 func (r *Rights) Check(decl *spec.Command, args [][]byte) Denial {
 	if r == nil {
 		return Denial{}
@@ -38,8 +37,8 @@ func (r *Rights) Check(decl *spec.Command, args [][]byte) Denial {
 	return worst
 }
 
-// checkPrefixed is Check for a call with prefixes. Each of them must be allowed as a command, and
-// what follows them as if it stood alone.
+// checkPrefixed is Check for a prefixed call. Each prefix must be an allowed command, and the inner
+// command is checked on its own.
 func (r *Rights) checkPrefixed(decl *spec.Command, args [][]byte) Denial {
 	skip := 0
 	for ; decl.Inner != nil; decl = decl.Inner {
@@ -56,8 +55,9 @@ func (r *Rights) checkPrefixed(decl *spec.Command, args [][]byte) Denial {
 	return d
 }
 
-// check works like acl.c:ACLSelectorCheckCmd (7.0). sound says whether the keys could be
-// determined. It takes no struct, or keys would escape to the heap.
+// check mirrors acl.c:ACLSelectorCheckCmd (7.0). keysKnown is false if the keys could not be
+// determined. The parameters are not bundled in a struct, because keys would then escape to the
+// heap.
 func (s *Selector) check(decl *spec.Command, args [][]byte, keys []spec.KeyPos, sound bool) Denial {
 	if decl.Flags&spec.NoAuth == 0 && !s.Commands.allow(decl, args) {
 		return Denial{Reason: DeniedCommand}
@@ -68,7 +68,7 @@ func (s *Selector) check(decl *spec.Command, args [][]byte, keys []spec.KeyPos, 
 				return Denial{DeniedKey, k.Pos}
 			}
 		}
-		if !sound { // then only users with all keys may run the command
+		if !sound { // unknown keys require access to all keys
 			return Denial{DeniedKey, len(args) - 1}
 		}
 	}
@@ -85,7 +85,7 @@ func (s *Selector) check(decl *spec.Command, args [][]byte, keys []spec.KeyPos, 
 	return Denial{}
 }
 
-// readsAll works like acl.c:ACLSelectorHasUnrestrictedKeyAccess (7.0), for reading.
+// readsAll mirrors acl.c:ACLSelectorHasUnrestrictedKeyAccess (7.0) for reads.
 func (s *Selector) readsAll() bool {
 	return s.AllKeys || slices.ContainsFunc(s.Keys, func(p KeyPattern) bool { return p.Text == "*" && p.May&Reading != 0 })
 }
@@ -111,8 +111,8 @@ func (s *Selector) allowsKey(key []byte, need Access) bool {
 	return false
 }
 
-// channels returns which arguments of a command are channels. If they are patterns, the
-// user's rules must contain exactly the same patterns.
+// channels returns the range of arguments that are channels. Patterns must match the user's rules
+// literally.
 func channels(decl *spec.Command, args [][]byte) (first, last int, patterns bool) {
 	switch decl.Name {
 	case "PUBLISH", "SPUBLISH":

@@ -2,14 +2,14 @@ package permission
 
 import "encoding/binary"
 
-// The bits of a selector's first byte.
+// Flags in the first byte of an encoded selector.
 const (
 	allButListed = 1 << iota
 	allKeys
 	allChannels
 )
 
-// Encode returns the rights in the form for log entries. That of nil is empty.
+// Encode serializes r for a log entry. A nil r encodes as empty.
 func (r *Rights) Encode() []byte {
 	if r == nil {
 		return nil
@@ -55,8 +55,8 @@ func appendText(b []byte, text string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
-// Decode is the reverse of Encode. The result shares no memory with b. Rights that are broken
-// may do nothing, which is the same on every node.
+// Decode is the inverse of Encode. The result does not alias b. Malformed input deterministically
+// yields permissions that allow nothing.
 func Decode(b []byte) *Rights {
 	if len(b) == 0 {
 		return nil
@@ -72,7 +72,7 @@ func Decode(b []byte) *Rights {
 	return r
 }
 
-// decoder reads what is left. Once something is broken, nothing is left.
+// decoder consumes rest, which becomes empty after an error.
 type decoder struct {
 	rest   []byte
 	broken bool
@@ -92,7 +92,7 @@ func (d *decoder) byte() byte {
 	return b
 }
 
-// count reads a number of bytes or things, of which each takes a byte at least.
+// count reads an element count. Every element takes at least one byte.
 func (d *decoder) count() int {
 	n, size := binary.Uvarint(d.rest)
 	if size <= 0 || n > uint64(len(d.rest)-size) {
@@ -130,7 +130,7 @@ func (d *decoder) selector() (s Selector) {
 	return s
 }
 
-// list reads a number of things. They are few, but for a broken form, which ends early.
+// list reads a counted list, and stops at the first error.
 func list[T any](d *decoder, one func(*decoder) T) (all []T) {
 	for n := d.count(); n > 0 && !d.broken; n-- {
 		all = append(all, one(d))

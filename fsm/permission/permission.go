@@ -1,7 +1,6 @@
-// Package permission decides whether a user may run a command line. Rights are the ready form of
-// the rules of ACL SETUSER (server/acl): commands, and patterns of keys and channels. A log entry
-// carries them for scripts, whose commands every node checks while it applies the entry. The
-// package knows no rules and no passwords.
+// Package permission decides whether a user may run a command. Permissions is the compiled form of
+// the ACL SETUSER rules (see server/acl). Log entries carry it for scripts, so that every replica
+// can check the script's commands. The package knows nothing of rule syntax or passwords.
 package permission
 
 import (
@@ -12,11 +11,11 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// Rights are what one user may do. They never change. The zero value may do nothing, and nil
-// may do everything.
+// Permissions is the immutable set of things that one user may do. The zero value allows nothing,
+// and nil allows everything.
 type Rights struct {
 	User      string
-	Selectors []Selector // one of them must allow all of a command line
+	Selectors []Selector // a single selector must allow the whole call
 }
 
 // Selector is a set of commands, and the keys and channels that they may use.
@@ -28,7 +27,7 @@ type Selector struct {
 	Channels    []string     // patterns; not used with AllChannels
 }
 
-// Access says what a user may do with a key.
+// Access is a set of operations on a key.
 type Access uint8
 
 // The two kinds of Access.
@@ -43,14 +42,14 @@ type KeyPattern struct {
 	May  Access
 }
 
-// Commands are a set of commands, which stand here by their ID.
+// Commands is a set of commands, identified by spec.Command.ID.
 type Commands struct {
-	Except    bool       // the set is all commands but those of List
-	List      []uint32   // ordered
-	FirstArgs []FirstArg // commands outside of the set that may run with certain first arguments
+	Except    bool       // List holds the denied commands instead of the allowed
+	List      []uint32   // sorted
+	FirstArgs []FirstArg // otherwise denied commands that are allowed with a given first argument
 }
 
-// FirstArg allows a command with one first argument, in any case.
+// FirstArg allows a command with one first argument, compared case-insensitively.
 type FirstArg struct {
 	Command uint32
 	Arg     string
@@ -68,17 +67,17 @@ func (c *Commands) allow(decl *spec.Command, args [][]byte) bool {
 	return false
 }
 
-// Reason says why something was refused. The order is the same as in Redis.
+// Reason is the cause of a denial. The order matches Redis's.
 type Reason uint8
 
 // The reasons.
 const (
-	Allowed       Reason = iota // it was not refused
-	DeniedCommand               // the command itself
-	DeniedKey                   // a key of the command
-	DeniedChannel               // a channel of the command
-	DeniedAuth                  // a wrong password; only for ACL LOG
-	DeniedPattern               // SORT's BY or GET, which need the right to read all keys
+	Allowed Reason = iota
+	DeniedCommand
+	DeniedKey
+	DeniedChannel
+	DeniedAuth    // a wrong password; only for ACL LOG
+	DeniedPattern // SORT's BY or GET, which requires read access to all keys
 )
 
 // String returns the reason as ACL LOG shows it.
@@ -86,13 +85,13 @@ func (r Reason) String() string {
 	return [...]string{"", "command", "key", "channel", "auth", "pattern"}[r]
 }
 
-// Denial says why a command line is refused. The zero value means that it is allowed.
+// Denial describes why a call is denied. The zero value means that it is allowed.
 type Denial struct {
 	Reason Reason
-	Arg    int // the index of the key, channel or option that the user may not use, or behind such a prefix
+	Arg    int // index of the denied key, channel or option, or just past a denied prefix
 }
 
-// command returns the name of the command that is denied: the call's, or that of a prefix.
+// command returns the name of the denied command or prefix.
 func (d Denial) command(decl *spec.Command) string {
 	for skip := 0; decl.Inner != nil; decl = decl.Inner {
 		if skip += decl.Prefix.Words; skip == d.Arg {
@@ -102,7 +101,7 @@ func (d Denial) command(decl *spec.Command) string {
 	return decl.FullName()
 }
 
-// Object returns what a denial was about, for ACL LOG.
+// Object returns the denied command, key or channel, for ACL LOG.
 func (d Denial) Object(decl *spec.Command, args [][]byte) string {
 	if d.Reason == DeniedCommand {
 		return d.command(decl)
@@ -110,7 +109,7 @@ func (d Denial) Object(decl *spec.Command, args [][]byte) string {
 	return string(args[d.Arg])
 }
 
-// Text returns Redis's words for a denial, without an error code.
+// Text returns Redis's message for a denial, without an error code.
 func (r *Rights) Text(d Denial, decl *spec.Command) string {
 	switch d.Reason {
 	case DeniedKey:
@@ -123,7 +122,7 @@ func (r *Rights) Text(d Denial, decl *spec.Command) string {
 
 // InScript returns the error that a script gets for a denial. Source: redis/src/script.c (7.2).
 func (r *Rights) InScript(d Denial, decl *spec.Command, args [][]byte) resp.Error {
-	if d.Reason == DeniedPattern { // the command itself says so
+	if d.Reason == DeniedPattern { // in Redis, SORT itself returns this error
 		return resp.SortDenied(strings.ToUpper(string(args[d.Arg])))
 	}
 	return resp.Error("ERR ACL failure in script: " + r.Text(d, decl))

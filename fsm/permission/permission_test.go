@@ -7,7 +7,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// some are rights with everything that the binary form has.
+// some uses every feature of the encoding.
 var some = Rights{User: "bob", Selectors: []Selector{
 	{
 		Commands: Commands{Except: true, List: []uint32{1, 1 << 31}, FirstArgs: []FirstArg{{7, "0"}, {8, ""}}},
@@ -25,7 +25,7 @@ func TestEncode(t *testing.T) {
 	}
 }
 
-// What is broken allows nothing, and what is cut off allows nothing more.
+// Malformed or truncated input never grants extra permissions.
 func TestDecodeBroken(t *testing.T) {
 	get := spec.Command{Name: "GET", Keys: spec.OneKey(spec.RO | spec.Access)}
 	if err := get.Resolve(); err != nil {
@@ -49,7 +49,7 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := Decode(b)
 		if len(b) > 0 && r == nil {
-			t.Fatal("broken rights allow everything")
+			t.Fatal("malformed permissions allow everything")
 		}
 		if again := Decode(r.Encode()); !reflect.DeepEqual(again, r) {
 			t.Errorf("got %+v, want %+v", again, r)

@@ -2,23 +2,24 @@ package script
 
 import "github.com/raftkv/raftkv/resp"
 
-// Context is one command that runs scripts or keeps them, at work.
+// Context is the environment of one scripting command.
 type Context struct {
 	Host   Host
 	Runner *Runner
 	Known  *Known
 	Limits Limits
-	// At is the index of the log entry.
+	// Index is the index of the log entry.
 	At uint64
-	// ReadOnly says that the command runs as a read: nothing may change, not even Known.
+	// ReadOnly is set if the command runs as a read. It must then not modify anything, including
+	// Cache.
 	ReadOnly bool
-	// Full says that the leader has no memory left for writes.
+	// Full is set if the keyspace exceeds maxmemory and nothing can be evicted.
 	Full bool
-	// ClusterVersion is the version at the log entry. A read has none.
+	// ClusterVersion is the version at the log entry, or 0 in a read.
 	ClusterVersion uint64
 }
 
-// Eval runs a script whose text is given.
+// Eval runs the script whose source is call.Script.
 func (c *Context) Eval(call Call, w *resp.Writer) error {
 	text := call.What
 	s := c.Known.FindText(text)
@@ -35,10 +36,10 @@ func (c *Context) Eval(call Call, w *resp.Writer) error {
 	return c.script(s, call, w)
 }
 
-// ErrNoScript is what clients know to answer with EVAL.
+// ErrNoScript tells clients to retry with EVAL.
 const ErrNoScript resp.Error = "NOSCRIPT No matching script. Please use EVAL."
 
-// EvalSHA runs a script whose hash is given.
+// EvalSHA runs the script whose SHA-1 is call.Script.
 func (c *Context) EvalSHA(call Call, w *resp.Writer) error {
 	s := c.Known.Find(call.What)
 	if s == nil {
@@ -64,8 +65,8 @@ func (c *Context) script(s *Script, call Call, w *resp.Writer) error {
 	return c.Runner.run(c.Host, code, call, w)
 }
 
-// admit says why a script or a function with these flags may not run, and returns those by
-// which its commands are judged. NoWrites in asked says that the client's command only reads.
+// admit checks whether a script or function with flags f may run, and returns the flags that apply
+// to its commands. asked has NoWrites for the _RO commands.
 func (c *Context) admit(f, asked Flags) (Flags, error) {
 	if f&Declared != 0 && f&NoWrites == 0 {
 		if asked&NoWrites != 0 {

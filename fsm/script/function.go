@@ -9,47 +9,47 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// What all libraries may have together. FUNCTION RESTORE loads them all in one entry, and so does a
-// node that starts.
+// Limits on all libraries combined. They bound FUNCTION RESTORE and node startup, which load every
+// library at once.
 const (
-	// MostLibraries is in bytes of code.
+	// MaxLibraryBytes caps the total source size.
 	MostLibraries = 64 << 20
 	mostFunctions = 10_000
 	mostLoadSteps = 200_000_000
 )
 
-// Library is a library of functions. It never changes.
+// Library is an immutable function library.
 type Library struct {
 	Name      string
-	Code      []byte // with the first line
+	Code      []byte // including the shebang line
 	Functions []*Function
 
 	proto *lua.Proto
-	steps int // that it takes to register its functions
+	steps int // steps taken to register its functions
 }
 
-// Function is a function that clients call by its name, whatever its capitals.
+// Function is a registered function. Its name is case-insensitive.
 type Function struct {
 	Name        string
 	Description string
-	Described   bool // there is a description
+	Described   bool // Description was given
 	Flags
 
-	folded  string // the name in small letters
+	folded  string // Name in lower case
 	library *Library
-	index   int // in the library
+	index   int // in library.Functions
 }
 
-// Libraries are all libraries of a cluster. They are replicated state. The value never
-// changes: with a new library comes a new one. The zero value has none.
+// Libraries is an immutable set of function libraries, and part of the replicated state. The zero
+// value is empty.
 type Libraries struct {
-	list      []*Library  // by their names
-	functions []*Function // of all, by their folded names
+	list      []*Library  // sorted by name
+	functions []*Function // sorted by folded name
 	bytes     int
 	steps     int
 }
 
-// Function returns a function, nil if there is none with this name.
+// Function returns the named function, or nil.
 func (l Libraries) Function(name []byte) *Function {
 	i, ok := slices.BinarySearchFunc(l.functions, name, func(f *Function, name []byte) int { return compareFold(f.folded, name) })
 	if !ok {
@@ -58,7 +58,7 @@ func (l Libraries) Function(name []byte) *Function {
 	return l.functions[i]
 }
 
-// compareFold compares a name in small letters with one that may have capitals.
+// compareFold compares a lower-case name with one in any case.
 func compareFold(folded string, name []byte) int {
 	for i := range min(len(folded), len(name)) {
 		if c := cmp.Compare(folded[i], lower(name[i])); c != 0 {
@@ -75,10 +75,10 @@ func lower(c byte) byte {
 	return c
 }
 
-// List returns the libraries, which must not be changed, in the order of their names.
+// List returns the libraries, sorted by name. The caller must not modify them.
 func (l Libraries) List() []*Library { return l.list }
 
-// Codes returns the code of all libraries, in the order of their names.
+// Codes returns the source of each library, sorted by library name.
 func (l Libraries) Codes() [][]byte {
 	codes := make([][]byte, len(l.list))
 	for i, lib := range l.list {
@@ -87,17 +87,17 @@ func (l Libraries) Codes() [][]byte {
 	return codes
 }
 
-// Count is how many functions there are.
+// Count returns the number of functions.
 func (l Libraries) Count() int { return len(l.functions) }
 
-// Bytes is how long the code of all libraries is.
+// Bytes returns the total source size.
 func (l Libraries) Bytes() int { return l.bytes }
 
 func (l Libraries) find(name string) (at int, ok bool) {
 	return slices.BinarySearchFunc(l.list, name, func(lib *Library, name string) int { return cmp.Compare(lib.Name, name) })
 }
 
-// Without returns the libraries without one. ok is false if there is none with this name.
+// Without returns l without the named library. ok is false if there is no such library.
 func (l Libraries) Without(name string) (rest Libraries, ok bool) {
 	at, ok := l.find(name)
 	if !ok {
@@ -113,24 +113,24 @@ func (l Libraries) Without(name string) (rest Libraries, ok bool) {
 	return rest, true
 }
 
-// LoadLibrary is l.Load, and adds its work to the Steps of the Runner.
+// LoadLibrary calls l.Load and charges the work to the Runner.
 func (c *Context) LoadLibrary(l *Libraries, code []byte, replace bool) (*Library, error) {
 	lib, err := l.Load(code, replace)
 	if lib != nil {
 		c.Runner.Steps += lib.loadSteps() + l.Count()
 	} else {
-		c.Runner.Steps += whileLoading.Steps // it may have reached this limit
+		c.Runner.Steps += whileLoading.Steps // assume that it ran up to the limit
 	}
 	return lib, err
 }
 
-// loadSteps is the price of compiling and running the library's code in a new interpreter.
+// loadSteps returns the cost of compiling and running the library in a new interpreter.
 func (lib *Library) loadSteps() int {
 	const newState, perByte = 5000, 4
 	return newState + perByte*len(lib.Code) + lib.steps
 }
 
-// Load adds a library, given its code. It may only replace one of the same name if replace is
+// Load compiles and adds a library. It overwrites a library of the same name only if replace is
 // set.
 func (l *Libraries) Load(code []byte, replace bool) (*Library, error) {
 	name, rest, err := header(code)
@@ -151,7 +151,7 @@ func (l *Libraries) Load(code []byte, replace bool) (*Library, error) {
 	return lib, err
 }
 
-// with returns the libraries with another one, instead of that of the same name.
+// with returns l with lib, replacing any library of the same name.
 func (l Libraries) with(lib *Library) (Libraries, error) {
 	l, _ = l.Without(lib.Name)
 	switch {
@@ -175,14 +175,13 @@ func (l Libraries) with(lib *Library) (Libraries, error) {
 	return Libraries{list: list, functions: functions, bytes: l.bytes + len(lib.Code), steps: l.steps + lib.steps}, nil
 }
 
-// Join returns the libraries together with others, which replace those of the same name if
-// replace is set.
+// Join returns the union of l and others. A name conflict is an error unless replace is set.
 func (l Libraries) Join(others Libraries, replace bool) (Libraries, error) {
 	for _, lib := range others.list {
 		if _, there := l.find(lib.Name); there && !replace {
 			return l, resp.Error("ERR Library " + lib.Name + " already exists")
 		}
-		l, _ = l.Without(lib.Name) // all of them first: a function may have moved from one to another
+		l, _ = l.Without(lib.Name) // remove all first: a function may have moved between libraries
 	}
 	for _, lib := range others.list {
 		var err error
@@ -193,18 +192,18 @@ func (l Libraries) Join(others Libraries, replace bool) (Libraries, error) {
 	return l, nil
 }
 
-// isName says whether a library or a function may have this name.
+// isName reports whether s is a valid library or function name.
 func isName(s string) bool {
 	return s != "" && !strings.ContainsFunc(s, func(c rune) bool {
 		return !('a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '_')
 	})
 }
 
-// errName is the error for libraries and for functions.
+// errName is used for both library and function names.
 const errName = "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
 
-// header reads the first line of a library. rest is the code from the end of that line on, so
-// that lines are counted from it.
+// header parses a library's shebang line. rest starts at that line's newline, which preserves line
+// numbers.
 func header(code []byte) (name string, rest []byte, err error) {
 	line, _, whole := strings.Cut(string(code), "\n")
 	if !strings.HasPrefix(line, "#!") {
@@ -235,8 +234,8 @@ func header(code []byte) (name string, rest []byte, err error) {
 	return name, code[len(line):], err
 }
 
-// splitWords splits a line at spaces. A word, or the rest of one, may be in quotes. ok is
-// false if one has no end.
+// splitWords splits a line at whitespace. A word, or its tail, may be quoted. ok is false if a
+// quote is unbalanced.
 func splitWords(line string) (words []string, ok bool) {
 	for line = strings.TrimLeft(line, spaces); line != ""; line = strings.TrimLeft(line, spaces) {
 		end := strings.IndexAny(line, spaces+`"'`)

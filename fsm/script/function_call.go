@@ -10,7 +10,7 @@ import (
 
 // FCall runs a function of a library.
 func (c *Context) FCall(f *Function, call Call, w *resp.Writer) error {
-	if c.ReadOnly && (f.Flags|call.Flags)&NoWrites == 0 { // it only read when the command came in
+	if c.ReadOnly && (f.Flags|call.Flags)&NoWrites == 0 { // f was read-only when the command was classified
 		return resp.Error("ERR the function was just replaced by one that may write: send the command again")
 	}
 	flags, err := c.admit(f.Flags|Declared, call.Flags)
@@ -23,13 +23,13 @@ func (c *Context) FCall(f *Function, call Call, w *resp.Writer) error {
 }
 
 const (
-	// mostLoaded is how much memory the libraries may take that a Runner keeps loaded.
+	// maxLoadedBytes caps the memory of the libraries that a Runner keeps loaded.
 	mostLoaded = 32 << 20
-	// stateSize is about what an interpreter takes before a library has run in it.
+	// stateSize approximates the size of a fresh interpreter.
 	stateSize = 64 << 10
 )
 
-// function runs a function and writes what it returns, as run does.
+// function is like run, for a library function.
 func (r *Runner) function(h Host, f *Function, c Call, w *resp.Writer) error {
 	l, err := r.loadedOf(f.library)
 	if err != nil {
@@ -46,14 +46,14 @@ func (r *Runner) function(h Host, f *Function, c Call, w *resp.Writer) error {
 	}
 	err = r.end(c, results, err, w)
 	r.state = scripts
-	if l.state.Changed() { // the next call must find the library as it was
+	if l.state.Changed() { // the call modified the library's state, so reload it next time
 		r.Steps += f.library.loadSteps()
 		r.loaded = slices.DeleteFunc(r.loaded, func(other *loading) bool { return other == l })
 	}
 	return err
 }
 
-// loadedOf returns a library that is ready to run.
+// instance returns the loaded instance of lib, loading it if necessary.
 func (r *Runner) loadedOf(lib *Library) (*loading, error) {
 	for _, l := range r.loaded {
 		if l.library == lib {

@@ -9,12 +9,12 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// whileLoading is what a library may use while it registers its functions. It is loaded again after a
-// function has changed one of its variables, so this has to be quick.
+// loadLimits bounds a library's top-level code. The limits are low because a library is reloaded
+// whenever a function modifies one of its variables.
 var whileLoading = lua.Limits{Steps: 2_000_000, Memory: 16 << 20}
 
-// load compiles the code of a library, and runs it to learn its functions. rest is the code
-// without the first line.
+// load compiles a library and runs it to discover its functions. rest is the code after the shebang
+// line.
 func load(name string, code, rest []byte) (lib *Library, err error) {
 	if len(code) > MaxSource {
 		return nil, resp.Error("ERR a library may have at most 1 MB of source")
@@ -33,7 +33,7 @@ func load(name string, code, rest []byte) (lib *Library, err error) {
 	return lib, nil
 }
 
-// raisedText is what a library raised while it was loaded.
+// raisedText returns the message of an error raised while loading a library.
 func raisedText(err error) string {
 	var raised *lua.Error
 	if errors.As(err, &raised) {
@@ -45,16 +45,16 @@ func raisedText(err error) string {
 	return "ERR " + strings.TrimPrefix(err.Error(), "ERR ")
 }
 
-// loading is a library whose code runs, or has run, in a State of its own.
+// libraryInstance is a library loaded into its own interpreter.
 type loading struct {
 	*Runner
 	library   *Library
 	state     *lua.State
 	functions []*Function
-	values    *lua.Table // the functions as values, in the same order
+	values    *lua.Table // the callbacks, in the order of functions
 	done      bool
-	steps     int // that its code took
-	size      int // bytes that it keeps in memory, at most
+	steps     int // steps taken to load
+	size      int // upper bound on retained memory
 }
 
 // load runs a library's code in a new State.
@@ -65,10 +65,11 @@ func (r *Runner) load(lib *Library) (*loading, error) {
 	defer func() { r.state, r.host = scripts, host }()
 	l := &loading{Runner: r, library: lib, state: s, values: lua.NewTable(s.Meter, 0, 0)}
 	inCalls := s.Globals
-	for _, name := range [...]string{"replicate_commands", "breakpoint", "debug"} { // only scripts have them
+	for _, name := range [...]string{"replicate_commands", "breakpoint", "debug"} { // available to scripts but not functions
 		inCalls.GetString("redis").Table().SetString(name, lua.Value{})
 	}
-	// A State keeps what its globals lead to. Scripts cannot see what a Native holds.
+	// A State retains only what its globals reach, so anchor the callbacks in a Native, where
+	// scripts cannot see them.
 	inCalls.Meta.SetString("__index", lua.NewFunction("", absent, lua.TableOf(l.values)))
 	s.Globals = l.globals()
 	s.Limit(whileLoading)
@@ -82,13 +83,13 @@ func (r *Runner) load(lib *Library) (*loading, error) {
 	return l, nil
 }
 
-// mute is the Host of a library while it is loaded: it can call no commands.
+// loadHost is the Host while a library loads. It cannot run commands.
 type mute struct{ Host }
 
 // Log implements Host.
 func (mute) Log(int, string) {}
 
-// globals are what a library finds while it is loaded.
+// globals returns the restricted globals that a library sees while it loads.
 func (l *loading) globals() *lua.Table {
 	m := l.state.Meter
 	all := l.state.Globals.GetString("redis").Table()
@@ -105,7 +106,7 @@ func (l *loading) globals() *lua.Table {
 	return globals
 }
 
-// register is redis.register_function.
+// register implements redis.register_function.
 func (l *loading) register(c *lua.Call) error {
 	if l.done {
 		return l.raise("redis.register_function can only be called on FUNCTION LOAD command")
@@ -147,7 +148,7 @@ func (l *loading) register(c *lua.Call) error {
 	return nil
 }
 
-// named reads the arguments of redis.register_function from a table.
+// named parses the table form of redis.register_function's arguments.
 func (l *loading) named(t *lua.Table, f *Function) (value lua.Value, err error) {
 	if t == nil {
 		return value, l.raise("calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments).")

@@ -5,17 +5,16 @@ import (
 	"slices"
 )
 
-// index finds scripts by a hash. It never changes, so that sessions can use it without a lock. A
-// new one shares all parts but one with the old one: adding a script copies some kilobytes, also
-// where there are as many as the limits allow. nil is an empty index.
+// index maps hashes to scripts. It is immutable, so sessions can read it without a lock. An update
+// copies only one shard, a few kilobytes even at the size limit. A nil index is empty.
 type index [1 << partBits][]slot
 
-// partBits is how many of a key's highest bits choose its part.
+// shardBits is the number of high key bits that select the shard.
 const partBits = 7
 
 func partOf(key uint64) uint64 { return key >> (64 - partBits) }
 
-// slot is a script in an index. Slots are ordered by key and name, whichever came first.
+// slot is an index entry. Slots are sorted by key, then name, regardless of insertion order.
 type slot struct {
 	key    uint64
 	script *Script
@@ -25,7 +24,7 @@ func (a slot) compare(b slot) int {
 	return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.script.Name, b.script.Name))
 }
 
-// find returns the slots with a key.
+// find returns the slots with the given key.
 func (x *index) find(key uint64) []slot {
 	if x == nil {
 		return nil
@@ -39,7 +38,7 @@ func (x *index) find(key uint64) []slot {
 	return part[from:to]
 }
 
-// with returns an index that has one script more.
+// with returns a copy of x with s added.
 func (x *index) with(key uint64, s *Script) *index {
 	var next index
 	if x != nil {
@@ -51,7 +50,7 @@ func (x *index) with(key uint64, s *Script) *index {
 	return &next
 }
 
-// without returns an index that lacks one of this one's scripts.
+// without returns a copy of x without s, which must be present.
 func (x *index) without(key uint64, s *Script) *index {
 	next, part := *x, x[partOf(key)]
 	at := slices.Index(part, slot{key, s})
@@ -59,7 +58,7 @@ func (x *index) without(key uint64, s *Script) *index {
 	return &next
 }
 
-// each calls fn for all scripts, in their order.
+// each calls fn for every script, in slot order.
 func (x *index) each(fn func(*Script)) {
 	if x == nil {
 		return

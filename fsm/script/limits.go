@@ -6,15 +6,16 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua"
 )
 
-// Limits are what one call of a script or function may use.
+// Limits bounds one call of a script or function.
 type Limits struct {
 	lua.Limits
-	// Written is how many bytes the script may write and publish, and Reply how many it may return.
+	// Written caps the bytes that the script writes and publishes. Reply caps the bytes that it
+	// returns.
 	Written, Reply int
-	// CheapArguments lowers the price of arguments that fit the Runner's buffer. Older cluster
-	// versions lack it.
+	// CheapArguments lowers the cost of arguments that fit in the Runner's buffer. It is off in
+	// older cluster versions.
 	CheapArguments bool
-	// WrittenHint and ReplyHint end the errors of those limits.
+	// WrittenHint and ReplyHint are appended to the errors for those limits.
 	WrittenHint, ReplyHint string
 }
 
@@ -26,7 +27,7 @@ func (r *Runner) useLimits(l *Limits) {
 	}
 }
 
-// CheckWritten returns a lua.Limit if the running script may not write that many bytes.
+// CheckWritten returns a lua.Limit if bytes exceeds the script's write limit.
 func (r *Runner) CheckWritten(bytes int) error {
 	if bytes > r.limits.Written {
 		return lua.Limit("script writes more than " + megabytes(r.limits.Written) + r.limits.WrittenHint)

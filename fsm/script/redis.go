@@ -10,13 +10,13 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// The version of Redis that scripts see.
+// The Redis version reported to scripts.
 const (
 	Version       = "7.2.11"
 	versionNumber = 7<<16 | 2<<8 | 11
 )
 
-// object makes the table redis.
+// redisTable builds the global table "redis".
 func (r *Runner) object(m *lua.Meter) *lua.Table {
 	t := lua.NewTable(m, 0, 32)
 	for _, f := range []struct {
@@ -53,16 +53,16 @@ func (r *Runner) object(m *lua.Meter) *lua.Table {
 }
 
 const (
-	// What every call of a command costs, and each of its words, in steps.
+	// The cost in steps of calling a command, and of each argument.
 	callCost     = 100
 	argumentCost = 10
-	// longestNumber is how long a number can be as an argument.
+	// maxNumberLen is the maximum length of a formatted number.
 	longestNumber = 32
-	// longestLine is where redis.log cuts a line, as Redis does.
+	// maxLogLine is the length at which redis.log truncates, as in Redis.
 	longestLine = 1024
 )
 
-// command is redis.call, which raises errors, and redis.pcall, which returns them.
+// command implements redis.call, which raises errors, and redis.pcall, which returns them.
 func (r *Runner) command(c *lua.Call, raise bool) error {
 	defer r.dropBuffers()
 	if err := r.arguments(c); err != nil {
@@ -91,7 +91,8 @@ func (r *Runner) command(c *lua.Call, raise bool) error {
 	return nil
 }
 
-// payBuffer pays for the bytes of a command or of its reply. Few of them need no new memory.
+// chargeBuffer charges for the bytes of a command or reply. Small sizes reuse the buffer, so they
+// count no memory.
 func payBuffer(c *lua.Call, bytes int) error {
 	if bytes > keptBytes {
 		if err := c.Allocate(bytes); err != nil {
@@ -101,7 +102,7 @@ func payBuffer(c *lua.Call, bytes int) error {
 	return c.Step(bytes / 16)
 }
 
-// refuse raises or returns why a command did not run, unless that was a limit.
+// refuse raises or returns the error of a rejected command.
 func refuse(c *lua.Call, why lua.Value, raise bool) error {
 	if err := c.Step(callCost); err != nil {
 		return err
@@ -113,7 +114,7 @@ func refuse(c *lua.Call, why lua.Value, raise bool) error {
 	return nil
 }
 
-// raise returns an error of the redis object. Scripts see a table, as for errors of commands.
+// raise returns an error from a redis.* function. Scripts see it as a table, like a command error.
 func (r *Runner) raise(text string) error {
 	return &lua.Error{Value: r.plainError("ERR " + text)}
 }
@@ -125,15 +126,15 @@ func (r *Runner) plainError(text string) lua.Value {
 	return lua.TableOf(t)
 }
 
-// failed is plainError for the error of a command.
+// commandError is plainError for an error returned by a command.
 func (r *Runner) failed(text string) lua.Value {
 	v := r.plainError(text)
 	v.Table().SetString("ignore_error_stats_update", lua.True)
 	return v
 }
 
-// arguments puts the arguments of a call into r.args. It pays first: a script can pass one long
-// string thousands of times.
+// arguments copies a call's arguments into r.args. It charges before copying, because a script can
+// pass one long string thousands of times.
 func (r *Runner) arguments(c *lua.Call) error {
 	if c.Len() == 0 {
 		return resp.Error("ERR Please specify at least one argument for this redis lib call")
@@ -158,7 +159,7 @@ func (r *Runner) arguments(c *lua.Call) error {
 	if err := c.Step(callCost + argumentCost*c.Len()); err != nil {
 		return err
 	}
-	if size > resp.MaxBulk { // only a raised memory limit allows this, and no value may be longer
+	if size > resp.MaxBulk { // reachable only with a raised memory limit
 		return resp.Error("ERR the arguments of a command are longer than 512 MB together")
 	}
 	args, text := r.args[:0], r.text[:0]
@@ -218,12 +219,12 @@ func (r *Runner) sha1hex(c *lua.Call) error {
 	if c.Len() != 1 {
 		return r.raise("wrong number of arguments")
 	}
-	s, _ := c.Arg(1).ToString() // what is no string counts as an empty one, as in Redis
+	s, _ := c.Arg(1).ToString() // as in Redis, a non-string counts as empty
 	if err := c.Step(len(s) / 8); err != nil {
 		return err
 	}
 	h := sha1.New()
-	for len(s) > 0 { // the runtime cannot preempt the hash of one slice
+	for len(s) > 0 { // hashing one slice is not preemptible
 		n := min(len(s), bigcopy.Chunk)
 		h.Write([]byte(s[:n]))
 		s = s[n:]
@@ -261,7 +262,7 @@ func (r *Runner) statusReply(c *lua.Call) error {
 	return nil
 }
 
-// setRepl checks its argument. All that a script does is replicated here.
+// setRepl only validates its argument, because scripts are always replicated in full.
 func (r *Runner) setRepl(c *lua.Call) error {
 	if c.Len() != 1 {
 		return r.raise("redis.set_repl() requires one argument.")

@@ -10,18 +10,18 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// elementCost is what it takes to convert an element of a reply, in steps.
+// elementCost is the cost in steps of converting one reply element.
 const elementCost = 5
 
-// string returns bytes as a string of the script. Past its limit it is nil; the interpreter ends
-// the script then.
+// string converts b to a Lua string. Past the memory limit it returns nil, and the interpreter
+// aborts the script.
 func (r *Runner) string(b []byte) lua.Value {
 	v, _ := r.state.Meter.String(bigcopy.String(b))
 	return v
 }
 
-// value converts the first reply in b to a value of the script, and returns the rest. The reply
-// is one of ours, so it has no mistakes.
+// value converts the first reply in b to a Lua value, and returns the remaining bytes. b comes from
+// a command handler, so it is well-formed.
 func (r *Runner) value(b []byte) (v lua.Value, rest []byte) {
 	end := 1
 	for b[end] != '\r' {
@@ -48,7 +48,7 @@ func (r *Runner) value(b []byte) (v lua.Value, rest []byte) {
 	return r.value3(b[0], line, rest)
 }
 
-// value3 is value for what only RESP3 has.
+// value3 converts the types that only RESP3 has.
 func (r *Runner) value3(kind byte, line, rest []byte) (v lua.Value, after []byte) {
 	switch kind {
 	case '_':
@@ -69,13 +69,13 @@ func (r *Runner) value3(kind byte, line, rest []byte) (v lua.Value, after []byte
 	}
 	n := length(line)
 	_ = r.state.Meter.Step(2 * elementCost * n)
-	members := lua.NewTable(r.state.Meter, 0, 0) // it grows as in Redis, which shows in its order
+	members := lua.NewTable(r.state.Meter, 0, 0) // grow as Redis does, because that affects iteration order
 	for range n {
 		key, value := lua.Value{}, lua.True
 		if key, rest = r.value(rest); kind == '%' {
 			value, rest = r.value(rest)
 		}
-		if !key.IsNil() { // as it is past a limit
+		if !key.IsNil() { // nil past a limit
 			members.Set(key, value)
 		}
 	}
@@ -85,13 +85,13 @@ func (r *Runner) value3(kind byte, line, rest []byte) (v lua.Value, after []byte
 	return r.single("set", lua.TableOf(members)), rest
 }
 
-// array makes a table as if one element came after the other, as in Redis: scripts can see the
-// difference if some are nil, which only RESP3 has, or if they add more.
+// array builds a table with the layout that appending one element at a time gives in Redis. Scripts
+// can observe the layout if an element is nil (RESP3 only) or if they append more.
 func (r *Runner) array(n int, rest []byte) (v lua.Value, after []byte) {
 	if n < 0 {
 		return lua.False, rest
 	}
-	_ = r.state.Meter.Step(elementCost * n) // the interpreter notices
+	_ = r.state.Meter.Step(elementCost * n) // the interpreter checks the limit
 	room := 0
 	if n > 0 && r.reply.Proto() != 3 {
 		room = 1 << bits.Len(uint(n-1))
@@ -111,7 +111,7 @@ func (r *Runner) single(name string, v lua.Value) lua.Value {
 	return lua.TableOf(t)
 }
 
-// length reads the length in a reply's first line.
+// length parses the length in a reply header.
 func length(line []byte) int {
 	if line[0] == '-' {
 		return -1
@@ -123,7 +123,7 @@ func length(line []byte) int {
 	return n
 }
 
-// integer converts a number as C does on the machines that Redis runs on.
+// integer converts f as a C cast does on amd64.
 func integer(f float64) int64 {
 	if f >= -1<<63 && f < 1<<63 {
 		return int64(f)
@@ -131,7 +131,7 @@ func integer(f float64) int64 {
 	return math.MinInt64
 }
 
-// appendNumber writes a number as an argument of a command.
+// appendNumber formats f as a command argument.
 func appendNumber(b []byte, f float64) []byte {
 	switch {
 	case f == math.Trunc(f) && math.Abs(f) <= 1<<62:

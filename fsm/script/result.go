@@ -7,33 +7,33 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// maxDepth is how deep what a script returns may be nested. A map and a set count three
-// times, as on the stack of Redis.
+// maxDepth caps the nesting of a script's result. A map or set counts three times, as on Redis's
+// Lua stack.
 const maxDepth = 7995
 
 const (
-	// elementSize is what an element of a script's reply counts besides its text.
+	// elementSize is the accounted overhead of a reply element.
 	elementSize = 8
 
 	errTooDeep resp.Error = "ERR reached lua stack limit"
 )
 
-// oneLine replaces what would end a line.
+// oneLine replaces line breaks with spaces.
 var oneLine = strings.NewReplacer("\r", " ", "\n", " ")
 
-// cText returns a text up to its first zero byte, where it ends for Redis.
+// cText truncates s at its first NUL byte, as Redis does.
 func cText(s string) string {
 	s, _, _ = strings.Cut(s, "\x00")
 	return s
 }
 
-// result writes what a script returned. It also runs where nobody waits for the reply, because
-// all nodes must reach a limit, or none.
+// resultWriter converts a script's result to a reply. It runs even if the reply is discarded,
+// because every replica must hit the same limits.
 type result struct {
 	r    *Runner
 	w    *resp.Writer
 	size int
-	// promised is how many elements all tables so far have, written or not.
+	// reserved counts the elements of all tables seen so far, written or not.
 	promised int
 }
 
@@ -42,7 +42,7 @@ func (r *Runner) write(w *resp.Writer, v lua.Value) error {
 	return out.value(v, 0)
 }
 
-// pay counts n bytes of the reply.
+// charge accounts for n bytes of reply.
 func (o *result) pay(n int) error {
 	if err := o.grow(n); err != nil {
 		return err
@@ -50,7 +50,7 @@ func (o *result) pay(n int) error {
 	return o.r.state.Meter.Step(1 + n/16)
 }
 
-// grow is pay without steps.
+// grow is charge without the steps.
 func (o *result) grow(n int) error {
 	if o.size += n + elementSize; o.size > o.r.limits.Reply {
 		return o.r.errLongReply()
@@ -58,8 +58,8 @@ func (o *result) grow(n int) error {
 	return nil
 }
 
-// promise notes the n elements of a table before any is written. A large table that holds itself
-// would be counted through thousands of times before it has paid for one of them.
+// reserve accounts for a table's n elements before any is written. Otherwise a large
+// self-referencing table would be counted thousands of times before anything was charged.
 func (o *result) promise(n int) error {
 	if o.promised += n; o.promised > o.r.limits.Reply/elementSize {
 		return o.r.errLongReply()
@@ -101,7 +101,7 @@ func (o *result) value(v lua.Value, depth int) error {
 	return nil
 }
 
-// table writes a table: as what one of its fields says, or as an array.
+// table writes t as the reply type named by one of its fields, or else as an array.
 func (o *result) table(t *lua.Table, depth int) error {
 	if text, ok := t.GetString("err").ToString(); ok && t.GetString("err").Kind() == lua.String {
 		o.w.Error(resp.Error(cText(text)))

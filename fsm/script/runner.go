@@ -1,40 +1,39 @@
-// Package script is Redis's API for scripts over the interpreter of package lua: redis.call and
-// its relatives, the conversions between replies and Lua's values, the limits, and the scripts
-// that a cluster knows. It knows no keyspace and no log: a Host runs the commands that scripts
-// call.
+// Package script implements Redis's scripting API on top of package lua: the redis.* functions,
+// conversion between replies and Lua values, limits, the script cache and function libraries. It
+// knows nothing of the keyspace or the log: a Host runs the commands that scripts call.
 package script
 
 import (
 	"errors"
+	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/resp"
 )
 
-// chunkName is what errors call a script.
+// chunkName is the script's name in error messages.
 const chunkName = "@user_script"
 
-// Host runs the commands of scripts: the Machine, in one place of the log or in one read.
+// Host runs the commands that a script calls.
 type Host interface {
-	// Call runs a command for a script with these flags and writes its reply. The script pays for
-	// what the command costs besides its arguments and its reply. The error says why it did not
-	// run: a resp.Error for the script, or a lua.Limit that ends it.
+	// Call runs a command for a script with flags f and writes its reply. It charges m for the
+	// command's work, but not for the arguments or the reply. If the command did not run, the error
+	// is a resp.Error for the script or a lua.Limit that aborts it.
 	Call(m *lua.Meter, args [][]byte, f Flags, w *resp.Writer) error
-	// Permits says whether the client's user may run a command. known is false if there is
-	// no such command.
+	// Permits reports whether the user may run a command. known is false if the command does not
+	// exist.
 	Permits(args [][]byte) (ok, known bool)
-	// Log takes a line of redis.log. The levels are 0 to 3: debug, verbose, notice, warning.
+	// Log receives a redis.log line. The levels are 0 to 3: debug, verbose, notice and warning.
 	Log(level int, text string)
-	// Seed is for the random numbers of the script.
+	// Seed returns the seed for the script's random numbers.
 	Seed() uint64
 }
 
-// Runner runs scripts and functions, one after the other, each with a Host of its own. Only
-// one goroutine may use it at a time.
+// Runner runs scripts and functions, one at a time. It is not safe for concurrent use.
 type Runner struct {
-	// Limits, if not zero, replace those of the Context, for tests.
+	// Limits, if not zero, overrides the Context's limits in tests.
 	Limits lua.Limits
-	// Steps and Bytes are what the last run has taken: the same on all replicas.
+	// Steps and Bytes are the usage of the last run, which is equal on all replicas.
 	Steps, Bytes int
 
 	state  *lua.State
@@ -48,19 +47,19 @@ type Runner struct {
 	text  []byte
 
 	strangers Known
-	loaded    []*loading // libraries of functions; those loaded last are at the end
+	loaded    []*loading // loaded libraries, oldest first
 }
 
-// Call is a script or a function that is about to run.
+// Call is an invocation of a script or function.
 type Call struct {
-	What       []byte // a script's text or hash, or a function's name, as the client gave it
-	Name       string // for errors: a script's hash, a function's name
+	What       []byte // script source, SHA-1 or function name, as sent by the client
+	Name       string // SHA-1 or function name, for error messages
 	Flags      Flags
 	Keys, Args [][]byte
 }
 
-// run runs a script and writes what it returns. The error is a resp.Error with Redis's text, or
-// a lua.Limit: then nothing that the script did may stay.
+// run runs a script and writes its result. The error is a resp.Error with Redis's text, or a
+// lua.Limit, after which the caller must roll back the script's writes.
 func (r *Runner) run(h Host, code *lua.Proto, c Call, w *resp.Writer) error {
 	r.begin(h, c.Flags)
 	keys, err := r.state.Meter.List(c.Keys)
@@ -76,8 +75,7 @@ func (r *Runner) run(h Host, code *lua.Proto, c Call, w *resp.Writer) error {
 	return r.end(c, results, err, w)
 }
 
-// code returns a script's compiled form. A read must not keep it in the script, because others
-// read beside it.
+// code returns the compiled form of s. Reads run concurrently, so they must not store it in s.
 func (r *Runner) code(s *Script, readOnly bool) (*lua.Proto, error) {
 	if s.code != nil {
 		return s.code, nil
@@ -96,11 +94,11 @@ func (r *Runner) code(s *Script, readOnly bool) (*lua.Proto, error) {
 	return s.code, err
 }
 
-// mostStrangers is how many scripts a Runner keeps for reads.
+// maxLocalScripts caps the scripts that a Runner caches for reads.
 const mostStrangers = 64
 
-// stranger returns a script for a read: one that the cluster does not know, or that has no
-// compiled form yet.
+// localScript returns a compiled script from the Runner's private cache. Reads use it for scripts
+// that the replicated cache lacks or has not compiled.
 func (r *Runner) stranger(text []byte) (*Script, error) {
 	if s := r.strangers.FindText(text); s != nil {
 		return s, nil
@@ -111,7 +109,6 @@ func (r *Runner) stranger(text []byte) (*Script, error) {
 	return r.strangers.Learn(text, 0)
 }
 
-// begin prepares for a run.
 func (r *Runner) begin(h Host, f Flags) {
 	if r.state == nil || r.state.Changed() {
 		r.state = r.newState()
@@ -122,7 +119,7 @@ func (r *Runner) begin(h Host, f Flags) {
 	r.reply.Reset(2)
 }
 
-// end writes the result of a run and forgets what it used.
+// end writes the result of a run and releases its memory.
 func (r *Runner) end(c Call, results []lua.Value, err error, w *resp.Writer) error {
 	if err == nil {
 		var result lua.Value
@@ -141,7 +138,7 @@ func (r *Runner) end(c Call, results []lua.Value, err error, w *resp.Writer) err
 	return err
 }
 
-// dropBuffers forgets the memory of a command with long arguments or a long reply.
+// dropBuffers releases oversized argument and reply buffers.
 func (r *Runner) dropBuffers() {
 	if cap(r.reply.Bytes()) > keptBytes {
 		r.reply = *resp.NewWriter(r.reply.Proto(), nil)
@@ -151,10 +148,10 @@ func (r *Runner) dropBuffers() {
 	}
 }
 
-// keptBytes is how much memory a Runner keeps for the next command or script.
+// maxRetainedBytes caps the buffers that a Runner retains between commands.
 const keptBytes = 64 << 10
 
-// failure returns the error that the client sees.
+// clientError converts a Lua error to the reply that the client sees.
 func failure(name string, err error) error {
 	raised, ok := errors.AsType[*lua.Error](err)
 	if !ok {
@@ -173,7 +170,7 @@ func failure(name string, err error) error {
 	return resp.Error(text)
 }
 
-// tostring is Lua's function of that name for what scripts raise.
+// tostring formats a raised value like Lua's tostring.
 func tostring(v lua.Value) string {
 	if s, ok := v.ToString(); ok {
 		return s
@@ -182,10 +179,7 @@ func tostring(v lua.Value) string {
 	case lua.Nil:
 		return "nil"
 	case lua.Boolean:
-		if v.Truth() {
-			return "true"
-		}
-		return "false"
+		return strconv.FormatBool(v.Truth())
 	}
 	return v.Kind().String()
 }

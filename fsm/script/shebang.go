@@ -2,34 +2,33 @@ package script
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Flags are what a script or a function says about itself.
+// Flags are the properties that a script or function declares.
 type Flags uint8
 
 // The flags, by their names in "#!lua flags=…".
 const (
-	NoWrites       Flags = 1 << iota // no-writes: it only reads
-	AllowOOM                         // allow-oom: it may run while memory is short, and write
-	AllowStale                       // allow-stale: without a meaning here, because no node serves old data unasked
-	NoCluster                        // no-cluster: without a meaning here, because every node has all keys
-	AllowCrossSlot                   // allow-cross-slot-keys: the same
-	// Declared says that the script has such a line at all. Without one, its commands decide
-	// what it may do.
+	NoWrites       Flags = 1 << iota // no-writes
+	AllowOOM                         // allow-oom: may write while over maxmemory
+	AllowStale                       // allow-stale: ignored, because stale reads are opt-in
+	NoCluster                        // no-cluster: ignored, because every node has all keys
+	AllowCrossSlot                   // allow-cross-slot-keys: likewise ignored
+	// Declared is set if the script has a shebang line. Without one, each command is checked as it
+	// runs.
 	Declared
 )
 
 var flagNames = [...]string{"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"}
 
-// FlagNamed returns the flag with a name, 0 if there is none.
+// FlagNamed returns the flag with the given name, or 0.
 func FlagNamed(name string) Flags {
-	for i, n := range flagNames {
-		if n == name {
-			return 1 << i
-		}
+	if i := slices.Index(flagNames[:], name); i >= 0 {
+		return 1 << i
 	}
 	return 0
 }
@@ -45,8 +44,8 @@ func (f Flags) Names() []string {
 	return names
 }
 
-// shebang reads the first line of a script, if it begins with "#!", and returns the text from
-// the end of that line on, so that lines are counted from it.
+// shebang parses the "#!" line of a script, if any. source starts at that line's newline, which
+// preserves line numbers.
 func shebang(text []byte) (f Flags, source []byte, err error) {
 	if !bytes.HasPrefix(text, []byte("#!")) {
 		return 0, text, nil

@@ -5,7 +5,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua/stdlib"
 )
 
-// libraries are the tables of functions that every script finds.
+// libraries lists the Lua libraries available to every script.
 var libraries = []struct {
 	name string
 	make func(*lua.Meter) *lua.Table
@@ -14,7 +14,7 @@ var libraries = []struct {
 	{"cmsgpack", stdlib.MessagePack}, {"bit", stdlib.Bit},
 }
 
-// newState returns an interpreter with all that scripts find in it. They can change none of it.
+// newState returns an interpreter with read-only globals.
 func (r *Runner) newState() *lua.State {
 	s := lua.NewState(whileLoading) // each run sets its own limits
 	r.state = s
@@ -26,9 +26,9 @@ func (r *Runner) newState() *lua.State {
 	s.Strings.SetString("__index", s.Globals.GetString("string"))
 	s.Globals.Meta = lua.NewTable(s.Meter, 0, 1)
 	s.Globals.Meta.SetString("__index", lua.NewFunction("", absent))
-	for _, name := range []string{"KEYS", "ARGV"} { // or the first run would pay for their places
+	for _, name := range []string{"KEYS", "ARGV"} { // preallocate the slots, or the first run would be charged for them
 		s.Globals.SetString(name, lua.False)
-		s.Globals.SetString(name, lua.Value{}) // functions have neither
+		s.Globals.SetString(name, lua.Value{}) // functions see neither
 	}
 	protect(s.Strings)
 	protect(s.Globals)
@@ -36,7 +36,7 @@ func (r *Runner) newState() *lua.State {
 	return s
 }
 
-// absent is called for a global variable that there is not.
+// undefinedGlobal is the __index handler that rejects undefined globals.
 func absent(c *lua.Call) error {
 	name, ok := c.Arg(2).ToString()
 	if !ok {
@@ -45,7 +45,7 @@ func absent(c *lua.Call) error {
 	return c.Errorf("Script attempted to access nonexistent global variable '%s'", name)
 }
 
-// protect makes a table read-only, and all that it leads to.
+// protect makes t and every table reachable from it read-only.
 func protect(t *lua.Table) {
 	if t == nil || t.ReadOnly {
 		return

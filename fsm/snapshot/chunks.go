@@ -11,12 +11,12 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// chunkReader reads chunk after chunk and checks each before using it. After the first
-// error it reads only zeros, and every section is at its end.
+// chunkReader reads chunks and verifies each before use. After the first error, all reads return
+// zero and every section appears to have ended.
 type chunkReader struct {
 	r      *bufio.Reader
-	buf    []byte // for reading chunks
-	rest   []byte // the unread payload of the current chunk
+	buf    []byte
+	rest   []byte // unread payload of the current chunk
 	tag    byte
 	flags  byte
 	crc    uint32
@@ -32,10 +32,10 @@ func (c *chunkReader) opening() {
 	var head [len(magic) + 2]byte
 	c.read(head[:])
 	if c.err == nil && string(head[:len(magic)]) != magic {
-		c.corrupt("this is no snapshot of RaftKV")
+		c.corrupt("not a RaftKV snapshot")
 	}
 	if format := binary.LittleEndian.Uint16(head[len(magic):]); c.err == nil && format != Format {
-		c.fail(fmt.Errorf("%w: format %d, this program knows %d", ErrVersion, format, Format))
+		c.fail(fmt.Errorf("%w: format %d, but this binary supports %d", ErrVersion, format, Format))
 	}
 	c.crc = crc32.Update(0, castagnoli, head[:])
 }
@@ -61,19 +61,18 @@ func (c *chunkReader) read(b []byte) {
 	switch {
 	case err == nil:
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		c.corrupt("it is cut off")
+		c.corrupt("unexpected end of data")
 	default:
 		c.fail(fmt.Errorf("read snapshot: %w", err))
 	}
 }
 
-// chunk reads the next chunk.
 func (c *chunkReader) chunk() {
 	var head [chunkHead]byte
 	c.read(head[:])
 	size := binary.LittleEndian.Uint32(head[2:])
 	if c.err == nil && size > maxPayload {
-		c.corrupt("a chunk is too large")
+		c.corrupt("chunk too large")
 	}
 	if c.err != nil {
 		return
@@ -88,7 +87,7 @@ func (c *chunkReader) chunk() {
 	}
 	c.crc = crc32.Update(crc32.Update(c.crc, castagnoli, head[:]), castagnoli, body[:size])
 	if binary.LittleEndian.Uint32(body[size:]) != c.crc {
-		c.corrupt("a checksum is wrong")
+		c.corrupt("checksum mismatch")
 		return
 	}
 	c.tag, c.flags, c.rest = head[0], head[1], body[:size]
@@ -97,11 +96,10 @@ func (c *chunkReader) chunk() {
 	}
 }
 
-// next opens the next section and returns its tag. The section before must have been read
-// to its end.
+// next opens the next section and returns its tag. The previous section must be fully consumed.
 func (c *chunkReader) next() byte {
 	if !c.atEnd() {
-		c.corrupt("a section holds more than it should")
+		c.corrupt("trailing data in section")
 	}
 	c.chunk()
 	if c.err != nil {
@@ -110,7 +108,7 @@ func (c *chunkReader) next() byte {
 	return c.tag
 }
 
-// more makes sure that rest is not empty. It returns false at the section's end.
+// more refills rest if it is empty. It returns false at the end of the section.
 func (c *chunkReader) more() bool {
 	for len(c.rest) == 0 {
 		if c.flags&flagLast != 0 {
@@ -118,16 +116,15 @@ func (c *chunkReader) more() bool {
 		}
 		tag := c.tag
 		if c.chunk(); c.err == nil && c.tag != tag {
-			c.corrupt("a section is cut off")
+			c.corrupt("truncated section")
 		}
 	}
 	return true
 }
 
-// atEnd says whether the section has been read to its end.
+// atEnd reports whether the section is fully consumed.
 func (c *chunkReader) atEnd() bool { return !c.more() }
 
-// pass skips the rest of the section.
 func (c *chunkReader) pass() {
 	for c.more() {
 		c.rest = nil
@@ -136,7 +133,7 @@ func (c *chunkReader) pass() {
 
 func (c *chunkReader) byte() byte {
 	if !c.more() {
-		c.corrupt("a section is too short")
+		c.corrupt("section too short")
 		return 0
 	}
 	b := c.rest[0]
@@ -144,7 +141,7 @@ func (c *chunkReader) byte() byte {
 	return b
 }
 
-// ReadByte lets encoding/binary read varints.
+// ReadByte implements io.ByteReader.
 func (c *chunkReader) ReadByte() (byte, error) {
 	b := c.byte()
 	return b, c.err
@@ -157,7 +154,7 @@ func (c *chunkReader) number() uint64 {
 	}
 	v, err := binary.ReadUvarint(c) // the number may continue in the next chunk
 	if err != nil {
-		c.corrupt("a number is too large")
+		c.corrupt("varint overflow")
 		return 0
 	}
 	return v
@@ -166,15 +163,14 @@ func (c *chunkReader) number() uint64 {
 func (c *chunkReader) signed() int64 {
 	v, err := binary.ReadVarint(c)
 	if err != nil {
-		c.corrupt("a number is too large")
+		c.corrupt("varint overflow")
 		return 0
 	}
 	return v
 }
 
-// bytes reads a length and that many bytes. They are valid until the next read. If they
-// are in several chunks, they are put together in buf, which only grows as they really
-// come.
+// bytes reads a length-prefixed byte string, which is valid until the next read. A string that
+// spans chunks is assembled in buf.
 func (c *chunkReader) bytes(buf *[]byte) []byte { return c.sized(c.number(), buf) }
 
 // sized reads n bytes.
@@ -192,8 +188,8 @@ func (c *chunkReader) sized(n uint64, buf *[]byte) []byte {
 	return *buf
 }
 
-// grow returns b with capacity for more bytes, on the way to a length of total. A false total
-// allocates at most eight times what has come. A true one allocates 8/7 of total altogether.
+// grow returns b with room for more bytes, on the way to an untrusted total. A false total
+// allocates at most eight times the bytes received; a true one allocates 8/7 of total overall.
 func grow(b []byte, more int, total uint64) []byte {
 	need := len(b) + more
 	if need <= cap(b) {
@@ -209,11 +205,11 @@ func grow(b []byte, more int, total uint64) []byte {
 // skip reads n bytes and discards them.
 func (c *chunkReader) skip(n uint64) { c.pieces(n, func([]byte) {}) }
 
-// pieces reads n bytes and calls fn with those of each chunk.
+// stream reads n bytes and passes them to fn, one chunk at a time.
 func (c *chunkReader) pieces(n uint64, fn func([]byte)) {
 	for n > 0 {
 		if !c.more() {
-			c.corrupt("a section is too short")
+			c.corrupt("section too short")
 			return
 		}
 		piece := c.rest[:min(n, uint64(len(c.rest)))]

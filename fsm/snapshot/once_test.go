@@ -11,7 +11,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// TestFormOfSessions fixes the bytes of their section, and reads them.
+// TestSessionEncoding pins the bytes of the sessions section, and reads them back.
 func TestFormOfSessions(t *testing.T) {
 	state, err := system.NewState("u", 6, nil, nil)
 	if err != nil {
@@ -38,7 +38,7 @@ func TestFormOfSessions(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s.Once = l.Once.Freeze(); !bytes.Equal(write(t, s), data) {
-		t.Error("what was read is written differently")
+		t.Error("the snapshot does not round-trip")
 	}
 }
 

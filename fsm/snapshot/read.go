@@ -11,26 +11,25 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// Read reads a state up to the end mark. The error has one line. It wraps ErrVersion,
-// ErrCorrupt or the error of r.
+// Read reads a complete snapshot. The error is a single line, and wraps ErrVersion, ErrCorrupt or
+// the error from r.
 func Read(r io.Reader) (*Loaded, error) { return read(r, false) }
 
-// Validate is Read without the bulk of the state: it runs the same checks on the output of Write,
-// but the result has no keys, no Pieces and no Once. It needs memory for the longest key and the
-// longest member, not for the data.
+// Validate runs the same checks as Read on the output of Write, but discards the keys, Pending and
+// Dedup. Its memory use depends on the longest key and member, not on the data size.
 func Validate(r io.Reader) (*Loaded, error) { return read(r, true) }
 
 func read(r io.Reader, discard bool) (*Loaded, error) {
 	l := &loader{chunkReader: newChunkReader(r), discard: discard}
 	l.opening()
 	if l.next() != secHeader {
-		l.corrupt("it does not start with its header")
+		l.corrupt("missing header")
 	}
 	l.header()
 	for l.err == nil && l.section(l.next()) {
 	}
 	if l.err == nil && !l.atEnd() {
-		l.corrupt("its end mark holds something")
+		l.corrupt("end marker is not empty")
 	}
 	l.expectEOF()
 	if l.err == nil {
@@ -39,11 +38,11 @@ func read(r io.Reader, discard bool) (*Loaded, error) {
 	if l.err != nil {
 		return nil, l.err
 	}
-	loaded := l.Loaded // a copy: the loader's buffers must not live as long as the state
+	loaded := l.Loaded // copy, so that the state does not pin the loader's buffers
 	return &loaded, nil
 }
 
-// keySink takes the keys. It is a keyspace.Space, or a keyspace.Validator.
+// keySink is a keyspace.Space or a keyspace.Validator.
 type keySink interface {
 	NewLoader(t keyspace.Type) (keyspace.Loader, error)
 	LoadItem(db int, it keyspace.Item) error
@@ -66,12 +65,12 @@ type loader struct {
 	settings  []system.Value              // nil before its section
 	tokens    []system.Token              // nil before its section
 	imports   []system.Import             // nil before its section
-	needed    bool                        // a node needs a token to join
-	seen      [2][keyspace.Databases]bool // which secDatabase and secCreated sections have come
-	key, text []byte                      // for data in several chunks
+	needed    bool                        // joining requires a token
+	seen      [2][keyspace.Databases]bool // secDatabase and secCreated sections already read
+	key, text []byte                      // buffers for data that spans chunks
 }
 
-// section reads one section and says whether another follows.
+// section reads one section and reports whether another follows.
 func (l *loader) section(tag byte) bool {
 	switch {
 	case l.err != nil || tag == secEnd:
@@ -105,7 +104,7 @@ func (l *loader) section(tag byte) bool {
 	case l.flags&flagOptional != 0:
 		l.pass()
 	default:
-		l.fail(fmt.Errorf("%w: it has a section %d, which this program does not know", ErrVersion, tag))
+		l.fail(fmt.Errorf("%w: unknown section %d", ErrVersion, tag))
 	}
 	return l.err == nil
 }
@@ -119,7 +118,7 @@ func (l *loader) header() {
 	if l.err != nil {
 		return
 	}
-	// The hash key follows from the cluster's id, so the space can be made now.
+	// The hash key derives from the cluster ID, so the Space can be created now.
 	state, err := system.NewState(l.clusterID, l.version, nil, nil)
 	if err != nil {
 		l.fail(fmt.Errorf("%w: %w", ErrVersion, err))
@@ -134,7 +133,7 @@ func (l *loader) header() {
 
 func (l *loader) readMembers() {
 	if l.members != nil {
-		l.corrupt("it has its members twice")
+		l.corrupt("duplicate members section")
 		return
 	}
 	n := l.number()
@@ -149,7 +148,7 @@ func (l *loader) readMembers() {
 
 func (l *loader) readDeparted() {
 	if l.departed != nil {
-		l.corrupt("it has its former members twice")
+		l.corrupt("duplicate section of former members")
 		return
 	}
 	n := l.number()
@@ -161,7 +160,7 @@ func (l *loader) readDeparted() {
 
 func (l *loader) readUsers() {
 	if l.users != nil {
-		l.corrupt("it has its users twice")
+		l.corrupt("duplicate users section")
 		return
 	}
 	l.users = &system.Users{Revision: l.number()}
@@ -173,7 +172,7 @@ func (l *loader) readUsers() {
 
 func (l *loader) readSettings() {
 	if l.settings != nil {
-		l.corrupt("it has its settings twice")
+		l.corrupt("duplicate settings section")
 		return
 	}
 	n := l.number()
@@ -185,7 +184,7 @@ func (l *loader) readSettings() {
 
 func (l *loader) readTokens() {
 	if l.tokens != nil {
-		l.corrupt("it has its join tokens twice")
+		l.corrupt("duplicate section of join tokens")
 		return
 	}
 	l.needed = l.flag(flagNeeded, "list of join tokens")
@@ -196,22 +195,20 @@ func (l *loader) readTokens() {
 	}
 }
 
-// readWall reads how far the wall clock is ahead. Hashes loaded later need it to get
-// their places.
+// readWall reads the wall-clock offset, which must precede the keys.
 func (l *loader) readWall() {
 	ahead := l.signed()
 	if l.Space.Ahead() != 0 || l.seen[0] != [keyspace.Databases]bool{} {
-		l.corrupt("it tells the wall clock twice, or behind the keys")
+		l.corrupt("duplicate or misplaced wall-clock section")
 		return
 	}
 	l.Space.LoadAhead(ahead)
 }
 
-// flag reads the flags of a thing that has only one known flag, and says whether this is
-// set.
+// flag reads a flags byte that has one defined bit, and reports whether it is set.
 func (l *loader) flag(known byte, thing string) bool { return l.knownFlags(known, thing) != 0 }
 
-// knownFlags reads the flags of a thing. Only the known ones may be set.
+// knownFlags reads a flags byte and fails if any bit is not in known.
 func (l *loader) knownFlags(known byte, thing string) byte {
 	flags := l.byte()
 	if l.err == nil && flags&^known != 0 {
@@ -222,11 +219,11 @@ func (l *loader) knownFlags(known byte, thing string) byte {
 
 func (l *loader) string() string { return string(l.bytes(&l.text)) }
 
-// dbOnce reads a database's number. It may come only once for each kind of section.
+// uniqueDB reads a database number, which may appear only once per kind of section.
 func (l *loader) dbOnce(kind int) int {
 	db := l.number()
 	if l.err == nil && (db >= keyspace.Databases || l.seen[kind][db]) {
-		l.corrupt(fmt.Sprintf("it has database %d twice, or there is none", db))
+		l.corrupt(fmt.Sprintf("duplicate or invalid database %d", db))
 	}
 	if l.err != nil {
 		return 0
@@ -242,7 +239,7 @@ func (l *loader) database() {
 		l.item(db)
 	}
 	if l.err == nil && uint64(l.keys.Stored(db)) != n {
-		l.corrupt("it has a key twice")
+		l.corrupt("duplicate key")
 	}
 }
 
@@ -253,14 +250,14 @@ func (l *loader) item(db int) {
 	if flags != 0 {
 		l.deadline(&it, flags)
 	}
-	// The key must be copied from the chunk's buffer: reading the value may refill that.
+	// Copy the key, because reading the value may overwrite the chunk buffer.
 	l.key = bigcopy.Append(l.key[:0], l.bytes(&l.text))
 	it.Key = l.key
 	err := l.value(&it)
 	switch {
 	case l.err != nil || err != nil:
 	case it.Version > l.counter:
-		err = errors.New("its version was never given out")
+		err = errors.New("version exceeds the version counter")
 	default:
 		err = l.keys.LoadItem(db, it)
 	}
@@ -270,11 +267,10 @@ func (l *loader) item(db int) {
 	}
 }
 
-// deadline reads a key's deadline.
 func (l *loader) deadline(it *keyspace.Item, flags byte) {
 	at := l.number()
 	if at > math.MaxInt64 || flags&flagExpiry == 0 {
-		l.corrupt("a key expires at no time")
+		l.corrupt("invalid key deadline")
 		return
 	}
 	it.ExpireAt = keyspace.Deadline(at)
@@ -283,11 +279,11 @@ func (l *loader) deadline(it *keyspace.Item, flags byte) {
 	}
 }
 
-// value reads an item's value. A long string and a collection's members go straight to
-// their final place.
+// value reads an item's value. Long strings and collection members are streamed to their final
+// location.
 //
-// The limits on what commands accept do not apply here: a piece also holds lengths, and may hold
-// several arguments. A false length costs nothing, because memory is allocated as the bytes come.
+// Command size limits do not apply, because a part also holds lengths and may span several
+// arguments. A false length is harmless, because memory is allocated only as data arrives.
 func (l *loader) value(it *keyspace.Item) error {
 	if keyspace.Type(it.Type) != keyspace.String {
 		return l.collection(it)
@@ -307,10 +303,10 @@ func (l *loader) value(it *keyspace.Item) error {
 	return nil
 }
 
-// maxPiece bounds a piece of a collection. The tables cannot hold a longer record.
+// maxPart is the longest record that the tables can hold.
 const maxPiece = math.MaxUint32
 
-// collection reads the pieces of a collection up to the empty one.
+// collection reads parts up to the empty terminator.
 func (l *loader) collection(it *keyspace.Item) error {
 	load, err := l.keys.NewLoader(keyspace.Type(it.Type))
 	for err == nil && l.err == nil {
@@ -337,7 +333,7 @@ func (l *loader) created() {
 		switch {
 		case l.err != nil:
 		case bucket > 1<<20 || version == 0 || version > l.counter:
-			l.corrupt("the version of a creation cannot be")
+			l.corrupt("invalid creation version")
 		default:
 			if err := l.Space.LoadCreation(db, int(bucket)+keyspace.WholeDatabase, version); err != nil {
 				l.corrupt(err.Error())
@@ -346,14 +342,14 @@ func (l *loader) created() {
 	}
 }
 
-// expectEOF makes sure that nothing follows the end mark.
+// expectEOF fails if data follows the end marker.
 func (l *loader) expectEOF() {
 	if l.err != nil {
 		return
 	}
 	switch _, err := l.r.ReadByte(); {
 	case err == nil:
-		l.corrupt("something follows its end mark")
+		l.corrupt("trailing data after the end marker")
 	case !errors.Is(err, io.EOF):
 		l.fail(fmt.Errorf("read snapshot: %w", err))
 	}

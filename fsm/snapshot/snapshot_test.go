@@ -57,7 +57,7 @@ func write(t testing.TB, s *Frozen) []byte {
 	var buf bytes.Buffer
 	n, err := Write(&buf, s)
 	if err != nil || n != int64(buf.Len()) {
-		t.Fatalf("Write = %d, %v; %d bytes came", n, err, buf.Len())
+		t.Fatalf("Write = %d, %v; %d bytes written", n, err, buf.Len())
 	}
 	return buf.Bytes()
 }
@@ -92,7 +92,7 @@ func TestRoundTrip(t *testing.T) {
 					t.Errorf("%s: join tokens %v, required %v", kind, open, required)
 				}
 				if again := write(t, l.frozen()); !bytes.Equal(again, data) {
-					t.Errorf("%s: what was read is written differently", kind)
+					t.Errorf("%s: the snapshot does not round-trip", kind)
 				}
 			}
 		})
@@ -128,7 +128,7 @@ func TestLoadedKeys(t *testing.T) {
 	}
 }
 
-// TestFormat fixes the bytes. A change needs a new format or a new section.
+// TestFormat pins the bytes. A change needs a new format or a new section.
 func TestFormat(t *testing.T) {
 	state, err := system.NewState("u", 1, []system.Member{{ID: "n", Raft: "r", RESP: "s", HTTP: "h", Learner: true, Dir: "d"}},
 		[]system.Departure{{ID: "o", Dir: "e"}})
@@ -192,8 +192,7 @@ func checkForm(t *testing.T, s *Frozen, sections []string) {
 	}
 }
 
-// TestDamageIsFound flips a bit of every byte in turn, and cuts the stream before
-// every byte.
+// TestCorruptionIsDetected flips a bit in, and truncates before, every byte.
 func TestDamageIsFound(t *testing.T) {
 	s := sample(t)
 	data := write(t, s)
@@ -222,7 +221,7 @@ type part struct {
 	payload    []byte
 }
 
-// build frames parts with right checksums.
+// build frames parts with valid checksums.
 func build(parts ...part) []byte {
 	data := append([]byte(magic), Format, 0)
 	crc := crc32.Update(0, castagnoli, data)
@@ -353,7 +352,7 @@ func (l *limited) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// TestReadAllocatesLittle: a length larger than the stream must not cause an allocation.
+// A length larger than the stream must not cause an allocation.
 func TestReadAllocatesLittle(t *testing.T) {
 	payload := []byte{0, 1, 0, 0, 4, 1, 'k'}
 	payload = binary.AppendUvarint(payload, 500<<20)
@@ -369,17 +368,17 @@ func TestReadAllocatesLittle(t *testing.T) {
 	}
 }
 
-// A piece is longer than the longest argument in it. The nightly tier loads real ones.
+// A part may be longer than the longest argument. The nightly tier loads real ones.
 func TestPieceMayExceedTheLongestArgument(t *testing.T) {
 	payload := binary.AppendUvarint([]byte{0, 1, byte(keyspace.Hash), 0, 4, 1, 'k', 1, 2}, keyspace.MaxString+7)
 	_, err := Read(bytes.NewReader(build(goodHeader, part{secDatabase, flagLast, payload}, goodEnd)))
-	if err == nil || !strings.Contains(err.Error(), "a section is too short") {
+	if err == nil || !strings.Contains(err.Error(), "section too short") {
 		t.Errorf("got error %v, want one about the missing bytes", err)
 	}
 }
 
-// FuzzRead reads sections of any content with right checksums: nothing may panic,
-// and what is accepted must be written and read again the same.
+// FuzzRead reads arbitrary sections with valid checksums. Nothing may panic, and accepted input
+// must round-trip.
 func FuzzRead(f *testing.F) {
 	f.Add([]byte{0, 1, 0, 0, 4, 1, 'k', 1, 'v'}, []byte{0, 3, 4}, []byte{1, 0, 1, 'a', 0, 0, 0, 0}, []byte{1, 1, 'b', 0})
 	f.Add([]byte{2, 1, 0, 1, 4, 5, 1, 'k', 0}, []byte{5, 0, 4}, []byte{0}, []byte{0})
@@ -402,7 +401,7 @@ func FuzzRead(f *testing.F) {
 			t.Fatal(fmt.Errorf("what was written cannot be read: %w", err))
 		}
 		if twice := write(t, again.frozen()); !bytes.Equal(once, twice) {
-			t.Fatalf("two forms of one state:\n%x\n%x", once, twice)
+			t.Fatalf("two encodings of one state:\n%x\n%x", once, twice)
 		}
 	})
 }

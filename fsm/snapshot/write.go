@@ -35,10 +35,10 @@ func Write(w io.Writer, s *Frozen) (int64, error) {
 	return c.written, c.err
 }
 
-// chunkWriter cuts sections into chunks. After the first error it does nothing.
+// chunkWriter splits sections into chunks. After the first error it does nothing.
 type chunkWriter struct {
 	w       io.Writer
-	buf     []byte // room for the head, then the payload so far
+	buf     []byte // space for the header, then the payload so far
 	crc     uint32 // over all chunks so far
 	tag     byte
 	written int64
@@ -74,7 +74,7 @@ func (c *chunkWriter) flush(flags byte) {
 	c.buf = c.buf[:chunkHead]
 }
 
-// room makes sure that n more bytes fit in the chunk. n must be small.
+// reserve ensures that n more bytes fit in the chunk. n must be small.
 func (c *chunkWriter) room(n int) {
 	if len(c.buf)+n > chunkHead+chunkPayload {
 		c.flush(0)
@@ -96,7 +96,7 @@ func (c *chunkWriter) byte(b byte) {
 	c.buf = append(c.buf, b)
 }
 
-// put writes a length and the bytes.
+// put writes a length-prefixed byte string.
 func put[T ~string | ~[]byte](c *chunkWriter, b T) {
 	c.number(uint64(len(b)))
 	fill(c, b)
@@ -142,8 +142,7 @@ func (c *chunkWriter) members(s *Frozen) {
 	c.end()
 }
 
-// departed writes the former members, if there are any. The section is not optional: a
-// program that skipped it would take their ids for unused.
+// departed writes the former members, if any.
 func (c *chunkWriter) departed(s *Frozen) {
 	departed := s.System.Departures()
 	if len(departed) == 0 {
@@ -158,8 +157,7 @@ func (c *chunkWriter) departed(s *Frozen) {
 	c.end()
 }
 
-// tokens writes the join tokens, if there were ever any. The section is not optional: a
-// program that skipped it would let any node join.
+// tokens writes the join tokens, if any exist or are required.
 func (c *chunkWriter) tokens(s *Frozen) {
 	open, required := s.System.Tokens()
 	if len(open) == 0 && !required {
@@ -179,8 +177,7 @@ func (c *chunkWriter) tokens(s *Frozen) {
 	c.end()
 }
 
-// users writes the users, if one was ever changed. The section is not optional: a program
-// that skipped it would let anybody in.
+// users writes the users, if any was ever changed.
 func (c *chunkWriter) users(s *Frozen) {
 	users := s.System.Users()
 	if users == nil {
@@ -197,8 +194,7 @@ func (c *chunkWriter) users(s *Frozen) {
 	c.end()
 }
 
-// settings writes the settings that were ever set, if there are any. The section is not
-// optional: a program that skipped it would store values in other forms.
+// settings writes the explicitly set settings, if any.
 func (c *chunkWriter) settings(s *Frozen) {
 	values := s.System.Changed()
 	if len(values) == 0 {
@@ -213,8 +209,7 @@ func (c *chunkWriter) settings(s *Frozen) {
 	c.end()
 }
 
-// wall writes how far the wall clock is ahead of the logged one, if they differ. The
-// section is not optional: a program that skipped it would expire keys at other times.
+// wall writes the wall-clock offset, unless it is 0.
 func (c *chunkWriter) wall(s *Frozen) {
 	if s.Keys.Ahead() == 0 {
 		return
@@ -230,7 +225,7 @@ func (c *chunkWriter) database(keys *keyspace.Snapshot, db int) {
 	c.number(uint64(keys.Len(db)))
 	err := keys.Each(db, func(it keyspace.Item) error {
 		c.item(it)
-		return c.err // stops early if writing has failed
+		return c.err // stop after a write error
 	})
 	if c.err == nil {
 		c.err = err
@@ -238,8 +233,7 @@ func (c *chunkWriter) database(keys *keyspace.Snapshot, db int) {
 	c.end()
 }
 
-// item writes a key: type, flags, version, the deadline if there is one, the key, the
-// value.
+// item writes a key: type, flags, version, optional deadline, name and value.
 func (c *chunkWriter) item(it keyspace.Item) {
 	var flags byte
 	at := int64(it.ExpireAt)
@@ -267,7 +261,7 @@ func (c *chunkWriter) item(it keyspace.Item) {
 	}
 }
 
-// collection writes the pieces of a collection and then an empty one.
+// collection writes the parts of a collection, terminated by an empty part.
 func (c *chunkWriter) collection(members keyspace.Collection) {
 	err := members.Parts(func(part []byte) error {
 		put(c, part)

@@ -6,45 +6,45 @@ import (
 	"strings"
 )
 
-// Import is a transfer of data into the cluster that has begun and not ended. It comes in numbered
-// steps, so that none is done twice or left out, however often it is sent.
+// Import is a data transfer in progress. It arrives in numbered steps, so that each is applied
+// exactly once however often it is resent.
 type Import struct {
 	Name string
 	Mode ImportMode
-	// Owner is the process that may send steps. It chooses the word itself, at random.
+	// Owner is the random ID of the process that may send steps.
 	Owner string
-	// Step is the number of its last step, 0 before the first.
+	// Step is the number of the last step applied, or 0.
 	Step uint64
-	// Position is what that step has said of its place in the source. It stays for the next owner.
+	// Position is the source position after that step. It survives a change of owner.
 	Position string
-	// Seen is the logged time of the last step.
+	// Seen is the log time of the last step.
 	Seen int64
-	// Kept counts the keys that were not replaced, and Failed the commands that gave an error,
-	// both since the keys were last cleared. Failure tells of the first such command.
+	// Kept counts the existing keys that were not replaced, and Failed the commands that failed,
+	// since the last CLEAR. Failure describes the first failure.
 	Kept, Failed uint64
 	Failure      string
 }
 
-// ImportMode says what an import means for the cluster's other clients.
+// ImportMode determines how an import affects other clients.
 type ImportMode uint8
 
 const (
-	// SharedImport writes as any client does.
+	// SharedImport writes like any other client.
 	SharedImport ImportMode = iota
-	// ExclusiveImport has all other writes refused, because it may remove them.
+	// ExclusiveImport rejects all other writes, because a full resync may remove them.
 	ExclusiveImport
-	// ReplicaImport is exclusive, and replays the commands of another server, which has run them
-	// earlier. So keys do not expire for it, and are kept until that server removes them.
+	// ReplicaImport is exclusive, and replays commands that another server has already run. Keys do
+	// not expire for it, and are kept until that server deletes them.
 	ReplicaImport
 )
 
-// ImportModes are their names.
+// ImportModes holds the name of each ImportMode.
 var ImportModes = []string{"shared", "exclusive", "replica"}
 
 const (
-	// MostImports is enough for one from each master of the largest Redis Cluster.
+	// MaxImports allows one import from each master of the largest Redis Cluster.
 	MostImports = 1024
-	// MostImportText is the length of the longest name, owner and position.
+	// MaxImportText is the maximum length of a name, owner or position.
 	MostImportText = 512
 )
 
@@ -72,7 +72,7 @@ func (s *State) Importing() ImportMode {
 	return s.importing
 }
 
-// WithImport returns the state with an import, in place of one with the same name.
+// WithImport returns a copy of s with imp, replacing any import of the same name.
 func (s *State) WithImport(one Import) *State {
 	all := slices.Clone(s.Imports())
 	if i, ok := findImport(all, one.Name); ok {
@@ -83,12 +83,12 @@ func (s *State) WithImport(one Import) *State {
 	return s.withImports(all)
 }
 
-// WithoutImports returns the state without the imports for which ends is true.
+// WithoutImports returns a copy of s without the imports for which remove returns true.
 func (s *State) WithoutImports(ends func(Import) bool) *State {
 	return s.withImports(slices.DeleteFunc(slices.Clone(s.Imports()), ends))
 }
 
-// WithImports returns the state with the imports of a snapshot. The error says what is invalid.
+// WithImports validates the imports of a snapshot and returns a copy of s with them.
 func (s *State) WithImports(all []Import) (*State, error) {
 	for i, one := range all {
 		if one.Mode > ReplicaImport || i > 0 && all[i-1].Name >= one.Name || i == MostImports {
@@ -99,7 +99,7 @@ func (s *State) WithImports(all []Import) (*State, error) {
 }
 
 func (s *State) withImports(all []Import) *State {
-	next := s.with(s.Members(), s.Departures())
+	next := s.clone()
 	next.imports, next.importing = all, SharedImport
 	for i := range all {
 		next.importing = max(next.importing, all[i].Mode)

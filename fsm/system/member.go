@@ -6,11 +6,10 @@ import (
 	"strings"
 )
 
-// maxNodeID limits the length of an id, because every message between nodes contains one.
+// maxNodeID caps the length of a node ID, which every peer message contains.
 const maxNodeID = 64
 
-// CheckNodeID returns nil if id can be a node's id, or an error of one line that says why
-// not.
+// CheckNodeID returns an error if id is not a valid node ID.
 func CheckNodeID(id string) error {
 	if id == "" {
 		return errors.New("a node id cannot be empty")
@@ -27,23 +26,23 @@ func CheckNodeID(id string) error {
 	return nil
 }
 
-// Member is a node of the cluster and the addresses it announced, host:port each.
+// Member is a cluster node and its advertised host:port addresses.
 type Member struct {
 	ID   string
 	Raft string
 	RESP string
 	HTTP string
-	// Learner says that the node never gets a vote. If it is false, a node without a vote
-	// gets one as soon as it has caught up.
+	// Learner is set if the node never votes. Any other non-voter is promoted once it has caught
+	// up.
 	Learner bool
-	// Dir names the node's data directory (see DirName). It distinguishes a node that
-	// lost its data and came back from the old one with the same id.
+	// Dir names the node's data directory (see DirName). It distinguishes a node that lost its data
+	// from its earlier incarnation.
 	Dir string
 }
 
-// Departure is a removed node. It is remembered until a new incarnation is added, because
-// a data directory must never come back. Two directories with one id would be one voter
-// with two votes, and one would lack writes that the other has acknowledged.
+// Departure records a removed node until a new incarnation is added. A removed data directory must
+// never rejoin: two directories with one ID would vote twice, and each would lack writes that the
+// other acknowledged.
 type Departure struct {
 	ID  string
 	Dir string // as in Member

@@ -17,7 +17,7 @@ const (
 	defaultScriptReply   = 512 << 20
 )
 
-// ScriptLimits holds the values of those settings. All but Steps are in bytes.
+// ScriptLimits holds the script-max-* settings. All but Steps are in bytes.
 type ScriptLimits struct{ Steps, Memory, Written, Reply int64 }
 
 // ScriptLimits returns the limits in force. It is cheap enough to call for each script.

@@ -11,24 +11,24 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// Setting is a number that the replicated state depends on, mostly for the form of stored
-// values. So it belongs to the cluster, not to a node. Where Redis has the setting, its
-// name, range and default are Redis's.
+// Setting declares a numeric parameter that the replicated state depends on, such as an encoding
+// threshold, and that is therefore cluster-wide. Where Redis has the setting, the name, range and
+// default match.
 type Setting struct {
 	Name           string
-	Alias          string // the name that Redis had for it before 7.0, if any
+	Alias          string // the name before Redis 7.0, if any
 	Default, Least int64
 	Most           int64
 	Bytes          bool   // a size in bytes, which may be given with a unit
-	Hidden         bool   // not a parameter of CONFIG
-	From           uint64 // the cluster version that brought it; 0: that of the first settings
+	Hidden         bool   // not exposed by CONFIG
+	From           uint64 // cluster version that added it; 0 means feature.Settings
 }
 
-// MaxMemoryPolicy says which keys the leader may evict: an index of Policies.
+// MaxMemoryPolicy names the eviction policy setting. Its value is an index into Policies.
 const MaxMemoryPolicy = "maxmemory-policy"
 
-// Policies are the values of MaxMemoryPolicy in Redis's order. They never change their
-// places, because the log has the number.
+// Policies lists the eviction policies in Redis's order. The log stores the index, so the order
+// must not change.
 var Policies = []string{
 	"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
 	"allkeys-lru", "allkeys-lfu", "allkeys-random", NoEviction,
@@ -37,17 +37,16 @@ var Policies = []string{
 // NoEviction is the policy that evicts nothing.
 const NoEviction = "noeviction"
 
-// ActiveExpire says whether log entries remove expired keys and fields of hashes: 1, or 0
-// after DEBUG SET-ACTIVE-EXPIRE 0. It must be the same on all nodes, because every entry
-// has to remove the same ones.
+// ActiveExpire names the setting that makes log entries remove expired keys and fields. DEBUG
+// SET-ACTIVE-EXPIRE changes it. It is replicated because every replica must remove the same keys.
 const ActiveExpire = "active-expire"
 
-// NotifyKeyspaceEvents says of what commands do to keys clients are notified. The number has
-// a bit for each class (keyspace.Class).
+// NotifyKeyspaceEvents names the setting that enables keyspace notifications. Its value is a
+// keyspace.Class.
 const NotifyKeyspaceEvents = "notify-keyspace-events"
 
-// settings are all settings, ordered by name. A new one needs a new cluster version,
-// because older programs refuse it.
+// settings is sorted by name. Adding a setting requires a new cluster version, because older
+// binaries reject it.
 var settings = [...]Setting{
 	{Name: ActiveExpire, Default: 1, Least: 0, Most: 1, Hidden: true},
 	{Name: "hash-max-listpack-entries", Alias: "hash-max-ziplist-entries", Default: 512, Most: math.MaxInt64},
@@ -69,15 +68,14 @@ var settings = [...]Setting{
 	{Name: "zset-max-listpack-value", Alias: "zset-max-ziplist-value", Default: 64, Most: math.MaxInt64, Bytes: true},
 }
 
-// Settings are all settings, ordered by name. The caller must not change them.
+// Settings returns all settings, sorted by name. The caller must not modify the slice.
 func Settings() []Setting { return settings[:] }
 
-// findSetting returns a setting's index.
 func findSetting(name string) (i int, ok bool) {
 	return slices.BinarySearchFunc(settings[:], name, func(s Setting, name string) int { return strings.Compare(s.Name, name) })
 }
 
-// settingSince is the cluster version that brought a setting.
+// settingSince returns the cluster version that added a setting.
 func settingSince(name string) uint64 {
 	i, ok := findSetting(name)
 	if !ok {
@@ -86,14 +84,13 @@ func settingSince(name string) uint64 {
 	return max(settings[i].From, feature.Settings)
 }
 
-// Value is what a setting was set to.
+// Value is an explicitly set value of a setting.
 type Value struct {
 	Name string
 	N    int64
 }
 
-// Setting returns the value of a setting: what it was set to, or its default. For an
-// unknown name it is 0.
+// Setting returns a setting's value or its default, or 0 for an unknown name.
 func (s *State) Setting(name string) int64 {
 	i, ok := findSetting(name)
 	if !ok {
@@ -105,8 +102,8 @@ func (s *State) Setting(name string) int64 {
 	return settings[i].Default
 }
 
-// Chosen returns what a setting was set to, if it ever was.
-func (s *State) Chosen(name string) (n int64, ever bool) {
+// Override returns a setting's value if it was set explicitly.
+func (s *State) Chosen(name string) (n int64, ok bool) {
 	for _, v := range s.Changed() {
 		if v.Name == name {
 			return v.N, true
@@ -115,21 +112,17 @@ func (s *State) Chosen(name string) (n int64, ever bool) {
 	return 0, false
 }
 
-// ExpiresActively says whether ActiveExpire is on, and no import needs the expired keys.
+// ExpiresActively reports whether ActiveExpire is on and no import needs the expired keys.
 func (s *State) ExpiresActively() bool {
 	if s.Importing() == ReplicaImport {
 		return false
 	}
-	for _, v := range s.Changed() {
-		if v.Name == ActiveExpire {
-			return v.N != 0
-		}
-	}
-	return true
+	n, ok := s.Chosen(ActiveExpire)
+	return !ok || n != 0
 }
 
-// Changed returns the settings that were ever set, ordered by name. The caller must not
-// change the slice. Each change makes a new one.
+// Overrides returns the explicitly set settings, sorted by name. The caller must not modify the
+// slice.
 func (s *State) Changed() []Value {
 	if s == nil {
 		return nil
@@ -137,8 +130,8 @@ func (s *State) Changed() []Value {
 	return s.settings
 }
 
-// WithSettings returns the state with the settings of a snapshot, which may come in any
-// order. The error says what is invalid.
+// WithSettings validates the settings of a snapshot, in any order, and returns a copy of s with
+// them.
 func (s *State) WithSettings(values []Value) (*State, error) {
 	if len(values) == 0 || s == nil {
 		return s, nil
@@ -154,12 +147,8 @@ func (s *State) WithSettings(values []Value) (*State, error) {
 	return s.withSettings(values), nil
 }
 
-// withSettings changes some settings.
 func (s *State) withSettings(values []Value) *State {
-	next := State{}
-	if s != nil {
-		next = *s
-	}
+	next := s.clone()
 	next.settings = slices.Clone(next.settings)
 	for _, v := range values {
 		i, ok := slices.BinarySearchFunc(next.settings, v.Name, func(v Value, name string) int { return strings.Compare(v.Name, name) })
@@ -168,7 +157,7 @@ func (s *State) withSettings(values []Value) *State {
 		}
 		next.settings[i] = v
 	}
-	return &next
+	return next
 }
 
 func (v *Value) check() error {
@@ -184,8 +173,8 @@ func (v *Value) check() error {
 
 const cmdSettingsSet = "SETTINGS-SET"
 
-// SettingsSet changes settings, all or none. If one is given twice, the last value
-// counts.
+// SettingsSet returns a command that changes settings atomically. If a setting is repeated, the
+// last value wins.
 func SettingsSet(values ...Value) entry.Command {
 	words := []string{cmdSettingsSet}
 	for _, v := range values {
@@ -194,13 +183,13 @@ func SettingsSet(values ...Value) entry.Command {
 	return command(words...)
 }
 
-// IsSettingsSet says whether these are the arguments of a SettingsSet.
+// IsSettingsSet reports whether args is a SettingsSet command.
 func IsSettingsSet(args [][]byte) bool {
 	return len(args) >= 3 && len(args)%2 == 1 && string(args[0]) == cmdSettingsSet
 }
 
-// ForClients says whether these are the arguments of a system command that a node may ask
-// the leader to log for a client.
+// ForClients reports whether args is a system command that a node may forward to the leader on
+// behalf of a client.
 func ForClients(args [][]byte) bool { return IsUsersSet(args) || IsSettingsSet(args) }
 
 // setSettings applies a SettingsSet. words are its arguments after the name.
@@ -218,7 +207,7 @@ func (s *State) setSettings(words []string) (*State, error) {
 		if err := v.check(); err != nil {
 			return s, err
 		}
-		if settingSince(v.Name) > s.Effective() { // as older programs say
+		if settingSince(v.Name) > s.Effective() { // same error as older binaries
 			return s, fmt.Errorf("unknown setting %q", v.Name)
 		}
 		values = append(values, v)

@@ -62,32 +62,30 @@ func TestSettingsRefused(t *testing.T) {
 	}
 }
 
-// Programs without settings refuse them. So must this program in a cluster at their
-// version.
+// Older binaries reject settings, so this one must too at their cluster version.
 func TestSettingsNeedTheirVersion(t *testing.T) {
 	s := &State{clusterID: "c", version: feature.Settings - 1}
 	c := SettingsSet(Value{"hash-max-listpack-entries", 1})
 	if s.Admits(c.Args) == nil {
-		t.Error("it may be logged")
+		t.Error("CheckSupported accepted the command")
 	}
 	if next, err := s.Apply(c.Args); err == nil || next != s {
-		t.Errorf("it is applied: %v", err)
+		t.Errorf("Apply did not reject the command: %v", err)
 	}
 	if !ForClients(c.Args) || ForClients(MemberLeft("x").Args) {
-		t.Error("what nodes may ask the leader for")
+		t.Error("ForClients misclassified a command")
 	}
 }
 
-// A setting of a later version than the others is unknown below it, as for the programs that
-// lack it.
+// A setting added in a later version is unknown below that version.
 func TestSettingOfLaterVersion(t *testing.T) {
 	old := &State{clusterID: "c", version: feature.Eviction - 1}
 	c := SettingsSet(Value{"hash-max-listpack-entries", 1}, Value{MaxMemoryPolicy, 4})
 	if old.Admits(c.Args) == nil {
-		t.Error("it may be logged")
+		t.Error("CheckSupported accepted the command")
 	}
 	if next, err := old.Apply(c.Args); err == nil || next != old {
-		t.Errorf("it is applied: %v", err)
+		t.Errorf("Apply did not reject the command: %v", err)
 	}
 	now := apply(t, old, ClusterVersion(feature.Eviction), c)
 	if got := Policies[now.Setting(MaxMemoryPolicy)]; got != "allkeys-lru" || now.Admits(c.Args) != nil {

@@ -1,5 +1,5 @@
-// Package system is the replicated state that is not keys: the cluster's identity and
-// version, its members and their addresses, its users, settings and join tokens.
+// Package system holds the replicated cluster metadata: identity, version, members, users,
+// settings, join tokens and imports. It knows nothing of keys.
 package system
 
 import (
@@ -14,28 +14,27 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// State is the replicated state that is not keys. It never changes: Apply returns a new
-// one. So a State can be read without a lock. A node without a cluster has a nil *State.
+// State is the cluster metadata. It is immutable, so it can be read without a lock; Apply returns a
+// new State. A nil *State is valid and represents a node without a cluster.
 type State struct {
 	clusterID string
-	version   uint64      // see version.go; 0 without a cluster
+	version   uint64      // 0 before bootstrap
 	members   []Member    // ordered by ID
 	departed  []Departure // ordered by ID
-	users     *Users      // nil until the first change of a user
-	joining   *tokens     // nil while joining needs no token
-	settings  []Value     // ordered by name: those that were ever set
+	users     *Users      // nil until a user is changed
+	joining   *tokens     // nil if joining needs no token
+	settings  []Value     // explicitly set, ordered by name
 	imports   []Import    // ordered by name
-	importing ImportMode  // the strictest of theirs
+	importing ImportMode  // strictest mode in imports
 }
 
-// maxIDs is how many node ids a cluster can ever use, including the current ones. Each
-// takes about 100 bytes in memory and in every snapshot. In practice no cluster reaches
-// the limit. One that does accepts no more nodes: it must not forget an id, because an
-// old data directory could then take part again.
+// maxIDs caps the node IDs that a cluster can ever use. Each costs about 100 bytes in memory and in
+// every snapshot. At the limit the cluster rejects new nodes, because forgetting an ID would let an
+// old data directory rejoin.
 const maxIDs = 1 << 16
 
-// NewState returns the state of a snapshot. Members and departed may come in any order.
-// The error says what is invalid.
+// NewState validates the contents of a snapshot and returns the State. members and departed may be
+// in any order.
 func NewState(clusterID string, version uint64, members []Member, departed []Departure) (*State, error) {
 	if version > feature.Newest {
 		return nil, fmt.Errorf("cluster version %d, this program knows up to %d", version, feature.Newest)
@@ -62,7 +61,7 @@ func NewState(clusterID string, version uint64, members []Member, departed []Dep
 	return s, nil
 }
 
-// ClusterID is the cluster's UUID, empty before it is founded.
+// ClusterID returns the cluster UUID, or "" before bootstrap.
 func (s *State) ClusterID() string {
 	if s == nil {
 		return ""
@@ -105,9 +104,8 @@ func (s *State) Departure(id string) (Departure, bool) {
 	return Departure{}, false
 }
 
-// HashKey is the secret of the hash that decides the positions of keys. It follows from
-// the cluster's UUID, so it is the same on all nodes of a cluster, and different in every
-// cluster.
+// HashKey returns the secret for hashing keys. It derives from the cluster UUID, so it is equal
+// within a cluster and differs between clusters.
 func (s *State) HashKey() [16]byte {
 	if s.ClusterID() == "" {
 		return [16]byte{}
@@ -116,8 +114,7 @@ func (s *State) HashKey() [16]byte {
 	return [16]byte(sum[:16])
 }
 
-// The system commands. Clients cannot send them: they only run in a Proposal with System
-// set.
+// System commands. They run only in a Proposal with System set, which clients cannot send.
 const (
 	cmdClusterInit = "CLUSTER-INIT"
 	cmdMemberSet   = "MEMBER-SET"
@@ -126,23 +123,23 @@ const (
 	cmdAudit       = "AUDIT"
 )
 
-// ClusterInit founds the cluster: it sets its UUID, and feature.First. It is refused if
-// there already is another UUID.
+// ClusterInit returns the command that bootstraps a cluster at feature.First. It fails if the
+// cluster already has another UUID.
 func ClusterInit(uuid string) entry.Command { return command(cmdClusterInit, uuid) }
 
-// MemberSet adds a member or replaces its data. It is refused if the id is in use by
-// another data directory, or if it is a former member's.
+// MemberSet returns a command that adds or updates a member. It fails if the ID belongs to another
+// data directory, or to a former member that may not rejoin.
 func MemberSet(m Member) entry.Command {
 	return command(cmdMemberSet, m.ID, m.Raft, m.RESP, m.HTTP, strconv.FormatBool(m.Learner), m.Dir)
 }
 
-// MemberLeft removes a member for good: only a newer incarnation, with another data
-// directory, can be added under its id. An unknown id is not an error.
+// MemberLeft returns a command that removes a member permanently; only a newer incarnation can
+// reuse its ID. An unknown ID is not an error.
 func MemberLeft(id string) entry.Command { return command(cmdMemberLeft, id) }
 
-// Audit marks the index of the log at which the replicas compare their states. It changes
-// nothing. If rebuild is not empty, the node with this id takes over the leader's state
-// at this index. nonce makes the mark unique.
+// Audit returns a no-op command that marks the log index at which replicas compare their states. If
+// rebuild is not empty, that node adopts the leader's state at this index. nonce makes the mark
+// unique.
 func Audit(nonce, rebuild string) entry.Command { return command(cmdAudit, nonce, rebuild) }
 
 // AuditMark returns the arguments of an Audit command. ok is false for any other command.
@@ -161,8 +158,8 @@ func command(words ...string) entry.Command {
 	return entry.Command{Args: args}
 }
 
-// Apply returns the state after a system command. If the command cannot be done in this
-// state, or this program does not know it, Apply returns the old state and an error.
+// Apply returns the state after a system command. If the command is invalid or unknown, Apply
+// returns s and an error.
 func (s *State) Apply(args [][]byte) (*State, error) {
 	if len(args) == 0 {
 		return s, fmt.Errorf("empty system command")
@@ -181,8 +178,8 @@ func (s *State) Apply(args [][]byte) (*State, error) {
 	case name == cmdMemberLeft && len(words) == 1:
 		return s.departMember(words[0]), nil
 	case name == cmdMemberDel && len(words) == 1:
-		// The programs that logged this did not keep the id. It must make no difference
-		// whether the entry is replayed or was part of a snapshot.
+		// The binaries that logged this command did not record a Departure, and replaying the entry
+		// must give the same state as their snapshots.
 		return s.dropMember(words[0]), nil
 	case name == cmdAudit && len(words) == 2:
 		return s, nil
@@ -197,12 +194,11 @@ func (s *State) Apply(args [][]byte) (*State, error) {
 	return s, fmt.Errorf("unknown system command %s of %d words", strconv.Quote(name), len(args))
 }
 
-// memberOf reads a member from the first arguments of a command.
+// memberOf parses a member from the leading arguments of a command.
 func memberOf(words []string) Member {
 	return Member{ID: words[0], Raft: words[1], RESP: words[2], HTTP: words[3], Learner: words[4] == "true", Dir: words[5]}
 }
 
-// isBool says whether strconv.FormatBool can write this word.
 func isBool(word string) bool { return word == "true" || word == "false" }
 
 func (s *State) initCluster(uuid string) (*State, error) {
@@ -214,7 +210,7 @@ func (s *State) initCluster(uuid string) (*State, error) {
 	case have != "":
 		return s, fmt.Errorf("the cluster is %s already", have)
 	}
-	next := s.with(s.Members(), s.Departures())
+	next := s.clone()
 	next.clusterID, next.version = uuid, feature.First
 	return next, nil
 }
@@ -246,8 +242,7 @@ func (s *State) setMember(m Member) (*State, error) {
 	return s.with(members, departed), nil
 }
 
-// IDIsSpent is the message that a node cannot be added under the id of a former member,
-// and what to do.
+// RemovedIDMessage explains why a node cannot join under a former member's ID, and what to do.
 func IDIsSpent(id string, version uint64) string {
 	if version >= feature.ReusedNodeIDs {
 		return fmt.Sprintf("node id %q was removed from this cluster, and a data dir is used once: what it holds cannot come back; start the node with a fresh --data-dir", id)
@@ -276,21 +271,26 @@ func (s *State) dropMember(id string) *State {
 	return s.with(slices.Delete(slices.Clone(s.members), i, i+1), s.departed)
 }
 
-func (s *State) with(members []Member, departed []Departure) *State {
-	next := &State{}
+// clone returns a shallow copy of s, which may be nil.
+func (s *State) clone() *State {
+	next := new(State)
 	if s != nil {
 		*next = *s
 	}
+	return next
+}
+
+func (s *State) with(members []Member, departed []Departure) *State {
+	next := s.clone()
 	next.members, next.departed = members, departed
 	return next
 }
 
-// find returns the index of the member with this id, or the index where it belongs.
+// findMember returns the index at which id is or would be inserted.
 func find(members []Member, id string) (int, bool) {
 	return slices.BinarySearchFunc(members, id, func(m Member, id string) int { return strings.Compare(m.ID, id) })
 }
 
-// findDeparture does the same for former members.
 func findDeparture(departed []Departure, id string) (int, bool) {
 	return slices.BinarySearchFunc(departed, id, func(d Departure, id string) int { return strings.Compare(d.ID, id) })
 }

@@ -52,7 +52,7 @@ func TestMembers(t *testing.T) {
 				}
 			}
 			if _, ok := s.Member("nobody"); ok {
-				t.Error("found a member that is none")
+				t.Error("found a nonexistent member")
 			}
 		})
 	}
@@ -62,7 +62,7 @@ func TestStateNeverChanges(t *testing.T) {
 	before := apply(t, nil, ClusterInit("u"), MemberSet(Member{ID: "b", Raft: "old"}))
 	after := apply(t, before, MemberSet(Member{ID: "b", Raft: "new"}), MemberSet(Member{ID: "a"}), MemberLeft("b"))
 	if m, _ := before.Member("b"); m.Raft != "old" || len(before.Members()) != 1 {
-		t.Errorf("a state changed under its holder: %v", before.Members())
+		t.Errorf("an immutable State was modified: %v", before.Members())
 	}
 	if len(before.Departures()) != 0 || len(after.Departures()) != 1 {
 		t.Errorf("left before %v, after %v", before.Departures(), after.Departures())
@@ -140,7 +140,7 @@ func TestAuditChangesNothing(t *testing.T) {
 		}
 	}
 	if other := MemberLeft("a"); func() bool { _, _, ok := AuditMark(&other); return ok }() {
-		t.Error("another command is taken for an audit")
+		t.Error("AuditMark matched another command")
 	}
 }
 
@@ -167,7 +167,7 @@ func TestIDIsUsedOnce(t *testing.T) {
 		t.Errorf("Departure(b) = %v, %v", got, ok)
 	}
 	if _, ok := s.Departure("a"); ok {
-		t.Error("one that was never there has left")
+		t.Error("a node that was never a member is listed as departed")
 	}
 	refused(b, "used once")
 	refused(other, "used once")
@@ -198,7 +198,7 @@ func TestFormerMemberReturns(t *testing.T) {
 		}
 	}
 	refused(first)
-	refused(third) // the second one has not left
+	refused(third) // the second incarnation is still a member
 	s = apply(t, s, MemberLeft("b"))
 	refused(first)
 	refused(second)
@@ -209,7 +209,7 @@ func TestFormerMemberReturns(t *testing.T) {
 	}
 }
 
-// The ids are kept for ever, so their number is limited.
+// IDs are retained forever, so their number is capped.
 func TestIDsAreBounded(t *testing.T) {
 	departed := make([]Departure, maxIDs-1)
 	for i := range departed {

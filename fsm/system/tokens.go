@@ -13,29 +13,29 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// Token is what we store of an unused join token: its hash, never the token itself. A
-// token is long and random, so nobody can guess it from the hash.
+// Token is an unused join token. Only its hash is stored; tokens are long and random, so the hash
+// reveals nothing.
 type Token struct {
 	Hash    string // SHA-256 of the token, in hexadecimal
 	Expires int64  // Unix milliseconds
 }
 
-// ID is the token's name in lists.
+// ID returns the short name that identifies t in listings.
 func (t Token) ID() string { return t.Hash[:8] }
 
-// HashToken is the hash of a token.
+// HashToken returns the Hash of a token.
 func HashToken(token string) string {
 	sum := sha256.Sum256([]byte(token))
 	return hex.EncodeToString(sum[:])
 }
 
-// tokens are the join tokens of a cluster. It is nil if the cluster never had any.
+// tokens holds a cluster's join tokens.
 type tokens struct {
 	required bool
 	open     []Token // ordered by hash
 }
 
-// maxTokens is how many unused tokens there may be.
+// maxTokens caps the number of unused tokens.
 const maxTokens = 1024
 
 const (
@@ -44,30 +44,28 @@ const (
 	cmdMemberAdmit = "MEMBER-ADMIT"
 )
 
-// TokenAdd adds a join token. From then on, a node that asks to be added itself needs a
-// token. now is the time in Unix milliseconds: tokens that have expired by then are
-// removed.
+// TokenAdd returns a command that adds a join token, makes tokens mandatory for join requests, and
+// drops the tokens that have expired by now (Unix milliseconds).
 func TokenAdd(t Token, now int64) entry.Command {
 	return command(cmdTokenAdd, t.Hash, strconv.FormatInt(t.Expires, 10), strconv.FormatInt(now, 10))
 }
 
-// TokensOff removes all join tokens. After that, joining needs none.
+// TokensOff returns a command that drops all join tokens and stops requiring them.
 func TokensOff() entry.Command { return command(cmdTokensOff) }
 
-// MemberAdmit is MemberSet for a node that asked to be added itself. It uses up the token
-// with this hash. If the cluster needs a token, it is refused if there is no such token,
-// or if the token has expired by now, in Unix milliseconds. A repetition for the same
-// node uses no token.
+// MemberAdmit is MemberSet for a join request, and consumes the token with the given hash. If
+// tokens are required, it fails when the token is unknown or has expired by now (Unix
+// milliseconds). A retry by the same node needs no token.
 func MemberAdmit(m Member, hash string, now int64) entry.Command {
 	return command(cmdMemberAdmit, m.ID, m.Raft, m.RESP, m.HTTP, strconv.FormatBool(m.Learner), m.Dir, hash, strconv.FormatInt(now, 10))
 }
 
 var (
-	// ErrNeedsToken says that a node asked to be added without a token.
+	// ErrNeedsToken means that a join request had no token.
 	ErrNeedsToken = errors.New("a join token is needed here: make one on a member with RAFT.TOKEN CREATE and start the node with it (RAFTKV_JOIN_TOKEN, or --join-token)")
-	// ErrTokenUnknown says that there is no such token, perhaps because it was used.
+	// ErrTokenUnknown means that the token does not exist or was already used.
 	ErrTokenUnknown = errors.New("the join token is unknown here, or was used already: each lets one node in; make another with RAFT.TOKEN CREATE on a member")
-	// ErrTokenExpired says that the token has expired.
+	// ErrTokenExpired means that the token has expired.
 	ErrTokenExpired = errors.New("the join token has expired: make another with RAFT.TOKEN CREATE on a member")
 )
 
@@ -80,8 +78,7 @@ func (s *State) Tokens() (open []Token, required bool) {
 	return s.joining.open, s.joining.required
 }
 
-// WithTokens returns the state with the tokens of a snapshot. The error says what is
-// invalid.
+// WithTokens validates the tokens of a snapshot and returns a copy of s with them.
 func (s *State) WithTokens(open []Token, required bool) (*State, error) {
 	if len(open) > maxTokens {
 		return s, fmt.Errorf("%d join tokens; there are at most %d", len(open), maxTokens)
@@ -97,7 +94,7 @@ func (s *State) WithTokens(open []Token, required bool) (*State, error) {
 }
 
 func (s *State) withTokens(t *tokens) *State {
-	next := s.with(s.Members(), s.Departures())
+	next := s.clone()
 	next.joining = t
 	return next
 }
@@ -107,8 +104,8 @@ func validHash(hash string) bool {
 	return err == nil && len(hash) == 2*sha256.Size && hash == strings.ToLower(hash)
 }
 
-// CheckToken says why a node cannot join with this token now. hash is the token's hash,
-// or "" if there is no token.
+// CheckToken returns an error if a node may not join with the token whose hash is given. hash is ""
+// for no token.
 func (s *State) CheckToken(hash string, now int64) error {
 	open, required := s.Tokens()
 	if !required {
@@ -118,7 +115,7 @@ func (s *State) CheckToken(hash string, now int64) error {
 		return ErrNeedsToken
 	}
 	found := -1
-	for i, t := range open { // no early end, so that the time it takes reveals nothing
+	for i, t := range open { // no early exit, to keep the timing constant
 		if subtle.ConstantTimeCompare([]byte(t.Hash), []byte(hash)) == 1 {
 			found = i
 		}
@@ -132,7 +129,7 @@ func (s *State) CheckToken(hash string, now int64) error {
 	return nil
 }
 
-// applyToken runs a command about tokens. known is false for any other command.
+// applyToken applies a join-token command. known is false for any other command.
 func (s *State) applyToken(name string, words []string) (next *State, known bool, err error) {
 	number := func(i int) int64 {
 		n, failed := strconv.ParseInt(words[i], 10, 64)
@@ -173,7 +170,7 @@ func (s *State) addToken(t Token, now int64) (*State, error) {
 	return s.WithTokens(append(open, t), true)
 }
 
-// admit adds a member and uses up its token.
+// admit adds a member and consumes its token.
 func (s *State) admit(m Member, hash string, now int64) (*State, error) {
 	known, ok := s.Member(m.ID)
 	again := ok && known.Dir == m.Dir

@@ -70,7 +70,7 @@ func TestATokenLetsOneNodeIn(t *testing.T) {
 	if m, _ := s.Member("n1"); m != n1 || len(hashes(s)) != 1 {
 		t.Errorf("n1 is %+v, left are %v", m, hashes(s))
 	}
-	// Its id with another data directory is another node.
+	// The same ID with another data directory is a different node.
 	if _, err := s.Apply(MemberAdmit(Member{ID: "n1", Dir: "d3"}, b, 0).Args); err == nil {
 		t.Error("another node got in under the id of a member")
 	}
@@ -83,7 +83,7 @@ func TestATokenLetsOneNodeIn(t *testing.T) {
 		t.Error("an operator has spent a token")
 	}
 	if _, required := applied(t, s, MemberAdmit(Member{ID: "n3", Dir: "d3"}, b, 0)).Tokens(); !required {
-		t.Error("with the last token the need for one went, too")
+		t.Error("using the last token stopped requiring tokens")
 	}
 }
 
@@ -127,7 +127,7 @@ func TestBadTokenCommands(t *testing.T) {
 	}
 }
 
-// TestTokensOutliveOtherChanges: no other command forgets them.
+// Unrelated commands preserve the tokens.
 func TestTokensOutliveOtherChanges(t *testing.T) {
 	s := applied(t, nil, TokenAdd(Token{HashToken("a"), 1000}, 0), ClusterInit("X"), MemberSet(Member{ID: "n1"}), MemberSet(Member{ID: "n1", Raft: "h:1"}), MemberLeft("n1"), Audit("x", ""))
 	if open, required := s.Tokens(); len(open) != 1 || !required {

@@ -10,36 +10,34 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// User is a user of the access control lists, as the log stores it. This package does not
-// interpret the rules: they are just text here.
+// User is an ACL user as stored in the log. This package treats the rules as opaque text.
 type User struct {
 	Name string
-	// Rules are the user's rules in the words of ACL SETUSER, with line breaks between
-	// them. Passwords are only in it as SHA-256 hashes.
+	// Rules holds the ACL SETUSER rules, one per line. Passwords appear only as SHA-256 hashes.
 	Rules string
-	// Born is the revision that created the user. So a user that was deleted and created
-	// again is a different one.
+	// Born is the revision that created the user. It distinguishes a recreated user from the
+	// deleted one.
 	Born uint64
 }
 
-// Login is a user's name and password, as a client gives them.
+// Login holds a client's credentials.
 type Login struct{ User, Password string }
 
-// Users are all existing users that were ever changed. A Users never changes.
+// Users is an immutable list of the ACL users that were created or changed.
 type Users struct {
-	Revision uint64 // raised with each change
+	Revision uint64 // incremented by each change
 	List     []User // ordered by name
 }
 
-// Limits for what is in memory and in every snapshot.
+// These limits bound memory use and snapshot size.
 const (
 	maxUsers     = 1 << 16
 	maxUserName  = 1 << 10
 	maxUserRules = 1 << 18
 )
 
-// ErrUsersChanged refuses a change that is based on an older revision. Read the users
-// again and repeat the change. Its text is the command's reply.
+// ErrUsersChanged rejects a change based on a stale revision; reload the users and retry. Its text
+// is sent as the command's reply.
 var ErrUsersChanged = errors.New("the users were changed meanwhile")
 
 // Get returns the user with this name. A nil *Users has none.
@@ -53,7 +51,7 @@ func (u *Users) Get(name string) (User, bool) {
 	return User{}, false
 }
 
-// At returns the revision. It is 0 for a nil *Users.
+// Rev returns the revision, or 0 if u is nil.
 func (u *Users) At() uint64 {
 	if u == nil {
 		return 0
@@ -61,7 +59,7 @@ func (u *Users) At() uint64 {
 	return u.Revision
 }
 
-// Equal says whether both are the same users at the same revision.
+// Equal reports whether u and o have the same users and revision.
 func (u *Users) Equal(o *Users) bool {
 	if u == nil || o == nil {
 		return u.At() == o.At()
@@ -77,8 +75,7 @@ func (s *State) Users() *Users {
 	return s.users
 }
 
-// WithUsers returns the state with the users of a snapshot, which may come in any order.
-// The error says what is invalid.
+// WithUsers validates the users of a snapshot, in any order, and returns a copy of s with them.
 func (s *State) WithUsers(u *Users) (*State, error) {
 	if u == nil || s == nil {
 		return s, nil
@@ -103,11 +100,11 @@ func (s *State) WithUsers(u *Users) (*State, error) {
 
 const cmdUsersSet = "USERS-SET"
 
-// UserChange sets a user's rules, or with Rules empty deletes the user.
+// UserChange sets a user's rules. Empty Rules delete the user.
 type UserChange struct{ Name, Rules string }
 
-// UsersSet changes users, all or none. It is refused with ErrUsersChanged unless the
-// users have this revision.
+// UsersSet returns a command that changes users atomically. It fails with ErrUsersChanged unless
+// revision is current.
 func UsersSet(revision uint64, changes ...UserChange) entry.Command {
 	words := []string{cmdUsersSet, strconv.FormatUint(revision, 10)}
 	for _, c := range changes {
@@ -116,7 +113,7 @@ func UsersSet(revision uint64, changes ...UserChange) entry.Command {
 	return command(words...)
 }
 
-// IsUsersSet says whether these are the arguments of a UsersSet.
+// IsUsersSet reports whether args is a UsersSet command.
 func IsUsersSet(args [][]byte) bool {
 	return len(args) >= 4 && len(args)%2 == 0 && string(args[0]) == cmdUsersSet
 }
@@ -136,15 +133,12 @@ func (s *State) setUsers(words []string) (*State, error) {
 			return s, err
 		}
 	}
-	state := State{}
-	if s != nil {
-		state = *s
-	}
+	state := s.clone()
 	state.users = next
-	return &state, nil
+	return state, nil
 }
 
-// change sets a user's rules in place. Nobody else may have this Users yet.
+// change sets a user's rules in place. u must not be shared yet.
 func (u *Users) change(name, rules string) error {
 	if err := checkUser(name, rules); err != nil {
 		return err
@@ -176,7 +170,7 @@ func checkUser(name, rules string) error {
 	return nil
 }
 
-// findUser returns the index of the user with this name, or the index where it belongs.
+// findUser returns the index at which name is or would be inserted.
 func findUser(users []User, name string) (int, bool) {
 	return slices.BinarySearchFunc(users, name, func(u User, name string) int { return strings.Compare(u.Name, name) })
 }

@@ -57,7 +57,7 @@ func TestUsers(t *testing.T) {
 	}
 	var none *State
 	if _, ok := none.Users().Get("a"); ok || none.Users().At() != 0 {
-		t.Error("no state has no users")
+		t.Error("a nil State has users")
 	}
 }
 

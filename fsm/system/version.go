@@ -8,10 +8,11 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// since returns the version that introduced a system command. Below feature.Access, its
-// commands are not logged any more (Admits). But they count if they are in the log,
-// because programs that did not check this have logged them at the first version. Apply
-// must also refuse later commands below their version, as older programs do.
+// since returns the cluster version that introduced a system command. CheckSupported keeps the
+// command out of the log below that version.
+//
+// Apply must also reject it there, as older binaries do. The feature.Access commands are the
+// exception: early binaries logged them at version 1, so they always take effect.
 func since(name string) uint64 {
 	switch name {
 	case cmdUsersSet, cmdTokenAdd, cmdTokensOff, cmdMemberAdmit:
@@ -24,17 +25,18 @@ func since(name string) uint64 {
 	return feature.First
 }
 
-// CmdEvict is the name of the command that evicts keys. The Machine runs it: it is about keys.
+// CmdEvict is the system command that evicts keys. The Machine applies it, not State.
 const CmdEvict = "EVICT"
 
 const cmdClusterVersion = "CLUSTER-VERSION"
 
-// ClusterVersion raises the cluster version. It is refused if that would lower it.
+// ClusterVersion returns a command that raises the cluster version to n. It fails if n is lower
+// than the current version.
 func ClusterVersion(n uint64) entry.Command {
 	return command(cmdClusterVersion, strconv.FormatUint(n, 10))
 }
 
-// RaisesTo returns the version that a ClusterVersion sets, or 0 for any other command.
+// RaisesTo returns the version that a ClusterVersion command sets, or 0 for any other command.
 func RaisesTo(c *entry.Command) uint64 {
 	if len(c.Args) != 2 || string(c.Args[0]) != cmdClusterVersion {
 		return 0
@@ -46,7 +48,7 @@ func RaisesTo(c *entry.Command) uint64 {
 	return n
 }
 
-// Version is the cluster version, 0 before the cluster is founded.
+// Version returns the cluster version, or 0 before bootstrap.
 func (s *State) Version() uint64 {
 	if s == nil {
 		return 0
@@ -54,9 +56,8 @@ func (s *State) Version() uint64 {
 	return s.version
 }
 
-// Effective is the version that decides what commands do. Without a cluster it is the
-// newest one: there are no other nodes to agree with, and no log has a command before the
-// one that founds the cluster.
+// Effective returns the version that governs command behavior. Before bootstrap it is
+// feature.Newest, because there are no replicas to agree with and no logged commands.
 func (s *State) Effective() uint64 {
 	if v := s.Version(); v != 0 {
 		return v
@@ -64,11 +65,11 @@ func (s *State) Effective() uint64 {
 	return feature.Newest
 }
 
-// HasAccess says whether the cluster can have users and join tokens.
+// HasAccess reports whether the cluster version supports users and join tokens.
 func (s *State) HasAccess() bool { return s.Effective() >= feature.Access }
 
-// Admits returns an error if a system command with these arguments is too new for the
-// cluster and must not be logged yet. The text is for the person who asked.
+// CheckSupported returns an error, worded for the client, if a system command is too new for the
+// cluster version and must not be logged.
 func (s *State) Admits(args [][]byte) error {
 	if len(args) == 0 {
 		return nil
@@ -85,8 +86,8 @@ func (s *State) Admits(args [][]byte) error {
 	return nil
 }
 
-// raise applies a ClusterVersion. The error is entry.ErrVersion if this program does not
-// know the version. Then the program must stop.
+// raise applies a ClusterVersion command. If this binary does not support the version, the error
+// wraps entry.ErrVersion and the node must stop.
 func (s *State) raise(word string) (*State, error) {
 	n, err := strconv.ParseUint(word, 10, 16)
 	switch have := s.Version(); {
@@ -101,7 +102,7 @@ func (s *State) raise(word string) (*State, error) {
 	case n == have:
 		return s, nil
 	}
-	next := s.with(s.Members(), s.Departures())
+	next := s.clone()
 	next.version = n
 	return next, nil
 }

@@ -22,7 +22,7 @@ func TestClusterVersion(t *testing.T) {
 		t.Errorf("raised: version %d, %+v", raised.Version(), raised)
 	}
 	if s.Version() != feature.First {
-		t.Error("a state changed under its holder")
+		t.Error("an immutable State was modified")
 	}
 	if kept := apply(t, raised, MemberSet(Member{ID: "b"}), MemberLeft("a"), ClusterInit("u")); kept.Version() != feature.Newest {
 		t.Errorf("other commands made it version %d", kept.Version())
@@ -31,7 +31,7 @@ func TestClusterVersion(t *testing.T) {
 		name string
 		from *State
 		cmd  entry.Command
-		want error // nil: any
+		want error // nil matches any error
 	}{
 		{"lower", raised, ClusterVersion(feature.First), nil},
 		{"none", raised, ClusterVersion(0), nil},
@@ -61,8 +61,8 @@ func TestRaisesTo(t *testing.T) {
 	}
 }
 
-// TestNewCommandsInAnOldCluster: they must not be logged there. But if the log of the
-// first version has them, they count, as they did when they were written.
+// The feature.Access commands must not be logged at version 1, but still take effect if an old log
+// has them.
 func TestNewCommandsInAnOldCluster(t *testing.T) {
 	old := apply(t, nil, ClusterInit("u"))
 	all := []entry.Command{
@@ -92,11 +92,10 @@ func TestNewCommandsInAnOldCluster(t *testing.T) {
 	}
 }
 
-// TestNewSystemCommandsNameTheirVersion: an older program refuses an entry that it does
-// not know. So newer ones must refuse it too, and it must not be logged before all
-// programs know it.
+// Every new system command needs a version gate, because older binaries reject commands they do not
+// know.
 func TestNewSystemCommandsNameTheirVersion(t *testing.T) {
-	const released = 3 // the cluster version of the last release, which knew these:
+	const released = 3 // the last release, which has the following commands
 	old := []string{
 		cmdClusterInit, cmdClusterVersion, cmdMemberSet, cmdMemberLeft, cmdMemberDel, cmdAudit,
 		cmdUsersSet, cmdTokenAdd, cmdTokensOff, cmdMemberAdmit, cmdSettingsSet,

@@ -1,8 +1,8 @@
-// Package work is the binary form of the commands in one step of an import. They travel as one
-// argument, so a million keys cost the server and the log no more than a few large commands.
+// Package work encodes the commands of one import step as a single argument, so that a million keys
+// cost the server and the log no more than a few large commands.
 //
-// Each command is a number for its database and flag, the number of its arguments, and each
-// argument behind its length. All numbers are unsigned varints.
+// Each command is encoded as DB<<1|IfAbsent, an argument count and the length-prefixed arguments.
+// All numbers are unsigned varints.
 package work
 
 import (
@@ -14,15 +14,15 @@ import (
 // Command is one command of a step.
 type Command struct {
 	DB int
-	// IfAbsent leaves the command out if its first argument is a key that exists.
+	// IfAbsent skips the command if the key in Args[1] exists.
 	IfAbsent bool
 	Args     [][]byte
 }
 
-// mostDB is above any database that a server has.
+// maxDB bounds the database number.
 const mostDB = 1 << 30
 
-// Append adds a command, which has at least one argument.
+// Append appends the encoding of c to b. c.Args must not be empty.
 func Append(b []byte, c Command) []byte {
 	head := uint64(c.DB) << 1
 	if c.IfAbsent {
@@ -35,7 +35,7 @@ func Append(b []byte, c Command) []byte {
 	return b
 }
 
-// Valid says whether b is a row of whole commands.
+// Valid reports whether b is a sequence of well-formed commands.
 func Valid(b []byte) bool {
 	for r := (Reader{rest: b}); len(r.rest) > 0; {
 		head, n := r.number(), r.number()
@@ -52,12 +52,13 @@ func Valid(b []byte) bool {
 	return true
 }
 
-// mostArgs is how many arguments a command may have: 400 MB of memory for them.
+// maxArgs caps the arguments of a command, whose slice headers then take 400 MB.
 const mostArgs = 1 << 24
 
-// Reader hands out valid commands, some at a time.
+// Reader decodes commands in batches.
 type Reader struct {
-	// Commands and IfAbsent are those of the last call of Next. Their arguments point into the input.
+	// Commands and IfAbsent hold the batch from the last call to Next. The arguments alias the
+	// input.
 	Commands []entry.Command
 	IfAbsent []bool
 
@@ -66,10 +67,10 @@ type Reader struct {
 	bad  bool
 }
 
-// NewReader reads what Valid has accepted.
+// NewReader returns a Reader for b, which must be Valid.
 func NewReader(b []byte) *Reader { return &Reader{rest: b} }
 
-// Next reads up to most commands, and says whether there were any.
+// Next decodes up to limit commands, and reports whether there were any.
 func (r *Reader) Next(most int) bool {
 	r.Commands, r.IfAbsent, r.args = r.Commands[:0], r.IfAbsent[:0], r.args[:0]
 	for len(r.rest) > 0 && len(r.Commands) < most {

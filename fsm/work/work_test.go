@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// FuzzWork: whatever Valid accepts can be read, and gives the same commands when it is written again.
+// Any input that Valid accepts must round-trip.
 func FuzzWork(f *testing.F) {
 	two := Append(Append(nil, Command{DB: 15, Args: [][]byte{[]byte("FLUSHDB")}}), Command{IfAbsent: true, Args: [][]byte{[]byte("SET"), {}, make([]byte, 300)}})
 	for n := range len(two) + 1 {

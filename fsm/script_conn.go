@@ -14,12 +14,11 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// ownHandler is the handler of a command that clients send to their session, but scripts to the
-// Machine. args have been checked.
+// connHandler implements a connection-level command for scripts. The arity is already checked.
 type ownHandler func(h *host, args [][]byte, w *resp.Writer) error
 
-// ownTable has these commands. Others of the server and the connection cannot be called from
-// scripts: their answers would differ between nodes.
+// connTable holds the connection-level commands that scripts may call. All others are forbidden,
+// because their replies would differ between nodes.
 var ownTable = sync.OnceValue(func() *spec.Table[command] {
 	return spec.NewTable([]command{
 		own("ECHO", "message", func(_ *host, args [][]byte, w *resp.Writer) error {
@@ -44,11 +43,11 @@ var ownTable = sync.OnceValue(func() *spec.Table[command] {
 	}, func(c *command) *spec.Command { return &c.Command.Command })
 })
 
-// redisCommands are the names of Redis's commands.
+// redisCommands lists the names of all Redis commands.
 var redisCommands = sync.OnceValue(spec.Redis72)
 
-// findOwn returns one of these commands. The error tells commands of Redis that scripts cannot
-// call from unknown ones.
+// findConnCommand resolves a command in connTable. The error distinguishes forbidden Redis commands
+// from unknown commands.
 func findOwn(args [][]byte) (*command, error) {
 	if c, ok := ownTable().Get(args[0]); ok {
 		if !c.Accepts(len(args)) {
@@ -62,17 +61,19 @@ func findOwn(args [][]byte) (*command, error) {
 	return nil, errNotInScripts
 }
 
-// message is what a script has published. It waits for the script's end, because a limit may undo it.
+// message is a PUBLISH from a script. It is held until the script ends, because a limit may roll
+// the script back.
 type message struct {
 	shard            bool
 	channel, payload []byte
 }
 
-// messageSize is what a message takes besides its bytes.
+// messageSize is the accounted overhead of a message.
 const messageSize = 128
 
-// publish declares PUBLISH or SPUBLISH. The node that proposed the script sends the message on the
-// way of all others, so that they have one order. The nodes have to agree on the reply, so it is 0.
+// publishCommand declares PUBLISH or SPUBLISH. The proposing node sends the message through the
+// normal pub/sub path, which keeps all messages in one order. The reply must be deterministic, so
+// it is always 0.
 func publish(name, syntax string, shard bool) command {
 	c := own(name, syntax, func(h *host, args [][]byte, w *resp.Writer) error {
 		h.published += len(args[1]) + len(args[2]) + messageSize
@@ -90,7 +91,7 @@ func own(name, syntax string, run ownHandler) command {
 	return command{Command: commands.Command{Command: spec.Command{Name: name, Syntax: syntax}}, own: run}
 }
 
-// selectDB is SELECT: it counts until the end of the script.
+// selectDB implements SELECT, which lasts until the script ends.
 func (h *host) selectDB(args [][]byte, w *resp.Writer) error {
 	n, ok := decimal.ParseInt(args[1])
 	switch {
@@ -106,7 +107,7 @@ func (h *host) selectDB(args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// time is TIME. It does not change while a script runs.
+// time implements TIME, which is constant during a script.
 func (h *host) time(_ [][]byte, w *resp.Writer) error {
 	w.Array(2)
 	w.BulkInt(h.now / 1_000_000)

@@ -8,31 +8,30 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// The whole form of a proposal begins with a length and that many bytes: a batch with the
-// proposal, but without the arguments of its commands. Then come, for each command, the
-// number of its arguments, and for each argument its length and its bytes.
+// A serialized proposal starts with a length-prefixed batch that holds the proposal without its
+// arguments. Then, for each command, comes an argument count and the length-prefixed arguments.
 
-// Cutter makes the pieces of a proposal one at a time, straight from its arguments. So
-// there is never a copy of the whole.
+// Splitter produces a proposal's chunks one at a time, directly from its arguments, without
+// serializing the whole.
 type Cutter struct {
 	id     uint64
-	logged []entry.Command // the commands that are logged
+	logged []entry.Command // excludes reads
 	head   []byte
 	size   int
-	from   place // where the next piece begins
-	to     place // where the last piece ends
+	from   place // start of the next chunk
+	to     place // end of the last chunk returned
 }
 
-// place is a position in the whole form, between two bytes.
+// cursor is a position in the serialized proposal.
 type place struct {
-	at      int    // bytes before it
-	rest    []byte // what is left of the current bytes
-	command int    // the next command, or the one whose arguments come next
-	arg     int    // the next argument; -1: the number of arguments comes next
+	at      int    // byte offset
+	rest    []byte // unwritten part of the current header or argument
+	command int    // index of the current command
+	arg     int    // index of the next argument, or -1 before the argument count
 }
 
-// Cut returns the Cutter of a proposal, which must not change any more. id must be
-// random. version is the cluster's.
+// Split returns a Splitter for p, which must not be modified afterwards. id must be random, and
+// version is the cluster version.
 func Cut(p *entry.Proposal, id uint64, version uint16) *Cutter {
 	c := &Cutter{id: id}
 	bare := *p
@@ -64,14 +63,13 @@ func numberSize(n int) int {
 	return size
 }
 
-// Restart goes back to the first piece.
+// Restart rewinds to the first chunk.
 func (c *Cutter) Restart() { c.from = place{rest: c.head, arg: -1} }
 
-// Advance goes on to the piece after the last one. Without it, Next makes the same piece
-// again.
+// Advance moves past the chunk that Next last returned. Until then, Next starts at the same offset.
 func (c *Cutter) Advance() { c.from = c.to }
 
-// Next makes a piece of about most bytes, at least one.
+// Next returns a non-empty chunk of about size bytes.
 func (c *Cutter) Next(most int) Piece {
 	data := make([]byte, 0, min(most, c.size-c.from.at)+2*binary.MaxVarintLen64)
 	p := c.from
@@ -99,10 +97,9 @@ func (c *Cutter) Next(most int) Piece {
 	return piece
 }
 
-// errBroken says that the pieces do not make a proposal.
 var errBroken = errors.New("the pieces of a command make none")
 
-// Join reads a proposal from its whole form. Its arguments alias data.
+// Join decodes a reassembled proposal. Its arguments alias data.
 func Join(data []byte) (*entry.Proposal, error) {
 	n, used := binary.Uvarint(data)
 	if used <= 0 || n > uint64(len(data)-used) {
@@ -130,13 +127,13 @@ func Join(data []byte) (*entry.Proposal, error) {
 	return p, nil
 }
 
-// reader reads from rest. After the first error it finds nothing more.
+// reader consumes rest, which becomes empty after an error.
 type reader struct {
 	rest   []byte
 	broken bool
 }
 
-// count reads the number of things that follow. Each takes at least one byte.
+// count reads an element count. Every element takes at least one byte.
 func (r *reader) count() int {
 	n, used := binary.Uvarint(r.rest)
 	if used <= 0 || n > uint64(len(r.rest)-used) {

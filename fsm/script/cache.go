@@ -13,29 +13,28 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// The limits of what a cluster knows. SCRIPT FLUSH makes room.
+// Limits of the script cache.
 const (
-	// MaxSource is how long a script may be.
+	// MaxSource is the maximum length of a script.
 	MaxSource = 1 << 20
-	// mostPassing is how many scripts are known only because EVAL brought them, and
-	// passingBytes how much memory they may take together. The one that has not been run for
-	// the longest time is forgotten first.
+	// maxEvictable and maxEvictableBytes cap the scripts cached by EVAL. The least recently used is
+	// evicted first.
 	mostPassing  = 500
 	passingBytes = 16 << 20
-	// loadedBytes is how much memory the scripts of SCRIPT LOAD may take.
+	// maxPinnedBytes caps the scripts added by SCRIPT LOAD.
 	loadedBytes = 64 << 20
-	// scriptCost is what a script takes besides its text.
+	// scriptCost is the accounted overhead of a script.
 	scriptCost = 2048
 )
 
-// Script is a script that clients may run by its hash.
+// Script is a cached script.
 type Script struct {
-	// Name is the SHA-1 of the text in hexadecimal digits.
+	// Name is the SHA-1 of Text, in hexadecimal.
 	Name string
 	Text []byte
-	// Loaded says that SCRIPT LOAD brought it: it is not forgotten.
+	// Loaded is set if SCRIPT LOAD added the script, which pins it in the cache.
 	Loaded bool
-	// Used is the index of the log entry that last ran it, unless it is Loaded.
+	// Used is the index of the last log entry that ran the script, or 0 if it is Loaded.
 	Used uint64
 	Flags
 
@@ -55,8 +54,7 @@ func New(text []byte) (*Script, error) {
 	return s, err
 }
 
-// read returns a script that is not compiled yet, and its source without the first line, if
-// that is a shebang.
+// parse returns an uncompiled script, and its source without the shebang line.
 func read(text []byte) (s *Script, source []byte, err error) {
 	flags, source, err := shebang(text)
 	if err != nil {
@@ -74,13 +72,12 @@ func compile(source []byte) (*lua.Proto, error) {
 	return code, nil
 }
 
-// OnlyReads says whether a script declares that it never writes. A nil script does not.
+// OnlyReads reports whether s has the no-writes flag. It returns false if s is nil.
 func (s *Script) OnlyReads() bool { return s != nil && s.Flags&NoWrites != 0 }
 
 func (s *Script) cost() int { return len(s.Text) + scriptCost }
 
-// Catalog finds scripts by their name or text, and functions. It never changes: with a new script comes a new
-// one.
+// Catalog is an immutable index of the cached scripts and the function libraries.
 type Catalog struct {
 	byName, byText *index
 	count          int
@@ -90,7 +87,7 @@ type Catalog struct {
 // NameLen is the length of a script's name.
 const NameLen = 2 * sha1.Size
 
-// nameKey returns the key of a name, which may have capitals. ok is false if it is no hash.
+// nameKey returns the index key for a SHA-1 in either case. ok is false if name is malformed.
 func nameKey(name []byte) (key uint64, ok bool) {
 	if len(name) != NameLen {
 		return 0, false
@@ -100,7 +97,7 @@ func nameKey(name []byte) (key uint64, ok bool) {
 	return binary.BigEndian.Uint64(sum[:]), err == nil
 }
 
-// textKey is a quick hash of a text: EVAL of a known script needs no SHA-1.
+// textKey is a fast hash of a script's source, so that EVAL of a cached script needs no SHA-1.
 func textKey(text []byte) uint64 {
 	h := uint64(len(text)) * 0x9e3779b97f4a7c15
 	mix := func(x uint64) {
@@ -116,35 +113,21 @@ func textKey(text []byte) uint64 {
 	return h
 }
 
-// Find returns the script with this name, nil if there is none.
+// Find returns the script with the given SHA-1, or nil.
 func (k Catalog) Find(name []byte) *Script {
 	key, ok := nameKey(name)
 	if !ok {
 		return nil
 	}
 	for _, s := range k.byName.find(key) {
-		if string(name) == s.script.Name || equalFold(name, s.script.Name) {
+		if string(name) == s.script.Name || compareFold(s.script.Name, name) == 0 {
 			return s.script
 		}
 	}
 	return nil
 }
 
-// equalFold compares a name that may have capitals with one that has none.
-func equalFold(b []byte, name string) bool {
-	for i := range len(name) {
-		c := b[i]
-		if 'A' <= c && c <= 'Z' {
-			c += 'a' - 'A'
-		}
-		if c != name[i] {
-			return false
-		}
-	}
-	return true
-}
-
-// FindText returns the script with this text, nil if there is none.
+// FindText returns the script with the given source, or nil.
 func (k Catalog) FindText(text []byte) *Script {
 	for _, s := range k.byText.find(textKey(text)) {
 		if bytes.Equal(text, s.script.Text) {
@@ -154,16 +137,16 @@ func (k Catalog) FindText(text []byte) *Script {
 	return nil
 }
 
-// Known are the scripts that a cluster knows. They are replicated state.
+// Cache is the replicated script cache.
 type Known struct {
 	Catalog
-	passing        []*Script // those that are not Loaded
-	passed, loaded int       // bytes of those that are not Loaded, and of those that are
-	evicted        int64     // forgotten since this process started
+	passing        []*Script // scripts that are not Loaded
+	passed, loaded int
+	evicted        int64 // evictions since the process started
 	moment         int64
 }
 
-// Load keeps a script until SCRIPT FLUSH.
+// Load adds a script and pins it until SCRIPT FLUSH.
 func (k *Known) Load(text []byte) (*Script, error) {
 	s := k.FindText(text)
 	if s != nil && s.Loaded {
@@ -187,8 +170,8 @@ func (k *Known) Load(text []byte) (*Script, error) {
 	return s, nil
 }
 
-// Learn keeps a script that EVAL has brought, for as long as it is among those run last. at
-// is the index of the log entry.
+// Add caches a script for EVAL, evicting the least recently used scripts if necessary. at is the
+// log index.
 func (k *Known) Learn(text []byte, at uint64) (*Script, error) {
 	if s := k.FindText(text); s != nil {
 		s.use(at)
@@ -207,20 +190,18 @@ func (k *Known) Learn(text []byte, at uint64) (*Script, error) {
 	return s, nil
 }
 
-// use notes that a log entry runs a script.
+// use records that the entry at the given index ran s.
 func (s *Script) use(at uint64) {
 	if !s.Loaded {
 		s.Used = at
 	}
 }
 
-// oldest returns the script to forget first.
+// oldest returns the next script to evict.
 func (k *Known) oldest() *Script {
 	return slices.MinFunc(k.passing, func(a, b *Script) int {
-		if a.Used == b.Used { // a restored replica has them in another order
-			return cmp.Compare(a.Name, b.Name)
-		}
-		return cmp.Compare(a.Used, b.Used)
+		// Break ties by name, because a restored replica lists the scripts in another order.
+		return cmp.Or(cmp.Compare(a.Used, b.Used), cmp.Compare(a.Name, b.Name))
 	})
 }
 
@@ -236,7 +217,7 @@ func (k *Known) add(s *Script) {
 	k.passed += s.cost()
 }
 
-// drop forgets a known script that is not Loaded.
+// drop removes a script that is not Loaded.
 func (k *Known) drop(s *Script) {
 	key, _ := nameKey([]byte(s.Name))
 	k.byName, k.byText = k.byName.without(key, s), k.byText.without(textKey(s.Text), s)
@@ -245,13 +226,14 @@ func (k *Known) drop(s *Script) {
 	k.passed -= s.cost()
 }
 
-// Flush forgets all scripts.
+// Flush removes all scripts.
 func (k *Known) Flush() {
 	*k = Known{Catalog: Catalog{Libraries: k.Libraries}, evicted: k.evicted, moment: k.moment}
 }
 
-// Moment returns the time that a script sees, in microseconds. now is the log's. Programs make
-// unique names of it, so no two scripts get the same. The clock may be put back, too.
+// NextTime returns the TIME for the next script, in microseconds, given the entry's time.
+// Applications derive unique names from it, so it increases strictly, unless the clock moves back
+// by more than a second.
 func (k *Known) Moment(now int64) int64 {
 	const second = 1_000_000
 	if k.moment++; k.moment < now || k.moment > now+second {
@@ -260,27 +242,26 @@ func (k *Known) Moment(now int64) int64 {
 	return k.moment
 }
 
-// LastMoment is what Moment returned last.
+// LastTime returns the last result of NextTime.
 func (k *Known) LastMoment() int64 { return k.moment }
 
-// Len is how many scripts are known.
+// Len returns the number of cached scripts.
 func (k Catalog) Len() int { return k.count }
 
-// Bytes is how much memory they take as text.
+// Bytes returns the accounted size of the cached scripts.
 func (k *Known) Bytes() int { return k.passed + k.loaded }
 
-// Evicted is how many scripts were forgotten, since this process started, because others
-// came.
+// Evicted returns the number of scripts evicted since the process started.
 func (k *Known) Evicted() int64 { return k.evicted }
 
 // Each calls fn for all scripts, in an order that is the same on all replicas.
 func (k *Known) Each(fn func(*Script)) { k.byName.each(fn) }
 
-// RestoreMoment sets what Moment returned last.
+// SetLastTime restores LastTime from a snapshot.
 func (k *Known) RestoreMoment(last int64) { k.moment = last }
 
-// Restore adds a script from a snapshot. It is compiled when it is needed. ok is false if it
-// is there already, or can be no script.
+// Restore adds a script from a snapshot, to be compiled on first use. ok is false if it is a
+// duplicate or invalid.
 func (k *Known) Restore(text []byte, loaded bool, used uint64) (ok bool) {
 	s, _, err := read(text)
 	if err != nil || k.FindText(text) != nil {

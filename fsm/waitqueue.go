@@ -8,21 +8,20 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 )
 
-// waiting has the blocking commands of an entry that have found nothing so far. Whenever a
-// later command of the entry brings something for them, they run again. Those that still
-// have nothing at the end of the entry are forgotten: their proposer keeps them.
+// waitQueues holds an entry's blocking commands that have found nothing so far. They are retried
+// whenever a later command in the entry signals their key. Any still blocked at the end of the
+// entry are dropped here; the proposer keeps track of them.
 type waiting struct {
-	lines []*line // ordered by database and key
-	ready []*line // those for whose keys something has come, in this order
-	heard int     // how many of the entry's signals have been looked at
+	lines []*line // sorted by database and key
+	ready []*line // signaled queues, in signal order
+	heard int     // number of the entry's signals already processed
 }
 
-// waiter is one of these commands.
+// waiter is a blocked command.
 type waiter struct {
 	p      *entry.Proposal
 	w      *resp.Writer
@@ -30,12 +29,12 @@ type waiter struct {
 	served bool
 }
 
-// line has those that wait for a key, the longest waiting first.
+// waitQueue holds the waiters for one key, oldest first.
 type line struct {
 	db      int
 	key     []byte
 	waiters []*waiter
-	groups  bool // one of them reads as a group
+	groups  bool // a waiter is an XREADGROUP
 	ready   bool
 }
 
@@ -43,12 +42,12 @@ func (l *line) compare(db int, key []byte) int {
 	return cmp.Or(cmp.Compare(l.db, db), bytes.Compare(l.key, key))
 }
 
-// find returns the place of a key's line, and whether there is one.
+// find returns the index of a key's queue, and whether it exists.
 func (s *waiting) find(db int, key []byte) (at int, ok bool) {
 	return slices.BinarySearchFunc(s.lines, key, func(l *line, key []byte) int { return l.compare(db, key) })
 }
 
-// add puts a waiter at the end of the lines of its keys.
+// add appends w to the queue of each of its keys.
 func (s *waiting) add(w *waiter) {
 	for _, key := range w.want.Keys {
 		at, ok := s.find(w.p.DB, key)
@@ -56,15 +55,15 @@ func (s *waiting) add(w *waiter) {
 			s.lines = slices.Insert(s.lines, at, &line{db: w.p.DB, key: key})
 		}
 		l := s.lines[at]
-		if last := len(l.waiters) - 1; last < 0 || l.waiters[last] != w { // it may name a key twice
+		if last := len(l.waiters) - 1; last < 0 || l.waiters[last] != w { // a command may name a key twice
 			l.waiters = append(l.waiters, w)
 		}
 		l.groups = l.groups || w.want.Group != nil
 	}
 }
 
-// hear puts the lines that signals are for in the order in which they will be served. A
-// line that is there already keeps its place.
+// markReady appends the newly signaled queues to s.ready. A queue that is already ready keeps its
+// place.
 func (s *waiting) hear(signals []keyspace.Signal) {
 	call := func(l *line) {
 		if !l.ready {
@@ -88,14 +87,9 @@ func (s *waiting) hear(signals []keyspace.Signal) {
 	s.heard = len(signals)
 }
 
-// waits says whether a proposal is a blocking command that waits.
-func (a *applier) waits(p *entry.Proposal) bool {
-	return p.Waits && !p.Atomic && len(p.Commands) == 1 && a.batch.Version >= feature.Blocking
-}
-
-// await runs a blocking command. If it finds nothing, it waits for the rest of the entry. One
-// that waited already does not run yet: a key that has got another type since then must not
-// end its wait.
+// await runs a blocking command and, if it finds nothing, queues it for the rest of the entry. A
+// command that was already blocked is queued without running, so that a key that has since changed
+// type does not unblock it.
 func (a *applier) await(p *entry.Proposal, w *resp.Writer, hint int) {
 	cmd := &p.Commands[0]
 	mark := w.Mark()
@@ -112,31 +106,30 @@ func (a *applier) await(p *entry.Proposal, w *resp.Writer, hint int) {
 	}
 	w.Truncate(mark)
 	if len(a.waiting.lines) == 0 {
-		a.m.keys.Signal(&a.m.signals)
-		a.waiting.heard = len(a.m.signals.List())
+		a.m.keys.Signal(&a.m.observers.signals)
+		a.waiting.heard = len(a.m.observers.signals.List())
 	}
 	a.waiting.add(&waiter{p: p, w: w, want: want})
 }
 
-// serve runs those again for whom the last command, EXEC or script has brought something.
-// The order is Redis's: key by key as they got ready, and for each key those first who
-// have waited longest. One that is served may make another key ready, which is then the
-// last. Source: redis/src/blocked.c:handleClientsBlockedOnKeys (7.2).
+// serve retries the waiters whose keys were signaled by the last command, EXEC or script. As in
+// Redis, keys are served in the order they became ready, and each key's waiters oldest first.
+// Serving a waiter may make another key ready. Source:
+// redis/src/blocked.c:handleClientsBlockedOnKeys (7.2).
 func (a *applier) serve() {
 	s := &a.waiting
 	if len(s.lines) == 0 {
 		return
 	}
-	client := a.m.events.Client
-	for s.hear(a.m.signals.List()); len(s.ready) > 0; s.hear(a.m.signals.List()) {
+	client := a.m.observers.events.Client
+	for s.hear(a.m.observers.signals.List()); len(s.ready) > 0; s.hear(a.m.observers.signals.List()) {
 		l := s.ready[0]
 		s.ready, l.ready = s.ready[1:], false
 		a.serveLine(l)
 	}
-	a.m.events.Client = client
+	a.m.observers.events.Client = client
 }
 
-// serveLine serves those who wait for one key.
 func (a *applier) serveLine(l *line) {
 	have := a.typeOf(l)
 	for _, w := range l.waiters {
@@ -147,7 +140,7 @@ func (a *applier) serveLine(l *line) {
 			continue
 		}
 		if a.replies != nil {
-			a.m.events.Client = w.p.Client
+			a.m.observers.events.Client = w.p.Client
 		}
 		mark := w.w.Mark()
 		if a.command(w.p.DB, &w.p.Commands[0], w.w, -1) {
@@ -162,8 +155,7 @@ func (a *applier) serveLine(l *line) {
 	}
 }
 
-// typeOf returns the type of what is stored under a line's key, or String if there is
-// nothing.
+// typeOf returns the type of the queue's key, or String if the key is absent.
 func (a *applier) typeOf(l *line) keyspace.Type {
 	e, _ := a.in(l.db).Get(l.key)
 	return e.Type()

@@ -15,8 +15,8 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// ownerOf returns who owns the sessions and idempotency keys of a user. One who was deleted and
-// made again is somebody else. The default user is never deleted.
+// ownerOf returns the owner ID for a user's sessions and idempotency keys. A user who is deleted
+// and recreated gets a new ID. The default user is never deleted.
 func ownerOf(user []byte, state *system.State) []byte {
 	born := uint64(0)
 	if u, ok := state.Users().Get(string(user)); ok && u.Name != "default" {
@@ -25,7 +25,7 @@ func ownerOf(user []byte, state *system.State) []byte {
 	return append(binary.AppendUvarint(nil, born), user...)
 }
 
-// owner returns the owner that has sent a command, as all nodes see it.
+// owner returns the owner ID of cmd's caller, using only what is in the log.
 func (a *applier) owner(cmd *entry.Command) []byte {
 	if cmd.Caller == nil || a.batch.Version < feature.Dedup {
 		return ownerOf(nil, a.system)
@@ -33,7 +33,7 @@ func (a *applier) owner(cmd *entry.Command) []byte {
 	return ownerOf(cmd.Caller.User, a.system)
 }
 
-// session is RAFT.SESSION.
+// session implements RAFT.SESSION.
 func (a *applier) session(db int, cmd *entry.Command, w *resp.Writer) error {
 	asked, err := commands.ParseSession(cmd.Args)
 	if err != nil {
@@ -57,7 +57,7 @@ func (a *applier) session(db int, cmd *entry.Command, w *resp.Writer) error {
 	return nil
 }
 
-// asker looks at the memory as one owner sees it at one time.
+// dedupView reads the deduplication store as one owner at one time.
 type asker struct {
 	memory *dedup.Memory
 	owner  []byte
@@ -74,14 +74,14 @@ func (k asker) session(name []byte) (dedup.Session, bool) {
 	return k.memory.Session(id, k.owner, k.now)
 }
 
-// attempt is what a session knows of a RAFT.ONCE.
+// attempt is the result of looking up a RAFT.ONCE call in its session.
 type attempt struct {
 	session, seq uint64
-	reply        dedup.Reply // without a Text unless it is done
+	reply        dedup.Reply // Text is set only if done
 	done         bool
 }
 
-// attempt looks up a RAFT.ONCE. With an error it must not run.
+// attempt looks up a RAFT.ONCE call. If it returns an error, the command must not run.
 func (k asker) attempt(db int, args [][]byte) (t attempt, err error) {
 	if t.seq, err = commands.Sequence(args[2]); err != nil {
 		return t, err
@@ -102,7 +102,7 @@ func (k asker) attempt(db int, args [][]byte) (t attempt, err error) {
 	return t, nil
 }
 
-// once is RAFT.ONCE.
+// once implements RAFT.ONCE.
 func (a *applier) once(cmd *entry.Command, in call, w *resp.Writer) error {
 	t, err := a.asker(cmd).attempt(in.db, cmd.Args)
 	if err != nil {
@@ -111,7 +111,7 @@ func (a *applier) once(cmd *entry.Command, in call, w *resp.Writer) error {
 	if t.done {
 		replay(t.reply, w)
 	} else {
-		// A transaction drops no reply before its end, so it must not keep any number of them.
+		// A transaction trims nothing until it ends, so cap the replies it stores.
 		if text := a.record(in, w); !a.atomic || a.kept <= dedup.MostSessionBytes {
 			t.reply.Text, a.kept = text, a.kept+len(text)
 		}
@@ -126,9 +126,9 @@ func (a *applier) once(cmd *entry.Command, in call, w *resp.Writer) error {
 	return nil
 }
 
-// admitsAll says whether a transaction may run, and otherwise answers it. If one RAFT.ONCE would be
-// refused, the others must not run without it. No reply is dropped until trim, so it stays as it
-// is found here.
+// checkAttempts reports whether every RAFT.ONCE in a transaction may run, and writes the error if
+// not: one rejection must abort them all. The result holds for the whole transaction, because no
+// reply is dropped before trim.
 func (a *applier) admitsAll(p *entry.Proposal, w *resp.Writer) bool {
 	var all []attempt
 	for j := range p.Commands {
@@ -150,7 +150,8 @@ func (a *applier) admitsAll(p *entry.Proposal, w *resp.Writer) bool {
 	return true
 }
 
-// clash says whether two attempts have one number for different commands. It sorts them.
+// hasConflict reports whether two attempts use one sequence number for different commands. It sorts
+// all.
 func clash(all []attempt) bool {
 	order := func(a, b attempt) int { return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.seq, b.seq)) }
 	slices.SortFunc(all, order)
@@ -168,7 +169,7 @@ func isCalled(word []byte, name string) bool {
 	return len(word) == len(name) && bytes.EqualFold(word, []byte(name))
 }
 
-// trim brings the sessions that a transaction has used back within their limits.
+// trim enforces the size limits of the sessions that a transaction used.
 func (a *applier) trim() {
 	for _, id := range a.untrimmed {
 		a.m.once.Trim(id)
@@ -197,8 +198,8 @@ func (a *applier) idempotent(cmd *entry.Command, in call, w *resp.Writer) error 
 	return nil
 }
 
-// record runs a command and writes its reply. It returns what to keep of that, which is the same on
-// all nodes: nothing if it is too long. The result is valid until the next call.
+// record runs a command, writes its reply to w, and returns the recording to store, or nil if it is
+// too long. The recording is identical on all replicas and valid until the next call.
 func (a *applier) record(in call, w *resp.Writer) []byte {
 	r := &a.m.recorder
 	r.Record(dedup.MostReply, w != nil)
@@ -208,7 +209,7 @@ func (a *applier) record(in call, w *resp.Writer) []byte {
 	}
 	w.Replay(r.Bytes())
 	if r.TooLong() {
-		*r = resp.Writer{} // it may be huge
+		*r = resp.Writer{} // release the oversized buffer
 		return nil
 	}
 	return r.Bytes()
@@ -224,13 +225,13 @@ func replay(kept dedup.Reply, w *resp.Writer) {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checksum tells a command from another one that was sent with the same number by mistake. Only
-// its sender could profit from a collision, so two CRCs will do: a hash of a large value would
-// hold up all writes. It is stored, so it must stay as it is.
+// checksum detects a sequence number that was accidentally reused for another command. Only the
+// sender could gain from a collision, so two CRCs suffice; a cryptographic hash of a large value
+// would stall all writes. Checksums are stored, so the algorithm must not change.
 func checksum(db int, args [][]byte) uint64 {
 	var c, ieee uint32
 	add := func(b []byte) {
-		for step := range slices.Chunk(b, 1<<20) { // the runtime cannot interrupt a step
+		for step := range slices.Chunk(b, 1<<20) { // a CRC update is not preemptible
 			c, ieee = crc32.Update(c, castagnoli, step), crc32.Update(ieee, crc32.IEEETable, step)
 		}
 	}
@@ -245,15 +246,15 @@ func checksum(db int, args [][]byte) uint64 {
 	return uint64(c)<<32 | uint64(ieee)
 }
 
-// Repeats says whether a user's command has a prefix by which it was done already. Then it needs
-// no memory.
+// IsDuplicate reports whether a user's deduplicated command was already applied, in which case it
+// needs no memory.
 func (m *Machine) Repeats(user string, db int, args [][]byte) bool {
 	if !deduplicated(args) {
 		return false
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return asker{m.once, ownerOf([]byte(user), m.shown.system), m.shown.now}.repeats(db, args)
+	return asker{m.once, ownerOf([]byte(user), m.status.current.system), m.status.current.now}.repeats(db, args)
 }
 
 // deduplicated reports whether a command has a prefix that keeps it from being applied twice.
@@ -261,7 +262,7 @@ func deduplicated(args [][]byte) bool {
 	return isOnce(args) || len(args) > 2 && isCalled(args[0], resp.Idempotent)
 }
 
-// repeats reports whether a deduplicated command was applied before.
+// isDuplicate reports whether a deduplicated command was already applied.
 func (k asker) repeats(db int, args [][]byte) bool {
 	if !isOnce(args) {
 		_, done := k.memory.Request(dedup.NameOf(k.owner, args[1]), k.now)

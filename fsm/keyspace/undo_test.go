@@ -2,7 +2,7 @@ package keyspace
 
 import "testing"
 
-// TestCreationsAreNotedOnce: what Undo needs of creations does not grow with their number.
+// The undo log does not grow with the number of creations.
 func TestCreationsAreNotedOnce(t *testing.T) {
 	s, key := newSpace(), []byte("k")
 	tx := s.Txn(0, 1, 0)

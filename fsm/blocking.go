@@ -8,19 +8,18 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// Wait is what a call of a blocking command waits for.
+// Wait describes what a blocking command waits for.
 type Wait = commands.Wait
 
-// Patience returns how many milliseconds a call of a blocking command waits if it finds
-// nothing; 0 means for ever. waits is false if the call never waits: because its arguments
-// are wrong, because the command does not block, or because the cluster version is below
+// BlockTimeout returns the timeout of a blocking command in milliseconds; 0 means forever. waits is
+// false if the arguments are invalid, the command does not block, or the cluster version is below
 // feature.Blocking.
 func (m *Machine) Patience(args [][]byte) (timeout int64, waits bool) {
-	w, waits := m.look().awaited(args)
+	w, waits := m.status.load().awaited(args)
 	return w.Timeout, waits
 }
 
-// awaited returns what a call of a blocking command waits for.
+// waitFor returns what a blocking command waits for.
 func (s *shown) awaited(args [][]byte) (w Wait, waits bool) {
 	version := s.system.Effective()
 	c, err := find(args, version)
@@ -30,15 +29,16 @@ func (s *shown) awaited(args [][]byte) (w Wait, waits bool) {
 	return c.Waits(args, commands.LongestTimeout(version, s.now+s.ahead))
 }
 
-// Await looks whether a blocking command must run now, and tells begin: because it finds
-// something, because it gets an error, or because it does not wait at all (then w is nil).
-// If not, it has to wait for w. Nothing changes before begin returns, which must not call
-// the Machine. now is the leader's clock. "$" in p's arguments is replaced by the last ID
-// of the stream.
+// Await checks whether a blocking command must run now and passes the result to begin. run is true
+// if the command would find data, fail, or not block at all (then w is nil). Otherwise the client
+// must wait for w, and Await replaces "$" in p's arguments with the stream's last ID. now is the
+// leader's log time.
+//
+// begin runs under the read lock and must not call the Machine.
 func (m *Machine) Await(p *entry.Proposal, now int64, begin func(w *Wait, run bool)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	s := m.shown // only replaced while mu is held
+	s := m.status.current
 	w, waits := s.awaited(p.Commands[0].Args)
 	if !waits || !isDB(p.DB) {
 		begin(nil, true)
@@ -52,38 +52,36 @@ func (m *Machine) Await(p *entry.Proposal, now int64, begin func(w *Wait, run bo
 	begin(&w, run)
 }
 
-// Mistyped says whether a key of a blocking command has another type than the command asks for.
+// HasWrongType reports whether a key of a blocking command holds the wrong type.
 func (m *Machine) Mistyped(p *entry.Proposal) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	s := m.shown
+	s := m.status.current
 	w, waits := s.awaited(p.Commands[0].Args)
 	return waits && isDB(p.DB) && w.Mistyped(m.keys.View(p.DB, keyspace.Instant{Logged: s.now, Now: s.now}))
 }
 
-// Serving calls fn with a function that says how many calls like one that waits can be
-// answered now because of its key i. Nothing changes before fn returns, which must not
-// call the Machine.
+// Serving calls fn under the read lock. serves returns how many clients blocked like w could be
+// served now from w's key i. fn must not call the Machine.
 func (m *Machine) Serving(fn func(serves func(db int, w *Wait, i int) int)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	at := keyspace.Instant{Logged: m.shown.now, Now: m.shown.now}
+	at := keyspace.Instant{Logged: m.status.current.now, Now: m.status.current.now}
 	fn(func(db int, w *Wait, i int) int { return w.Serves(m.keys.View(db, at), i) })
 }
 
-// Fill says that a command may bring something for those who wait for a key.
+// Fill names a key to which a command may add data for blocked clients.
 type Fill struct {
 	DB  int
 	Key []byte
-	// Most is how many of them it can serve.
+	// Max is the most clients that the command can unblock.
 	Most int
 }
 
-// manyFilled is how many clients are served at once by a command of which the arguments do
-// not say how much it brings.
+// defaultFill is Fill.Max for a command whose arguments do not show how much it adds.
 const manyFilled = 64
 
-// Fills calls fn for the keys that a proposal may fill. It is a guess from the arguments.
+// Fills calls fn for each key to which p may add data, judging by the arguments alone.
 func Fills(p *entry.Proposal, fn func(Fill)) {
 	var f finder
 	var keys []spec.KeyPos
@@ -106,7 +104,7 @@ func Fills(p *entry.Proposal, fn func(Fill)) {
 	}
 }
 
-// fills says whether a command can fill a key that others wait for.
+// canUnblock reports whether c can add data that clients block on.
 func (c *command) fills() bool {
 	switch c.Group {
 	case spec.List, spec.SortedSet, spec.Stream, spec.Geo, spec.Generic, spec.Server:
@@ -115,8 +113,8 @@ func (c *command) fills() bool {
 	return false
 }
 
-// brings returns how many clients a call can serve. A single key and what comes into it is
-// the form of LPUSH, ZADD, GEOADD and XADD.
+// maxUnblocked estimates how many clients a call can unblock. LPUSH, ZADD, GEOADD and XADD all take
+// one key followed by the elements.
 func (c *command) brings(args [][]byte) int {
 	single := len(c.Keys) == 1
 	switch {

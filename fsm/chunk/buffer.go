@@ -3,28 +3,27 @@ package chunk
 import "slices"
 
 const (
-	// Most is the largest size of a whole form, and of all unfinished proposals together.
+	// MaxSize caps one serialized proposal, and all incomplete proposals combined.
 	Most = 1 << 30
-	// patience is how long an unfinished proposal waits for its next piece, in
-	// milliseconds of the logged clock. By then its leader has long refused it.
+	// timeout is how long an incomplete proposal waits for its next chunk, in milliseconds of log
+	// time. The leader gives up much sooner.
 	patience = 120_000
 )
 
-// Part is a proposal that still lacks pieces.
+// Part is an incomplete proposal.
 type Part struct {
 	ID   uint64
-	Size int   // of the whole
-	Last int64 // when its latest piece came, by the logged clock
+	Size int   // total size
+	Last int64 // log time of the latest chunk
 	Data []byte
 }
 
-// Shelf holds the proposals that still lack pieces, in the order in which they began. It
-// depends on nothing but its calls. The zero value is empty.
+// Buffer reassembles proposals, which it keeps in order of their first chunk. It is deterministic.
+// The zero value is empty.
 type Shelf struct{ parts []Part }
 
-// Put adds a piece that came at this time of the logged clock. taken is false if the
-// piece is not the next one of its proposal. With the last piece, Put returns the whole
-// form and takes it off the shelf. It belongs to the caller.
+// Put adds a chunk at log time now. taken is false if the chunk is out of sequence. For the last
+// chunk, Put removes the serialized proposal from the buffer and returns it; the caller owns it.
 func (s *Shelf) Put(p Piece, now int64) (whole []byte, taken bool) {
 	if len(p.Data) == 0 {
 		return nil, false
@@ -36,14 +35,14 @@ func (s *Shelf) Put(p Piece, now int64) (whole []byte, taken bool) {
 		}
 		s.makeRoom(p.Size)
 		i = len(s.parts)
-		// The leader has the whole proposal, or there would be no pieces.
+		// Preallocating is safe, because the leader already holds the whole proposal.
 		s.parts = append(s.parts, Part{ID: p.ID, Size: p.Size, Data: make([]byte, 0, p.Size)})
 	}
 	if i < 0 || s.parts[i].Size != p.Size || len(s.parts[i].Data) != p.At {
 		return nil, false
 	}
 	part := &s.parts[i]
-	if cap(part.Data) < p.Size { // it is from a snapshot
+	if cap(part.Data) < p.Size { // restored from a snapshot
 		part.Data = append(make([]byte, 0, p.Size), part.Data...)
 	}
 	part.Data, part.Last = append(part.Data, p.Data...), now
@@ -55,7 +54,7 @@ func (s *Shelf) Put(p Piece, now int64) (whole []byte, taken bool) {
 	return whole, true
 }
 
-// makeRoom drops the proposals that have waited longest, until one of this size fits.
+// makeRoom drops the longest-idle proposals until size more bytes fit.
 func (s *Shelf) makeRoom(size int) {
 	for {
 		total, longest := size, 0
@@ -72,14 +71,14 @@ func (s *Shelf) makeRoom(size int) {
 	}
 }
 
-// Expire drops the proposals that have waited too long.
+// Expire drops the proposals that have timed out.
 func (s *Shelf) Expire(now int64) {
 	if len(s.parts) > 0 {
 		s.parts = slices.DeleteFunc(s.parts, func(p Part) bool { return p.Last+patience <= now })
 	}
 }
 
-// Due returns when Expire will have something to drop, if no more pieces come.
+// Due returns the log time at which the next proposal times out.
 func (s *Shelf) Due() (ms int64, ok bool) {
 	for i, p := range s.parts {
 		if end := p.Last + patience; i == 0 || end < ms {
@@ -89,12 +88,11 @@ func (s *Shelf) Due() (ms int64, ok bool) {
 	return ms, len(s.parts) > 0
 }
 
-// Clear drops everything.
+// Clear drops all proposals.
 func (s *Shelf) Clear() { s.parts = nil }
 
-// Parts returns the unfinished proposals. The result does not change when more pieces
-// come.
+// Parts returns a snapshot of the incomplete proposals.
 func (s *Shelf) Parts() []Part { return slices.Clone(s.parts) }
 
-// Load returns a Shelf with these parts. They belong to it from now on.
+// Load returns a Buffer that takes ownership of parts.
 func Load(parts []Part) Shelf { return Shelf{parts} }

@@ -1,20 +1,20 @@
 package keyspace
 
-// A script that a limit ends must leave no writes behind. So between Begin and Undo or Keep,
-// the tables and values note what they lose (dict.Log). A database's tables always know the
-// log. A collection, or a long string, is told when it is first changed: its object is older
-// than the epoch that Begin starts.
+// A script that hits a limit must leave no writes behind. Between Begin and Undo or Commit, tables
+// and values therefore save their old contents in an undo log (dict.Log). A database's tables are
+// always attached to the log. A collection or long string is attached on its first write, which is
+// detected by its epoch predating Begin.
 
-// before is what Undo needs besides the log.
+// savepoint is the state that Undo needs in addition to the undo log.
 type before struct {
 	sums     [Databases]sums
 	counter  uint64
 	given    int
-	signals  int // how many had gathered
+	signals  int // length of the signal list
 	notified int
 }
 
-// Begin has all changes noted until Undo or Keep. Only Txns may change anything until then.
+// Begin starts logging changes for Undo. Until Undo or Commit, only Txns may modify s.
 func (s *Space) Begin() {
 	s.log.Begin()
 	s.epochs.Next()
@@ -32,26 +32,26 @@ func (s *Space) Begin() {
 	}
 }
 
-// Written is about how much memory the writes since Begin have taken: keys, values, and what is
-// noted of whole databases. What they free does not count, because Undo may need it. It is
-// the same on all replicas.
+// Written approximates the memory allocated by writes since Begin. Freed memory is not subtracted,
+// because the undo log may retain it. The result is equal on every replica.
 func (s *Space) Written() int { return s.written }
 
-// Shared is the part of Written that took no time to write, because copies share it with their sources.
+// Shared returns the part of Written that copies share with their sources, and so took no time to
+// write.
 func (s *Space) Shared() int { return s.shared }
 
-// What a flush or a swap counts for, and the creation of a key, in bytes.
+// Accounted sizes in bytes of a flush or swap, and of creating a key.
 const (
 	databasesCost = 2048
 	creationCost  = 128
 )
 
-// Keep lets the changes since Begin stay.
+// Commit keeps the changes made since Begin.
 func (s *Space) Keep() { s.log.Keep() }
 
-// Undo takes back all changes since Begin, with their signals and notifications. Events stay:
-// they only say that something may have changed. The version counter stays, too, because
-// caches know values by their versions.
+// Undo rolls back all changes since Begin, including signals and notifications. Events are kept,
+// because they only mean that a key may have changed. The version counter is kept, because caches
+// identify values by version.
 func (s *Space) Undo() {
 	s.log.Undo()
 	b := &s.before
@@ -69,8 +69,7 @@ func (s *Space) Undo() {
 	}
 }
 
-// noteDatabases has Undo bring back which databases there are, and what is known of absent
-// keys in them.
+// saveDatabases adds the database pointers and their creation buckets to the undo log.
 func (s *Space) noteDatabases() {
 	if !s.log.On() {
 		return
@@ -88,7 +87,7 @@ func (s *Space) noteDatabases() {
 	})
 }
 
-// track has the changes of an object noted that is older than Begin.
+// track attaches an object that predates Begin to the undo log.
 func (s *Space) track(o *object) {
 	s.log.Note(func() { o.size = o.value.Size() })
 	o.value.Track(&s.log)

@@ -7,10 +7,9 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// piece takes a piece of a large proposal, and with the last one runs the whole. For the
-// last piece, w gets the replies of the whole, and for every other piece OK. If a piece
-// was not taken, w gets nothing: nothing of the proposal was done, and the pieces that
-// have come will do nothing.
+// applyChunk buffers one chunk of a large proposal and runs the proposal once it is complete. w
+// receives OK for an intermediate chunk and the proposal's replies for the last. If the chunk is
+// rejected, w receives nothing, and neither it nor the earlier chunks have any effect.
 func (a *applier) piece(i int, p chunk.Piece, w *resp.Writer) {
 	if a.version() < feature.Chunks {
 		return
@@ -24,7 +23,7 @@ func (a *applier) piece(i int, p chunk.Piece, w *resp.Writer) {
 		return
 	}
 	q, err := chunk.Join(whole)
-	if err != nil { // all nodes have the same bytes
+	if err != nil { // deterministic: every replica has the same bytes
 		w.Error(resp.Error("ERR " + err.Error()))
 		return
 	}
@@ -35,13 +34,13 @@ func (a *applier) piece(i int, p chunk.Piece, w *resp.Writer) {
 	a.given = len(whole)
 	a.run(i, q, w)
 	a.given = 0
-	if a.budget.cut.Set { // as if the piece was not taken
+	if a.budget.cut.Set { // deferred: treat the chunk as rejected
 		w.Truncate(mark)
 	}
 }
 
-// weave returns the proposal as this node's client sent it, with its reads. The logged
-// part comes from the log, as on all other nodes.
+// restoreReads returns the proposal as this node's client sent it, including its reads. The logged
+// commands come from the log, as on every other replica.
 func weave(asked, logged *entry.Proposal) *entry.Proposal {
 	p := *asked
 	p.Commands = make([]entry.Command, len(asked.Commands))
@@ -56,8 +55,8 @@ func weave(asked, logged *entry.Proposal) *entry.Proposal {
 	return &p
 }
 
-// asLogged returns a caller without its user if the log has none: the proposal was cut before the
-// cluster's version was raised.
+// asLogged clears the caller's user if the log omits it, which happens when the proposal was split
+// before the cluster version rose.
 func asLogged(asked, logged *entry.Caller) *entry.Caller {
 	if asked == nil || len(asked.User) == 0 || logged != nil && len(logged.User) > 0 {
 		return asked
@@ -67,8 +66,8 @@ func asLogged(asked, logged *entry.Caller) *entry.Caller {
 	return &c
 }
 
-// Unfinished returns how many bytes of incomplete large proposals have come, and whether
-// there are any.
+// PendingChunks returns the bytes buffered for incomplete chunked proposals, and whether there are
+// any.
 func (m *Machine) Unfinished() (bytes int64, some bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -78,9 +77,9 @@ func (m *Machine) Unfinished() (bytes int64, some bool) {
 	return bytes, some
 }
 
-// TakesPieces says whether large proposals may come in pieces, and whether that is final:
-// a fresh node may still join an older cluster.
+// AcceptsChunks reports whether large proposals may be chunked, and whether that is permanent: an
+// uninitialized node may still join an older cluster.
 func (m *Machine) TakesPieces() (now, stays bool) {
-	s := m.look().system
+	s := m.status.load().system
 	return s.Effective() >= feature.Chunks, s.Version() >= feature.Chunks
 }

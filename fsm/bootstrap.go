@@ -1,0 +1,98 @@
+package fsm
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// Bootstrap returns an empty Machine for a new single-member cluster, at the newest cluster version
+// and log index 1. A restore fills it before any log exists.
+func Found(uuid string, founder system.Member) (*Machine, error) {
+	state, err := system.NewState(uuid, feature.Newest, []system.Member{founder}, nil)
+	if err != nil {
+		return nil, err
+	}
+	m := New()
+	keys := keyspace.New(state.HashKey())
+	keys.SetOffline()
+	m.replace(keys, state)
+	m.publish(Position{Index: 1, Term: 1}, 0, state)
+	return m, nil
+}
+
+// Inherit gives a Machine from Bootstrap the users and settings of a backup. Call it before loading
+// keys, whose encodings depend on the settings. now is in Unix microseconds.
+//
+// Fencing tokens continue from now, because the tokens issued after the backup are unknown. That
+// exceeds all of them unless a million were issued per second, and is still exact as a Lua or
+// JavaScript number.
+func (m *Machine) Inherit(e Extras, now int64) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	before := m.status.load()
+	state, err := e.onto(before.system)
+	if err != nil {
+		return err
+	}
+	m.keys.SetLimits(limits(state))
+	m.once.Fence(max(e.Fence, uint64(now)))
+	m.publish(before.at, before.now, state)
+	return nil
+}
+
+// Rebootstrap converts the state into that of a new cluster with the given members. Keys, versions,
+// users, settings, position and clock are preserved, but every key is rehashed under the new UUID.
+// Old node IDs become reusable. Join tokens are dropped; if joining required a token, it still
+// does.
+func (m *Machine) Refound(uuid string, members []system.Member) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	before := m.status.load()
+	state, err := system.NewState(uuid, max(before.system.Version(), feature.First), members, nil)
+	if err == nil {
+		state, err = state.WithUsers(before.system.Users())
+	}
+	if err == nil {
+		state, err = state.WithSettings(before.system.Changed())
+	}
+	if err == nil {
+		state, err = state.WithImports(before.system.Imports())
+	}
+	if _, required := before.system.Tokens(); err == nil && required {
+		state, err = state.WithTokens(nil, true)
+	}
+	if err != nil {
+		return err
+	}
+	keys, old := keyspace.New(state.HashKey()), m.keys.Snapshot()
+	keys.SetCounter(old.Counter())
+	keys.LoadAhead(old.Ahead())
+	for _, db := range old.Databases() {
+		err := old.Each(db, func(it keyspace.Item) (err error) {
+			if it.Members != nil {
+				it.Members, err = keys.Adopt(it.Members)
+			}
+			return errors.Join(err, keys.LoadItem(db, it))
+		})
+		// The creation buckets depend on the old hash, so collapse them into one lower bound. That
+		// suffices to keep versions from being reused.
+		newest := uint64(0)
+		if err == nil {
+			err = old.EachCreation(db, func(_ int, version uint64) error { newest = max(newest, version); return nil })
+		}
+		if err == nil && newest > 0 {
+			err = keys.LoadCreation(db, keyspace.WholeDatabase, newest)
+		}
+		if err != nil {
+			return fmt.Errorf("database %d: %w", db, err)
+		}
+	}
+	m.replace(keys, state)
+	m.shelf.Clear()
+	m.publish(before.at, before.now, state)
+	return nil
+}

@@ -1,0 +1,198 @@
+package fsm
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// RDBContent selects what an RDB file contains.
+type RDBContent uint8
+
+// The parts of an RDB file. The format cannot hold users, settings or EVAL scripts.
+const (
+	RDBKeys RDBContent = 1 << iota
+	RDBLibraries
+	RDBAll = RDBKeys | RDBLibraries
+)
+
+// RDBOptions configures the content and target server of an RDB file.
+type RDBOptions struct {
+	Content RDBContent
+	For     RDBTarget
+	// DropFieldExpiry permits a target that does not support hash field expiry. The fields then
+	// never expire.
+	DropFieldExpiry bool
+	// Replica is set if a command stream follows the file. EdgeStreams are then omitted from the
+	// file, and the caller must send the commands from Replay.
+	Replica bool
+	// Aux is written after the standard auxiliary fields.
+	Aux []AuxField
+}
+
+// AuxField is an auxiliary field of an RDB file. Redis skips unknown fields.
+type AuxField struct{ Name, Value string }
+
+// FieldExpiryError lists hashes with expiring fields, which the target does not support. It wraps
+// ErrFieldExpiry.
+type FieldExpiryError struct {
+	For    RDBTarget
+	Hashes int
+	First  []commands.FileKey // the first few
+}
+
+// Error returns the count and the first key names on one line.
+func (e *FieldExpiryError) Error() string {
+	const shown = 100
+	names := make([]string, len(e.First))
+	for i, k := range e.First {
+		names[i] = fmt.Sprintf("%q in database %d", k.Key[:min(len(k.Key), shown)], k.DB)
+	}
+	if more := e.Hashes - len(names); more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	hashes := fmt.Sprintf("%d hashes have", e.Hashes)
+	if e.Hashes == 1 {
+		hashes = "1 hash has"
+	}
+	return fmt.Sprintf("%s fields that expire, which %s cannot hold: %s", hashes, e.For, strings.Join(names, ", "))
+}
+
+// Unwrap returns ErrFieldExpiry.
+func (e *FieldExpiryError) Unwrap() error { return ErrFieldExpiry }
+
+// RDB is a snapshot in Redis's RDB format. It is valid until the snapshot is released.
+type RDB struct {
+	s         *Snapshot
+	options   RDBOptions
+	keys      commands.FileKeys
+	libraries [][]byte
+}
+
+// RDB prepares an RDB file of the snapshot, omitting expired keys. It scans every key once. The
+// only error is a *FieldExpiryError.
+func (s *Snapshot) RDB(o RDBOptions) (*RDB, error) {
+	r := &RDB{s: s, options: o}
+	if o.Content&RDBKeys != 0 {
+		now := s.state.Now
+		if s.state.System.Importing() == system.ReplicaImport {
+			now = 0 // the source controls expiry and may still extend a deadline
+		}
+		r.keys = commands.CountFileKeys(s.state.Keys, now)
+	}
+	if o.Content&RDBLibraries != 0 {
+		r.libraries = s.state.Libraries
+	}
+	r.keys.DropFieldExpiry = !o.For.HoldsFieldExpiry()
+	if r.EdgeStreams() > 0 {
+		r.keys.OmitEdgeStreams, r.keys.Guard = o.Replica, !o.Replica && o.For.HasOldListpacks()
+	}
+	if lost := r.Dropped(); lost != nil && !o.DropFieldExpiry {
+		return nil, lost
+	}
+	return r, nil
+}
+
+// Dropped describes the hashes that lose their field deadlines in the file, or returns nil if there
+// are none.
+func (r *RDB) Dropped() *FieldExpiryError {
+	if !r.keys.DropFieldExpiry || r.keys.TimedHashes == 0 {
+		return nil
+	}
+	return &FieldExpiryError{For: r.options.For, Hashes: r.keys.TimedHashes, First: r.keys.FirstTimed}
+}
+
+// Keys returns the number of keys in the file.
+func (r *RDB) Keys() int { return r.keys.Len() }
+
+// TimedHashes returns the number of hashes with expiring fields. With the default target, a file
+// that has any requires Redis 7.4.
+func (r *RDB) TimedHashes() int { return r.keys.TimedHashes }
+
+// EdgeStreams returns the number of streams with a field or value whose encoding changed
+// incompatibly in Redis 8.8. A file with such streams loads only on the target's side of that
+// change.
+func (r *RDB) EdgeStreams() int { return r.keys.EdgeStreams }
+
+// Omitted reports whether the file omits streams that Replay must supply.
+func (r *RDB) Omitted() bool { return r.keys.OmitEdgeStreams }
+
+// Replay emits the commands that create the omitted streams. emit must not retain its arguments.
+// Replay cannot be combined with SinglePass.
+func (r *RDB) Replay(emit func(db int, args [][]byte) error) error {
+	return r.keys.Replay(r.options.For, emit)
+}
+
+// SinglePass declares that the file will be written only once more; see Snapshot.SinglePass.
+func (r *RDB) Once() { r.s.Once() }
+
+// WriteTo streams the file in constant memory. The bytes are the same on every call and every
+// replica.
+func (r *RDB) WriteTo(w io.Writer) (int64, error) {
+	state := &r.s.state
+	wall := state.Now + state.Keys.Ahead()
+	f := rdb.NewFile(w, r.options.For, r.TimedHashes() > 0)
+	f.Aux("ctime", strconv.FormatInt(wall/1000, 10))
+	f.Aux("raftkv-cluster-id", state.System.ClusterID())
+	f.Aux("raftkv-index", strconv.FormatUint(state.Index, 10))
+	f.Aux("raftkv-term", strconv.FormatUint(state.Term, 10))
+	f.Aux("raftkv-time-ms", strconv.FormatInt(wall, 10))
+	f.Aux("raftkv-keys", strconv.Itoa(r.Keys()))
+	for _, field := range r.options.Aux {
+		f.Aux(field.Name, field.Value)
+	}
+	for _, code := range r.libraries {
+		f.Library(code)
+	}
+	r.keys.Write(f)
+	return f.Close()
+}
+
+// Re-exports from package rdb, which the server layer does not import.
+type (
+	// RDBTarget is the server that a file or payload is written for. The zero value is the oldest
+	// Redis that supports the data.
+	RDBTarget = rdb.Target
+	// RDBReader reads an RDB file.
+	RDBReader = rdb.Reader
+	// RDBRecord is one record of an RDB file.
+	RDBRecord = rdb.Record
+)
+
+// The kinds of RDBRecord.
+const (
+	RecordAux     = rdb.Aux
+	RecordLibrary = rdb.Library
+	RecordSizes   = rdb.Sizes
+	RecordValue   = rdb.Value
+	RecordForeign = rdb.Foreign
+)
+
+// ErrFieldExpiry means that the target does not support hash field expiry.
+var ErrFieldExpiry = rdb.ErrFieldExpiry
+
+// ParseRDBTarget parses one of RDBTargetNames. The empty name gives the zero value.
+func ParseRDBTarget(name string) (RDBTarget, error) { return rdb.ParseTarget(name) }
+
+// RDBTargetNames returns the names of the targets, such as redis-7.0 and valkey-9.
+func RDBTargetNames() []string { return rdb.TargetNames() }
+
+// NewRDBReader reads the header of an RDB file.
+func NewRDBReader(r io.Reader) (*RDBReader, error) { return rdb.NewReader(r) }
+
+// ConvertPayload converts a DUMP payload for the target's RESTORE. Unless drop is set, it returns
+// ErrFieldExpiry if fields would lose their deadlines.
+func ConvertPayload(payload []byte, t RDBTarget, drop bool) ([]byte, error) {
+	return rdb.Convert(payload, t, drop)
+}
+
+// ReplayRestore emits equivalent commands for a RESTORE whose payload would crash some servers, and
+// reports whether it did.
+func ReplayRestore(args [][]byte, t RDBTarget, emit func(args [][]byte)) (bool, error) {
+	return rdb.Replay(args, t, emit)
+}

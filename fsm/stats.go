@@ -1,0 +1,56 @@
+package fsm
+
+import (
+	"github.com/raftkv/raftkv/fsm/keyspace"
+)
+
+// DBStats holds the INFO statistics of one database.
+type DBStats = keyspace.Stats
+
+// Stats holds the INFO statistics of the keyspace. The counters start at 0 when the process starts.
+type Stats struct {
+	Databases []DBStats // indexed by database number
+	Bytes     int64     // keys, values and overhead; equal on every replica
+	Expired   uint64    // expired keys removed
+	Evicted   uint64    // keys evicted
+	// Hits and Misses count key lookups by reads of this node's clients.
+	Hits, Misses uint64
+}
+
+// Stats returns the keyspace statistics.
+func (m *Machine) Stats() Stats {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	s := Stats{Bytes: m.keys.Bytes(), Expired: m.expired, Evicted: m.evicted}
+	m.status.mu.Lock()
+	s.Hits, s.Misses = m.status.hits, m.status.misses
+	m.status.mu.Unlock()
+	now := m.Now()
+	for db := range keyspace.Databases {
+		s.Databases = append(s.Databases, m.keys.Stats(db, now))
+	}
+	return s
+}
+
+// ScriptStats describes the cached scripts and functions. All fields but Evicted are equal on every
+// replica.
+type ScriptStats struct {
+	Known   int   // cached scripts
+	Bytes   int64 // their size
+	Evicted int64 // scripts evicted from the cache since the process started
+
+	Libraries, Functions int
+	LibraryBytes         int64
+}
+
+// Scripts returns the script statistics.
+func (m *Machine) Scripts() ScriptStats {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	known := m.scripts.known
+	libraries := known.Libraries
+	return ScriptStats{
+		Known: known.Len(), Bytes: int64(known.Bytes()), Evicted: known.Evicted(),
+		Libraries: len(libraries.List()), Functions: libraries.Count(), LibraryBytes: int64(libraries.Bytes()),
+	}
+}
