@@ -43,13 +43,13 @@ func FuzzReplicasAgree(f *testing.F) {
 			at := Position{Index: uint64(i + 1), Term: uint64(i/10 + 1)}
 			b := found
 			if i > 0 {
-				g.memory = whole.once
+				g.memory = whole.dedup
 				b = g.batch(whole)
 				g.limit(b, whole)
 			}
 			applyBoth(t, at, b, whole, &other)
 			if i == int(cut) {
-				other.Machine = cutOff(t, whole, other.Machine)
+				other.Machine = restartFollower(t, whole, other.Machine)
 			}
 			if i%(int(entries)/6+1) == int(cut)%3 {
 				kept = append(kept, keptSnapshot{whole.Snapshot(), stream(t, other.Machine)})
@@ -105,7 +105,7 @@ func applyBoth(t *testing.T, at Position, b *entry.Batch, whole *Machine, other 
 		checkReplies(t, &p, w.Bytes())
 	}
 	other.apply(t, at, data)
-	if whole.scripts.used != other.scripts.used {
+	if whole.scripts.usageHash != other.scripts.usageHash {
 		t.Fatalf("replicas did not spend the same on one entry: %.2000q", entry.Append(nil, b))
 	}
 	if whole.Now() != other.Now() {
@@ -114,7 +114,7 @@ func applyBoth(t *testing.T, at Position, b *entry.Batch, whole *Machine, other 
 }
 
 // restartFollower restores the follower from its own snapshot.
-func cutOff(t *testing.T, whole, follower *Machine) *Machine {
+func restartFollower(t *testing.T, whole, follower *Machine) *Machine {
 	t.Helper()
 	data := stream(t, follower)
 	if own := stream(t, whole); !bytes.Equal(own, data) {
@@ -135,7 +135,7 @@ func cutOff(t *testing.T, whole, follower *Machine) *Machine {
 	if a, b := follower.Stats().Bytes, fresh.Stats().Bytes; a != b {
 		t.Fatalf("%d bytes used before a restore, %d after", a, b)
 	}
-	fresh.scripts.used = follower.scripts.used
+	fresh.scripts.usageHash = follower.scripts.usageHash
 	return fresh
 }
 
@@ -204,13 +204,13 @@ func replyLen(data []byte) int {
 // generator makes batches of commands from the declarations' syntax.
 type generator struct {
 	*rand.Rand
-	now    int64
-	ahead  int64
-	specs  []*spec.Command
-	group  spec.Group      // of the command being generated
-	byRank bool            // the command's ranges are ranks
-	memory *dedup.Memory   // the proposer's store, for session ids; nil disables prefixes
-	sent   []entry.Command // prefixed commands, for resending
+	now        int64
+	wallOffset int64
+	specs      []*spec.Command
+	group      spec.Group      // of the command being generated
+	byRank     bool            // the command's ranges are ranks
+	memory     *dedup.Store    // the proposer's store, for session ids; nil disables prefixes
+	sent       []entry.Command // prefixed commands, for resending
 }
 
 func newGenerator(seed uint64) *generator {
@@ -242,11 +242,11 @@ func (g *generator) batch(m *Machine) *entry.Batch {
 	}
 	switch g.IntN(16) {
 	case 0:
-		g.ahead = g.Int64N(200_000) - 100_000
+		g.wallOffset = g.Int64N(200_000) - 100_000
 	case 1:
-		g.ahead += g.Int64N(100) - 50
+		g.wallOffset += g.Int64N(100) - 50
 	}
-	b := &entry.Batch{Version: feature.Newest, ID: g.Uint64(), Now: g.now, Ahead: g.ahead}
+	b := &entry.Batch{Version: feature.Newest, ID: g.Uint64(), Now: g.now, Ahead: g.wallOffset}
 	switch g.IntN(20) {
 	case 0:
 		b.Now = 0 // first entry of a term
@@ -448,7 +448,7 @@ func (g *generator) argument(args [][]byte, a *spec.Argument) [][]byte {
 		}
 		return append(args, g.integer(a.Name))
 	case spec.UnixTime:
-		at := g.now + g.ahead + g.Int64N(400) - 50
+		at := g.now + g.wallOffset + g.Int64N(400) - 50
 		if g.IntN(2) == 0 {
 			at /= 1000
 		}

@@ -31,24 +31,24 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 	}
 	m.mu.Lock()
 	before := m.advance(at)
-	a := applier{m: m, at: at.Index, term: at.Term, batch: b, replies: replies, now: max(before.now, b.Now), system: before.system}
+	a := applier{m: m, index: at.Index, term: at.Term, batch: b, replies: replies, now: max(before.now, b.Now), system: before.system}
 	m.observers.collectSignals(m.keys)
-	m.shelf.Expire(a.now)
+	m.chunks.Expire(a.now)
 	a.beginChanges()
-	a.setWall(before.now)
-	m.keys.TellExpired(before.now, before.ahead, a.now)
-	a.removeDue(mostDue)
+	a.setWallOffset(before.now)
+	m.keys.EmitExpired(before.now, before.wallOffset, a.now)
+	a.removeDue(dueBeforeCommands)
 	a.openBudget()
 	for i := range b.Proposals {
-		a.proposal(i)
+		a.applyProposal(i)
 	}
 	m.observers.events.Client = 0 // no client causes the expiry below or at the start of the next entry
-	m.ahead.drop()
-	m.ahead.keys.ExpectMember(m.keys, -1) // the hint must not leak to later reads
+	m.prefetch.drop()
+	m.prefetch.keys.ExpectMember(m.keys, -1) // the hint must not leak to later reads
 	a.removeMore()
 	m.observers.deliverSignals(m.keys)
 	if before.system.Effective() >= feature.Budgets { // older versions may count steps differently
-		m.scripts.used = seed(m.scripts.used, uint64(a.budget.steps))
+		m.scripts.usageHash = seed(m.scripts.usageHash, uint64(a.budget.steps))
 	}
 	m.publish(at, a.now, a.system)
 	m.mu.Unlock()
@@ -58,25 +58,25 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 // maxRewindRemovals caps the keys an entry removes before the wall clock may move back; they have
 // expired and must not reappear. Removing this many takes a few milliseconds. The clock moves back
 // once none remain.
-const mostBack = 4096
+const maxRewindRemovals = 4096
 
 // setWallOffset adopts the leader's wall-clock offset if the entry carries it. last is the log time
 // before this entry.
-func (a *applier) setWall(last int64) {
-	if !a.hasWall() {
+func (a *applier) setWallOffset(last int64) {
+	if !a.hasWallClock() {
 		return
 	}
-	most := mostBack
+	limit := maxRewindRemovals
 	if a.system.Importing() == system.ReplicaImport { // the import may still need the expired keys
-		most = 0
+		limit = 0
 	}
-	removed, _ := a.m.keys.SetAhead(a.batch.Ahead, last, most)
+	removed, _ := a.m.keys.SetWallOffset(a.batch.Ahead, last, limit)
 	a.m.expired += uint64(removed)
 }
 
 // hasWallClock reports whether the entry carries wall-clock time. The first entry of a term has no
 // time at all.
-func (a *applier) hasWall() bool {
+func (a *applier) hasWallClock() bool {
 	return a.batch.Version >= feature.WallClock && a.version() >= feature.WallClock && a.batch.Now != 0
 }
 
@@ -90,13 +90,13 @@ func (m *Machine) Skip(at Position) {
 
 // advance panics unless at follows the applied position, and returns the state before the entry.
 // The caller must hold mu.
-func (m *Machine) advance(at Position) *shown {
+func (m *Machine) advance(at Position) *published {
 	s := m.status.load()
 	if at.Index <= s.at.Index || at.Term < s.at.Term {
 		panic(fmt.Sprintf("fsm: entry %d of term %d after entry %d of term %d", at.Index, at.Term, s.at.Index, s.at.Term))
 	}
 	if at.Term > s.at.Term { // a new leader cannot finish its predecessor's chunked proposals
-		m.shelf.Clear()
+		m.chunks.Clear()
 	}
 	return s
 }
@@ -104,7 +104,7 @@ func (m *Machine) advance(at Position) *shown {
 // applier applies the proposals of one entry while holding Machine.mu.
 type applier struct {
 	m       *Machine
-	at      uint64
+	index   uint64
 	term    uint64
 	batch   *entry.Batch   // batch.ID seeds the random numbers
 	replies []*resp.Writer // one per proposal, or nil
@@ -116,27 +116,27 @@ type applier struct {
 	// logged and local count the commands so far. They are separate because a logged command's
 	// random seed must not depend on reads, which other nodes never see.
 	logged, local uint64
-	given         int // see keyspace.View.OwnedBytes
-	waiting       waiting
-	fuses         struct{ logged, local fuse } // for the current proposal
-	atomic        bool                         // the current proposal is an EXEC
-	untrimmed     []uint64                     // sessions used by the current EXEC
-	kept          int                          // reply bytes the current EXEC added to those sessions
-	imports       *system.Import               // the import whose step is running, or nil
-	failure       error                        // error of the last command
+	ownedBytes    int // see keyspace.View.OwnedBytes
+	blocked       waitQueues
+	breakers      struct{ logged, local breaker } // for the current proposal
+	atomic        bool                            // the current proposal is an EXEC
+	untrimmed     []uint64                        // sessions used by the current EXEC
+	replyBytes    int                             // reply bytes the current EXEC added to those sessions
+	activeImport  *system.Import                  // the import whose step is running, or nil
+	lastErr       error                           // error of the last command
 }
 
-func (a *applier) proposal(i int) {
+func (a *applier) applyProposal(i int) {
 	p, w := &a.batch.Proposals[i], (*resp.Writer)(nil)
 	if a.replies != nil {
 		w = a.replies[i]
 		a.m.observers.events.Client = p.Client
 	}
-	switch piece, is := chunk.Of(p); {
+	switch c, isChunk := chunk.Of(p); {
 	case p.Ticket.Term != 0 && p.Ticket.Term != a.term && a.batch.Version >= feature.Forwarding: // stale ticket: the follower may have resent the proposal
-	case a.budget.cut.Set && (is || !p.System):
-	case is:
-		a.piece(i, piece, w)
+	case a.budget.cut.Set && (isChunk || !p.System):
+	case isChunk:
+		a.applyChunk(i, c, w)
 	case p.System:
 		for j := range p.Commands {
 			a.systemCommand(p.Commands[j].Args, w)
@@ -149,7 +149,7 @@ func (a *applier) proposal(i int) {
 // run runs client proposal p, which is at index i in the batch.
 func (a *applier) run(i int, p *entry.Proposal, w *resp.Writer) {
 	a.atomic = p.Atomic
-	a.fuses.logged, a.fuses.local = fuse{armed: p.Atomic}, fuse{armed: p.Atomic}
+	a.breakers.logged, a.breakers.local = breaker{armed: p.Atomic}, breaker{armed: p.Atomic}
 	switch {
 	case !isDB(p.DB):
 		w.Error(resp.ErrDBRange)
@@ -179,7 +179,7 @@ func (a *applier) pipeline(i int, p *entry.Proposal, w *resp.Writer) {
 				continue
 			}
 		}
-		a.admitted(i, p, j, w)
+		a.runAdmitted(i, p, j, w)
 		a.serve()
 	}
 }
@@ -200,27 +200,27 @@ func (a *applier) transaction(i int, p *entry.Proposal, w *resp.Writer) {
 		w.NullArray()
 		return
 	}
-	if !a.admitsAll(p, w) {
+	if !a.checkAttempts(p, w) {
 		return
 	}
 	w.Array(len(p.Commands))
-	a.m.changes.open()
+	a.m.changes.beginGroup()
 	for j := range p.Commands {
 		if p.Between != nil {
 			p.Between(j)
 		}
-		a.admitted(i, p, j, w)
+		a.runAdmitted(i, p, j, w)
 	}
 	if p.Between != nil {
 		p.Between(len(p.Commands))
 	}
-	a.m.changes.close()
+	a.m.changes.endGroup()
 	a.trim()
 	a.serve()
 }
 
 // runAdmitted runs command j of proposal i, unless it exceeds a limit.
-func (a *applier) admitted(i int, p *entry.Proposal, j int, w *resp.Writer) {
+func (a *applier) runAdmitted(i int, p *entry.Proposal, j int, w *resp.Writer) {
 	cmd, db := &p.Commands[j], p.DBOf(j)
 	if cmd.Read && w == nil {
 		return
@@ -234,12 +234,12 @@ func (a *applier) admitted(i int, p *entry.Proposal, j int, w *resp.Writer) {
 			return
 		}
 	}
-	a.command(db, cmd, w, a.hint(i, p, j))
+	a.runCommand(db, cmd, w, a.hint(i, p, j))
 }
 
 // hint returns the prefetch slot of command j of proposal i, or -1.
 func (a *applier) hint(i int, p *entry.Proposal, j int) int {
-	return a.m.ahead.hint(a.m.keys, p, j, a.batch.Proposals[i+1:])
+	return a.m.prefetch.hint(a.m.keys, p, j, a.batch.Proposals[i+1:])
 }
 
 // watchesHold reports whether every watched key still has its version.
@@ -255,7 +255,7 @@ func watchesHold(keys *keyspace.Space, watches []entry.Watch, now int64) bool {
 
 // runCommand runs one command. hint is its prefetch slot, or -1. empty reports that a blocking
 // command found nothing.
-func (a *applier) command(db int, cmd *entry.Command, w *resp.Writer, hint int) (empty bool) {
+func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint int) (empty bool) {
 	if cmd.Read {
 		a.local++
 	} else {
@@ -265,32 +265,32 @@ func (a *applier) command(db int, cmd *entry.Command, w *resp.Writer, hint int) 
 		w.Error(resp.ErrDBRange)
 		return false
 	}
-	t := a.in(db)
+	t := a.txnFor(db)
 	if cmd.Read {
 		t.Seed = seed(a.batch.ID, 1<<63|a.local)
 	} else {
 		t.Seed = seed(a.batch.ID, a.logged)
 	}
-	t.Hits, t.Misses, t.Given, t.Empty = 0, 0, a.given, false
-	t.Expect(&a.m.ahead.keys, hint)
-	a.m.ahead.keys.ExpectMember(a.m.keys, hint)
+	t.Hits, t.Misses, t.OwnedBytes, t.Empty = 0, 0, a.ownedBytes, false
+	t.Expect(&a.m.prefetch.keys, hint)
+	a.m.prefetch.keys.ExpectMember(a.m.keys, hint)
 	mark := w.Mark()
 	w.LongDoubles(a.version() < feature.Redis72)
-	c, err := a.m.ahead.find(&a.finder, hint, cmd.Args, a.version())
+	c, err := a.m.prefetch.find(&a.finder, hint, cmd.Args, a.version())
 	began := int64(0)
 	if w != nil && err == nil {
 		began = a.m.timer.start(c, cmd)
 	}
-	a.m.changes.open()
+	a.m.changes.beginGroup()
 	switch {
 	case err != nil:
-	case a.shutOut(c):
+	case a.blockedByImport(c):
 		err = resp.ErrImporting
 	case c.Script != nil:
 		err = a.script(c, db, cmd, w)
 		t.Empty = false // scripts never block
 	case c.Own:
-		err = a.own(c, db, cmd, w)
+		err = a.runBuiltin(c, db, cmd, w)
 	case c.Write == nil:
 		err = c.read(&t.View, cmd.Args, w)
 	case cmd.Read:
@@ -298,9 +298,9 @@ func (a *applier) command(db int, cmd *entry.Command, w *resp.Writer, hint int) 
 	default:
 		err = a.chargedWrite(c, t, cmd.Args, w)
 	}
-	a.m.changes.close()
+	a.m.changes.endGroup()
 	a.m.timer.stop(cmd, began)
-	if a.failure = err; err != nil {
+	if a.lastErr = err; err != nil {
 		writeError(w, mark, err)
 	}
 	if w != nil { // count only lookups by this node's clients
@@ -310,11 +310,11 @@ func (a *applier) command(db int, cmd *entry.Command, w *resp.Writer, hint int) 
 }
 
 // txnFor returns the entry's Txn for db.
-func (a *applier) in(db int) *keyspace.Txn {
+func (a *applier) txnFor(db int) *keyspace.Txn {
 	if a.txn == nil || a.txn.DB() != db {
 		a.txn = a.m.keys.Txn(db, a.now, 0)
-		a.txn.ClusterVersion, a.txn.Uses = a.version(), a.m.uses
-		if a.imports != nil && a.imports.Mode == system.ReplicaImport {
+		a.txn.ClusterVersion, a.txn.Uses = a.version(), a.m.access
+		if a.activeImport != nil && a.activeImport.Mode == system.ReplicaImport {
 			a.txn.ExpireNothing()
 		}
 	}
@@ -331,7 +331,7 @@ func (a *applier) systemCommand(args [][]byte, w *resp.Writer) {
 	}
 	next, err := a.system.Apply(args)
 	if err == nil && next.ClusterID() != a.system.ClusterID() {
-		err = a.found(next)
+		err = a.bootstrap(next)
 	}
 	if errors.Is(err, entry.ErrVersion) { // continuing would diverge from nodes that support the version
 		panic("fsm: " + err.Error())
@@ -340,7 +340,7 @@ func (a *applier) systemCommand(args [][]byte, w *resp.Writer) {
 		w.Error(resp.Error("ERR " + err.Error()))
 		return
 	}
-	if otherSettings(next, a.system) {
+	if settingsDiffer(next, a.system) {
 		a.m.keys.SetLimits(limits(next))
 		a.m.observers.attachNotifications(a.m.keys, next)
 	}
@@ -353,14 +353,14 @@ func (a *applier) systemCommand(args [][]byte, w *resp.Writer) {
 
 // bootstrap creates the keyspace of a new cluster. The cluster UUID determines where keys are
 // stored, so no key may exist yet.
-func (a *applier) found(next *system.State) error {
+func (a *applier) bootstrap(next *system.State) error {
 	if a.m.keys.Counter() != 0 {
 		return fmt.Errorf("a cluster cannot be founded on existing keys")
 	}
 	a.m.replace(keyspace.New(next.HashKey()), next)
-	a.m.ahead.drop() // the probes point into the old keyspace
-	a.m.keys.Signal(&a.m.observers.signals)
-	a.m.keys.Record(a.m.changes.effects)
+	a.m.prefetch.drop() // the probes point into the old keyspace
+	a.m.keys.SetSignals(&a.m.observers.signals)
+	a.m.keys.SetEffects(a.m.changes.effects)
 	a.txn = nil
 	return nil
 }

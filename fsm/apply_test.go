@@ -40,7 +40,7 @@ func TestSeveralDatabases(t *testing.T) {
 }
 
 // A transaction that reads two databases needs a tick for an expiry in either.
-func TestReadSeesWhatIsDueInEveryDatabase(t *testing.T) {
+func TestReadNeedsTickInEveryDatabase(t *testing.T) {
 	for due := range 3 {
 		r := newRig(t)
 		r.doIn(due, "SET k v PX 10")
@@ -87,7 +87,7 @@ func TestAtomicReplies(t *testing.T) {
 }
 
 // A handler's partial reply is discarded if it returns an error.
-func TestHandlerErrorTakesBackReply(t *testing.T) {
+func TestHandlerErrorDiscardsPartialReply(t *testing.T) {
 	r := newRig(t)
 	got := r.do("SET k v", "INCRBYFLOAT k 1", "SETRANGE k -1 x", "SET k w EX 0", "GET k")
 	r.want("errors", got, "+OK -ERR value is not a valid float -ERR offset is out of range -ERR invalid expire time in 'set' command $1 v")
@@ -123,14 +123,14 @@ func TestReadInBatch(t *testing.T) {
 }
 
 // The random numbers of logged commands must not depend on reads, which only the proposer runs.
-func TestReadChangesNoChance(t *testing.T) {
+func TestReadsDoNotAffectSeeds(t *testing.T) {
 	read := entry.Command{Args: words("RANDOMKEY"), Read: true}
 	write := writes("SET k v")[0]
 	var seeds [2][]uint64
 	for i, cmds := range [][]entry.Command{{write, write}, {read, write, read, read, write}} {
 		a := applier{m: New(), batch: &entry.Batch{ID: 5}, now: start}
 		for j := range cmds {
-			a.command(0, &cmds[j], &resp.Writer{}, -1)
+			a.runCommand(0, &cmds[j], &resp.Writer{}, -1)
 			if !cmds[j].Read {
 				seeds[i] = append(seeds[i], a.txn.Seed)
 			}
@@ -203,7 +203,7 @@ func TestSystemCommands(t *testing.T) {
 	r.want("clients cannot", r.do("MEMBER-DEL n1"), "-ERR unknown command 'MEMBER-DEL', with args beginning with: 'n1' ")
 }
 
-func TestFoundingNeedsNoKeys(t *testing.T) {
+func TestBootstrapRequiresEmptyKeyspace(t *testing.T) {
 	r := &rig{t: t, m: New(), now: start}
 	r.do("SET k v")
 	r.want("found", r.system(system.ClusterInit("u")), "-ERR a cluster cannot be founded on existing keys")
@@ -214,7 +214,7 @@ func TestFoundingNeedsNoKeys(t *testing.T) {
 }
 
 // Commands after CLUSTER-INIT in the same entry use the new keyspace.
-func TestFoundingAmongCommands(t *testing.T) {
+func TestBootstrapMidEntry(t *testing.T) {
 	r := &rig{t: t, m: New(), now: start}
 	got := r.apply(
 		entry.Proposal{Commands: writes("DEL k", "GET k")},

@@ -12,7 +12,7 @@ import (
 )
 
 // Await and Serving must predict what applying the command does.
-func TestServingIsTrue(t *testing.T) {
+func TestServingMatchesApply(t *testing.T) {
 	g := newGenerator(7)
 	m, index := New(), uint64(0)
 	apply := func(p entry.Proposal) string {
@@ -90,7 +90,7 @@ func TestFills(t *testing.T) {
 }
 
 // Await resolves "$" to the stream's last ID at the time of the call.
-func TestAwaitSettles(t *testing.T) {
+func TestAwaitResolvesLastID(t *testing.T) {
 	r := newRig(t)
 	r.do("XADD s 5-1 f v")
 	p := proposals([]string{"wait XREAD BLOCK 0 STREAMS s none s $ $ 7-0"})[0]

@@ -19,7 +19,7 @@ const (
 	benchEntries = 64 // enough to defeat branch prediction
 )
 
-var benchJournal = flag.Int64("journal", 16<<20, "the size of the journal in BenchmarkApply, 0 for none")
+var benchBacklog = flag.Int64("journal", 16<<20, "the size of the journal in BenchmarkApply, 0 for none")
 
 var benchValue = []byte(strings.Repeat("v", 64))
 
@@ -43,7 +43,7 @@ func BenchmarkApply(b *testing.B) {
 	for _, keys := range []int{100_000, 1_000_000} {
 		r := newRig(b)
 		fill(b, r, keys)
-		r.m.KeepChanges(*benchJournal)
+		r.m.KeepChanges(*benchBacklog)
 		for _, pipeline := range []int{1, 16, 128} {
 			rnd := rand.New(rand.NewPCG(1, 2))
 			batches := make([]*entry.Batch, benchEntries)

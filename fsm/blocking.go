@@ -15,18 +15,18 @@ type Wait = commands.Wait
 // false if the arguments are invalid, the command does not block, or the cluster version is below
 // feature.Blocking.
 func (m *Machine) Patience(args [][]byte) (timeout int64, waits bool) {
-	w, waits := m.status.load().awaited(args)
+	w, waits := m.status.load().waitFor(args)
 	return w.Timeout, waits
 }
 
 // waitFor returns what a blocking command waits for.
-func (s *shown) awaited(args [][]byte) (w Wait, waits bool) {
+func (s *published) waitFor(args [][]byte) (w Wait, waits bool) {
 	version := s.system.Effective()
 	c, err := find(args, version)
 	if err != nil || c.Waits == nil || version < feature.Blocking {
 		return w, false
 	}
-	return c.Waits(args, commands.LongestTimeout(version, s.now+s.ahead))
+	return c.Waits(args, commands.LongestTimeout(version, s.now+s.wallOffset))
 }
 
 // Await checks whether a blocking command must run now and passes the result to begin. run is true
@@ -39,7 +39,7 @@ func (m *Machine) Await(p *entry.Proposal, now int64, begin func(w *Wait, run bo
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	s := m.status.current
-	w, waits := s.awaited(p.Commands[0].Args)
+	w, waits := s.waitFor(p.Commands[0].Args)
 	if !waits || !isDB(p.DB) {
 		begin(nil, true)
 		return
@@ -57,7 +57,7 @@ func (m *Machine) Mistyped(p *entry.Proposal) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	s := m.status.current
-	w, waits := s.awaited(p.Commands[0].Args)
+	w, waits := s.waitFor(p.Commands[0].Args)
 	return waits && isDB(p.DB) && w.Mistyped(m.keys.View(p.DB, keyspace.Instant{Logged: s.now, Now: s.now}))
 }
 
@@ -79,7 +79,7 @@ type Fill struct {
 }
 
 // defaultFill is Fill.Max for a command whose arguments do not show how much it adds.
-const manyFilled = 64
+const defaultFill = 64
 
 // Fills calls fn for each key to which p may add data, judging by the arguments alone.
 func Fills(p *entry.Proposal, fn func(Fill)) {
@@ -91,21 +91,21 @@ func Fills(p *entry.Proposal, fn func(Fill)) {
 			continue
 		}
 		c, err := f.find(cmd.Args, feature.Newest)
-		c, args, err := bare(c, cmd.Args, err)
-		if err != nil || !c.fills() {
+		c, args, err := stripPrefixes(c, cmd.Args, err)
+		if err != nil || !c.canUnblock() {
 			continue
 		}
 		keys, _ = spec.Keys(keys[:0], &c.Command.Command, args)
 		for _, k := range keys {
 			if k.Flags&spec.OW != 0 || k.Flags&(spec.Insert|spec.Update) != 0 && c.Flags&spec.DenyOOM != 0 {
-				fn(Fill{p.DBOf(i), args[k.Pos], c.brings(args)})
+				fn(Fill{p.DBOf(i), args[k.Pos], c.maxUnblocked(args)})
 			}
 		}
 	}
 }
 
 // canUnblock reports whether c can add data that clients block on.
-func (c *command) fills() bool {
+func (c *command) canUnblock() bool {
 	switch c.Group {
 	case spec.List, spec.SortedSet, spec.Stream, spec.Geo, spec.Generic, spec.Server:
 		return c.Write != nil
@@ -115,7 +115,7 @@ func (c *command) fills() bool {
 
 // maxUnblocked estimates how many clients a call can unblock. LPUSH, ZADD, GEOADD and XADD all take
 // one key followed by the elements.
-func (c *command) brings(args [][]byte) int {
+func (c *command) maxUnblocked(args [][]byte) int {
 	single := len(c.Keys) == 1
 	switch {
 	case c.Group == spec.Stream || c.Group == spec.List && !single:
@@ -125,5 +125,5 @@ func (c *command) brings(args [][]byte) int {
 	case single && (c.Group == spec.SortedSet || c.Group == spec.Geo):
 		return (len(args) - 2) / 2
 	}
-	return manyFilled
+	return defaultFill
 }

@@ -34,12 +34,12 @@ func (m *Machine) Inherit(e Extras, now int64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	before := m.status.load()
-	state, err := e.onto(before.system)
+	state, err := e.applyTo(before.system)
 	if err != nil {
 		return err
 	}
 	m.keys.SetLimits(limits(state))
-	m.once.Fence(max(e.Fence, uint64(now)))
+	m.dedup.Fence(max(e.Fence, uint64(now)))
 	m.publish(before.at, before.now, state)
 	return nil
 }
@@ -57,7 +57,7 @@ func (m *Machine) Refound(uuid string, members []system.Member) error {
 		state, err = state.WithUsers(before.system.Users())
 	}
 	if err == nil {
-		state, err = state.WithSettings(before.system.Changed())
+		state, err = state.WithSettings(before.system.Overrides())
 	}
 	if err == nil {
 		state, err = state.WithImports(before.system.Imports())
@@ -70,7 +70,7 @@ func (m *Machine) Refound(uuid string, members []system.Member) error {
 	}
 	keys, old := keyspace.New(state.HashKey()), m.keys.Snapshot()
 	keys.SetCounter(old.Counter())
-	keys.LoadAhead(old.Ahead())
+	keys.LoadWallOffset(old.Ahead())
 	for _, db := range old.Databases() {
 		err := old.Each(db, func(it keyspace.Item) (err error) {
 			if it.Members != nil {
@@ -92,7 +92,7 @@ func (m *Machine) Refound(uuid string, members []system.Member) error {
 		}
 	}
 	m.replace(keys, state)
-	m.shelf.Clear()
+	m.chunks.Clear()
 	m.publish(before.at, before.now, state)
 	return nil
 }

@@ -90,7 +90,7 @@ func (a *applier) admit(p *entry.Proposal, from, to int) (fits bool, err error) 
 	b := &a.budget
 	a.measure()
 	// A proposal that was logged in chunks is deferred as a whole or not at all.
-	deferrable := a.given == 0 || !slices.ContainsFunc(p.Commands[:from], isLogged)
+	deferrable := a.ownedBytes == 0 || !slices.ContainsFunc(p.Commands[:from], isLogged)
 	if b.steps >= b.Steps && deferrable {
 		return false, nil
 	}
@@ -135,7 +135,7 @@ func (a *applier) memoryNeed(p *entry.Proposal, from, to int) (need memoryNeed) 
 		switch c, _ := a.resolve(&p.Commands[j]); {
 		case c == nil:
 		case c.Flags&spec.DenyOOM != 0:
-			if !a.repeats(p.DBOf(j), &p.Commands[j]) {
+			if !a.isDuplicate(p.DBOf(j), &p.Commands[j]) {
 				return needsMemory
 			}
 		case c.Script != nil && c.HasKeys():
@@ -153,7 +153,7 @@ func (a *applier) resolve(cmd *entry.Command) (*command, [][]byte) {
 	c, err := a.finder.find(cmd.Args, a.version())
 	args := cmd.Args
 	for err == nil && c.Words > 0 {
-		c, args, err = c.behind(args, a.version())
+		c, args, err = c.unwrap(args, a.version())
 	}
 	if err != nil {
 		return nil, nil
@@ -163,8 +163,8 @@ func (a *applier) resolve(cmd *entry.Command) (*command, [][]byte) {
 
 // isDuplicate reports whether a deduplicated command was already applied. Such a command only
 // returns the stored reply; rejecting it would wrongly tell the client that it never ran.
-func (a *applier) repeats(db int, cmd *entry.Command) bool {
-	return deduplicated(cmd.Args) && a.asker(cmd).repeats(db, cmd.Args)
+func (a *applier) isDuplicate(db int, cmd *entry.Command) bool {
+	return deduplicated(cmd.Args) && a.dedupView(cmd).isDuplicate(db, cmd.Args)
 }
 
 // checkLimits returns an error if an admitted command would exceed the transaction's step limit or
@@ -183,14 +183,14 @@ func (a *applier) checkLimits(db int, cmd *entry.Command) (err error) {
 	}
 	if err == nil && b.ceiling != 0 && isDB(db) {
 		if c, args := a.resolve(cmd); c != nil {
-			v := &a.in(db).View
+			v := &a.txnFor(db).View
 			if a.outgrows(c, v, args, b.bytes) {
 				err = resp.ErrGrowth
 			}
 			b.steps += int64(v.Searched)
 		}
 	}
-	if err != nil && a.repeats(db, cmd) {
+	if err != nil && a.isDuplicate(db, cmd) {
 		return nil
 	}
 	return err
@@ -199,7 +199,7 @@ func (a *applier) checkLimits(db int, cmd *entry.Command) (err error) {
 // checkScriptGrowth returns a lua.Limit if a script's command would exceed the ceiling. The script
 // pays for the estimate, which stops where the script's steps run out.
 func (a *applier) checkScriptGrowth(m *lua.Meter, c *command, v *keyspace.View, args [][]byte) error {
-	if a.budget.ceiling == 0 || a.imports != nil || c.Flags&spec.DenyOOM == 0 {
+	if a.budget.ceiling == 0 || a.activeImport != nil || c.Flags&spec.DenyOOM == 0 {
 		return nil
 	}
 	v.Scripted, v.StepsLeft = true, m.StepsLeft()

@@ -128,7 +128,7 @@ func TestFullKeyspaceWithinAnEntry(t *testing.T) {
 }
 
 // A command that fills the keyspace may have created the first key that can be evicted.
-func TestDeferredUntilTheLeaderHasLooked(t *testing.T) {
+func TestDeferredUntilLeaderPicksCandidates(t *testing.T) {
 	r := newRig(t)
 	got, cut := r.within(memoryBudget(1000, true), pipelineOf("SETEX big 100 "+strings.Repeat("x", 2000), "SET k v"))
 	wantEntry(t, got, cut, entry.Cut{Set: true, Command: 1}, "+OK")

@@ -10,27 +10,27 @@ import (
 // not replicated: a hit or miss affects only speed.
 type cache struct {
 	mu    sync.Mutex
-	of    *keyspace.Space // guarded by mu; versions are unique only within one keyspace
-	slots []cached        // guarded by mu; allocated by the first Put
+	space *keyspace.Space // guarded by mu; versions are unique only within one keyspace
+	slots []cacheSlot     // guarded by mu; allocated by the first Put
 }
 
-type cached struct{ version, n uint64 }
+type cacheSlot struct{ version, n uint64 }
 
 // cacheSlots is the capacity of the cache, a power of two.
 const cacheSlots = 1 << 14
 
 // cacheView implements keyspace.Cache for one keyspace.
-type cacheOf struct {
+type cacheView struct {
 	cache *cache
 	space *keyspace.Space
 }
 
 // Get implements keyspace.Cache.
-func (c *cacheOf) Get(version uint64) (n uint64, ok bool) {
+func (c *cacheView) Get(version uint64) (n uint64, ok bool) {
 	s := c.cache
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.of != c.space || s.slots == nil {
+	if s.space != c.space || s.slots == nil {
 		return 0, false
 	}
 	slot := s.slots[slotOf(version)]
@@ -38,20 +38,20 @@ func (c *cacheOf) Get(version uint64) (n uint64, ok bool) {
 }
 
 // Put implements keyspace.Cache.
-func (c *cacheOf) Put(version, n uint64) {
+func (c *cacheView) Put(version, n uint64) {
 	s := c.cache
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.of != c.space || s.slots == nil {
-		s.of, s.slots = c.space, make([]cached, cacheSlots)
+	if s.space != c.space || s.slots == nil {
+		s.space, s.slots = c.space, make([]cacheSlot, cacheSlots)
 	}
-	s.slots[slotOf(version)] = cached{version, n}
+	s.slots[slotOf(version)] = cacheSlot{version, n}
 }
 
 // clear empties the cache and drops its reference to the keyspace.
 func (s *cache) clear() {
 	s.mu.Lock()
-	s.of, s.slots = nil, nil
+	s.space, s.slots = nil, nil
 	s.mu.Unlock()
 }
 

@@ -16,9 +16,9 @@ func (m *Machine) KeepChanges(size int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	applied := m.status.load().at.Index
-	m.changes.gap(applied)
-	var j *backlog.Journal
-	if m.changes = (changes{}); size > 0 {
+	m.changes.reset(applied)
+	var j *backlog.Backlog
+	if m.changes = (changeWriter{}); size > 0 {
 		j, m.changes.log = backlog.New(size, applied, new(sync.Mutex), new(sync.Mutex))
 		m.changes.effects = keyspace.NewEffects(m.changes.log)
 	}
@@ -29,7 +29,7 @@ func (m *Machine) KeepChanges(size int64) {
 
 // Backlog returns the replication backlog, or nil if it is disabled. Restoring a snapshot does not
 // replace it. Backlog never waits for Apply.
-func (m *Machine) Journal() *backlog.Journal {
+func (m *Machine) Journal() *backlog.Backlog {
 	m.status.mu.Lock()
 	defer m.status.mu.Unlock()
 	return m.status.backlog
@@ -49,55 +49,55 @@ func (m *Machine) Follow(o backlog.Options) (*Snapshot, *backlog.Reader, error) 
 }
 
 // changeWriter writes effects to the backlog. Its methods do nothing if the backlog is disabled.
-type changes struct {
+type changeWriter struct {
 	log     *backlog.Writer
 	effects *keyspace.Effects
 	depth   int          // nesting of groups, such as a script inside a transaction
-	step    backlog.Mark // start of the outermost group
+	group   backlog.Mark // start of the outermost group
 	script  backlog.Mark // start of the running script
 }
 
 // beginChanges starts the entry in the backlog.
 func (a *applier) beginChanges() {
 	c := &a.m.changes
-	a.m.keys.Record(c.effects)
+	a.m.keys.SetEffects(c.effects)
 	if c.log == nil {
 		return
 	}
-	ahead := a.m.keys.Ahead()
-	if a.hasWall() {
+	ahead := a.m.keys.WallOffset()
+	if a.hasWallClock() {
 		ahead = a.batch.Ahead
 	}
-	c.log.Begin(a.at, a.now+ahead)
+	c.log.Begin(a.index, a.now+ahead)
 }
 
 // beginGroup starts a group of changes that replicas must apply atomically.
-func (c *changes) open() {
+func (c *changeWriter) beginGroup() {
 	if c.depth++; c.depth == 1 && c.log != nil {
-		c.step = c.log.Mark()
+		c.group = c.log.Mark()
 	}
 }
 
-func (c *changes) close() {
+func (c *changeWriter) endGroup() {
 	if c.depth--; c.depth == 0 && c.log != nil {
-		c.log.Join(c.step)
+		c.log.Join(c.group)
 	}
 }
 
-func (c *changes) beginScript() {
+func (c *changeWriter) beginScript() {
 	if c.log != nil {
 		c.script = c.log.Mark()
 	}
 }
 
-func (c *changes) undoScript() {
+func (c *changeWriter) undoScript() {
 	if c.log != nil {
 		c.log.Undo(c.script)
 	}
 }
 
 // commit makes the entries up to index visible to readers.
-func (c *changes) commit(index uint64) {
+func (c *changeWriter) commit(index uint64) {
 	if c.log != nil {
 		c.effects.End()
 		c.log.Commit(index)
@@ -105,7 +105,7 @@ func (c *changes) commit(index uint64) {
 }
 
 // reset fails all readers, because the state at index does not follow from the recorded changes.
-func (c *changes) gap(index uint64) {
+func (c *changeWriter) reset(index uint64) {
 	if c.log != nil {
 		c.log.Reset(index)
 	}
@@ -113,31 +113,31 @@ func (c *changes) gap(index uint64) {
 
 // addLibraryChanges records the difference between two sets of function libraries. FUNCTION RESTORE
 // is never propagated, because Redis 7.0 rejects payloads of later versions.
-func (c *changes) libraries(db int, before, after script.Libraries) {
+func (c *changeWriter) addLibraryChanges(db int, before, after script.Libraries) {
 	if c.log == nil {
 		return
 	}
 	function := func(words ...[]byte) {
 		c.log.Add(&backlog.Subject{DB: db}, append([][]byte{[]byte("FUNCTION")}, words...))
 	}
-	gone, come := missing(before, after), missing(after, before)
+	removed, added := subtractLibraries(before, after), subtractLibraries(after, before)
 	switch {
-	case len(gone) > 1 && len(after.List()) == 0:
+	case len(removed) > 1 && len(after.List()) == 0:
 		function([]byte("FLUSH"))
-	case len(gone) == 1 && len(come) == 1 && gone[0].Name == come[0].Name:
+	case len(removed) == 1 && len(added) == 1 && removed[0].Name == added[0].Name:
 	default: // delete first: a function may move to another library
-		for _, l := range gone {
+		for _, l := range removed {
 			function([]byte("DELETE"), []byte(l.Name))
 		}
 	}
-	for _, l := range come {
+	for _, l := range added {
 		function([]byte("LOAD"), []byte("REPLACE"), l.Code)
 	}
 }
 
 // subtractLibraries returns the libraries in these that are absent from others or have different
 // code.
-func missing(these, others script.Libraries) (list []*script.Library) {
+func subtractLibraries(these, others script.Libraries) (list []*script.Library) {
 	rest := others.List()
 	for _, l := range these.List() {
 		for len(rest) > 0 && rest[0].Name < l.Name {

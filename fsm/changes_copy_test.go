@@ -82,7 +82,7 @@ func newHistory(t *testing.T, seed uint64, fieldExpiry bool, names map[string]bo
 	if seed%5 == 4 {
 		version = feature.Newest - 1 - seed/5%3
 	}
-	h.apply(&entry.Batch{Version: feature.Newest, Now: future, Ahead: h.ahead(), Proposals: []entry.Proposal{
+	h.apply(&entry.Batch{Version: feature.Newest, Now: future, Ahead: h.wallOffset(), Proposals: []entry.Proposal{
 		{System: true, Commands: []entry.Command{system.ClusterInit("effects"), system.ClusterVersion(version)}},
 	}}, nil)
 	return h
@@ -92,18 +92,18 @@ func newHistory(t *testing.T, seed uint64, fieldExpiry bool, names map[string]bo
 // match.
 func (h *history) steady() bool { return h.seed%3 != 2 }
 
-func (h *history) ahead() int64 { return 12_345 }
+func (h *history) wallOffset() int64 { return 12_345 }
 
 // step applies one generated entry.
 func (h *history) step(to dataCopy) {
 	g := h.g
 	if h.steady() {
-		g.ahead = h.ahead()
+		g.wallOffset = h.wallOffset()
 	}
-	g.memory = h.proposer.once
+	g.memory = h.proposer.dedup
 	b := g.batch(h.proposer)
 	if h.steady() {
-		b.Ahead = h.ahead()
+		b.Ahead = h.wallOffset()
 	}
 	// Each server has its own threshold for dense HyperLogLogs.
 	b.Proposals = slices.DeleteFunc(b.Proposals, func(p entry.Proposal) bool {
@@ -179,7 +179,7 @@ func (h *history) run(to dataCopy, d detail) {
 	d.times = h.steady()
 	for i := range entries {
 		if h.step(to); i == entries/2 {
-			h.follower.Machine = cutOff(h.t, h.plain, h.follower.Machine)
+			h.follower.Machine = restartFollower(h.t, h.plain, h.follower.Machine)
 			h.its = follow(h.t, h.follower.Machine)
 		}
 		if i%40 != 39 {

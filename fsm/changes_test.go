@@ -121,7 +121,7 @@ func TestEffectsOfCommands(t *testing.T) {
 	}
 }
 
-func TestWhatAChangeTells(t *testing.T) {
+func TestChangeMetadata(t *testing.T) {
 	r := newRig(t)
 	changes := follow(t, r.m)
 	apply := func(ps ...entry.Proposal) {
@@ -220,7 +220,7 @@ func TestASnapshotMakesAGap(t *testing.T) {
 	}
 }
 
-func TestTheJournalAddsNoAllocations(t *testing.T) {
+func TestBacklogAddsNoAllocations(t *testing.T) {
 	p := entry.Proposal{Commands: writes("SET k v", "SET e v EX 100", "EXPIRE e 200", "INCR n", "HSET h f v", "HDEL h f", "SADD s a", "SPOP s",
 		"RPUSH l a", "BLPOP l 0", "XADD x MAXLEN 1 * f v", "DEL k")}
 	count := func(size int64) float64 {
@@ -239,7 +239,7 @@ func TestTheJournalAddsNoAllocations(t *testing.T) {
 
 // The feed checks a user's permissions when it receives a change, and must not see those from
 // before the entry.
-func TestChangesComeAfterTheirUsers(t *testing.T) {
+func TestUsersArePublishedBeforeChanges(t *testing.T) {
 	r := newRig(t)
 	changes, early := follow(t, r.m), ""
 	r.m.OnUsers(func(*system.Users) { early += effectsOf(t, changes) })

@@ -10,11 +10,11 @@ import (
 // applyChunk buffers one chunk of a large proposal and runs the proposal once it is complete. w
 // receives OK for an intermediate chunk and the proposal's replies for the last. If the chunk is
 // rejected, w receives nothing, and neither it nor the earlier chunks have any effect.
-func (a *applier) piece(i int, p chunk.Piece, w *resp.Writer) {
+func (a *applier) applyChunk(i int, p chunk.Piece, w *resp.Writer) {
 	if a.version() < feature.Chunks {
 		return
 	}
-	whole, taken := a.m.shelf.Put(p, a.now)
+	whole, taken := a.m.chunks.Put(p, a.now)
 	switch {
 	case !taken:
 		return
@@ -27,13 +27,13 @@ func (a *applier) piece(i int, p chunk.Piece, w *resp.Writer) {
 		w.Error(resp.Error("ERR " + err.Error()))
 		return
 	}
-	if asked := a.batch.Proposals[i].Whole; asked != nil {
-		q = weave(asked, q)
+	if original := a.batch.Proposals[i].Whole; original != nil {
+		q = restoreReads(original, q)
 	}
 	mark := w.Mark()
-	a.given = len(whole)
+	a.ownedBytes = len(whole)
 	a.run(i, q, w)
-	a.given = 0
+	a.ownedBytes = 0
 	if a.budget.cut.Set { // deferred: treat the chunk as rejected
 		w.Truncate(mark)
 	}
@@ -41,11 +41,11 @@ func (a *applier) piece(i int, p chunk.Piece, w *resp.Writer) {
 
 // restoreReads returns the proposal as this node's client sent it, including its reads. The logged
 // commands come from the log, as on every other replica.
-func weave(asked, logged *entry.Proposal) *entry.Proposal {
-	p := *asked
-	p.Commands = make([]entry.Command, len(asked.Commands))
+func restoreReads(original, logged *entry.Proposal) *entry.Proposal {
+	p := *original
+	p.Commands = make([]entry.Command, len(original.Commands))
 	next := 0
-	for i, c := range asked.Commands {
+	for i, c := range original.Commands {
 		if !c.Read {
 			c.Args, c.Caller = logged.Commands[next].Args, asLogged(c.Caller, logged.Commands[next].Caller)
 			next++
@@ -57,11 +57,11 @@ func weave(asked, logged *entry.Proposal) *entry.Proposal {
 
 // asLogged clears the caller's user if the log omits it, which happens when the proposal was split
 // before the cluster version rose.
-func asLogged(asked, logged *entry.Caller) *entry.Caller {
-	if asked == nil || len(asked.User) == 0 || logged != nil && len(logged.User) > 0 {
-		return asked
+func asLogged(original, logged *entry.Caller) *entry.Caller {
+	if original == nil || len(original.User) == 0 || logged != nil && len(logged.User) > 0 {
+		return original
 	}
-	c := *asked
+	c := *original
 	c.User = nil
 	return &c
 }
@@ -71,7 +71,7 @@ func asLogged(asked, logged *entry.Caller) *entry.Caller {
 func (m *Machine) Unfinished() (bytes int64, some bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	for _, p := range m.shelf.Parts() {
+	for _, p := range m.chunks.Parts() {
 		bytes, some = bytes+int64(len(p.Data)), true
 	}
 	return bytes, some

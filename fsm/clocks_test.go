@@ -15,7 +15,7 @@ import (
 // clockRig is a rig whose entries also have a wall clock.
 type clockRig struct {
 	*rig
-	ahead int64
+	wallOffset int64
 }
 
 func (r *clockRig) do(lines ...string) string {
@@ -25,7 +25,7 @@ func (r *clockRig) do(lines ...string) string {
 func (r *clockRig) apply(p entry.Proposal) string {
 	r.index++
 	w := resp.NewWriter(2, nil)
-	b := &entry.Batch{Version: feature.Newest, ID: r.index * 7919, Now: r.now, Ahead: r.ahead, Proposals: []entry.Proposal{p}}
+	b := &entry.Batch{Version: feature.Newest, ID: r.index * 7919, Now: r.now, Ahead: r.wallOffset, Proposals: []entry.Proposal{p}}
 	r.m.Apply(Position{Index: r.index, Term: 1}, b, []*resp.Writer{w})
 	return short(w)
 }
@@ -33,7 +33,7 @@ func (r *clockRig) apply(p entry.Proposal) string {
 const day = 24 * 3600 * 1000
 
 // An absolute deadline follows wall-clock corrections. A relative TTL and a field deadline do not.
-func TestWallClockIsPutRight(t *testing.T) {
+func TestWallClockCorrection(t *testing.T) {
 	for _, off := range []int64{day, -30 * day} {
 		t.Run(fmt.Sprint("off by ", off/day, " days"), func(t *testing.T) {
 			r := &clockRig{newRig(t), off}
@@ -43,7 +43,7 @@ func TestWallClockIsPutRight(t *testing.T) {
 				"XADD s 1-1 a b", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >")
 			r.want("while it is off", r.do("PTTL far", "PEXPIRETIME far", "HPEXPIRETIME h FIELDS 1 g"), fmt.Sprintf(":%d :%d *1 :%d", hour+100*day-start-off, hour+100*day, hour+100*day))
 
-			r.ahead, r.now = 0, r.now+5
+			r.wallOffset, r.now = 0, r.now+5
 			r.do("DEL x")
 			r.want("what it was told while it was off", r.do("PTTL relative", "HPTTL h FIELDS 2 f g", "PTTL far", "PEXPIRETIME far", "HPEXPIRETIME h FIELDS 1 g"),
 				fmt.Sprintf(":999995 *2 :999995 :%d :%d :%d *1 :%d", hour+100*day-off-r.now, hour+100*day-r.now, hour+100*day, hour+100*day-off))
@@ -63,7 +63,7 @@ func TestWallClockIsPutRight(t *testing.T) {
 // Moving the wall clock back revives no key, stored or not.
 func TestExpiredStaysExpired(t *testing.T) {
 	r := &clockRig{newRig(t), day}
-	const keys = mostBack + 1000
+	const keys = maxRewindRemovals + 1000
 	for i := range keys {
 		r.do(fmt.Sprintf("SET k%d v PXAT %d", i, start+day+10))
 	}
@@ -71,7 +71,7 @@ func TestExpiredStaysExpired(t *testing.T) {
 	r.apply(entry.Proposal{System: true, Commands: []entry.Command{system.SettingsSet(system.Value{Name: system.ActiveExpire, N: 0})}})
 	r.now += 20
 	r.want("the clock has come", r.do("DBSIZE", "HGET h f"), ":1 $-1")
-	r.ahead = 0
+	r.wallOffset = 0
 	r.want("at once behind it", r.do("DBSIZE", "HGET h f"), ":1 $-1")
 	if got := r.m.Clocks().Ahead; got != day {
 		t.Errorf("the wall clock went back to %d with keys stored that it would bring back", got)
@@ -83,17 +83,17 @@ func TestExpiredStaysExpired(t *testing.T) {
 }
 
 // Raising the cluster version to 4 does not change existing deadlines.
-func TestRaiseMovesNoDeadline(t *testing.T) {
+func TestUpgradeKeepsDeadlines(t *testing.T) {
 	r := &clockRig{rigAt(t, feature.WallClock-1), 0}
 	r.do("SET a v PX 1000", fmt.Sprint("SET b v PXAT ", start+1000), "HSET h f v g v", "HPEXPIRE h 1000 FIELDS 1 f", fmt.Sprintf("HPEXPIREAT h %d FIELDS 1 g", start+1000))
 	times := []string{"PTTL a", "PTTL b", "HPTTL h FIELDS 2 f g", "PEXPIRETIME a", "PEXPIRETIME b", "HPEXPIRETIME h FIELDS 2 f g"}
 	before := r.do(times...)
-	r.ahead = 5 * day // ignored by version 3
+	r.wallOffset = 5 * day // ignored by version 3
 	r.want("before the raise", r.do(times...), before)
-	r.ahead = 0
+	r.wallOffset = 0
 	r.apply(entry.Proposal{System: true, Commands: []entry.Command{system.ClusterVersion(feature.WallClock)}})
 	r.want("behind it", r.do(times...), before)
-	r.ahead = 5 * day
+	r.wallOffset = 5 * day
 	r.want("once a leader tells another wall clock", r.do(times[:3]...), ":1000 :1000 *2 :1000 :1000")
 	r.now += 999
 	r.want("shortly before their time", r.do("EXISTS a b h"), ":3")
@@ -109,7 +109,7 @@ func TestWatchSeesTheWallClock(t *testing.T) {
 	r.now += 10
 	r.do("DEL x")
 	watches := r.watch(0, "k", "h", "other")
-	r.ahead = 2 * day
+	r.wallOffset = 2 * day
 	for i, want := range []string{"*-1", "*-1", "*1 :0"} {
 		p := entry.Proposal{Atomic: true, Watches: watches[i : i+1], Commands: writes("DEL x")}
 		r.want(string(watches[i].Key), r.apply(p), want)
@@ -131,7 +131,7 @@ func TestWallClockMovesNoKey(t *testing.T) {
 			r.do(fmt.Sprintf("HSET h%d f v", i), fmt.Sprintf("HPEXPIREAT h%d %d FIELDS 1 f", i, start+day), fmt.Sprintf("PEXPIREAT h%d %d", i, start+day))
 		}
 		return testing.AllocsPerRun(1, func() {
-			r.ahead += 20
+			r.wallOffset += 20
 			r.do("DEL x")
 		})
 	}
@@ -160,7 +160,7 @@ func TestHashOfBothClocks(t *testing.T) {
 			r.do("HSET h f v", fmt.Sprint("PEXPIREAT h ", start+tt.key), fmt.Sprintf("HPEXPIREAT h %d FIELDS 1 f", start+tt.field))
 			r.want("both times", r.do("PEXPIRETIME h", "HPEXPIRETIME h FIELDS 1 f"), fmt.Sprintf(":%d *1 :%d", start+tt.key, start+tt.field))
 			r.apply(entry.Proposal{System: true, Commands: []entry.Command{system.SettingsSet(system.Value{Name: system.ActiveExpire, N: 0})}})
-			r.ahead = tt.ahead
+			r.wallOffset = tt.ahead
 			r.now += tt.passes - tt.atClose
 			r.want("just before", r.do("EXISTS h", "DBSIZE", "HLEN h"), ":1 :1 :1")
 			r.now += tt.atClose

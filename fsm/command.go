@@ -15,13 +15,13 @@ import (
 type command struct {
 	commands.Command
 	sub      *spec.Table[command] // subcommands of a container, or nil
-	own      ownHandler           // set for connection commands that scripts may call
+	conn     connHandler          // set for connection commands that scripts may call
 	walk     commands.Walk        // estimates the steps a script pays up front; may be nil
 	effect   commands.Effect      // how a write is recorded in the backlog
-	brief    bool                 // see isFast
+	fast     bool                 // see isFast
 	keyFirst bool                 // see keyIsFirstArg
 	before   *command             // the implementation below version From, or nil
-	turned   *spec.Command        // the declaration with the opposite Kind, if the Kind depends on the call
+	flipped  *spec.Command        // the declaration with the opposite Kind, if the Kind depends on the call
 }
 
 // table holds all data commands and is shared by all Machines. Only tests modify it.
@@ -32,12 +32,12 @@ var table = sync.OnceValue(func() *spec.Table[command] {
 func newTable(list []commands.Command) *spec.Table[command] {
 	items := make([]command, len(list))
 	for i := range list {
-		items[i].Command, items[i].brief = list[i], isBrief(&list[i].Command)
+		items[i].Command, items[i].fast = list[i], isFast(&list[i].Command)
 		items[i].keyFirst = keyIsFirstArg(&list[i].Command)
 		items[i].walk = items[i].Walk()
 		items[i].effect, _ = items[i].Effect()
 		if list[i].Turns != nil {
-			items[i].turned = turn(list[i].Command)
+			items[i].flipped = flipKind(list[i].Command)
 		}
 		if before := list[i].Before; before != nil {
 			items[i].before, _ = newTable([]commands.Command{*before}).Get([]byte(before.Name))
@@ -50,7 +50,7 @@ func newTable(list []commands.Command) *spec.Table[command] {
 }
 
 // flipKind returns c with Read and Write swapped.
-func turn(c spec.Command) *spec.Command {
+func flipKind(c spec.Command) *spec.Command {
 	if c.Kind == spec.Write {
 		c.Kind = spec.Read
 	} else {
@@ -170,7 +170,7 @@ func (m *Machine) Lookup(args [][]byte) (*spec.Command, error) {
 		return c.declare(args, m.status.version())
 	}
 	if c.Turns != nil && c.Turns(m.status.load().scripts, args) {
-		return c.turned, nil
+		return c.flipped, nil
 	}
 	return &c.Command.Command, nil
 }

@@ -35,21 +35,21 @@ func (a *applier) owner(cmd *entry.Command) []byte {
 
 // session implements RAFT.SESSION.
 func (a *applier) session(db int, cmd *entry.Command, w *resp.Writer) error {
-	asked, err := commands.ParseSession(cmd.Args)
+	req, err := commands.ParseSession(cmd.Args)
 	if err != nil {
 		return err
 	}
-	if asked.Lifetime == 0 {
-		s, ok := a.asker(cmd).session(asked.Close)
+	if req.Lifetime == 0 {
+		s, ok := a.dedupView(cmd).session(req.Close)
 		if !ok {
 			w.Int(0)
 			return nil
 		}
-		a.m.once.Close(s.ID, a.now)
+		a.m.dedup.Close(s.ID, a.now)
 		w.Int(1)
 		return nil
 	}
-	id, ok := a.m.once.Open(a.in(db).Seed, a.owner(cmd), asked.Lifetime, a.now)
+	id, ok := a.m.dedup.Open(a.txnFor(db).Seed, a.owner(cmd), req.Lifetime, a.now)
 	if !ok {
 		return resp.ErrTooManySessions
 	}
@@ -58,20 +58,22 @@ func (a *applier) session(db int, cmd *entry.Command, w *resp.Writer) error {
 }
 
 // dedupView reads the deduplication store as one owner at one time.
-type asker struct {
-	memory *dedup.Memory
-	owner  []byte
-	now    int64
+type dedupView struct {
+	store *dedup.Store
+	owner []byte
+	now   int64
 }
 
-func (a *applier) asker(cmd *entry.Command) asker { return asker{a.m.once, a.owner(cmd), a.now} }
+func (a *applier) dedupView(cmd *entry.Command) dedupView {
+	return dedupView{a.m.dedup, a.owner(cmd), a.now}
+}
 
-func (k asker) session(name []byte) (dedup.Session, bool) {
+func (k dedupView) session(name []byte) (dedup.Session, bool) {
 	id, ok := commands.SessionID(name)
 	if !ok {
 		return dedup.Session{}, false
 	}
-	return k.memory.Session(id, k.owner, k.now)
+	return k.store.Session(id, k.owner, k.now)
 }
 
 // attempt is the result of looking up a RAFT.ONCE call in its session.
@@ -82,7 +84,7 @@ type attempt struct {
 }
 
 // attempt looks up a RAFT.ONCE call. If it returns an error, the command must not run.
-func (k asker) attempt(db int, args [][]byte) (t attempt, err error) {
+func (k dedupView) attempt(db int, args [][]byte) (t attempt, err error) {
 	if t.seq, err = commands.Sequence(args[2]); err != nil {
 		return t, err
 	}
@@ -90,12 +92,12 @@ func (k asker) attempt(db int, args [][]byte) (t attempt, err error) {
 	switch {
 	case !ok:
 		return t, resp.ErrNoSession
-	case s.Forgot(t.seq):
+	case s.Dropped(t.seq):
 		return t, resp.ErrSeqTooOld
 	}
 	sum := checksum(db, args[3:])
 	t.session = s.ID
-	if t.reply, t.done = k.memory.Reply(s.ID, t.seq); t.done && t.reply.Checksum != sum {
+	if t.reply, t.done = k.store.Reply(s.ID, t.seq); t.done && t.reply.Checksum != sum {
 		return t, resp.ErrSeqReused
 	}
 	t.reply.Checksum = sum
@@ -103,8 +105,8 @@ func (k asker) attempt(db int, args [][]byte) (t attempt, err error) {
 }
 
 // once implements RAFT.ONCE.
-func (a *applier) once(cmd *entry.Command, in call, w *resp.Writer) error {
-	t, err := a.asker(cmd).attempt(in.db, cmd.Args)
+func (a *applier) once(cmd *entry.Command, in innerCall, w *resp.Writer) error {
+	t, err := a.dedupView(cmd).attempt(in.db, cmd.Args)
 	if err != nil {
 		return err
 	}
@@ -112,16 +114,16 @@ func (a *applier) once(cmd *entry.Command, in call, w *resp.Writer) error {
 		replay(t.reply, w)
 	} else {
 		// A transaction trims nothing until it ends, so cap the replies it stores.
-		if text := a.record(in, w); !a.atomic || a.kept <= dedup.MostSessionBytes {
-			t.reply.Text, a.kept = text, a.kept+len(text)
+		if text := a.record(in, w); !a.atomic || a.replyBytes <= dedup.MaxSessionBytes {
+			t.reply.Text, a.replyBytes = text, a.replyBytes+len(text)
 		}
-		a.m.once.Keep(t.session, t.seq, t.reply)
+		a.m.dedup.Put(t.session, t.seq, t.reply)
 	}
-	a.m.once.Renew(t.session, a.now)
+	a.m.dedup.Renew(t.session, a.now)
 	if a.atomic {
 		a.untrimmed = append(a.untrimmed, t.session)
 	} else {
-		a.m.once.Trim(t.session)
+		a.m.dedup.Trim(t.session)
 	}
 	return nil
 }
@@ -129,21 +131,21 @@ func (a *applier) once(cmd *entry.Command, in call, w *resp.Writer) error {
 // checkAttempts reports whether every RAFT.ONCE in a transaction may run, and writes the error if
 // not: one rejection must abort them all. The result holds for the whole transaction, because no
 // reply is dropped before trim.
-func (a *applier) admitsAll(p *entry.Proposal, w *resp.Writer) bool {
+func (a *applier) checkAttempts(p *entry.Proposal, w *resp.Writer) bool {
 	var all []attempt
 	for j := range p.Commands {
 		cmd := &p.Commands[j]
 		if cmd.Read || !isOnce(cmd.Args) || a.version() < feature.Dedup {
 			continue
 		}
-		t, err := a.asker(cmd).attempt(p.DBOf(j), cmd.Args)
+		t, err := a.dedupView(cmd).attempt(p.DBOf(j), cmd.Args)
 		if err != nil {
 			writeError(w, w.Mark(), err)
 			return false
 		}
 		all = append(all, t)
 	}
-	if clash(all) {
+	if hasConflict(all) {
 		w.Error(resp.ErrSeqReused)
 		return false
 	}
@@ -152,7 +154,7 @@ func (a *applier) admitsAll(p *entry.Proposal, w *resp.Writer) bool {
 
 // hasConflict reports whether two attempts use one sequence number for different commands. It sorts
 // all.
-func clash(all []attempt) bool {
+func hasConflict(all []attempt) bool {
 	order := func(a, b attempt) int { return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.seq, b.seq)) }
 	slices.SortFunc(all, order)
 	for i := 1; i < len(all); i++ {
@@ -163,28 +165,28 @@ func clash(all []attempt) bool {
 	return false
 }
 
-func isOnce(args [][]byte) bool { return len(args) > 3 && isCalled(args[0], commands.NameOnce) }
+func isOnce(args [][]byte) bool { return len(args) > 3 && isKeyword(args[0], commands.NameOnce) }
 
-func isCalled(word []byte, name string) bool {
+func isKeyword(word []byte, name string) bool {
 	return len(word) == len(name) && bytes.EqualFold(word, []byte(name))
 }
 
 // trim enforces the size limits of the sessions that a transaction used.
 func (a *applier) trim() {
 	for _, id := range a.untrimmed {
-		a.m.once.Trim(id)
+		a.m.dedup.Trim(id)
 	}
-	a.untrimmed, a.kept = a.untrimmed[:0], 0
+	a.untrimmed, a.replyBytes = a.untrimmed[:0], 0
 }
 
 // idempotent runs a request that has an idempotency key.
-func (a *applier) idempotent(cmd *entry.Command, in call, w *resp.Writer) error {
+func (a *applier) idempotent(cmd *entry.Command, in innerCall, w *resp.Writer) error {
 	name, sum := dedup.NameOf(a.owner(cmd), cmd.Args[1]), checksum(in.db, in.cmd.Args)
-	kept, done := a.m.once.Request(name, a.now)
+	kept, done := a.m.dedup.Request(name, a.now)
 	switch {
 	case done && kept.Checksum != sum:
 		return resp.ErrKeyReused
-	case !done && !a.m.once.TakesRequest():
+	case !done && !a.m.dedup.HasCapacity():
 		return resp.ErrTooManyIdempotencyKeys
 	}
 	w.Array(2)
@@ -194,16 +196,16 @@ func (a *applier) idempotent(cmd *entry.Command, in call, w *resp.Writer) error 
 		return nil
 	}
 	w.Int(0)
-	a.m.once.KeepRequest(name, dedup.Reply{Checksum: sum, Text: a.record(in, w)}, a.now)
+	a.m.dedup.PutRequest(name, dedup.Reply{Checksum: sum, Text: a.record(in, w)}, a.now)
 	return nil
 }
 
 // record runs a command, writes its reply to w, and returns the recording to store, or nil if it is
 // too long. The recording is identical on all replicas and valid until the next call.
-func (a *applier) record(in call, w *resp.Writer) []byte {
+func (a *applier) record(in innerCall, w *resp.Writer) []byte {
 	r := &a.m.recorder
-	r.Record(dedup.MostReply, w != nil)
-	err := a.inner(in, r)
+	r.Record(dedup.MaxReply, w != nil)
+	err := a.runInner(in, r)
 	if err != nil {
 		writeError(r, 0, err)
 	}
@@ -254,18 +256,18 @@ func (m *Machine) Repeats(user string, db int, args [][]byte) bool {
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return asker{m.once, ownerOf([]byte(user), m.status.current.system), m.status.current.now}.repeats(db, args)
+	return dedupView{m.dedup, ownerOf([]byte(user), m.status.current.system), m.status.current.now}.isDuplicate(db, args)
 }
 
 // deduplicated reports whether a command has a prefix that keeps it from being applied twice.
 func deduplicated(args [][]byte) bool {
-	return isOnce(args) || len(args) > 2 && isCalled(args[0], resp.Idempotent)
+	return isOnce(args) || len(args) > 2 && isKeyword(args[0], resp.Idempotent)
 }
 
 // isDuplicate reports whether a deduplicated command was already applied.
-func (k asker) repeats(db int, args [][]byte) bool {
+func (k dedupView) isDuplicate(db int, args [][]byte) bool {
 	if !isOnce(args) {
-		_, done := k.memory.Request(dedup.NameOf(k.owner, args[1]), k.now)
+		_, done := k.store.Request(dedup.NameOf(k.owner, args[1]), k.now)
 		return done
 	}
 	t, _ := k.attempt(db, args)

@@ -42,14 +42,14 @@ func TestEvents(t *testing.T) {
 	r.do("GET h")
 	want("a field's time", "expired 0 h")
 
-	for i := range 3 * mostDue {
+	for i := range 3 * dueBeforeCommands {
 		r.do(fmt.Sprintf("SET due%d 1 PX 1000", i))
 	}
 	told = nil
 	r.now += 1000
 	r.do("SET x 1")
-	if len(told) != 3*mostDue+1 {
-		t.Errorf("%d events came when %d keys expired and one was set", len(told), 3*mostDue)
+	if len(told) != 3*dueBeforeCommands+1 {
+		t.Errorf("%d events came when %d keys expired and one was set", len(told), 3*dueBeforeCommands)
 	}
 	told = nil
 	r.do("SWAPDB 0 1")
@@ -65,7 +65,7 @@ func TestEvents(t *testing.T) {
 }
 
 // An Expired event has no client, even if a client wrote the key last.
-func TestExpiryIsNobodysChange(t *testing.T) {
+func TestExpiryHasNoClient(t *testing.T) {
 	r := newRig(t)
 	r.apply(entry.Proposal{Client: 7, Commands: writes("SET k v PX 5")})
 	var told []int64

@@ -69,7 +69,7 @@ func (a *applier) evictTo(size int64) {
 
 func (a *applier) evictKey(key, encodedStamp []byte) {
 	stamp, _ := binary.Uvarint(encodedStamp)
-	if a.in(int(stamp%keyspace.Databases)).Evict(key, stamp/keyspace.Databases) {
+	if a.txnFor(int(stamp%keyspace.Databases)).Evict(key, stamp/keyspace.Databases) {
 		a.m.evicted++
 	}
 }
@@ -99,14 +99,14 @@ type Choice struct {
 }
 
 // WithCandidates calls fn under the read lock. fn must not retain keys or call the Machine.
-func (m *Machine) Choose(choose func(*Choices)) {
+func (m *Machine) Choose(fn func(*Choices)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	choose(&Choices{keys: m.keys, now: m.status.current.now})
+	fn(&Choices{keys: m.keys, now: m.status.current.now})
 }
 
-func (c *Choices) choice(db int, e keyspace.Entry) Choice {
-	end := c.keys.End(e)
+func (c *Choices) candidate(db int, e keyspace.Entry) Choice {
+	end := c.keys.Expiry(e)
 	return Choice{Victim{db, e.Key(), e.Version()}, int64(e.Size()), end, end != 0 && end <= c.now}
 }
 
@@ -123,12 +123,12 @@ func (c *Choices) Len(db int, volatile bool) int {
 // deadline.
 func (c *Choices) Sample(db, n int, volatile bool, fn func(Choice)) {
 	if !volatile {
-		c.keys.Neighbours(db, c.Draw(), n, func(e keyspace.Entry) { fn(c.choice(db, e)) })
+		c.keys.Sample(db, c.Draw(), n, func(e keyspace.Entry) { fn(c.candidate(db, e)) })
 		return
 	}
 	for range n {
-		if e, ok := c.keys.AnyVolatile(db, c.Draw()); ok && e.ExpireAt() != 0 {
-			fn(c.choice(db, e))
+		if e, ok := c.keys.RandomVolatile(db, c.Draw()); ok && e.ExpireAt() != 0 {
+			fn(c.candidate(db, e))
 		}
 	}
 }
@@ -137,8 +137,8 @@ func (c *Choices) Sample(db, n int, volatile bool, fn func(Choice)) {
 // clocks. It includes expired keys.
 func (c *Choices) Soonest(db, n int, fn func(Choice)) {
 	c.keys.Soonest(db, n, func(e keyspace.Entry) {
-		if one := c.choice(db, e); one.Expired || e.ExpireAt() != 0 {
-			fn(one)
+		if candidate := c.candidate(db, e); candidate.Expired || e.ExpireAt() != 0 {
+			fn(candidate)
 		}
 	})
 }
@@ -149,7 +149,7 @@ func (c *Choices) Find(db int, key []byte) (Choice, bool) {
 	if !ok {
 		return Choice{}, false
 	}
-	return c.choice(db, e), true
+	return c.candidate(db, e), true
 }
 
 // Named calls fn for each stored key that a command in ps names.
@@ -160,7 +160,7 @@ func (c *Choices) Named(ps []entry.Proposal, fn func(Choice)) {
 		for j := range ps[i].Commands {
 			args, db := ps[i].Commands[j].Args, ps[i].DBOf(j)
 			cmd, err := f.find(args, feature.Newest)
-			if cmd, args, err = bare(cmd, args, err); err != nil || ps[i].System || !isDB(db) {
+			if cmd, args, err = stripPrefixes(cmd, args, err); err != nil || ps[i].System || !isDB(db) {
 				continue
 			}
 			keys, _ = spec.Keys(keys[:0], &cmd.Command.Command, args)
@@ -174,9 +174,9 @@ func (c *Choices) Named(ps []entry.Proposal, fn func(Choice)) {
 }
 
 // SetAccessStats sets the source of the idle times and access frequencies that reads report.
-func (m *Machine) SetUses(u keyspace.Uses) {
+func (m *Machine) SetUses(u keyspace.AccessStats) {
 	m.mu.Lock()
-	m.uses = u
+	m.access = u
 	m.mu.Unlock()
 }
 

@@ -7,31 +7,31 @@ import "github.com/raftkv/raftkv/fsm/feature"
 // together. Every replica must remove the same number.
 const (
 	// dueBeforeCommands is the number removed before an entry's commands run.
-	mostDue = 128
+	dueBeforeCommands = 128
 	// dueWhenIdle is the additional number removed by an entry without commands, for about 1 ms in
 	// total. An idle leader keeps logging such entries while expired keys remain.
-	moreDue = 384
+	dueWhenIdle = 384
 	// duePerCommand is the additional number removed per logged command, so that large entries
 	// remove keys faster than they can add them.
 	duePerCommand = 2
 )
 
 // removeDue removes up to limit expired keys and fields, unless active expiry is disabled.
-func (a *applier) removeDue(most int) {
+func (a *applier) removeDue(limit int) {
 	if a.system.ExpiresActively() {
-		a.m.expired += uint64(a.m.keys.RemoveDue(a.now, most))
+		a.m.expired += uint64(a.m.keys.RemoveDue(a.now, limit))
 	}
 }
 
 // removeMore continues expiry after the entry's commands. One command can set a deadline on any
 // number of hash fields, so those are counted separately.
 func (a *applier) removeMore() {
-	a.m.once.Expire(a.now, mostDue+moreDue+duePerCommand*int(a.logged))
-	given := a.m.keys.TakeTimesGiven()
+	a.m.dedup.Expire(a.now, dueBeforeCommands+dueWhenIdle+duePerCommand*int(a.logged))
+	given := a.m.keys.TakeFieldExpiries()
 	switch {
 	case a.version() < feature.ScaledExpiry:
 	case a.logged == 0:
-		a.removeDue(moreDue)
+		a.removeDue(dueWhenIdle)
 	default:
 		a.removeDue(duePerCommand*int(a.logged) + given)
 	}

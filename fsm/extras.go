@@ -39,16 +39,16 @@ const (
 // for a caller who may run ACL LIST.
 func (s *Snapshot) Extras(withUsers bool) Extras {
 	state := s.state.System
-	e := Extras{Settings: state.Changed(), Fence: max(s.state.Once.Fence(), s.state.Index)}
+	e := Extras{Settings: state.Overrides(), Fence: max(s.state.Dedup.Fence(), s.state.Index)}
 	_, e.NeedsToken = state.Tokens()
 	if users := state.Users(); users != nil && withUsers {
 		e.Users = users.List
 	} else if users != nil {
 		e.UsersWithheld = len(users.List) > 0
 	}
-	for _, one := range s.state.Scripts.List {
-		if one.Loaded {
-			e.Scripts = append(e.Scripts, one.Text)
+	for _, sc := range s.state.Scripts.List {
+		if sc.Loaded {
+			e.Scripts = append(e.Scripts, sc.Text)
 		}
 	}
 	return e
@@ -106,7 +106,7 @@ func (e *Extras) Take(name, value string) error {
 }
 
 // applyTo returns state with e's users, settings and join-token requirement.
-func (e Extras) onto(state *system.State) (_ *system.State, err error) {
+func (e Extras) applyTo(state *system.State) (_ *system.State, err error) {
 	if len(e.Users) > 0 {
 		state, err = state.WithUsers(&system.Users{Revision: 1, List: e.Users})
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-func TestExtrasComeBackFromTheirFields(t *testing.T) {
+func TestExtrasRoundTrip(t *testing.T) {
 	want := Extras{
 		Users:    []system.User{{Name: "a\"\xff b", Rules: "on\n#00ff\n~*", Born: 1}, {Name: "default", Rules: "off", Born: 1}},
 		Settings: []system.Value{{Name: "list-max-listpack-size", N: -3}},
@@ -34,11 +34,11 @@ func TestExtrasComeBackFromTheirFields(t *testing.T) {
 func TestExtrasHaveUsersOnlyIfAsked(t *testing.T) {
 	m := New()
 	state, _ := system.NewState("id", feature.Newest, nil, nil)
-	state, err := Extras{Users: []system.User{{Name: "u", Rules: "on"}}}.onto(state)
+	state, err := Extras{Users: []system.User{{Name: "u", Rules: "on"}}}.applyTo(state)
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.once.Fence(90)
+	m.dedup.Fence(90)
 	m.publish(Position{Index: 7, Term: 1}, 0, state)
 	snap := m.Snapshot()
 	defer snap.Release()

@@ -204,13 +204,13 @@ func TestGrowthOfHashes(t *testing.T) {
 	} {
 		r := newRig(t)
 		r.do(tt.before...)
-		before, most := r.m.Bytes(), r.m.Growth(0, words(tt.line))
+		before, limit := r.m.Bytes(), r.m.Growth(0, words(tt.line))
 		if got := r.do(tt.line); strings.HasPrefix(got, "-") {
 			t.Errorf("%s: %s", tt.name, got)
 		}
 		got := r.m.Bytes() - before
-		if got < tt.least || got > most || most > 2*got+70_000 {
-			t.Errorf("%s: %d bytes were added, at least %d expected, at most %d predicted", tt.name, got, tt.least, most)
+		if got < tt.least || got > limit || limit > 2*got+70_000 {
+			t.Errorf("%s: %d bytes were added, at least %d expected, at most %d predicted", tt.name, got, tt.least, limit)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 // Startup and FUNCTION RESTORE load all libraries at once, so their total is limited. Deleting a
 // library frees capacity.
-func TestLibrariesTogether(t *testing.T) {
+func TestTotalLibraryLimits(t *testing.T) {
 	for _, tt := range []struct {
 		body string
 		fit  int

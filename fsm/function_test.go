@@ -24,7 +24,7 @@ redis.register_function{function_name = "peek", flags = {"no-writes"}, callback 
 
 // A library's variables are reset for each call. Otherwise replicas restored at different times
 // would diverge.
-func TestFunctionsForgetTheirVariables(t *testing.T) {
+func TestFunctionVariablesAreReset(t *testing.T) {
 	r := newRig(t)
 	r.want("FUNCTION LOAD", r.run("FUNCTION", "LOAD", counterLibrary), "$7 counter")
 	r.want("the first call", r.run("FCALL", "count", "1", "n"), "*2 :1 :1")
@@ -43,7 +43,7 @@ func TestFunctionsForgetTheirVariables(t *testing.T) {
 
 // Variables are also reset if loading the library produced enough garbage to trigger a memory
 // recount.
-func TestFunctionsForgetAfterACount(t *testing.T) {
+func TestFunctionVariablesAreResetAfterRecount(t *testing.T) {
 	r := newRig(t)
 	r.want("FUNCTION LOAD", r.run("FUNCTION", "LOAD", `#!lua name=l
 local state = {calls = 0}

@@ -7,8 +7,8 @@ import (
 // Upper bounds on the overhead of one argument of a write. The argument may become a key (such a
 // write has at least two arguments), or turn a short string into a long one.
 const (
-	argumentCost = 96
-	argumentPart = 8 // tables are not full, so add 1/8 of the length
+	argumentCost  = 96
+	argumentSlack = 8 // tables are not full, so add 1/8 of the length
 )
 
 // Growth returns an upper bound on how much a write would add to Bytes in the current state,
@@ -17,13 +17,13 @@ const (
 func (m *Machine) Growth(db int, args [][]byte) int64 {
 	n := int64(0)
 	for _, a := range args {
-		n += argumentCost + int64(len(a)) + int64(len(a))/argumentPart
+		n += argumentCost + int64(len(a)) + int64(len(a))/argumentSlack
 	}
 	c, err := m.status.find(args)
-	if err == nil && isRun(c) {
+	if err == nil && isImportRun(c) {
 		return importGrowth(m, args[6])
 	}
-	c, args, err = bare(c, args, err)
+	c, args, err = stripPrefixes(c, args, err)
 	if err != nil || c.Grows == nil || !isDB(db) {
 		return n
 	}

@@ -29,15 +29,15 @@ func TestGrowthIsABound(t *testing.T) {
 		if err != nil || cmd.Read || decl.Group == spec.Scripting { // a script's commands are checked individually
 			continue
 		}
-		most, before := m.Growth(0, cmd.Args), m.Stats().Bytes
+		limit, before := m.Growth(0, cmd.Args), m.Stats().Bytes
 		b := &entry.Batch{Version: feature.Newest, ID: g.Uint64(), Now: start, Proposals: []entry.Proposal{{Commands: []entry.Command{cmd}}}}
 		m.Apply(Position{uint64(i + 1), 1}, b, nil)
 		got := m.Stats().Bytes - before
 		if got != m.Bytes()-before {
 			t.Fatalf("%.80q: Bytes says %d, Stats %d", bytes.Join(cmd.Args, []byte(" ")), m.Bytes(), m.Stats().Bytes)
 		}
-		if got > most {
-			t.Errorf("%.80q added %d bytes, %d were predicted", bytes.Join(cmd.Args, []byte(" ")), got, most)
+		if got > limit {
+			t.Errorf("%.80q added %d bytes, %d were predicted", bytes.Join(cmd.Args, []byte(" ")), got, limit)
 		}
 		if got > few && decl.Flags&spec.DenyOOM == 0 && decl.Name != "SMOVE" && decl.Name != "HGETEX" && !makesPending(decl.Name) {
 			t.Errorf("%.80q added %d bytes and is not flagged DenyOOM", bytes.Join(cmd.Args, []byte(" ")), got)
@@ -104,11 +104,11 @@ func TestGrowthBeyondArguments(t *testing.T) {
 			for _, word := range tt.cmd {
 				args = append(args, []byte(word))
 			}
-			before, most := m.Bytes(), m.Growth(0, args)
+			before, limit := m.Bytes(), m.Growth(0, args)
 			apply(tt.cmd)
 			got := m.Bytes() - before
-			if got < tt.least || got > most || most > 2*got+10_000 {
-				t.Errorf("%d bytes were added, at least %d expected, at most %d predicted", got, tt.least, most)
+			if got < tt.least || got > limit || limit > 2*got+10_000 {
+				t.Errorf("%d bytes were added, at least %d expected, at most %d predicted", got, tt.least, limit)
 			}
 		})
 	}
@@ -146,12 +146,12 @@ func TestGrowthOfPending(t *testing.T) {
 		for _, word := range words {
 			args = append(args, []byte(word))
 		}
-		before, most := m.Bytes(), m.Growth(0, args)
+		before, limit := m.Bytes(), m.Growth(0, args)
 		m.Apply(at, &entry.Batch{Version: feature.Newest, Now: start, Proposals: []entry.Proposal{{Commands: []entry.Command{{Args: args}}}}}, nil)
-		if got := m.Bytes() - before; got > most {
-			t.Errorf("%.80q added %d bytes, %d were predicted", words, got, most)
+		if got := m.Bytes() - before; got > limit {
+			t.Errorf("%.80q added %d bytes, %d were predicted", words, got, limit)
 		}
-		return most, m.Bytes() - before
+		return limit, m.Bytes() - before
 	}
 	claim := []string{"XCLAIM", "s", "h", strings.Repeat("name", 1000), "0"}
 	for i := range 1000 {

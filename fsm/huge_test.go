@@ -19,22 +19,22 @@ import (
 // it from a snapshot. None of the commands may copy all of it, even right after a
 // snapshot.
 func TestHugeString(t *testing.T) {
-	const most = keyspace.MaxString
-	last := strconv.Itoa(most - 10)
+	const limit = keyspace.MaxString
+	last := strconv.Itoa(limit - 10)
 	r := newRig(t)
-	r.want("first", r.do("SETRANGE k "+last+" 01234567"), ":"+strconv.Itoa(most-2))
+	r.want("first", r.do("SETRANGE k "+last+" 01234567"), ":"+strconv.Itoa(limit-2))
 	for _, tt := range []struct{ line, want string }{
-		{"APPEND k 8", ":" + strconv.Itoa(most-1)},
-		{"SETRANGE k 5 five", ":" + strconv.Itoa(most-1)},
-		{"APPEND k 9", ":" + strconv.Itoa(most)},
+		{"APPEND k 8", ":" + strconv.Itoa(limit-1)},
+		{"SETRANGE k 5 five", ":" + strconv.Itoa(limit-1)},
+		{"APPEND k 9", ":" + strconv.Itoa(limit)},
 		{"APPEND k x", "-" + string(resp.ErrStringTooLong)},
-		{"APPEND k \"\"", ":" + strconv.Itoa(most)},
-		{"SETRANGE k " + strconv.Itoa(most) + " x", "-" + string(resp.ErrStringTooLong)},
-		{"SETRANGE k " + strconv.Itoa(most-1) + " xy", "-" + string(resp.ErrStringTooLong)},
+		{"APPEND k \"\"", ":" + strconv.Itoa(limit)},
+		{"SETRANGE k " + strconv.Itoa(limit) + " x", "-" + string(resp.ErrStringTooLong)},
+		{"SETRANGE k " + strconv.Itoa(limit-1) + " xy", "-" + string(resp.ErrStringTooLong)},
 		{"SETRANGE k 9223372036854775807 x", "-" + string(resp.ErrStringTooLong)},
-		{"SETRANGE k 300000000 middle", ":" + strconv.Itoa(most)},
-		{"SETRANGE k " + last + " 0123", ":" + strconv.Itoa(most)},
-		{"STRLEN k", ":" + strconv.Itoa(most)},
+		{"SETRANGE k 300000000 middle", ":" + strconv.Itoa(limit)},
+		{"SETRANGE k " + last + " 0123", ":" + strconv.Itoa(limit)},
+		{"STRLEN k", ":" + strconv.Itoa(limit)},
 		{"GETRANGE k -10 -1", "$10 0123456789"},
 		{"GETRANGE k 299999999 300000006", "$8 \x00middle\x00"},
 		{"OBJECT ENCODING k", "$3 raw"},
@@ -53,7 +53,7 @@ func TestHugeString(t *testing.T) {
 	if err := r.m.Read(&entry.Proposal{Commands: writes("GET k")}, r.now, w); err != nil {
 		t.Fatal(err)
 	}
-	if got := string(w.Bytes()); len(got) != most+14 || !strings.HasPrefix(got, "$536870912\r\n\x00\x00\x00\x00\x00five") || !strings.HasSuffix(got, "0123456789\r\n") {
+	if got := string(w.Bytes()); len(got) != limit+14 || !strings.HasPrefix(got, "$536870912\r\n\x00\x00\x00\x00\x00five") || !strings.HasSuffix(got, "0123456789\r\n") {
 		t.Errorf("GET answered %d bytes", len(got))
 	}
 }

@@ -20,11 +20,11 @@ const importLifetime = 24 * 60 * 60 * 1000
 
 var (
 	errImportText  = resp.Error(fmt.Sprintf("ERR an import's name, owner and position have at most %d bytes", system.MostImportText))
-	errManyImports = resp.Error(fmt.Sprintf("ERR there are %d imports already: see RAFT.IMPORT LIST", system.MostImports))
+	errManyImports = resp.Error(fmt.Sprintf("ERR there are %d imports already: see RAFT.IMPORT LIST", system.MaxImports))
 )
 
 // importCommand implements RAFT.IMPORT.
-func (a *applier) importing(sub string, args [][]byte, w *resp.Writer) error {
+func (a *applier) importCommand(sub string, args [][]byte, w *resp.Writer) error {
 	switch sub {
 	case "OPEN":
 		return a.openImport(args, w)
@@ -32,8 +32,8 @@ func (a *applier) importing(sub string, args [][]byte, w *resp.Writer) error {
 		return a.closeImport(args, w)
 	case "LIST":
 		w.Array(len(a.system.Imports()))
-		for _, one := range a.system.Imports() {
-			writeImport(w, one)
+		for _, imp := range a.system.Imports() {
+			writeImport(w, imp)
 		}
 		return nil
 	}
@@ -43,8 +43,8 @@ func (a *applier) importing(sub string, args [][]byte, w *resp.Writer) error {
 // openImport is idempotent for the current owner, which may have lost the first reply.
 func (a *applier) openImport(args [][]byte, w *resp.Writer) error {
 	name, owner := string(args[2]), string(args[3])
-	named := slices.IndexFunc(system.ImportModes, func(mode string) bool { return isCalled(args[4], mode) })
-	mode, force := system.ImportMode(named), len(args) == 6 && isCalled(args[5], "FORCE")
+	named := slices.IndexFunc(system.ImportModes, func(mode string) bool { return isKeyword(args[4], mode) })
+	mode, force := system.ImportMode(named), len(args) == 6 && isKeyword(args[5], "FORCE")
 	switch {
 	case named < 0 || len(args) > 5 && !force:
 		return resp.ErrSyntax
@@ -55,100 +55,100 @@ func (a *applier) openImport(args [][]byte, w *resp.Writer) error {
 	case mode != system.SharedImport && a.system.Importing() == system.SharedImport && !force && !a.empty():
 		return resp.ErrNotEmpty
 	}
-	a.system = a.system.WithoutImports(func(one system.Import) bool {
-		return one.Mode == system.SharedImport && one.Seen+importLifetime < a.now
+	a.system = a.system.WithoutImports(func(imp system.Import) bool {
+		return imp.Mode == system.SharedImport && imp.Seen+importLifetime < a.now
 	})
-	one, known := a.system.Import(name)
-	if !known && len(a.system.Imports()) == system.MostImports {
+	imp, exists := a.system.Import(name)
+	if !exists && len(a.system.Imports()) == system.MaxImports {
 		return errManyImports
 	}
-	if !known || mode != one.Mode || mode == system.SharedImport && owner != one.Owner {
-		one = system.Import{Name: name, Mode: mode} // the old position no longer describes the keys
+	if !exists || mode != imp.Mode || mode == system.SharedImport && owner != imp.Owner {
+		imp = system.Import{Name: name, Mode: mode} // the old position no longer describes the keys
 	}
-	if owner != one.Owner {
-		one.Owner, one.Step = owner, 0
+	if owner != imp.Owner {
+		imp.Owner, imp.Step = owner, 0
 	}
-	a.noteImport(one, w)
+	a.saveImport(imp, w)
 	return nil
 }
 
 // empty reports whether there are no keys and no functions.
 func (a *applier) empty() bool {
 	for db := range Databases {
-		if a.in(db).Len() > 0 {
+		if a.txnFor(db).Len() > 0 {
 			return false
 		}
 	}
-	return len(a.m.scripts.known.Libraries.List()) == 0
+	return len(a.m.scripts.cache.Libraries.List()) == 0
 }
 
 func (a *applier) closeImport(args [][]byte, w *resp.Writer) error {
-	one, known := a.system.Import(string(args[2]))
+	imp, exists := a.system.Import(string(args[2]))
 	switch {
 	case len(args) > 4:
 		return resp.ErrSyntax
-	case !known:
+	case !exists:
 		w.Int(0)
 		return nil
-	case len(args) == 4 && string(args[3]) != one.Owner:
+	case len(args) == 4 && string(args[3]) != imp.Owner:
 		return resp.ErrImportTaken
 	}
-	a.system = a.system.WithoutImports(func(other system.Import) bool { return other.Name == one.Name })
+	a.system = a.system.WithoutImports(func(other system.Import) bool { return other.Name == imp.Name })
 	w.Int(1)
 	return nil
 }
 
 // importStep implements CLEAR and RUN. A repeated step is acknowledged without running again.
 func (a *applier) importStep(sub string, args [][]byte, w *resp.Writer) (err error) {
-	one, known := a.system.Import(string(args[2]))
+	imp, exists := a.system.Import(string(args[2]))
 	step, isNumber := decimal.ParseInt(args[4])
 	switch {
 	case !isNumber || step < 1:
 		return resp.ErrNotInteger
 	case len(args[5]) > system.MostImportText:
 		return errImportText
-	case !known:
+	case !exists:
 		return resp.ErrNoImport
-	case string(args[3]) != one.Owner:
+	case string(args[3]) != imp.Owner:
 		return resp.ErrImportTaken
-	case uint64(step) <= one.Step:
-		writeImport(w, one)
+	case uint64(step) <= imp.Step:
+		writeImport(w, imp)
 		return nil
-	case uint64(step) > one.Step+1:
-		return resp.Error("TRYAGAIN step " + strconv.FormatUint(one.Step+1, 10) + " of this import is missing")
-	case one.Mode == system.SharedImport && a.system.Importing() != system.SharedImport:
+	case uint64(step) > imp.Step+1:
+		return resp.Error("TRYAGAIN step " + strconv.FormatUint(imp.Step+1, 10) + " of this import is missing")
+	case imp.Mode == system.SharedImport && a.system.Importing() != system.SharedImport:
 		return resp.ErrImporting
 	}
-	a.imports, a.txn = &one, nil
+	a.activeImport, a.txn = &imp, nil
 	if sub == "RUN" {
-		err = a.runWork(args[6])
+		err = a.runImportStep(args[6])
 	} else {
 		err = a.clear(args[6:])
 	}
-	a.imports, a.txn = nil, nil
+	a.activeImport, a.txn = nil, nil
 	if err == nil {
-		one.Step, one.Position = uint64(step), string(args[5])
-		a.noteImport(one, w)
+		imp.Step, imp.Position = uint64(step), string(args[5])
+		a.saveImport(imp, w)
 	}
 	return err
 }
 
 // saveImport stores imp and writes it as the reply.
-func (a *applier) noteImport(one system.Import, w *resp.Writer) {
-	one.Seen = a.now
-	a.system = a.system.WithImport(one)
-	writeImport(w, one)
+func (a *applier) saveImport(imp system.Import, w *resp.Writer) {
+	imp.Seen = a.now
+	a.system = a.system.WithImport(imp)
+	writeImport(w, imp)
 }
 
-func writeImport(w *resp.Writer, one system.Import) {
+func writeImport(w *resp.Writer, imp system.Import) {
 	w.Map(7)
 	for _, pair := range [...][2]string{
-		{"name", one.Name}, {"mode", system.ImportModes[one.Mode]}, {"position", one.Position}, {"failure", one.Failure},
+		{"name", imp.Name}, {"mode", system.ImportModes[imp.Mode]}, {"position", imp.Position}, {"failure", imp.Failure},
 	} {
 		w.BulkString(pair[0])
 		w.BulkString(pair[1])
 	}
-	for i, n := range [...]uint64{one.Step, one.Kept, one.Failed} {
+	for i, n := range [...]uint64{imp.Step, imp.Kept, imp.Failed} {
 		w.BulkString([...]string{"step", "kept", "failed"}[i])
 		w.Int(int64(n))
 	}
@@ -156,13 +156,13 @@ func writeImport(w *resp.Writer, one system.Import) {
 
 // blockedByImport reports whether an exclusive import forbids c. A script may start, but its first
 // write fails.
-func (a *applier) shutOut(c *command) bool {
-	return a.system.Importing() != system.SharedImport && a.imports == nil &&
+func (a *applier) blockedByImport(c *command) bool {
+	return a.system.Importing() != system.SharedImport && a.activeImport == nil &&
 		(c.Write != nil || c.Words > 0 || c.Container == "FUNCTION" && !c.canRead())
 }
 
 // isImportRun reports whether c is RAFT.IMPORT RUN.
-func isRun(c *command) bool { return c.Container == commands.NameImport && c.Name == "RUN" }
+func isImportRun(c *command) bool { return c.Container == commands.NameImport && c.Name == "RUN" }
 
 // clear removes keys. args are a database bitmap, the first and last slot, and a key prefix.
 func (a *applier) clear(args [][]byte) error {
@@ -172,17 +172,17 @@ func (a *applier) clear(args [][]byte) error {
 	if !ok1 || !ok2 || !ok3 || databases>>Databases != 0 || first < 0 || first > last || last >= resp.Slots {
 		return resp.ErrNotInteger
 	}
-	a.imports.Kept, a.imports.Failed, a.imports.Failure = 0, 0, ""
+	a.activeImport.Kept, a.activeImport.Failed, a.activeImport.Failure = 0, 0, ""
 	for db := range Databases {
 		switch {
 		case databases>>db&1 == 0 || a.m.keys.Stored(db) == 0:
 		case first == 0 && last == resp.Slots-1 && len(args[3]) == 0:
-			a.imported(db, "FLUSHDB")
+			a.runForImport(db, "FLUSHDB")
 		default:
 			for slot := first; slot <= last; slot++ {
-				for _, key := range a.m.keys.ListSlot(db, int(slot), a.m.keys.Stored(db), a.in(db).Logged()) {
+				for _, key := range a.m.keys.ListSlot(db, int(slot), a.m.keys.Stored(db), a.txnFor(db).Logged()) {
 					if bytes.HasPrefix(key, args[3]) {
-						a.imported(db, "DEL", key)
+						a.runForImport(db, "DEL", key)
 					}
 				}
 			}
@@ -192,50 +192,50 @@ func (a *applier) clear(args [][]byte) error {
 }
 
 // importBatchSize is the number of a step's commands decoded at a time.
-const workAtOnce = 64
+const importBatchSize = 64
 
 const (
-	errWork        resp.Error = "ERR the commands of this step are damaged"
+	errBadStep     resp.Error = "ERR the commands of this step are damaged"
 	errNotImported resp.Error = "ERR an import cannot run this command"
 )
 
 // runImportStep runs the commands of a step. Their replies are discarded, so errors are counted
 // instead.
-func (a *applier) runWork(b []byte) error {
+func (a *applier) runImportStep(b []byte) error {
 	if !work.Valid(b) {
-		return errWork
+		return errBadStep
 	}
-	fuses := a.fuses
-	a.fuses.logged = fuse{armed: true}
-	for r := work.NewReader(b); r.Next(workAtOnce); {
+	saved := a.breakers
+	a.breakers.logged = breaker{armed: true}
+	for r := work.NewReader(b); r.Next(importBatchSize); {
 		p := &entry.Proposal{Commands: r.Commands}
 		for j := range p.Commands {
 			cmd, db := &p.Commands[j], p.DBOf(j)
-			hint := a.m.ahead.hint(a.m.keys, p, j, nil)
+			hint := a.m.prefetch.hint(a.m.keys, p, j, nil)
 			if r.IfAbsent[j] && isDB(db) && a.exists(db, cmd.Args[1], hint) {
-				a.imports.Kept++
+				a.activeImport.Kept++
 				continue
 			}
-			a.importedCommand(db, cmd, hint)
+			a.applyImported(db, cmd, hint)
 		}
-		a.m.ahead.drop() // the reader reuses the commands' memory
+		a.m.prefetch.drop() // the reader reuses the commands' memory
 	}
-	a.fuses = fuses
+	a.breakers = saved
 	return nil
 }
 
 func (a *applier) exists(db int, key []byte, hint int) bool {
-	t := a.in(db)
-	t.Expect(&a.m.ahead.keys, hint)
+	t := a.txnFor(db)
+	t.Expect(&a.m.prefetch.keys, hint)
 	return t.Exists(key)
 }
 
 // runForImport runs a command on behalf of the active import.
-func (a *applier) imported(db int, name string, args ...[]byte) {
-	a.importedCommand(db, &entry.Command{Args: append([][]byte{[]byte(name)}, args...)}, -1)
+func (a *applier) runForImport(db int, name string, args ...[]byte) {
+	a.applyImported(db, &entry.Command{Args: append([][]byte{[]byte(name)}, args...)}, -1)
 }
 
-func (a *applier) importedCommand(db int, cmd *entry.Command, hint int) {
+func (a *applier) applyImported(db int, cmd *entry.Command, hint int) {
 	c, err := a.finder.find(cmd.Args, a.version())
 	switch {
 	case err != nil:
@@ -244,18 +244,18 @@ func (a *applier) importedCommand(db int, cmd *entry.Command, hint int) {
 	case c.Own || c.Kind != spec.Write || c.Flags&spec.Admin != 0:
 		err = errNotImported
 	default:
-		a.command(db, cmd, nil, hint)
-		err = a.failure
+		a.runCommand(db, cmd, nil, hint)
+		err = a.lastErr
 	}
 	if err == nil {
 		return
 	}
-	if a.imports.Failed++; a.imports.Failed == 1 {
-		a.imports.Failure = fmt.Sprintf("%.32q", cmd.Args[0])
+	if a.activeImport.Failed++; a.activeImport.Failed == 1 {
+		a.activeImport.Failure = fmt.Sprintf("%.32q", cmd.Args[0])
 		if len(cmd.Args) > 1 {
-			a.imports.Failure += fmt.Sprintf(" %.128q", cmd.Args[1])
+			a.activeImport.Failure += fmt.Sprintf(" %.128q", cmd.Args[1])
 		}
-		a.imports.Failure += fmt.Sprintf(" in database %d: %.256s", db, err)
+		a.activeImport.Failure += fmt.Sprintf(" in database %d: %.256s", db, err)
 	}
 }
 
@@ -264,7 +264,7 @@ func importGrowth(m *Machine, b []byte) (n int64) {
 	if !work.Valid(b) {
 		return 0
 	}
-	for r := work.NewReader(b); r.Next(workAtOnce); {
+	for r := work.NewReader(b); r.Next(importBatchSize); {
 		for _, cmd := range r.Commands {
 			if c, err := m.status.find(cmd.Args); err == nil && !c.Own {
 				n += m.Growth(int(cmd.OwnDB), cmd.Args)

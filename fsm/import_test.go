@@ -39,7 +39,7 @@ func (r *rig) reads(lines ...string) string {
 	return got
 }
 
-func TestStepsAreDoneOnceAndInOrder(t *testing.T) {
+func TestImportStepsApplyOnceInOrder(t *testing.T) {
 	r := newRig(t)
 	r.want("before OPEN", r.step(1, "INCR n"), refusal(resp.ErrNoImport))
 	r.do("RAFT.IMPORT OPEN i me REPLICA")
@@ -96,7 +96,7 @@ func TestHeldKeysOutliveAClockThatGoesBack(t *testing.T) {
 }
 
 // Clients cannot write during an exclusive import, because a full resync would remove their writes.
-func TestExclusiveImportShutsWritersOut(t *testing.T) {
+func TestExclusiveImportRejectsWrites(t *testing.T) {
 	r := newRig(t)
 	r.doIn(3, "SET k v")
 	r.want("with keys", r.do("RAFT.IMPORT OPEN i me EXCLUSIVE"), refusal(resp.ErrNotEmpty))
@@ -125,7 +125,7 @@ func TestImportCountsWhatItKeptAndWhatFailed(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	damaged := append(words("RAFT.IMPORT RUN i me 2 p"), append(workOf("SET half 1"), 0, 9))
-	r.want("damaged", r.apply(entry.Proposal{Commands: []entry.Command{{Args: damaged}}})[0], refusal(errWork))
+	r.want("damaged", r.apply(entry.Proposal{Commands: []entry.Command{{Args: damaged}}})[0], refusal(errBadStep))
 	r.want("nothing of it", r.reads("EXISTS half"), ":0")
 }
 
@@ -145,7 +145,7 @@ func TestClearTakesDatabasesSlotsAndAPrefix(t *testing.T) {
 func TestImportsHaveLimits(t *testing.T) {
 	r := newRig(t)
 	r.want("a long name", r.do("RAFT.IMPORT OPEN "+strings.Repeat("n", 513)+" me SHARED"), refusal(errImportText))
-	for i := range system.MostImports {
+	for i := range system.MaxImports {
 		r.do(fmt.Sprint("RAFT.IMPORT OPEN ", i, " me SHARED"))
 	}
 	r.want("one too many", r.do("RAFT.IMPORT OPEN i me SHARED"), refusal(errManyImports))
@@ -178,7 +178,7 @@ func FuzzImportsAgree(f *testing.F) {
 		for i := range uint64(80) {
 			applyBoth(t, Position{Index: i + 1, Term: 1}, b, whole, &other)
 			if i == seed%80 {
-				other.Machine = cutOff(t, whole, other.Machine)
+				other.Machine = restartFollower(t, whole, other.Machine)
 			}
 			b = g.batch(whole)
 			b.Proposals = append(b.Proposals, entry.Proposal{Commands: []entry.Command{g.importing(whole)}})
@@ -201,7 +201,7 @@ func (g *generator) importing(m *Machine) entry.Command {
 		return entry.Command{Args: words(fmt.Sprint("RAFT.IMPORT CLEAR i me ", one.Step+1, " p 3 0 ", g.IntN(resp.Slots), ` ""`))}
 	}
 	var b []byte
-	for range g.IntN(2 * workAtOnce) {
+	for range g.IntN(2 * importBatchSize) {
 		args := g.command().Args
 		b = work.Append(b, work.Command{DB: max(0, g.IntN(6)-3), IfAbsent: len(args) > 1 && g.IntN(9) == 0, Args: args})
 	}

@@ -18,24 +18,24 @@ import (
 // Machine holds the replicated state. It is safe for concurrent use, but calls to Apply, Skip and
 // Restore must be serialized in log order.
 type Machine struct {
-	status status // has its own lock
-	cache  cache  // has its own lock
-	timer  commandTimer
-	draw   func() uint64 // status.nextSeed, bound once to avoid an allocation per read
+	status   status // has its own lock
+	cache    cache  // has its own lock
+	timer    commandTimer
+	nextSeed func() uint64 // status.nextSeed, bound once to avoid an allocation per read
 
 	mu sync.RWMutex // guards the fields below
 
 	// Replicated state, together with status.current.
 	keys    *keyspace.Space
-	shelf   chunk.Shelf // incomplete chunked proposals
-	once    *dedup.Memory
+	chunks  chunk.Shelf // incomplete chunked proposals
+	dedup   *dedup.Store
 	scripts scripting
 
 	// Node-local state.
 	observers observers
-	changes   changes
-	uses      keyspace.Uses
-	ahead     prefetcher  // empty between entries
+	changes   changeWriter
+	access    keyspace.AccessStats
+	prefetch  prefetcher  // empty between entries
 	recorder  resp.Writer // records replies for deduplication
 
 	expired, evicted uint64
@@ -47,10 +47,10 @@ type Position struct{ Index, Term uint64 }
 
 // New returns an empty Machine.
 func New() *Machine {
-	m := &Machine{keys: keyspace.New([16]byte{}), once: new(dedup.Memory)}
-	m.status.current = new(shown)
-	m.draw, m.ahead.members = m.status.nextSeed, true
-	m.scripts.known = new(script.Known)
+	m := &Machine{keys: keyspace.New([16]byte{}), dedup: new(dedup.Store)}
+	m.status.current = new(published)
+	m.nextSeed, m.prefetch.members = m.status.nextSeed, true
+	m.scripts.cache = new(script.Cache)
 	return m
 }
 
@@ -65,7 +65,7 @@ func (m *Machine) replace(keys *keyspace.Space, state *system.State) {
 	m.observers.attachEvents(keys)
 	m.observers.attachNotifications(keys, state)
 	if had || keys.Counter() > 0 {
-		m.keys.TellReplaced()
+		m.keys.EmitReplaced()
 	}
 }
 
@@ -74,16 +74,16 @@ func (m *Machine) replace(keys *keyspace.Space, state *system.State) {
 func (m *Machine) publish(at Position, now int64, state *system.State) {
 	due, ok := m.keys.NextDue()
 	ok = ok && state.ExpiresActively()
-	if end, waits := m.shelf.Due(); waits && (!ok || end < due) {
+	if end, waits := m.chunks.Due(); waits && (!ok || end < due) {
 		due, ok = end, true
 	}
-	if end, some := m.once.Due(); some && (!ok || end < due) {
+	if end, some := m.dedup.Due(); some && (!ok || end < due) {
 		due, ok = end, true
 	}
 	m.observers.deliverEvents(at, state)
-	next := &shown{
-		at: at, now: now, ahead: m.keys.Ahead(), due: due, hasDue: ok,
-		bytes: m.keys.Bytes(), evictedBytes: m.evictedBytes, system: state, scripts: m.scripts.known.Catalog,
+	next := &published{
+		at: at, now: now, wallOffset: m.keys.WallOffset(), due: due, hasDue: ok,
+		bytes: m.keys.Bytes(), evictedBytes: m.evictedBytes, system: state, scripts: m.scripts.cache.Catalog,
 	}
 	old := m.status.current.system
 	m.status.mu.Lock()
@@ -116,7 +116,7 @@ func (m *Machine) ClusterID() string { return m.status.load().system.ClusterID()
 func (m *Machine) Version() uint64 { return m.status.load().system.Version() }
 
 // CheckSupported returns an error if a system command is too new for the cluster version.
-func (m *Machine) Admits(args [][]byte) error { return m.status.load().system.Admits(args) }
+func (m *Machine) Admits(args [][]byte) error { return m.status.load().system.CheckSupported(args) }
 
 // HasAccess reports whether the cluster version supports users and join tokens.
 func (m *Machine) HasAccess() bool { return m.status.load().system.HasAccess() }
@@ -181,13 +181,13 @@ func (m *Machine) CountKeysInSlot(slot int) int {
 }
 
 // KeysInSlot returns up to limit keys of database 0 in a hash slot.
-func (m *Machine) KeysInSlot(slot, most int) [][]byte {
+func (m *Machine) KeysInSlot(slot, limit int) [][]byte {
 	if slot < 0 || slot >= resp.Slots {
 		return nil
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.keys.ListSlot(0, slot, most, m.Now())
+	return m.keys.ListSlot(0, slot, limit, m.Now())
 }
 
 // Clocks holds the time of the last applied entry.
@@ -201,5 +201,5 @@ type Clocks struct {
 // Clocks returns the time of the last applied entry.
 func (m *Machine) Clocks() Clocks {
 	s := m.status.load()
-	return Clocks{s.now, s.ahead, s.system.Version()}
+	return Clocks{s.now, s.wallOffset, s.system.Version()}
 }

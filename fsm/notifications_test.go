@@ -58,7 +58,7 @@ func TestNotificationsFollowTheSetting(t *testing.T) {
 }
 
 // The node's own flag applies until the cluster has a setting.
-func TestNotificationsOfANodesOwn(t *testing.T) {
+func TestNotificationsFallBackToNodeSetting(t *testing.T) {
 	r := newRig(t)
 	told := 0
 	r.m.OnNotifications(ByEvent|keyspace.Strings, func(classes Class, _ []Notification) { told++ })

@@ -50,7 +50,7 @@ func (o *observers) systemChanged(old, next *system.State) {
 			fn(next.Users())
 		}
 	}
-	if otherSettings(next, old) || next.Version() != old.Version() || next.Importing() != old.Importing() {
+	if settingsDiffer(next, old) || next.Version() != old.Version() || next.Importing() != old.Importing() {
 		for _, fn := range o.onSettings {
 			fn(next)
 		}
@@ -89,9 +89,9 @@ func (m *Machine) Listen(fn func([]Event)) (stop func()) {
 // attachEvents makes keys collect events if there are listeners.
 func (o *observers) attachEvents(keys *keyspace.Space) {
 	if len(o.listeners) > 0 {
-		keys.Tell(&o.events)
+		keys.SetEvents(&o.events)
 	} else {
-		keys.Tell(nil)
+		keys.SetEvents(nil)
 	}
 }
 
@@ -191,13 +191,13 @@ func (m *Machine) OnSignals(w Waiters) {
 // collectSignals makes keys collect signals for one entry if a client is blocked.
 func (o *observers) collectSignals(keys *keyspace.Space) {
 	if o.waiters != nil && o.waiters.Any() {
-		keys.Signal(&o.signals)
+		keys.SetSignals(&o.signals)
 	}
 }
 
 // deliverSignals stops collecting and passes the entry's signals to the waiters.
 func (o *observers) deliverSignals(keys *keyspace.Space) {
-	keys.Signal(nil)
+	keys.SetSignals(nil)
 	if signals := o.signals.List(); len(signals) > 0 {
 		if o.waiters != nil {
 			o.waiters.Signal(signals)

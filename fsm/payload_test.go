@@ -137,10 +137,10 @@ func TestPayloads(t *testing.T) {
 func (r *rig) restore(key string, payload []byte) bool {
 	r.t.Helper()
 	args := [][]byte{[]byte("RESTORE"), []byte(key), []byte("0"), payload, []byte("REPLACE")}
-	before, most := r.m.Bytes(), r.m.Growth(0, args)
+	before, limit := r.m.Bytes(), r.m.Growth(0, args)
 	reply := r.apply(entry.Proposal{Commands: []entry.Command{{Args: args}}})[0]
-	if got := r.m.Bytes() - before; got > most {
-		r.t.Errorf("%.200q: %d bytes more, %d were predicted", payload, got, most)
+	if got := r.m.Bytes() - before; got > limit {
+		r.t.Errorf("%.200q: %d bytes more, %d were predicted", payload, got, limit)
 	}
 	return reply == "+OK"
 }

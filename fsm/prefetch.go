@@ -10,9 +10,9 @@ import (
 // prefetcher loads the keys of the next few commands into the CPU cache together; see
 // keyspace.Prefetch. It keeps the commands that it resolves, so that they are looked up only once.
 type prefetcher struct {
-	keys    keyspace.Ahead
-	slots   [keyspace.AheadMost]prefetchSlot // parallel to keys
-	next    int                              // first slot whose command has not run
+	keys    keyspace.Prefetch
+	slots   [keyspace.PrefetchSize]prefetchSlot // parallel to keys
+	next    int                                 // first slot whose command has not run
 	finder  finder
 	members bool // also prefetch collection members; only the writer may
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // unwrap resolves the command that follows prefix c, and returns it with its arguments.
-func (c *command) behind(args [][]byte, version uint64) (*command, [][]byte, error) {
+func (c *command) unwrap(args [][]byte, version uint64) (*command, [][]byte, error) {
 	args = args[c.Words:]
 	inner, err := find(args, version)
 	if inner == nil {
@@ -31,7 +31,7 @@ func (c *command) declare(args [][]byte, version uint64) (*spec.Command, error) 
 	if c.Words == 0 {
 		return &c.Command.Command, nil
 	}
-	inner, args, err := c.behind(args, version)
+	inner, args, err := c.unwrap(args, version)
 	if err != nil {
 		return nil, err
 	}
@@ -43,29 +43,29 @@ func (c *command) declare(args [][]byte, version uint64) (*spec.Command, error) 
 }
 
 // stripPrefixes takes the results of find and returns the innermost command.
-func bare(c *command, args [][]byte, err error) (*command, [][]byte, error) {
+func stripPrefixes(c *command, args [][]byte, err error) (*command, [][]byte, error) {
 	for err == nil && c.Words > 0 {
-		c, args, err = c.behind(args, feature.Newest)
+		c, args, err = c.unwrap(args, feature.Newest)
 	}
 	return c, args, err
 }
 
 // runBuiltin runs a RAFT.* command that the Machine implements itself.
-func (a *applier) own(c *command, db int, cmd *entry.Command, w *resp.Writer) error {
+func (a *applier) runBuiltin(c *command, db int, cmd *entry.Command, w *resp.Writer) error {
 	if cmd.Read {
 		return errNotARead
 	}
 	if c.Container == commands.NameImport {
-		return a.importing(c.Name, cmd.Args, w)
+		return a.importCommand(c.Name, cmd.Args, w)
 	}
 	if c.Name == commands.NameSession {
 		return a.session(db, cmd, w)
 	}
-	inner, args, err := c.behind(cmd.Args, a.version())
+	inner, args, err := c.unwrap(cmd.Args, a.version())
 	if err != nil {
 		return err
 	}
-	call := call{inner, db, &entry.Command{Args: args, Caller: cmd.Caller}}
+	call := innerCall{inner, db, &entry.Command{Args: args, Caller: cmd.Caller}}
 	switch c.Name {
 	case commands.NameFence:
 		return a.fence(call, w)
@@ -76,20 +76,20 @@ func (a *applier) own(c *command, db int, cmd *entry.Command, w *resp.Writer) er
 }
 
 // innerCall is the command that follows a prefix.
-type call struct {
+type innerCall struct {
 	c   *command
 	db  int
 	cmd *entry.Command
 }
 
 // runInner runs the command that follows a prefix.
-func (a *applier) inner(in call, w *resp.Writer) error {
-	t := a.in(in.db)
+func (a *applier) runInner(in innerCall, w *resp.Writer) error {
+	t := a.txnFor(in.db)
 	t.Uses = nil // access statistics are node-local
-	defer func() { t.Uses, t.Empty = a.m.uses, false }()
+	defer func() { t.Uses, t.Empty = a.m.access, false }()
 	switch c := in.c; {
 	case c.Own:
-		return a.own(c, in.db, in.cmd, w)
+		return a.runBuiltin(c, in.db, in.cmd, w)
 	case c.Script != nil:
 		return a.script(c, in.db, in.cmd, w)
 	case c.Write == nil:
@@ -103,10 +103,10 @@ func (a *applier) inner(in call, w *resp.Writer) error {
 
 // fence implements RAFT.FENCE. A failed command still consumes its token, because replicas that
 // discard the reply cannot tell whether a read failed.
-func (a *applier) fence(in call, w *resp.Writer) error {
-	number := a.m.once.Fence(a.at)
+func (a *applier) fence(in innerCall, w *resp.Writer) error {
+	number := a.m.dedup.Fence(a.index)
 	w.Array(2)
-	err := a.inner(in, w)
+	err := a.runInner(in, w)
 	w.Int(int64(number))
 	return err
 }

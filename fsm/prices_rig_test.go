@@ -216,15 +216,15 @@ func (c priceCase) eval(rounds int) entry.Proposal {
 		args = append(args, call...)
 	}
 	cmds := commandsOf([][]string{append(args, strconv.Itoa(rounds))})
-	cmds[0].Caller = &entry.Caller{Witness: idleWitness{}}
+	cmds[0].Caller = &entry.Caller{Witness: idleObserver{}}
 	return entry.Proposal{Commands: cmds}
 }
 
 // idleObserver makes a script do the proposing node's extra work.
-type idleWitness struct{ entry.Witness }
+type idleObserver struct{ entry.Observer }
 
-func (idleWitness) Ran(int, [][]byte, string, uint32) {}
-func (idleWitness) Published(bool, []byte, []byte)    {}
+func (idleObserver) Ran(int, [][]byte, string, uint32) {}
+func (idleObserver) Published(bool, []byte, []byte)    {}
 
 // scriptSteps applies such a command and returns its price.
 func (p *priceRig) scriptSteps(line string, eval entry.Proposal) int {

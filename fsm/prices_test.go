@@ -24,7 +24,7 @@ func TestEveryCommandHasPriceCase(t *testing.T) {
 		args := cmds[len(cmds)-1].Args
 		c, err := find(args, feature.Newest)
 		if c == nil {
-			c, err = findOwn(args)
+			c, err = findConnCommand(args)
 		}
 		if err != nil {
 			t.Fatalf("%s: %v", line, err)
@@ -46,7 +46,7 @@ func TestEveryCommandHasPriceCase(t *testing.T) {
 		}
 	}
 	check(table())
-	check(ownTable())
+	check(connTable())
 }
 
 var recordPrices = flag.Bool("record-prices", false, "write the prices of the newest cluster version to testdata")

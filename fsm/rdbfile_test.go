@@ -144,7 +144,7 @@ type writerFunc func(b []byte) error
 func (f writerFunc) Write(b []byte) (int, error) { return len(b), f(b) }
 
 // A stream's entries and pending entries are written incrementally too.
-func TestRDBStreamInPieces(t *testing.T) {
+func TestRDBWritesStreamIncrementally(t *testing.T) {
 	r := newFileRig(t, 1)
 	for range 20_000 {
 		r.write(0, "XADD", "s", "*", "f", fmt.Sprint("v", r.Uint64()))
@@ -160,7 +160,7 @@ func TestRDBStreamInPieces(t *testing.T) {
 }
 
 // Applying entries concurrently does not change the file.
-func TestRDBBesideApply(t *testing.T) {
+func TestRDBDuringApply(t *testing.T) {
 	r, g := newRig(t), newGenerator(3)
 	for round := range tier.Size(10, 30) {
 		s := r.m.Snapshot()

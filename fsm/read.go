@@ -31,7 +31,7 @@ func (m *Machine) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
 	switch {
 	case !isDB(p.DB):
 		w.Error(resp.ErrDBRange)
-	case p.Atomic && !r.unchanged(p.Watches):
+	case p.Atomic && !r.watchesHold(p.Watches):
 		w.NullArray()
 	default:
 		if p.Atomic {
@@ -46,7 +46,7 @@ func (m *Machine) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
 		return ErrTickNeeded
 	}
 	m.status.countLookups(r.hits, r.misses)
-	r.tellMissed()
+	r.notifyMisses()
 	return nil
 }
 
@@ -62,31 +62,31 @@ type reader struct {
 	client       int64
 
 	// The remaining fields are reused across proposals.
-	view   keyspace.View
-	finder finder
-	ahead  prefetcher
+	view     keyspace.View
+	finder   finder
+	prefetch prefetcher
 
-	cache cacheOf
+	cache cacheView
 
-	runner *script.Runner // nil until the first script
-	host   host
-	fuse   fuse
+	runner  *script.Runner // nil until the first script
+	host    host
+	breaker breaker
 }
 
 var readers = sync.Pool{New: func() any { return new(reader) }}
 
 // release resets r and returns it to the pool.
 func (r *reader) release() {
-	r.ahead.drop()
-	r.view.Look(nil, 0, keyspace.Instant{})
-	r.cache = cacheOf{}
+	r.prefetch.drop()
+	r.view.Reset(nil, 0, keyspace.Instant{})
+	r.cache = cacheView{}
 	r.m, r.w, r.tick, r.hits, r.misses, r.missed = nil, nil, false, 0, 0, nil
 	readers.Put(r)
 }
 
 // watchesHold reports whether the watched keys are unchanged. Expiry of a key or field counts as a
 // change only once log time reaches it, so a pending expiry requests a tick.
-func (r *reader) unchanged(watches []entry.Watch) bool {
+func (r *reader) watchesHold(watches []entry.Watch) bool {
 	for i := range watches {
 		if w := &watches[i]; isDB(w.DB) {
 			v := r.m.keys.View(w.DB, r.at)
@@ -99,8 +99,8 @@ func (r *reader) unchanged(watches []entry.Watch) bool {
 
 func (r *reader) commands(p *entry.Proposal) {
 	v := &r.view
-	r.look(p.DB)
-	r.fuse = fuse{armed: p.Atomic}
+	r.openView(p.DB)
+	r.breaker = breaker{armed: p.Atomic}
 	for i := range p.Commands {
 		if p.Commands[i].Proto != 0 {
 			r.w.SetProto(int(p.Commands[i].Proto))
@@ -110,16 +110,16 @@ func (r *reader) commands(p *entry.Proposal) {
 				r.w.Error(resp.ErrDBRange)
 				continue
 			}
-			r.done()
-			r.look(db)
+			r.closeView()
+			r.openView(db)
 		}
 		hint := -1
 		if len(p.Commands) > 1 {
-			hint = r.ahead.hint(r.m.keys, p, i, nil)
-			v.Expect(&r.ahead.keys, hint)
+			hint = r.prefetch.hint(r.m.keys, p, i, nil)
+			v.Expect(&r.prefetch.keys, hint)
 		}
 		mark := r.w.Mark()
-		c, err := r.ahead.find(&r.finder, hint, p.Commands[i].Args, v.ClusterVersion)
+		c, err := r.prefetch.find(&r.finder, hint, p.Commands[i].Args, v.ClusterVersion)
 		if err == nil {
 			began := r.m.timer.start(c, &p.Commands[i])
 			if c.Script != nil {
@@ -133,31 +133,31 @@ func (r *reader) commands(p *entry.Proposal) {
 			writeError(r.w, mark, err)
 		}
 	}
-	r.done()
+	r.closeView()
 }
 
 // openView points the view at db.
-func (r *reader) look(db int) {
-	r.view.Look(r.m.keys, db, r.at)
-	r.view.Draw, r.view.ClusterVersion = r.m.draw, r.version()
+func (r *reader) openView(db int) {
+	r.view.Reset(r.m.keys, db, r.at)
+	r.view.NextSeed, r.view.ClusterVersion = r.m.nextSeed, r.version()
 	r.w.LongDoubles(r.version() < feature.Redis72)
-	r.cache = cacheOf{&r.m.cache, r.m.keys}
-	r.view.Cache, r.view.Uses = &r.cache, r.m.uses
-	r.hear()
+	r.cache = cacheView{&r.m.cache, r.m.keys}
+	r.view.Cache, r.view.Uses = &r.cache, r.m.access
+	r.trackMisses()
 }
 
 // version returns the cluster version in effect.
 func (r *reader) version() uint64 { return r.m.status.current.system.Effective() }
 
 // closeView accumulates the view's counters and tick request.
-func (r *reader) done() {
+func (r *reader) closeView() {
 	v := &r.view
 	r.tick = r.tick || v.TickNeeded()
 	r.hits, r.misses = r.hits+v.Hits, r.misses+v.Misses
 }
 
 // trackMisses makes the view collect keymiss notifications if they are enabled.
-func (r *reader) hear() {
+func (r *reader) trackMisses() {
 	if r.m.observers.onNotify == nil || r.m.observers.classes(r.m.status.current.system)&keyspace.Misses == 0 {
 		return
 	}
@@ -166,7 +166,7 @@ func (r *reader) hear() {
 	}
 }
 
-func (r *reader) tellMissed() {
+func (r *reader) notifyMisses() {
 	if len(r.missed) > 0 {
 		r.m.observers.onNotify(r.m.observers.classes(r.m.status.current.system), r.missed)
 	}
@@ -177,7 +177,7 @@ func (r *reader) script(c *command, cmd *entry.Command) error {
 	if !c.canRead() {
 		return errNotARead
 	}
-	if r.fuse.stops(c) {
+	if r.breaker.rejects(c) {
 		return errAfterLimit
 	}
 	if r.runner == nil {
@@ -186,13 +186,13 @@ func (r *reader) script(c *command, cmd *entry.Command) error {
 	db := r.view.DB()
 	r.host.r = r
 	r.host.begin(cmd, db, r.m.status.nextSeed(), r.view.Wall()*1000)
-	ctx := script.Context{Host: &r.host, Runner: r.runner, Known: r.m.scripts.known, Limits: scriptLimits(r.m.status.current.system), ReadOnly: true}
+	ctx := script.Context{Host: &r.host, Runner: r.runner, Known: r.m.scripts.cache, Limits: scriptLimits(r.m.status.current.system), ReadOnly: true}
 	err := c.Script(&ctx, cmd.Args, r.w)
-	r.fuse.note(err)
+	r.breaker.observe(err)
 	r.host.r, r.host.cmd = nil, nil
 	if r.view.DB() != db {
-		r.done()
-		r.look(db)
+		r.closeView()
+		r.openView(db)
 	}
 	return err
 }

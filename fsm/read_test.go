@@ -224,7 +224,7 @@ func TestHitsAndMisses(t *testing.T) {
 
 // PFCOUNT's cached result must not be used for another value, or in another keyspace with the same
 // versions.
-func TestPFCountRemembersOfOneValue(t *testing.T) {
+func TestPFCountCacheIsPerValue(t *testing.T) {
 	r, other := newRig(t), newRig(t)
 	other.do("PFADD k a b c d e")
 	r.do("PFADD k a b")

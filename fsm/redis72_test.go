@@ -8,7 +8,7 @@ import (
 )
 
 // Replies and stored values follow Redis 7.0 below cluster version 4, and Redis 7.2 from then on.
-func TestFormerReplies(t *testing.T) {
+func TestRedis70Replies(t *testing.T) {
 	uneven := "ZADD z"
 	for i := range 200 {
 		uneven += fmt.Sprintf(" %d m%03d", i, i)

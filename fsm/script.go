@@ -17,12 +17,12 @@ import (
 
 // scripting is the Machine's state for logged scripts. It is guarded by Machine.mu.
 type scripting struct {
-	known  *script.Known
+	cache  *script.Cache
 	runner script.Runner
 	host   host
 	// usageHash hashes the steps and bytes that entries and scripts have used. Tests compare it
 	// across replicas, because the state itself would diverge only at a limit.
-	used uint64
+	usageHash uint64
 }
 
 // host implements script.Host for one script, either in a log entry or in a read.
@@ -30,7 +30,7 @@ type host struct {
 	a      *applier // nil in a read
 	r      *reader  // nil in a log entry
 	cmd    *entry.Command
-	rights callerRights
+	perms  permissionCache
 	db     int
 	now    int64  // result of TIME, in microseconds
 	seed   uint64 // for the script's math.random
@@ -46,23 +46,23 @@ type host struct {
 func (h *host) begin(cmd *entry.Command, db int, seed uint64, now int64) {
 	h.cmd, h.db, h.seed, h.now, h.calls, h.wrote = cmd, db, seed, now, 0, false
 	h.written, h.published = 0, 0
-	h.rights.of(cmd.Caller)
+	h.perms.load(cmd.Caller)
 }
 
 // permissionCache holds the decoded permissions of the last caller, to avoid decoding them for
 // every script.
-type callerRights struct {
-	form []byte
-	may  *permission.Rights
+type permissionCache struct {
+	encoded []byte
+	decoded *permission.Rights
 }
 
-func (r *callerRights) of(c *entry.Caller) {
-	var form []byte
+func (r *permissionCache) load(c *entry.Caller) {
+	var encoded []byte
 	if c != nil {
-		form = c.Rights
+		encoded = c.Rights
 	}
-	if !bytes.Equal(form, r.form) {
-		r.form, r.may = bytes.Clone(form), permission.Decode(form)
+	if !bytes.Equal(encoded, r.encoded) {
+		r.encoded, r.decoded = bytes.Clone(encoded), permission.Decode(encoded)
 	}
 }
 
@@ -75,54 +75,54 @@ func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer)
 		return errNotARead
 	}
 	// A local read must not trip the breaker for logged commands.
-	fuse := &a.fuses.logged
+	brk := &a.breakers.logged
 	if cmd.Read {
-		fuse = &a.fuses.local
+		brk = &a.breakers.local
 	}
-	if fuse.stops(c) {
+	if brk.rejects(c) {
 		return errAfterLimit
 	}
-	s, t := &a.m.scripts, a.in(db)
+	s, t := &a.m.scripts, a.txnFor(db)
 	s.host.a = a
 	s.host.begin(cmd, db, t.Seed, t.Wall()*1000)
-	ctx := script.Context{Host: &s.host, Runner: &s.runner, Known: s.known, At: a.at, ReadOnly: cmd.Read, Full: s.host.full(), ClusterVersion: t.ClusterVersion}
+	ctx := script.Context{Host: &s.host, Runner: &s.runner, Known: s.cache, Index: a.index, ReadOnly: cmd.Read, Full: s.host.full(), ClusterVersion: t.ClusterVersion}
 	ctx.Limits = a.scriptLimits()
 	if !cmd.Read {
-		s.host.now = s.known.Moment(s.host.now)
+		s.host.now = s.cache.NextTime(s.host.now)
 		a.m.keys.Begin()
 		a.m.changes.beginScript()
 		s.runner.Steps, s.runner.Bytes = 0, 0 // some scripting commands run no script
 	}
-	libraries := s.known.Libraries
+	libraries := s.cache.Libraries
 	err := c.Script(&ctx, cmd.Args, w)
 	if c.Container == "FUNCTION" && !c.canRead() {
-		a.m.changes.libraries(db, libraries, s.known.Libraries)
+		a.m.changes.addLibraryChanges(db, libraries, s.cache.Libraries)
 	}
-	fuse.note(err)
+	brk.observe(err)
 	if !cmd.Read {
-		a.settle(err)
+		a.finishScript(err)
 		a.budget.steps += int64(s.runner.Steps)
-		s.used = seed(s.used, uint64(s.runner.Steps)<<32^uint64(s.runner.Bytes))
+		s.usageHash = seed(s.usageHash, uint64(s.runner.Steps)<<32^uint64(s.runner.Bytes))
 	}
 	s.host.a, s.host.cmd = nil, nil
 	if a.txn != nil {
-		a.txn.Uses = a.m.uses
+		a.txn.Uses = a.m.access
 	}
 	return err
 }
 
 // finishScript rolls back a script that hit a limit. Otherwise it commits the writes and publishes
 // the messages.
-func (a *applier) settle(err error) {
+func (a *applier) finishScript(err error) {
 	h := &a.m.scripts.host
 	if isLimit(err) {
 		a.m.keys.Undo()
 		a.m.changes.undoScript()
 		a.txn = nil
 	} else {
-		a.m.keys.Keep()
+		a.m.keys.Commit()
 		for _, m := range h.messages {
-			h.witness().Published(m.shard, m.channel, m.payload)
+			h.observer().Published(m.shard, m.channel, m.payload)
 		}
 	}
 	h.messages = nil
@@ -135,13 +135,13 @@ func isLimit(err error) bool {
 
 // breaker rejects the remaining scripts of a transaction once one has hit a limit. Without it, a
 // transaction of a thousand infinite loops would stall every node for an hour.
-type fuse struct{ armed, blown bool }
+type breaker struct{ armed, tripped bool }
 
 const errAfterLimit resp.Error = "ERR script was not run: an earlier one of this transaction has reached a limit"
 
-func (f *fuse) stops(c *command) bool { return f.blown && c.HasKeys() } // only the commands that run a script take keys
+func (f *breaker) rejects(c *command) bool { return f.tripped && c.HasKeys() } // only the commands that run a script take keys
 
-func (f *fuse) note(err error) { f.blown = f.blown || f.armed && isLimit(err) }
+func (f *breaker) observe(err error) { f.tripped = f.tripped || f.armed && isLimit(err) }
 
 // full reports whether the script began while the keyspace was full and nothing could be evicted.
 func (h *host) full() bool {
@@ -160,7 +160,7 @@ const (
 func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer) error {
 	c, err := h.find(args)
 	if err == nil {
-		err = h.refuses(c, args, f)
+		err = h.checkAllowed(c, args, f)
 	}
 	if err != nil {
 		return err
@@ -179,18 +179,18 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 	v.StepsLeft = m.StepsLeft()
 	h.wrote = h.wrote || c.Kind == spec.Write
 	h.calls++
-	witness, timed := h.witness(), entry.Command{Args: args}
+	observer, timed := h.observer(), entry.Command{Args: args}
 	began := int64(0)
-	if witness != nil {
+	if observer != nil {
 		began = h.machine().timer.start(c, &timed)
 	}
 	exhausted := h.run(c, v, args, w)
-	if witness != nil && !w.Over() && !exhausted {
+	if observer != nil && !w.Over() && !exhausted {
 		h.machine().timer.stop(&timed, began)
-		h.tell(witness, args, w, timed.Took)
+		h.report(observer, args, w, timed.Took)
 	}
 	if c.Kind == spec.Write {
-		if err := h.payWrites(m); err != nil {
+		if err := h.chargeWrites(m); err != nil {
 			return err
 		}
 	}
@@ -198,7 +198,7 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 }
 
 // chargeWrites charges the script for what its last command wrote.
-func (h *host) payWrites(m *lua.Meter) error {
+func (h *host) chargeWrites(m *lua.Meter) error {
 	before := h.written
 	h.written = h.a.m.keys.Written() + h.published
 	if err := h.a.m.scripts.runner.CheckWritten(h.written); err != nil {
@@ -213,11 +213,11 @@ func (h *host) payWrites(m *lua.Meter) error {
 // view returns a view of the script's selected database.
 func (h *host) view() *keyspace.View {
 	if h.r == nil {
-		return &h.a.in(h.db).View
+		return &h.a.txnFor(h.db).View
 	}
 	if h.r.view.DB() != h.db {
-		h.r.done()
-		h.r.look(h.db)
+		h.r.closeView()
+		h.r.openView(h.db)
 	}
 	return &h.r.view
 }
@@ -245,7 +245,7 @@ func (h *host) find(args [][]byte) (*command, error) {
 	case err == nil:
 		return c, nil
 	case c == nil:
-		return findOwn(args)
+		return findConnCommand(args)
 	case c.sub != nil && len(args) > 1:
 		return nil, errNotInScripts
 	}
@@ -253,19 +253,19 @@ func (h *host) find(args [][]byte) (*command, error) {
 }
 
 // checkAllowed returns an error if the script may not run c now.
-func (h *host) refuses(c *command, args [][]byte, f script.Flags) error {
-	if h.rights.may != nil {
-		if d := h.rights.may.Check(&c.Command.Command, args); d.Reason != permission.Allowed {
-			if w := h.witness(); w != nil {
+func (h *host) checkAllowed(c *command, args [][]byte, f script.Flags) error {
+	if h.perms.decoded != nil {
+		if d := h.perms.decoded.Check(&c.Command.Command, args); d.Reason != permission.Allowed {
+			if w := h.observer(); w != nil {
 				w.Refused(args)
 			}
-			return h.rights.may.InScript(d, &c.Command.Command, args)
+			return h.perms.decoded.InScript(d, &c.Command.Command, args)
 		}
 	}
 	if f&script.NoWrites != 0 && (c.Kind == spec.Write || c.Name == "PFCOUNT") { // Redis treats PFCOUNT as a write
 		return errReadScript
 	}
-	if h.a != nil && h.a.shutOut(c) {
+	if h.a != nil && h.a.blockedByImport(c) {
 		return resp.ErrImporting
 	}
 	if c.Flags&spec.DenyOOM != 0 && h.full() && !h.wrote && f&script.AllowOOM == 0 {
@@ -282,14 +282,14 @@ func (h *host) refuses(c *command, args [][]byte, f script.Flags) error {
 // run runs c against v, and reports whether it exhausted the script's steps.
 func (h *host) run(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) (exhausted bool) {
 	if h.a != nil {
-		v.Seed, v.Given, v.Uses = seed(h.seed, h.calls), 0, nil
+		v.Seed, v.OwnedBytes, v.Uses = seed(h.seed, h.calls), 0, nil
 		v.Expect(nil, -1)
 	}
 	v.Scripted, v.Searched = true, 0
 	var err error
 	switch {
-	case c.own != nil:
-		err = c.own(h, args, w)
+	case c.conn != nil:
+		err = c.conn(h, args, w)
 	case c.Write == nil || h.a == nil:
 		err = c.read(v, args, w)
 	default:
@@ -304,16 +304,16 @@ func (h *host) run(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) 
 }
 
 // report passes a finished command to the observer.
-func (h *host) tell(witness entry.Witness, args [][]byte, w *resp.Writer, took uint32) {
+func (h *host) report(observer entry.Observer, args [][]byte, w *resp.Writer, took uint32) {
 	failure := ""
 	if reply := w.Bytes(); reply[0] == '-' {
 		failure = string(bytes.TrimSpace(reply[1:]))
 	}
-	witness.Ran(h.db, args, failure, took)
+	observer.Ran(h.db, args, failure, took)
 }
 
 // observer returns the script's observer, or nil.
-func (h *host) witness() entry.Witness {
+func (h *host) observer() entry.Observer {
 	if h.cmd.Caller == nil {
 		return nil
 	}
@@ -325,17 +325,17 @@ func (h *host) Permits(args [][]byte) (ok, known bool) {
 	c, _ := find(args, h.version()) // older binaries do not know newer commands
 	if c == nil {
 		var err error
-		if c, err = findOwn(args); err != nil {
+		if c, err = findConnCommand(args); err != nil {
 			return false, errors.Is(err, errNotFromScript)
 		}
 	}
-	reason := h.rights.may.Check(&c.Command.Command, args).Reason
+	reason := h.perms.decoded.Check(&c.Command.Command, args).Reason
 	return reason == permission.Allowed || reason == permission.DeniedPattern, true
 }
 
 // Log implements script.Host. Only the proposing node logs the line.
 func (h *host) Log(level int, text string) {
-	if w := h.witness(); w != nil {
+	if w := h.observer(); w != nil {
 		w.Logged(level, text)
 	}
 }

@@ -15,17 +15,17 @@ import (
 )
 
 // connHandler implements a connection-level command for scripts. The arity is already checked.
-type ownHandler func(h *host, args [][]byte, w *resp.Writer) error
+type connHandler func(h *host, args [][]byte, w *resp.Writer) error
 
 // connTable holds the connection-level commands that scripts may call. All others are forbidden,
 // because their replies would differ between nodes.
-var ownTable = sync.OnceValue(func() *spec.Table[command] {
+var connTable = sync.OnceValue(func() *spec.Table[command] {
 	return spec.NewTable([]command{
-		own("ECHO", "message", func(_ *host, args [][]byte, w *resp.Writer) error {
+		connCommand("ECHO", "message", func(_ *host, args [][]byte, w *resp.Writer) error {
 			w.Bulk(args[1])
 			return nil
 		}),
-		own("PING", "[message]", func(_ *host, args [][]byte, w *resp.Writer) error {
+		connCommand("PING", "[message]", func(_ *host, args [][]byte, w *resp.Writer) error {
 			switch len(args) {
 			case 1:
 				w.Simple("PONG")
@@ -36,10 +36,10 @@ var ownTable = sync.OnceValue(func() *spec.Table[command] {
 			}
 			return nil
 		}),
-		publish("PUBLISH", "channel message", false),
-		publish("SPUBLISH", "shardchannel message", true),
-		own("SELECT", "index", (*host).selectDB),
-		own("TIME", "", (*host).time),
+		publishCommand("PUBLISH", "channel message", false),
+		publishCommand("SPUBLISH", "shardchannel message", true),
+		connCommand("SELECT", "index", (*host).selectDB),
+		connCommand("TIME", "", (*host).time),
 	}, func(c *command) *spec.Command { return &c.Command.Command })
 })
 
@@ -48,8 +48,8 @@ var redisCommands = sync.OnceValue(spec.Redis72)
 
 // findConnCommand resolves a command in connTable. The error distinguishes forbidden Redis commands
 // from unknown commands.
-func findOwn(args [][]byte) (*command, error) {
-	if c, ok := ownTable().Get(args[0]); ok {
+func findConnCommand(args [][]byte) (*command, error) {
+	if c, ok := connTable().Get(args[0]); ok {
 		if !c.Accepts(len(args)) {
 			return nil, errScriptArity
 		}
@@ -74,10 +74,10 @@ const messageSize = 128
 // publishCommand declares PUBLISH or SPUBLISH. The proposing node sends the message through the
 // normal pub/sub path, which keeps all messages in one order. The reply must be deterministic, so
 // it is always 0.
-func publish(name, syntax string, shard bool) command {
-	c := own(name, syntax, func(h *host, args [][]byte, w *resp.Writer) error {
+func publishCommand(name, syntax string, shard bool) command {
+	c := connCommand(name, syntax, func(h *host, args [][]byte, w *resp.Writer) error {
 		h.published += len(args[1]) + len(args[2]) + messageSize
-		if h.witness() != nil {
+		if h.observer() != nil {
 			h.messages = append(h.messages, message{shard, bytes.Clone(args[1]), bigcopy.Append([]byte{}, args[2])})
 		}
 		w.Int(0)
@@ -87,8 +87,8 @@ func publish(name, syntax string, shard bool) command {
 	return c
 }
 
-func own(name, syntax string, run ownHandler) command {
-	return command{Command: commands.Command{Command: spec.Command{Name: name, Syntax: syntax}}, own: run}
+func connCommand(name, syntax string, run connHandler) command {
+	return command{Command: commands.Command{Command: spec.Command{Name: name, Syntax: syntax}}, conn: run}
 }
 
 // selectDB implements SELECT, which lasts until the script ends.

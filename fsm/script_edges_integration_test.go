@@ -13,7 +13,7 @@ import (
 
 // A self-referencing result stops at the depth limit, and the truncated part is charged too. A
 // follower traverses it even though it writes no reply.
-func TestTablesThatHoldThemselves(t *testing.T) {
+func TestSelfReferencingTables(t *testing.T) {
 	r := newRig(t)
 	for _, text := range []string{
 		"local t = {} for i = 1, 1000 do t[i] = t end return t",

@@ -30,7 +30,7 @@ func TestEveryFunctionPays(t *testing.T) {
 	letters, zeros := strings.Repeat("x", 400_000), strings.Repeat("0", 400_000)
 	for _, name := range names {
 		for _, args := range []string{"s", "z", "s, same", "z, 16", "false, s", "t", "t, s", "{err = s}", "1, unpack(t)", "'del', unpack(t)"} {
-			r.paysItsWay(large+"while true do pcall(function() "+name+"("+args+") end) end", letters, letters, zeros)
+			r.checkCharged(large+"while true do pcall(function() "+name+"("+args+") end) end", letters, letters, zeros)
 		}
 	}
 }
@@ -55,7 +55,7 @@ func TestCommandsPay(t *testing.T) {
 		"'geosearch', 'zset', 'fromlonlat', 0, 0, 'byradius', 9000, 'km', 'count', 1", "'zrangebyscore', 'zset', '-inf', 'inf', 'limit', 19999, 1",
 		"'sort', 'list', 'limit', 0, 1", "'scan', 0, 'count', 1e6, 'match', 'x*'", "'scan', 0, 'count', 1, 'count', 1e6, 'match', 'x*'",
 	} {
-		r.paysItsWay(helpers+"for i = 1, 1e9 do redis.call("+call+") end", strings.Repeat("x", 1e6))
+		r.checkCharged(helpers+"for i = 1, 1e9 do redis.call("+call+") end", strings.Repeat("x", 1e6))
 		if now := r.m.Bytes(); now != before {
 			t.Fatalf("%s: the keys had %d bytes, and have %d now", call, before, now)
 		}

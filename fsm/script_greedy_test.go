@@ -44,7 +44,7 @@ func usualStep(t testing.TB) time.Duration {
 }
 
 // checkCharged checks that a script hits a limit before it uses much more than the limits allow.
-func (r *rig) paysItsWay(text string, args ...string) {
+func (r *rig) checkCharged(text string, args ...string) {
 	r.t.Helper()
 	const slack = 50
 	limits := r.m.scripts.runner.Limits
@@ -65,18 +65,18 @@ func TestSearchesPay(t *testing.T) {
 	r := newRig(t)
 	r.m.scripts.runner = script.Runner{Limits: lua.Limits{Steps: 600_000, Memory: 32 << 20}}
 	long, unit := strings.Repeat("x", 8e6), "ab"+strings.Repeat("x", 18)
-	r.paysItsWay("while true do string.find('', ARGV[1]) end", long[:1e5]+".")
-	r.paysItsWay("while true do string.match('', ARGV[1]) end", long)
-	r.paysItsWay("while true do string.format('%.1s', ARGV[1]) end", long)
-	r.paysItsWay("while true do string.find(ARGV[1], ARGV[2], 1, true) end", strings.Repeat(unit, 1e5), strings.Repeat(unit, 5e4)+"z")
+	r.checkCharged("while true do string.find('', ARGV[1]) end", long[:1e5]+".")
+	r.checkCharged("while true do string.match('', ARGV[1]) end", long)
+	r.checkCharged("while true do string.format('%.1s', ARGV[1]) end", long)
+	r.checkCharged("while true do string.find(ARGV[1], ARGV[2], 1, true) end", strings.Repeat(unit, 1e5), strings.Repeat(unit, 5e4)+"z")
 }
 
 // Raising an error scans the code and the stack for names and lines.
 func TestErrorsPay(t *testing.T) {
 	r := newRig(t)
 	r.m.scripts.runner = script.Runner{Limits: lua.Limits{Steps: 1_000_000, Memory: 4 << 20}}
-	r.paysItsWay("local function f(n) if n > 0 then f(n - 1) end while true do pcall(error, 'x', 1e6) end end f(16000)")
-	r.paysItsWay("local function f(t) t." + strings.Repeat("x", 500_000) + "() end while true do pcall(f, {}) end")
+	r.checkCharged("local function f(n) if n > 0 then f(n - 1) end while true do pcall(error, 'x', 1e6) end end f(16000)")
+	r.checkCharged("local function f(t) t." + strings.Repeat("x", 500_000) + "() end while true do pcall(f, {}) end")
 }
 
 // large makes keys of all types with 20,000 members each.

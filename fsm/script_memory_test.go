@@ -29,7 +29,7 @@ func TestLargeRunsLeaveNothing(t *testing.T) {
 
 // A substring is charged at its own length, so it must not keep its parent string alive, even
 // indirectly.
-func TestPiecesHoldNoLongStrings(t *testing.T) {
+func TestSubstringsDoNotPinParents(t *testing.T) {
 	r := newRig(t)
 	before, during := heapInUse(), int64(0)
 	cmd := entry.Command{Args: [][]byte{[]byte("EVAL"), []byte(`
@@ -49,7 +49,7 @@ func TestPiecesHoldNoLongStrings(t *testing.T) {
 
 // onLog is an observer that runs a function when the script calls redis.log.
 type onLog struct {
-	entry.Witness
+	entry.Observer
 	do func()
 }
 

@@ -11,7 +11,7 @@ import (
 
 // Reads run scripts concurrently with each other and with Apply, including restored scripts that
 // are not compiled yet. Run with -race.
-func TestScriptsReadTogether(t *testing.T) {
+func TestConcurrentReadScripts(t *testing.T) {
 	r := newRig(t)
 	var texts []string
 	for i := range 20 {

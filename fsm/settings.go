@@ -16,7 +16,7 @@ func (m *Machine) Setting(name string) int64 { return m.status.load().system.Set
 // limits returns the encoding thresholds from the cluster settings.
 func limits(s *system.State) keyspace.Limits {
 	l := keyspace.DefaultLimits
-	if len(s.Changed()) == 0 {
+	if len(s.Overrides()) == 0 {
 		return l
 	}
 	l.Hash.Entries = int(s.Setting("hash-max-listpack-entries"))
@@ -47,6 +47,6 @@ func scriptLimits(s *system.State) script.Limits {
 	return l
 }
 
-func otherSettings(a, b *system.State) bool {
-	return a != b && !slices.Equal(a.Changed(), b.Changed())
+func settingsDiffer(a, b *system.State) bool {
+	return a != b && !slices.Equal(a.Overrides(), b.Overrides())
 }

@@ -29,9 +29,9 @@ func TestSmallFormsAreBounded(t *testing.T) {
 		{"sorted set", func(i int) []string { return []string{"1", strconv.Itoa(i)} }, "ZADD", 1 << 13, 1<<13 + 1, "$8 listpack", "$8 skiplist"},
 		{"integers", func(i int) []string { return []string{strconv.Itoa(i)} }, "SADD", 1 << 16, 1<<16 + 1, "$6 intset", "$9 hashtable"},
 	}
-	most := newRig(t)
+	limit := newRig(t)
 	for _, s := range system.Settings() {
-		most.system(system.SettingsSet(system.Value{Name: s.Name, N: s.Most}))
+		limit.system(system.SettingsSet(system.Value{Name: s.Name, N: s.Most}))
 	}
 	for _, tt := range tests {
 		for n, want := range map[int]string{tt.fits: tt.small, tt.beyond: tt.large} {
@@ -39,19 +39,19 @@ func TestSmallFormsAreBounded(t *testing.T) {
 			for i := range n {
 				line = append(line, tt.args(i)...)
 			}
-			most.do("DEL k", strings.Join(line, " "))
-			most.want(fmt.Sprint(tt.name, " of ", n), most.do("OBJECT ENCODING k"), want)
+			limit.do("DEL k", strings.Join(line, " "))
+			limit.want(fmt.Sprint(tt.name, " of ", n), limit.do("OBJECT ENCODING k"), want)
 			w := resp.NewWriter(2, nil)
-			if err := most.m.Read(&entry.Proposal{Commands: writes("DUMP k")}, most.now, w); err != nil {
+			if err := limit.m.Read(&entry.Proposal{Commands: writes("DUMP k")}, limit.now, w); err != nil {
 				t.Fatal(err)
 			}
 			_, payload, _ := strings.Cut(strings.TrimSuffix(string(w.Bytes()), "\r\n"), "\r\n")
 			restore := entry.Command{Args: [][]byte{[]byte("RESTORE"), []byte("copy"), []byte("0"), []byte(payload), []byte("REPLACE")}}
-			most.want("RESTORE", most.apply(entry.Proposal{Commands: []entry.Command{restore}})[0], "+OK")
-			most.want(fmt.Sprint(tt.name, " of ", n, " restored"), most.do("OBJECT ENCODING copy"), want)
-			most.do("ZUNIONSTORE copy 1 k", "SUNIONSTORE copy k")
+			limit.want("RESTORE", limit.apply(entry.Proposal{Commands: []entry.Command{restore}})[0], "+OK")
+			limit.want(fmt.Sprint(tt.name, " of ", n, " restored"), limit.do("OBJECT ENCODING copy"), want)
+			limit.do("ZUNIONSTORE copy 1 k", "SUNIONSTORE copy k")
 			if tt.command != "HSET" {
-				most.want(fmt.Sprint(tt.name, " of ", n, " combined"), most.do("OBJECT ENCODING copy"), want)
+				limit.want(fmt.Sprint(tt.name, " of ", n, " combined"), limit.do("OBJECT ENCODING copy"), want)
 			}
 		}
 	}

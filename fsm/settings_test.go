@@ -63,7 +63,7 @@ func TestSettingsHold(t *testing.T) {
 
 // Expired fields do not count toward the size limit. Otherwise the encoding would depend on how
 // many were already removed.
-func TestSmallHashIsBoundedByWhatIsThere(t *testing.T) {
+func TestSmallHashLimitIgnoresExpiredFields(t *testing.T) {
 	r := newRig(t)
 	r.system(system.SettingsSet(system.Value{Name: "hash-max-listpack-value", N: 1 << 20}, system.Value{Name: system.ActiveExpire, N: 0}))
 	for i := range 4 {

@@ -40,17 +40,17 @@ func (m *Machine) snapshotLocked() *Snapshot {
 		Meta:      snapshot.Meta{Index: s.at.Index, Term: s.at.Term, Now: s.now},
 		System:    s.system,
 		Keys:      m.keys.SnapshotWith(m.mu.RLocker()),
-		Pieces:    m.shelf.Parts(),
+		Pending:   m.chunks.Parts(),
 		Scripts:   m.scripts.freeze(),
-		Libraries: m.scripts.known.Libraries.Codes(),
-		Once:      m.once.Freeze(),
+		Libraries: m.scripts.cache.Libraries.Codes(),
+		Dedup:     m.dedup.Freeze(),
 	}}
 }
 
 // SinglePass declares that the snapshot, or an RDB already created from it, will be written only
 // once more. The Machine can then discard old values as soon as they are written. It must not be
 // called concurrently with a write. A second write panics.
-func (s *Snapshot) Once() { s.state.Keys.Once() }
+func (s *Snapshot) Once() { s.state.Keys.SinglePass() }
 
 // Release frees the snapshot; writing it afterwards panics. Until then, the Machine copies shared
 // data before modifying it.
@@ -58,7 +58,7 @@ func (s *Snapshot) Release() {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	s.state.Keys.Release()
-	s.state.Once.Release()
+	s.state.Dedup.Release()
 }
 
 // Position returns the log position of the snapshot.
@@ -94,35 +94,35 @@ func (m *Machine) Restore(r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	known, err := thawCode(loaded)
+	cache, err := loadScripts(loaded)
 	if err != nil {
 		return err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.replace(loaded.Space, loaded.System)
-	m.shelf = chunk.Load(loaded.Pieces)
-	m.scripts.known, m.once = known, cmp.Or(loaded.Once, new(dedup.Memory))
-	m.changes.gap(loaded.Index)
+	m.chunks = chunk.Load(loaded.Pending)
+	m.scripts.cache, m.dedup = cache, cmp.Or(loaded.Dedup, new(dedup.Store))
+	m.changes.reset(loaded.Index)
 	m.publish(Position{Index: loaded.Index, Term: loaded.Term}, loaded.Now, loaded.System)
 	return nil
 }
 
 // loadScripts rebuilds the script cache and the function libraries of a snapshot.
-func thawCode(loaded *snapshot.Loaded) (*script.Known, error) {
-	known := new(script.Known)
-	known.RestoreMoment(loaded.Scripts.Moment)
+func loadScripts(loaded *snapshot.Loaded) (*script.Cache, error) {
+	cache := new(script.Cache)
+	cache.SetLastTime(loaded.Scripts.LastTime)
 	for _, s := range loaded.Scripts.List {
-		if !known.Restore(s.Text, s.Loaded, s.Used) {
+		if !cache.Restore(s.Text, s.Loaded, s.Used) {
 			return nil, fmt.Errorf("%w: duplicate or invalid script", snapshot.ErrCorrupt)
 		}
 	}
 	for _, code := range loaded.Libraries {
-		if _, err := known.Libraries.Load(code, false); err != nil {
+		if _, err := cache.Libraries.Load(code, false); err != nil {
 			return nil, fmt.Errorf("%w: function library: %v", snapshot.ErrCorrupt, err)
 		}
 	}
-	return known, nil
+	return cache, nil
 }
 
 // IsNewerVersion reports whether an error from Restore or entry.Decode means that a newer binary
@@ -136,7 +136,7 @@ func Newer(err error) bool {
 func (m *Machine) Become(other *Machine) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.becomeLocked(other)
+	m.replaceLocked(other)
 }
 
 // ReplaceAt calls Replace only if m is at the given position, and reports whether it was.
@@ -146,22 +146,22 @@ func (m *Machine) BecomeAt(other *Machine, at Position) bool {
 	if m.status.load().at != at {
 		return false
 	}
-	m.becomeLocked(other)
+	m.replaceLocked(other)
 	return true
 }
 
-func (m *Machine) becomeLocked(other *Machine) {
+func (m *Machine) replaceLocked(other *Machine) {
 	s := other.status.load()
 	m.replace(other.keys, s.system)
-	m.shelf, m.scripts.known, m.once = other.shelf, other.scripts.known, other.once
-	m.changes.gap(s.at.Index)
+	m.chunks, m.scripts.cache, m.dedup = other.chunks, other.scripts.cache, other.dedup
+	m.changes.reset(s.at.Index)
 	m.publish(s.at, s.now, s.system)
 }
 
 // freeze returns the cached scripts in snapshot form.
 func (s *scripting) freeze() snapshot.Scripts {
-	frozen := snapshot.Scripts{Moment: s.known.LastMoment(), List: make([]snapshot.Script, 0, s.known.Len())}
-	s.known.Each(func(one *script.Script) {
+	frozen := snapshot.Scripts{LastTime: s.cache.LastTime(), List: make([]snapshot.Script, 0, s.cache.Len())}
+	s.cache.Each(func(one *script.Script) {
 		frozen.List = append(frozen.List, snapshot.Script{Text: one.Text, Loaded: one.Loaded, Used: one.Used})
 	})
 	return frozen

@@ -48,7 +48,7 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 }
 
 // Later writes of any kind do not change a snapshot.
-func TestSnapshotStays(t *testing.T) {
+func TestSnapshotIsImmutable(t *testing.T) {
 	r := newRig(t)
 	long := strings.Repeat("x", 100_000)
 	r.do("SET long "+long, "SET short v", "SET gone v", "SET due v PX 100")
@@ -99,7 +99,7 @@ func TestReleasedSnapshot(t *testing.T) {
 }
 
 // Snapshots written concurrently with Apply and Read must show their own position. Run with -race.
-func TestSnapshotBesideApply(t *testing.T) {
+func TestSnapshotDuringApply(t *testing.T) {
 	r := newRig(t)
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -193,7 +193,7 @@ func TestSnapshotWhileItIsWritten(t *testing.T) {
 }
 
 // A write during a snapshot allocates about the size of the old value, not a page.
-func TestWritesBesideSnapshotCopyNoPages(t *testing.T) {
+func TestWritesDuringSnapshotCopyNoPages(t *testing.T) {
 	const keys, writes = 50_000, 1000
 	r := newRig(t)
 	fill(t, r, keys)

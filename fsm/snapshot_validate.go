@@ -23,7 +23,7 @@ func (s *Snapshot) WriteValidated(w io.Writer) (n int64, err error) {
 	defer stop()
 	loaded, invalid := snapshot.Validate(&pullReader{next: next})
 	if invalid == nil {
-		_, invalid = thawCode(loaded)
+		_, invalid = loadScripts(loaded)
 	}
 	stop()
 	if invalid != nil && (err == nil || errors.Is(err, errLoaderStopped)) {

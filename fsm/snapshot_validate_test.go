@@ -45,14 +45,14 @@ func TestValidationRejectsWhatRestoreRejects(t *testing.T) {
 		{"XADD k 1 f v", stutter, "out of order"},
 		{"PING", func(r *rig) { txn := r.m.keys.Txn(3, r.now, 0); txn.Set([]byte("a\n"), txn.NewList(), 0) }, `key "a\n" in database 3: list without`},
 		{"SET k v", func(r *rig) { r.m.keys.SetCounter(0) }, "exceeds the version counter"},
-		{"PING", func(r *rig) { r.m.once.Open(1, nil, 5, r.now); r.m.once.Keep(1, 0, dedup.Reply{}) }, dedup.ErrPart.Error()},
+		{"PING", func(r *rig) { r.m.dedup.Open(1, nil, 5, r.now); r.m.dedup.Put(1, 0, dedup.Reply{}) }, dedup.ErrPart.Error()},
 		{"PING", func(r *rig) {
 			r.system(system.UsersSet(0, system.UserChange{Name: "u", Rules: "on"}))
 			r.m.status.load().system.Users().List[0].Rules = ""
 		}, "has no rules"},
 		{"PING", func(r *rig) {
 			r.run("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() end)")
-			r.m.scripts.known.Libraries.List()[0].Code[0] = 'x'
+			r.m.scripts.cache.Libraries.List()[0].Code[0] = 'x'
 		}, "a library of functions"},
 	} {
 		r := newRig(t)
@@ -90,7 +90,7 @@ func TestValidationBuildsNoSecondState(t *testing.T) {
 	for i := range 500 {
 		r.do(fmt.Sprintf("SET k%d %s", i, value), fmt.Sprintf("HSET h %d %s", i, value), fmt.Sprintf("SADD s %d%s", i, value),
 			fmt.Sprintf("ZADD z 1 %d%s", i, value), "RPUSH l "+value, "XADD x * f "+value, "APPEND long "+value)
-		r.m.once.KeepRequest(dedup.NameOf(nil, fmt.Append(nil, i)), dedup.Reply{Text: []byte(value)}, r.now)
+		r.m.dedup.PutRequest(dedup.NameOf(nil, fmt.Append(nil, i)), dedup.Reply{Text: []byte(value)}, r.now)
 	}
 	allocated := func(write func(io.Writer) (int64, error)) int64 {
 		var before, after runtime.MemStats

@@ -47,10 +47,10 @@ type ScriptStats struct {
 func (m *Machine) Scripts() ScriptStats {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	known := m.scripts.known
-	libraries := known.Libraries
+	cache := m.scripts.cache
+	libraries := cache.Libraries
 	return ScriptStats{
-		Known: known.Len(), Bytes: int64(known.Bytes()), Evicted: known.Evicted(),
+		Known: cache.Len(), Bytes: int64(cache.Bytes()), Evicted: cache.Evicted(),
 		Libraries: len(libraries.List()), Functions: libraries.Count(), LibraryBytes: int64(libraries.Bytes()),
 	}
 }

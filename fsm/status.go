@@ -14,28 +14,28 @@ import (
 type status struct {
 	mu sync.Mutex
 	// current is replaced only while both locks are held, so either suffices to read it.
-	current      *shown
-	backlog      *backlog.Journal // nil if disabled
+	current      *published
+	backlog      *backlog.Backlog // nil if disabled
 	seeds        uint64           // calls to nextSeed
 	hits, misses uint64           // see Stats
 }
 
 // published is an immutable summary of the state after an entry.
-type shown struct {
-	at      Position
-	now     int64 // log time; only Restore moves it back
-	ahead   int64 // wall-clock time minus log time
-	due     int64 // earliest deadline that an entry will act on, if hasDue
-	hasDue  bool
-	bytes   int64 // accounted size of the keyspace
-	system  *system.State
-	scripts script.Catalog
+type published struct {
+	at         Position
+	now        int64 // log time; only Restore moves it back
+	wallOffset int64 // wall-clock time minus log time
+	due        int64 // earliest deadline that an entry will act on, if hasDue
+	hasDue     bool
+	bytes      int64 // accounted size of the keyspace
+	system     *system.State
+	scripts    script.Catalog
 
 	evictedBytes int64
 }
 
 // load returns the state after the last applied entry.
-func (s *status) load() *shown {
+func (s *status) load() *published {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.current

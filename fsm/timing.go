@@ -18,11 +18,11 @@ type commandTimer struct {
 const manyArgs = 32
 
 // isFast reports whether c is so cheap that reading the clock would add noticeable overhead.
-func isBrief(c *spec.Command) bool { return c.Flags&spec.Fast != 0 || c.Cost == "O(1)" }
+func isFast(c *spec.Command) bool { return c.Flags&spec.Fast != 0 || c.Cost == "O(1)" }
 
 // start returns the current time, or 0 if the command is not worth timing.
 func (t commandTimer) start(c *command, cmd *entry.Command) (at int64) {
-	if t.clock == nil || c.brief && len(cmd.Args) < manyArgs {
+	if t.clock == nil || c.fast && len(cmd.Args) < manyArgs {
 		return 0
 	}
 	return t.clock()

@@ -71,7 +71,7 @@ func (p *undoPair) clear(low bool) {
 	}
 	p.tried.SetLimits(limits)
 	p.plain.SetLimits(limits)
-	p.tried.Signal(&p.signals)
+	p.tried.SetSignals(&p.signals)
 	p.tried.Notifies(keyspace.EveryClass, &p.events)
 }
 
@@ -121,7 +121,7 @@ func (p *undoPair) fill() {
 func (p *undoPair) both(script bool) {
 	if script {
 		p.tried.Begin()
-		defer p.tried.Keep()
+		defer p.tried.Commit()
 	}
 	for range 1 + p.IntN(10) {
 		args, seed := p.command()
@@ -207,7 +207,7 @@ func BenchmarkScriptedWrite(b *testing.B) {
 						b.Fatal(err)
 					}
 					if script {
-						s.Keep()
+						s.Commit()
 					}
 				}
 			})

@@ -139,7 +139,7 @@ func TestFreshMachineHasAllCommands(t *testing.T) {
 }
 
 // No command may require a version above feature.Newest.
-func TestNoCommandIsTooNewForItsProgram(t *testing.T) {
+func TestNoCommandExceedsNewestVersion(t *testing.T) {
 	var check func(list []commands.Command)
 	check = func(list []commands.Command) {
 		for i := range list {
@@ -183,7 +183,7 @@ func TestUnknownVersionStopsTheMachine(t *testing.T) {
 	r.system(system.ClusterVersion(feature.Newest + 1))
 }
 
-func TestRefoundKeepsTheVersion(t *testing.T) {
+func TestRebootstrapKeepsVersion(t *testing.T) {
 	for version, r := range map[uint64]*rig{1: oldRig(t), feature.Newest: newRig(t)} {
 		if err := r.m.Refound("another", []system.Member{{ID: "n1"}}); err != nil {
 			t.Fatal(err)
@@ -196,7 +196,7 @@ func TestRefoundKeepsTheVersion(t *testing.T) {
 
 // Restoring a snapshot at any position must give the same state as applying the whole log, whose
 // commands behave differently before and after a version change.
-func TestReplicasAgreeThroughARaise(t *testing.T) {
+func TestReplicasAgreeAcrossUpgrade(t *testing.T) {
 	withNewCommands(t)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for cut := range 20 {
@@ -220,7 +220,7 @@ func TestReplicasAgreeThroughARaise(t *testing.T) {
 			}
 			applyBoth(t, Position{Index: uint64(i + 1), Term: 1}, b, whole, &other)
 			if i == cut {
-				other.Machine = cutOff(t, whole, other.Machine)
+				other.Machine = restartFollower(t, whole, other.Machine)
 			}
 		}
 		if a, b := stream(t, whole), stream(t, other.Machine); !bytes.Equal(a, b) || whole.Version() != 2 {

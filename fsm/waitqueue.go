@@ -15,10 +15,10 @@ import (
 // waitQueues holds an entry's blocking commands that have found nothing so far. They are retried
 // whenever a later command in the entry signals their key. Any still blocked at the end of the
 // entry are dropped here; the proposer keeps track of them.
-type waiting struct {
-	lines []*line // sorted by database and key
-	ready []*line // signaled queues, in signal order
-	heard int     // number of the entry's signals already processed
+type waitQueues struct {
+	queues []*waitQueue // sorted by database and key
+	ready  []*waitQueue // signaled queues, in signal order
+	seen   int          // number of the entry's signals already processed
 }
 
 // waiter is a blocked command.
@@ -30,7 +30,7 @@ type waiter struct {
 }
 
 // waitQueue holds the waiters for one key, oldest first.
-type line struct {
+type waitQueue struct {
 	db      int
 	key     []byte
 	waiters []*waiter
@@ -38,53 +38,53 @@ type line struct {
 	ready   bool
 }
 
-func (l *line) compare(db int, key []byte) int {
-	return cmp.Or(cmp.Compare(l.db, db), bytes.Compare(l.key, key))
+func (q *waitQueue) compare(db int, key []byte) int {
+	return cmp.Or(cmp.Compare(q.db, db), bytes.Compare(q.key, key))
 }
 
 // find returns the index of a key's queue, and whether it exists.
-func (s *waiting) find(db int, key []byte) (at int, ok bool) {
-	return slices.BinarySearchFunc(s.lines, key, func(l *line, key []byte) int { return l.compare(db, key) })
+func (s *waitQueues) find(db int, key []byte) (at int, ok bool) {
+	return slices.BinarySearchFunc(s.queues, key, func(q *waitQueue, key []byte) int { return q.compare(db, key) })
 }
 
 // add appends w to the queue of each of its keys.
-func (s *waiting) add(w *waiter) {
+func (s *waitQueues) add(w *waiter) {
 	for _, key := range w.want.Keys {
 		at, ok := s.find(w.p.DB, key)
 		if !ok {
-			s.lines = slices.Insert(s.lines, at, &line{db: w.p.DB, key: key})
+			s.queues = slices.Insert(s.queues, at, &waitQueue{db: w.p.DB, key: key})
 		}
-		l := s.lines[at]
-		if last := len(l.waiters) - 1; last < 0 || l.waiters[last] != w { // a command may name a key twice
-			l.waiters = append(l.waiters, w)
+		q := s.queues[at]
+		if last := len(q.waiters) - 1; last < 0 || q.waiters[last] != w { // a command may name a key twice
+			q.waiters = append(q.waiters, w)
 		}
-		l.groups = l.groups || w.want.Group != nil
+		q.groups = q.groups || w.want.Group != nil
 	}
 }
 
 // markReady appends the newly signaled queues to s.ready. A queue that is already ready keeps its
 // place.
-func (s *waiting) hear(signals []keyspace.Signal) {
-	call := func(l *line) {
-		if !l.ready {
-			l.ready = true
-			s.ready = append(s.ready, l)
+func (s *waitQueues) markReady(signals []keyspace.Signal) {
+	mark := func(q *waitQueue) {
+		if !q.ready {
+			q.ready = true
+			s.ready = append(s.ready, q)
 		}
 	}
-	for _, signal := range signals[s.heard:] {
+	for _, signal := range signals[s.seen:] {
 		if signal.Key != nil {
 			if at, ok := s.find(signal.DB, signal.Key); ok {
-				call(s.lines[at])
+				mark(s.queues[at])
 			}
 			continue
 		}
-		for _, l := range s.lines {
-			if l.db == signal.DB {
-				call(l)
+		for _, q := range s.queues {
+			if q.db == signal.DB {
+				mark(q)
 			}
 		}
 	}
-	s.heard = len(signals)
+	s.seen = len(signals)
 }
 
 // await runs a blocking command and, if it finds nothing, queues it for the rest of the entry. A
@@ -93,7 +93,7 @@ func (s *waiting) hear(signals []keyspace.Signal) {
 func (a *applier) await(p *entry.Proposal, w *resp.Writer, hint int) {
 	cmd := &p.Commands[0]
 	mark := w.Mark()
-	if !p.Later && !a.command(p.DBOf(0), cmd, w, hint) {
+	if !p.Later && !a.runCommand(p.DBOf(0), cmd, w, hint) {
 		return
 	}
 	c, err := a.finder.find(cmd.Args, a.version())
@@ -105,11 +105,11 @@ func (a *applier) await(p *entry.Proposal, w *resp.Writer, hint int) {
 		return
 	}
 	w.Truncate(mark)
-	if len(a.waiting.lines) == 0 {
-		a.m.keys.Signal(&a.m.observers.signals)
-		a.waiting.heard = len(a.m.observers.signals.List())
+	if len(a.blocked.queues) == 0 {
+		a.m.keys.SetSignals(&a.m.observers.signals)
+		a.blocked.seen = len(a.m.observers.signals.List())
 	}
-	a.waiting.add(&waiter{p: p, w: w, want: want})
+	a.blocked.add(&waiter{p: p, w: w, want: want})
 }
 
 // serve retries the waiters whose keys were signaled by the last command, EXEC or script. As in
@@ -117,23 +117,23 @@ func (a *applier) await(p *entry.Proposal, w *resp.Writer, hint int) {
 // Serving a waiter may make another key ready. Source:
 // redis/src/blocked.c:handleClientsBlockedOnKeys (7.2).
 func (a *applier) serve() {
-	s := &a.waiting
-	if len(s.lines) == 0 {
+	s := &a.blocked
+	if len(s.queues) == 0 {
 		return
 	}
 	client := a.m.observers.events.Client
-	for s.hear(a.m.observers.signals.List()); len(s.ready) > 0; s.hear(a.m.observers.signals.List()) {
-		l := s.ready[0]
-		s.ready, l.ready = s.ready[1:], false
-		a.serveLine(l)
+	for s.markReady(a.m.observers.signals.List()); len(s.ready) > 0; s.markReady(a.m.observers.signals.List()) {
+		q := s.ready[0]
+		s.ready, q.ready = s.ready[1:], false
+		a.serveQueue(q)
 	}
 	a.m.observers.events.Client = client
 }
 
-func (a *applier) serveLine(l *line) {
-	have := a.typeOf(l)
-	for _, w := range l.waiters {
-		if have == keyspace.String && !l.groups {
+func (a *applier) serveQueue(q *waitQueue) {
+	have := a.typeOf(q)
+	for _, w := range q.waiters {
+		if have == keyspace.String && !q.groups {
 			break
 		}
 		if w.served || w.want.Group == nil && have != w.want.For {
@@ -143,20 +143,20 @@ func (a *applier) serveLine(l *line) {
 			a.m.observers.events.Client = w.p.Client
 		}
 		mark := w.w.Mark()
-		if a.command(w.p.DB, &w.p.Commands[0], w.w, -1) {
+		if a.runCommand(w.p.DB, &w.p.Commands[0], w.w, -1) {
 			w.w.Truncate(mark)
 		} else {
 			w.served = true
 		}
-		have = a.typeOf(l)
+		have = a.typeOf(q)
 	}
-	for len(l.waiters) > 0 && l.waiters[0].served {
-		l.waiters = l.waiters[1:]
+	for len(q.waiters) > 0 && q.waiters[0].served {
+		q.waiters = q.waiters[1:]
 	}
 }
 
 // typeOf returns the type of the queue's key, or String if the key is absent.
-func (a *applier) typeOf(l *line) keyspace.Type {
-	e, _ := a.in(l.db).Get(l.key)
+func (a *applier) typeOf(q *waitQueue) keyspace.Type {
+	e, _ := a.txnFor(q.db).Get(q.key)
 	return e.Type()
 }

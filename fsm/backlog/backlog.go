@@ -12,16 +12,16 @@ const chunkSize = 32 << 10
 
 // Backlog holds the changes of recent entries. It is safe for concurrent use, and no method waits
 // for Apply. A nil *Backlog is disabled.
-type Journal struct {
-	size int64
-	turn Locker // held by a Reader while it copies a large change; taken before mu, never by the Writer
+type Backlog struct {
+	size   int64
+	copyMu Locker // held by a Reader while it copies a large change; taken before mu, never by the Writer
 
 	mu Locker // guards the fields below, and the marked fields of Reader
 	// The changes form one byte stream, split into chunks. A position is an offset in that stream.
 	chunks  []*chunk
-	first   int64  // position of chunks[0]
-	begin   border // start of the backlog; still available while not before first
-	end     border // end of the last committed entry; readers see nothing beyond it
+	first   int64    // position of chunks[0]
+	begin   boundary // start of the backlog; still available while not before first
+	end     boundary // end of the last committed entry; readers see nothing beyond it
 	readers []*Reader
 }
 
@@ -34,11 +34,11 @@ type Locker interface {
 type chunk struct {
 	data *[chunkSize]byte
 	// boundary is the first entry boundary in this chunk. Its index is 0 if there is none.
-	border border
+	boundary boundary
 }
 
 // boundary is a position between two entries.
-type border struct {
+type boundary struct {
 	pos    int64
 	index  uint64 // first entry after the boundary
 	offset int64  // see Change.Offset
@@ -47,9 +47,9 @@ type border struct {
 // New returns a Backlog that starts after log index applied, and its Writer. It grows on demand to
 // max(size, 64 KiB), and beyond that only for slow readers. The two locks must not be used
 // elsewhere.
-func New(size int64, applied uint64, mu, turn Locker) (*Journal, *Writer) {
-	start := border{index: applied + 1}
-	j := &Journal{mu: mu, turn: turn, size: max(size, 2*chunkSize), begin: start, end: start}
+func New(size int64, applied uint64, mu, copyMu Locker) (*Backlog, *Writer) {
+	start := boundary{index: applied + 1}
+	j := &Backlog{mu: mu, copyMu: copyMu, size: max(size, 2*chunkSize), begin: start, end: start}
 	return j, &Writer{j: j}
 }
 
@@ -64,7 +64,7 @@ type Stats struct {
 }
 
 // Stats returns the current statistics, which are zero if the Backlog is disabled.
-func (j *Journal) Stats() Stats {
+func (j *Backlog) Stats() Stats {
 	if j == nil {
 		return Stats{}
 	}
@@ -73,47 +73,47 @@ func (j *Journal) Stats() Stats {
 	return Stats{Cursor{Index: j.oldestLocked().index}, j.end.index - 1, j.end.offset, j.size, j.bytesLocked(), len(j.readers)}
 }
 
-func (j *Journal) bytesLocked() int64 { return int64(len(j.chunks)) * chunkSize }
+func (j *Backlog) bytesLocked() int64 { return int64(len(j.chunks)) * chunkSize }
 
-func (j *Journal) oldestLocked() border {
+func (j *Backlog) oldestLocked() boundary {
 	if j.begin.pos >= j.first {
 		return j.begin
 	}
 	for _, c := range j.chunks {
-		if c.border.index != 0 {
-			return c.border
+		if c.boundary.index != 0 {
+			return c.boundary
 		}
 	}
 	return j.end
 }
 
 // seekLocked returns the last known boundary before the entry at index.
-func (j *Journal) seekLocked(index uint64) (b border, ok bool) {
+func (j *Backlog) seekLocked(index uint64) (b boundary, ok bool) {
 	if j.end.index <= index {
 		return j.end, true
 	}
 	for _, c := range slices.Backward(j.chunks) {
-		if c.border.index != 0 && c.border.index <= index {
-			return c.border, true
+		if c.boundary.index != 0 && c.boundary.index <= index {
+			return c.boundary, true
 		}
 	}
 	return j.begin, j.begin.pos >= j.first && j.begin.index <= index
 }
 
 // atLocked returns the bytes from pos to the end of its chunk.
-func (j *Journal) atLocked(pos int64) []byte {
+func (j *Backlog) atLocked(pos int64) []byte {
 	pos -= j.first
 	return j.chunks[pos/chunkSize].data[pos%chunkSize:]
 }
 
 // trimLocked drops the oldest chunks that no reader needs until extra more bytes fit. It returns
 // one dropped chunk for reuse, or nil.
-func (j *Journal) trimLocked(room int64) (free *chunk) {
+func (j *Backlog) trimLocked(extra int64) (free *chunk) {
 	needed := j.end.pos
 	for _, r := range j.readers {
 		needed = min(needed, r.pos)
 	}
-	for j.bytesLocked()+room > j.size && j.first+chunkSize <= needed {
+	for j.bytesLocked()+extra > j.size && j.first+chunkSize <= needed {
 		free, j.chunks[0] = j.chunks[0], nil
 		j.chunks, j.first = j.chunks[1:], j.first+chunkSize
 	}
@@ -121,9 +121,9 @@ func (j *Journal) trimLocked(room int64) (free *chunk) {
 }
 
 // failReadersLocked fails and removes the readers for which check returns an error.
-func (j *Journal) dismissLocked(why func(*Reader) error) {
+func (j *Backlog) failReadersLocked(check func(*Reader) error) {
 	j.readers = slices.DeleteFunc(j.readers, func(r *Reader) bool {
-		if r.err = why(r); r.err != nil {
+		if r.err = check(r); r.err != nil {
 			r.wake()
 		}
 		return r.err != nil
@@ -131,7 +131,7 @@ func (j *Journal) dismissLocked(why func(*Reader) error) {
 }
 
 // Resize changes the Backlog's capacity, keeping the changes that still fit.
-func (j *Journal) Resize(size int64) {
+func (j *Backlog) Resize(size int64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.size = max(size, 2*chunkSize)

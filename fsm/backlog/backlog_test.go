@@ -22,7 +22,7 @@ func entry(w *Writer, index uint64, size int) {
 	w.Commit(index)
 }
 
-func open(t *testing.T, j *Journal, from Cursor, o Options) *Reader {
+func open(t *testing.T, j *Backlog, from Cursor, o Options) *Reader {
 	t.Helper()
 	r, err := j.Open(from, o)
 	if err != nil {
@@ -47,7 +47,7 @@ func drain(t *testing.T, r *Reader) (lines []string) {
 	}
 }
 
-func TestAChangeComesBackAsItWasAdded(t *testing.T) {
+func TestChangeRoundTrip(t *testing.T) {
 	j, w := New(1<<20, 6, new(sync.Mutex), new(sync.Mutex))
 	woken := 0
 	r := open(t, j, After(6), Options{Wake: func() { woken++ }})
@@ -76,7 +76,7 @@ func TestAChangeComesBackAsItWasAdded(t *testing.T) {
 
 // TestAgainstModel writes, groups and undoes changes of all sizes. A reader from any cursor must
 // match a plain list.
-func TestAgainstAList(t *testing.T) {
+func TestAgainstModel(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	const size = 8 * chunkSize
 	j, w := New(size, 0, new(sync.Mutex), new(sync.Mutex))
@@ -125,7 +125,7 @@ func TestAgainstAList(t *testing.T) {
 	}
 }
 
-func TestAReaderKeepsWhatItHasNotRead(t *testing.T) {
+func TestUnreadChangesAreRetained(t *testing.T) {
 	const size = 4 * chunkSize
 	j, w := New(size, 0, new(sync.Mutex), new(sync.Mutex))
 	woken := false
@@ -206,12 +206,12 @@ func TestGaps(t *testing.T) {
 	if got := drain(t, early); len(got) != 1 || got[0] != "{52 0} SET [k] 2 false false" {
 		t.Errorf("from a cursor that was yet to come: %q", got)
 	}
-	if _, err := (*Journal)(nil).Open(After(0), Options{}); !errors.Is(err, ErrOff) {
+	if _, err := (*Backlog)(nil).Open(After(0), Options{}); !errors.Is(err, ErrOff) {
 		t.Errorf("without a backlog: %v", err)
 	}
 }
 
-func TestAFullJournalAllocatesNothing(t *testing.T) {
+func TestFullBacklogDoesNotAllocate(t *testing.T) {
 	_, w := New(1<<20, 0, new(sync.Mutex), new(sync.Mutex))
 	s, args, index := &Subject{Keys: [][]byte{[]byte("k")}}, [][]byte{[]byte("SET"), []byte("k"), make([]byte, 1000)}, uint64(0)
 	write := func() {
@@ -230,7 +230,7 @@ func TestAFullJournalAllocatesNothing(t *testing.T) {
 	}
 }
 
-func TestReadingBesideWriting(t *testing.T) {
+func TestConcurrentReadAndWrite(t *testing.T) {
 	const entries = 5000
 	j, w := New(0, 0, new(sync.Mutex), new(sync.Mutex))
 	r := open(t, j, After(0), Options{})

@@ -3,7 +3,7 @@ package backlog
 import "slices"
 
 // DefaultMaxLag is the default of Options.MaxLag. It comfortably fits the longest value.
-const DefaultKeep = 1 << 30
+const DefaultMaxLag = 1 << 30
 
 // Options configures a Reader.
 type Options struct {
@@ -20,14 +20,14 @@ type Options struct {
 // Reader returns changes in order, each exactly once. Only Close, Err and Unread are safe for
 // concurrent use.
 type Reader struct {
-	j    *Journal
-	from Cursor
-	keep int64
-	wake func()
+	j      *Backlog
+	from   Cursor
+	maxLag int64
+	wake   func()
 
-	pos   int64 // guarded by j.mu; end of the data copied to buf
-	err   error // guarded by j.mu
-	large large // guarded by j.mu; set if the last change was large
+	pos   int64        // guarded by j.mu; end of the data copied to buf
+	err   error        // guarded by j.mu
+	large sharedChange // guarded by j.mu; set if the last change was large
 
 	buf    []byte
 	used   int   // bytes of buf consumed
@@ -40,7 +40,7 @@ type Reader struct {
 const largeSize = 32 * chunkSize
 
 // sharedChange is an immutable copy of a large change.
-type large struct {
+type sharedChange struct {
 	pos   int64
 	bytes []byte
 }
@@ -48,12 +48,12 @@ type large struct {
 // Open returns a Reader of the changes at and after from, which the caller must close. If this node
 // has not reached from yet, the Reader returns nothing until it does. The error is ErrOff, or a
 // *GoneError if from is too old. The log starts at index 1.
-func (j *Journal) Open(from Cursor, o Options) (*Reader, error) {
+func (j *Backlog) Open(from Cursor, o Options) (*Reader, error) {
 	if j == nil {
 		return nil, ErrOff
 	}
 	if o.Keep == 0 {
-		o.Keep = DefaultKeep
+		o.Keep = DefaultMaxLag
 	}
 	if o.Wake == nil {
 		o.Wake = func() {}
@@ -64,7 +64,7 @@ func (j *Journal) Open(from Cursor, o Options) (*Reader, error) {
 	if !ok {
 		return nil, &GoneError{Cursor{Index: j.oldestLocked().index}}
 	}
-	r := &Reader{j: j, from: from, keep: max(o.Keep, j.size), wake: o.Wake, pos: b.pos, offset: b.offset, seen: b.index - 1}
+	r := &Reader{j: j, from: from, maxLag: max(o.Keep, j.size), wake: o.Wake, pos: b.pos, offset: b.offset, seen: b.index - 1}
 	j.readers = append(j.readers, r)
 	return r, nil
 }
@@ -92,7 +92,7 @@ func (r *Reader) Next() (*Change, error) {
 func (r *Reader) take() ([]byte, error) {
 	if r.large.bytes != nil {
 		r.change = Change{}
-		r.hold(large{}, r.pos)
+		r.hold(sharedChange{}, r.pos)
 	}
 	for {
 		rest, want := r.buf[r.used:], headSize
@@ -106,7 +106,7 @@ func (r *Reader) take() ([]byte, error) {
 		case want > largeSize:
 			return r.takeLarge(want)
 		}
-		r.makeRoom(want)
+		r.reserve(want)
 		if more, err := r.fetch(); !more {
 			return nil, err
 		}
@@ -116,11 +116,11 @@ func (r *Reader) take() ([]byte, error) {
 // takeLarge returns the large change that starts in buf. Readers are serialized here, so that only
 // the first makes a copy.
 func (r *Reader) takeLarge(size int) ([]byte, error) {
-	r.j.turn.Lock()
-	defer r.j.turn.Unlock()
-	l := large{pos: r.pos - int64(len(r.buf)-r.used)}
-	if l.bytes = r.j.held(l.pos); l.bytes == nil {
-		for r.makeRoom(size); len(r.buf) < size; {
+	r.j.copyMu.Lock()
+	defer r.j.copyMu.Unlock()
+	l := sharedChange{pos: r.pos - int64(len(r.buf)-r.used)}
+	if l.bytes = r.j.findShared(l.pos); l.bytes == nil {
+		for r.reserve(size); len(r.buf) < size; {
 			if _, err := r.fetch(); err != nil {
 				return nil, err
 			}
@@ -133,14 +133,14 @@ func (r *Reader) takeLarge(size int) ([]byte, error) {
 }
 
 // hold publishes the Reader's shared change and its next position.
-func (r *Reader) hold(l large, pos int64) {
+func (r *Reader) hold(l sharedChange, pos int64) {
 	r.j.mu.Lock()
 	defer r.j.mu.Unlock()
 	r.large, r.pos = l, pos
 }
 
 // findShared returns another Reader's copy of the change at pos, or nil.
-func (j *Journal) held(pos int64) []byte {
+func (j *Backlog) findShared(pos int64) []byte {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, r := range j.readers {
@@ -152,7 +152,7 @@ func (j *Journal) held(pos int64) []byte {
 }
 
 // reserve compacts buf and ensures capacity for a change of want bytes.
-func (r *Reader) makeRoom(want int) {
+func (r *Reader) reserve(want int) {
 	rest, size := r.buf[r.used:], max(want, chunkSize)
 	switch {
 	case cap(r.buf) < size:

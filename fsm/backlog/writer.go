@@ -5,15 +5,15 @@ import "strconv"
 // Writer appends changes, one entry at a time. Only the goroutine that applies the log may use it.
 // Readers see an entry only after Commit.
 type Writer struct {
-	j     *Journal
+	j     *Backlog
 	index uint64
 	time  int64
 	at    Mark
 	free  []byte // unused tail of the chunk at at.pos
 	// discard is set if the entry exceeds the backlog and no reader needs it. Its changes are then
 	// only counted.
-	lost bool
-	line [32]byte
+	discard bool
+	line    [32]byte
 }
 
 // Mark is a position between two changes of the current entry.
@@ -51,9 +51,9 @@ func (w *Writer) Add(s *Subject, args [][]byte) {
 		w.free, w.at.pos = w.free[all:], w.at.pos+int64(all)
 		return
 	}
-	w.expect(int64(all))
+	w.reserve(int64(all))
 	w.write(head[:])
-	w.spread(s.Keys, args)
+	w.encodeSplit(s.Keys, args)
 }
 
 // encode appends the keys and the command to b, which must have enough capacity.
@@ -69,7 +69,7 @@ func encode(b []byte, keys, args [][]byte) {
 }
 
 // encodeSplit is encode for a change that spans chunks.
-func (w *Writer) spread(keys, args [][]byte) {
+func (w *Writer) encodeSplit(keys, args [][]byte) {
 	line := w.line[:0]
 	for _, key := range keys {
 		w.write(le.AppendUint32(line, uint32(len(key))))
@@ -113,7 +113,7 @@ func appendUpper(b, name []byte) []byte {
 
 // write copies one chunk at a time, so that it stays preemptible.
 func (w *Writer) write(b []byte) {
-	for len(b) > 0 && !w.lost {
+	for len(b) > 0 && !w.discard {
 		if len(w.free) == 0 {
 			w.grow()
 		}
@@ -124,20 +124,20 @@ func (w *Writer) write(b []byte) {
 
 // reserve prepares for n more bytes. It fails the readers that would lag too far, and discards the
 // entry if it cannot fit, to avoid a useless copy of a huge value.
-func (w *Writer) expect(n int64) {
+func (w *Writer) reserve(n int64) {
 	j := w.j
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	end := w.at.pos + n
-	j.dismissLocked(func(r *Reader) error {
-		if end-r.pos > r.keep {
+	j.failReadersLocked(func(r *Reader) error {
+		if end-r.pos > r.maxLag {
 			return ErrBehind
 		}
 		return nil
 	})
 	begin := j.end.pos - (j.end.pos-j.first)%chunkSize
 	if len(j.readers) == 0 && end-begin > j.size-j.size%chunkSize {
-		w.lost, w.free = true, nil
+		w.discard, w.free = true, nil
 	}
 }
 
@@ -151,9 +151,9 @@ func (w *Writer) grow() {
 		c = &chunk{data: new([chunkSize]byte)}
 		j.mu.Lock()
 	}
-	c.border = border{}
+	c.boundary = boundary{}
 	if j.end.pos == w.at.pos {
-		c.border = j.end
+		c.boundary = j.end
 	}
 	j.chunks, w.free = append(j.chunks, c), c.data[:]
 	j.mu.Unlock()
@@ -164,7 +164,7 @@ func (w *Writer) Mark() Mark { return w.at }
 
 // Join makes the changes since a Mark an atomic group, if there are several; see Change.Begins.
 func (w *Writer) Join(since Mark) {
-	if w.at.place-since.place < 2 || w.lost {
+	if w.at.place-since.place < 2 || w.discard {
 		return
 	}
 	w.j.mu.Lock()
@@ -176,7 +176,7 @@ func (w *Writer) Join(since Mark) {
 // Undo discards the changes since a Mark.
 func (w *Writer) Undo(since Mark) {
 	j := w.j
-	if w.at = since; w.lost {
+	if w.at = since; w.discard {
 		return
 	}
 	j.mu.Lock()
@@ -191,17 +191,17 @@ func (w *Writer) Undo(since Mark) {
 
 // Commit makes the entries up to index visible to readers. An entry without changes needs no Begin.
 func (w *Writer) Commit(index uint64) {
-	if w.lost {
+	if w.discard {
 		w.Reset(index)
 		return
 	}
 	j := w.j
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.end = border{w.at.pos, index + 1, w.at.offset}
+	j.end = boundary{w.at.pos, index + 1, w.at.offset}
 	if len(w.free) > 0 {
-		if c := j.chunks[len(j.chunks)-1]; c.border.index == 0 {
-			c.border = j.end
+		if c := j.chunks[len(j.chunks)-1]; c.boundary.index == 0 {
+			c.boundary = j.end
 		}
 	}
 	if j.bytesLocked() > j.size {
@@ -217,7 +217,7 @@ func (w *Writer) Reset(index uint64) {
 	j := w.j
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.dismissLocked(func(*Reader) error { return &GoneError{After(index)} })
-	j.chunks, j.first, j.end = nil, w.at.pos, border{w.at.pos, index + 1, w.at.offset}
-	j.begin, w.free, w.lost = j.end, nil, false
+	j.failReadersLocked(func(*Reader) error { return &GoneError{After(index)} })
+	j.chunks, j.first, j.end = nil, w.at.pos, boundary{w.at.pos, index + 1, w.at.offset}
+	j.begin, w.free, w.discard = j.end, nil, false
 }

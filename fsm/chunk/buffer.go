@@ -7,7 +7,7 @@ const (
 	Most = 1 << 30
 	// timeout is how long an incomplete proposal waits for its next chunk, in milliseconds of log
 	// time. The leader gives up much sooner.
-	patience = 120_000
+	timeout = 120_000
 )
 
 // Part is an incomplete proposal.
@@ -74,14 +74,14 @@ func (s *Shelf) makeRoom(size int) {
 // Expire drops the proposals that have timed out.
 func (s *Shelf) Expire(now int64) {
 	if len(s.parts) > 0 {
-		s.parts = slices.DeleteFunc(s.parts, func(p Part) bool { return p.Last+patience <= now })
+		s.parts = slices.DeleteFunc(s.parts, func(p Part) bool { return p.Last+timeout <= now })
 	}
 }
 
 // Due returns the log time at which the next proposal times out.
 func (s *Shelf) Due() (ms int64, ok bool) {
 	for i, p := range s.parts {
-		if end := p.Last + patience; i == 0 || end < ms {
+		if end := p.Last + timeout; i == 0 || end < ms {
 			ms = end
 		}
 	}

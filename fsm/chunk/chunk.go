@@ -32,7 +32,7 @@ func (p *Piece) Proposal() entry.Proposal {
 }
 
 // Of extracts the chunk from p, and reports whether p carries one. A malformed chunk has Size 0.
-func Of(p *entry.Proposal) (piece Piece, is bool) {
+func Of(p *entry.Proposal) (chunk Piece, is bool) {
 	if !p.System || len(p.Commands) != 1 || len(p.Commands[0].Args) == 0 || string(p.Commands[0].Args[0]) != name {
 		return Piece{}, false
 	}
@@ -40,7 +40,7 @@ func Of(p *entry.Proposal) (piece Piece, is bool) {
 	if len(args) != 3 || len(args[1]) < 8 {
 		return Piece{}, true
 	}
-	piece.ID = binary.LittleEndian.Uint64(args[1])
+	chunk.ID = binary.LittleEndian.Uint64(args[1])
 	size, n := binary.Uvarint(args[1][8:])
 	if n <= 0 {
 		return Piece{}, true
@@ -49,6 +49,6 @@ func Of(p *entry.Proposal) (piece Piece, is bool) {
 	if m <= 0 || size > Most || at+uint64(len(args[2])) > size || at > size {
 		return Piece{}, true
 	}
-	piece.Size, piece.At, piece.Data = int(size), int(at), args[2]
-	return piece, true
+	chunk.Size, chunk.At, chunk.Data = int(size), int(at), args[2]
+	return chunk, true
 }

@@ -40,7 +40,7 @@ func proposal(rnd *rand.Rand) (p, want *entry.Proposal) {
 }
 
 // Split and Join round-trip at any chunk size, even if chunks are regenerated.
-func TestCutAndJoin(t *testing.T) {
+func TestSplitAndJoin(t *testing.T) {
 	for seed := range tier.Size[uint64](10, 300) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		p, want := proposal(rnd)
@@ -48,9 +48,9 @@ func TestCutAndJoin(t *testing.T) {
 		var s Shelf
 		most := 1 + rnd.IntN(3000)
 		for n := 0; ; n++ {
-			piece := c.Next(most)
-			if len(piece.Data) == 0 {
-				t.Fatalf("seed %d: an empty chunk at %d of %d", seed, piece.At, piece.Size)
+			chunk := c.Next(most)
+			if len(chunk.Data) == 0 {
+				t.Fatalf("seed %d: an empty chunk at %d of %d", seed, chunk.At, chunk.Size)
 			}
 			switch rnd.IntN(40) {
 			case 0:
@@ -61,17 +61,17 @@ func TestCutAndJoin(t *testing.T) {
 					continue
 				}
 			}
-			wire := piece.Proposal()
+			wire := chunk.Proposal()
 			got, is := Of(&wire)
-			if !is || !reflect.DeepEqual(got, piece) {
-				t.Fatalf("seed %d: a chunk at %d of %d became one at %d of %d", seed, piece.At, piece.Size, got.At, got.Size)
+			if !is || !reflect.DeepEqual(got, chunk) {
+				t.Fatalf("seed %d: a chunk at %d of %d became one at %d of %d", seed, chunk.At, chunk.Size, got.At, got.Size)
 			}
 			whole, taken := s.Put(got, int64(n))
 			if !taken {
-				t.Fatalf("seed %d: the chunk at %d was not taken", seed, piece.At)
+				t.Fatalf("seed %d: the chunk at %d was not taken", seed, chunk.At)
 			}
 			c.Advance()
-			if !piece.Last() {
+			if !chunk.Last() {
 				continue
 			}
 			joined, err := Join(whole)
@@ -93,7 +93,7 @@ func piece(id uint64, size, at, n int) Piece {
 	return Piece{ID: id, Size: size, At: at, Data: bytes.Repeat([]byte{byte(id)}, n)}
 }
 
-func TestShelf(t *testing.T) {
+func TestBuffer(t *testing.T) {
 	var s Shelf
 	put := func(p Piece, now int64, want bool) {
 		t.Helper()
@@ -113,10 +113,10 @@ func TestShelf(t *testing.T) {
 	if len(shown) != 2 || len(shown[0].Data) != 6 || len(shown[1].Data) != 5 {
 		t.Errorf("what was shown changed: %v", shown)
 	}
-	if due, ok := s.Due(); !ok || due != 3+patience {
+	if due, ok := s.Due(); !ok || due != 3+timeout {
 		t.Errorf("due at %d, %v", due, ok)
 	}
-	s.Expire(3 + patience)
+	s.Expire(3 + timeout)
 	put(piece(1, 10, 6, 1), 5, false)
 	put(piece(2, 10, 3, 1), 5, true)
 	put(piece(3, Most, 0, 1), 6, true) // evicts all others

@@ -18,12 +18,12 @@ type Cutter struct {
 	logged []entry.Command // excludes reads
 	head   []byte
 	size   int
-	from   place // start of the next chunk
-	to     place // end of the last chunk returned
+	from   cursor // start of the next chunk
+	to     cursor // end of the last chunk returned
 }
 
 // cursor is a position in the serialized proposal.
-type place struct {
+type cursor struct {
 	at      int    // byte offset
 	rest    []byte // unwritten part of the current header or argument
 	command int    // index of the current command
@@ -42,7 +42,7 @@ func Cut(p *entry.Proposal, id uint64, version uint16) *Cutter {
 			continue
 		}
 		c.logged = append(c.logged, *cmd)
-		bare.Commands = append(bare.Commands, entry.Command{Elsewhere: cmd.Elsewhere, OwnDB: cmd.OwnDB, Caller: cmd.Caller})
+		bare.Commands = append(bare.Commands, entry.Command{HasOwnDB: cmd.HasOwnDB, OwnDB: cmd.OwnDB, Caller: cmd.Caller})
 		c.size += numberSize(len(cmd.Args))
 		for _, a := range cmd.Args {
 			c.size += numberSize(len(a)) + len(a)
@@ -64,18 +64,18 @@ func numberSize(n int) int {
 }
 
 // Restart rewinds to the first chunk.
-func (c *Cutter) Restart() { c.from = place{rest: c.head, arg: -1} }
+func (c *Cutter) Restart() { c.from = cursor{rest: c.head, arg: -1} }
 
 // Advance moves past the chunk that Next last returned. Until then, Next starts at the same offset.
 func (c *Cutter) Advance() { c.from = c.to }
 
 // Next returns a non-empty chunk of about size bytes.
-func (c *Cutter) Next(most int) Piece {
-	data := make([]byte, 0, min(most, c.size-c.from.at)+2*binary.MaxVarintLen64)
+func (c *Cutter) Next(size int) Piece {
+	data := make([]byte, 0, min(size, c.size-c.from.at)+2*binary.MaxVarintLen64)
 	p := c.from
-	for len(data) < most && p.at+len(data) < c.size {
+	for len(data) < size && p.at+len(data) < c.size {
 		if len(p.rest) > 0 {
-			n := min(len(p.rest), most-len(data))
+			n := min(len(p.rest), size-len(data))
 			data, p.rest = append(data, p.rest[:n]...), p.rest[n:]
 			continue
 		}
@@ -91,26 +91,26 @@ func (c *Cutter) Next(most int) Piece {
 			p.command, p.arg = p.command+1, -1
 		}
 	}
-	piece := Piece{ID: c.id, Size: c.size, At: p.at, Data: data}
+	chunk := Piece{ID: c.id, Size: c.size, At: p.at, Data: data}
 	p.at += len(data)
 	c.to = p
-	return piece
+	return chunk
 }
 
-var errBroken = errors.New("the pieces of a command make none")
+var errMalformed = errors.New("the pieces of a command make none")
 
 // Join decodes a reassembled proposal. Its arguments alias data.
 func Join(data []byte) (*entry.Proposal, error) {
 	n, used := binary.Uvarint(data)
 	if used <= 0 || n > uint64(len(data)-used) {
-		return nil, errBroken
+		return nil, errMalformed
 	}
 	b, err := entry.Decode(data[used : used+int(n)])
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errBroken, err)
+		return nil, fmt.Errorf("%w: %w", errMalformed, err)
 	}
 	if len(b.Proposals) != 1 {
-		return nil, errBroken
+		return nil, errMalformed
 	}
 	r := reader{rest: data[used+int(n):]}
 	p := &b.Proposals[0]
@@ -121,8 +121,8 @@ func Join(data []byte) (*entry.Proposal, error) {
 		}
 		p.Commands[i].Args = args
 	}
-	if r.broken || len(r.rest) > 0 {
-		return nil, errBroken
+	if r.failed || len(r.rest) > 0 {
+		return nil, errMalformed
 	}
 	return p, nil
 }
@@ -130,14 +130,14 @@ func Join(data []byte) (*entry.Proposal, error) {
 // reader consumes rest, which becomes empty after an error.
 type reader struct {
 	rest   []byte
-	broken bool
+	failed bool
 }
 
 // count reads an element count. Every element takes at least one byte.
 func (r *reader) count() int {
 	n, used := binary.Uvarint(r.rest)
 	if used <= 0 || n > uint64(len(r.rest)-used) {
-		r.rest, r.broken = nil, true
+		r.rest, r.failed = nil, true
 		return 0
 	}
 	r.rest = r.rest[used:]

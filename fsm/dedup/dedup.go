@@ -12,25 +12,25 @@ import (
 // Changing any of these limits requires a new cluster version.
 const (
 	// MaxSessions caps the open sessions.
-	MostSessions = 100_000
+	MaxSessions = 100_000
 	// ownerShare is how many sessions one owner may hold per free slot, so an owner takes at most
 	// 90% of what the others leave.
 	ownerShare = 9
 	// Window is how many replies a session retains, by highest sequence number.
 	Window = 1 << 16
 	// MaxReply is the length of the longest reply that is stored.
-	MostReply = 256 << 10
+	MaxReply = 256 << 10
 	// MaxSessionBytes caps the replies of one session, and MaxBytes those of all sessions.
-	MostSessionBytes = 16 << 20
-	MostBytes        = 128 << 20
+	MaxSessionBytes = 16 << 20
+	MaxBytes        = 128 << 20
 	// MaxRequests caps the idempotency keys. Each is retained for RequestLifetime.
-	MostRequests    = 1_000_000
+	MaxRequests     = 1_000_000
 	RequestLifetime = 60 * 60 * 1000
 )
 
 // Store holds the deduplication state. The zero value is empty. It must not be copied. Concurrent
 // reads are safe, but writes need exclusive access.
-type Memory struct {
+type Store struct {
 	sessions table // by id
 	replies  table // by session id, then sequence number
 	requests table // by the two halves of a Name
@@ -58,21 +58,21 @@ func replyOf(data []byte) Reply { return Reply{binary.BigEndian.Uint64(data), da
 
 // Fence returns a fencing token for a write at the given log index: the index itself, or the
 // previous token plus one if that is higher.
-func (m *Memory) Fence(index uint64) uint64 {
+func (m *Store) Fence(index uint64) uint64 {
 	m.fence = max(index, m.fence+1)
 	return m.fence
 }
 
 // Due returns the earliest deadline of a session or idempotency key.
-func (m *Memory) Due() (at int64, ok bool) {
+func (m *Store) Due() (at int64, ok bool) {
 	pos, _, ok := m.due.Min()
 	return int64(pos), ok
 }
 
 // Expire removes up to limit expired sessions, replies and idempotency keys. Any that remain are
 // already invisible.
-func (m *Memory) Expire(now int64, most int) {
-	for ; most > 0; most-- {
+func (m *Store) Expire(now int64, limit int) {
+	for ; limit > 0; limit-- {
 		at, r, ok := m.due.Min()
 		if !ok || int64(at) > now {
 			return
@@ -80,17 +80,17 @@ func (m *Memory) Expire(now int64, most int) {
 		if len(r.Key) == len(Name{}) {
 			m.removeRequest(Name(r.Key), int64(at))
 		} else {
-			m.removeSome(binary.BigEndian.Uint64(r.Key))
+			m.reclaim(binary.BigEndian.Uint64(r.Key))
 		}
 	}
 }
 
-func (m *Memory) put(t *table, pos uint64, key, data []byte) {
+func (m *Store) put(t *table, pos uint64, key, data []byte) {
 	m.cursor.Seek(t, pos, key, nil)
 	m.cursor.Put(key, nil, data, nil)
 }
 
-func (m *Memory) remove(t *table, pos uint64, key []byte) {
+func (m *Store) remove(t *table, pos uint64, key []byte) {
 	if m.cursor.Seek(t, pos, key, nil) {
 		m.cursor.Delete()
 	}

@@ -2,19 +2,19 @@ package dedup
 
 import "testing"
 
-func keep(m *Memory, id, seq uint64, text []byte) {
-	m.Keep(id, seq, Reply{Checksum: seq, Text: text})
+func keep(m *Store, id, seq uint64, text []byte) {
+	m.Put(id, seq, Reply{Checksum: seq, Text: text})
 	m.Trim(id)
 }
 
-func forgot(m *Memory, id, seq uint64) bool {
+func forgot(m *Store, id, seq uint64) bool {
 	s, _ := m.Session(id, nil, 0)
-	return s.Forgot(seq)
+	return s.Dropped(seq)
 }
 
 // The window retains the highest sequence numbers, and reports the others as dropped.
 func TestWindow(t *testing.T) {
-	m := new(Memory)
+	m := new(Store)
 	m.Open(7, nil, 10, 0)
 	for seq := range uint64(Window) {
 		keep(m, 7, seq+3, []byte("r"))
@@ -37,13 +37,13 @@ func TestWindow(t *testing.T) {
 }
 
 // When the Store is over its limit, only the largest sessions lose replies, also after a restore.
-func TestLargestSessionPays(t *testing.T) {
-	m, long := new(Memory), make([]byte, MostReply)
+func TestLargestSessionIsTrimmed(t *testing.T) {
+	m, long := new(Store), make([]byte, MaxReply)
 	for id := range uint64(10) {
 		m.Open(id, nil, 10, 0)
 	}
 	keep(m, 0, 1, long)
-	fill := func(m *Memory, from, to uint64) {
+	fill := func(m *Store, from, to uint64) {
 		for seq := from; seq < to; seq++ {
 			for id := range uint64(9) {
 				keep(m, 1+id, seq, long)
@@ -51,11 +51,11 @@ func TestLargestSessionPays(t *testing.T) {
 		}
 	}
 	fill(m, 1, 58)
-	restored := new(Memory)
+	restored := new(Store)
 	m.Freeze().Parts(func(part []byte) bool { return restored.Load(part) == nil })
 	fill(m, 58, 60)
 	fill(restored, 58, 60)
-	if m.bytes > MostBytes || forgot(m, 0, 1) || !forgot(m, 5, 1) {
+	if m.bytes > MaxBytes || forgot(m, 0, 1) || !forgot(m, 5, 1) {
 		t.Errorf("%d bytes, or the wrong session was trimmed", m.bytes)
 	}
 	for id := range uint64(10) {
@@ -67,9 +67,9 @@ func TestLargestSessionPays(t *testing.T) {
 }
 
 // One owner cannot take all sessions, also after a restore.
-func TestOwnersLeaveRoom(t *testing.T) {
+func TestOwnerShare(t *testing.T) {
 	next := uint64(0)
-	take := func(m *Memory, owner string) (n int) {
+	take := func(m *Store, owner string) (n int) {
 		for ; ; n++ {
 			next++
 			if _, ok := m.Open(next, []byte(owner), 10, 0); !ok {
@@ -77,7 +77,7 @@ func TestOwnersLeaveRoom(t *testing.T) {
 			}
 		}
 	}
-	m, restored := new(Memory), new(Memory)
+	m, restored := new(Store), new(Store)
 	if n := take(m, "ann"); n != 90_000 {
 		t.Errorf("the first owner got %d", n)
 	}
@@ -85,13 +85,13 @@ func TestOwnersLeaveRoom(t *testing.T) {
 	if ann, bob := take(restored, "ann"), take(restored, "bob"); ann != 0 || bob != 9_000 {
 		t.Errorf("then the first got %d, the second %d", ann, bob)
 	}
-	if m.Expire(10, MostSessions); m.owners.Len() != 0 {
+	if m.Expire(10, MaxSessions); m.owners.Len() != 0 {
 		t.Error("an owner without sessions is still counted")
 	}
 }
 
-func TestFrozenStays(t *testing.T) {
-	m := new(Memory)
+func TestFrozenIsImmutable(t *testing.T) {
+	m := new(Store)
 	m.Open(1, nil, 10, 0)
 	keep(m, 1, 1, []byte("r"))
 	f := m.Freeze()

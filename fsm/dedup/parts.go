@@ -24,7 +24,7 @@ type Frozen struct {
 }
 
 // Freeze returns a snapshot in constant time.
-func (m *Memory) Freeze() *Frozen {
+func (m *Store) Freeze() *Frozen {
 	return &Frozen{m.sessions.Snapshot(), m.replies.Snapshot(), m.requests.Snapshot(), m.fence}
 }
 
@@ -65,7 +65,7 @@ func (f *Frozen) Parts(fn func(part []byte) bool) {
 var ErrPart = errors.New("invalid session, reply or idempotency key")
 
 // Load adds the next serialized part.
-func (m *Memory) Load(part []byte) error {
+func (m *Store) Load(part []byte) error {
 	if err := m.check(part); err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (m *Memory) Load(part []byte) error {
 	case partSession:
 		m.add(sessionIn(part))
 	case partReply:
-		m.Keep(numberAt(part, 0), numberAt(part, 1), replyOf(part[1+8*2:]))
+		m.Put(numberAt(part, 0), numberAt(part, 1), replyOf(part[1+8*2:]))
 	case partRequest:
 		m.putRequest(Name(part[1:]), replyOf(part[1+8*3:]), int64(numberAt(part, 2)))
 	}
@@ -83,7 +83,7 @@ func (m *Memory) Load(part []byte) error {
 }
 
 // check returns ErrPart unless a part may be added to m.
-func (m *Memory) check(part []byte) error {
+func (m *Store) check(part []byte) error {
 	has := func(kind byte, numbers int) bool { return len(part) > 8*numbers && part[0] == kind }
 	valid := false
 	switch {
@@ -92,12 +92,12 @@ func (m *Memory) check(part []byte) error {
 	case has(partSession, 4):
 		s := sessionIn(part)
 		_, twice := m.session(s.ID)
-		valid = !twice && s.lifetime > 0 && s.end >= 0 && m.sessions.Len() < MostSessions
+		valid = !twice && s.lifetime > 0 && s.deadline >= 0 && m.sessions.Len() < MaxSessions
 	case has(partReply, 3):
 		id, seq := numberAt(part, 0), numberAt(part, 1)
 		s, ok := m.session(id)
 		_, twice := m.Reply(id, seq)
-		valid = ok && !twice && !s.Forgot(seq)
+		valid = ok && !twice && !s.Dropped(seq)
 	case has(partRequest, 4):
 		name := Name(part[1:])
 		_, twice := m.requests.Get(name.place())
@@ -113,7 +113,7 @@ func numberAt(part []byte, i int) uint64 { return binary.BigEndian.Uint64(part[1
 
 func sessionIn(part []byte) Session {
 	return Session{
-		ID: numberAt(part, 0), lifetime: int64(numberAt(part, 1)), end: int64(numberAt(part, 2)), floor: numberAt(part, 3),
+		ID: numberAt(part, 0), lifetime: int64(numberAt(part, 1)), deadline: int64(numberAt(part, 2)), floor: numberAt(part, 3),
 		owner: part[1+8*4:],
 	}
 }
@@ -121,7 +121,7 @@ func sessionIn(part []byte) Session {
 // Validator runs the checks of Store.Load on the output of Frozen.Parts. It retains sessions but no
 // replies. The zero value is ready to use.
 type Validator struct {
-	sessions Memory
+	sessions Store
 	previous [1 + 8*2]byte // kind and key of the previous reply or request
 }
 

@@ -18,36 +18,36 @@ func NameOf(owner, key []byte) Name {
 func (n *Name) place() (pos uint64, key []byte) { return binary.BigEndian.Uint64(n[:]), n[8:] }
 
 // Request returns the reply stored under n.
-func (m *Memory) Request(n Name, now int64) (Reply, bool) {
+func (m *Store) Request(n Name, now int64) (Reply, bool) {
 	r, ok := m.requests.Get(n.place())
-	if !ok || endOf(r.Data) <= now {
+	if !ok || deadlineOf(r.Data) <= now {
 		return Reply{}, false
 	}
 	return replyOf(r.Data[8:]), true
 }
 
 // deadlineOf decodes the deadline that precedes the reply in a request record.
-func endOf(data []byte) int64 { return int64(binary.BigEndian.Uint64(data)) }
+func deadlineOf(data []byte) int64 { return int64(binary.BigEndian.Uint64(data)) }
 
 // HasCapacity reports whether another idempotency key fits. Keys are never evicted early, because
 // the request could then run twice.
-func (m *Memory) TakesRequest() bool { return m.requests.Len() < MostRequests }
+func (m *Store) HasCapacity() bool { return m.requests.Len() < MaxRequests }
 
 // PutRequest stores a reply under a Name that is unused or expired.
-func (m *Memory) KeepRequest(n Name, r Reply, now int64) {
+func (m *Store) PutRequest(n Name, r Reply, now int64) {
 	if old, ok := m.requests.Get(n.place()); ok {
-		m.removeRequest(n, endOf(old.Data))
+		m.removeRequest(n, deadlineOf(old.Data))
 	}
 	m.putRequest(n, r, now+RequestLifetime)
 }
 
-func (m *Memory) putRequest(n Name, r Reply, end int64) {
+func (m *Store) putRequest(n Name, r Reply, end int64) {
 	pos, key := n.place()
 	m.put(&m.requests, pos, key, append(binary.BigEndian.AppendUint64(number(uint64(end)), r.Checksum), r.Text...))
 	m.put(&m.due, uint64(end), n[:], nil)
 }
 
-func (m *Memory) removeRequest(n Name, end int64) {
+func (m *Store) removeRequest(n Name, end int64) {
 	pos, key := n.place()
 	m.remove(&m.requests, pos, key)
 	m.remove(&m.due, uint64(end), n[:])

@@ -12,7 +12,7 @@ type Session struct {
 	ID       uint64
 	owner    []byte
 	lifetime int64
-	end      int64  // expires at this time
+	deadline int64  // expires at this time
 	floor    uint64 // highest sequence number whose reply was dropped
 	count    int    // number of replies
 	bytes    int    // size of the replies
@@ -23,25 +23,25 @@ const replyCost = 48
 
 // Open creates a session that expires after being idle for lifetime. Its id is the first free one
 // at or after random. ok is false if the Store is full or the owner has used up its share.
-func (m *Memory) Open(random uint64, owner []byte, lifetime, now int64) (id uint64, ok bool) {
-	if m.owned(owner) >= ownerShare*(MostSessions-m.sessions.Len()) {
+func (m *Store) Open(random uint64, owner []byte, lifetime, now int64) (id uint64, ok bool) {
+	if m.owned(owner) >= ownerShare*(MaxSessions-m.sessions.Len()) {
 		return 0, false
 	}
 	for id = random; ; id++ {
 		if _, taken := m.sessions.Get(id, nil); !taken {
-			m.add(Session{ID: id, owner: owner, lifetime: lifetime, end: now + lifetime})
+			m.add(Session{ID: id, owner: owner, lifetime: lifetime, deadline: now + lifetime})
 			return id, true
 		}
 	}
 }
 
-func (m *Memory) add(s Session) {
+func (m *Store) add(s Session) {
 	m.countOwned(s.owner, 1)
 	m.save(Session{}, s)
 }
 
 // owned returns how many sessions an owner has.
-func (m *Memory) owned(owner []byte) int {
+func (m *Store) owned(owner []byte) int {
 	r, ok := m.owners.Get(0, owner)
 	if !ok {
 		return 0
@@ -49,7 +49,7 @@ func (m *Memory) owned(owner []byte) int {
 	return int(binary.BigEndian.Uint64(r.Data))
 }
 
-func (m *Memory) countOwned(owner []byte, more int) {
+func (m *Store) countOwned(owner []byte, more int) {
 	if n := m.owned(owner) + more; n > 0 {
 		m.put(&m.owners, 0, owner, number(uint64(n)))
 	} else {
@@ -58,26 +58,26 @@ func (m *Memory) countOwned(owner []byte, more int) {
 }
 
 // Session returns a live session. Sessions are visible only to their owner.
-func (m *Memory) Session(id uint64, owner []byte, now int64) (Session, bool) {
+func (m *Store) Session(id uint64, owner []byte, now int64) (Session, bool) {
 	s, ok := m.session(id)
-	return s, ok && s.end > now && bytes.Equal(s.owner, owner)
+	return s, ok && s.deadline > now && bytes.Equal(s.owner, owner)
 }
 
 // Close expires a session immediately.
-func (m *Memory) Close(id uint64, now int64) {
-	m.change(id, func(s *Session) { s.end = now })
+func (m *Store) Close(id uint64, now int64) {
+	m.change(id, func(s *Session) { s.deadline = now })
 }
 
 // Renew restarts a session's lifetime.
-func (m *Memory) Renew(id uint64, now int64) {
-	m.change(id, func(s *Session) { s.end = now + s.lifetime })
+func (m *Store) Renew(id uint64, now int64) {
+	m.change(id, func(s *Session) { s.deadline = now + s.lifetime })
 }
 
 // Dropped reports whether seq is too old for the session to know if it was used.
-func (s Session) Forgot(seq uint64) bool { return seq <= s.floor }
+func (s Session) Dropped(seq uint64) bool { return seq <= s.floor }
 
 // Reply returns the reply stored for a session and sequence number.
-func (m *Memory) Reply(id, seq uint64) (Reply, bool) {
+func (m *Store) Reply(id, seq uint64) (Reply, bool) {
 	r, ok := m.replies.Get(id, number(seq))
 	if !ok {
 		return Reply{}, false
@@ -86,25 +86,25 @@ func (m *Memory) Reply(id, seq uint64) (Reply, bool) {
 }
 
 // Put stores the reply for a new sequence number. The caller must call Trim afterwards.
-func (m *Memory) Keep(id, seq uint64, r Reply) {
+func (m *Store) Put(id, seq uint64, r Reply) {
 	m.put(&m.replies, id, number(seq), append(number(r.Checksum), r.Text...))
 	m.change(id, func(s *Session) { s.count, s.bytes = s.count+1, s.bytes+replyCost+len(r.Text) })
 }
 
 // Trim drops the oldest replies of session id until it is within its limits, and then those of the
 // largest sessions until the Store is within MaxBytes.
-func (m *Memory) Trim(id uint64) {
-	for s, _ := m.session(id); s.count > Window || s.bytes > MostSessionBytes; s, _ = m.session(id) {
+func (m *Store) Trim(id uint64) {
+	for s, _ := m.session(id); s.count > Window || s.bytes > MaxSessionBytes; s, _ = m.session(id) {
 		m.dropOldest(id)
 	}
-	for m.bytes > MostBytes { // sessions under 1 KiB cannot add up to MaxBytes, so sizes is not empty
+	for m.bytes > MaxBytes { // sessions under 1 KiB cannot add up to MaxBytes, so sizes is not empty
 		_, largest, _ := m.sizes.At(m.sizes.Len() - 1)
 		m.dropOldest(binary.BigEndian.Uint64(largest.Key))
 	}
 }
 
 // dropOldest drops the reply with the lowest sequence number. The session must have one.
-func (m *Memory) dropOldest(id uint64) {
+func (m *Store) dropOldest(id uint64) {
 	seq, size := uint64(0), 0
 	m.replies.Ascend(id, func(_ uint64, r dict.Record[dict.None]) bool {
 		seq, size = binary.BigEndian.Uint64(r.Key), replyCost+len(replyOf(r.Data).Text)
@@ -115,7 +115,7 @@ func (m *Memory) dropOldest(id uint64) {
 }
 
 // reclaim removes one reply of an expired session, or the session itself if none is left.
-func (m *Memory) removeSome(id uint64) {
+func (m *Store) reclaim(id uint64) {
 	s, _ := m.session(id)
 	if s.count > 0 {
 		m.dropOldest(id)
@@ -123,10 +123,10 @@ func (m *Memory) removeSome(id uint64) {
 	}
 	m.countOwned(s.owner, -1)
 	m.remove(&m.sessions, id, nil)
-	m.remove(&m.due, uint64(s.end), number(id))
+	m.remove(&m.due, uint64(s.deadline), number(id))
 }
 
-func (m *Memory) session(id uint64) (Session, bool) {
+func (m *Store) session(id uint64) (Session, bool) {
 	r, ok := m.sessions.Get(id, nil)
 	if !ok {
 		return Session{}, false
@@ -137,10 +137,10 @@ func (m *Memory) session(id uint64) (Session, bool) {
 // sessionOf decodes a session record: five 8-byte numbers, then the owner.
 func sessionOf(id uint64, data []byte) Session {
 	n := func(i int) uint64 { return binary.BigEndian.Uint64(data[8*i:]) }
-	return Session{ID: id, lifetime: int64(n(0)), end: int64(n(1)), floor: n(2), count: int(n(3)), bytes: int(n(4)), owner: data[8*5:]}
+	return Session{ID: id, lifetime: int64(n(0)), deadline: int64(n(1)), floor: n(2), count: int(n(3)), bytes: int(n(4)), owner: data[8*5:]}
 }
 
-func (m *Memory) change(id uint64, fn func(*Session)) {
+func (m *Store) change(id uint64, fn func(*Session)) {
 	old, _ := m.session(id)
 	s := old
 	fn(&s)
@@ -148,16 +148,16 @@ func (m *Memory) change(id uint64, fn func(*Session)) {
 }
 
 // save stores s and updates the indexes. old is the previous value, or zero.
-func (m *Memory) save(old, s Session) {
+func (m *Store) save(old, s Session) {
 	data := make([]byte, 0, 8*5+len(s.owner))
-	for _, n := range [...]uint64{uint64(s.lifetime), uint64(s.end), s.floor, uint64(s.count), uint64(s.bytes)} {
+	for _, n := range [...]uint64{uint64(s.lifetime), uint64(s.deadline), s.floor, uint64(s.count), uint64(s.bytes)} {
 		data = binary.BigEndian.AppendUint64(data, n)
 	}
 	m.put(&m.sessions, s.ID, nil, append(data, s.owner...))
 	m.bytes += s.bytes - old.bytes
-	if old.lifetime == 0 || old.end != s.end {
-		m.remove(&m.due, uint64(old.end), number(s.ID))
-		m.put(&m.due, uint64(s.end), number(s.ID), nil)
+	if old.lifetime == 0 || old.deadline != s.deadline {
+		m.remove(&m.due, uint64(old.deadline), number(s.ID))
+		m.put(&m.due, uint64(s.deadline), number(s.ID), nil)
 	}
 	if from, to := uint64(old.bytes>>10), uint64(s.bytes>>10); from != to {
 		m.remove(&m.sizes, from, number(s.ID))

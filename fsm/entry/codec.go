@@ -37,7 +37,7 @@ import (
 
 // Batch flags.
 const (
-	flagAhead = 1 << iota
+	flagWallOffset = 1 << iota
 	flagSteps
 	flagMaxMemory
 	flagEvicts
@@ -46,10 +46,10 @@ const (
 // Caller flags.
 const (
 	flagFull = 1 << iota
-	flagRights
+	flagPermissions
 	flagUser
 
-	firstCallerFlags = flagFull | flagRights
+	firstCallerFlags = flagFull | flagPermissions
 )
 
 // Proposal flags.
@@ -60,7 +60,7 @@ const (
 	flagWatches
 	flagSeveralDBs
 	flagWaits
-	flagLater
+	flagParked
 	flagCallers
 	flagTicket
 
@@ -83,7 +83,7 @@ func Append(dst []byte, b *Batch) []byte {
 	dst = binary.AppendUvarint(dst, flags)
 	dst = binary.LittleEndian.AppendUint64(dst, b.ID)
 	dst = binary.AppendVarint(dst, b.Now)
-	if flags&flagAhead != 0 {
+	if flags&flagWallOffset != 0 {
 		dst = binary.AppendVarint(dst, b.Ahead)
 	}
 	if flags&flagSteps != 0 {
@@ -110,7 +110,7 @@ func Append(dst []byte, b *Batch) []byte {
 
 func (b *Batch) flags() (flags uint64) {
 	if b.Ahead != 0 && b.Version >= feature.WallClock {
-		flags |= flagAhead
+		flags |= flagWallOffset
 	}
 	if b.Version < feature.Budgets {
 		return flags
@@ -195,9 +195,9 @@ func (p *Proposal) append(dst []byte, version uint16) []byte {
 		flags |= flagWaits
 	}
 	if p.Later && version >= feature.Blocking {
-		flags |= flagLater
+		flags |= flagParked
 	}
-	if p.tellsCallers(version) && version >= feature.Blocking {
+	if p.hasCallers(version) && version >= feature.Blocking {
 		flags |= flagCallers
 	}
 	if p.hasTicket(version) {
@@ -233,7 +233,7 @@ func (p *Proposal) severalDBs() bool {
 }
 
 // hasCallers reports whether any logged command has caller data to encode.
-func (p *Proposal) tellsCallers(version uint16) bool {
+func (p *Proposal) hasCallers(version uint16) bool {
 	for i := range p.Commands {
 		if c := &p.Commands[i]; !c.Read && c.Caller.flags(version) != 0 {
 			return true
@@ -247,7 +247,7 @@ func (c *Caller) flags(version uint16) (f uint64) {
 		f = flagFull
 	}
 	if c != nil && len(c.Rights) > 0 {
-		f |= flagRights
+		f |= flagPermissions
 	}
 	if c != nil && len(c.User) > 0 && version >= feature.Dedup {
 		f |= flagUser
@@ -278,7 +278,7 @@ func (p *Proposal) appendCommands(dst []byte, flags uint64, version uint16) []by
 func appendCaller(dst []byte, c *Caller, version uint16) []byte {
 	flags := c.flags(version)
 	dst = binary.AppendUvarint(dst, flags)
-	if flags&flagRights != 0 {
+	if flags&flagPermissions != 0 {
 		dst = appendBytes(dst, c.Rights)
 	}
 	if flags&flagUser != 0 {
@@ -309,7 +309,7 @@ type Decoder struct {
 func (d *Decoder) Decode(data []byte) (*Batch, error) {
 	clear(d.batch.Proposals) // see slab.reset
 	ps := d.batch.Proposals[:0]
-	if cap(ps) > keptElements {
+	if cap(ps) > maxRetained {
 		ps = nil
 	}
 	d.d.begin(data)
@@ -332,7 +332,7 @@ type decoder struct {
 	cmds slab[Command]
 	args slab[[]byte]
 	// The proposal and caller flags that are valid in the batch's version.
-	known, callerFlags uint64
+	proposalFlags, callerFlags uint64
 }
 
 func (d *decoder) begin(data []byte) {
@@ -343,32 +343,32 @@ func (d *decoder) begin(data []byte) {
 
 // batch reads a batch. It reuses ps for the proposals.
 func (d *decoder) batch(ps []Proposal) Batch {
-	version := d.number()
+	version := d.uvarint()
 	if d.err == nil && (version == 0 || version > feature.Newest) {
 		d.err = fmt.Errorf("%w: version %d, this program knows up to %d", ErrVersion, version, feature.Newest)
 	}
 	var known uint64
 	if version >= feature.WallClock {
-		known = flagAhead
+		known = flagWallOffset
 	}
 	if version >= feature.Budgets {
 		known |= flagSteps | flagMaxMemory | flagEvicts
 	}
-	d.known = firstProposalFlags
+	d.proposalFlags = firstProposalFlags
 	if version >= feature.Blocking {
-		d.known |= flagWaits | flagLater | flagCallers
+		d.proposalFlags |= flagWaits | flagParked | flagCallers
 	}
 	if version >= feature.Forwarding {
-		d.known |= flagTicket
+		d.proposalFlags |= flagTicket
 	}
 	d.callerFlags = firstCallerFlags
 	if version >= feature.Dedup {
 		d.callerFlags |= flagUser
 	}
 	flags := d.flags(known)
-	b := Batch{Version: uint16(version), ID: d.fixed(), Now: d.signed(), Proposals: ps}
-	if flags&flagAhead != 0 {
-		b.Ahead = d.signed()
+	b := Batch{Version: uint16(version), ID: d.fixed64(), Now: d.varint(), Proposals: ps}
+	if flags&flagWallOffset != 0 {
+		b.Ahead = d.varint()
 	}
 	b.Budget = d.budget(flags)
 	n := d.count()
@@ -390,11 +390,11 @@ func (d *decoder) batch(ps []Proposal) Batch {
 func (d *decoder) budget(flags uint64) Budget {
 	b := Budget{Evicts: flags&flagEvicts != 0}
 	if flags&flagSteps != 0 {
-		b.Steps = d.signed()
+		b.Steps = d.varint()
 	}
 	if flags&flagMaxMemory != 0 {
-		b.MaxMemory = d.signed()
-		if above := d.signed(); b.MaxMemory != 0 {
+		b.MaxMemory = d.varint()
+		if above := d.varint(); b.MaxMemory != 0 {
 			b.Threshold = b.MaxMemory + above
 		}
 	}
@@ -402,10 +402,10 @@ func (d *decoder) budget(flags uint64) Budget {
 }
 
 func (d *decoder) proposal() Proposal {
-	flags := d.flags(d.known)
-	p := Proposal{Atomic: flags&flagAtomic != 0, System: flags&flagSystem != 0, Waits: flags&flagWaits != 0, Later: flags&flagLater != 0}
+	flags := d.flags(d.proposalFlags)
+	p := Proposal{Atomic: flags&flagAtomic != 0, System: flags&flagSystem != 0, Waits: flags&flagWaits != 0, Later: flags&flagParked != 0}
 	if flags&flagTicket != 0 {
-		if p.Ticket = (Ticket{Term: d.number(), Number: d.fixed()}); p.Ticket.Term == 0 {
+		if p.Ticket = (Ticket{Term: d.uvarint(), Number: d.fixed64()}); p.Ticket.Term == 0 {
 			d.corrupt("a ticket has no term")
 		}
 	}
@@ -414,7 +414,7 @@ func (d *decoder) proposal() Proposal {
 	}
 	if flags&flagWatches != 0 {
 		for range d.count() {
-			w := Watch{DB: d.db(), Key: d.bytes(), Version: d.number()}
+			w := Watch{DB: d.db(), Key: d.bytes(), Version: d.uvarint()}
 			if d.err != nil {
 				return p
 			}
@@ -451,7 +451,7 @@ func (d *decoder) caller() *Caller {
 		return nil
 	}
 	c := &Caller{Full: flags&flagFull != 0}
-	if flags&flagRights != 0 {
+	if flags&flagPermissions != 0 {
 		c.Rights = d.bytes()
 	}
 	if flags&flagUser != 0 {
@@ -467,7 +467,7 @@ func (d *decoder) corrupt(what string) {
 	d.rest = nil
 }
 
-func (d *decoder) number() uint64 {
+func (d *decoder) uvarint() uint64 {
 	if len(d.rest) > 0 && d.rest[0] < 0x80 { // fast path
 		v := uint64(d.rest[0])
 		d.rest = d.rest[1:]
@@ -482,7 +482,7 @@ func (d *decoder) number() uint64 {
 	return v
 }
 
-func (d *decoder) signed() int64 {
+func (d *decoder) varint() int64 {
 	v, n := binary.Varint(d.rest)
 	if n <= 0 {
 		d.corrupt("a number is cut off or too large")
@@ -492,7 +492,7 @@ func (d *decoder) signed() int64 {
 	return v
 }
 
-func (d *decoder) fixed() uint64 {
+func (d *decoder) fixed64() uint64 {
 	if len(d.rest) < 8 {
 		d.corrupt("it is cut off")
 		return 0
@@ -504,7 +504,7 @@ func (d *decoder) fixed() uint64 {
 
 // flags reads flag bits and fails if any is not in known.
 func (d *decoder) flags(known uint64) uint64 {
-	f := d.number()
+	f := d.uvarint()
 	if d.err == nil && f&^known != 0 {
 		d.err = fmt.Errorf("%w: unknown flags %#x", ErrVersion, f&^known)
 		d.rest = nil
@@ -513,7 +513,7 @@ func (d *decoder) flags(known uint64) uint64 {
 }
 
 func (d *decoder) db() int {
-	n := d.number()
+	n := d.uvarint()
 	if n > math.MaxUint32 {
 		d.corrupt("a database's number is too large")
 		return 0
@@ -523,7 +523,7 @@ func (d *decoder) db() int {
 
 // count reads an element count. Every element takes at least one byte.
 func (d *decoder) count() int {
-	n := d.number()
+	n := d.uvarint()
 	if n > uint64(len(d.rest)) {
 		d.corrupt("a count is larger than what follows")
 		return 0
@@ -549,12 +549,12 @@ type slab[T any] struct {
 
 // maxRetained caps the elements retained between batches, so that one huge batch does not pin
 // memory forever.
-const keptElements = 1 << 16
+const maxRetained = 1 << 16
 
 // reset reclaims all slices.
 func (s *slab[T]) reset() {
 	switch {
-	case s.need > keptElements:
+	case s.need > maxRetained:
 		s.buf = nil
 	case s.need > len(s.buf): // expect the next batch to be similar
 		s.buf = make([]T, s.need)
@@ -565,9 +565,9 @@ func (s *slab[T]) reset() {
 }
 
 // take returns n elements. remaining bounds the total that this and all later calls can need.
-func (s *slab[T]) take(n, most int) []T {
+func (s *slab[T]) take(n, remaining int) []T {
 	if n > len(s.buf)-s.used {
-		s.buf, s.used = make([]T, max(n, min(128, most))), 0
+		s.buf, s.used = make([]T, max(n, min(128, remaining))), 0
 	}
 	t := s.buf[s.used : s.used+n : s.used+n]
 	s.used += n

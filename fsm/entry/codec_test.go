@@ -150,7 +150,7 @@ func TestRoundTrip(t *testing.T) {
 }
 
 // TestEncoding pins the bytes of a batch, because existing logs must stay readable.
-func TestForm(t *testing.T) {
+func TestEncoding(t *testing.T) {
 	got := Append(nil, &Batch{Version: 1, ID: 0x0807060504030201, Now: -1, Proposals: []Proposal{
 		{Commands: []Command{cmd("SET", "k", "v"), read("GET", "k")}},
 		{DB: 2, Atomic: true, Watches: []Watch{{DB: 1, Key: []byte("w"), Version: 300}}, Commands: []Command{cmd("A")}},
@@ -257,7 +257,7 @@ func TestDecodeRefuses(t *testing.T) {
 		{"version 0", change(0, 0), ErrVersion},
 		{"a newer version", change(0, feature.Newest+1), ErrVersion},
 		{"unknown batch flag", change(1, flagEvicts<<1), ErrVersion},
-		{"a batch flag that came later", append([]byte{feature.WallClock - 1}, change(1, flagAhead)[1:]...), ErrVersion},
+		{"a batch flag that came later", append([]byte{feature.WallClock - 1}, change(1, flagWallOffset)[1:]...), ErrVersion},
 		{"unknown proposal flag", slices.Concat(good[:headLen+1], []byte{0x80, 0x04}, good[headLen+2:]), ErrVersion},
 		{"a proposal flag that came later", append([]byte{feature.Blocking - 1}, change(headLen+1, flagWaits)[1:]...), ErrVersion},
 		{"more proposals than bytes", change(headLen, 0x7f), ErrCorrupt},
@@ -352,7 +352,7 @@ func BenchmarkCodec(b *testing.B) {
 }
 
 // A Decoder's reused memory must not keep earlier, longer batches alive.
-func TestDecoderLetsGo(t *testing.T) {
+func TestDecoderReleasesOldBatches(t *testing.T) {
 	long := &Batch{Version: feature.Newest}
 	for range 100 {
 		long.Proposals = append(long.Proposals, Proposal{

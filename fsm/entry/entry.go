@@ -75,7 +75,7 @@ type Command struct {
 	Read bool
 	// HasOwnDB is set if the command runs in OwnDB instead of the proposal's database, because of a
 	// SELECT in its transaction.
-	Elsewhere bool
+	HasOwnDB bool
 	// Proto, if not 0, is the RESP version for this and later replies, because of a HELLO in the
 	// transaction. It is not encoded.
 	Proto uint8
@@ -98,14 +98,14 @@ type Caller struct {
 	// script may then not run commands that need memory.
 	Full bool
 	// Observer, if set, receives the script's activity. It is not encoded.
-	Witness Witness
+	Witness Observer
 	// Cost is the script's expected run time in microseconds. It is not encoded.
 	Cost uint32
 }
 
 // Observer receives a script's activity. Its methods must not block, call the Machine or retain
 // args.
-type Witness interface {
+type Observer interface {
 	// Ran reports a finished command. db is the database selected afterwards, failure is the error
 	// text or "", and took is as in Command.
 	Ran(db int, args [][]byte, failure string, took uint32)
@@ -118,11 +118,11 @@ type Witness interface {
 }
 
 // In makes the command run in db instead of the proposal's database.
-func (c *Command) In(db int) { c.Elsewhere, c.OwnDB = true, int32(db) }
+func (c *Command) In(db int) { c.HasOwnDB, c.OwnDB = true, int32(db) }
 
 // DBOf returns the database of command i.
 func (p *Proposal) DBOf(i int) int {
-	if c := &p.Commands[i]; c.Elsewhere {
+	if c := &p.Commands[i]; c.HasOwnDB {
 		return int(c.OwnDB)
 	}
 	return p.DB

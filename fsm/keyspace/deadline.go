@@ -11,23 +11,23 @@ type Deadline int64
 func ByWall(ms int64) Deadline { return Deadline(-ms) }
 
 // byLog converts d to log time, given the wall-clock offset. It returns 0 for no deadline.
-func (d Deadline) byLog(ahead int64) int64 {
+func (d Deadline) byLog(offset int64) int64 {
 	if d >= 0 {
 		return int64(d)
 	}
-	return max(1, plus(-int64(d), -ahead)) // 0 would mean no deadline
+	return max(1, addClamped(-int64(d), -offset)) // 0 would mean no deadline
 }
 
 // byWall converts d to wall-clock time.
-func (d Deadline) byWall(ahead int64) int64 {
+func (d Deadline) byWall(offset int64) int64 {
 	if d < 0 {
 		return -int64(d)
 	}
-	return plus(int64(d), ahead)
+	return addClamped(int64(d), offset)
 }
 
 // addClamped returns ms+by, saturating at math.MaxInt64.
-func plus(ms, by int64) int64 {
+func addClamped(ms, by int64) int64 {
 	if by > 0 && ms > math.MaxInt64-by {
 		return math.MaxInt64
 	}
@@ -36,10 +36,10 @@ func plus(ms, by int64) int64 {
 
 // Wall returns the View's wall-clock time in Unix milliseconds. Clients send and receive times on
 // this clock.
-func (v *View) Wall() int64 { return v.at.Now + v.space.ahead }
+func (v *View) Wall() int64 { return v.at.Now + v.space.wallOffset }
 
 // ByLog converts d to log time. It returns 0 for no deadline.
-func (v *View) ByLog(d Deadline) int64 { return d.byLog(v.space.ahead) }
+func (v *View) ByLog(d Deadline) int64 { return d.byLog(v.space.wallOffset) }
 
 // ByWall converts d to wall-clock time.
-func (v *View) ByWall(d Deadline) int64 { return d.byWall(v.space.ahead) }
+func (v *View) ByWall(d Deadline) int64 { return d.byWall(v.space.wallOffset) }

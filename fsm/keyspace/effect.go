@@ -23,11 +23,11 @@ type Effects struct {
 	fields     []ChangedField
 	wantFields bool
 
-	stated []stated
-	words  [][]byte // arguments of all pending effects
-	memory []byte   // backs the keys and words
-	large  bool     // memory overflowed, so do not reuse it
-	keys   [][]byte // scratch space for a backlog.Subject
+	pending []pendingEffect
+	words   [][]byte // arguments of all pending effects
+	buf     []byte   // backs the keys and words
+	large   bool     // memory overflowed, so do not reuse it
+	keys    [][]byte // scratch space for a backlog.Subject
 }
 
 // Written is a key that a command changed or removed.
@@ -44,7 +44,7 @@ type ChangedField struct {
 }
 
 // pendingEffect is an effect whose arguments start at Effects.words[from].
-type stated struct {
+type pendingEffect struct {
 	about Written
 	from  int
 }
@@ -53,7 +53,7 @@ type stated struct {
 func NewEffects(log *backlog.Writer) *Effects { return &Effects{log: log} }
 
 // SetEffects makes later Txns record their effects in e. A nil e disables recording.
-func (s *Space) Record(e *Effects) { s.effects = e }
+func (s *Space) SetEffects(e *Effects) { s.effects = e }
 
 // Effects returns the effect recorder, or nil if recording is disabled.
 func (t *Txn) Effects() *Effects { return t.effects }
@@ -79,7 +79,7 @@ func (e *Effects) Hidden() bool { return len(e.hidden) > 0 }
 func (e *Effects) Fields() []ChangedField { return e.fields }
 
 // HasPending reports whether an effect was started and not yet flushed.
-func (e *Effects) Stated() bool { return len(e.stated) > 0 }
+func (e *Effects) Stated() bool { return len(e.pending) > 0 }
 
 // Effect starts an effect of the running command on key; append its arguments to the result. If
 // recording is disabled, the result is nil and its methods do nothing.
@@ -90,7 +90,7 @@ func (t *Txn) Effect(name string, key []byte, of Type) *Effects {
 // Start starts an effect on a key, with no arguments yet.
 func (e *Effects) State(about Written) *Effects {
 	if e != nil {
-		e.stated = append(e.stated, stated{about, len(e.words)})
+		e.pending = append(e.pending, pendingEffect{about, len(e.words)})
 	}
 	return e
 }
@@ -106,7 +106,7 @@ func (e *Effects) Arg(words ...[]byte) *Effects {
 // Copy appends a copy of word.
 func (e *Effects) Copy(word []byte) *Effects {
 	if e != nil {
-		e.words = append(e.words, e.keep(word))
+		e.words = append(e.words, e.clone(word))
 	}
 	return e
 }
@@ -125,23 +125,23 @@ func (e *Effects) Int(n int64) *Effects {
 
 // Limits on the buffers retained between commands.
 const (
-	keptWords = 4096
-	keptBytes = 64 << 10
+	maxRetainedWords = 4096
+	maxRetainedBytes = 64 << 10
 )
 
 // clone returns a copy of b that is valid until the command ends. Earlier copies stay valid when
 // the buffer is replaced.
-func (e *Effects) keep(b []byte) []byte {
-	if len(b) > keptBytes {
+func (e *Effects) clone(b []byte) []byte {
+	if len(b) > maxRetainedBytes {
 		e.large = true
 		return resp.AppendInSteps(nil, b)
 	}
-	if len(b) > cap(e.memory)-len(e.memory) {
-		e.large, e.memory = e.large || e.memory != nil, make([]byte, 0, keptBytes)
+	if len(b) > cap(e.buf)-len(e.buf) {
+		e.large, e.buf = e.large || e.buf != nil, make([]byte, 0, maxRetainedBytes)
 	}
-	start := len(e.memory)
-	e.memory = append(e.memory, b...)
-	return e.memory[start:len(e.memory):len(e.memory)]
+	start := len(e.buf)
+	e.buf = append(e.buf, b...)
+	return e.buf[start:len(e.buf):len(e.buf)]
 }
 
 // Repeat writes args verbatim as the effect on all changed keys.
@@ -150,7 +150,7 @@ func (e *Effects) Repeat(db int, args [][]byte) {
 	for i := range e.written {
 		w := &e.written[i]
 		first := s.Keys[:min(len(s.Keys), 2)] // MOVE and LMOVE write a key twice
-		if s.Type = w.Type.inJournal(); !slices.ContainsFunc(first, func(key []byte) bool { return bytes.Equal(key, w.Key) }) {
+		if s.Type = w.Type.backlogType(); !slices.ContainsFunc(first, func(key []byte) bool { return bytes.Equal(key, w.Key) }) {
 			s.Keys = append(s.Keys, w.Key)
 		}
 	}
@@ -161,16 +161,16 @@ func (e *Effects) Repeat(db int, args [][]byte) {
 // Flush writes the pending effects. Expirations must be written first, so a handler may call Flush
 // only when it can no longer encounter an expired key or field.
 func (e *Effects) Flush() {
-	if e != nil && len(e.stated) > 0 {
+	if e != nil && len(e.pending) > 0 {
 		e.flush(backlog.Command)
 	}
 }
 
 func (e *Effects) flush(cause backlog.Cause) {
-	for i, s := range e.stated {
+	for i, s := range e.pending {
 		end := len(e.words)
-		if i+1 < len(e.stated) {
-			end = e.stated[i+1].from
+		if i+1 < len(e.pending) {
+			end = e.pending[i+1].from
 		}
 		e.add(s.about, cause, e.words[s.from:end])
 	}
@@ -179,16 +179,16 @@ func (e *Effects) flush(cause backlog.Cause) {
 
 // Retract discards the pending effects.
 func (e *Effects) Retract() {
-	clear(e.stated)
+	clear(e.pending)
 	clear(e.words)
-	e.stated, e.words = e.stated[:0], e.words[:0]
+	e.pending, e.words = e.pending[:0], e.words[:0]
 }
 
 // End flushes the pending effects and resets e for the next command.
 func (e *Effects) End() {
 	e.Flush()
-	if !e.large && max(cap(e.written), cap(e.hidden), cap(e.fields), cap(e.words)) <= keptWords {
-		e.written, e.hidden, e.fields, e.memory = e.written[:0], e.hidden[:0], e.fields[:0], e.memory[:0]
+	if !e.large && max(cap(e.written), cap(e.hidden), cap(e.fields), cap(e.words)) <= maxRetainedWords {
+		e.written, e.hidden, e.fields, e.buf = e.written[:0], e.hidden[:0], e.fields[:0], e.buf[:0]
 		e.whole = false
 		return
 	}
@@ -196,10 +196,10 @@ func (e *Effects) End() {
 }
 
 func (e *Effects) add(about Written, cause backlog.Cause, args [][]byte) {
-	e.log.Add(&backlog.Subject{DB: about.DB, Keys: [][]byte{about.Key}, Type: about.Type.inJournal(), Cause: cause}, args)
+	e.log.Add(&backlog.Subject{DB: about.DB, Keys: [][]byte{about.Key}, Type: about.Type.backlogType(), Cause: cause}, args)
 }
 
-func (t Type) inJournal() backlog.Type { return backlog.String + backlog.Type(t) }
+func (t Type) backlogType() backlog.Type { return backlog.String + backlog.Type(t) }
 
 func (w *Written) is(db int, key []byte) bool { return w.DB == db && bytes.Equal(w.Key, key) }
 
@@ -213,7 +213,7 @@ func (t *Txn) wrote(key []byte, of Type) {
 		e.written[n-1].Type = of
 		return
 	}
-	e.written = append(e.written, Written{t.index, e.keep(key), of})
+	e.written = append(e.written, Written{t.index, e.clone(key), of})
 }
 
 // wroteAll records that the command removed or moved every key of d.
@@ -226,14 +226,14 @@ func (s *Space) wroteAll(d *database) {
 // hide records that the command treated a stored key as absent.
 func (e *Effects) hide(db int, key []byte) {
 	if n := len(e.hidden); n == 0 || !e.hidden[n-1].is(db, key) {
-		e.hidden = append(e.hidden, Written{DB: db, Key: e.keep(key)})
+		e.hidden = append(e.hidden, Written{DB: db, Key: e.clone(key)})
 	}
 }
 
 // wroteField records that the command changed a hash field.
 func (e *Effects) wroteField(name []byte, set bool) {
 	if e != nil && e.wantFields {
-		e.fields = append(e.fields, ChangedField{e.keep(name), set})
+		e.fields = append(e.fields, ChangedField{e.clone(name), set})
 	}
 }
 
@@ -249,13 +249,13 @@ func (h *HashEdit) replacesField(name []byte) {
 }
 
 // removeDueFields removes up to limit expired fields of a hash and writes their HDEL.
-func (t *Txn) removeDueFields(key []byte, h HashValue, most int) (removed int) {
+func (t *Txn) removeDueFields(key []byte, h HashValue, limit int) (removed int) {
 	e := t.space.effects
 	if e == nil {
-		return h.RemoveDue(t.at.Logged, most, nil)
+		return h.RemoveDue(t.at.Logged, limit, nil)
 	}
 	e.State(Written{t.index, key, Hash}).Arg(wordHDel, key)
-	removed = h.RemoveDue(t.at.Logged, most, func(name []byte) { e.Copy(name) })
+	removed = h.RemoveDue(t.at.Logged, limit, func(name []byte) { e.Copy(name) })
 	e.flush(backlog.Expired)
 	e.End()
 	return removed
@@ -265,7 +265,7 @@ var wordDel, wordHDel = []byte("DEL"), []byte("HDEL")
 
 // maxHiddenScan caps the linear search of Effects.hidden. A stale entry only makes the effect
 // longer than necessary.
-const mostHidden = 8
+const maxHiddenScan = 8
 
 // removed writes the DEL for an expired or evicted key.
 func (e *Effects) removed(key Written, cause backlog.Cause) {
@@ -273,7 +273,7 @@ func (e *Effects) removed(key Written, cause backlog.Cause) {
 		return
 	}
 	e.add(key, cause, [][]byte{wordDel, key.Key})
-	if len(e.hidden) <= mostHidden {
+	if len(e.hidden) <= maxHiddenScan {
 		e.hidden = slices.DeleteFunc(e.hidden, func(w Written) bool { return w.is(key.DB, key.Key) })
 	}
 }

@@ -53,7 +53,7 @@ type meta struct {
 
 // deadlines returns the key's deadline on each clock, or 0 for none. The earlier one applies. Only
 // a hash whose fields all expire can have both.
-func (m *meta) ends() (byLog, byWall int64) {
+func (m *meta) deadlines() (byLog, byWall int64) {
 	if m.expireAt < 0 {
 		return m.last, -int64(m.expireAt)
 	}
@@ -61,7 +61,7 @@ func (m *meta) ends() (byLog, byWall int64) {
 }
 
 // expiry returns the key's effective deadline in log time, or 0 for none.
-func (m *meta) end(ahead int64) int64 { return earlier(m.last, m.expireAt.byLog(ahead)) }
+func (m *meta) expiry(wallOffset int64) int64 { return earlier(m.last, m.expireAt.byLog(wallOffset)) }
 
 // earlier returns the earlier of two deadlines, where 0 means none.
 func earlier(a, b int64) int64 {
@@ -72,12 +72,12 @@ func earlier(a, b int64) int64 {
 }
 
 // header is a buffer for an encoded meta.
-type head struct {
+type header struct {
 	buf [stampSize + 3*timeSize]byte
 	n   int
 }
 
-func (h *head) set(m meta) []byte {
+func (h *header) set(m meta) []byte {
 	stamp := m.version << flagBits
 	h.n = stampSize
 	if m.expireAt != 0 {
@@ -93,17 +93,17 @@ func (h *head) set(m meta) []byte {
 	return h.buf[:h.n]
 }
 
-func (h *head) time(ms int64) {
+func (h *header) time(ms int64) {
 	binary.LittleEndian.PutUint64(h.buf[h.n:], uint64(ms))
 	h.n += timeSize
 }
 
 func entryOf(r dict.Record[object]) Entry { return Entry{key: r.Key, data: r.Data, obj: r.Ref} }
 
-func (e Entry) head() meta { return metaOf(e.data) }
+func (e Entry) meta() meta { return metaOf(e.data) }
 
 // Version returns the value's version, which is never reused within the keyspace.
-func (e Entry) Version() uint64 { return e.head().version }
+func (e Entry) Version() uint64 { return e.meta().version }
 
 func metaOf(data []byte) (m meta) {
 	stamp := binary.LittleEndian.Uint64(data)
@@ -121,12 +121,12 @@ func metaOf(data []byte) (m meta) {
 }
 
 // expiry returns the log time at which the key or its last hash field expires, or 0 for never.
-func (e Entry) end(ahead int64) int64 {
+func (e Entry) expiry(wallOffset int64) int64 {
 	if e.data[0]&(hasExpiry|hasFields) == 0 {
 		return 0
 	}
-	m := e.head()
-	return m.end(ahead)
+	m := e.meta()
+	return m.expiry(wallOffset)
 }
 
 // Key returns the key.

@@ -43,7 +43,7 @@ type Events struct {
 }
 
 // maxRetainedEvents caps the buffer capacity retained between entries.
-const keptEvents = 4096
+const maxRetainedEvents = 4096
 
 // Take calls fn with the collected events and notifications, if any, and resets e.
 func (e *Events) Take(fn func([]Event, []Notification)) {
@@ -52,7 +52,7 @@ func (e *Events) Take(fn func([]Event, []Notification)) {
 		return
 	}
 	fn(e.list, e.notified)
-	if cap(e.list) > keptEvents || cap(e.notified) > keptEvents || cap(e.keys) > keptEvents*64 {
+	if cap(e.list) > maxRetainedEvents || cap(e.notified) > maxRetainedEvents || cap(e.keys) > maxRetainedEvents*64 {
 		e.list, e.notified, e.keys = nil, nil, nil
 	}
 	clear(e.list)
@@ -61,15 +61,15 @@ func (e *Events) Take(fn func([]Event, []Notification)) {
 }
 
 func (e *Events) add(kind Kind, db int, key []byte) {
-	e.list = append(e.list, Event{kind, db, e.keep(key), e.Client})
+	e.list = append(e.list, Event{kind, db, e.clone(key), e.Client})
 }
 
 func (e *Events) notify(class Class, event string, db int, key []byte) {
-	e.notified = append(e.notified, Notification{class, event, db, e.keep(key), e.Client})
+	e.notified = append(e.notified, Notification{class, event, db, e.clone(key), e.Client})
 }
 
 // clone copies key into the buffer. Earlier copies stay valid when the buffer grows.
-func (e *Events) keep(key []byte) []byte {
+func (e *Events) clone(key []byte) []byte {
 	start := len(e.keys)
 	e.keys = bigcopy.Append(e.keys, key)
 	return e.keys[start:len(e.keys):len(e.keys)]
@@ -81,7 +81,7 @@ func (e *Events) addAll(kind Kind, db int) {
 }
 
 // SetEvents makes s collect events in e. A nil e stops collection.
-func (s *Space) Tell(e *Events) { s.events = e }
+func (s *Space) SetEvents(e *Events) { s.events = e }
 
 // SetNotifications makes s collect notifications of the given classes in e. A nil e stops
 // collection.
@@ -109,7 +109,7 @@ func (s *Space) notifyExpired(db int, key []byte, m *meta, now int64) {
 		return
 	}
 	t := Txn{View{space: s, index: db}}
-	if own := m.expireAt.byLog(s.ahead); own != 0 && own <= now {
+	if own := m.expireAt.byLog(s.wallOffset); own != 0 && own <= now {
 		t.Notify(Expiries, "expired", key)
 		return
 	}
@@ -118,14 +118,14 @@ func (s *Space) notifyExpired(db int, key []byte, m *meta, now int64) {
 }
 
 // EmitReplaced emits a Replaced event.
-func (s *Space) TellReplaced() {
+func (s *Space) EmitReplaced() {
 	if s.events != nil {
 		s.events.addAll(Replaced, 0)
 	}
 }
 
 // emit records an event for key and charges the key to Written.
-func (t *Txn) tell(kind Kind, key []byte) {
+func (t *Txn) emit(kind Kind, key []byte) {
 	t.space.written += len(key)
 	if t.space.events != nil {
 		t.space.events.add(kind, t.index, key)
@@ -133,18 +133,18 @@ func (t *Txn) tell(kind Kind, key []byte) {
 }
 
 // maxExpiredEvents caps the Expired events of one entry.
-const mostExpired = 10_000
+const maxExpiredEvents = 10_000
 
 // EmitExpired emits Expired events for the keys and hash fields whose deadlines fall between the
 // previous entry (log time last, wall-clock offset lastOffset) and now. Call it before RemoveDue,
 // which may not reach these keys until much later.
-func (s *Space) TellExpired(last, lastAhead, now int64) {
+func (s *Space) EmitExpired(last, lastOffset, now int64) {
 	if s.events == nil {
 		return
 	}
-	left := mostExpired
+	left := maxExpiredEvents
 	for db, d := range s.dbs {
-		tell := func(index *schedule, after, until int64) {
+		emit := func(index *schedule, after, until int64) {
 			if index.Len() == 0 || until <= after || until < 0 {
 				return
 			}
@@ -158,9 +158,9 @@ func (s *Space) TellExpired(last, lastAhead, now int64) {
 				return true
 			})
 		}
-		tell(&d.due, last, now)
-		tell(&d.fading, last, now)
-		tell(&d.wall, last+lastAhead, now+s.ahead)
+		emit(&d.due, last, now)
+		emit(&d.fieldDue, last, now)
+		emit(&d.wall, last+lastOffset, now+s.wallOffset)
 	}
 	if left < 0 {
 		s.events.addAll(Replaced, 0)

@@ -17,7 +17,7 @@ func (t *Txn) Evict(key []byte, version uint64) (existed bool) {
 		return false
 	case t.exists(e):
 		t.effects.removed(Written{t.index, key, e.Type()}, backlog.Evicted)
-		t.tell(Removed, key)
+		t.emit(Removed, key)
 		d.remove(at, key)
 		t.Notify(Evictions, "evicted", key)
 		return true
@@ -30,12 +30,12 @@ func (t *Txn) Evict(key []byte, version uint64) (existed bool) {
 // Volatile returns the number of keys in db that have their own deadline.
 func (s *Space) Volatile(db int) int {
 	d := s.dbs[db]
-	return d.ending() - d.fieldsOnly
+	return d.expiring() - d.fieldsOnly
 }
 
 // Sample calls fn for up to n consecutive keys in db, starting at a position chosen by random. The
 // table is in hash order, so consecutive keys are unrelated except perhaps by slot.
-func (s *Space) Neighbours(db int, chance uint64, n int, fn func(Entry)) {
+func (s *Space) Sample(db int, random uint64, n int, fn func(Entry)) {
 	keys := s.dbs[db].keys
 	if n = min(n, keys.Len()); n == 0 {
 		return
@@ -45,19 +45,19 @@ func (s *Space) Neighbours(db int, chance uint64, n int, fn func(Entry)) {
 		n--
 		return n > 0
 	}
-	if keys.AscendAt(int(chance%uint64(keys.Len())), take); n > 0 { // wrap around
+	if keys.AscendAt(int(random%uint64(keys.Len())), take); n > 0 { // wrap around
 		keys.AscendAt(0, take)
 	}
 }
 
 // RandomVolatile returns an expiring key in db, chosen by random.
-func (s *Space) AnyVolatile(db int, chance uint64) (Entry, bool) {
+func (s *Space) RandomVolatile(db int, random uint64) (Entry, bool) {
 	d := s.dbs[db]
 	logs, all := uint64(d.due.Len()), uint64(d.due.Len()+d.wall.Len())
 	if all == 0 {
 		return Entry{}, false
 	}
-	index, rank := &d.due, chance%all
+	index, rank := &d.due, random%all
 	if rank >= logs {
 		index, rank = &d.wall, rank-logs
 	}
@@ -88,4 +88,4 @@ func (s *Space) Find(db int, key []byte) (Entry, bool) {
 }
 
 // Expiry returns e's effective deadline in log time, or 0 for none.
-func (s *Space) End(e Entry) int64 { return e.end(s.ahead) }
+func (s *Space) Expiry(e Entry) int64 { return e.expiry(s.wallOffset) }

@@ -62,13 +62,13 @@ func (h HashView) Len() int {
 	if h.m == nil {
 		return 0
 	}
-	h.lookAtAll()
-	h.v.Spend(timesSteps(h.m))
+	h.checkAll()
+	h.v.Spend(deadlineScanSteps(h.m))
 	return h.m.Count(h.v.at.Logged)
 }
 
 // checkAll requests a tick if any field has expired by Now but not by Logged.
-func (h HashView) lookAtAll() {
+func (h HashView) checkAll() {
 	if at := h.v.at; at.Now > at.Logged && h.m.Due(at.Logged, at.Now) {
 		h.v.tick = true
 	}
@@ -92,7 +92,7 @@ func (h HashView) Each(fn func(hash.Field)) {
 	if h.m == nil {
 		return
 	}
-	h.lookAtAll()
+	h.checkAll()
 	h.v.Spend(h.m.Len())
 	h.m.Each(h.v.at.Logged, func(f hash.Field) bool {
 		fn(f)
@@ -105,7 +105,7 @@ func (h HashView) Scan(cursor uint64, count int, fn func(hash.Field)) (next uint
 	if h.m == nil {
 		return 0
 	}
-	h.lookAtAll()
+	h.checkAll()
 	if h.m.Fading() > 0 { // charge for the expired fields, which fn never sees
 		h.v.Spend(min(count, h.m.Len()-h.m.Count(h.v.at.Logged)))
 	}
@@ -114,7 +114,7 @@ func (h HashView) Scan(cursor uint64, count int, fn func(hash.Field)) (next uint
 
 // Pick returns a Picker for selecting fields by rank. The hash must exist.
 func (h HashView) Pick() hash.Picker {
-	h.lookAtAll()
+	h.checkAll()
 	if h.m.Small() {
 		h.v.Spend(h.m.Len())
 	}
@@ -146,7 +146,7 @@ func EditHash(t *Txn, key []byte) (h HashEdit, err error) {
 	return h, nil
 }
 
-func (h *HashEdit) own() {
+func (h *HashEdit) makeWritable() {
 	switch {
 	case h.changed:
 		return
@@ -161,12 +161,12 @@ func (h *HashEdit) own() {
 // Set stores a field and reports whether it is new. f must not alias the hash, and its deadline, if
 // any, must be in the future.
 func (h *HashEdit) Set(f hash.Field) (created bool) {
-	h.own()
+	h.makeWritable()
 	h.spendOnChange(f.Name)
 	h.replacesField(f.Name)
 	h.t.effects.wroteField(f.Name, true)
 	if f.Expires != 0 {
-		h.t.space.given++
+		h.t.space.fieldExpiries++
 	}
 	small := h.m.Small()
 	created = h.m.Set(f, h.t.at.Logged, &h.t.space.limits.Hash)
@@ -181,7 +181,7 @@ func (h *HashEdit) Delete(name []byte) bool {
 	if _, ok := h.Get(name); !ok {
 		return false
 	}
-	h.own()
+	h.makeWritable()
 	h.spendOnChange(name)
 	h.t.effects.wroteField(name, false)
 	return h.m.Delete(name, h.t.at.Logged)
@@ -194,9 +194,9 @@ func (h *HashEdit) SetExpiry(name []byte, expires int64) {
 		h.Delete(name)
 		return
 	}
-	h.own()
+	h.makeWritable()
 	if expires != 0 {
-		h.t.space.given++
+		h.t.space.fieldExpiries++
 	}
 	h.t.effects.wroteField(name, false)
 	h.spendOnChange(name)
@@ -211,7 +211,7 @@ func (h *HashEdit) Done() (gone bool) {
 	if !h.changed {
 		return false
 	}
-	h.t.Spend(2 * timesSteps(h.m))
+	h.t.Spend(2 * deadlineScanSteps(h.m))
 	there, before := h.m.Count(h.t.at.Logged) > 0, h.entry.obj != nil
 	switch {
 	case there && before:
@@ -230,19 +230,19 @@ func (h *HashEdit) Done() (gone bool) {
 
 // removeFields removes up to limit expired fields from a hash. Clients cannot observe this, so the
 // version is unchanged.
-func (t *Txn) removeFields(key []byte, most int) (removed int) {
+func (t *Txn) removeFields(key []byte, limit int) (removed int) {
 	e, ok := t.Get(key)
 	if !ok {
 		panic("keyspace: field deadline index refers to a missing hash")
 	}
 	e = t.edit(e)
 	value := e.obj.value.(HashValue)
-	if removed = t.removeDueFields(key, value, most); removed == 0 {
+	if removed = t.removeDueFields(key, value, limit); removed == 0 {
 		panic("keyspace: field deadline index refers to a hash with no expired field")
 	}
-	t.tell(Expired, key) // the earlier event covered only the first field to expire
+	t.emit(Expired, key) // the earlier event covered only the first field to expire
 	t.Notify(Hashes, "hexpired", key)
-	t.recount(key, e, e.head().version)
+	t.recount(key, e, e.meta().version)
 	return removed
 }
 

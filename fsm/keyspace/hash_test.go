@@ -94,7 +94,7 @@ func TestHashesAgainstModel(t *testing.T) {
 	for step := range steps {
 		now += int64(rnd.IntN(3))
 		for _, m := range model {
-			m.live(now, spaces[0].ahead)
+			m.live(now, spaces[0].wallOffset)
 		}
 		db, k, k2, name := rnd.IntN(2), key(), key(), fmt.Appendf(nil, "f%d", rnd.IntN(8))
 		value, at, kind := make([]byte, rnd.IntN(30)), Deadline(now+int64(rnd.IntN(60))), rnd.IntN(10)
@@ -102,7 +102,7 @@ func TestHashesAgainstModel(t *testing.T) {
 		case (kind == 2 || kind == 8) && rnd.IntN(3) == 0:
 			at = 0
 		case kind == 8 && rnd.IntN(2) == 0:
-			at = ByWall(int64(at) + spaces[0].ahead)
+			at = ByWall(int64(at) + spaces[0].wallOffset)
 		}
 		for _, s := range spaces {
 			tx := s.Txn(db, now, 0)
@@ -168,7 +168,7 @@ func TestHashesAgainstModel(t *testing.T) {
 			}
 		}
 		for _, m := range model {
-			m.live(now, spaces[0].ahead)
+			m.live(now, spaces[0].wallOffset)
 		}
 		spaces[0].RemoveDue(now, 1000)
 		spaces[1].RemoveDue(now, 1)
@@ -191,7 +191,7 @@ func TestHashesAgainstModel(t *testing.T) {
 		case 3, 4, 5:
 			ahead := 5000 + int64(rnd.IntN(100))
 			for _, s := range spaces {
-				s.SetAhead(ahead, now, 1000)
+				s.SetWallOffset(ahead, now, 1000)
 			}
 			for _, m := range model {
 				m.live(now, ahead)
@@ -221,7 +221,7 @@ func reloaded(t *testing.T, s *Space) *Space {
 	snap := s.Snapshot()
 	defer snap.Release()
 	back.SetCounter(snap.Counter())
-	back.LoadAhead(snap.Ahead())
+	back.LoadWallOffset(snap.Ahead())
 	for _, db := range snap.Databases() {
 		err := snap.Each(db, func(it Item) (err error) {
 			if it.Members, err = back.Adopt(it.Members); err == nil {
@@ -327,7 +327,7 @@ func TestFieldsNeedTicks(t *testing.T) {
 }
 
 // Stats counts keys, not fields.
-func TestStatsLeaveFieldsOut(t *testing.T) {
+func TestStatsExcludeFields(t *testing.T) {
 	s := newSpace()
 	for i := range 100 {
 		h, _ := EditHash(s.Txn(0, 1, 0), fmt.Appendf(nil, "h%d", i))
@@ -346,7 +346,7 @@ func TestStatsLeaveFieldsOut(t *testing.T) {
 }
 
 // A snapshot is unaffected by concurrent changes to small and large hashes. Run with -race.
-func TestSnapshotBesideEdits(t *testing.T) {
+func TestSnapshotDuringEdits(t *testing.T) {
 	s := newSpace()
 	s.limits.Hash = hash.Limits{Entries: 20, Value: 64}
 	rnd := rand.New(rand.NewPCG(2, 2))

@@ -9,34 +9,34 @@ import (
 
 // PrefetchSize is the capacity of a Prefetch: large enough to overlap cache misses, small enough
 // that the data is still cached when it is used.
-const AheadMost = 16
+const PrefetchSize = 16
 
 // Prefetch is a sequence of keys that are about to be used. It hashes them and loads their records
 // into the CPU cache together, which is much faster than one at a time. It never affects results,
 // even if the keys change in the meantime. The zero value is empty.
-type Ahead struct {
+type Prefetch struct {
 	n      int
-	keys   [AheadMost][]byte
-	probes [AheadMost]dict.Probe[object]
+	keys   [PrefetchSize][]byte
+	probes [PrefetchSize]dict.Probe[object]
 	sum    byte
 
 	// args holds each command's arguments. If the command names a member of a large collection,
 	// probeOf indexes its probe in memberProbes.
-	args    [AheadMost][][]byte
-	members [AheadMost][]byte
-	at      [AheadMost]int8
-	places  [AheadMost]dict.Probe[dict.None]
-	placed  int
+	args         [PrefetchSize][][]byte
+	members      [PrefetchSize][]byte
+	probeOf      [PrefetchSize]int8
+	memberProbes [PrefetchSize]dict.Probe[dict.None]
+	numProbes    int
 }
 
 // Len returns the number of keys.
-func (a *Ahead) Len() int { return a.n }
+func (a *Prefetch) Len() int { return a.n }
 
 // Full reports whether a is at capacity.
-func (a *Ahead) Full() bool { return a.n == AheadMost }
+func (a *Prefetch) Full() bool { return a.n == PrefetchSize }
 
 // Add adds a key and returns its slot. key must not be modified until Drop.
-func (a *Ahead) Add(s *Space, db int, key []byte) int {
+func (a *Prefetch) Add(s *Space, db int, key []byte) int {
 	i := a.n
 	a.n++
 	a.keys[i] = key
@@ -51,18 +51,18 @@ func (a *Ahead) Add(s *Space, db int, key []byte) int {
 }
 
 // Warm loads the keys' records into the CPU cache.
-func (a *Ahead) Warm() { a.sum += dict.Warm(a.probes[:a.n]) }
+func (a *Prefetch) Warm() { a.sum += dict.Warm(a.probes[:a.n]) }
 
 // AddMember supplies the arguments of the collection command in slot i. They must not be modified
 // until Drop.
-func (a *Ahead) AddMember(i int, args [][]byte) { a.args[i] = args }
+func (a *Prefetch) AddMember(i int, args [][]byte) { a.args[i] = args }
 
 // WarmMembers, called after Warm, loads the collection data that the commands will touch: the
 // member's slot in a large collection, the first maxWarmBytes of a small one, both ends of a short
 // list, or the tail of a stream. It follows each level of pointers for all keys before the next
 // level.
-func (a *Ahead) WarmMembers(s *Space) {
-	var objects [AheadMost]*object
+func (a *Prefetch) WarmMembers(s *Space) {
+	var objects [PrefetchSize]*object
 	for i := range a.n {
 		if len(a.args[i]) > 2 {
 			objects[i] = a.probes[i].Ref(a.keys[i])
@@ -73,30 +73,30 @@ func (a *Ahead) WarmMembers(s *Space) {
 			a.sum += byte(obj.epoch)
 		}
 	}
-	var memory [AheadMost][2][]byte
+	var memory [PrefetchSize][2][]byte
 	for i, obj := range objects[:a.n] {
 		if obj != nil {
-			memory[i] = a.lies(s, i, obj)
+			memory[i] = a.locate(s, i, obj)
 		}
 	}
 	const line = 64
 	for i := range memory[:a.n] {
 		for _, b := range memory[i] {
-			for at := 0; at < min(len(b), warmMost); at += line {
+			for at := 0; at < min(len(b), maxWarmBytes); at += line {
 				a.sum += b[at]
 			}
 		}
 	}
-	a.sum += dict.Warm(a.places[:a.placed])
+	a.sum += dict.Warm(a.memberProbes[:a.numProbes])
 }
 
 // maxWarmBytes caps how much of a small collection is prefetched, so that a full Prefetch fits in
 // the CPU cache.
-const warmMost = 4096
+const maxWarmBytes = 4096
 
 // locate finds the collection data that slot i's command will touch. It adds a probe for a table
 // slot, and returns any other memory.
-func (a *Ahead) lies(s *Space, i int, obj *object) (memory [2][]byte) {
+func (a *Prefetch) locate(s *Space, i int, obj *object) (memory [2][]byte) {
 	args := a.args[i]
 	member := args[2]
 	var large *dict.Table[dict.None]
@@ -113,43 +113,43 @@ func (a *Ahead) lies(s *Space, i int, obj *object) (memory [2][]byte) {
 	case ListValue:
 		memory[0], memory[1] = v.Ends()
 	case StreamValue:
-		a.place(dict.Probe[dict.None]{Table: v.Entries(), Pos: math.MaxUint64})
+		a.addProbe(dict.Probe[dict.None]{Table: v.Entries(), Pos: math.MaxUint64})
 	}
 	if large != nil {
-		a.members[i], a.at[i] = member, a.place(dict.Probe[dict.None]{Table: large, Pos: s.kit.Position(member)})
+		a.members[i], a.probeOf[i] = member, a.addProbe(dict.Probe[dict.None]{Table: large, Pos: s.kit.Position(member)})
 	}
 	return memory
 }
 
 // addProbe adds a probe into a collection and returns its index.
-func (a *Ahead) place(p dict.Probe[dict.None]) int8 {
-	a.places[a.placed] = p
-	a.placed++
-	return int8(a.placed - 1)
+func (a *Prefetch) addProbe(p dict.Probe[dict.None]) int8 {
+	a.memberProbes[a.numProbes] = p
+	a.numProbes++
+	return int8(a.numProbes - 1)
 }
 
 // ExpectMember passes the prefetched member position of slot i to the collections. A negative i
 // clears the hint. Only the writer may call it.
-func (a *Ahead) ExpectMember(s *Space, i int) {
+func (a *Prefetch) ExpectMember(s *Space, i int) {
 	if i < 0 || i >= a.n || a.members[i] == nil {
 		s.kit.Expect(nil, nil)
 		return
 	}
-	s.kit.Expect(a.members[i], &a.places[a.at[i]])
+	s.kit.Expect(a.members[i], &a.memberProbes[a.probeOf[i]])
 }
 
 // Drop empties a.
-func (a *Ahead) Drop() {
+func (a *Prefetch) Drop() {
 	clear(a.keys[:a.n])
 	clear(a.probes[:a.n])
 	clear(a.args[:a.n])
 	clear(a.members[:a.n])
-	clear(a.places[:a.placed])
-	a.n, a.placed = 0, 0
+	clear(a.memberProbes[:a.numProbes])
+	a.n, a.numProbes = 0, 0
 }
 
 // Expect tells v that the key in slot i of a will be used next. A negative i clears the hint.
-func (v *View) Expect(a *Ahead, i int) {
+func (v *View) Expect(a *Prefetch, i int) {
 	if i < 0 {
 		v.expected = nil
 		return

@@ -83,7 +83,7 @@ func (r *rope) each(from, to int, fn func([]byte)) {
 // write writes data at offset, zero-filling any gap.
 func (r *rope) write(offset int, data []byte) {
 	if r.log.On() {
-		r.note(offset, len(data))
+		r.saveUndo(offset, len(data))
 	}
 	r.extend(offset + len(data))
 	for len(data) > 0 {
@@ -97,12 +97,12 @@ func (r *rope) write(offset int, data []byte) {
 func (r *rope) Track(log *dict.Log) { r.log = log }
 
 // maxUndoBytes is the largest overwrite that is saved byte by byte in the undo log.
-const mostNoted = 4096
+const maxUndoBytes = 4096
 
 // saveUndo logs the rope's size and the n bytes at offset before they are overwritten.
-func (r *rope) note(offset, n int) {
+func (r *rope) saveUndo(offset, n int) {
 	old := *r
-	if n > mostNoted || r.log.Full() { // fall back to copy-on-write chunks
+	if n > maxUndoBytes || r.log.Full() { // fall back to copy-on-write chunks
 		*r = *r.Clone().(*rope)
 		old.log.Note(func() { *r = old })
 		return
@@ -113,11 +113,11 @@ func (r *rope) note(offset, n int) {
 	}
 	r.log.Note(func() {
 		r.write(offset, part)
-		r.cut(old.size)
+		r.truncate(old.size)
 	})
 }
 
-func (r *rope) cut(size int) {
+func (r *rope) truncate(size int) {
 	n := (size + chunkSize - 1) / chunkSize
 	clear(r.chunks[n:])
 	r.chunks, r.size = r.chunks[:n], size
@@ -179,17 +179,17 @@ type LongString struct {
 func NewLongString(size int) *LongString { return &LongString{size: size} }
 
 // Append appends a copy of data.
-func (s *LongString) Append(piece []byte) {
+func (s *LongString) Append(data []byte) {
 	r := &s.r
-	for len(piece) > 0 {
+	for len(data) > 0 {
 		if r.size == len(r.chunks)*chunkSize {
-			room := min(chunkSize, max(s.size-r.size, len(piece)))
-			r.chunks = append(r.chunks, chunk{data: make([]byte, 0, room), owned: true})
+			capacity := min(chunkSize, max(s.size-r.size, len(data)))
+			r.chunks = append(r.chunks, chunk{data: make([]byte, 0, capacity), owned: true})
 		}
 		c := &r.chunks[len(r.chunks)-1]
-		n := min(len(piece), chunkSize-len(c.data))
-		c.data = append(c.data, piece[:n]...)
-		piece, r.size = piece[n:], r.size+n
+		n := min(len(data), chunkSize-len(c.data))
+		c.data = append(c.data, data[:n]...)
+		data, r.size = data[n:], r.size+n
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 
 // Storing a long string must be preemptible, so the garbage collector can complete many cycles
 // during the copy instead of one or two.
-func TestStoringIsInterrupted(t *testing.T) {
+func TestStoringIsPreemptible(t *testing.T) {
 	text := make([]byte, 256<<20)
 	for range 20 { // a busy machine may need several tries
 		r := &rope{}

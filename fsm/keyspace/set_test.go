@@ -44,7 +44,7 @@ func TestSetValue(t *testing.T) {
 }
 
 // A Text equals the concatenation of its chunks, and a LongString behaves like any other string.
-func TestPieces(t *testing.T) {
+func TestTextChunks(t *testing.T) {
 	for _, size := range []int{0, 1, InlineMax, InlineMax + 1, chunkSize, chunkSize + 1, 3*chunkSize - 1} {
 		want := make([]byte, size)
 		for i := range want {

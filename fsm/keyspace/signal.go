@@ -19,7 +19,7 @@ func (s *Signals) List() []Signal { return s.list }
 
 // Reset discards the collected signals.
 func (s *Signals) Reset() {
-	if cap(s.list) > keptEvents || cap(s.keys) > keptEvents*64 {
+	if cap(s.list) > maxRetainedEvents || cap(s.keys) > maxRetainedEvents*64 {
 		s.list, s.keys = nil, nil
 	}
 	clear(s.list)
@@ -36,7 +36,7 @@ func (s *Signals) add(db int, key []byte) {
 }
 
 // SetSignals makes s collect signals in to. A nil value stops collection.
-func (s *Space) Signal(to *Signals) { s.signals = to }
+func (s *Space) SetSignals(to *Signals) { s.signals = to }
 
 // SignalAll signals all keys of a database.
 func (s *Space) SignalAll(db int) {
@@ -54,7 +54,7 @@ func (t *Txn) Signal(key []byte) {
 }
 
 // canUnblock reports whether creating or removing o can unblock a client.
-func (o *object) awaited() bool {
+func (o *object) canUnblock() bool {
 	if o == nil {
 		return false
 	}

@@ -10,18 +10,18 @@ import (
 // Snapshot is a point-in-time view of a Space. Any goroutine may read it while the Space is
 // modified.
 type Snapshot struct {
-	dbs     [Databases]frozen
-	counter uint64
-	ahead   int64
-	of      *Space // nil after Release
-	last    uint64 // newest object epoch in the snapshot
-	once    bool
+	dbs        [Databases]frozenDatabase
+	counter    uint64
+	wallOffset int64
+	space      *Space // nil after Release
+	last       uint64 // newest object epoch in the snapshot
+	singlePass bool
 }
 
-type frozen struct {
-	keys          *dict.Checkpoint[object]
-	created       []uint64
-	base, arrived uint64
+type frozenDatabase struct {
+	keys              *dict.Checkpoint[object]
+	created           []uint64
+	base, swapVersion uint64
 }
 
 // Item is a key as stored in a snapshot.
@@ -41,13 +41,13 @@ func (s *Space) Snapshot() *Snapshot { return s.SnapshotWith(nil) }
 // SnapshotWith is like Snapshot, given a lock that excludes the writer. It costs the writer far
 // less time and memory. Snapshot.Each takes the lock periodically, so its caller must not hold it.
 func (s *Space) SnapshotWith(lock dict.Lock) *Snapshot {
-	snap := &Snapshot{counter: s.counter, ahead: s.ahead, of: s, last: s.epochs.Copy()}
+	snap := &Snapshot{counter: s.counter, wallOffset: s.wallOffset, space: s, last: s.epochs.Copy()}
 	for i, d := range s.dbs {
-		snap.dbs[i] = frozen{
-			keys:    d.keys.Checkpoint(lock),
-			created: append([]uint64(nil), d.created...), // 128 KiB at most
-			base:    d.base,
-			arrived: d.arrived,
+		snap.dbs[i] = frozenDatabase{
+			keys:        d.keys.Checkpoint(lock),
+			created:     append([]uint64(nil), d.created...), // 128 KiB at most
+			base:        d.base,
+			swapVersion: d.swapVersion,
 		}
 	}
 	return snap
@@ -55,34 +55,34 @@ func (s *Space) SnapshotWith(lock dict.Lock) *Snapshot {
 
 // SinglePass declares that Each will be called at most once more per database, so the snapshot can
 // release each key after visiting it.
-func (s *Snapshot) Once() { s.once = true }
+func (s *Snapshot) SinglePass() { s.singlePass = true }
 
 // Release frees the snapshot. Until then, the Space copies shared data before modifying it. Only
 // the Space's writer may call Release. Further calls do nothing.
 func (s *Snapshot) Release() {
-	if s.of == nil {
+	if s.space == nil {
 		return
 	}
-	s.of.epochs.Release(s.last)
-	s.of = nil
+	s.space.epochs.Release(s.last)
+	s.space = nil
 	for i := range s.dbs {
 		s.dbs[i].keys.Release()
 	}
 }
 
 // checkLive panics if the snapshot was released, because its data may be changing.
-func (s *Snapshot) use() {
-	if s.of == nil {
+func (s *Snapshot) checkLive() {
+	if s.space == nil {
 		panic("keyspace: use of released snapshot")
 	}
 }
 
 // Databases returns the numbers of the databases that have state to store.
 func (s *Snapshot) Databases() []int {
-	s.use()
+	s.checkLive()
 	var dbs []int
 	for i := range s.dbs {
-		if d := &s.dbs[i]; d.keys.Len() > 0 || len(d.created) > 0 || d.base != 0 || d.arrived != 0 {
+		if d := &s.dbs[i]; d.keys.Len() > 0 || len(d.created) > 0 || d.base != 0 || d.swapVersion != 0 {
 			dbs = append(dbs, i)
 		}
 	}
@@ -91,22 +91,22 @@ func (s *Snapshot) Databases() []int {
 
 // Len returns the number of keys that Each visits in db.
 func (s *Snapshot) Len(db int) int {
-	s.use()
+	s.checkLive()
 	return s.dbs[db].keys.Len()
 }
 
 // Each calls fn for every key in db, in position order, and stops at the first error. The item's
 // slices are valid only during the call.
 func (s *Snapshot) Each(db int, fn func(Item) error) error {
-	s.use()
+	s.checkLive()
 	var err error
 	walk := s.dbs[db].keys.Ascend
-	if s.once {
+	if s.singlePass {
 		walk = s.dbs[db].keys.Drain
 	}
 	walk(func(_ uint64, r dict.Record[object]) bool {
 		e := entryOf(r)
-		m := e.head()
+		m := e.meta()
 		it := Item{Key: r.Key, Type: byte(e.Type()), ExpireAt: m.expireAt, Version: m.version}
 		text, isText := e.Text()
 		switch {
@@ -132,7 +132,7 @@ const (
 // EachCreation calls fn with the last creation version of each bucket in db, and stops at the first
 // error.
 func (s *Snapshot) EachCreation(db int, fn func(bucket int, version uint64) error) error {
-	s.use()
+	s.checkLive()
 	d := &s.dbs[db]
 	if d.base != 0 {
 		if err := fn(WholeDatabase, d.base); err != nil {
@@ -146,8 +146,8 @@ func (s *Snapshot) EachCreation(db int, fn func(bucket int, version uint64) erro
 			}
 		}
 	}
-	if d.arrived != 0 {
-		return fn(PresentKeys, d.arrived)
+	if d.swapVersion != 0 {
+		return fn(PresentKeys, d.swapVersion)
 	}
 	return nil
 }
@@ -156,7 +156,7 @@ func (s *Snapshot) EachCreation(db int, fn func(bucket int, version uint64) erro
 func (s *Snapshot) Counter() uint64 { return s.counter }
 
 // WallOffset returns wall-clock time minus log time, in milliseconds.
-func (s *Snapshot) Ahead() int64 { return s.ahead }
+func (s *Snapshot) Ahead() int64 { return s.wallOffset }
 
 // SetCounter restores what Snapshot.Counter returned.
 func (s *Space) SetCounter(n uint64) { s.counter = n }
@@ -175,11 +175,11 @@ func (s *Space) LoadCreation(db, bucket int, version uint64) error {
 	case bucket == WholeDatabase:
 		s.dbs[db].base = version
 	case bucket == PresentKeys:
-		s.dbs[db].arrived = version
+		s.dbs[db].swapVersion = version
 	case bucket < 0 || bucket >= buckets:
 		return fmt.Errorf("invalid creation bucket %d", bucket)
 	default:
-		s.dbs[db].noteCreation(uint64(bucket), version)
+		s.dbs[db].recordCreation(uint64(bucket), version)
 	}
 	return nil
 }
@@ -230,8 +230,8 @@ func (d *database) load(pos uint64, key []byte, c content) {
 		d.put(place{pos: pos}, key, c)
 		return
 	}
-	c.measure()
-	var h head
+	c.setFieldDeadlines()
+	var h header
 	b := h.set(c.meta)
 	d.at.Put(key, b, c.inline, c.obj)
 	d.bytes += c.size(key, b)
@@ -241,7 +241,7 @@ func (d *database) load(pos uint64, key []byte, c content) {
 // Exists reports whether an item from Each is live at log time now. Snapshots include expired keys
 // that were not yet removed.
 func (s *Snapshot) Exists(it Item, now int64) bool {
-	if it.ExpireAt != 0 && it.ExpireAt.byLog(s.ahead) <= now {
+	if it.ExpireAt != 0 && it.ExpireAt.byLog(s.wallOffset) <= now {
 		return false
 	}
 	h, isHash := it.Members.(HashValue)
@@ -253,5 +253,5 @@ func (s *Snapshot) ByWall(d Deadline) int64 {
 	if d == 0 {
 		return 0
 	}
-	return d.byWall(s.ahead)
+	return d.byWall(s.wallOffset)
 }

@@ -38,14 +38,14 @@ type Space struct {
 	limits  Limits
 	offline bool
 	// wallOffset is wall-clock time minus log time, in milliseconds; see wall.go.
-	ahead int64
+	wallOffset int64
 	// fieldExpiries counts the deadlines set on hash fields.
-	given int
+	fieldExpiries int
 	// scratch holds a copy of a value that moves within a table.
 	scratch []byte
 	// log and savepoint hold the state for Undo; see undo.go.
-	log    dict.Log
-	before before
+	log       dict.Log
+	savepoint savepoint
 	// See Written and Shared.
 	written int
 	shared  int
@@ -68,22 +68,22 @@ type database struct {
 	// ordered like due, with the wall-clock deadline as data.
 	both schedule
 	// fieldDue indexes hashes by their earliest field deadline.
-	fading schedule
+	fieldDue schedule
 	// created holds the version of the last key creation in each bucket; see version.go. It is nil
 	// until the first creation.
 	created []uint64
-	sums
+	totals
 }
 
 // totals holds the scalar state of a database, which Begin saves by value.
-type sums struct {
+type totals struct {
 	// fieldsOnly counts the keys in due that have no deadline of their own.
 	fieldsOnly int
 	// base is a lower bound on the versions of all keys, present or absent: the version of the last
 	// SWAPDB before feature.PreciseSwap.
 	base uint64
 	// swapVersion is a lower bound on the versions of present keys: the version of the last SWAPDB.
-	arrived uint64
+	swapVersion uint64
 	// bytes is the sum of Entry.Size over all keys.
 	bytes int64
 }
@@ -100,8 +100,8 @@ func New(hashKey [16]byte) *Space {
 }
 
 func (s *Space) newDatabase() *database {
-	d := &database{space: s, keys: dict.New[object](), due: newSchedule(), wall: newSchedule(), both: newSchedule(), fading: newSchedule()}
-	for _, t := range [...]*dict.Table[object]{d.keys, d.due.Table, d.wall.Table, d.both.Table, d.fading.Table} {
+	d := &database{space: s, keys: dict.New[object](), due: newSchedule(), wall: newSchedule(), both: newSchedule(), fieldDue: newSchedule()}
+	for _, t := range [...]*dict.Table[object]{d.keys, d.due.Table, d.wall.Table, d.both.Table, d.fieldDue.Table} {
 		t.Track(&s.log)
 	}
 	return d
@@ -110,12 +110,12 @@ func (s *Space) newDatabase() *database {
 // View returns a reader of one database at an instant.
 func (s *Space) View(db int, at Instant) *View {
 	v := new(View)
-	v.Look(s, db, at)
+	v.Reset(s, db, at)
 	return v
 }
 
 // Reset reinitializes v as Space.View would.
-func (v *View) Look(s *Space, db int, at Instant) { *v = View{space: s, index: db, at: at} }
+func (v *View) Reset(s *Space, db int, at Instant) { *v = View{space: s, index: db, at: at} }
 
 // Txn returns a writer of db at log time now. seed seeds its commands' random numbers.
 func (s *Space) Txn(db int, now int64, seed uint64) *Txn {
@@ -140,13 +140,13 @@ type Stats struct {
 func (s *Space) Stats(db int, now int64) Stats {
 	d := s.dbs[db]
 	due := d.dueBy(now)
-	live := d.ending() - due
+	live := d.expiring() - due
 	st := Stats{Keys: d.keys.Len() - due, Expires: max(0, live-d.fieldsOnly), Due: due}
 	const samples = 32 // spread evenly over the index
 	var left []int64
 	for i, n := 0, min(samples, live); i < n; i++ {
-		if e := d.later(now, (2*i+1)*live/(2*n)); e.ExpireAt() != 0 {
-			left = append(left, e.end(s.ahead)-now)
+		if e := d.liveExpiring(now, (2*i+1)*live/(2*n)); e.ExpireAt() != 0 {
+			left = append(left, e.expiry(s.wallOffset)-now)
 		}
 	}
 	for _, ttl := range left {
@@ -156,18 +156,18 @@ func (s *Space) Stats(db int, now int64) Stats {
 }
 
 // expiring returns the number of stored keys with an effective deadline.
-func (d *database) ending() int { return d.due.Len() + d.wall.Len() - d.both.Len() }
+func (d *database) expiring() int { return d.due.Len() + d.wall.Len() - d.both.Len() }
 
 // dueBy returns the number of stored keys that have expired at now.
 func (d *database) dueBy(now int64) int {
 	byLog, byWall := d.expired(now)
 	n := byLog + byWall
-	d.eachTwice(now, func([]byte) { n-- })
+	d.eachDueTwice(now, func([]byte) { n-- })
 	return n
 }
 
 // eachDueTwice calls fn for every stored key that has expired on both clocks.
-func (d *database) eachTwice(now int64, fn func(key []byte)) {
+func (d *database) eachDueTwice(now int64, fn func(key []byte)) {
 	if d.both.Len() == 0 {
 		return
 	}
@@ -175,7 +175,7 @@ func (d *database) eachTwice(now int64, fn func(key []byte)) {
 		if int64(at) > now {
 			return false
 		}
-		if int64(binary.LittleEndian.Uint64(r.Data)) <= now+d.space.ahead {
+		if int64(binary.LittleEndian.Uint64(r.Data)) <= now+d.space.wallOffset {
 			fn(r.Key)
 		}
 		return true
@@ -185,14 +185,14 @@ func (d *database) eachTwice(now int64, fn func(key []byte)) {
 // expired returns the number of stored keys that have expired on each clock.
 func (d *database) expired(now int64) (byLog, byWall int) {
 	if d.wall.Len() > 0 {
-		byWall = d.wall.CountRange(0, uint64(max(0, now+d.space.ahead))+1)
+		byWall = d.wall.CountRange(0, uint64(max(0, now+d.space.wallOffset))+1)
 	}
 	return d.due.CountRange(0, uint64(now)+1), byWall
 }
 
 // liveExpiring returns the ith live key that has a deadline. Log-time deadlines come first, then
 // wall-clock deadlines, each in ascending order.
-func (d *database) later(now int64, i int) Entry {
+func (d *database) liveExpiring(now int64, i int) Entry {
 	byLog, byWall := d.expired(now)
 	logs, walls := d.due.Len()-byLog, d.wall.Len()-byWall
 	for ; ; i++ {
@@ -203,7 +203,7 @@ func (d *database) later(now int64, i int) Entry {
 			_, r, _ = d.wall.At(byWall + n - logs)
 		}
 		r, _ = d.keys.Get(d.space.position(r.Key), r.Key)
-		if e := entryOf(r); e.end(d.space.ahead) > now { // skip keys that expired on the other clock
+		if e := entryOf(r); e.expiry(d.space.wallOffset) > now { // skip keys that expired on the other clock
 			return e
 		}
 	}
@@ -225,13 +225,13 @@ func (d *database) firstByWall() (at int64, key []byte, ok bool) {
 		return 0, nil, false
 	}
 	pos, r, _ := d.wall.Min()
-	return ByWall(int64(pos)).byLog(d.space.ahead), r.Key, true
+	return ByWall(int64(pos)).byLog(d.space.wallOffset), r.Key, true
 }
 
 // NextDue returns the earliest deadline of any key or hash field, in log time.
 func (s *Space) NextDue() (ms int64, ok bool) {
 	for _, d := range s.dbs {
-		for _, index := range [...]*schedule{&d.due, &d.fading} {
+		for _, index := range [...]*schedule{&d.due, &d.fieldDue} {
 			if at, _, found := index.Min(); found && (!ok || int64(at) < ms) {
 				ms, ok = int64(at), true
 			}
@@ -244,9 +244,9 @@ func (s *Space) NextDue() (ms int64, ok bool) {
 }
 
 // TakeFieldExpiries returns the number of deadlines set on hash fields since the last call.
-func (s *Space) TakeTimesGiven() int {
-	n := s.given
-	s.given = 0
+func (s *Space) TakeFieldExpiries() int {
+	n := s.fieldExpiries
+	s.fieldExpiries = 0
 	return n
 }
 
@@ -255,14 +255,14 @@ func (s *Space) TakeTimesGiven() int {
 // fields, starting with the hash that has the earliest field deadline.
 func (s *Space) RemoveDue(now int64, limit int) (keys int) {
 	for ; keys < limit; keys++ {
-		db, key := s.nextGone(now)
+		db, key := s.nextExpiredKey(now)
 		if key == nil {
 			break
 		}
 		s.removeExpired(db, key, now)
 	}
 	for left := limit - keys; left > 0; {
-		key, db := s.nextFading(now)
+		key, db := s.nextExpiredField(now)
 		if key == nil {
 			break
 		}
@@ -281,7 +281,7 @@ func (s *Space) removeExpired(db int, key []byte, now int64) {
 }
 
 // nextExpiredKey returns the earliest expired key and its database. key is nil if there is none.
-func (s *Space) nextGone(now int64) (db int, key []byte) {
+func (s *Space) nextExpiredKey(now int64) (db int, key []byte) {
 	var first int64
 	take := func(i int, at int64, k []byte) {
 		if at <= now && (key == nil || at < first) {
@@ -300,10 +300,10 @@ func (s *Space) nextGone(now int64) (db int, key []byte) {
 }
 
 // nextExpiredField returns the hash with the earliest expired field, or nil if there is none.
-func (s *Space) nextFading(now int64) (key []byte, db int) {
+func (s *Space) nextExpiredField(now int64) (key []byte, db int) {
 	var first uint64
 	for i, d := range s.dbs {
-		if at, r, ok := d.fading.Min(); ok && int64(at) <= now && (key == nil || at < first) {
+		if at, r, ok := d.fieldDue.Min(); ok && int64(at) <= now && (key == nil || at < first) {
 			first, key, db = at, r.Key, i
 		}
 	}
@@ -330,8 +330,8 @@ func (s *Space) CountInSlot(db, slot int, now int64) int {
 		})
 	}
 	except(&d.due, now)
-	except(&d.wall, now+s.ahead)
-	d.eachTwice(now, func(key []byte) {
+	except(&d.wall, now+s.wallOffset)
+	d.eachDueTwice(now, func(key []byte) {
 		if resp.Slot(key) == slot {
 			stored++
 		}
@@ -347,7 +347,7 @@ func (s *Space) ListSlot(db, slot, n int, now int64) [][]byte {
 		if pos >= end || len(keys) >= n {
 			return false
 		}
-		if at := entryOf(r).end(s.ahead); at == 0 || at > now {
+		if at := entryOf(r).expiry(s.wallOffset); at == 0 || at > now {
 			keys = append(keys, bytes.Clone(r.Key))
 		}
 		return true
@@ -396,7 +396,7 @@ type content struct {
 }
 
 // setFieldDeadlines derives first and last from the value.
-func (c *content) measure() {
+func (c *content) setFieldDeadlines() {
 	c.first, c.last = 0, 0
 	if c.obj == nil {
 		return
@@ -414,8 +414,8 @@ func (c *content) size(key, head []byte) int64 {
 // put stores a key and updates the totals and indexes. c.inline must not alias the table. If the
 // key was already stored, put returns its old metadata and object.
 func (d *database) put(at place, key []byte, c content) (before meta, oldObj *object, replaced bool) {
-	c.measure()
-	var h head
+	c.setFieldDeadlines()
+	var h header
 	b := h.set(c.meta)
 	d.bytes += c.size(key, b)
 	if replaced = d.seek(at, key); replaced {
@@ -432,7 +432,7 @@ func (d *database) put(at place, key []byte, c content) (before meta, oldObj *ob
 // extend appends to an inline string. The cursor must be at key, and m must carry the key's current
 // deadline.
 func (d *database) extend(key []byte, m meta, more []byte) {
-	var h head
+	var h header
 	old, _ := d.at.Data()
 	d.bytes += int64(sizeOf(len(key), len(old)+len(more), nil) - sizeOf(len(key), len(old), nil))
 	d.at.Append(key, h.set(m), more)
@@ -440,15 +440,15 @@ func (d *database) extend(key []byte, m meta, more []byte) {
 
 // patch overwrites part of an inline string, with the same preconditions as extend.
 func (d *database) patch(m meta, offset int, part []byte) {
-	var h head
+	var h header
 	b := h.set(m)
 	d.at.Patch(b, len(b)+offset, part)
 }
 
 // reschedule updates the deadline indexes and their counts.
 func (d *database) reschedule(key []byte, from, to meta) {
-	oldLog, oldWall := from.ends()
-	newLog, newWall := to.ends()
+	oldLog, oldWall := from.deadlines()
+	newLog, newWall := to.deadlines()
 	if oldLog != newLog {
 		d.due.move(key, oldLog, newLog)
 	}
@@ -462,7 +462,7 @@ func (d *database) reschedule(key []byte, from, to meta) {
 		d.both.move(key, 0, newLog, binary.LittleEndian.AppendUint64(nil, uint64(newWall))...)
 	}
 	if from.first != to.first {
-		d.fading.move(key, from.first, to.first)
+		d.fieldDue.move(key, from.first, to.first)
 	}
 	if from.expireAt == 0 && from.last != 0 {
 		d.fieldsOnly--
@@ -500,7 +500,7 @@ func (d *database) remove(at place, key []byte) (before meta, was Type, stored b
 	}
 	old := entryOf(d.at.Record())
 	d.bytes -= int64(old.Size())
-	before, was = old.head(), old.Type()
+	before, was = old.meta(), old.Type()
 	if s := d.space; s.signals != nil && was == Stream { // unblock XREADGROUP clients
 		s.signals.add(slices.Index(s.dbs[:], d), key)
 	}

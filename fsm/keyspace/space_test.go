@@ -40,7 +40,7 @@ func checkSums(t *testing.T, s *Space) {
 				var first int64
 				if first, last = h.Times(); first != 0 {
 					fading++
-					if _, ok := d.fading.Get(uint64(first), e.Key()); !ok {
+					if _, ok := d.fieldDue.Get(uint64(first), e.Key()); !ok {
 						t.Errorf("db %d: %q is not in the index of hashes", i, e.Key())
 					}
 				}
@@ -66,7 +66,7 @@ func checkSums(t *testing.T, s *Space) {
 			}
 			return true
 		})
-		got := [...]int{int(d.bytes), d.ending(), d.fading.Len(), d.fieldsOnly, d.both.Len()}
+		got := [...]int{int(d.bytes), d.expiring(), d.fieldDue.Len(), d.fieldsOnly, d.both.Len()}
 		want := [...]int{int(size), ending, fading, fieldsOnly, both}
 		if got != want {
 			t.Errorf("db %d: bytes, ending, fading, by fields only, by both clocks are counted as %v, want %v", i, got, want)
@@ -97,14 +97,14 @@ func TestAgainstModel(t *testing.T) {
 	key := func() []byte { return []byte(strings.Repeat("k", rnd.IntN(3)) + strconv.Itoa(rnd.IntN(12))) }
 	live := func(db int, k []byte) (modelValue, bool) {
 		v, ok := model[db][string(k)]
-		return v, ok && v.live(now, s.ahead)
+		return v, ok && v.live(now, s.wallOffset)
 	}
 	// either converts a log time to a deadline on a random clock.
 	either := func(at int64) Deadline {
 		if at == 0 || rnd.IntN(2) == 0 {
 			return Deadline(at)
 		}
-		return ByWall(at + s.ahead)
+		return ByWall(at + s.wallOffset)
 	}
 	steps := tier.Size(10000, 60000)
 	for step := range steps {
@@ -173,11 +173,11 @@ func TestAgainstModel(t *testing.T) {
 		case 21:
 			s.Snapshot()
 			for _, m := range model { // expired keys must not come back
-				maps.DeleteFunc(m, func(_ string, v modelValue) bool { return !v.live(now, s.ahead) })
+				maps.DeleteFunc(m, func(_ string, v modelValue) bool { return !v.live(now, s.wallOffset) })
 			}
-			s.SetAhead(5000+int64(rnd.IntN(200)), now, rnd.IntN(20))
+			s.SetWallOffset(5000+int64(rnd.IntN(200)), now, rnd.IntN(20))
 		case 22:
-			if got, want := tx.Len(), countLive(model[db], now, s.ahead); got != want {
+			if got, want := tx.Len(), countLive(model[db], now, s.wallOffset); got != want {
 				t.Fatalf("step %d: Len = %d, want %d", step, got, want)
 			}
 		default:
@@ -371,7 +371,7 @@ func TestTickNeeded(t *testing.T) {
 }
 
 // Scan returns every stable key while other keys are added and removed.
-func TestScanSeesAllThatStays(t *testing.T) {
+func TestScanReturnsStableKeys(t *testing.T) {
 	s := newSpace()
 	for i := range 2000 {
 		s.Txn(0, 1, 0).SetString(fmt.Appendf(nil, "stay%d", i), nil, 0)
@@ -396,7 +396,7 @@ func TestScanSeesAllThatStays(t *testing.T) {
 	}
 }
 
-func TestRandomKeyIsEvenAndAlive(t *testing.T) {
+func TestRandomKeyIsUniformAndLive(t *testing.T) {
 	s := newSpace()
 	for i := range 300 {
 		at := Deadline(50)
@@ -427,7 +427,7 @@ func TestRandomKeyIsEvenAndAlive(t *testing.T) {
 
 // Even if nearly all stored keys have expired, live expiring keys are equally likely, and
 // persistent keys get their share.
-func TestRandomKeyAmongTheDue(t *testing.T) {
+func TestRandomKeyAmongExpiredKeys(t *testing.T) {
 	const due, live, picks = 20_000, 10, 3000
 	for _, stay := range []int{0, 10} {
 		s := newSpace()
@@ -637,7 +637,7 @@ func TestLoadFromAnotherSpace(t *testing.T) {
 	}
 }
 
-func TestLoadRefusesNonsense(t *testing.T) {
+func TestLoadRejectsInvalidItems(t *testing.T) {
 	s := newSpace()
 	for name, err := range map[string]error{
 		"database":       s.LoadItem(16, Item{}),

@@ -65,7 +65,7 @@ func (h HashView) spendOnLookup() {
 func (h HashView) spendOnChange(name []byte) {
 	switch {
 	case h.m.Small():
-		h.v.Spend(h.m.Len()/3 + h.m.Size()/1024 + timesSteps(h.m))
+		h.v.Spend(h.m.Len()/3 + h.m.Size()/1024 + deadlineScanSteps(h.m))
 	case h.m.Fading() > 0: // expiring fields are in two more tables
 		h.v.Spend(3 * (fieldChangeSteps + len(name)/16))
 	default:
@@ -75,7 +75,7 @@ func (h HashView) spendOnChange(name []byte) {
 
 // deadlineScanSteps returns the cost of scanning the field deadlines of a small hash, which has no
 // index.
-func timesSteps(m *hash.Map) int {
+func deadlineScanSteps(m *hash.Map) int {
 	if m.Small() && m.Timed() {
 		return m.Len()
 	}
@@ -88,6 +88,6 @@ func (v *View) spendOnIndex(o *object) {
 		return
 	}
 	if h, is := o.value.(HashValue); is {
-		v.Spend(timesSteps(h.Map))
+		v.Spend(deadlineScanSteps(h.Map))
 	}
 }

@@ -12,7 +12,7 @@ func (t *Txn) SwapDB(a, b int) {
 	if a == b {
 		return
 	}
-	s.noteDatabases()
+	s.saveDatabases()
 	s.written += databasesCost
 	da, db := s.dbs[a], s.dbs[b]
 	s.dbs[a], s.dbs[b] = db, da
@@ -25,26 +25,26 @@ func (t *Txn) SwapDB(a, b int) {
 		// The versions of absent keys stay with the database number.
 		da.created, db.created = db.created, da.created
 		da.base, db.base = db.base, da.base
-		da.arrive(version, t.at.Logged)
-		db.arrive(version, t.at.Logged)
+		da.markSwapped(version, t.at.Logged)
+		db.markSwapped(version, t.at.Logged)
 	}
-	s.TellReplaced()
+	s.EmitReplaced()
 	s.SignalAll(a)
 	s.SignalAll(b)
 }
 
 // markSwapped records every key of d as created by a swap.
-func (d *database) arrive(version uint64, now int64) {
-	d.arrived = version
+func (d *database) markSwapped(version uint64, now int64) {
+	d.swapVersion = version
 	if d.keys.Len() > buckets { // most buckets are in use, and a full scan would be slow
 		for bucket := range uint64(buckets) {
-			d.noteCreation(bucket, version)
+			d.recordCreation(bucket, version)
 		}
 		return
 	}
 	d.keys.Ascend(0, func(pos uint64, r dict.Record[object]) bool {
-		if end := entryOf(r).end(d.space.ahead); end == 0 || end > now {
-			d.noteCreation(pos%buckets, version)
+		if end := entryOf(r).expiry(d.space.wallOffset); end == 0 || end > now {
+			d.recordCreation(pos%buckets, version)
 		}
 		return true
 	})

@@ -49,13 +49,13 @@ func (t *Txn) String(key []byte) (text Text, ok bool, err error) {
 // deletes the key.
 func (t *Txn) SetString(key, value []byte, expireAt Deadline) {
 	if t.expired(expireAt) {
-		t.comeAndGo(key)
+		t.storeExpired(key)
 		return
 	}
 	var obj *object
 	switch {
 	case len(value) <= InlineMax:
-	case t.Given > 0 && len(value) >= t.Given/8*7: // take ownership: copying hundreds of megabytes would stall all clients
+	case t.OwnedBytes > 0 && len(value) >= t.OwnedBytes/8*7: // take ownership: copying hundreds of megabytes would stall all clients
 		obj, value = t.newObject(ropeOf(value)), nil
 	default:
 		obj, value = t.newObject(newRope(value)), nil
@@ -77,11 +77,11 @@ func (t *Txn) SetLong(key []byte, s *LongString) {
 // of value.
 func (t *Txn) Set(key []byte, value Value, expireAt Deadline) {
 	if t.expired(expireAt) {
-		t.comeAndGo(key)
+		t.storeExpired(key)
 		return
 	}
 	if h, is := value.(HashValue); is {
-		t.space.given += h.Fading()
+		t.space.fieldExpiries += h.Fading()
 	}
 	t.store(key, nil, t.newObject(value), expireAt)
 }
@@ -96,42 +96,42 @@ func (t *Txn) newObject(v Value) *object {
 }
 
 func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
-	t.tell(Changed, key)
+	t.emit(Changed, key)
 	t.wrote(key, obj.kind())
 	t.space.written += len(inline)
 	m := meta{version: t.space.nextVersion(), expireAt: expireAt}
 	at := t.place(key)
 	old, oldObj, replaced := t.data().put(at, key, content{m, inline, obj})
-	if t.space.signals != nil && (oldObj.awaited() || obj.awaited()) {
+	if t.space.signals != nil && (oldObj.canUnblock() || obj.canUnblock()) {
 		t.Signal(key)
 	}
-	gone := replaced && t.expired(Deadline(old.end(t.space.ahead)))
+	gone := replaced && t.expired(Deadline(old.expiry(t.space.wallOffset)))
 	if gone {
 		t.effects.removed(Written{t.index, key, oldObj.kind()}, backlog.Expired)
 		t.space.notifyExpired(t.index, key, &old, t.at.Logged)
 	}
 	if !replaced || gone {
-		t.data().noteCreation(at.pos%buckets, m.version)
+		t.data().recordCreation(at.pos%buckets, m.version)
 		t.Notify(Creations, "new", key)
 	}
 }
 
 // storeExpired handles a write with a past deadline: the key is removed, but counts as having been
 // created.
-func (t *Txn) comeAndGo(key []byte) {
-	t.tell(Removed, key)
+func (t *Txn) storeExpired(key []byte) {
+	t.emit(Removed, key)
 	if t.space.classes&Creations != 0 && !t.Exists(key) {
 		t.Notify(Creations, "new", key)
 	}
 	at := t.place(key)
 	switch old, was, stored := t.data().remove(at, key); {
 	case !stored:
-	case t.expired(Deadline(old.end(t.space.ahead))):
+	case t.expired(Deadline(old.expiry(t.space.wallOffset))):
 		t.effects.removed(Written{t.index, key, was}, backlog.Expired)
 	default:
 		t.wrote(key, was)
 	}
-	t.data().noteCreation(at.pos%buckets, t.space.nextVersion())
+	t.data().recordCreation(at.pos%buckets, t.space.nextVersion())
 }
 
 // Edit returns a value for in-place modification; call Changed afterwards. ok is false if the key
@@ -155,7 +155,7 @@ func (t *Txn) edit(e Entry) Entry {
 	}
 	key := s.hold(e.key)
 	obj := &object{value: e.obj.value.Clone(), epoch: s.epochs.Now(), size: e.obj.size}
-	t.data().put(t.place(key), key, content{e.head(), nil, obj})
+	t.data().put(t.place(key), key, content{e.meta(), nil, obj})
 	e, _ = t.Get(key)
 	return e
 }
@@ -178,15 +178,15 @@ func (t *Txn) Changed(key []byte) (gone bool) {
 // ChangedSilently is like Changed but keeps the version, so WATCH does not see the change.
 func (t *Txn) Used(key []byte) {
 	if e, ok := t.Get(key); ok {
-		t.tell(Changed, key)
+		t.emit(Changed, key)
 		t.wrote(key, e.Type())
-		t.recount(key, e, e.head().version)
+		t.recount(key, e, e.meta().version)
 	}
 }
 
 // changed is Changed for an entry with an object.
 func (t *Txn) changed(key []byte, e Entry) {
-	t.tell(Changed, key)
+	t.emit(Changed, key)
 	t.wrote(key, e.Type())
 	t.recount(key, e, t.space.nextVersion())
 }
@@ -233,12 +233,12 @@ func (t *Txn) WriteString(key []byte, offset int, data []byte) (n int, err error
 		r.write(offset, data)
 		t.store(key, nil, t.newObject(r), e.ExpireAt())
 	case exists && offset == old.Len():
-		t.tell(Changed, key)
+		t.emit(Changed, key)
 		t.wrote(key, String)
 		t.space.written += len(data)
 		t.data().extend(key, meta{version: t.space.nextVersion(), expireAt: e.ExpireAt()}, data)
 	case exists && n == old.Len():
-		t.tell(Changed, key)
+		t.emit(Changed, key)
 		t.wrote(key, String)
 		t.data().patch(meta{version: t.space.nextVersion(), expireAt: e.ExpireAt()}, offset, data)
 	default:
@@ -270,7 +270,7 @@ func (t *Txn) Delete(key []byte) bool {
 
 // drop removes a live key.
 func (t *Txn) drop(key []byte) {
-	t.tell(Removed, key)
+	t.emit(Removed, key)
 	_, was, _ := t.data().remove(t.place(key), key)
 	t.wrote(key, was)
 }
@@ -285,19 +285,19 @@ func (t *Txn) SetExpiry(key []byte, expireAt Deadline) bool {
 	case t.expired(expireAt):
 		t.drop(key)
 	default:
-		t.tell(Changed, key)
+		t.emit(Changed, key)
 		t.wrote(key, e.Type())
 		if t.spendOnIndex(e.obj); e.obj == nil {
 			t.Spend(len(e.inline()) / 16) // an inline string is rewritten
 		}
 		m := meta{version: t.space.nextVersion(), expireAt: expireAt}
-		t.data().put(t.place(key), key, content{m, t.space.lift(e), e.obj})
+		t.data().put(t.place(key), key, content{m, t.space.holdInline(e), e.obj})
 	}
 	return true
 }
 
 // holdInline copies e's inline value before its table changes.
-func (s *Space) lift(e Entry) []byte {
+func (s *Space) holdInline(e Entry) []byte {
 	if e.obj != nil {
 		return nil
 	}
@@ -314,10 +314,10 @@ func (t *Txn) MoveTo(db int, from, to []byte) bool {
 	if !ok {
 		return false
 	}
-	inline, obj, expireAt := t.space.lift(e), e.obj, e.ExpireAt()
+	inline, obj, expireAt := t.space.holdInline(e), e.obj, e.ExpireAt()
 	t.spendOnIndex(obj)
 	t.drop(from)
-	t.in(db).storeAnew(to, inline, obj, expireAt)
+	t.in(db).storeAsNew(to, inline, obj, expireAt)
 	return true
 }
 
@@ -327,7 +327,7 @@ func (t *Txn) CopyTo(db int, from, to []byte) bool {
 	if !ok {
 		return false
 	}
-	inline, obj, m := t.space.lift(e), e.obj, e.head()
+	inline, obj, m := t.space.holdInline(e), e.obj, e.meta()
 	if obj != nil {
 		// Clone freezes its receiver, so both keys need a clone.
 		t.data().put(t.place(from), from, content{m, nil, t.newObject(obj.value.Clone())})
@@ -337,12 +337,12 @@ func (t *Txn) CopyTo(db int, from, to []byte) bool {
 		t.Spend(2 * cloneSteps(obj.value))
 		t.spendOnIndex(obj)
 	}
-	t.in(db).storeAnew(to, inline, obj, m.expireAt)
+	t.in(db).storeAsNew(to, inline, obj, m.expireAt)
 	return true
 }
 
 // storeAsNew is store for commands that, in Redis, delete the destination first.
-func (t *Txn) storeAnew(key, inline []byte, obj *object, expireAt Deadline) {
+func (t *Txn) storeAsNew(key, inline []byte, obj *object, expireAt Deadline) {
 	replaces := t.space.classes&Creations != 0 && t.Exists(key)
 	t.store(key, inline, obj, expireAt)
 	if replaces {
@@ -383,7 +383,7 @@ func (t *Txn) FlushAll() {
 }
 
 func (s *Space) flush(db int) {
-	s.noteDatabases()
+	s.saveDatabases()
 	s.written += databasesCost
 	fresh, old := s.newDatabase(), s.dbs[db]
 	fresh.created, fresh.base = old.created, old.base // absent keys keep their versions

@@ -6,12 +6,12 @@ package keyspace
 // detected by its epoch predating Begin.
 
 // savepoint is the state that Undo needs in addition to the undo log.
-type before struct {
-	sums     [Databases]sums
-	counter  uint64
-	given    int
-	signals  int // length of the signal list
-	notified int
+type savepoint struct {
+	totals        [Databases]totals
+	counter       uint64
+	fieldExpiries int
+	signals       int // length of the signal list
+	notified      int
 }
 
 // Begin starts logging changes for Undo. Until Undo or Commit, only Txns may modify s.
@@ -19,10 +19,10 @@ func (s *Space) Begin() {
 	s.log.Begin()
 	s.epochs.Next()
 	s.written, s.shared = 0, 0
-	b := &s.before
-	b.given, b.counter = s.given, s.counter
+	b := &s.savepoint
+	b.fieldExpiries, b.counter = s.fieldExpiries, s.counter
 	for i, d := range s.dbs {
-		b.sums[i] = d.sums
+		b.totals[i] = d.totals
 	}
 	if s.signals != nil {
 		b.signals = len(s.signals.list)
@@ -47,17 +47,17 @@ const (
 )
 
 // Commit keeps the changes made since Begin.
-func (s *Space) Keep() { s.log.Keep() }
+func (s *Space) Commit() { s.log.Keep() }
 
 // Undo rolls back all changes since Begin, including signals and notifications. Events are kept,
 // because they only mean that a key may have changed. The version counter is kept, because caches
 // identify values by version.
 func (s *Space) Undo() {
 	s.log.Undo()
-	b := &s.before
-	s.given = b.given
+	b := &s.savepoint
+	s.fieldExpiries = b.fieldExpiries
 	for i, d := range s.dbs {
-		d.sums = b.sums[i]
+		d.totals = b.totals[i]
 	}
 	if s.signals != nil {
 		clear(s.signals.list[b.signals:])
@@ -70,7 +70,7 @@ func (s *Space) Undo() {
 }
 
 // saveDatabases adds the database pointers and their creation buckets to the undo log.
-func (s *Space) noteDatabases() {
+func (s *Space) saveDatabases() {
 	if !s.log.On() {
 		return
 	}

@@ -71,7 +71,7 @@ func (t Text) AppendTo(dst []byte, from, to int) []byte {
 }
 
 // Each calls fn with each chunk of the text, in order.
-func (t Text) Each(fn func(piece []byte)) {
+func (t Text) Each(fn func(chunk []byte)) {
 	if t.long != nil {
 		t.long.each(0, t.long.size, fn)
 	} else if len(t.short) > 0 {
@@ -95,7 +95,7 @@ func (t Text) String() string {
 	if t.long != nil {
 		var s strings.Builder
 		s.Grow(t.long.size)
-		t.Each(func(piece []byte) { bigcopy.Write(&s, piece) })
+		t.Each(func(chunk []byte) { bigcopy.Write(&s, chunk) })
 		return s.String()
 	}
 	return string(t.short)

@@ -36,8 +36,8 @@ func (s *Space) Version(db int, key []byte, logged int64) uint64 {
 	pos := s.position(key)
 	if r, ok := d.keys.Get(pos, key); ok {
 		e := entryOf(r)
-		if end := e.end(s.ahead); end == 0 || end > logged {
-			version := max(e.head().version, d.base, d.arrived)
+		if end := e.expiry(s.wallOffset); end == 0 || end > logged {
+			version := max(e.meta().version, d.base, d.swapVersion)
 			if e.obj != nil {
 				if h, is := e.obj.value.(HashValue); is {
 					version = expiredVersion(version, h.Expired(logged))
@@ -58,12 +58,12 @@ func (d *database) lastCreation(pos uint64) uint64 {
 }
 
 // recordCreation records a key creation. Versions must increase from call to call.
-func (d *database) noteCreation(bucket, version uint64) {
+func (d *database) recordCreation(bucket, version uint64) {
 	if d.created == nil {
-		d.space.noteDatabases()
+		d.space.saveDatabases()
 		d.created = make([]uint64, buckets)
 	}
-	if log := &d.space.log; log.On() && d.created[bucket] <= d.space.before.counter { // only the first change needs an undo record
+	if log := &d.space.log; log.On() && d.created[bucket] <= d.space.savepoint.counter { // only the first change needs an undo record
 		at, old := &d.created[bucket], d.created[bucket]
 		log.Note(func() { *at = old })
 	}

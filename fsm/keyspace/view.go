@@ -12,7 +12,7 @@ type View struct {
 	// Seed seeds the command's random numbers. The View's creator sets it.
 	Seed uint64
 	// NextSeed, if set, supplies seeds instead of Seed.
-	Draw func() uint64
+	NextSeed func() uint64
 	// Hits and Misses count View.Get lookups. As in Redis, lookups for writing (Txn.Get) are not
 	// counted.
 	Hits, Misses uint64
@@ -22,7 +22,7 @@ type View struct {
 	ClusterVersion uint64
 	// OwnedBytes, if not 0, is the size of an unshared buffer that holds the arguments. An argument
 	// that fills most of the buffer may be stored without a copy.
-	Given int
+	OwnedBytes int
 	// Scripted is set when a script runs the command. SORT then orders sets deterministically.
 	Scripted bool
 	// Steps is the work that commands have reported with Spend, in units of 10 ns. It is charged to
@@ -35,7 +35,7 @@ type View struct {
 	// Cache, if set, holds results of earlier reads.
 	Cache Cache
 	// Access, if set, reports how this node's clients use keys. Only reads may consult it.
-	Uses Uses
+	Uses AccessStats
 
 	space *Space
 	index int
@@ -57,7 +57,7 @@ type Cache interface {
 
 // AccessStats reports how keys were used. ok is false if the eviction policy does not track that
 // statistic.
-type Uses interface {
+type AccessStats interface {
 	Idle(db int, key []byte) (seconds int64, ok bool)
 	Frequency(db int, key []byte) (n int64, ok bool)
 }
@@ -66,8 +66,8 @@ type Uses interface {
 func (v *View) data() *database { return v.space.dbs[v.index] }
 
 func (v *View) seed() uint64 {
-	if v.Draw != nil {
-		return v.Draw()
+	if v.NextSeed != nil {
+		return v.NextSeed()
 	}
 	return v.Seed
 }
@@ -90,7 +90,7 @@ func (v *View) Within(db int, fn func(v *View)) {
 // fields all expire.
 func (v *View) Counts() (keys, expire int) {
 	d := v.data()
-	return v.Len(), d.ending() - d.dueBy(v.at.Logged)
+	return v.Len(), d.expiring() - d.dueBy(v.at.Logged)
 }
 
 // Now returns the base for remaining TTLs, in Unix milliseconds of log time. For times shown to
@@ -120,7 +120,7 @@ func (v *View) Get(key []byte) (Entry, bool) {
 
 // Peek is Get, but does not count as a hit or miss.
 func (v *View) Peek(key []byte) (Entry, bool) {
-	r, ok := v.lookUp(key)
+	r, ok := v.lookup(key)
 	if !ok {
 		return Entry{}, false
 	}
@@ -131,7 +131,7 @@ func (v *View) Peek(key []byte) (Entry, bool) {
 	return e, true
 }
 
-func (v *View) lookUp(key []byte) (dict.Record[object], bool) {
+func (v *View) lookup(key []byte) (dict.Record[object], bool) {
 	at := v.place(key)
 	if at.probe != nil && at.probe.Table == v.data().keys {
 		return v.data().keys.GetWarm(at.probe, key)
@@ -141,7 +141,7 @@ func (v *View) lookUp(key []byte) (dict.Record[object], bool) {
 
 // exists reports whether a stored entry is live at the View's instant.
 func (v *View) exists(e Entry) bool {
-	at := e.end(v.space.ahead)
+	at := e.expiry(v.space.wallOffset)
 	if at == 0 {
 		return true
 	}
@@ -161,7 +161,7 @@ func (v *View) exists(e Entry) bool {
 func (v *View) Watch(key []byte) {
 	if e, ok := v.Peek(key); ok && e.obj != nil {
 		if m, is := e.obj.value.(HashValue); is {
-			HashView{v, m.Map}.lookAtAll()
+			HashView{v, m.Map}.checkAll()
 		}
 	}
 }
@@ -255,11 +255,11 @@ func (v *View) RandomKey() (key []byte, ok bool) {
 		}
 	}
 	due := d.dueBy(v.at.Logged)
-	if n := int(rnd.Below(stored - uint64(due))); n < d.ending()-due {
-		return d.later(v.at.Logged, n).Key(), true
+	if n := int(rnd.Below(stored - uint64(due))); n < d.expiring()-due {
+		return d.liveExpiring(v.at.Logged, n).Key(), true
 	}
 	take := func(_ uint64, r dict.Record[object]) bool {
-		if entryOf(r).end(v.space.ahead) == 0 {
+		if entryOf(r).expiry(v.space.wallOffset) == 0 {
 			key, ok = r.Key, true
 		}
 		return !ok

@@ -11,31 +11,31 @@ import "github.com/raftkv/raftkv/fsm/internal/dict"
 // previous log time. It first removes the expired keys that the new offset would revive. If there
 // are more than limit, it removes only that many, leaves the offset unchanged and returns done ==
 // false.
-func (s *Space) SetAhead(ahead, last int64, most int) (removed int, done bool) {
-	if ahead == s.ahead {
+func (s *Space) SetWallOffset(offset, last int64, limit int) (removed int, done bool) {
+	if offset == s.wallOffset {
 		return 0, true
 	}
 	for db, d := range s.dbs {
-		for key := d.back(last, ahead); key != nil; key = d.back(last, ahead) {
-			if removed == most {
+		for key := d.nextRevived(last, offset); key != nil; key = d.nextRevived(last, offset) {
+			if removed == limit {
 				return removed, false
 			}
 			s.removeExpired(db, key, last)
 			removed++
 		}
 	}
-	s.ahead = ahead
+	s.wallOffset = offset
 	return removed, true
 }
 
 // nextRevived returns a key that had expired at log time last but would be live under the given
 // offset, or nil. The key is valid until the next call.
-func (d *database) back(last, ahead int64) (key []byte) {
-	if ahead > d.space.ahead || d.wall.Len() == 0 {
+func (d *database) nextRevived(last, offset int64) (key []byte) {
+	if offset > d.space.wallOffset || d.wall.Len() == 0 {
 		return nil
 	}
-	d.wall.Ascend(uint64(max(0, last+ahead)+1), func(at uint64, r dict.Record[object]) bool {
-		if int64(at) <= last+d.space.ahead {
+	d.wall.Ascend(uint64(max(0, last+offset)+1), func(at uint64, r dict.Record[object]) bool {
+		if int64(at) <= last+d.space.wallOffset {
 			key = r.Key
 		}
 		return false
@@ -44,7 +44,7 @@ func (d *database) back(last, ahead int64) (key []byte) {
 }
 
 // LoadWallOffset restores the result of Snapshot.WallOffset.
-func (s *Space) LoadAhead(ahead int64) { s.ahead = ahead }
+func (s *Space) LoadWallOffset(offset int64) { s.wallOffset = offset }
 
 // WallOffset returns wall-clock time minus log time, in milliseconds.
-func (s *Space) Ahead() int64 { return s.ahead }
+func (s *Space) WallOffset() int64 { return s.wallOffset }

@@ -8,7 +8,7 @@ import (
 )
 
 // stackKeys is the number of keys that Check handles without allocating.
-const usualKeys = 16
+const stackKeys = 16
 
 // Check decides whether the user may run a command. A single selector must allow the whole call.
 // Among several denials, Check picks the same one as acl.c:ACLCheckAllUserCommandPerm.
@@ -19,14 +19,14 @@ func (r *Rights) Check(decl *spec.Command, args [][]byte) Denial {
 	if decl.Inner != nil {
 		return r.checkPrefixed(decl, args)
 	}
-	var room [usualKeys]spec.KeyPos
-	keys, sound := room[:0], true
+	var buf [stackKeys]spec.KeyPos
+	keys, keysKnown := buf[:0], true
 	if decl.HasKeys() {
-		keys, sound = spec.Keys(keys, decl, args)
+		keys, keysKnown = spec.Keys(keys, decl, args)
 	}
 	worst := Denial{Reason: DeniedCommand}
 	for i := range r.Selectors {
-		d := r.Selectors[i].check(decl, args, keys, sound)
+		d := r.Selectors[i].check(decl, args, keys, keysKnown)
 		if d.Reason == Allowed {
 			return d
 		}
@@ -58,7 +58,7 @@ func (r *Rights) checkPrefixed(decl *spec.Command, args [][]byte) Denial {
 // check mirrors acl.c:ACLSelectorCheckCmd (7.0). keysKnown is false if the keys could not be
 // determined. The parameters are not bundled in a struct, because keys would then escape to the
 // heap.
-func (s *Selector) check(decl *spec.Command, args [][]byte, keys []spec.KeyPos, sound bool) Denial {
+func (s *Selector) check(decl *spec.Command, args [][]byte, keys []spec.KeyPos, keysKnown bool) Denial {
 	if decl.Flags&spec.NoAuth == 0 && !s.Commands.allow(decl, args) {
 		return Denial{Reason: DeniedCommand}
 	}
@@ -68,7 +68,7 @@ func (s *Selector) check(decl *spec.Command, args [][]byte, keys []spec.KeyPos, 
 				return Denial{DeniedKey, k.Pos}
 			}
 		}
-		if !sound { // unknown keys require access to all keys
+		if !keysKnown { // unknown keys require access to all keys
 			return Denial{DeniedKey, len(args) - 1}
 		}
 	}

@@ -66,7 +66,7 @@ func Decode(b []byte) *Rights {
 	for len(d.rest) > 0 {
 		r.Selectors = append(r.Selectors, d.selector())
 	}
-	if d.broken {
+	if d.failed {
 		return &Rights{}
 	}
 	return r
@@ -75,11 +75,11 @@ func Decode(b []byte) *Rights {
 // decoder consumes rest, which becomes empty after an error.
 type decoder struct {
 	rest   []byte
-	broken bool
+	failed bool
 }
 
 func (d *decoder) fail() {
-	d.rest, d.broken = nil, true
+	d.rest, d.failed = nil, true
 }
 
 func (d *decoder) byte() byte {
@@ -132,7 +132,7 @@ func (d *decoder) selector() (s Selector) {
 
 // list reads a counted list, and stops at the first error.
 func list[T any](d *decoder, one func(*decoder) T) (all []T) {
-	for n := d.count(); n > 0 && !d.broken; n-- {
+	for n := d.count(); n > 0 && !d.failed; n-- {
 		all = append(all, one(d))
 	}
 	return all

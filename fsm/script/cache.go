@@ -19,10 +19,10 @@ const (
 	MaxSource = 1 << 20
 	// maxEvictable and maxEvictableBytes cap the scripts cached by EVAL. The least recently used is
 	// evicted first.
-	mostPassing  = 500
-	passingBytes = 16 << 20
+	maxEvictable      = 500
+	maxEvictableBytes = 16 << 20
 	// maxPinnedBytes caps the scripts added by SCRIPT LOAD.
-	loadedBytes = 64 << 20
+	maxPinnedBytes = 64 << 20
 	// scriptCost is the accounted overhead of a script.
 	scriptCost = 2048
 )
@@ -46,7 +46,7 @@ func New(text []byte) (*Script, error) {
 	if len(text) > MaxSource {
 		return nil, resp.Error("ERR a script may have at most 1 MB of source")
 	}
-	s, source, err := read(bytes.Clone(text))
+	s, source, err := parse(bytes.Clone(text))
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func New(text []byte) (*Script, error) {
 }
 
 // parse returns an uncompiled script, and its source without the shebang line.
-func read(text []byte) (s *Script, source []byte, err error) {
+func parse(text []byte) (s *Script, source []byte, err error) {
 	flags, source, err := shebang(text)
 	if err != nil {
 		return nil, nil, err
@@ -138,16 +138,16 @@ func (k Catalog) FindText(text []byte) *Script {
 }
 
 // Cache is the replicated script cache.
-type Known struct {
+type Cache struct {
 	Catalog
-	passing        []*Script // scripts that are not Loaded
-	passed, loaded int
-	evicted        int64 // evictions since the process started
-	moment         int64
+	evictable                   []*Script // scripts that are not Loaded
+	evictableBytes, pinnedBytes int
+	evicted                     int64 // evictions since the process started
+	lastTime                    int64
 }
 
 // Load adds a script and pins it until SCRIPT FLUSH.
-func (k *Known) Load(text []byte) (*Script, error) {
+func (k *Cache) Load(text []byte) (*Script, error) {
 	s := k.FindText(text)
 	if s != nil && s.Loaded {
 		return s, nil
@@ -156,7 +156,7 @@ func (k *Known) Load(text []byte) (*Script, error) {
 	if !known {
 		s, err = New(text)
 	}
-	if err == nil && k.loaded+s.cost() > loadedBytes {
+	if err == nil && k.pinnedBytes+s.cost() > maxPinnedBytes {
 		err = resp.Error("ERR the loaded scripts would take more than 64 MB: SCRIPT FLUSH forgets them")
 	}
 	if err != nil {
@@ -172,7 +172,7 @@ func (k *Known) Load(text []byte) (*Script, error) {
 
 // Add caches a script for EVAL, evicting the least recently used scripts if necessary. at is the
 // log index.
-func (k *Known) Learn(text []byte, at uint64) (*Script, error) {
+func (k *Cache) Add(text []byte, at uint64) (*Script, error) {
 	if s := k.FindText(text); s != nil {
 		s.use(at)
 		return s, nil
@@ -181,7 +181,7 @@ func (k *Known) Learn(text []byte, at uint64) (*Script, error) {
 	if err != nil {
 		return nil, err
 	}
-	for len(k.passing) >= mostPassing || len(k.passing) > 0 && k.passed+s.cost() > passingBytes {
+	for len(k.evictable) >= maxEvictable || len(k.evictable) > 0 && k.evictableBytes+s.cost() > maxEvictableBytes {
 		k.drop(k.oldest())
 		k.evicted++
 	}
@@ -198,72 +198,72 @@ func (s *Script) use(at uint64) {
 }
 
 // oldest returns the next script to evict.
-func (k *Known) oldest() *Script {
-	return slices.MinFunc(k.passing, func(a, b *Script) int {
+func (k *Cache) oldest() *Script {
+	return slices.MinFunc(k.evictable, func(a, b *Script) int {
 		// Break ties by name, because a restored replica lists the scripts in another order.
 		return cmp.Or(cmp.Compare(a.Used, b.Used), cmp.Compare(a.Name, b.Name))
 	})
 }
 
-func (k *Known) add(s *Script) {
+func (k *Cache) add(s *Script) {
 	key, _ := nameKey([]byte(s.Name))
 	k.byName, k.byText = k.byName.with(key, s), k.byText.with(textKey(s.Text), s)
 	k.count++
 	if s.Loaded {
-		k.loaded += s.cost()
+		k.pinnedBytes += s.cost()
 		return
 	}
-	k.passing = append(k.passing, s)
-	k.passed += s.cost()
+	k.evictable = append(k.evictable, s)
+	k.evictableBytes += s.cost()
 }
 
 // drop removes a script that is not Loaded.
-func (k *Known) drop(s *Script) {
+func (k *Cache) drop(s *Script) {
 	key, _ := nameKey([]byte(s.Name))
 	k.byName, k.byText = k.byName.without(key, s), k.byText.without(textKey(s.Text), s)
 	k.count--
-	k.passing = slices.DeleteFunc(k.passing, func(other *Script) bool { return other == s })
-	k.passed -= s.cost()
+	k.evictable = slices.DeleteFunc(k.evictable, func(other *Script) bool { return other == s })
+	k.evictableBytes -= s.cost()
 }
 
 // Flush removes all scripts.
-func (k *Known) Flush() {
-	*k = Known{Catalog: Catalog{Libraries: k.Libraries}, evicted: k.evicted, moment: k.moment}
+func (k *Cache) Flush() {
+	*k = Cache{Catalog: Catalog{Libraries: k.Libraries}, evicted: k.evicted, lastTime: k.lastTime}
 }
 
 // NextTime returns the TIME for the next script, in microseconds, given the entry's time.
 // Applications derive unique names from it, so it increases strictly, unless the clock moves back
 // by more than a second.
-func (k *Known) Moment(now int64) int64 {
+func (k *Cache) NextTime(now int64) int64 {
 	const second = 1_000_000
-	if k.moment++; k.moment < now || k.moment > now+second {
-		k.moment = now
+	if k.lastTime++; k.lastTime < now || k.lastTime > now+second {
+		k.lastTime = now
 	}
-	return k.moment
+	return k.lastTime
 }
 
 // LastTime returns the last result of NextTime.
-func (k *Known) LastMoment() int64 { return k.moment }
+func (k *Cache) LastTime() int64 { return k.lastTime }
 
 // Len returns the number of cached scripts.
 func (k Catalog) Len() int { return k.count }
 
 // Bytes returns the accounted size of the cached scripts.
-func (k *Known) Bytes() int { return k.passed + k.loaded }
+func (k *Cache) Bytes() int { return k.evictableBytes + k.pinnedBytes }
 
 // Evicted returns the number of scripts evicted since the process started.
-func (k *Known) Evicted() int64 { return k.evicted }
+func (k *Cache) Evicted() int64 { return k.evicted }
 
 // Each calls fn for all scripts, in an order that is the same on all replicas.
-func (k *Known) Each(fn func(*Script)) { k.byName.each(fn) }
+func (k *Cache) Each(fn func(*Script)) { k.byName.each(fn) }
 
 // SetLastTime restores LastTime from a snapshot.
-func (k *Known) RestoreMoment(last int64) { k.moment = last }
+func (k *Cache) SetLastTime(last int64) { k.lastTime = last }
 
 // Restore adds a script from a snapshot, to be compiled on first use. ok is false if it is a
 // duplicate or invalid.
-func (k *Known) Restore(text []byte, loaded bool, used uint64) (ok bool) {
-	s, _, err := read(text)
+func (k *Cache) Restore(text []byte, loaded bool, used uint64) (ok bool) {
+	s, _, err := parse(text)
 	if err != nil || k.FindText(text) != nil {
 		return false
 	}

@@ -6,10 +6,10 @@ import "github.com/raftkv/raftkv/resp"
 type Context struct {
 	Host   Host
 	Runner *Runner
-	Known  *Known
+	Known  *Cache
 	Limits Limits
 	// Index is the index of the log entry.
-	At uint64
+	Index uint64
 	// ReadOnly is set if the command runs as a read. It must then not modify anything, including
 	// Cache.
 	ReadOnly bool
@@ -26,9 +26,9 @@ func (c *Context) Eval(call Call, w *resp.Writer) error {
 	var err error
 	switch {
 	case c.ReadOnly && s == nil:
-		s, err = c.Runner.stranger(text)
+		s, err = c.Runner.localScript(text)
 	case !c.ReadOnly:
-		s, err = c.Known.Learn(text, c.At)
+		s, err = c.Known.Add(text, c.Index)
 	}
 	if err != nil {
 		return err
@@ -46,7 +46,7 @@ func (c *Context) EvalSHA(call Call, w *resp.Writer) error {
 		return ErrNoScript
 	}
 	if !c.ReadOnly {
-		s.use(c.At)
+		s.use(c.Index)
 	}
 	return c.script(s, call, w)
 }

@@ -14,8 +14,8 @@ import (
 const (
 	// MaxLibraryBytes caps the total source size.
 	MostLibraries = 64 << 20
-	mostFunctions = 10_000
-	mostLoadSteps = 200_000_000
+	maxFunctions  = 10_000
+	maxLoadSteps  = 200_000_000
 )
 
 // Library is an immutable function library.
@@ -119,7 +119,7 @@ func (c *Context) LoadLibrary(l *Libraries, code []byte, replace bool) (*Library
 	if lib != nil {
 		c.Runner.Steps += lib.loadSteps() + l.Count()
 	} else {
-		c.Runner.Steps += whileLoading.Steps // assume that it ran up to the limit
+		c.Runner.Steps += loadLimits.Steps // assume that it ran up to the limit
 	}
 	return lib, err
 }
@@ -157,9 +157,9 @@ func (l Libraries) with(lib *Library) (Libraries, error) {
 	switch {
 	case l.bytes+len(lib.Code) > MostLibraries:
 		return l, resp.Error("ERR the libraries of functions would take more than 64 MB")
-	case len(l.functions)+len(lib.Functions) > mostFunctions:
+	case len(l.functions)+len(lib.Functions) > maxFunctions:
 		return l, resp.Error("ERR there would be more than 10,000 functions")
-	case l.steps+lib.steps > mostLoadSteps:
+	case l.steps+lib.steps > maxLoadSteps:
 		return l, resp.Error("ERR the libraries of functions would take more than 200,000,000 steps to load")
 	}
 	functions := slices.Clone(l.functions)

@@ -24,14 +24,14 @@ func (c *Context) FCall(f *Function, call Call, w *resp.Writer) error {
 
 const (
 	// maxLoadedBytes caps the memory of the libraries that a Runner keeps loaded.
-	mostLoaded = 32 << 20
+	maxLoadedBytes = 32 << 20
 	// stateSize approximates the size of a fresh interpreter.
 	stateSize = 64 << 10
 )
 
 // function is like run, for a library function.
 func (r *Runner) function(h Host, f *Function, c Call, w *resp.Writer) error {
-	l, err := r.loadedOf(f.library)
+	l, err := r.instance(f.library)
 	if err != nil {
 		return err
 	}
@@ -39,22 +39,22 @@ func (r *Runner) function(h Host, f *Function, c Call, w *resp.Writer) error {
 	r.state = l.state
 	r.begin(h, c.Flags)
 	keys, err := l.state.Meter.List(c.Keys)
-	args, tooMuch := l.state.Meter.List(c.Args)
+	args, argsErr := l.state.Meter.List(c.Args)
 	var results []lua.Value
-	if err = cmp.Or(err, tooMuch); err == nil {
+	if err = cmp.Or(err, argsErr); err == nil {
 		results, err = l.state.Call(l.values.GetInt(f.index+1), keys, args)
 	}
 	err = r.end(c, results, err, w)
 	r.state = scripts
 	if l.state.Changed() { // the call modified the library's state, so reload it next time
 		r.Steps += f.library.loadSteps()
-		r.loaded = slices.DeleteFunc(r.loaded, func(other *loading) bool { return other == l })
+		r.loaded = slices.DeleteFunc(r.loaded, func(other *libraryInstance) bool { return other == l })
 	}
 	return err
 }
 
 // instance returns the loaded instance of lib, loading it if necessary.
-func (r *Runner) loadedOf(lib *Library) (*loading, error) {
+func (r *Runner) instance(lib *Library) (*libraryInstance, error) {
 	for _, l := range r.loaded {
 		if l.library == lib {
 			return l, nil
@@ -65,7 +65,7 @@ func (r *Runner) loadedOf(lib *Library) (*loading, error) {
 		return nil, err
 	}
 	keep, size := len(r.loaded), l.size
-	for keep > 0 && size+r.loaded[keep-1].size <= mostLoaded {
+	for keep > 0 && size+r.loaded[keep-1].size <= maxLoadedBytes {
 		keep--
 		size += r.loaded[keep].size
 	}

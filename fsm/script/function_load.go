@@ -11,7 +11,7 @@ import (
 
 // loadLimits bounds a library's top-level code. The limits are low because a library is reloaded
 // whenever a function modifies one of its variables.
-var whileLoading = lua.Limits{Steps: 2_000_000, Memory: 16 << 20}
+var loadLimits = lua.Limits{Steps: 2_000_000, Memory: 16 << 20}
 
 // load compiles a library and runs it to discover its functions. rest is the code after the shebang
 // line.
@@ -46,7 +46,7 @@ func raisedText(err error) string {
 }
 
 // libraryInstance is a library loaded into its own interpreter.
-type loading struct {
+type libraryInstance struct {
 	*Runner
 	library   *Library
 	state     *lua.State
@@ -58,21 +58,21 @@ type loading struct {
 }
 
 // load runs a library's code in a new State.
-func (r *Runner) load(lib *Library) (*loading, error) {
+func (r *Runner) load(lib *Library) (*libraryInstance, error) {
 	scripts, host := r.state, r.host
 	s := r.newState()
-	r.host = mute{}
+	r.host = loadHost{}
 	defer func() { r.state, r.host = scripts, host }()
-	l := &loading{Runner: r, library: lib, state: s, values: lua.NewTable(s.Meter, 0, 0)}
+	l := &libraryInstance{Runner: r, library: lib, state: s, values: lua.NewTable(s.Meter, 0, 0)}
 	inCalls := s.Globals
 	for _, name := range [...]string{"replicate_commands", "breakpoint", "debug"} { // available to scripts but not functions
 		inCalls.GetString("redis").Table().SetString(name, lua.Value{})
 	}
 	// A State retains only what its globals reach, so anchor the callbacks in a Native, where
 	// scripts cannot see them.
-	inCalls.Meta.SetString("__index", lua.NewFunction("", absent, lua.TableOf(l.values)))
+	inCalls.Meta.SetString("__index", lua.NewFunction("", undefinedGlobal, lua.TableOf(l.values)))
 	s.Globals = l.globals()
-	s.Limit(whileLoading)
+	s.Limit(loadLimits)
 	if _, err := s.Run(lib.proto); err != nil {
 		return nil, err
 	}
@@ -84,13 +84,13 @@ func (r *Runner) load(lib *Library) (*loading, error) {
 }
 
 // loadHost is the Host while a library loads. It cannot run commands.
-type mute struct{ Host }
+type loadHost struct{ Host }
 
 // Log implements Host.
-func (mute) Log(int, string) {}
+func (loadHost) Log(int, string) {}
 
 // globals returns the restricted globals that a library sees while it loads.
-func (l *loading) globals() *lua.Table {
+func (l *libraryInstance) globals() *lua.Table {
 	m := l.state.Meter
 	all := l.state.Globals.GetString("redis").Table()
 	redis, globals := lua.NewTable(m, 0, 8), lua.NewTable(m, 0, 1)
@@ -100,14 +100,14 @@ func (l *loading) globals() *lua.Table {
 	}
 	globals.SetString("redis", lua.TableOf(redis))
 	redis.Meta = lua.NewTable(m, 0, 1)
-	redis.Meta.SetString("__index", lua.NewFunction("", absent))
+	redis.Meta.SetString("__index", lua.NewFunction("", undefinedGlobal))
 	globals.Meta = redis.Meta
 	protect(globals)
 	return globals
 }
 
 // register implements redis.register_function.
-func (l *loading) register(c *lua.Call) error {
+func (l *libraryInstance) register(c *lua.Call) error {
 	if l.done {
 		return l.raise("redis.register_function can only be called on FUNCTION LOAD command")
 	}
@@ -149,7 +149,7 @@ func (l *loading) register(c *lua.Call) error {
 }
 
 // named parses the table form of redis.register_function's arguments.
-func (l *loading) named(t *lua.Table, f *Function) (value lua.Value, err error) {
+func (l *libraryInstance) named(t *lua.Table, f *Function) (value lua.Value, err error) {
 	if t == nil {
 		return value, l.raise("calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments).")
 	}

@@ -7,12 +7,12 @@ import (
 
 // index maps hashes to scripts. It is immutable, so sessions can read it without a lock. An update
 // copies only one shard, a few kilobytes even at the size limit. A nil index is empty.
-type index [1 << partBits][]slot
+type index [1 << shardBits][]slot
 
 // shardBits is the number of high key bits that select the shard.
-const partBits = 7
+const shardBits = 7
 
-func partOf(key uint64) uint64 { return key >> (64 - partBits) }
+func shardOf(key uint64) uint64 { return key >> (64 - shardBits) }
 
 // slot is an index entry. Slots are sorted by key, then name, regardless of insertion order.
 type slot struct {
@@ -29,13 +29,13 @@ func (x *index) find(key uint64) []slot {
 	if x == nil {
 		return nil
 	}
-	part := x[partOf(key)]
-	from, _ := slices.BinarySearchFunc(part, key, func(s slot, key uint64) int { return cmp.Compare(s.key, key) })
+	shard := x[shardOf(key)]
+	from, _ := slices.BinarySearchFunc(shard, key, func(s slot, key uint64) int { return cmp.Compare(s.key, key) })
 	to := from
-	for to < len(part) && part[to].key == key {
+	for to < len(shard) && shard[to].key == key {
 		to++
 	}
-	return part[from:to]
+	return shard[from:to]
 }
 
 // with returns a copy of x with s added.
@@ -44,17 +44,17 @@ func (x *index) with(key uint64, s *Script) *index {
 	if x != nil {
 		next = *x
 	}
-	part := next[partOf(key)]
-	at, _ := slices.BinarySearchFunc(part, slot{key, s}, slot.compare)
-	next[partOf(key)] = slices.Concat(part[:at], []slot{{key, s}}, part[at:])
+	shard := next[shardOf(key)]
+	at, _ := slices.BinarySearchFunc(shard, slot{key, s}, slot.compare)
+	next[shardOf(key)] = slices.Concat(shard[:at], []slot{{key, s}}, shard[at:])
 	return &next
 }
 
 // without returns a copy of x without s, which must be present.
 func (x *index) without(key uint64, s *Script) *index {
-	next, part := *x, x[partOf(key)]
-	at := slices.Index(part, slot{key, s})
-	next[partOf(key)] = slices.Concat(part[:at], part[at+1:])
+	next, shard := *x, x[shardOf(key)]
+	at := slices.Index(shard, slot{key, s})
+	next[shardOf(key)] = slices.Concat(shard[:at], shard[at+1:])
 	return &next
 }
 
@@ -63,8 +63,8 @@ func (x *index) each(fn func(*Script)) {
 	if x == nil {
 		return
 	}
-	for _, part := range x {
-		for _, s := range part {
+	for _, shard := range x {
+		for _, s := range shard {
 			fn(s.script)
 		}
 	}

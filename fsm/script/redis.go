@@ -17,7 +17,7 @@ const (
 )
 
 // redisTable builds the global table "redis".
-func (r *Runner) object(m *lua.Meter) *lua.Table {
+func (r *Runner) redisTable(m *lua.Meter) *lua.Table {
 	t := lua.NewTable(m, 0, 32)
 	for _, f := range []struct {
 		name string
@@ -57,9 +57,9 @@ const (
 	callCost     = 100
 	argumentCost = 10
 	// maxNumberLen is the maximum length of a formatted number.
-	longestNumber = 32
+	maxNumberLen = 32
 	// maxLogLine is the length at which redis.log truncates, as in Redis.
-	longestLine = 1024
+	maxLogLine = 1024
 )
 
 // command implements redis.call, which raises errors, and redis.pcall, which returns them.
@@ -74,13 +74,13 @@ func (r *Runner) command(c *lua.Call, raise bool) error {
 		if limit, is := err.(lua.Limit); is {
 			return limit
 		}
-		return refuse(c, r.failed(err.Error()), raise)
+		return refuse(c, r.commandError(err.Error()), raise)
 	}
 	if r.reply.Over() {
 		return c.Allocate(2 * r.limits.Memory)
 	}
 	reply := r.reply.Bytes()
-	if err := payBuffer(c, len(reply)); err != nil {
+	if err := chargeBuffer(c, len(reply)); err != nil {
 		return err
 	}
 	value, _ := r.value(reply)
@@ -93,8 +93,8 @@ func (r *Runner) command(c *lua.Call, raise bool) error {
 
 // chargeBuffer charges for the bytes of a command or reply. Small sizes reuse the buffer, so they
 // count no memory.
-func payBuffer(c *lua.Call, bytes int) error {
-	if bytes > keptBytes {
+func chargeBuffer(c *lua.Call, bytes int) error {
+	if bytes > maxRetainedBytes {
 		if err := c.Allocate(bytes); err != nil {
 			return err
 		}
@@ -127,7 +127,7 @@ func (r *Runner) plainError(text string) lua.Value {
 }
 
 // commandError is plainError for an error returned by a command.
-func (r *Runner) failed(text string) lua.Value {
+func (r *Runner) commandError(text string) lua.Value {
 	v := r.plainError(text)
 	v.Table().SetString("ignore_error_stats_update", lua.True)
 	return v
@@ -144,16 +144,16 @@ func (r *Runner) arguments(c *lua.Call) error {
 		if s, ok := c.Arg(i).Text(); ok {
 			size += len(s)
 		} else if _, ok := c.Arg(i).Number(); ok {
-			size += longestNumber
+			size += maxNumberLen
 		} else {
 			return resp.Error("ERR Lua redis lib command arguments must be strings or integers")
 		}
 	}
 	priced := size
-	if size <= keptBytes && r.limits.CheapArguments {
+	if size <= maxRetainedBytes && r.limits.CheapArguments {
 		priced /= 3
 	}
-	if err := payBuffer(c, priced); err != nil {
+	if err := chargeBuffer(c, priced); err != nil {
 		return err
 	}
 	if err := c.Step(callCost + argumentCost*c.Len()); err != nil {
@@ -193,9 +193,9 @@ func (r *Runner) log(c *lua.Call) error {
 		return r.raise("Invalid debug level.")
 	}
 	var line []byte
-	for i := 2; i <= c.Len() && len(line) < longestLine; i++ {
+	for i := 2; i <= c.Len() && len(line) < maxLogLine; i++ {
 		if s, ok := c.Arg(i).ToString(); ok {
-			line = append(append(line, s[:min(len(s), longestLine-len(line))]...), ' ')
+			line = append(append(line, s[:min(len(s), maxLogLine-len(line))]...), ' ')
 		}
 	}
 	r.host.Log(int(n), string(line[:max(0, len(line)-1)]))

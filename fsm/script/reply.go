@@ -41,7 +41,7 @@ func (r *Runner) value(b []byte) (v lua.Value, rest []byte) {
 	case '+':
 		return r.single("ok", r.string(line)), rest
 	case '-':
-		return r.failed(string(line)), rest
+		return r.commandError(string(line)), rest
 	case '*':
 		return r.array(length(line), rest)
 	}
@@ -92,11 +92,11 @@ func (r *Runner) array(n int, rest []byte) (v lua.Value, after []byte) {
 		return lua.False, rest
 	}
 	_ = r.state.Meter.Step(elementCost * n) // the interpreter checks the limit
-	room := 0
+	capacity := 0
 	if n > 0 && r.reply.Proto() != 3 {
-		room = 1 << bits.Len(uint(n-1))
+		capacity = 1 << bits.Len(uint(n-1))
 	}
-	t := lua.NewTable(r.state.Meter, room, 0)
+	t := lua.NewTable(r.state.Meter, capacity, 0)
 	for i := range n {
 		v, rest = r.value(rest)
 		t.SetInt(i+1, v)

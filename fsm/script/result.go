@@ -29,21 +29,21 @@ func cText(s string) string {
 
 // resultWriter converts a script's result to a reply. It runs even if the reply is discarded,
 // because every replica must hit the same limits.
-type result struct {
+type resultWriter struct {
 	r    *Runner
 	w    *resp.Writer
 	size int
 	// reserved counts the elements of all tables seen so far, written or not.
-	promised int
+	reserved int
 }
 
 func (r *Runner) write(w *resp.Writer, v lua.Value) error {
-	out := result{r: r, w: w}
+	out := resultWriter{r: r, w: w}
 	return out.value(v, 0)
 }
 
 // charge accounts for n bytes of reply.
-func (o *result) pay(n int) error {
+func (o *resultWriter) charge(n int) error {
 	if err := o.grow(n); err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (o *result) pay(n int) error {
 }
 
 // grow is charge without the steps.
-func (o *result) grow(n int) error {
+func (o *resultWriter) grow(n int) error {
 	if o.size += n + elementSize; o.size > o.r.limits.Reply {
 		return o.r.errLongReply()
 	}
@@ -60,20 +60,20 @@ func (o *result) grow(n int) error {
 
 // reserve accounts for a table's n elements before any is written. Otherwise a large
 // self-referencing table would be counted thousands of times before anything was charged.
-func (o *result) promise(n int) error {
-	if o.promised += n; o.promised > o.r.limits.Reply/elementSize {
+func (o *resultWriter) reserve(n int) error {
+	if o.reserved += n; o.reserved > o.r.limits.Reply/elementSize {
 		return o.r.errLongReply()
 	}
 	return nil
 }
 
-func (o *result) value(v lua.Value, depth int) error {
+func (o *resultWriter) value(v lua.Value, depth int) error {
 	if depth >= maxDepth {
 		o.w.Error(errTooDeep)
 		return o.grow(len(errTooDeep))
 	}
 	text, isText := v.Text()
-	if err := o.pay(len(text)); err != nil {
+	if err := o.charge(len(text)); err != nil {
 		return err
 	}
 	if isText {
@@ -102,14 +102,14 @@ func (o *result) value(v lua.Value, depth int) error {
 }
 
 // table writes t as the reply type named by one of its fields, or else as an array.
-func (o *result) table(t *lua.Table, depth int) error {
+func (o *resultWriter) table(t *lua.Table, depth int) error {
 	if text, ok := t.GetString("err").ToString(); ok && t.GetString("err").Kind() == lua.String {
 		o.w.Error(resp.Error(cText(text)))
-		return o.pay(len(text))
+		return o.charge(len(text))
 	}
 	if text, ok := t.GetString("ok").Text(); ok {
 		o.w.Simple(oneLine.Replace(cText(text)))
-		return o.pay(len(text))
+		return o.charge(len(text))
 	}
 	if f, ok := t.GetString("double").Number(); ok {
 		o.w.Double(f)
@@ -117,14 +117,14 @@ func (o *result) table(t *lua.Table, depth int) error {
 	}
 	if text, ok := t.GetString("big_number").Text(); ok {
 		o.w.BigNumber(oneLine.Replace(text))
-		return o.pay(len(text))
+		return o.charge(len(text))
 	}
 	if v := t.GetString("verbatim_string").Table(); v != nil {
 		format, isFormat := v.GetString("format").Text()
 		text, isText := v.GetString("string").Text()
 		if isFormat && isText {
 			o.w.Verbatim((format + "   ")[:3], text)
-			return o.pay(len(text))
+			return o.charge(len(text))
 		}
 	}
 	if m := t.GetString("map").Table(); m != nil {
@@ -137,12 +137,12 @@ func (o *result) table(t *lua.Table, depth int) error {
 }
 
 // array writes the elements up to the first nil.
-func (o *result) array(t *lua.Table, depth int) error {
+func (o *resultWriter) array(t *lua.Table, depth int) error {
 	n := 0
 	for !t.GetInt(n + 1).IsNil() {
 		n++
 	}
-	if err := o.promise(n); err != nil {
+	if err := o.reserve(n); err != nil {
 		return err
 	}
 	o.w.Array(n)
@@ -164,9 +164,9 @@ func size(t *lua.Table) int {
 }
 
 // members writes the keys of a table as a set, or with their values as a map.
-func (o *result) members(t *lua.Table, depth int, values bool) error {
+func (o *resultWriter) members(t *lua.Table, depth int, values bool) error {
 	n := size(t)
-	if err := o.promise(n); err != nil {
+	if err := o.reserve(n); err != nil {
 		return err
 	}
 	if values {

@@ -46,8 +46,8 @@ type Runner struct {
 	args  [][]byte
 	text  []byte
 
-	strangers Known
-	loaded    []*loading // loaded libraries, oldest first
+	local  Cache
+	loaded []*libraryInstance // loaded libraries, oldest first
 }
 
 // Call is an invocation of a script or function.
@@ -81,7 +81,7 @@ func (r *Runner) code(s *Script, readOnly bool) (*lua.Proto, error) {
 		return s.code, nil
 	}
 	if readOnly {
-		t, err := r.stranger(s.Text)
+		t, err := r.localScript(s.Text)
 		if err != nil {
 			return nil, err
 		}
@@ -95,18 +95,18 @@ func (r *Runner) code(s *Script, readOnly bool) (*lua.Proto, error) {
 }
 
 // maxLocalScripts caps the scripts that a Runner caches for reads.
-const mostStrangers = 64
+const maxLocalScripts = 64
 
 // localScript returns a compiled script from the Runner's private cache. Reads use it for scripts
 // that the replicated cache lacks or has not compiled.
-func (r *Runner) stranger(text []byte) (*Script, error) {
-	if s := r.strangers.FindText(text); s != nil {
+func (r *Runner) localScript(text []byte) (*Script, error) {
+	if s := r.local.FindText(text); s != nil {
 		return s, nil
 	}
-	if r.strangers.Len() >= mostStrangers {
-		r.strangers.Flush()
+	if r.local.Len() >= maxLocalScripts {
+		r.local.Flush()
 	}
-	return r.strangers.Learn(text, 0)
+	return r.local.Add(text, 0)
 }
 
 func (r *Runner) begin(h Host, f Flags) {
@@ -131,8 +131,8 @@ func (r *Runner) end(c Call, results []lua.Value, err error, w *resp.Writer) err
 	r.host = nil
 	r.Steps, r.Bytes = r.state.Used()
 	r.dropBuffers()
-	err = failure(c.Name, err)
-	if _, bytes := r.state.Used(); bytes > keptBytes {
+	err = clientError(c.Name, err)
+	if _, bytes := r.state.Used(); bytes > maxRetainedBytes {
 		r.state.Release()
 	}
 	return err
@@ -140,19 +140,19 @@ func (r *Runner) end(c Call, results []lua.Value, err error, w *resp.Writer) err
 
 // dropBuffers releases oversized argument and reply buffers.
 func (r *Runner) dropBuffers() {
-	if cap(r.reply.Bytes()) > keptBytes {
+	if cap(r.reply.Bytes()) > maxRetainedBytes {
 		r.reply = *resp.NewWriter(r.reply.Proto(), nil)
 	}
-	if cap(r.text) > keptBytes {
+	if cap(r.text) > maxRetainedBytes {
 		r.text, r.args = nil, nil
 	}
 }
 
 // maxRetainedBytes caps the buffers that a Runner retains between commands.
-const keptBytes = 64 << 10
+const maxRetainedBytes = 64 << 10
 
 // clientError converts a Lua error to the reply that the client sees.
-func failure(name string, err error) error {
+func clientError(name string, err error) error {
 	raised, ok := errors.AsType[*lua.Error](err)
 	if !ok {
 		return err

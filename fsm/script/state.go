@@ -16,16 +16,16 @@ var libraries = []struct {
 
 // newState returns an interpreter with read-only globals.
 func (r *Runner) newState() *lua.State {
-	s := lua.NewState(whileLoading) // each run sets its own limits
+	s := lua.NewState(loadLimits) // each run sets its own limits
 	r.state = s
 	for _, l := range libraries {
 		s.Globals.SetString(l.name, lua.TableOf(l.make(s.Meter)))
 	}
-	s.Globals.SetString("redis", lua.TableOf(r.object(s.Meter)))
+	s.Globals.SetString("redis", lua.TableOf(r.redisTable(s.Meter)))
 	s.Strings = lua.NewTable(s.Meter, 0, 1)
 	s.Strings.SetString("__index", s.Globals.GetString("string"))
 	s.Globals.Meta = lua.NewTable(s.Meter, 0, 1)
-	s.Globals.Meta.SetString("__index", lua.NewFunction("", absent))
+	s.Globals.Meta.SetString("__index", lua.NewFunction("", undefinedGlobal))
 	for _, name := range []string{"KEYS", "ARGV"} { // preallocate the slots, or the first run would be charged for them
 		s.Globals.SetString(name, lua.False)
 		s.Globals.SetString(name, lua.Value{}) // functions see neither
@@ -37,7 +37,7 @@ func (r *Runner) newState() *lua.State {
 }
 
 // undefinedGlobal is the __index handler that rejects undefined globals.
-func absent(c *lua.Call) error {
+func undefinedGlobal(c *lua.Call) error {
 	name, ok := c.Arg(2).ToString()
 	if !ok {
 		return c.Errorf("Second argument to luaProtectedTableError must be a string or number")

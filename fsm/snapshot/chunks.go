@@ -28,7 +28,7 @@ func newChunkReader(r io.Reader) *chunkReader {
 	return &chunkReader{r: bufio.NewReaderSize(r, chunkHead+chunkPayload+4), flags: flagLast}
 }
 
-func (c *chunkReader) opening() {
+func (c *chunkReader) readMagic() {
 	var head [len(magic) + 2]byte
 	c.read(head[:])
 	if c.err == nil && string(head[:len(magic)]) != magic {
@@ -67,7 +67,7 @@ func (c *chunkReader) read(b []byte) {
 	}
 }
 
-func (c *chunkReader) chunk() {
+func (c *chunkReader) readChunk() {
 	var head [chunkHead]byte
 	c.read(head[:])
 	size := binary.LittleEndian.Uint32(head[2:])
@@ -101,7 +101,7 @@ func (c *chunkReader) next() byte {
 	if !c.atEnd() {
 		c.corrupt("trailing data in section")
 	}
-	c.chunk()
+	c.readChunk()
 	if c.err != nil {
 		return secEnd
 	}
@@ -115,7 +115,7 @@ func (c *chunkReader) more() bool {
 			return false
 		}
 		tag := c.tag
-		if c.chunk(); c.err == nil && c.tag != tag {
+		if c.readChunk(); c.err == nil && c.tag != tag {
 			c.corrupt("truncated section")
 		}
 	}
@@ -125,7 +125,7 @@ func (c *chunkReader) more() bool {
 // atEnd reports whether the section is fully consumed.
 func (c *chunkReader) atEnd() bool { return !c.more() }
 
-func (c *chunkReader) pass() {
+func (c *chunkReader) skipSection() {
 	for c.more() {
 		c.rest = nil
 	}
@@ -147,7 +147,7 @@ func (c *chunkReader) ReadByte() (byte, error) {
 	return b, c.err
 }
 
-func (c *chunkReader) number() uint64 {
+func (c *chunkReader) uvarint() uint64 {
 	if v, n := binary.Uvarint(c.rest); n > 0 {
 		c.rest = c.rest[n:]
 		return v
@@ -160,7 +160,7 @@ func (c *chunkReader) number() uint64 {
 	return v
 }
 
-func (c *chunkReader) signed() int64 {
+func (c *chunkReader) varint() int64 {
 	v, err := binary.ReadVarint(c)
 	if err != nil {
 		c.corrupt("varint overflow")
@@ -171,7 +171,7 @@ func (c *chunkReader) signed() int64 {
 
 // bytes reads a length-prefixed byte string, which is valid until the next read. A string that
 // spans chunks is assembled in buf.
-func (c *chunkReader) bytes(buf *[]byte) []byte { return c.sized(c.number(), buf) }
+func (c *chunkReader) bytes(buf *[]byte) []byte { return c.sized(c.uvarint(), buf) }
 
 // sized reads n bytes.
 func (c *chunkReader) sized(n uint64, buf *[]byte) []byte {
@@ -181,7 +181,7 @@ func (c *chunkReader) sized(n uint64, buf *[]byte) []byte {
 		return b
 	}
 	*buf = (*buf)[:0]
-	c.pieces(n, func(piece []byte) { *buf = append(grow(*buf, len(piece), n), piece...) })
+	c.stream(n, func(data []byte) { *buf = append(grow(*buf, len(data), n), data...) })
 	if c.err != nil {
 		return nil
 	}
@@ -203,18 +203,18 @@ func grow(b []byte, more int, total uint64) []byte {
 }
 
 // skip reads n bytes and discards them.
-func (c *chunkReader) skip(n uint64) { c.pieces(n, func([]byte) {}) }
+func (c *chunkReader) skip(n uint64) { c.stream(n, func([]byte) {}) }
 
 // stream reads n bytes and passes them to fn, one chunk at a time.
-func (c *chunkReader) pieces(n uint64, fn func([]byte)) {
+func (c *chunkReader) stream(n uint64, fn func([]byte)) {
 	for n > 0 {
 		if !c.more() {
 			c.corrupt("section too short")
 			return
 		}
-		piece := c.rest[:min(n, uint64(len(c.rest)))]
-		c.rest = c.rest[len(piece):]
-		fn(piece)
-		n -= uint64(len(piece))
+		data := c.rest[:min(n, uint64(len(c.rest)))]
+		c.rest = c.rest[len(data):]
+		fn(data)
+		n -= uint64(len(data))
 	}
 }

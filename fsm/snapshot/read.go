@@ -21,7 +21,7 @@ func Validate(r io.Reader) (*Loaded, error) { return read(r, true) }
 
 func read(r io.Reader, discard bool) (*Loaded, error) {
 	l := &loader{chunkReader: newChunkReader(r), discard: discard}
-	l.opening()
+	l.readMagic()
 	if l.next() != secHeader {
 		l.corrupt("missing header")
 	}
@@ -53,21 +53,21 @@ type keySink interface {
 type loader struct {
 	*chunkReader
 	Loaded
-	discard   bool // see Validate
-	keys      keySink
-	hasOnce   bool
-	clusterID string
-	version   uint64
-	counter   uint64
-	members   []system.Member
-	departed  []system.Departure
-	users     *system.Users
-	settings  []system.Value              // nil before its section
-	tokens    []system.Token              // nil before its section
-	imports   []system.Import             // nil before its section
-	needed    bool                        // joining requires a token
-	seen      [2][keyspace.Databases]bool // secDatabase and secCreated sections already read
-	key, text []byte                      // buffers for data that spans chunks
+	discard       bool // see Validate
+	keys          keySink
+	hasDedup      bool
+	clusterID     string
+	version       uint64
+	counter       uint64
+	members       []system.Member
+	departed      []system.Departure
+	users         *system.Users
+	settings      []system.Value              // nil before its section
+	tokens        []system.Token              // nil before its section
+	imports       []system.Import             // nil before its section
+	tokenRequired bool                        // joining requires a token
+	seen          [2][keyspace.Databases]bool // secDatabase and secCreated sections already read
+	key, text     []byte                      // buffers for data that spans chunks
 }
 
 // section reads one section and reports whether another follows.
@@ -83,14 +83,14 @@ func (l *loader) section(tag byte) bool {
 		l.readUsers()
 	case tag == secSettings:
 		l.readSettings()
-	case tag == secPieces:
-		l.readPieces()
+	case tag == secPending:
+		l.readPending()
 	case tag == secScripts:
 		l.readScripts()
 	case tag == secLibraries:
 		l.readLibraries()
-	case tag == secOnce:
-		l.readOnce()
+	case tag == secDedup:
+		l.readDedup()
 	case tag == secImports:
 		l.readImports()
 	case tag == secTokens:
@@ -102,7 +102,7 @@ func (l *loader) section(tag byte) bool {
 	case tag == secCreated:
 		l.created()
 	case l.flags&flagOptional != 0:
-		l.pass()
+		l.skipSection()
 	default:
 		l.fail(fmt.Errorf("%w: unknown section %d", ErrVersion, tag))
 	}
@@ -110,11 +110,11 @@ func (l *loader) section(tag byte) bool {
 }
 
 func (l *loader) header() {
-	l.version = l.number()
+	l.version = l.uvarint()
 	l.clusterID = string(l.bytes(&l.text))
-	l.Index, l.Term = l.number(), l.number()
-	l.Now = l.signed()
-	l.counter = l.number()
+	l.Index, l.Term = l.uvarint(), l.uvarint()
+	l.Now = l.varint()
+	l.counter = l.uvarint()
 	if l.err != nil {
 		return
 	}
@@ -136,7 +136,7 @@ func (l *loader) readMembers() {
 		l.corrupt("duplicate members section")
 		return
 	}
-	n := l.number()
+	n := l.uvarint()
 	l.members = []system.Member{}
 	for i := uint64(0); i < n && l.err == nil; i++ {
 		l.members = append(l.members, system.Member{
@@ -151,7 +151,7 @@ func (l *loader) readDeparted() {
 		l.corrupt("duplicate section of former members")
 		return
 	}
-	n := l.number()
+	n := l.uvarint()
 	l.departed = []system.Departure{}
 	for i := uint64(0); i < n && l.err == nil; i++ {
 		l.departed = append(l.departed, system.Departure{ID: l.string(), Dir: l.string()})
@@ -163,10 +163,10 @@ func (l *loader) readUsers() {
 		l.corrupt("duplicate users section")
 		return
 	}
-	l.users = &system.Users{Revision: l.number()}
-	n := l.number()
+	l.users = &system.Users{Revision: l.uvarint()}
+	n := l.uvarint()
 	for i := uint64(0); i < n && l.err == nil; i++ {
-		l.users.List = append(l.users.List, system.User{Name: l.string(), Rules: l.string(), Born: l.number()})
+		l.users.List = append(l.users.List, system.User{Name: l.string(), Rules: l.string(), Born: l.uvarint()})
 	}
 }
 
@@ -175,10 +175,10 @@ func (l *loader) readSettings() {
 		l.corrupt("duplicate settings section")
 		return
 	}
-	n := l.number()
+	n := l.uvarint()
 	l.settings = []system.Value{}
 	for i := uint64(0); i < n && l.err == nil; i++ {
-		l.settings = append(l.settings, system.Value{Name: l.string(), N: l.signed()})
+		l.settings = append(l.settings, system.Value{Name: l.string(), N: l.varint()})
 	}
 }
 
@@ -187,22 +187,22 @@ func (l *loader) readTokens() {
 		l.corrupt("duplicate section of join tokens")
 		return
 	}
-	l.needed = l.flag(flagNeeded, "list of join tokens")
-	n := l.number()
+	l.tokenRequired = l.flag(flagRequired, "list of join tokens")
+	n := l.uvarint()
 	l.tokens = []system.Token{}
 	for i := uint64(0); i < n && l.err == nil; i++ {
-		l.tokens = append(l.tokens, system.Token{Hash: l.string(), Expires: l.signed()})
+		l.tokens = append(l.tokens, system.Token{Hash: l.string(), Expires: l.varint()})
 	}
 }
 
 // readWall reads the wall-clock offset, which must precede the keys.
 func (l *loader) readWall() {
-	ahead := l.signed()
-	if l.Space.Ahead() != 0 || l.seen[0] != [keyspace.Databases]bool{} {
+	ahead := l.varint()
+	if l.Space.WallOffset() != 0 || l.seen[0] != [keyspace.Databases]bool{} {
 		l.corrupt("duplicate or misplaced wall-clock section")
 		return
 	}
-	l.Space.LoadAhead(ahead)
+	l.Space.LoadWallOffset(ahead)
 }
 
 // flag reads a flags byte that has one defined bit, and reports whether it is set.
@@ -220,8 +220,8 @@ func (l *loader) knownFlags(known byte, thing string) byte {
 func (l *loader) string() string { return string(l.bytes(&l.text)) }
 
 // uniqueDB reads a database number, which may appear only once per kind of section.
-func (l *loader) dbOnce(kind int) int {
-	db := l.number()
+func (l *loader) uniqueDB(kind int) int {
+	db := l.uvarint()
 	if l.err == nil && (db >= keyspace.Databases || l.seen[kind][db]) {
 		l.corrupt(fmt.Sprintf("duplicate or invalid database %d", db))
 	}
@@ -233,8 +233,8 @@ func (l *loader) dbOnce(kind int) int {
 }
 
 func (l *loader) database() {
-	db := l.dbOnce(0)
-	n := l.number()
+	db := l.uniqueDB(0)
+	n := l.uvarint()
 	for i := uint64(0); i < n && l.err == nil; i++ {
 		l.item(db)
 	}
@@ -246,7 +246,7 @@ func (l *loader) database() {
 func (l *loader) item(db int) {
 	it := keyspace.Item{Type: l.byte()}
 	flags := l.knownFlags(flagExpiry|flagWall, "key")
-	it.Version = l.number()
+	it.Version = l.uvarint()
 	if flags != 0 {
 		l.deadline(&it, flags)
 	}
@@ -268,7 +268,7 @@ func (l *loader) item(db int) {
 }
 
 func (l *loader) deadline(it *keyspace.Item, flags byte) {
-	at := l.number()
+	at := l.uvarint()
 	if at > math.MaxInt64 || flags&flagExpiry == 0 {
 		l.corrupt("invalid key deadline")
 		return
@@ -288,7 +288,7 @@ func (l *loader) value(it *keyspace.Item) error {
 	if keyspace.Type(it.Type) != keyspace.String {
 		return l.collection(it)
 	}
-	switch n := l.number(); {
+	switch n := l.uvarint(); {
 	case n <= keyspace.InlineMax:
 		it.Value = l.sized(n, &l.text)
 	case n > math.MaxInt:
@@ -297,24 +297,24 @@ func (l *loader) value(it *keyspace.Item) error {
 		l.skip(n)
 	default:
 		long := keyspace.NewLongString(int(n))
-		l.pieces(n, long.Append)
+		l.stream(n, long.Append)
 		it.Long = long.Text()
 	}
 	return nil
 }
 
 // maxPart is the longest record that the tables can hold.
-const maxPiece = math.MaxUint32
+const maxPart = math.MaxUint32
 
 // collection reads parts up to the empty terminator.
 func (l *loader) collection(it *keyspace.Item) error {
 	load, err := l.keys.NewLoader(keyspace.Type(it.Type))
 	for err == nil && l.err == nil {
-		n := l.number()
+		n := l.uvarint()
 		if n == 0 {
 			break
 		}
-		if n > maxPiece {
+		if n > maxPart {
 			err = fmt.Errorf("a member of %d bytes", n)
 		} else if part := l.sized(n, &l.text); l.err == nil {
 			err = load.Add(part)
@@ -327,9 +327,9 @@ func (l *loader) collection(it *keyspace.Item) error {
 }
 
 func (l *loader) created() {
-	db := l.dbOnce(1)
+	db := l.uniqueDB(1)
 	for l.err == nil && !l.atEnd() {
-		bucket, version := l.number(), l.number()
+		bucket, version := l.uvarint(), l.uvarint()
 		switch {
 		case l.err != nil:
 		case bucket > 1<<20 || version == 0 || version > l.counter:
@@ -367,7 +367,7 @@ func (l *loader) finish() {
 		state, err = state.WithImports(l.imports)
 	}
 	if err == nil && l.tokens != nil {
-		state, err = state.WithTokens(l.tokens, l.needed)
+		state, err = state.WithTokens(l.tokens, l.tokenRequired)
 	}
 	if err != nil {
 		l.corrupt(err.Error())

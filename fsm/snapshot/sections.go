@@ -8,32 +8,32 @@ import (
 
 // pending writes the incomplete chunked proposals, if any: a count, then for each its ID, total
 // size, time of the last chunk and the bytes so far.
-func (c *chunkWriter) pieces(s *Frozen) {
-	if len(s.Pieces) == 0 {
+func (c *chunkWriter) pending(s *Frozen) {
+	if len(s.Pending) == 0 {
 		return
 	}
-	c.begin(secPieces)
-	c.number(uint64(len(s.Pieces)))
-	for _, p := range s.Pieces {
-		c.number(p.ID)
-		c.number(uint64(p.Size))
-		c.signed(p.Last)
+	c.begin(secPending)
+	c.uvarint(uint64(len(s.Pending)))
+	for _, p := range s.Pending {
+		c.uvarint(p.ID)
+		c.uvarint(uint64(p.Size))
+		c.varint(p.Last)
 		put(c, p.Data)
 	}
 	c.end()
 }
 
-func (l *loader) readPieces() {
-	if l.Pieces != nil {
+func (l *loader) readPending() {
+	if l.Pending != nil {
 		l.corrupt("duplicate section of incomplete proposals")
 		return
 	}
-	l.Pieces = []chunk.Part{}
-	for n := l.number(); n > 0 && l.err == nil; n-- {
-		p := chunk.Part{ID: l.number()}
-		size := l.number()
-		p.Last = l.signed()
-		have := l.number()
+	l.Pending = []chunk.Part{}
+	for n := l.uvarint(); n > 0 && l.err == nil; n-- {
+		p := chunk.Part{ID: l.uvarint()}
+		size := l.uvarint()
+		p.Last = l.varint()
+		have := l.uvarint()
 		if l.err == nil && (size > chunk.Most || have >= size) {
 			l.corrupt("invalid size of an incomplete proposal")
 			return
@@ -43,16 +43,16 @@ func (l *loader) readPieces() {
 			l.skip(have)
 			continue
 		}
-		l.pieces(have, func(b []byte) { p.Data = append(grow(p.Data, len(b), have), b...) })
-		l.Pieces = append(l.Pieces, p)
+		l.stream(have, func(b []byte) { p.Data = append(grow(p.Data, len(b), have), b...) })
+		l.Pending = append(l.Pending, p)
 	}
 }
 
 // Scripts is the replicated script cache.
 type Scripts struct {
 	// LastTime is the last TIME that a script saw, in microseconds.
-	Moment int64
-	List   []Script
+	LastTime int64
+	List     []Script
 }
 
 // Script is a cached script.
@@ -67,42 +67,42 @@ const flagLoaded = 1 // script flag
 // scripts writes the script cache, unless it was never used: LastTime, a count, then each script's
 // flags, last use and text.
 func (c *chunkWriter) scripts(s *Frozen) {
-	if len(s.Scripts.List) == 0 && s.Scripts.Moment == 0 {
+	if len(s.Scripts.List) == 0 && s.Scripts.LastTime == 0 {
 		return
 	}
 	c.begin(secScripts)
-	c.signed(s.Scripts.Moment)
-	c.number(uint64(len(s.Scripts.List)))
-	for _, one := range s.Scripts.List {
+	c.varint(s.Scripts.LastTime)
+	c.uvarint(uint64(len(s.Scripts.List)))
+	for _, item := range s.Scripts.List {
 		var flags byte
-		if one.Loaded {
+		if item.Loaded {
 			flags = flagLoaded
 		}
 		c.byte(flags)
-		c.number(one.Used)
-		put(c, one.Text)
+		c.uvarint(item.Used)
+		put(c, item.Text)
 	}
 	c.end()
 }
 
 // maxScript is the maximum length of a script or library.
-const mostScript = 1 << 20
+const maxScript = 1 << 20
 
 func (l *loader) readScripts() {
 	if l.Scripts.List != nil {
 		l.corrupt("duplicate scripts section")
 		return
 	}
-	l.Scripts = Scripts{Moment: l.signed(), List: []Script{}}
-	for n := l.number(); n > 0 && l.err == nil; n-- {
-		one := Script{Loaded: l.flag(flagLoaded, "script"), Used: l.number()}
-		size := l.number()
-		if size > mostScript {
+	l.Scripts = Scripts{LastTime: l.varint(), List: []Script{}}
+	for n := l.uvarint(); n > 0 && l.err == nil; n-- {
+		item := Script{Loaded: l.flag(flagLoaded, "script"), Used: l.uvarint()}
+		size := l.uvarint()
+		if size > maxScript {
 			l.corrupt("script too long")
 			return
 		}
-		l.pieces(size, func(b []byte) { one.Text = append(one.Text, b...) })
-		l.Scripts.List = append(l.Scripts.List, one)
+		l.stream(size, func(b []byte) { item.Text = append(item.Text, b...) })
+		l.Scripts.List = append(l.Scripts.List, item)
 	}
 }
 
@@ -112,7 +112,7 @@ func (c *chunkWriter) libraries(s *Frozen) {
 		return
 	}
 	c.begin(secLibraries)
-	c.number(uint64(len(s.Libraries)))
+	c.uvarint(uint64(len(s.Libraries)))
 	for _, code := range s.Libraries {
 		put(c, code)
 	}
@@ -124,41 +124,41 @@ func (l *loader) readLibraries() {
 		l.corrupt("duplicate libraries section")
 		return
 	}
-	for n := l.number(); n > 0 && l.err == nil; n-- {
-		size := l.number()
-		if size > mostScript {
+	for n := l.uvarint(); n > 0 && l.err == nil; n-- {
+		size := l.uvarint()
+		if size > maxScript {
 			l.corrupt("library too long")
 			return
 		}
 		var code []byte
-		l.pieces(size, func(b []byte) { code = append(code, b...) })
+		l.stream(size, func(b []byte) { code = append(code, b...) })
 		l.Libraries = append(l.Libraries, code)
 	}
 }
 
 // dedup writes the deduplication store, unless it is empty, as a sequence of length-prefixed parts.
-func (c *chunkWriter) once(s *Frozen) {
-	if s.Once.Empty() {
+func (c *chunkWriter) dedup(s *Frozen) {
+	if s.Dedup.Empty() {
 		return
 	}
-	c.begin(secOnce)
-	s.Once.Parts(func(part []byte) bool {
+	c.begin(secDedup)
+	s.Dedup.Parts(func(part []byte) bool {
 		put(c, part)
 		return c.err == nil
 	})
 	c.end()
 }
 
-func (l *loader) readOnce() {
-	if l.hasOnce {
+func (l *loader) readDedup() {
+	if l.hasDedup {
 		l.corrupt("duplicate sessions section")
 		return
 	}
-	l.hasOnce = true
+	l.hasDedup = true
 	load := new(dedup.Validator).Load
 	if !l.discard {
-		l.Once = new(dedup.Memory)
-		load = l.Once.Load
+		l.Dedup = new(dedup.Store)
+		load = l.Dedup.Load
 	}
 	for l.err == nil && l.more() {
 		part := l.bytes(&l.text)
@@ -178,17 +178,17 @@ func (c *chunkWriter) imports(s *Frozen) {
 		return
 	}
 	c.begin(secImports)
-	c.number(uint64(len(all)))
-	for _, one := range all {
-		put(c, one.Name)
-		c.byte(byte(one.Mode))
-		put(c, one.Owner)
-		c.number(one.Step)
-		put(c, one.Position)
-		c.signed(one.Seen)
-		c.number(one.Kept)
-		c.number(one.Failed)
-		put(c, one.Failure)
+	c.uvarint(uint64(len(all)))
+	for _, item := range all {
+		put(c, item.Name)
+		c.byte(byte(item.Mode))
+		put(c, item.Owner)
+		c.uvarint(item.Step)
+		put(c, item.Position)
+		c.varint(item.Seen)
+		c.uvarint(item.Kept)
+		c.uvarint(item.Failed)
+		put(c, item.Failure)
 	}
 	c.end()
 }
@@ -198,12 +198,12 @@ func (l *loader) readImports() {
 		l.corrupt("duplicate imports section")
 		return
 	}
-	n := l.number()
+	n := l.uvarint()
 	l.imports = []system.Import{}
 	for i := uint64(0); i < n && l.err == nil; i++ {
 		l.imports = append(l.imports, system.Import{
-			Name: l.string(), Mode: system.ImportMode(l.byte()), Owner: l.string(), Step: l.number(), Position: l.string(),
-			Seen: l.signed(), Kept: l.number(), Failed: l.number(), Failure: l.string(),
+			Name: l.string(), Mode: system.ImportMode(l.byte()), Owner: l.string(), Step: l.uvarint(), Position: l.string(),
+			Seen: l.varint(), Kept: l.uvarint(), Failed: l.uvarint(), Failure: l.string(),
 		})
 	}
 }

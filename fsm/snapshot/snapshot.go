@@ -33,10 +33,10 @@ const (
 	secUsers     = 7  // revision, count, then for each user: name, rules, the revision that created it
 	secSettings  = 8  // count, then for each setting that was ever set: name, value
 	secWall      = 9  // wall-clock offset; precedes all databases
-	secPieces    = 10 // incomplete chunked proposals (see sections.go)
+	secPending   = 10 // incomplete chunked proposals (see sections.go)
 	secScripts   = 11 // script cache (see sections.go)
 	secLibraries = 12 // function libraries (see sections.go)
-	secOnce      = 13 // sessions, idempotency keys and the last fencing token (see sections.go)
+	secDedup     = 13 // sessions, idempotency keys and the last fencing token (see sections.go)
 	secImports   = 14 // open imports (see sections.go)
 )
 
@@ -60,10 +60,10 @@ const (
 
 // Key, member and join-token flags.
 const (
-	flagExpiry  = 1
-	flagWall    = 2 // with flagExpiry: the deadline is in wall-clock time
-	flagLearner = 1
-	flagNeeded  = 1 // joining requires a token
+	flagExpiry   = 1
+	flagWall     = 2 // with flagExpiry: the deadline is in wall-clock time
+	flagLearner  = 1
+	flagRequired = 1 // joining requires a token
 )
 
 var (
@@ -85,10 +85,10 @@ type Frozen struct {
 	Meta
 	System    *system.State
 	Keys      *keyspace.Snapshot
-	Pieces    []chunk.Part
+	Pending   []chunk.Part
 	Scripts   Scripts
 	Libraries [][]byte      // source of each function library
-	Once      *dedup.Frozen // may be nil
+	Dedup     *dedup.Frozen // may be nil
 }
 
 // Loaded is a state read from a snapshot.
@@ -96,8 +96,8 @@ type Loaded struct {
 	Meta
 	System    *system.State
 	Space     *keyspace.Space
-	Pieces    []chunk.Part
+	Pending   []chunk.Part
 	Scripts   Scripts
-	Libraries [][]byte      // source of each function library
-	Once      *dedup.Memory // nil if empty
+	Libraries [][]byte     // source of each function library
+	Dedup     *dedup.Store // nil if empty
 }

@@ -161,7 +161,7 @@ func TestFormat(t *testing.T) {
 		t.Fatal(err)
 	}
 	space = keyspace.New(state.HashKey())
-	space.SetAhead(-3, 0, 0)
+	space.SetWallOffset(-3, 0, 0)
 	space.Txn(2, 1, 1).SetString([]byte("k"), []byte("v"), keyspace.ByWall(300))
 	checkForm(t, &Frozen{Meta: meta, System: state, Keys: space.Snapshot()}, []string{
 		"01 01 07000000 04 0175 05 02 01 02",
@@ -193,7 +193,7 @@ func checkForm(t *testing.T, s *Frozen, sections []string) {
 }
 
 // TestCorruptionIsDetected flips a bit in, and truncates before, every byte.
-func TestDamageIsFound(t *testing.T) {
+func TestCorruptionIsDetected(t *testing.T) {
 	s := sample(t)
 	data := write(t, s)
 	small := len(data) - 600
@@ -322,7 +322,7 @@ func TestReadRefuses(t *testing.T) {
 	}
 }
 
-func TestErrorsOfOthers(t *testing.T) {
+func TestIOErrorsPropagate(t *testing.T) {
 	broken := errors.New("disk on fire")
 	data := write(t, sample(t))
 	for _, n := range []int{0, 5, 40, len(data) / 2, len(data)} {
@@ -369,7 +369,7 @@ func TestReadAllocatesLittle(t *testing.T) {
 }
 
 // A part may be longer than the longest argument. The nightly tier loads real ones.
-func TestPieceMayExceedTheLongestArgument(t *testing.T) {
+func TestPartMayExceedLongestArgument(t *testing.T) {
 	payload := binary.AppendUvarint([]byte{0, 1, byte(keyspace.Hash), 0, 4, 1, 'k', 1, 2}, keyspace.MaxString+7)
 	_, err := Read(bytes.NewReader(build(goodHeader, part{secDatabase, flagLast, payload}, goodEnd)))
 	if err == nil || !strings.Contains(err.Error(), "section too short") {

@@ -13,17 +13,17 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Write writes a state and returns the number of bytes. Equal states give equal bytes.
 func Write(w io.Writer, s *Frozen) (int64, error) {
 	c := &chunkWriter{w: w, buf: make([]byte, chunkHead, chunkHead+chunkPayload+4)}
-	c.opening()
+	c.writeMagic()
 	c.header(s)
 	c.members(s)
 	c.departed(s)
 	c.tokens(s)
 	c.users(s)
 	c.settings(s)
-	c.pieces(s)
+	c.pending(s)
 	c.scripts(s)
 	c.libraries(s)
-	c.once(s)
+	c.dedup(s)
 	c.imports(s)
 	c.wall(s)
 	for _, db := range s.Keys.Databases() {
@@ -45,7 +45,7 @@ type chunkWriter struct {
 	err     error
 }
 
-func (c *chunkWriter) opening() {
+func (c *chunkWriter) writeMagic() {
 	head := binary.LittleEndian.AppendUint16([]byte(magic), Format)
 	c.crc = crc32.Update(0, castagnoli, head)
 	c.emit(head)
@@ -75,37 +75,37 @@ func (c *chunkWriter) flush(flags byte) {
 }
 
 // reserve ensures that n more bytes fit in the chunk. n must be small.
-func (c *chunkWriter) room(n int) {
+func (c *chunkWriter) reserve(n int) {
 	if len(c.buf)+n > chunkHead+chunkPayload {
 		c.flush(0)
 	}
 }
 
-func (c *chunkWriter) number(v uint64) {
-	c.room(binary.MaxVarintLen64)
+func (c *chunkWriter) uvarint(v uint64) {
+	c.reserve(binary.MaxVarintLen64)
 	c.buf = binary.AppendUvarint(c.buf, v)
 }
 
-func (c *chunkWriter) signed(v int64) {
-	c.room(binary.MaxVarintLen64)
+func (c *chunkWriter) varint(v int64) {
+	c.reserve(binary.MaxVarintLen64)
 	c.buf = binary.AppendVarint(c.buf, v)
 }
 
 func (c *chunkWriter) byte(b byte) {
-	c.room(1)
+	c.reserve(1)
 	c.buf = append(c.buf, b)
 }
 
 // put writes a length-prefixed byte string.
 func put[T ~string | ~[]byte](c *chunkWriter, b T) {
-	c.number(uint64(len(b)))
+	c.uvarint(uint64(len(b)))
 	fill(c, b)
 }
 
 // fill writes bytes into as many chunks as necessary.
 func fill[T ~string | ~[]byte](c *chunkWriter, b T) {
 	for len(b) > 0 {
-		c.room(1)
+		c.reserve(1)
 		n := min(len(b), chunkHead+chunkPayload-len(c.buf))
 		c.buf = append(c.buf, b[:n]...)
 		b = b[n:]
@@ -114,19 +114,19 @@ func fill[T ~string | ~[]byte](c *chunkWriter, b T) {
 
 func (c *chunkWriter) header(s *Frozen) {
 	c.begin(secHeader)
-	c.number(s.System.Version())
+	c.uvarint(s.System.Version())
 	put(c, s.System.ClusterID())
-	c.number(s.Index)
-	c.number(s.Term)
-	c.signed(s.Now)
-	c.number(s.Keys.Counter())
+	c.uvarint(s.Index)
+	c.uvarint(s.Term)
+	c.varint(s.Now)
+	c.uvarint(s.Keys.Counter())
 	c.end()
 }
 
 func (c *chunkWriter) members(s *Frozen) {
 	c.begin(secMembers)
 	members := s.System.Members()
-	c.number(uint64(len(members)))
+	c.uvarint(uint64(len(members)))
 	for _, m := range members {
 		var flags byte
 		if m.Learner {
@@ -149,7 +149,7 @@ func (c *chunkWriter) departed(s *Frozen) {
 		return
 	}
 	c.begin(secDeparted)
-	c.number(uint64(len(departed)))
+	c.uvarint(uint64(len(departed)))
 	for _, d := range departed {
 		put(c, d.ID)
 		put(c, d.Dir)
@@ -165,14 +165,14 @@ func (c *chunkWriter) tokens(s *Frozen) {
 	}
 	var flags byte
 	if required {
-		flags = flagNeeded
+		flags = flagRequired
 	}
 	c.begin(secTokens)
 	c.byte(flags)
-	c.number(uint64(len(open)))
+	c.uvarint(uint64(len(open)))
 	for _, t := range open {
 		put(c, t.Hash)
-		c.signed(t.Expires)
+		c.varint(t.Expires)
 	}
 	c.end()
 }
@@ -184,27 +184,27 @@ func (c *chunkWriter) users(s *Frozen) {
 		return
 	}
 	c.begin(secUsers)
-	c.number(users.Revision)
-	c.number(uint64(len(users.List)))
+	c.uvarint(users.Revision)
+	c.uvarint(uint64(len(users.List)))
 	for _, u := range users.List {
 		put(c, u.Name)
 		put(c, u.Rules)
-		c.number(u.Born)
+		c.uvarint(u.Born)
 	}
 	c.end()
 }
 
 // settings writes the explicitly set settings, if any.
 func (c *chunkWriter) settings(s *Frozen) {
-	values := s.System.Changed()
+	values := s.System.Overrides()
 	if len(values) == 0 {
 		return
 	}
 	c.begin(secSettings)
-	c.number(uint64(len(values)))
+	c.uvarint(uint64(len(values)))
 	for _, v := range values {
 		put(c, v.Name)
-		c.signed(v.N)
+		c.varint(v.N)
 	}
 	c.end()
 }
@@ -215,14 +215,14 @@ func (c *chunkWriter) wall(s *Frozen) {
 		return
 	}
 	c.begin(secWall)
-	c.signed(s.Keys.Ahead())
+	c.varint(s.Keys.Ahead())
 	c.end()
 }
 
 func (c *chunkWriter) database(keys *keyspace.Snapshot, db int) {
 	c.begin(secDatabase)
-	c.number(uint64(db))
-	c.number(uint64(keys.Len(db)))
+	c.uvarint(uint64(db))
+	c.uvarint(uint64(keys.Len(db)))
 	err := keys.Each(db, func(it keyspace.Item) error {
 		c.item(it)
 		return c.err // stop after a write error
@@ -245,17 +245,17 @@ func (c *chunkWriter) item(it keyspace.Item) {
 	}
 	c.byte(it.Type)
 	c.byte(flags)
-	c.number(it.Version)
+	c.uvarint(it.Version)
 	if at != 0 {
-		c.number(uint64(at))
+		c.uvarint(uint64(at))
 	}
 	put(c, it.Key)
 	switch n := it.Long.Len(); {
 	case it.Members != nil:
 		c.collection(it.Members)
 	case n > 0:
-		c.number(uint64(n))
-		it.Long.Each(func(piece []byte) { fill(c, piece) })
+		c.uvarint(uint64(n))
+		it.Long.Each(func(data []byte) { fill(c, data) })
 	default:
 		put(c, it.Value)
 	}
@@ -270,15 +270,15 @@ func (c *chunkWriter) collection(members keyspace.Collection) {
 	if c.err == nil {
 		c.err = err
 	}
-	c.number(0)
+	c.uvarint(0)
 }
 
 func (c *chunkWriter) created(keys *keyspace.Snapshot, db int) {
 	c.begin(secCreated)
-	c.number(uint64(db))
+	c.uvarint(uint64(db))
 	err := keys.EachCreation(db, func(bucket int, version uint64) error {
-		c.number(uint64(bucket - keyspace.WholeDatabase))
-		c.number(version)
+		c.uvarint(uint64(bucket - keyspace.WholeDatabase))
+		c.uvarint(version)
 		return c.err
 	})
 	if c.err == nil {

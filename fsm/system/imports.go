@@ -43,7 +43,7 @@ var ImportModes = []string{"shared", "exclusive", "replica"}
 
 const (
 	// MaxImports allows one import from each master of the largest Redis Cluster.
-	MostImports = 1024
+	MaxImports = 1024
 	// MaxImportText is the maximum length of a name, owner or position.
 	MostImportText = 512
 )
@@ -73,26 +73,26 @@ func (s *State) Importing() ImportMode {
 }
 
 // WithImport returns a copy of s with imp, replacing any import of the same name.
-func (s *State) WithImport(one Import) *State {
+func (s *State) WithImport(imp Import) *State {
 	all := slices.Clone(s.Imports())
-	if i, ok := findImport(all, one.Name); ok {
-		all[i] = one
+	if i, ok := findImport(all, imp.Name); ok {
+		all[i] = imp
 	} else {
-		all = slices.Insert(all, i, one)
+		all = slices.Insert(all, i, imp)
 	}
 	return s.withImports(all)
 }
 
 // WithoutImports returns a copy of s without the imports for which remove returns true.
-func (s *State) WithoutImports(ends func(Import) bool) *State {
-	return s.withImports(slices.DeleteFunc(slices.Clone(s.Imports()), ends))
+func (s *State) WithoutImports(remove func(Import) bool) *State {
+	return s.withImports(slices.DeleteFunc(slices.Clone(s.Imports()), remove))
 }
 
 // WithImports validates the imports of a snapshot and returns a copy of s with them.
 func (s *State) WithImports(all []Import) (*State, error) {
-	for i, one := range all {
-		if one.Mode > ReplicaImport || i > 0 && all[i-1].Name >= one.Name || i == MostImports {
-			return nil, fmt.Errorf("import %q has an unknown mode, is out of order, or is one too many", one.Name)
+	for i, imp := range all {
+		if imp.Mode > ReplicaImport || i > 0 && all[i-1].Name >= imp.Name || i == MaxImports {
+			return nil, fmt.Errorf("import %q has an unknown mode, is out of order, or is one too many", imp.Name)
 		}
 	}
 	return s.withImports(all), nil
@@ -108,5 +108,5 @@ func (s *State) withImports(all []Import) *State {
 }
 
 func findImport(all []Import, name string) (int, bool) {
-	return slices.BinarySearchFunc(all, name, func(one Import, name string) int { return strings.Compare(one.Name, name) })
+	return slices.BinarySearchFunc(all, name, func(imp Import, name string) int { return strings.Compare(imp.Name, name) })
 }

@@ -32,6 +32,6 @@ func Incarnation(dir string) uint64 {
 
 // CanRejoin reports whether a former member may rejoin with dir: it must be a newer incarnation,
 // and the cluster version must allow it.
-func (s *State) Returns(gone Departure, dir string) bool {
-	return s.Version() >= feature.ReusedNodeIDs && Incarnation(dir) > Incarnation(gone.Dir)
+func (s *State) CanRejoin(former Departure, dir string) bool {
+	return s.Version() >= feature.ReusedNodeIDs && Incarnation(dir) > Incarnation(former.Dir)
 }

@@ -23,7 +23,7 @@ type ScriptLimits struct{ Steps, Memory, Written, Reply int64 }
 // ScriptLimits returns the limits in force. It is cheap enough to call for each script.
 func (s *State) ScriptLimits() ScriptLimits {
 	l := ScriptLimits{defaultScriptSteps, defaultScriptMemory, defaultScriptWritten, defaultScriptReply}
-	for _, v := range s.Changed() {
+	for _, v := range s.Overrides() {
 		switch v.Name {
 		case ScriptMaxSteps:
 			l.Steps = v.N

@@ -104,7 +104,7 @@ func (s *State) Setting(name string) int64 {
 
 // Override returns a setting's value if it was set explicitly.
 func (s *State) Chosen(name string) (n int64, ok bool) {
-	for _, v := range s.Changed() {
+	for _, v := range s.Overrides() {
 		if v.Name == name {
 			return v.N, true
 		}
@@ -123,7 +123,7 @@ func (s *State) ExpiresActively() bool {
 
 // Overrides returns the explicitly set settings, sorted by name. The caller must not modify the
 // slice.
-func (s *State) Changed() []Value {
+func (s *State) Overrides() []Value {
 	if s == nil {
 		return nil
 	}

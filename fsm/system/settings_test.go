@@ -21,7 +21,7 @@ func TestSettings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	before := s.Changed()
+	before := s.Overrides()
 	next, err := s.Apply(SettingsSet(Value{"hash-max-listpack-entries", 4}, Value{"list-max-listpack-size", -5}).Args)
 	if err != nil {
 		t.Fatal(err)
@@ -29,8 +29,8 @@ func TestSettings(t *testing.T) {
 	if want := []Value{{"hash-max-listpack-entries", 3}, {"zset-max-listpack-value", 7}}; !slices.Equal(before, want) {
 		t.Errorf("the old state has %v, want %v", before, want)
 	}
-	if want := []Value{{"hash-max-listpack-entries", 4}, {"list-max-listpack-size", -5}, {"zset-max-listpack-value", 7}}; !slices.Equal(next.Changed(), want) {
-		t.Errorf("got %v, want %v", next.Changed(), want)
+	if want := []Value{{"hash-max-listpack-entries", 4}, {"list-max-listpack-size", -5}, {"zset-max-listpack-value", 7}}; !slices.Equal(next.Overrides(), want) {
+		t.Errorf("got %v, want %v", next.Overrides(), want)
 	}
 	if got := next.Setting("hash-max-listpack-entries"); got != 4 {
 		t.Errorf("got %d", got)
@@ -66,7 +66,7 @@ func TestSettingsRefused(t *testing.T) {
 func TestSettingsNeedTheirVersion(t *testing.T) {
 	s := &State{clusterID: "c", version: feature.Settings - 1}
 	c := SettingsSet(Value{"hash-max-listpack-entries", 1})
-	if s.Admits(c.Args) == nil {
+	if s.CheckSupported(c.Args) == nil {
 		t.Error("CheckSupported accepted the command")
 	}
 	if next, err := s.Apply(c.Args); err == nil || next != s {
@@ -81,15 +81,15 @@ func TestSettingsNeedTheirVersion(t *testing.T) {
 func TestSettingOfLaterVersion(t *testing.T) {
 	old := &State{clusterID: "c", version: feature.Eviction - 1}
 	c := SettingsSet(Value{"hash-max-listpack-entries", 1}, Value{MaxMemoryPolicy, 4})
-	if old.Admits(c.Args) == nil {
+	if old.CheckSupported(c.Args) == nil {
 		t.Error("CheckSupported accepted the command")
 	}
 	if next, err := old.Apply(c.Args); err == nil || next != old {
 		t.Errorf("Apply did not reject the command: %v", err)
 	}
 	now := apply(t, old, ClusterVersion(feature.Eviction), c)
-	if got := Policies[now.Setting(MaxMemoryPolicy)]; got != "allkeys-lru" || now.Admits(c.Args) != nil {
-		t.Errorf("in the version that brought it: %s, %v", got, now.Admits(c.Args))
+	if got := Policies[now.Setting(MaxMemoryPolicy)]; got != "allkeys-lru" || now.CheckSupported(c.Args) != nil {
+		t.Errorf("in the version that brought it: %s, %v", got, now.CheckSupported(c.Args))
 	}
 	if got := Policies[old.Setting(MaxMemoryPolicy)]; got != NoEviction {
 		t.Errorf("by default %s", got)

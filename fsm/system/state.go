@@ -80,7 +80,7 @@ func (s *State) Members() []Member {
 // Member returns the member with this id.
 func (s *State) Member(id string) (Member, bool) {
 	members := s.Members()
-	if i, ok := find(members, id); ok {
+	if i, ok := findMember(members, id); ok {
 		return members[i], true
 	}
 	return Member{}, false
@@ -220,15 +220,15 @@ func (s *State) setMember(m Member) (*State, error) {
 		return s, fmt.Errorf("a member needs an id")
 	}
 	departed := s.Departures()
-	if gone, ok := s.Departure(m.ID); ok {
-		if !s.Returns(gone, m.Dir) {
+	if former, ok := s.Departure(m.ID); ok {
+		if !s.CanRejoin(former, m.Dir) {
 			return s, errors.New(IDIsSpent(m.ID, s.Version()))
 		}
 		i, _ := findDeparture(departed, m.ID)
 		departed = slices.Delete(slices.Clone(departed), i, i+1)
 	}
 	members := slices.Clone(s.Members())
-	i, ok := find(members, m.ID)
+	i, ok := findMember(members, m.ID)
 	switch {
 	case ok && members[i].Dir != "" && members[i].Dir != m.Dir:
 		return s, fmt.Errorf("node id %q is in use by another node", m.ID)
@@ -264,7 +264,7 @@ func (s *State) departMember(id string) *State {
 }
 
 func (s *State) dropMember(id string) *State {
-	i, ok := find(s.Members(), id)
+	i, ok := findMember(s.Members(), id)
 	if !ok {
 		return s
 	}
@@ -287,7 +287,7 @@ func (s *State) with(members []Member, departed []Departure) *State {
 }
 
 // findMember returns the index at which id is or would be inserted.
-func find(members []Member, id string) (int, bool) {
+func findMember(members []Member, id string) (int, bool) {
 	return slices.BinarySearchFunc(members, id, func(m Member, id string) int { return strings.Compare(m.ID, id) })
 }
 

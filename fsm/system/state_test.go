@@ -179,7 +179,7 @@ func TestIDIsUsedOnce(t *testing.T) {
 
 // A newer incarnation, whose directory has a higher number, can use a former member's id
 // if the cluster version allows it.
-func TestFormerMemberReturns(t *testing.T) {
+func TestFormerMemberRejoins(t *testing.T) {
 	first, second, third := Member{ID: "b", Dir: "d"}, Member{ID: "b", Dir: DirName("e", 70)}, Member{ID: "b", Dir: DirName("f", 90)}
 	old := apply(t, nil, ClusterInit("u"), MemberSet(first), MemberLeft("b"))
 	cmd := MemberSet(second)

@@ -31,7 +31,7 @@ func hashes(s *State) (all []string) {
 	return all
 }
 
-func TestATokenLetsOneNodeIn(t *testing.T) {
+func TestTokenAdmitsOneNode(t *testing.T) {
 	a, b := HashToken("a"), HashToken("b")
 	s := applied(t, nil, ClusterInit("X"), ClusterVersion(feature.Newest), TokenAdd(Token{a, 1000}, 0), TokenAdd(Token{b, 2000}, 0))
 	n1, n2 := Member{ID: "n1", Raft: "h:1", Dir: "d1"}, Member{ID: "n2", Raft: "h:2", Dir: "d2"}
@@ -87,7 +87,7 @@ func TestATokenLetsOneNodeIn(t *testing.T) {
 	}
 }
 
-func TestWithoutTokensEverybodyMayAsk(t *testing.T) {
+func TestJoinWithoutTokens(t *testing.T) {
 	s := applied(t, nil, ClusterInit("X"), ClusterVersion(feature.Newest), MemberAdmit(Member{ID: "n1", Dir: "d1"}, "", 0), MemberAdmit(Member{ID: "n2", Dir: "d2"}, HashToken("whatever"), 0))
 	if len(s.Members()) != 2 {
 		t.Errorf("members %v", s.Members())
@@ -135,7 +135,7 @@ func TestTokensOutliveOtherChanges(t *testing.T) {
 	}
 }
 
-func TestWithTokensRefusesWhatCannotBe(t *testing.T) {
+func TestWithTokensRejectsInvalidTokens(t *testing.T) {
 	s := applied(t, nil, ClusterInit("X"), ClusterVersion(feature.Newest))
 	a := Token{HashToken("a"), 1}
 	for name, open := range map[string][]Token{"twice": {a, a}, "no hash": {{Hash: "x"}}, "too many": make([]Token, maxTokens+1)} {

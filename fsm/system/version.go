@@ -70,7 +70,7 @@ func (s *State) HasAccess() bool { return s.Effective() >= feature.Access }
 
 // CheckSupported returns an error, worded for the client, if a system command is too new for the
 // cluster version and must not be logged.
-func (s *State) Admits(args [][]byte) error {
+func (s *State) CheckSupported(args [][]byte) error {
 	if len(args) == 0 {
 		return nil
 	}

@@ -69,13 +69,13 @@ func TestNewCommandsInAnOldCluster(t *testing.T) {
 		UsersSet(0, UserChange{"a", "on"}), TokenAdd(Token{HashToken("a"), 1}, 0), TokensOff(), MemberAdmit(Member{ID: "a"}, "", 0),
 	}
 	for _, c := range all {
-		if old.Admits(c.Args) == nil || old.HasAccess() {
+		if old.CheckSupported(c.Args) == nil || old.HasAccess() {
 			t.Errorf("%s is admitted at version 1", c.Args[0])
 		}
 	}
 	for _, s := range []*State{nil, apply(t, old, ClusterVersion(feature.Access))} {
 		for _, c := range all {
-			if err := s.Admits(c.Args); err != nil || !s.HasAccess() {
+			if err := s.CheckSupported(c.Args); err != nil || !s.HasAccess() {
 				t.Errorf("%s at version %d: %v", c.Args[0], s.Version(), err)
 			}
 		}
@@ -86,7 +86,7 @@ func TestNewCommandsInAnOldCluster(t *testing.T) {
 		}
 	}
 	for _, c := range []entry.Command{ClusterInit("u"), MemberSet(Member{ID: "a"}), MemberLeft("a"), Audit("", ""), ClusterVersion(2), {}} {
-		if err := old.Admits(c.Args); err != nil {
+		if err := old.CheckSupported(c.Args); err != nil {
 			t.Errorf("%q at version 1: %v", c.Args, err)
 		}
 	}

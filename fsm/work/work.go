@@ -20,7 +20,7 @@ type Command struct {
 }
 
 // maxDB bounds the database number.
-const mostDB = 1 << 30
+const maxDB = 1 << 30
 
 // Append appends the encoding of c to b. c.Args must not be empty.
 func Append(b []byte, c Command) []byte {
@@ -39,7 +39,7 @@ func Append(b []byte, c Command) []byte {
 func Valid(b []byte) bool {
 	for r := (Reader{rest: b}); len(r.rest) > 0; {
 		head, n := r.number(), r.number()
-		if head>>1 >= mostDB || n == 0 || n > mostArgs || head&1 == 1 && n < 2 {
+		if head>>1 >= maxDB || n == 0 || n > maxArgs || head&1 == 1 && n < 2 {
 			return false
 		}
 		for ; n > 0 && !r.bad; n-- {
@@ -53,7 +53,7 @@ func Valid(b []byte) bool {
 }
 
 // maxArgs caps the arguments of a command, whose slice headers then take 400 MB.
-const mostArgs = 1 << 24
+const maxArgs = 1 << 24
 
 // Reader decodes commands in batches.
 type Reader struct {
@@ -71,9 +71,9 @@ type Reader struct {
 func NewReader(b []byte) *Reader { return &Reader{rest: b} }
 
 // Next decodes up to limit commands, and reports whether there were any.
-func (r *Reader) Next(most int) bool {
+func (r *Reader) Next(limit int) bool {
 	r.Commands, r.IfAbsent, r.args = r.Commands[:0], r.IfAbsent[:0], r.args[:0]
-	for len(r.rest) > 0 && len(r.Commands) < most {
+	for len(r.rest) > 0 && len(r.Commands) < limit {
 		head, first := r.number(), len(r.args)
 		for range r.number() {
 			r.args = append(r.args, r.arg())

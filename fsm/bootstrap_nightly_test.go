@@ -12,7 +12,7 @@ import (
 )
 
 // The fields have expired, so the test needs little memory.
-func TestAFoundMachineTakesMoreThanRoom(t *testing.T) {
+func TestOfflineMachineAcceptsOversizedPayload(t *testing.T) {
 	const hashWithTimes, size = 24, 256 << 10
 	const fields = rdb.Room/size + 2
 	payload := binary.LittleEndian.AppendUint64([]byte{hashWithTimes}, 1)

@@ -9,7 +9,7 @@ import (
 
 // Concurrent reads must not share mutable state, even if they build temporary collections. Run with
 // -race.
-func TestReadsBesideEachOther(t *testing.T) {
+func TestConcurrentReads(t *testing.T) {
 	r := newRig(t)
 	for _, key := range []string{"a", "b"} {
 		members := []string{"SADD", key}

@@ -41,15 +41,15 @@ func TestBacklogIsBounded(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			// Without a backlog, only the keys that have not expired are stored.
-			peak := func(version uint64) (most int64) {
+			peak := func(version uint64) (limit int64) {
 				r := rigAt(t, version)
 				r.do("HSET h stays v")
 				for n := range entries {
 					r.apply(tt.add(n))
 					r.now += pause
-					most = max(most, r.m.Bytes())
+					limit = max(limit, r.m.Bytes())
 				}
-				return most
+				return limit
 			}
 			r := rigAt(t, 3)
 			r.do("HSET h stays v")

@@ -38,7 +38,7 @@ func TestOnce(t *testing.T) {
 	r.want("after a snapshot and a flush", r.do("GET n", "FLUSHALL", s+" 1 INCR n", "GET n"), "$1 3 +OK :2 $-1")
 }
 
-func TestSessionsEnd(t *testing.T) {
+func TestSessionsExpire(t *testing.T) {
 	r := newRig(t)
 	empty := len(stream(t, r.m))
 	s, closed := r.open("PX 1000"), r.open("")
@@ -61,7 +61,7 @@ func TestSessionsEnd(t *testing.T) {
 // A follower stops recording a long reply, but still applies the whole command.
 func TestReplyTooLongToKeep(t *testing.T) {
 	r := newRig(t)
-	long := strings.Repeat("x", dedup.MostReply)
+	long := strings.Repeat("x", dedup.MaxReply)
 	r.do("XADD a 1-1 f "+long, "XADD b 1-1 f v", "XGROUP CREATE a g 0", "XGROUP CREATE b g 0")
 	line := "RAFT.ONCE " + r.open("") + " 1 XREADGROUP GROUP g c STREAMS a b > >"
 	other := follower{Machine: r.copy()}
@@ -88,7 +88,7 @@ func TestTransactionOnce(t *testing.T) {
 	r.want("two have one number", exec(s+" 3 INCR a", s+" 3 INCR b"), refusal(resp.ErrSeqReused))
 
 	// The transaction's replies evict sequence numbers higher than that of its last command.
-	r.do("SET long " + strings.Repeat("x", dedup.MostReply-100))
+	r.do("SET long " + strings.Repeat("x", dedup.MaxReply-100))
 	var lines []string
 	for seq := range 70 {
 		lines = append(lines, fmt.Sprint(s, " ", 10+seq, " GET long"))
@@ -103,7 +103,7 @@ func TestTransactionOnce(t *testing.T) {
 func TestTransactionKeepsWithinBounds(t *testing.T) {
 	r := newRig(t)
 	s := "RAFT.ONCE " + r.open("")
-	r.do("SET long " + strings.Repeat("x", dedup.MostReply-100))
+	r.do("SET long " + strings.Repeat("x", dedup.MaxReply-100))
 	p := entry.Proposal{Atomic: true}
 	for seq := range 200 {
 		p.Commands = append(p.Commands, writes(fmt.Sprint(s, " ", 1+seq, " GET long"))...)
@@ -111,14 +111,14 @@ func TestTransactionKeepsWithinBounds(t *testing.T) {
 	held := 0
 	p.Between = func(next int) {
 		if next == len(p.Commands) {
-			f := r.m.once.Freeze()
+			f := r.m.dedup.Freeze()
 			defer f.Release()
 			f.Parts(func(part []byte) bool { held += len(part); return true })
 		}
 	}
 	r.index++
 	r.m.Apply(Position{r.index, 1}, &entry.Batch{Version: feature.Newest, Now: r.now, Proposals: []entry.Proposal{p}}, nil)
-	if held == 0 || held > dedup.MostSessionBytes+2*dedup.MostReply {
+	if held == 0 || held > dedup.MaxSessionBytes+2*dedup.MaxReply {
 		t.Errorf("at its end %d MiB were kept", held>>20)
 	}
 	r.want("its last command", r.do(s+" 200 GET long"), refusal(resp.ErrReplyNotKept))
@@ -126,7 +126,7 @@ func TestTransactionKeepsWithinBounds(t *testing.T) {
 }
 
 // A prefixed read is logged but still cannot write.
-func TestOnceLetsNoReadWrite(t *testing.T) {
+func TestPrefixedReadCannotWrite(t *testing.T) {
 	r := newRig(t)
 	s := "RAFT.ONCE " + r.open("")
 	const script = " EVAL_RO return(redis.call('INCR','n')) 0"
@@ -147,7 +147,7 @@ func TestSessionsOutliveTheirCluster(t *testing.T) {
 	r.want("again", r.do(line, "GET n"), first+" $1 1")
 }
 
-func TestFencingNumbersRise(t *testing.T) {
+func TestFencingTokensIncrease(t *testing.T) {
 	r := newRig(t)
 	s := "RAFT.ONCE " + r.open("")
 	take := "RAFT.FENCE SET lock me NX"

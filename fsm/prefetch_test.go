@@ -12,7 +12,7 @@ import (
 
 // Commands in one entry are prefetched, but a lone command is not. The results must match, even if
 // earlier commands split, convert or remove the collection.
-func TestMembersAheadChangeNothing(t *testing.T) {
+func TestPrefetchDoesNotChangeResults(t *testing.T) {
 	together, alone := newRig(t), newRig(t)
 	rnd := rand.New(rand.NewPCG(3, 4))
 	line := func() string {
@@ -98,7 +98,7 @@ func TestMembersAheadChangeNothing(t *testing.T) {
 
 // In-process commands may share the bytes of a member. A stale position must not be reused for them
 // after the next prefetch.
-func TestMembersAheadShareBytes(t *testing.T) {
+func TestPrefetchWithSharedMemberBytes(t *testing.T) {
 	together, alone := newRig(t), newRig(t)
 	add := [][]byte{[]byte("SADD"), []byte("s")}
 	for i := range 1000 {
@@ -121,5 +121,25 @@ func TestMembersAheadShareBytes(t *testing.T) {
 	}
 	if got+" " != want {
 		t.Errorf("%s\none by one:\n%s", got, want)
+	}
+}
+
+func TestPrefetchFollowsDeclarations(t *testing.T) {
+	for line, want := range map[string]bool{
+		"SET k v":             true,
+		"HSET k f v":          true,
+		"MSET k v":            true,
+		"EVAL script 1 k":     false,
+		"FCALL f 0":           false,
+		"ZUNION 1 k":          false,
+		"XGROUP DESTROY k g":  false,
+		"RAFT.FENCE SET k v":  false,
+		"FLUSHALL ASYNC":      false,
+		"NOSUCHCOMMAND k v v": false,
+	} {
+		p := entry.Proposal{Commands: writes(line)}
+		if got := new(prefetcher).candidate(&p, 0) != nil; got != want {
+			t.Errorf("%s: prefetched = %v, want %v", line, got, want)
+		}
 	}
 }

@@ -12,17 +12,17 @@ import (
 )
 
 // TestSessionEncoding pins the bytes of the sessions section, and reads them back.
-func TestFormOfSessions(t *testing.T) {
+func TestSessionEncoding(t *testing.T) {
 	state, err := system.NewState("u", 6, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, name := new(dedup.Memory), dedup.NameOf([]byte("u"), []byte("k"))
+	m, name := new(dedup.Store), dedup.NameOf([]byte("u"), []byte("k"))
 	m.Fence(5)
 	m.Open(7, []byte("u"), 2, 1)
-	m.Keep(7, 4, dedup.Reply{Checksum: 9, Text: []byte("r")})
-	m.KeepRequest(name, dedup.Reply{Checksum: 8, Text: []byte("s")}, 0)
-	s := &Frozen{System: state, Keys: keyspace.New(state.HashKey()).Snapshot(), Once: m.Freeze()}
+	m.Put(7, 4, dedup.Reply{Checksum: 9, Text: []byte("r")})
+	m.PutRequest(name, dedup.Reply{Checksum: 8, Text: []byte("s")}, 0)
+	s := &Frozen{System: state, Keys: keyspace.New(state.HashKey()).Snapshot(), Dedup: m.Freeze()}
 	checkForm(t, s, []string{
 		"01 01 07000000 06 0175 00 00 00 00",
 		"02 01 01000000 00",
@@ -37,13 +37,13 @@ func TestFormOfSessions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.Once = l.Once.Freeze(); !bytes.Equal(write(t, s), data) {
+	if s.Dedup = l.Dedup.Freeze(); !bytes.Equal(write(t, s), data) {
 		t.Error("the snapshot does not round-trip")
 	}
 }
 
 func TestBrokenSessionsAreRefused(t *testing.T) {
-	section := func(payload ...byte) part { return part{secOnce, flagLast, payload} }
+	section := func(payload ...byte) part { return part{secDedup, flagLast, payload} }
 	for name, parts := range map[string][]part{
 		"twice":                     {goodHeader, section(), section(), goodEnd},
 		"an empty part":             {goodHeader, section(0), goodEnd},

@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-func TestPatience(t *testing.T) {
+func TestBlockTimeout(t *testing.T) {
 	const never = -1
 	m := New()
 	m.Apply(Position{Index: 1}, &entry.Batch{Version: feature.Newest, Now: 1_700_000_000_000}, nil)

@@ -55,7 +55,7 @@ func (g *generator) session() string {
 
 // RAFT.ONCE returns the inner command's reply, on the first attempt and on retries, in both
 // protocols.
-func TestKeptRepliesAreTheCommands(t *testing.T) {
+func TestStoredRepliesMatchOriginals(t *testing.T) {
 	g := newGenerator(5)
 	plain2, plain3, kept := newRig(t), newRig(t), newRig(t)
 	session := kept.open("")

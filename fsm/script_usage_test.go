@@ -7,7 +7,7 @@ import (
 
 // A script's usage must not depend on earlier scripts. Otherwise a restarted node would hit a limit
 // at a different instruction.
-func TestScriptsUseTheSame(t *testing.T) {
+func TestScriptUsageIsDeterministic(t *testing.T) {
 	scripts := []string{
 		"return 1", "return {KEYS[1]}", "return redis.pcall('foo')", "return redis.call('set', 'a', 'b')", "return string.rep('x', 2^29)",
 		"local t = {} for i = 1, 300 do t[i] = {} end return #t", "return pcall(error, 'x')", "x = 1", "return cjson.encode({1, 2})",

@@ -15,7 +15,7 @@ const (
 )
 
 // Scripts stay cached until SCRIPT FLUSH, even across a restart.
-func TestKnownScripts(t *testing.T) {
+func TestScriptCache(t *testing.T) {
 	r := newRig(t)
 	noScript := "-NOSCRIPT No matching script. Please use EVAL."
 	exists := func(want string) {
@@ -38,7 +38,7 @@ func TestKnownScripts(t *testing.T) {
 		r.run("EVAL", fmt.Sprint("return ", i+2), "0")
 	}
 	exists("*3 :1 :1 :0")
-	if known := r.m.scripts.known.Len(); known != 501 {
+	if known := r.m.scripts.cache.Len(); known != 501 {
 		t.Errorf("%d scripts are known, want the one that was loaded and the last 500", known)
 	}
 	a, b := r.m.Digest(), r.copy().Digest()
@@ -48,7 +48,7 @@ func TestKnownScripts(t *testing.T) {
 }
 
 // EVALSHA refreshes a script that EVAL cached.
-func TestForgottenLast(t *testing.T) {
+func TestScriptCacheIsLRU(t *testing.T) {
 	r := newRig(t)
 	r.run("EVAL", one, "0")
 	for i := range 1500 {

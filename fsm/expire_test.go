@@ -27,7 +27,7 @@ func repeat(line string, times int) entry.Proposal {
 
 // Each entry removes a fixed number of expired keys for its cluster version, but readers see them
 // all vanish at once.
-func TestDueKeysGoInSteps(t *testing.T) {
+func TestExpiredKeysAreRemovedIncrementally(t *testing.T) {
 	const commands = 10
 	for _, tt := range []struct {
 		version   uint64
@@ -94,7 +94,7 @@ func TestBacklogsAgree(t *testing.T) {
 	for step := 0; ; step++ {
 		apply(start+2000, [][]entry.Proposal{{reads}, {spoilt}, {nowhere}, {wrong}, {given, reads}, {reads, given}, {}}[step%7]...)
 		if step%5 == 0 {
-			other.Machine = cutOff(t, whole, other.Machine)
+			other.Machine = restartFollower(t, whole, other.Machine)
 		}
 		if due, ok := whole.NextDue(); !ok || due > start+2000 {
 			t.Logf("all is removed after %d entries", step+1)

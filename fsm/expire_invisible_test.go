@@ -19,7 +19,7 @@ import (
 
 // TestExpiredDataIsInvisible runs random commands on two Spaces. One never removes expired keys and
 // fields, and the other removes them immediately. All replies and visible keys must match.
-func TestWhatIsDueShowsNowhere(t *testing.T) {
+func TestExpiredDataIsInvisible(t *testing.T) {
 	commands := tier.Size(15_000, 150_000)
 	least := tier.Size(1, 20) // how often the workload must reach each read command
 	p := &duePair{t: t, now: start, met: map[string]int{}, rnd: rand.New(rand.NewPCG(7, 7))}
@@ -38,9 +38,9 @@ func TestWhatIsDueShowsNowhere(t *testing.T) {
 		if p.rnd.IntN(100) == 0 {
 			p.setWall(int64(p.rnd.IntN(400) - 200))
 		}
-		g.Now = p.now + p.keeps.Ahead()
+		g.Now = p.now + p.keeps.WallOffset()
 		_, args := g.Command()
-		p.hurry(args)
+		p.shortenTTL(args)
 		if p.run(args); t.Failed() {
 			t.Fatalf("after %d commands", i)
 		}
@@ -75,11 +75,11 @@ func (p *duePair) clear() {
 	}
 }
 
-// setWall sets the wall clock. Expired keys must not come back.
+// setWallOffset sets the wall clock. Expired keys must not come back.
 func (p *duePair) setWall(ahead int64) {
 	p.clears.RemoveDue(p.now, 1<<30)
 	for _, s := range []*keyspace.Space{p.keeps, p.clears} {
-		if _, done := s.SetAhead(ahead, p.now, 1<<30); !done {
+		if _, done := s.SetWallOffset(ahead, p.now, 1<<30); !done {
 			p.t.Error("the wall clock was not set")
 		}
 	}
@@ -96,7 +96,7 @@ func (p *duePair) run(args [][]byte) {
 	if p.touchesDue(args) {
 		p.met[name]++
 	}
-	if p.differently(name, args, seed) {
+	if p.compareLoosely(name, args, seed) {
 		return
 	}
 	got, want := reply(p.keeps, p.now, seed, args), reply(p.clears, p.now, seed, args)
@@ -106,7 +106,7 @@ func (p *duePair) run(args [][]byte) {
 }
 
 // shortenTTL gives one of the command's keys a short TTL.
-func (p *duePair) hurry(args [][]byte) {
+func (p *duePair) shortenTTL(args [][]byte) {
 	if key := args[p.rnd.IntN(len(args))]; p.rnd.IntN(2) == 0 && p.shown(key) {
 		p.run([][]byte{[]byte("PEXPIRE"), key, []byte(strconv.Itoa(1 + p.rnd.IntN(20)))})
 	}
@@ -151,7 +151,7 @@ func (p *duePair) touchesDue(args [][]byte) bool {
 
 // compareLoosely handles commands whose replies may depend on what is stored: scan pages, random
 // picks and memory usage.
-func (p *duePair) differently(name string, args [][]byte, seed uint64) bool {
+func (p *duePair) compareLoosely(name string, args [][]byte, seed uint64) bool {
 	switch name {
 	case "memory|usage": // expired data still uses memory
 		reply(p.keeps, p.now, seed, args)
@@ -163,7 +163,7 @@ func (p *duePair) differently(name string, args [][]byte, seed uint64) bool {
 		}
 		return true
 	case "scan", "hscan":
-		p.wholeWalk(args, seed)
+		p.compareScan(args, seed)
 		return true
 	}
 	return false
@@ -182,7 +182,7 @@ func (p *duePair) shown(key []byte) bool {
 }
 
 // compareScan compares complete SCAN or HSCAN iterations.
-func (p *duePair) wholeWalk(args [][]byte, seed uint64) {
+func (p *duePair) compareScan(args [][]byte, seed uint64) {
 	at := 1
 	if strings.EqualFold(string(args[0]), "HSCAN") {
 		at = 2

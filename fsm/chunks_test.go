@@ -13,7 +13,7 @@ import (
 )
 
 // bootstrapped returns a Machine at the given cluster version, and its position.
-func founded(version uint64) (*Machine, Position) {
+func bootstrapped(version uint64) (*Machine, Position) {
 	m := New()
 	m.Apply(Position{1, 1}, &entry.Batch{Version: uint16(version), ID: 1, Now: 1000, Proposals: []entry.Proposal{{
 		System: true, Commands: []entry.Command{system.ClusterInit("7b8b965a-d07b-4a1f-9d3c-0c8f6a1b2c3d"), system.ClusterVersion(version)},
@@ -30,10 +30,10 @@ func args(words ...string) (a [][]byte) {
 
 // Chunks of several proposals are interleaved. A follower restored after each chunk must match the
 // proposer, and no proposal has any effect before its last chunk.
-func TestPieces(t *testing.T) {
+func TestChunks(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
-	a, at := founded(feature.Chunks)
-	b, _ := founded(feature.Chunks)
+	a, at := bootstrapped(feature.Chunks)
+	b, _ := bootstrapped(feature.Chunks)
 	type sent struct {
 		*chunk.Cutter
 		p *entry.Proposal
@@ -96,9 +96,9 @@ func TestPieces(t *testing.T) {
 
 // A chunked value is stored without a copy. Modifying it must not affect the other values in the
 // same buffer.
-func TestValueOfPieces(t *testing.T) {
-	a, at := founded(feature.Chunks)
-	b, _ := founded(feature.Chunks)
+func TestChunkedValue(t *testing.T) {
+	a, at := bootstrapped(feature.Chunks)
+	b, _ := bootstrapped(feature.Chunks)
 	value := bytes.Repeat([]byte("0123456789"), 30_000)
 	p := &entry.Proposal{Atomic: true, Commands: []entry.Command{
 		{Args: args("SET", "k", string(value))}, {Args: args("SET", "other", string(value[:9000]))},
@@ -150,7 +150,7 @@ func ask(t *testing.T, m *Machine, words ...string) string {
 
 // Incomplete proposals are dropped on a term change and after a timeout, which NextDue reports.
 // Below feature.Chunks, chunks are ignored.
-func TestPiecesAreDropped(t *testing.T) {
+func TestIncompleteProposalsAreDropped(t *testing.T) {
 	big := &entry.Proposal{Commands: []entry.Command{{Args: args("SET", "k", string(make([]byte, 1000)))}}}
 	apply := func(m *Machine, at Position, now int64, ps ...entry.Proposal) string {
 		w := resp.NewWriter(2, nil)
@@ -172,7 +172,7 @@ func TestPiecesAreDropped(t *testing.T) {
 		{"older cluster", feature.Chunks - 1, Position{3, 1}, 1000, "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			m, _ := founded(tt.version)
+			m, _ := bootstrapped(tt.version)
 			c := chunk.Cut(big, 1, feature.Chunks)
 			first := c.Next(500)
 			if got := apply(m, Position{2, 1}, 1000, first.Proposal()); got != tt.begun {
@@ -191,7 +191,7 @@ func TestPiecesAreDropped(t *testing.T) {
 }
 
 // A chunked script keeps its caller.
-func TestPiecesKeepTheCaller(t *testing.T) {
+func TestChunksKeepCaller(t *testing.T) {
 	caller := &entry.Caller{Full: true, Rights: []byte("few")}
 	p := &entry.Proposal{Commands: []entry.Command{{Args: args("EVAL", "return 1", "0"), Caller: caller}}}
 	joined, err := chunk.Join(chunk.Cut(p, 1, feature.Newest).Next(1000).Data)

@@ -9,7 +9,7 @@ import (
 )
 
 // Rebootstrap preserves keys, TTLs, clock and position, and the result survives a snapshot.
-func TestRefound(t *testing.T) {
+func TestRebootstrap(t *testing.T) {
 	r := newRig(t)
 	r.apply(entry.Proposal{Commands: writes("SET a 1", "SET b 2 PX 5000", "SET gone x", "DEL gone", "APPEND long "+string(bytes.Repeat([]byte("x"), 5000)))})
 	r.apply(entry.Proposal{DB: 3, Commands: writes("SET a other")})
@@ -49,7 +49,7 @@ func TestRefound(t *testing.T) {
 }
 
 // Rebootstrap drops the old cluster's tokens, but joining still requires one.
-func TestRefoundForgetsTokens(t *testing.T) {
+func TestRebootstrapDropsTokens(t *testing.T) {
 	for _, required := range []bool{false, true} {
 		r := newRig(t)
 		if required {
