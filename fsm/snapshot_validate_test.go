@@ -53,7 +53,7 @@ func TestValidationRejectsWhatRestoreRejects(t *testing.T) {
 		{"PING", func(r *rig) {
 			r.run("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() end)")
 			r.m.scripts.cache.Libraries.List()[0].Code[0] = 'x'
-		}, "a library of functions"},
+		}, "function library"},
 	} {
 		r := newRig(t)
 		r.do(tt.line)
